@@ -104,7 +104,7 @@ describe('opening an embedded store', () => {
     await (await open(directory)).close();
     await expect(open(directory, 'eu-1' as StoreName)).rejects.toMatchObject({
       problem: 'OTHER_STORE',
-      message: expect.stringMatching(/belongs to the store us-1, not to eu-1$/),
+      message: expect.stringMatching(/belongs to the store us-1, not to eu-1: /),
     });
     const store = await open(directory);
     expect(store.isNew).toBe(false);

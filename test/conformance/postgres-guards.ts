@@ -96,7 +96,7 @@ export function describePostgresGuards(server: () => PostgresServer): void {
     it('does not open for another store, in a schema with an odd name, or after a later release', async () => {
       await open();
       await expect(open({ storeName: 'eu-1' as StoreName })).rejects.toMatchObject({ problem: 'OTHER_STORE' });
-      await expect(open({}, { schema: 'a"b' })).rejects.toThrow('not a plain lower-case name');
+      await expect(open({}, { schema: 'a"b' })).rejects.toThrow('schema name is invalid');
       await query(`INSERT INTO SCHEMA.migrations VALUES ('9999_to_come', '')`);
       await expect(open()).rejects.toMatchObject({ problem: 'UNKNOWN_FORMAT' });
     });

@@ -194,7 +194,9 @@ describe('an embedded store in its own process', () => {
   it('rejects a second process with one line until the first has ended', async () => {
     const first = start();
     expect(await first.opened).toBe('opened');
-    expect(await start().opened).toBe(`the store at ${path} is in use by another process`);
+    expect(await start().opened).toBe(
+      `the store at ${path} is in use by another process: stop that process, or use another directory`,
+    );
     expect((await first.ask({ do: 'put', key: 'a', value: '1' })).value).toBe(1);
     await first.kill();
     const next = start();
@@ -258,7 +260,9 @@ describe('an embedded store in its own process', () => {
     });
 
     it('is not opened on a nearly full disk, and says so in one line', async () => {
-      expect(await startOnSmallDisk(63.5 * MEBIBYTE).opened).toMatch(/^the disk of .+ too few to open a store on it$/);
+      expect(await startOnSmallDisk(63.5 * MEBIBYTE).opened).toMatch(
+        /^the disk of .+ too few to open a store on it; free some space/,
+      );
     });
   });
 });

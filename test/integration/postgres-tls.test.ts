@@ -105,7 +105,7 @@ describe('a PostgreSQL behind TLS', () => {
   it.each(['trusted', 'plain', 'hashed'])('rejects the login of %s if channel binding is required', async (user) => {
     const withBinding = (binding: string) => outcome(`${user}:pw`, 'localhost', `ssl=true&channel_binding=${binding}`);
     expect(await withBinding('prefer')).toBe('open');
-    expect(await withBinding('require')).toContain('channel_binding is require, but the server');
+    expect(await withBinding('require')).toContain('channel_binding=require, but the server');
   });
 
   it('requires channel binding of later connections too', async () => {

@@ -109,7 +109,7 @@ describe('a store in which release 0.5.0 reads old values and removed rows', () 
 
   it.each([
     [3_000_000, 'opened'],
-    [1_500_000, 'cannot be repaired now, and the next start tries again (the disk has too little room'],
+    [1_500_000, 'then start the node to try again (the disk has too little room'],
   ])('needs room only for the wrong rows: with %i bytes free', async (freeBytes, outcome) => {
     const disk = join(directory, 'disk');
     await mkdir(disk, { recursive: true });

@@ -23,7 +23,8 @@ it('nodes call the heartbeat, say if they cannot, and keep its URL to themselves
   const clients = cluster.nodes.map((node) => cluster.client(node));
   const problems = async () =>
     (await Promise.all(clients.map((client) => client.health()))).flatMap((one) => one.problems);
-  const problem = 'it cannot reach alerts.heartbeat of the cluster file: the response has the status 500';
+  const problem =
+    'it cannot reach alerts.heartbeat of the cluster file: the alert receiver responded with HTTP status 500; check its URL and credentials';
   await eventually(async () => (await problems()).includes(problem), { what: 'the problem' });
   const shown = await Promise.all(
     cluster.nodes.flatMap((node) =>

@@ -54,7 +54,7 @@ describe('one node', () => {
       const second = other.spawn('us-1');
       expect((await second.ended).code).toBeGreaterThan(0);
       expect(second.stderr).toEqual([
-        `meridian: the store at ${other.storeDirectory('us-1')} is in use by another process`,
+        `meridian: the store at ${other.storeDirectory('us-1')} is in use by another process: stop that process, or use another directory`,
       ]);
       expect(second.stdout).toEqual([]);
     } finally {

@@ -172,7 +172,7 @@ export function itRunsOnOlderNodes(executableOfPackage: () => string): void {
 
     it('gives up a call that gets no response, also if garbage is collected meanwhile', async () => {
       const printed = await printedOn(OLDER_NODES, UNANSWERED_CALL, 'alerts/call-receiver.ts');
-      expect(printed).toEqual(OLDER_NODES.map(() => 'no response in time\n'));
+      expect(printed).toEqual(OLDER_NODES.map(() => 'the alert receiver did not respond in time\n'));
     });
   });
 }

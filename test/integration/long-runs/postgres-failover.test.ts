@@ -158,7 +158,7 @@ describe('a URL with several hosts', () => {
   it('says why each host is unusable', async () => {
     await first.query('ALTER ROLE app SET default_transaction_read_only = on');
     await expect(open([first, second], '?target_session_attrs=read-write', { openMs: 0 })).rejects.toThrow(
-      `${first.port}: the server is read-only; 127.0.0.1:${second.port}: the server is a standby`,
+      `${first.port}: the server is read-only, but the store needs a writable primary; 127.0.0.1:${second.port}: the server is a standby`,
     );
   });
 });

@@ -616,7 +616,7 @@ describe('opening', () => {
     const eu = { storeName: 'eu-1' as StoreName };
     await expect(direct(eu)).rejects.toMatchObject({
       problem: 'OTHER_STORE',
-      message: expect.stringMatching(/us-1, not to eu-1$/),
+      message: expect.stringMatching(/us-1, not to eu-1: /),
     });
     const beside = await direct({ ...eu, settings: server.settings(name, { schema: 'beside' }) });
     expect(beside.isNew).toBe(true);

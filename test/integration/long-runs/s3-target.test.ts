@@ -75,7 +75,7 @@ describe('a bucket for backups', () => {
     // Nothing listens on its port now.
     await expect(target.read('a')).rejects.toMatchObject({
       problem: 'UNREACHABLE',
-      message: `Cannot reach s3://backups/damaged/ at ${endpoint} (ECONNREFUSED).`,
+      message: `Cannot reach s3://backups/damaged/ at ${endpoint} (ECONNREFUSED). Check the endpoint and the network.`,
     });
   });
 });

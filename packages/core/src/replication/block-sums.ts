@@ -76,7 +76,8 @@ function decodeSums(encoded: Uint8Array): { readonly blockBytes: number; readonl
   const reader = new ByteReader(encoded);
   const blockBytes = reader.varint();
   const length = Math.floor((encoded.length - reader.at) / SUM_BYTES);
-  if (blockBytes < Math.max(BLOCK_BYTES_MIN, length)) throw new MalformedBytes('the blocks are too short');
+  if (blockBytes < Math.max(BLOCK_BYTES_MIN, length))
+    throw new MalformedBytes('the checksums for a delta transfer have too small a block size');
   const view = new DataView(encoded.buffer, encoded.byteOffset + reader.at);
   return { blockBytes, sums: Array.from({ length }, (_none, block) => view.getInt32(SUM_BYTES * block)) };
 }

@@ -140,7 +140,7 @@ export class GroupCommit implements UpdateQueue {
     return new Promise<Result>((resolve, reject) => {
       if (this.#isHalted) return;
       if (this.#isClosed) {
-        reject(new StoreFailedError('the store is closed'));
+        reject(new StoreFailedError('the store is closed, because the node is stopping; retry at another node'));
         return;
       }
       const request: Request = {

@@ -12,7 +12,7 @@ export function checkKey(key: string): string {
   if (key === '.' || key === '..')
     throw new MeridianError(
       'INVALID_KEY',
-      `"${key}" cannot be a key, because clients remove it from paths. Use another key.`,
+      `"${key}" cannot be a key, because HTTP clients remove it from URL paths. Use another key.`,
     );
   if (key.startsWith(IDEMPOTENCY_RECORD_PREFIX))
     throw new MeridianError(
@@ -20,7 +20,10 @@ export function checkKey(key: string): string {
       'Keys with this prefix are reserved for the idempotency records of transactions. Use another key.',
     );
   if (!key.isWellFormed())
-    throw new MeridianError('INVALID_KEY', 'The key has half a surrogate pair, which UTF-8 cannot encode.');
+    throw new MeridianError(
+      'INVALID_KEY',
+      'The key has half a surrogate pair, which UTF-8 cannot encode. Use a key that is valid Unicode.',
+    );
   // A UTF-16 unit takes at most three bytes of UTF-8, so a short key need not be measured.
   const bytes = key.length * 3 <= KEY_BYTES_MAX ? 0 : Buffer.byteLength(key, 'utf8');
   if (bytes > KEY_BYTES_MAX) {

@@ -74,7 +74,9 @@ describe('a node tells its operator', () => {
     const machine = open(clusterWith({ alerts: { webhook } }));
     expect(await machine.sendTestAlert()).toBeUndefined();
     expect(messages).toMatchObject([{ status: 'firing' }, { status: 'resolved' }]);
-    expect(await machine.sendTestAlert()).toBe('the response has the status 500');
+    expect(await machine.sendTestAlert()).toBe(
+      'the alert receiver responded with HTTP status 500; check its URL and credentials',
+    );
     expect(await open().sendTestAlert()).toBe('the cluster file has no alerts.webhook');
   });
 });

@@ -22,7 +22,8 @@ export function readFieldPatch(
     if (depth > JSON_DEPTH_MAX) throw new JsonError(`is nested more than ${JSON_DEPTH_MAX} levels deep`);
     const patch = new Map<QuotedName, FieldPatch | Uint8Array | null>();
     readObject(scanner, () => {
-      if (++fields > fieldsMax) throw new RangeError('a patch has too many fields');
+      if (++fields > fieldsMax)
+        throw new RangeError(`the JSON patch has more than ${fieldsMax} fields; split it into smaller patches`);
       const name = readQuotedName(scanner);
       const member = scanner.peek() === BRACE_OPEN ? readPatch(depth + 1) : readValue(scanner);
       patch.set(name, member instanceof Uint8Array && removesField(member, removeWith) ? null : member);

@@ -33,14 +33,14 @@ export function checkChanges(table: CrdtTable, vector: VersionVector): void {
     const hasObjectStamp = objectStamps.some(({ type }) => change.path.startsWith(rootOf(type)));
     return hasObjectStamp && (change.kind === 'count' || (change.kind === 'field' && isFieldValue(change.value)));
   };
-  if (!changes.every(isValid)) throw new MalformedBytes('a change is out of order or invalid');
+  if (!changes.every(isValid)) throw new MalformedBytes('a CRDT entry of a record is out of order or invalid');
   // The encoding must be canonical: encoding the changes again must give the same pages.
   const { pages } = CrdtTable.of([changes]);
   if (
     pages.length !== table.pages.length ||
     !pages.every(({ bytes }, at) => sameBytes(bytes, table.pages[at]?.bytes ?? bytes))
   )
-    throw new MalformedBytes('the changes are not in their canonical encoding');
+    throw new MalformedBytes("a record's CRDT entries are not in their canonical encoding");
 }
 
 /** A field holds a removal (`null`) or trimmed JSON. The only object allowed is `{}`: members are separate changes. */

@@ -146,7 +146,7 @@ function decodePage(bytes: Uint8Array): readonly CrdtEntry[] {
     }
     changes.push(readChange(reader, flags, path, incarnation, stores));
   }
-  if (changes.length === 0 || !reader.isAtEnd) throw new MalformedBytes('a page of changes has the wrong length');
+  if (changes.length === 0 || !reader.isAtEnd) throw new MalformedBytes('a page of CRDT entries has the wrong length');
   return changes;
 }
 
@@ -349,7 +349,7 @@ function readChange(
       };
     default: {
       const type = OBJECT_TYPES[reader.uint8()];
-      if (!kind || !type) throw new MalformedBytes('a change has an unknown kind or type');
+      if (!kind || !type) throw new MalformedBytes('a CRDT entry has an unknown kind or data type');
       return { kind, path, dot, timeMs, incarnation, type, endMs, session };
     }
   }
@@ -363,7 +363,8 @@ function writeDot({ store, sequence }: Dot, stores: readonly StoreId[]): void {
 function readDot(reader: ByteReader, stores: readonly StoreId[]): Dot {
   const store = stores[reader.varint()];
   const sequence = reader.varint() as Sequence;
-  if (store === undefined || sequence === 0) throw new MalformedBytes('a change names an unknown store or no write');
+  if (store === undefined || sequence === 0)
+    throw new MalformedBytes('a CRDT entry has an unknown store or the sequence number 0');
   return { store, sequence };
 }
 

@@ -133,7 +133,9 @@ class EntryCollector {
           (isCount && !INTEGER.test(value)) ||
           isCorrupt(write)
         )
-          throw new TypeError('a field is corrupt');
+          throw new TypeError(
+            'a JSON field that an earlier release stored is corrupt; overwrite the key, or restore it from a backup',
+          );
         const entryCount = this.#recordEntry(name, { value, isCount, write, keptBy: 0, lastIn: 0 });
         if (pace.isDue(name.length + ENTRY_LENGTH * entryCount)) yield;
       }
@@ -176,7 +178,9 @@ function isCorrupt(write: LegacyFieldWrite | undefined): boolean {
 }
 
 function tooManyEntriesError(): RangeError {
-  return new RangeError('the fields have too many entries');
+  return new RangeError(
+    `the JSON value needs more than ${FIELD_ENTRIES_MAX} CRDT entries for its fields; split it across several keys`,
+  );
 }
 
 /**

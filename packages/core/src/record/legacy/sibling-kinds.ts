@@ -57,7 +57,7 @@ const writer = new ByteWriter();
 export function subtotalIn({ body }: Sibling): Subtotal {
   const reader = readerOf(body);
   const subtotal = { start: reader.varint() as Sequence, total: readAmount(reader) };
-  if (!reader.isAtEnd) throw new MalformedBytes('an encoded counter part has unexpected trailing bytes');
+  if (!reader.isAtEnd) throw new MalformedBytes('a per-store subtotal of a counter has unexpected trailing bytes');
   return subtotal;
 }
 
@@ -81,7 +81,8 @@ export function overwriteIn({ body }: Sibling): Overwrite {
   const marks = readTotals(reader);
   const form = reader.uint8();
   if (form === NO_VALUE && reader.isAtEnd) return { marks, body: null, contentType: '' };
-  if (form !== TYPED_VALUE && form !== COMPRESSED_VALUE) throw new MalformedBytes('a value with marks is corrupt');
+  if (form !== TYPED_VALUE && form !== COMPRESSED_VALUE)
+    throw new MalformedBytes('a value that overwrote a counter has an unknown format');
   const contentType = form === COMPRESSED_VALUE ? COMPRESSED : reader.shortText();
   return { marks, body: (body as Uint8Array).subarray(reader.at), contentType };
 }
@@ -120,6 +121,6 @@ export function checkKind(sibling: Sibling): void {
 }
 
 function readerOf(body: Uint8Array | null): ByteReader {
-  if (body === null) throw new MalformedBytes('a tombstone has a type');
+  if (body === null) throw new MalformedBytes('a tombstone has a content type, which only a value may have');
   return new ByteReader(body);
 }

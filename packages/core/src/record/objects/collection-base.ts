@@ -132,7 +132,8 @@ function readEntries(json: Uint8Array, readEntry: (scanner: JsonScanner) => void
   const scanner = new JsonScanner(json);
   let count = 0;
   readObject(scanner, () => {
-    if (++count > FIELD_ENTRIES_MAX) throw new RangeError('a collection has too many entries');
+    if (++count > FIELD_ENTRIES_MAX)
+      throw new RangeError(`the collection has more than ${FIELD_ENTRIES_MAX} entries; split it across several keys`);
     readEntry(scanner);
   });
   scanner.end();

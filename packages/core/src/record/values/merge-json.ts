@@ -97,7 +97,8 @@ function readPatch(scanner: JsonScanner, isMerge: boolean, isRemovalMember: IsRe
     if (scanner.takeIf(BRACE_CLOSE)) return table;
     do {
       const at = fields++;
-      if (isMerge && fields > PATCH_FIELDS_MAX) throw new RangeError('a patch has too many fields');
+      if (isMerge && fields > PATCH_FIELDS_MAX)
+        throw new RangeError(`the JSON patch has more than ${PATCH_FIELDS_MAX} fields; split it into smaller patches`);
       scanner.peek();
       const nameFrom = scanner.at;
       const name = readName(scanner);
@@ -207,6 +208,7 @@ class MergeBuilder {
   }
 
   #ensureSize(bytes: number): void {
-    if (bytes > this.#bytesMax) throw new RangeError('a text is too large to be merged');
+    if (bytes > this.#bytesMax)
+      throw new RangeError(`the patched JSON value would exceed ${this.#bytesMax} bytes; split it across several keys`);
   }
 }

@@ -94,7 +94,7 @@ export function encodeRanges(ranges: readonly RangeDigest[]): Uint8Array {
 
 /** @throws MalformedBytes */
 export function decodeRanges(bytes: Uint8Array): readonly RangeDigest[] {
-  if (bytes.length % RANGE_BYTES !== 0) throw new MalformedBytes('a digest is cut off');
+  if (bytes.length % RANGE_BYTES !== 0) throw new MalformedBytes('the hash of a key range is truncated');
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   return Array.from({ length: bytes.length / RANGE_BYTES }, (_none, at) => ({
     end: view.getBigUint64(at * RANGE_BYTES),

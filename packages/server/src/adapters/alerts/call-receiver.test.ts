@@ -62,9 +62,9 @@ it('takes a percent sign in a password that begins no escape for itself', async 
 });
 
 it.each([
-  [404, 'the response has the status 404'],
+  [404, 'the alert receiver responded with HTTP status 404; check its URL and credentials'],
   // `fetch` would follow it with a GET, which has no message.
-  [301, 'the response has the status 301'],
+  [301, 'the alert receiver responded with HTTP status 301; check its URL and credentials'],
 ])('fails if the response has the status %i', async (status, expected) => {
   const host = await listen((_request, response) => void response.writeHead(status, { location: '/' }).end());
   expect(await failureOf(receiverAt(`http://${host}/secret`)(never, {}))).toBe(expected);
@@ -72,7 +72,9 @@ it.each([
 
 it('names neither the URL nor the host if there is no response', async () => {
   const host = await listen(() => {});
-  expect(await failureOf(receiverAt(`http://${host}/secret`, 50)(never, {}))).toBe('no response in time');
+  expect(await failureOf(receiverAt(`http://${host}/secret`, 50)(never, {}))).toBe(
+    'the alert receiver did not respond in time',
+  );
   stop();
   expect(await failureOf(receiverAt(`http://${host}/secret`)(never, {}))).toBe('ECONNREFUSED');
 });
@@ -80,5 +82,7 @@ it('names neither the URL nor the host if there is no response', async () => {
 it('ends when the node stops', async () => {
   const stopping = new AbortController();
   const host = await listen(() => stopping.abort());
-  expect(await failureOf(receiverAt(`http://${host}/`)(stopping.signal, {}))).toBe('it cannot be reached');
+  expect(await failureOf(receiverAt(`http://${host}/`)(stopping.signal, {}))).toBe(
+    'the alert receiver cannot be reached',
+  );
 });

@@ -15,7 +15,8 @@ export function receiverAt(url: string, responseMsMax = RESPONSE_MS_MAX): CallRe
       redirect: 'manual',
     };
     const status = await withTimeout(responseMsMax, stop, (signal) => statusOf(href, { ...request, signal }));
-    if (status < 200 || status > 299) throw new Error(`the response has the status ${status}`);
+    if (status < 200 || status > 299)
+      throw new Error(`the alert receiver responded with HTTP status ${status}; check its URL and credentials`);
   };
 }
 
@@ -32,7 +33,10 @@ async function statusOf(url: string, request: RequestInit): Promise<number> {
   } catch (error) {
     // Report only a fixed text or an error code. Messages from `fetch` can contain the URL, which may be a secret.
     const { name, cause } = error as Error & { readonly cause?: { readonly code?: string } };
-    const reason = name === 'TimeoutError' ? 'no response in time' : (cause?.code ?? 'it cannot be reached');
+    const reason =
+      name === 'TimeoutError'
+        ? 'the alert receiver did not respond in time'
+        : (cause?.code ?? 'the alert receiver cannot be reached');
     throw new Error(reason, { cause: undefined });
   }
 }

@@ -99,14 +99,18 @@ export function decryptAge(bytes: Uint8Array, { header, fileKey }: AgeHeader): U
     decipher.setAuthTag(chunk.subarray(-TAG_BYTES));
     chunks.push(decipher.update(chunk.subarray(0, -TAG_BYTES)), decipher.final());
   }
-  if (count === 0) throw new Error('the file ends too early');
+  if (count === 0)
+    throw new Error('the encrypted backup object is truncated; check the backup with "meridian backup verify"');
   return Buffer.concat(chunks);
 }
 
 function headerOf(file: Uint8Array): Uint8Array {
   const text = Buffer.from(file.buffer, file.byteOffset, Math.min(file.length, HEADER_BYTES_MAX)).toString('latin1');
   const end = MAC_LINE.exec(text);
-  if (!end) throw new Error('the file has no header');
+  if (!end)
+    throw new Error(
+      'the encrypted backup object has no valid encryption header; check the backup with "meridian backup verify"',
+    );
   return file.subarray(0, end.index + end[0].length);
 }
 

@@ -25,7 +25,8 @@ it('reads the environment', async () => {
   });
   await expect(awsCredentials({}, {})()).rejects.toMatchObject({
     problem: 'INVALID',
-    message: 'The environment (AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY) has no usable access key and secret key.',
+    message:
+      'The environment (AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY) has no usable access key and secret key. Provide both for the backup bucket, without spaces or line breaks.',
   });
 });
 
@@ -43,10 +44,10 @@ it('reads a profile of a file, again for each request', async () => {
   expect(await awsCredentials({ credentialsFile, profile: 'other' }, {})()).toEqual(other);
   for (const profile of ['half', 'missing'])
     await expect(awsCredentials({ credentialsFile, profile }, {})()).rejects.toMatchObject({
-      message: `The profile ${profile} of the credentials file ${credentialsFile} has no usable access key and secret key.`,
+      message: `The profile ${profile} of the credentials file ${credentialsFile} has no usable access key and secret key. Provide both for the backup bucket, without spaces or line breaks.`,
     });
   await expect(awsCredentials({ credentialsFile: join(directory, 'none') }, {})()).rejects.toMatchObject({
-    message: `Cannot read the credentials file ${join(directory, 'none')} (ENOENT).`,
+    message: `Cannot read the credentials file ${join(directory, 'none')} (ENOENT). Check its path and permissions.`,
   });
 });
 
@@ -91,12 +92,12 @@ it('runs the command again before its credentials expire', { tags: 'ci' }, async
 
 it('never shows what a failed command printed', { tags: 'ci' }, async () => {
   const messages = [
-    ['fail', 'The credentialsCommand of the backup target failed (code 3).'],
+    ['fail', 'The credentialsCommand of the backup target failed (code 3). Run that command by hand to see its error.'],
     [SECRET, 'The credentialsCommand of the backup target did not print JSON with "Version": 1.'],
     [{ ...response, Version: 2 }, 'The credentialsCommand of the backup target did not print JSON with "Version": 1.'],
     [
       { ...response, SecretAccessKey: `${SECRET}\n` },
-      'The credentialsCommand of the backup target has no usable access key and secret key.',
+      'The credentialsCommand of the backup target has no usable access key and secret key. Provide both for the backup bucket, without spaces or line breaks.',
     ],
   ] as const;
   for (const [printed, message] of messages) {
@@ -109,7 +110,7 @@ it('never shows what a failed command printed', { tags: 'ci' }, async () => {
     ['', 'ERR_INVALID_ARG_VALUE'],
   ] as const)
     await expect(awsCredentials({ credentialsCommand }, {})()).rejects.toMatchObject({
-      message: `The credentialsCommand of the backup target failed (code ${code}).`,
+      message: `The credentialsCommand of the backup target failed (code ${code}). Run that command by hand to see its error.`,
     });
 });
 

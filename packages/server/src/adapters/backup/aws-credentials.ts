@@ -70,7 +70,10 @@ function fromLibrary(): () => Promise<AwsCredentials> {
     const found = await (await provider)().catch(({ name }: Error) => {
       // The error's message may quote a response, which may contain a secret.
       const places = 'the environment, the profile AWS_PROFILE in ~/.aws, and the roles of EKS, ECS and EC2';
-      throw new BackupTargetError('DENIED', `The AWS SDK found no credentials (${name}). It searches ${places}.`);
+      throw new BackupTargetError(
+        'DENIED',
+        `The AWS SDK found no credentials (${name}). It searches ${places}. Provide the credentials for the backup bucket in one of these.`,
+      );
     });
     if (found.expiration) cachedUntilMs = Number.POSITIVE_INFINITY;
     return validCredentials('The AWS SDK', found.accessKeyId, found.secretAccessKey, found.sessionToken);
@@ -79,7 +82,10 @@ function fromLibrary(): () => Promise<AwsCredentials> {
 
 async function fromFile(path: string, profile: string): Promise<AwsCredentials> {
   const text = await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
-    throw new BackupTargetError('INVALID', `Cannot read the credentials file ${path} (${error.code}).`);
+    throw new BackupTargetError(
+      'INVALID',
+      `Cannot read the credentials file ${path} (${error.code}). Check its path and permissions.`,
+    );
   });
   const values = new Map<string, string>();
   let section: string | undefined;
@@ -139,7 +145,10 @@ async function outputOf(program: string, args: readonly string[]): Promise<strin
     // Only the error code is shown, because the rest of the error contains the output and the arguments, which may be secret.
     const { killed, code } = error as ExecFileException;
     const reason = killed ? `timed out after ${COMMAND_MS_MAX / 1_000} seconds` : `code ${code}`;
-    throw new BackupTargetError('INVALID', `The credentialsCommand of the backup target failed (${reason}).`);
+    throw new BackupTargetError(
+      'INVALID',
+      `The credentialsCommand of the backup target failed (${reason}). Run that command by hand to see its error.`,
+    );
   }
 }
 
@@ -151,6 +160,9 @@ function parseJsonObject(json: string): Readonly<Record<string, unknown>> {
 function validCredentials(source: string, id: unknown, secret: unknown, token: unknown): AwsCredentials {
   const isUsable = (value: unknown): value is string => typeof value === 'string' && /^[\x21-\x7e]+$/.test(value);
   if (!isUsable(id) || !isUsable(secret) || !(token === undefined || token === '' || isUsable(token)))
-    throw new BackupTargetError('INVALID', `${source} has no usable access key and secret key.`);
+    throw new BackupTargetError(
+      'INVALID',
+      `${source} has no usable access key and secret key. Provide both for the backup bucket, without spaces or line breaks.`,
+    );
   return { accessKeyId: id, secretAccessKey: secret, ...(token ? { sessionToken: token } : {}) };
 }

@@ -67,7 +67,11 @@ export class CodedBackup implements Backup {
 
   async decode(name: string, stored: Uint8Array): Promise<Uint8Array> {
     const content = decompressObject(isAge(stored) ? await this.#decrypt(name, stored) : stored);
-    if (!content) throw new BackupTargetError('DAMAGED', `The backup is damaged: ${name} cannot be read.`);
+    if (!content)
+      throw new BackupTargetError(
+        'DAMAGED',
+        `The backup is damaged: ${name} cannot be read. Run "meridian backup verify" to list the corrupt objects and request a new full backup.`,
+      );
     return content;
   }
 
@@ -86,8 +90,16 @@ export class CodedBackup implements Backup {
     } catch (cause) {
       const isOtherKey = /identit/i.test((cause as Error).message);
       throw isOtherKey
-        ? new BackupTargetError('LOCKED', `The backup object ${name} was encrypted for another key.`, { cause })
-        : new BackupTargetError('DAMAGED', `The backup is damaged: ${name} cannot be decrypted.`, { cause });
+        ? new BackupTargetError(
+            'LOCKED',
+            `The backup object ${name} was encrypted for another key. Pass the matching private key with --key-file, which can be repeated.`,
+            { cause },
+          )
+        : new BackupTargetError(
+            'DAMAGED',
+            `The backup is damaged: ${name} cannot be decrypted. Run "meridian backup verify" to list the corrupt objects and request a new full backup.`,
+            { cause },
+          );
     }
   }
 }

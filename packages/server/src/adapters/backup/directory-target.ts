@@ -61,7 +61,11 @@ export async function openDirectoryTarget(root: string, mustExist = false): Prom
   try {
     await run(() => readdir(root)).catch(async (error: NodeJS.ErrnoException) => {
       if (error.code !== 'ENOENT') throw error;
-      if (mustExist) throw new BackupTargetError('NOT_FOUND', `There is no directory ${root}.`);
+      if (mustExist)
+        throw new BackupTargetError(
+          'NOT_FOUND',
+          `There is no directory ${root}. Check the path of the backup, and that its disk is mounted.`,
+        );
       // Another node may create it at the same time.
       await mkdir(root, 0o700).catch(ignoreCode('EEXIST'));
       await syncDirectories(root, root);
@@ -112,7 +116,10 @@ class DirectoryTarget implements BackupTarget {
       const bytes = await readFile(path).catch(ignoreCode('ENOENT'));
       if (bytes) return bytes;
       await access(this.#root);
-      throw new BackupTargetError('NOT_FOUND', `The backup directory ${this.#root} has no object ${name}.`);
+      throw new BackupTargetError(
+        'NOT_FOUND',
+        `The backup directory ${this.#root} has no object ${name}. It may have just been pruned: try again, or run "meridian backup verify".`,
+      );
     });
   }
 

@@ -40,7 +40,10 @@ function decompressInJavaScript(frame: Uint8Array): Uint8Array | undefined {
   let bytes = 0;
   const reader = new Decompress((part) => {
     bytes += part.length;
-    if (bytes > OBJECT_BYTES_MAX) throw new RangeError('the object is too large');
+    if (bytes > OBJECT_BYTES_MAX)
+      throw new RangeError(
+        `the backup object decompresses to more than ${OBJECT_BYTES_MAX} bytes, so it is corrupt; run "meridian backup verify"`,
+      );
     parts.push(part.slice());
   });
   try {

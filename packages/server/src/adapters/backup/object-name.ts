@@ -11,5 +11,8 @@ export const isObjectName = (name: string): boolean => OBJECT_NAME.test(name);
 /** @throws BackupTargetError INVALID, including for names that would escape the target */
 export function checkObjectName(name: string): void {
   if (!isObjectName(name))
-    throw new BackupTargetError('INVALID', `${JSON.stringify(name)} is not a valid name for a backup object.`);
+    throw new BackupTargetError(
+      'INVALID',
+      `${JSON.stringify(name)} is not a valid name for a backup object. Use letters, digits, "_", "-" and ".", in parts that are separated by "/" and do not begin with ".".`,
+    );
 }

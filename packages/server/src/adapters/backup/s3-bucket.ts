@@ -125,7 +125,7 @@ export class S3Bucket {
       }
       return { status: response!.statusCode!, headers: response!.headers, bytes: Buffer.concat(pieces) };
     } catch (error) {
-      throw hasTimedOut ? new Error('no response in time') : error;
+      throw hasTimedOut ? new Error('the S3 server did not respond in time') : error;
     } finally {
       clearTimeout(timer);
       if (!request.writableFinished) request.destroy();
@@ -135,7 +135,11 @@ export class S3Bucket {
   #failure({ name }: S3Request, outcome: S3Response | Error): BackupTargetError {
     if (outcome instanceof Error) {
       const reason = (outcome as NodeJS.ErrnoException).code ?? outcome.message;
-      return new BackupTargetError('UNREACHABLE', `Cannot reach ${this.#label} (${reason}).`, { cause: outcome });
+      return new BackupTargetError(
+        'UNREACHABLE',
+        `Cannot reach ${this.#label} (${reason}). Check the endpoint and the network.`,
+        { cause: outcome },
+      );
     }
     const [problem, text] = classifyErrorResponse(outcome, name);
     const statusAndCode = `${outcome.status} ${errorCode(outcome)}`.trim();

@@ -65,8 +65,8 @@ it('gives up after five tries, also with a server that is silent or stalls durin
   });
   const expected = {
     slow: 'keeps responding with an error (503 SlowDown).',
-    silent: '(no response in time).',
-    stopping: '(no response in time).',
+    silent: '(the S3 server did not respond in time).',
+    stopping: '(the S3 server did not respond in time).',
   };
   const withShortTimeout = connect({ responseMsMax: 100 });
   await Promise.all(

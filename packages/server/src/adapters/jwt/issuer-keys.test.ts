@@ -105,7 +105,7 @@ describe('the keys of an issuer', () => {
   });
 
   it.each([
-    ['not JSON', '<html>', 'the key set is not valid JSON'],
+    ['not JSON', '<html>', 'key set is not valid JSON'],
     ['no key set', '{"error":"x"}', 'JSON Web Key Set malformed'],
   ])('stay in use if the response is %s', async (_what, text, reason) => {
     const { server, find, passes, log } = open(async () => textOf(first));

@@ -165,6 +165,6 @@ function parse(text: string): Parameters<typeof createLocalJWKSet>[0] {
   try {
     return JSON.parse(text);
   } catch {
-    throw new Error('the key set is not valid JSON');
+    throw new Error("the JWT issuer's key set is not valid JSON; check its URL or file in the cluster file");
   }
 }

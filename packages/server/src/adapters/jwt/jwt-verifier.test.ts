@@ -222,7 +222,7 @@ describe('the server with the keys', () => {
     failing.failing = status;
     const { verifier, log } = open(ruleWith({ url: await failing.listen() }));
     expect(await verifier.verify(await sign(key), Date.now())).toEqual(UNCHECKED);
-    expect(log.warnings()).toEqual([expect.stringContaining(`the response has the status ${status}`)]);
+    expect(log.warnings()).toEqual([expect.stringContaining(`responded with HTTP status ${status}`)]);
     await failing.close();
   });
 });

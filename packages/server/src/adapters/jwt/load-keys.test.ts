@@ -16,7 +16,7 @@ describe('the download of keys', () => {
     const loading = loadFrom(({ url }, response) =>
       response.writeHead(url === '/keys' ? 302 : 200, { location: '/upload' }).end('{"keys":[]}'),
     );
-    await expect(loading).rejects.toThrow('the response has the status 302');
+    await expect(loading).rejects.toThrow('responded with HTTP status 302');
   });
 
   it('takes 1 MiB at most', async () => {

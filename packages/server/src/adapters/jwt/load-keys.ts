@@ -26,7 +26,9 @@ async function download(url: string, signal: AbortSignal): Promise<string> {
     });
     if (response.status !== 200) {
       await response.body?.cancel();
-      throw new Error(`the response has the status ${response.status}`);
+      throw new Error(
+        `the JWT issuer's key set URL responded with HTTP status ${response.status}; check that URL in the cluster file`,
+      );
     }
     return await readLimitedText(response);
   } catch (error) {
@@ -41,7 +43,10 @@ async function readLimitedText({ body }: Response): Promise<string> {
   let text = '';
   for await (const part of body ?? []) {
     text += decoder.decode(part, { stream: true });
-    if (text.length > KEY_SET_BYTES_MAX) throw new Error('the response is too long for a key set');
+    if (text.length > KEY_SET_BYTES_MAX)
+      throw new Error(
+        "the JWT issuer's response is too long for a key set (over 1 MiB); check the key set URL in the cluster file",
+      );
   }
   return text;
 }
@@ -50,8 +55,11 @@ async function read(path: string): Promise<string> {
   try {
     return await readFile(path, 'utf8');
   } catch (error) {
-    throw new Error(`the issuer's key set file cannot be read (${(error as NodeJS.ErrnoException).code})`, {
-      cause: error,
-    });
+    throw new Error(
+      `the issuer's key set file cannot be read (${(error as NodeJS.ErrnoException).code}); check its path and permissions`,
+      {
+        cause: error,
+      },
+    );
   }
 }

@@ -590,7 +590,7 @@ describe('an embedded store', () => {
     vi.spyOn(Batch.prototype, 'write').mockRejectedValueOnce(new Error('Input/output error'));
     await expect(open()).rejects.toMatchObject({
       problem: 'NOT_WRITABLE',
-      message: `failed to create a new store in the directory ${path} (Input/output error)`,
+      message: `failed to create a new store in the directory ${path}; check its permissions and free space (Input/output error)`,
     });
     const store = await open();
     expect(store.isNew).toBe(true);

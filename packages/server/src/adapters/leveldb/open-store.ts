@@ -95,7 +95,7 @@ export async function openEmbeddedStore(options: EmbeddedStoreOptions): Promise<
   if (freeBytes < OPEN_BYTES_MIN) {
     throw new StoreOpenError(
       'NO_SPACE',
-      `the disk of ${path} has ${freeBytes} bytes free: too few to open a store on it`,
+      `the disk of ${path} has ${freeBytes} bytes free: too few to open a store on it; free some space, and start the node again`,
     );
   }
   const directory = await PinnedDirectory.open(path, options.onReplaced);
@@ -317,7 +317,10 @@ async function openRepaired(
   } catch (error) {
     await database?.close();
     if (error instanceof CorruptStoreError) throw error;
-    throw toOpenError(`the store at ${path} cannot be repaired now, and the next start tries again`, error);
+    throw toOpenError(
+      `the store at ${path} cannot be repaired now; check the disk and its free space, then start the node to try again`,
+      error,
+    );
   }
 }
 
@@ -329,7 +332,7 @@ function ensureConfiguredStore(id: StoreId | undefined, { path, storeName }: Ope
   if (id === undefined || storeNameOf(id) === storeName) return;
   throw new StoreOpenError(
     'OTHER_STORE',
-    `the data at ${path} belongs to the store ${storeNameOf(id)}, not to ${storeName}`,
+    `the data at ${path} belongs to the store ${storeNameOf(id)}, not to ${storeName}: correct the store's path, or start the node that owns this data`,
   );
 }
 
@@ -420,7 +423,11 @@ async function openDatabase(
     };
   } catch (error) {
     if (error instanceof CorruptStoreError) throw error;
-    throw new StoreOpenError('UNREADABLE', `the store at ${directory} cannot be opened: ${messageOf(error)}`, error);
+    throw new StoreOpenError(
+      'UNREADABLE',
+      `the store at ${directory} cannot be opened: ${messageOf(error)}; check the disk and the directory's permissions`,
+      error,
+    );
   }
 }
 
@@ -452,8 +459,11 @@ async function readState(database: Database, path: string): Promise<StoredMetada
   } catch (error) {
     const [problem, why] =
       error instanceof UnknownFormat
-        ? (['UNKNOWN_FORMAT', `was written by another version (${error.message})`] as const)
-        : (['UNREADABLE', `cannot be read: ${messageOf(error)}`] as const);
+        ? ([
+            'UNKNOWN_FORMAT',
+            `was written by another version (${error.message}): run the Meridian release that wrote it, or a newer one`,
+          ] as const)
+        : (['UNREADABLE', `cannot be read: ${messageOf(error)}; check the disk`] as const);
     throw new StoreOpenError(problem, `the store at ${path} ${why}`, error);
   }
 }
@@ -511,8 +521,8 @@ async function createOrMigrate(
     await log.close();
     throw toOpenError(
       lmdbStore
-        ? `the store at ${path} cannot be migrated from LMDB to LevelDB`
-        : `failed to create a new store in the directory ${path}`,
+        ? `the store at ${path} cannot be migrated from LMDB to LevelDB; check the disk and its free space, then start the node to try again`
+        : `failed to create a new store in the directory ${path}; check its permissions and free space`,
       error,
     );
   }

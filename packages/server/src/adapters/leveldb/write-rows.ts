@@ -145,6 +145,6 @@ export class NoRoomForRows extends Error {
   readonly code = 'ENOSPC';
 
   constructor(bytes: number) {
-    super(`the disk has too little room for the next ${bytes} bytes`);
+    super(`the disk has too little room for the next ${bytes} bytes of the store's data; free some space`);
   }
 }

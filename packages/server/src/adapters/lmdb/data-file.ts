@@ -50,7 +50,11 @@ async function checkAccess(path: string, name: string): Promise<void> {
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'ENOENT') return;
-    throw new StoreOpenError('NOT_WRITABLE', `${join(path, name)} cannot be read and written (${code})`, error);
+    throw new StoreOpenError(
+      'NOT_WRITABLE',
+      `${join(path, name)} cannot be read and written (${code}): check its owner and permissions`,
+      error,
+    );
   }
 }
 
@@ -76,5 +80,8 @@ async function readMeta(handle: Readable, at: number): Promise<Meta | undefined>
 }
 
 function unreadable(path: string, why: string): StoreOpenError {
-  return new StoreOpenError('UNREADABLE', `the store at ${path} cannot be opened: ${why}`);
+  return new StoreOpenError(
+    'UNREADABLE',
+    `the store at ${path} cannot be opened: ${why}. The file is corrupt: follow the runbook "A lost disk"`,
+  );
 }

@@ -209,11 +209,11 @@ function readHead(root: Root, path: string): Head | undefined {
   if (head.format === FORMAT_MIGRATED)
     throw new StoreOpenError(
       'UNREADABLE',
-      `the store at ${path} cannot be opened: its leveldb directory is missing or empty`,
+      `the store at ${path} cannot be opened: its leveldb directory is missing or empty; put it back, or follow the runbook "A lost disk"`,
     );
   throw new StoreOpenError(
     'UNKNOWN_FORMAT',
-    `the store at ${path} was written by another version (format ${head.format})`,
+    `the store at ${path} was written by another version (format ${head.format}): run the Meridian release that wrote it, or a newer one`,
   );
 }
 

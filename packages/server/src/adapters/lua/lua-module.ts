@@ -117,7 +117,9 @@ export class LuaModule {
   /** Creates a new Lua state. */
   start(): void {
     if (this.#exports.init() !== 0)
-      throw new Error('The Lua interpreter failed to initialize, so the script was not run.');
+      throw new Error(
+        'The Lua interpreter failed to initialize, so the script was not run. Try again, and report this as a bug if it persists.',
+      );
   }
 
   /** Takes a snapshot of all state of Lua and of the C runtime. */
@@ -158,7 +160,9 @@ export class LuaModule {
     if (tag === TAGS.nothing) return [];
     if (tag === TAGS.text) return this.#readText(at + 1);
     if (tag === TAGS.list) return this.#readTexts(at + 1, 1);
-    throw new Error(`Internal error in the Lua interpreter, not in the script: ${this.#readText(at + 1)}`);
+    throw new Error(
+      `Internal error in the Lua interpreter, not in the script: ${this.#readText(at + 1)}. Please report this bug.`,
+    );
   }
 
   /** Reads a count, and then that many length-prefixed strings. `gap` bytes are skipped in front of each length. */
@@ -206,7 +210,9 @@ export class LuaModule {
     const call = (result: number, words: number): void =>
       this.#writeResult(result, host.call(this.#readTexts(words, 0)));
     const fail = (): never => {
-      throw new Error('The Lua interpreter aborted with an internal error, so the script did not finish.');
+      throw new Error(
+        'The Lua interpreter aborted with an internal error, so the script did not finish. Please report this bug.',
+      );
     };
     const fileCalls = ['fd_write', 'fd_read', 'fd_close', 'fd_seek'].map((name) => [name, () => BAD_FILE]);
     const systemCalls = ['openat', 'fcntl64', 'ioctl', 'dup3'].map((name) => [`__syscall_${name}`, () => -BAD_FILE]);

@@ -31,7 +31,7 @@ function requireBinding(connection: Connection): void {
     if (hasFailed) return event === 'end' && emit(event);
     const problem = findBindingViolation(event, values[0], isServerVerified);
     if (problem !== undefined) {
-      const message = `channel_binding is require, but the server ${problem}`;
+      const message = `the database URL has channel_binding=require, but the server ${problem}; enable TLS and scram-sha-256 authentication on the server`;
       return connection.emit('error', new PostgresFailure('refused', message, INVALID_AUTHORIZATION));
     }
     if (event === 'error') {

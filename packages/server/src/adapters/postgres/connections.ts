@@ -315,7 +315,10 @@ export class Connections {
     const server = await this.#identifyOrReject(client, true);
     // The pool opens connections for queued reads by itself, without a search.
     if (!this.#openClients.has(client) || (this.#needsSearch && this.#addressState === 'unknown'))
-      throw new PostgresFailure('lost', 'the primary has changed');
+      throw new PostgresFailure(
+        'lost',
+        'the primary has changed while this node was connecting to the database; the node reconnects',
+      );
     if (server) {
       if (this.#server && !isSameTimeline(server, this.#server)) {
         this.#log?.warn(
@@ -392,7 +395,8 @@ export class Connections {
       });
       await this.#search;
     }
-    if (this.#isClosed) throw new PostgresFailure('refused', 'the store is closed');
+    if (this.#isClosed)
+      throw new PostgresFailure('refused', 'the store is closed, because the node is stopping; retry at another node');
   }
 
   async #searchHosts(): Promise<void> {

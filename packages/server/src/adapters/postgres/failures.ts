@@ -31,7 +31,7 @@ export class PostgresFailure extends Error {
 
 /** A standby is read-only, and may lag behind what was committed. */
 export function standbyFailure(): PostgresFailure {
-  return new PostgresFailure('lost', 'the server is a standby');
+  return new PostgresFailure('lost', 'the server is a standby, but the store needs the primary');
 }
 
 export function failureOf(error: unknown): PostgresFailure {
@@ -113,7 +113,10 @@ const SYSTEM_REASONS: ReadonlyMap<string, string> = new Map([
 export function storeError(error: unknown): Error {
   if (error instanceof StoreFailedError || error instanceof StoreFullError) return error;
   const failure = failureOf(error);
-  if (failure.kind === 'full') return new StoreFullError('the disk of the database is full', { cause: failure });
+  if (failure.kind === 'full')
+    return new StoreFullError('the disk of the database is full; free some space on the database server', {
+      cause: failure,
+    });
   return new StoreFailedError(`the database failed: ${failure.message}`, { cause: failure });
 }
 

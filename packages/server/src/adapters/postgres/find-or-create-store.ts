@@ -108,6 +108,6 @@ async function findOrCreate(
 function otherStoreError(settings: PostgresSettings, storedName: StoreName, wanted: StoreName): StoreOpenError {
   return new StoreOpenError(
     'OTHER_STORE',
-    `the schema ${settings.schema} of ${placeOf(settings)} belongs to the store ${storedName}, not to ${wanted}`,
+    `the schema ${settings.schema} of ${placeOf(settings)} belongs to the store ${storedName}, not to ${wanted}: give each store its own database or schema`,
   );
 }

@@ -64,6 +64,6 @@ function mustKeepOlder(older: Primary, newer: Primary): boolean {
 
 function noPrimaryFailure(addresses: readonly Address[], failures: readonly PostgresFailure[]): PostgresFailure {
   const reasons = addresses.map((address, at) => `${addressText(address)}: ${failures[at]?.message}`);
-  const message = `no host is a usable primary (${reasons.join('; ')})`;
+  const message = `no host is a usable primary (${reasons.join('; ')}): check these servers, and the hosts in the database URL`;
   return new PostgresFailure(failures.every(isPermanent) ? 'refused' : 'lost', message, failures[0]?.code);
 }

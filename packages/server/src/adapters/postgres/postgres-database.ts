@@ -51,7 +51,10 @@ const SCHEMA = /^[a-z_][a-z0-9_]{0,62}$/;
 export async function openPostgresDatabase(options: PostgresDatabaseOptions): Promise<PostgresDatabase> {
   const { settings, clock, random, log, databaseUser: user } = options;
   const { openMs = OPEN_MS, retryMs = RETRY_MS, transactionsKept = TRANSACTIONS_KEPT } = options;
-  if (!SCHEMA.test(settings.schema)) throw new RangeError('the schema is not a plain lower-case name');
+  if (!SCHEMA.test(settings.schema))
+    throw new RangeError(
+      'the PostgreSQL schema name is invalid: use 1 to 63 characters a-z, 0-9 and _, not beginning with a digit',
+    );
   const statements = statementsFor(settings.schema);
   const crashSafety = new CrashSafety(log);
   const openingRetries = new Retries({ clock, random, withinMs: openMs });
@@ -90,7 +93,9 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
   let closing: Promise<void> | undefined;
 
   const whileOpen = <Result>(operation: () => Promise<Result>): Promise<Result> =>
-    closing ? Promise.reject(new StoreFailedError('the store is closed')) : operation();
+    closing
+      ? Promise.reject(new StoreFailedError('the store is closed, because the node is stopping; retry at another node'))
+      : operation();
   const migrateTo = (version: number): Promise<void> =>
     retries
       .run(() => migrate(connections, version))

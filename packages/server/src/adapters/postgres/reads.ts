@@ -23,8 +23,7 @@ import type { Statement } from './statement.ts';
 import type { Statements } from './statements.ts';
 
 /** The table "turns" has one row per recent write transaction. Its newest row holds the store's state. */
-const NO_STATE_MESSAGE =
-  'the table "turns" of its database is empty: restore it, or restart all nodes of this store, which then keep its records and bootstrap';
+const NO_STATE_MESSAGE = `the table "turns" of its database is empty, so the store's transaction history is lost: restore that table, or restart all nodes of this store, which then keep its records and bootstrap`;
 /** Upper limits of a page: the server measures every row in the page, and this process briefly holds its bytes twice. */
 const PAGE_ROWS_MAX = 16_384;
 const PAGE_BYTES_MAX = 32 * 1024 * 1024;

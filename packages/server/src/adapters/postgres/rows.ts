@@ -24,7 +24,10 @@ export function rowOf(cells: Cells): StoredRow {
  * PostgreSQL writes bytes in hexadecimal, which Node decodes at about 500 MB/s.
  */
 export function bytesOf(text: string): Uint8Array {
-  if (!text.startsWith('\\x')) throw new TypeError('the database did not send bytes in hexadecimal');
+  if (!text.startsWith('\\x'))
+    throw new TypeError(
+      'the database did not send a bytea value in hexadecimal; set bytea_output to hex for the database role',
+    );
   return Buffer.from(text.slice(2), 'hex');
 }
 

@@ -68,7 +68,8 @@ export async function ensurePrimary(client: ClientBase): Promise<void> {
  */
 export async function rejectReadOnly(client: ClientBase): Promise<void> {
   const { rows } = await client.query({ text: 'SHOW transaction_read_only', rowMode: 'array' });
-  if (rows[0]?.[0] === 'on') throw new PostgresFailure('lost', 'the server is read-only');
+  if (rows[0]?.[0] === 'on')
+    throw new PostgresFailure('lost', 'the server is read-only, but the store needs a writable primary');
 }
 
 /** A pooler sends a fake process id when a connection opens, because the connection's server session changes. */

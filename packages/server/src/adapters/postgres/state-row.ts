@@ -20,7 +20,8 @@ export interface FoundRow {
   readonly metadataTag: string;
 }
 
-export const NO_STORE = 'the database does not contain the store any more';
+export const NO_STORE =
+  'the database does not contain the store any more: check whether its tables were emptied, or the database URL leads elsewhere';
 const NO_METADATA: ReadonlyMap<string, string> = new Map();
 
 type StateCells = [StoreId, Sequence, number, string, string | null, string, string, string | null];

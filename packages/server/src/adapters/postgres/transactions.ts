@@ -46,12 +46,12 @@ interface RowsToRead {
 
 const NOT_ON_STANDBYS = new PostgresFailure(
   'lost',
-  'the server stopped waiting for the standbys that must have the commit',
+  'the database server stopped waiting for its synchronous standbys to confirm a commit; check those standbys',
 );
 
 const MAY_BE_FORMER_PRIMARY = new PostgresFailure(
   'lost',
-  'the server lacks a transaction, and may be a former primary',
+  'the database server lacks a transaction that this node has seen, and may be a former primary; check that the database URL leads to the current primary',
 );
 
 /** The commit was sent, but its outcome is not known. */
@@ -73,7 +73,7 @@ class DecisionFailure extends Error {
   override readonly name = 'DecisionFailure';
 
   constructor(cause: unknown) {
-    super('Meridian failed while computing the writes of a database transaction', { cause });
+    super('Meridian failed while computing the writes of a database transaction. Please report this bug.', { cause });
   }
 }
 
@@ -263,7 +263,13 @@ export class PostgresTransactions {
       if (committed.value === 'committed') return after;
       // `warned`: the server has committed, but its wait for the synchronous standbys was cancelled.
       if (committed.value === 'warned') throw new UnknownOutcome(after, NOT_ON_STANDBYS);
-      throw rejection ?? new PostgresFailure('undone', 'the server rolled the transaction back');
+      throw (
+        rejection ??
+        new PostgresFailure(
+          'undone',
+          'the database server rolled the transaction back, so nothing was written; it is safe to retry',
+        )
+      );
     }
     const failure = failureOf(committed.reason);
     if (failure.isFromServer && failure.kind === 'undone') throw failure;
@@ -287,10 +293,13 @@ export class PostgresTransactions {
     try {
       return await this.#options.retries.run(() => this.#isCommitted(after));
     } catch {
-      throw new StoreFailedError(`the outcome of a commit is not known: ${failure.message}`, {
-        cause: failure,
-        isDoubtful: true,
-      });
+      throw new StoreFailedError(
+        `the outcome of a commit is not known: ${failure.message}; read the key to see whether the write was applied`,
+        {
+          cause: failure,
+          isDoubtful: true,
+        },
+      );
     }
   }
 
@@ -319,7 +328,10 @@ export class PostgresTransactions {
       await this.#rollBack(session, error);
       throw error;
     }
-    throw new PostgresFailure('refused', 'the transaction is too old to be looked up');
+    throw new PostgresFailure(
+      'refused',
+      'the database no longer records whether this transaction committed; read the key to see whether the write was applied',
+    );
   }
 
   /** Rolls back, or drops the session if it cannot be used any more. */

@@ -162,7 +162,9 @@ export class RedisCache implements Cache {
       reply = await this.#connection.send(redisKeys[0], ['EVAL', script.source, ...rest]);
     }
     if (!Array.isArray(reply) || reply.length !== redisKeys.length)
-      throw new CacheFailedError('Redis did not return one result per key');
+      throw new CacheFailedError(
+        'Redis did not return one result per key; check that the cache URL leads to a Redis-compatible server',
+      );
     return reply;
   }
 

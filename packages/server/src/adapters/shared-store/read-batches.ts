@@ -4,8 +4,10 @@ import { type StoredRow, StoreFailedError, type TransactionRef } from '../../por
 import { Batcher } from '../batcher.ts';
 import type { SharedDatabase, SharedRows } from './shared-database.ts';
 
-export const LOST_TRANSACTIONS = 'the database has lost transactions that this node has already seen';
-const ID_CHANGED_MESSAGE = "the id of the store has just changed, so the database's response was not used";
+export const LOST_TRANSACTIONS =
+  'the database has lost transactions that this node has already seen, probably in a failover or restore; retry, and check "meridian status"';
+const ID_CHANGED_MESSAGE =
+  'the store got a new id during the read, as after a database failover or restore; retry the read';
 
 /** The maximum number of keys per statement. */
 const KEYS_MAX = 256;

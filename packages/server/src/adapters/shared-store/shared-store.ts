@@ -118,7 +118,9 @@ export class SharedStore implements Store {
     for (const key of keys) {
       const bytes = Buffer.byteLength(key);
       if (bytes === 0 || bytes > this.#database.keyBytesMax)
-        return Promise.reject(new RangeError('a record key is empty or too long to be stored'));
+        return Promise.reject(
+          new RangeError('Internal error: a record key is empty or too long to be stored. Please report this bug.'),
+        );
     }
     this.shared.onUse();
     return this.#transactions.update(keys, decide);

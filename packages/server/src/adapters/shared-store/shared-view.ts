@@ -210,7 +210,10 @@ export class SharedView implements Shared {
   }
 
   whileOpen<Result>(ask: () => Promise<Result>): Promise<Result> {
-    if (this.#isClosed) return Promise.reject(new StoreFailedError('the store is closed'));
+    if (this.#isClosed)
+      return Promise.reject(
+        new StoreFailedError('the store is closed, because the node is stopping; retry at another node'),
+      );
     return ask();
   }
 
@@ -368,7 +371,10 @@ export class SharedView implements Shared {
    * callers that arrive during it share the next one.
    */
   refresh(): Promise<void> {
-    if (this.#isClosed) return Promise.reject(new StoreFailedError('the store is closed'));
+    if (this.#isClosed)
+      return Promise.reject(
+        new StoreFailedError('the store is closed, because the node is stopping; retry at another node'),
+      );
     if (!this.#runningRefresh) {
       this.#runningRefresh = this.#readState().finally(() => {
         this.#runningRefresh = undefined;

@@ -134,11 +134,15 @@ export class DatabaseTransactionQueue implements UpdateQueue {
   ): Promise<Result> {
     return new Promise<Result>((resolve, reject) => {
       if (this.#isClosed) {
-        reject(new StoreFailedError('the store is closed'));
+        reject(new StoreFailedError('the store is closed, because the node is stopping; retry at another node'));
         return;
       }
       if (keys.length > 0 && this.#queueSize >= QUEUE_SIZE_MAX) {
-        reject(new StoreFailedError('too many writes are queued for the database; nothing was written'));
+        reject(
+          new StoreFailedError(
+            'too many writes are queued for the database; nothing was written; retry later, and check the load of the database',
+          ),
+        );
         return;
       }
       const request = {
@@ -239,7 +243,10 @@ export class DatabaseTransactionQueue implements UpdateQueue {
    */
   #onStoreFailed(cause: StoreFailedError, tookMs: number): void {
     if (tookMs < UNAVAILABLE_AFTER_MS && !this.#isClosed) return;
-    const failure = new StoreFailedError('the database is unavailable; nothing was written', { cause });
+    const failure = new StoreFailedError(
+      'the database is unavailable; nothing was written; retry when the database is back',
+      { cause },
+    );
     for (const request of this.#queue.splice(0)) request.reject(failure);
     this.#queueSize = 0;
   }

@@ -18,7 +18,10 @@ const MAC_CHARS = 22;
  * - The MAC covers the payload's text instead of its bytes, because Node's base64url decoder accepts several texts for the same bytes.
  */
 export function keyedSeal(key: Uint8Array): Seal {
-  if (key.length < KEY_BYTES) throw new RangeError(`a sealing key must have at least ${KEY_BYTES} bytes`);
+  if (key.length < KEY_BYTES)
+    throw new RangeError(
+      `Internal error: the key that signs tokens must have at least ${KEY_BYTES} bytes. Please report this bug.`,
+    );
   const keyText = Buffer.from(key).toString('base64url');
   const mac = (purpose: string, payloadText: string): string =>
     hash('sha256', `${keyText}${purpose.length}:${purpose}${payloadText}`, 'base64url');

@@ -34,7 +34,7 @@ describe('files with certificates', () => {
     const { getCACertificates } = tls;
     Object.assign(tls, { getCACertificates: undefined });
     try {
-      expect(() => readTlsFiles({ rootCertificate: 'system' })).toThrow('name the file that contains them');
+      expect(() => readTlsFiles({ rootCertificate: 'system' })).toThrow('name a CA certificate file');
     } finally {
       Object.assign(tls, { getCACertificates });
     }

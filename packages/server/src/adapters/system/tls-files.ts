@@ -41,7 +41,7 @@ function readCaCertificates(rootCertificate: string): string[] | Buffer {
   // Not a named import, because versions of Node without this function could not load this module.
   const systemCertificates = tls.getCACertificates?.('system');
   if (systemCertificates) return systemCertificates.length > 0 ? systemCertificates : tls.getCACertificates('default');
-  const code = 'Node 22.15 or newer is needed; or name the file that contains them';
+  const code = 'use Node.js 22.15 or newer, or name a CA certificate file instead of "system"';
   throw new UnreadableFile('the root certificates of the', 'system', { code });
 }
 

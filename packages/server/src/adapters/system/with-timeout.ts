@@ -9,7 +9,16 @@ export async function withTimeout<Result>(
 ): Promise<Result> {
   const controller = new AbortController();
   const onStop = (): void => controller.abort(stop.reason);
-  const timer = setTimeout(() => controller.abort(new DOMException('no response in time', 'TimeoutError')), timeoutMs);
+  const timer = setTimeout(
+    () =>
+      controller.abort(
+        new DOMException(
+          `the HTTP server did not respond within ${timeoutMs} ms; check its URL and the network`,
+          'TimeoutError',
+        ),
+      ),
+    timeoutMs,
+  );
   if (stop.aborted) onStop();
   stop.addEventListener('abort', onStop);
   try {

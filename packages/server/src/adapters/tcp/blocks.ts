@@ -111,7 +111,9 @@ export function openBlock(bytes: Uint8Array, { isCompressed }: Block): Uint8Arra
   if (!isCompressed) return bytes;
   const buffer = expand(bytes, 'zstd', BLOCK_BYTES);
   if (typeof buffer === 'string')
-    throw new RangeError(`a compressed block is ${buffer === 'damaged' ? buffer : 'too large'}`);
+    throw new RangeError(
+      `a compressed block from a peer is ${buffer === 'damaged' ? buffer : 'too large'}; check the network between the nodes`,
+    );
   // A plain view, not a Buffer: the message decoder then creates plain byte arrays, which is faster.
   return new Uint8Array(buffer.buffer, buffer.byteOffset, buffer.length);
 }

@@ -104,9 +104,10 @@ export class Connector {
       },
       onTlsNeeded: (connection) => {
         this.#unauthenticated.delete(connection);
-        connection.close('it is replaced by one with TLS');
+        connection.close('the connection is being replaced by a TLS connection');
 
-        if (intent.purpose.kind === 'relay') attempt.onFailed('the relay has begun to use TLS');
+        if (intent.purpose.kind === 'relay')
+          attempt.onFailed('the relaying node has switched to TLS, so a new connection is needed');
         else this.connect({ ...attempt, usesTls: true });
       },
       onClosed: (connection, reason, rejection) => {

@@ -119,7 +119,7 @@ export class Inbound {
 
   keepProbe(connection: PeerConnection, peer: NodeName, purpose: Purpose): void {
     const route = `${peer} ${purpose.other}`;
-    this.#probes.get(route)?.close('the next probe has begun');
+    this.#probes.get(route)?.close('a newer test connection for this route replaces this one');
     this.#probes.set(route, connection);
   }
 }

@@ -57,7 +57,7 @@ export function unpackMessage(bytes: Uint8Array, from: number, to: number, isOwn
     span.end = to;
     value = (isOwned ? viewUnpacker : copyUnpacker).unpack(bytes, span);
   } catch {
-    throw new MalformedBytes('a frame that cannot be unpacked');
+    throw new MalformedBytes('a frame is not valid MessagePack');
   }
   return checkMessage(value);
 }

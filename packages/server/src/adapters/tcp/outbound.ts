@@ -120,7 +120,7 @@ export class Outbound {
     addressesByPeer.delete(self);
     for (const [node, dialer] of this.#dialers) if (!addressesByPeer.has(node)) this.#forget(dialer);
     for (const [node, { main }] of this.#context.live)
-      if (!addressesByPeer.has(node)) main.finish('it is not in the layout any more');
+      if (!addressesByPeer.has(node)) main.finish('the peer is not in the cluster layout any more');
     for (const [node, addresses] of addressesByPeer) {
       const dialer = this.#dialers.get(node);
       if (dialer) this.#updateAddresses(dialer, addresses);
@@ -146,7 +146,7 @@ export class Outbound {
     this.#dialers.delete(dialer.node);
     this.#failover.forget(dialer);
     dialer.cancelRetry?.();
-    if (dialer.provedAtMs === undefined) dialer.connection?.close('it is not in the layout any more');
+    if (dialer.provedAtMs === undefined) dialer.connection?.close('the peer is not in the cluster layout any more');
   }
 
   #updateAddresses(dialer: Dialer, addresses: readonly TcpPeer[]): void {
@@ -184,7 +184,7 @@ export class Outbound {
     if (!dialer) return;
     dialer.connection = undefined;
     dialer.offersTls = true;
-    connection.close('it is replaced by one with TLS');
+    connection.close('the connection is being replaced by a TLS connection');
     this.#dial(dialer);
   }
 
@@ -210,10 +210,10 @@ export class Outbound {
         onEnd();
         this.#context.open.add(connection);
         if (this.#dialers.get(dialer.node) !== dialer || this.#context.live.get(dialer.node)?.supersedes(connection)) {
-          connection.close('it is not needed any more');
+          connection.close('the connection is not needed any more');
           return;
         }
-        dialer.connection?.close('it is replaced by a new one');
+        dialer.connection?.close('a new connection replaces this one');
         dialer.cancelRetry?.();
         dialer.connection = connection;
         this.#context.parts.owner.onProved(connection, dialer.node, version);
@@ -246,7 +246,7 @@ export class Outbound {
       onFailed,
       onProved: (connection) => {
         this.#context.open.add(connection);
-        if (link.main.isClosed) connection.close('its main connection has ended');
+        if (link.main.isClosed) connection.close('the main connection to the peer has ended');
         else link.attach(connection);
       },
     });

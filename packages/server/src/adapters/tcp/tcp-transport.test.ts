@@ -559,7 +559,8 @@ describe('the tcp transport', () => {
         await until(() => rejections.length > 0);
         other.transport.follow([at(A), at(B)]);
         await until(() => transport.isUp(otherName));
-        const reason = 'the peer refused: its cluster file has no node of this name';
+        const reason =
+          'the peer refused: its cluster file has no node of this name; add this node to the cluster, or stop it';
         expect(rejections).toEqual([{ reason, isStranger: true, isOfSettings: false }, undefined]);
       });
 

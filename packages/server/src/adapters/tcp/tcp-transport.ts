@@ -145,7 +145,7 @@ class TcpNode implements TcpTransport {
   }
 
   async start(handler: TransportHandler): Promise<void> {
-    if (this.#handler) throw new Error('the transport was started before');
+    if (this.#handler) throw new Error('Internal error: the peer transport was started twice. Please report this bug.');
     this.#handler = handler;
     await this.#inbound.listen();
     this.#outbound.start();
@@ -202,7 +202,10 @@ class TcpNode implements TcpTransport {
     this.#oldestVersion = Math.max(this.#oldestVersion, version);
     for (const { main: connection } of [...this.#liveLinks.values()])
       if (connection.version < this.#oldestVersion)
-        connection.close(`it uses protocol version ${connection.version}, but the cluster needs ${version}`, 'version');
+        connection.close(
+          `it uses protocol version ${connection.version}, but the cluster needs ${version}; upgrade that node`,
+          'version',
+        );
   }
 
   async askVersions(): Promise<ReadonlyMap<NodeName, SpokenVersions>> {
@@ -294,7 +297,7 @@ class TcpNode implements TcpTransport {
     this.#limitedLog.warn(
       `too large ${connection.peer}`,
       { event: 'peer.frame_too_large', ...fields },
-      'a message to a peer exceeds the frame size limit and was not sent',
+      'a message to a peer exceeds the frame size limit and was not sent; please report this as a bug',
     );
   }
 

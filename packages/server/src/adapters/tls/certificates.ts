@@ -86,7 +86,10 @@ function createTlsContext({ certificate, key, ca }: FileContents): Pick<Certific
     return { options, context: createSecureContext(options) };
   } catch (error) {
     // For example a key that is too short for OpenSSL's security level.
-    throw new UnusableFile('certificate', `OpenSSL rejects it (${(error as NodeJS.ErrnoException).code})`);
+    throw new UnusableFile(
+      'certificate',
+      `OpenSSL rejects it (${(error as NodeJS.ErrnoException).code}); a common cause is a key that is too short`,
+    );
   }
 }
 
@@ -96,7 +99,7 @@ function parseAll(file: CertificateFile, pem: Buffer): readonly X509Certificate[
   try {
     return texts.map((text) => new X509Certificate(text));
   } catch {
-    throw new UnusableFile(file, 'a certificate in it is corrupt');
+    throw new UnusableFile(file, 'a certificate in it is corrupt; replace the file');
   }
 }
 

@@ -220,7 +220,7 @@ describe('meridian backup', () => {
     expect(out).toBe('value b');
     expect(err.split('\n')).toEqual([
       expect.stringMatching(/^The backup has no copy of the store eu from the day before 2026-01-02 03:04:06 UTC/),
-      expect.stringMatching(/^The store ap was last copied 10 min 00 s before the others/),
+      expect.stringMatching(/^The store ap was last backed up 10 min 00 s before the others/),
       '',
     ]);
   });
@@ -370,7 +370,11 @@ describe('a restore changes nothing and says what is wrong', () => {
 
   it('if the time, the namespace or the combination is wrong', async () => {
     await writeBackup();
-    await rejected(restore('--all', '--at', '2025-12-31T00:00:00Z'), 3, /The first one is of 2026-01-02 03:04:06 UTC/);
+    await rejected(
+      restore('--all', '--at', '2025-12-31T00:00:00Z'),
+      3,
+      /The earliest backup is from 2026-01-02 03:04:06 UTC/,
+    );
     await rejected(restore('--all', '--at', 'yesterday'), 2, /expected a time/);
     await rejected(restore('--all', '--at', '2026-01-02 03:04:06'), 2, /with its zone/);
     await rejected(restore('--all', '--at', '2099-01-01T00:00:00Z'), 2, /in the future/);

@@ -48,7 +48,7 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
       )
       .option(
         '--without-store <NAME>',
-        'exclude this store, or the disk or writer with this id; can be repeated',
+        'ignore the backup of this store, or of the disk or machine with this id; can be repeated',
         collectValues,
       )
       .option('--with-retired', 'also read retired stores, which may resurrect deleted keys')
@@ -78,7 +78,7 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
     command(
       'verify',
       'check the integrity of a backup',
-      'Reads the whole backup, and reports missing or corrupted objects. If there are any, it requests a new full copy.',
+      'Reads the whole backup, and reports missing or corrupted objects. If there are any, it requests a new full backup.',
     ),
   )
     .option('--json', 'print data as JSON')
@@ -95,12 +95,15 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
   addSettings(
     command(
       'exclude',
-      'exclude a second writer from restores',
-      'Makes restores omit what a clone or replaced machine has written to the backup. Nothing is deleted: to reverse it, exclude the other writer.',
+      "exclude a cloned node's backup data from restores",
+      'If two machines, such as a node and its clone, have backed up as the same store, makes restores omit the data of one. Nothing is deleted: to reverse it, exclude the other machine.',
     ),
     ['cluster'],
   )
-    .argument('<WRITER...>', 'a name such as us-1@k3v9x2ab, from "meridian status" in production')
+    .argument(
+      '<WRITER...>',
+      'the machine to exclude, such as us-1@k3v9x2ab, as "meridian status" in production names it',
+    )
     .option('--json', 'print data as JSON')
     .action(async (target: string, writers: string[], flags) =>
       (await import('./backup.ts')).exclude(target, writers, flags, dependencies),

@@ -41,7 +41,10 @@ export function get(target: string, wantedKey: string, flags: GetFlags, dependen
         await print(stdout, stdout.isTTY ? `${readableBytes(body, values[0]?.contentType ?? '')}\n` : body);
         return;
       }
-      throw new CommandFailure(EXIT.notFound, `The backup has no value of ${wantedKey} in ${namespace} at that time.`);
+      throw new CommandFailure(
+        EXIT.notFound,
+        `The backup has no value of ${wantedKey} in ${namespace} at that time. Check the key, or choose another restore point with --at.`,
+      );
     } finally {
       await mergedRows.close();
     }

@@ -78,7 +78,7 @@ it('meridian backup exclude takes only writers that are in a conflict', async ()
   expect(await backup('exclude us@two us@report')).toMatchObject(
     said(2, 'The conflicting writers are us@one, us@two.'),
   );
-  expect(await backup('exclude us@two us@one')).toMatchObject(said(2, 'two sides of one conflict'));
+  expect(await backup('exclude us@two us@one')).toMatchObject(said(2, 'only one of them can be excluded'));
   expect(target.objects.size).toBe(3);
   expect(await backup('exclude us@two')).toMatchObject({
     code: 0,

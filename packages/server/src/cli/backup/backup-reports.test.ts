@@ -13,7 +13,7 @@ const rejecting = (rejection: RestoreRejection) => () =>
   explainBackupErrors('main', {})(new RestoreRejected(rejection));
 
 it.each<[RestoreRejection, number, string]>([
-  [{ kind: 'not-copied', stores: [], namespace: 'shop' }, 1, 'they had moved'],
+  [{ kind: 'not-copied', stores: [], namespace: 'shop' }, 1, 'those keys had moved'],
   [{ kind: 'not-in-backup', namespace: 'shop', found: ['a'] }, 3, 'at that time. It has a.'],
   [{ kind: 'not-in-backup', namespace: 'shop', found: ['a'], isDropped: true }, 3, 'because it had been dropped'],
   [{ kind: 'definition-missing', namespace: 'shop', stores: [] }, 1, 'No other time was found'],

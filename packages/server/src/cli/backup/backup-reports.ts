@@ -21,11 +21,12 @@ const REPLACE_EFFECT = 'That drops the current keys, which can be restored like 
 const RESTORE_POINT_TEXTS = {
   earlier: 'that earlier restore point, which lacks the later writes',
   later: 'that later restore point',
-  latest: 'the latest moment',
+  latest: 'the latest restore point',
 };
 const WITHOUT_DISKS_TEXTS = {
-  'without-lost-disks': 'what the cluster had left after the loss, even parts of transactions',
-  'without-new-disks': 'the old disk in place of the new one, with the later writes that other stores have',
+  'without-lost-disks': 'the data that survived the disk loss, which may include partial transactions',
+  'without-new-disks':
+    'the backup of the lost disk instead of its replacement, plus the later writes that other stores have',
 };
 
 interface ReportFlags {
@@ -51,9 +52,9 @@ export function warningText(warning: Warning): string {
     case 'store-absent':
       return `The backup has no copy of the store ${warning.store} from the day before ${secondText(warning.atMs)}. If this store was in the cluster then, any data that only it held is missing.`;
     case 'store-behind':
-      return `The store ${warning.store} was last copied ${durationText(warning.behindMs)} before the others. Later writes and deletes that only it had are missing.`;
+      return `The store ${warning.store} was last backed up ${durationText(warning.behindMs)} before the others. Later writes and deletes that only it had are missing.`;
     case 'records-damaged':
-      return `Disk corruption affected ${plural(warning.records, 'record')} before the backup was made. Such a key is restored from another copy of it, which may be older. Without one, it is missing.`;
+      return `Disk corruption affected ${plural(warning.records, 'record')} before the backup was made. Each affected key is restored from another replica or an earlier backup, so it may be stale. If there is none, the key is missing.`;
     case 'no-cut':
       return `The namespace ${warning.namespace} has had transactions, but the backup has no consistent snapshot of its stores near this time. A transaction may be partially restored. An earlier or later restore point may be consistent.`;
     case 'cut-behind':
@@ -61,35 +62,35 @@ export function warningText(warning: Warning): string {
     case 'store-broken':
       return `Part of the backup of the store ${warning.store} is missing or corrupt, so only its intact parts are used. Writes that no other store had yet may be missing. To ignore this store's backup entirely, add --without-store ${warning.store}.`;
     case 'store-incomplete':
-      return `The store ${warning.store} has lost rows at some point. Keys missing from its copy do not count as deleted, and are restored from the other stores.`;
+      return `The store ${warning.store} has lost rows at some point. Keys missing from its backup do not count as deleted, and are restored from the other stores.`;
     case 'rows-lost':
       return `Keys of ${warning.namespace} may be missing: ${warning.stores.join(', ')} lost rows at some point, and too few other replicas are in the backup. Make sure that --at is a time before that loss.`;
     case 'store-retired':
-      return `The store ${warning.store} had been retired, so it is left out: it could bring deleted keys back. --with-retired reads it.`;
+      return `The store ${warning.store} had been retired, so it is left out: its backup could bring deleted keys back. To include it, add --with-retired.`;
     case 'store-undone':
-      return `The store ${warning.store} was last copied before most disks were rolled back to snapshots, so it is left out. An earlier --at gives what the cluster had before that.`;
+      return `The store ${warning.store} was last backed up before most disks were rolled back to snapshots, so it is left out. To restore the data from before the rollback, pass an earlier time with --at.`;
     case 'disks-lost':
       return `The cluster lost writes when it lost ${warning.stores.join(', ')}. Those writes are restored from the last backup of each lost disk, unless the key was written since. To ignore a disk, pass its id to --without-store.`;
     case 'disk-locked':
-      return `The last copy of the replaced disk ${warning.store} needs another --key-file. Any writes that only this disk had are left out.`;
+      return `The last backup of the replaced disk ${warning.store} is encrypted for another key, and needs another --key-file. Any writes that only this disk had are left out.`;
     case 'writers-denied':
       return 'These credentials lack permission to list writers/ in the backup, so a second machine that wrote as the same store, such as a clone, cannot be detected.';
     case 'writers-excluded':
       return `The data of ${warning.writers.join(', ')} is omitted, because of an earlier "meridian backup exclude".`;
     case 'went-on':
-      return `The cluster once lost disks of ${warning.namespace}, and this is restored from what was left. A transaction that was partly lost stays partial, as it was in the cluster.`;
+      return `The cluster once lost disks of ${warning.namespace}, and the namespace is restored from the data that survived. A transaction that was partly lost stays partial, as it was in the cluster.`;
     case 'left-out': {
       const advice = warning.ways?.length
         ? ` If you want them, run the command again${warning.ways.map(alternativeText).join(', or')}.`
         : warning.doubts.some(({ reason }) => reason === 'no-cut-before-loss')
-          ? ' --allow-missing adds them, even parts of transactions.'
+          ? ' To restore these writes too, add --allow-missing. Transactions may then be partial.'
           : '';
       return `Writes to ${warning.namespace} are left out. ${warning.doubts.map(leftOutText).join(' ')}${advice}`;
     }
     case 'may-split':
       return warning.isOnlyLater
-        ? `If ${warning.namespace} has had transactions since that time, --prefix may partially undo one.`
-        : `The namespace ${warning.namespace} has had transactions. With --prefix, one may be partially restored.`;
+        ? `If ${warning.namespace} has had transactions since that time, --prefix may partially undo one, because it restores only the matching keys.`
+        : `The namespace ${warning.namespace} has had transactions. With --prefix, a transaction may be partially restored, because only the matching keys are restored.`;
     case 'searching':
       return 'This restore point may be incomplete or inconsistent. Reading the backup again to find alternatives.';
     case 'in-doubt':
@@ -99,7 +100,7 @@ export function warningText(warning: Warning): string {
     case 'no-match':
       return `Nothing matches: the backup of ${warning.namespace} has no key that begins with ${JSON.stringify(warning.prefix)}. Check --prefix and --namespace. For deleted keys, choose an earlier time with --at.`;
     case 'one-of-several':
-      return `Several clusters have written to this location, and number ${warning.number} is read. "meridian backup list" shows them, and --cluster-number chooses another.`;
+      return `Several clusters have written to this location, and the backup of cluster number ${warning.number} is read. "meridian backup list" shows them, and --cluster-number chooses another.`;
     case 'away': {
       const [away, namespaces] = [warning.away.join(', '), warning.namespaces.join(', ')];
       return warning.isReplaced
@@ -111,7 +112,7 @@ export function warningText(warning: Warning): string {
         ? `Keys with a TTL in ${warning.namespaces.join(', ')} are replaced. If they are locks, another client can take them before their holders notice. Stop the holders first, unless they use fencing tokens.`
         : `Keys with a TTL come back in ${warning.namespaces.join(', ')}. If they are locks, they block others until their TTL ends.`;
     case 'earlier-nodes':
-      return `An earlier release runs on ${warning.nodes.join(', ')}, so only values are restored. A request that is repeated with its idempotency key may be applied again, and increments of an unreachable region may count twice. Upgrade all nodes first to avoid that.`;
+      return `An earlier release runs on ${warning.nodes.join(', ')}, so only values are restored, without their idempotency keys and counter metadata. A request that is repeated with its idempotency key may be applied again, and increments of an unreachable region may count twice. Upgrade all nodes first to avoid that.`;
     case 'not-continued':
       return `The data is restored, but a backup that is configured in the cluster file has not resumed: ${warning.problem}`;
   }
@@ -140,7 +141,7 @@ function riskText(risk: RestoreRisk): string {
   const [stores, keys] = [[...risk.stores].join(', '), keysText(risk)];
   switch (risk.reason) {
     case 'older-copy':
-      return `${keys} may have been deleted after the last copy of ${stores}, or may never have reached the other stores.`;
+      return `${keys} may have been deleted after the last backup of ${stores}, or may never have reached the other stores.`;
     case 'lost-disk':
       return `${keys} may have been lost with ${stores}, or may have been deleted.`;
     case 'replaced-disk':
@@ -148,21 +149,21 @@ function riskText(risk: RestoreRisk): string {
     case 'lost-disk-damaged':
       return `The cluster lost writes when it lost ${stores}, whose last backup is corrupt.`;
     case 'written-since-loss':
-      return `The cluster lost the last writes of ${keys}, and clients have written other keys since. Together they may give a state that never existed.`;
+      return `The cluster lost the last writes of ${keys}, and clients have written other keys since. Restoring both the lost and the newer writes may give a state that never existed.`;
     case 'overwritten-since-loss':
-      return `Clients have written ${keys} again since the loss of ${stores}, and no other disk shows the last writes before it.`;
+      return `Clients have written ${keys} again since the loss of ${stores}, and no surviving disk has the last writes from before that loss.`;
     case 'lost-since-cut':
       return `The last transactions before the loss of ${stores} may be incomplete, in ${keys}.`;
     case 'no-cut-before-loss':
       return `The last transactions before the loss of ${stores} may be incomplete.`;
     case 'disks-put-back':
-      return `${stores} was rolled back to a snapshot, and other stores were last copied before that. Their writes may be inconsistent. A new backup of all stores resolves this.`;
+      return `${stores} was rolled back to a snapshot, and other stores were last backed up before that. Their writes may be inconsistent. A new backup of all stores resolves this.`;
     case 'copied-before':
-      return `It was restored or created after the last copy of ${stores}, and the other stores may have only a part of its keys.`;
+      return `The namespace was restored or created after the last backup of ${stores}, and the other stores may have only a part of its keys.`;
     case 'damaged-records':
       return `Disk corruption affected ${keys}, of which no other store has a copy.`;
     case 'no-cut':
-      return 'It may contain a partial transaction.';
+      return 'The restored namespace may contain a partial transaction.';
     case 'cut-behind':
       return `${keys} changed after the backup's last consistent snapshot of this namespace.`;
   }
@@ -183,7 +184,8 @@ export function explainBackupErrors(targetArgument: string, flags: ReportFlags):
 
 /** `--allow-missing` is suggested only if there is no alternative. `allowMissingEffect` describes what it would do. */
 function adviceText(ways: readonly RestoreAlternative[], allowMissingEffect: string): string {
-  if (ways.length === 0) return `No other time was found that works. --allow-missing ${allowMissingEffect}.`;
+  if (ways.length === 0)
+    return `No other usable restore point was found. Adding --allow-missing ${allowMissingEffect}.`;
   return alternativesText(ways).trimStart();
 }
 
@@ -196,7 +198,7 @@ function alternativeText(alternative: RestoreAlternative): string {
     return ` with "${alternative.stores.map((id) => `--without-store ${id}`).join(' ')}" for ${WITHOUT_DISKS_TEXTS[alternative.kind]}`;
   const at = `--at ${new Date(alternative.atMs).toISOString()}`;
   if (alternative.kind === 'earlier-in-part')
-    return ` with "${at} --allow-missing" for the last copies before the loss, even parts of transactions`;
+    return ` with "${at} --allow-missing" for the last backups before the disk loss, which may include partial transactions`;
   return ` with "${at}" for ${RESTORE_POINT_TEXTS[alternative.kind]}`;
 }
 
@@ -207,8 +209,9 @@ function rejectionFailure(
 ): CommandFailure {
   switch (rejection.kind) {
     case 'no-complete-copy': {
-      const when = flags.at === undefined ? '' : ` of ${secondText(rejection.atMs)} or before`;
-      const since = rejection.firstMs === undefined ? '' : ` The first one is of ${secondText(rejection.firstMs)}.`;
+      const when = flags.at === undefined ? '' : ` from ${secondText(rejection.atMs)} or earlier`;
+      const since =
+        rejection.firstMs === undefined ? '' : ` The earliest backup is from ${secondText(rejection.firstMs)}.`;
       return new CommandFailure(
         EXIT.notFound,
         `${targetArgument} has no complete backup${when}.${since}${alternativesText(alternatives)}`,
@@ -223,8 +226,8 @@ function rejectionFailure(
       const { stores, namespace } = rejection;
       const why =
         stores.length > 0
-          ? `it has no complete copy of ${stores.join(', ')} from that time`
-          : 'they had moved to a store that was not copied since';
+          ? `it has no complete backup of ${stores.join(', ')} from that time`
+          : 'those keys had moved to a store that has not been backed up since';
       return new CommandFailure(
         EXIT.failed,
         `The backup may lack keys of ${namespace}, because ${why}. ${adviceText(alternatives, 'restores the available data')}`,
@@ -238,12 +241,12 @@ function rejectionFailure(
     case 'access-in-doubt':
       return new CommandFailure(
         EXIT.failed,
-        `The backup has too few complete copies from that time to be sure of roles and tokens, so a revoked token could work again. ${adviceText(alternatives, 'accepts that')}`,
+        `Too few stores have a complete backup from that time to restore roles and tokens reliably, so a revoked token could work again. ${adviceText(alternatives, 'accepts that risk')}`,
       );
     case 'never-held':
       return new CommandFailure(
         EXIT.notFound,
-        `${targetArgument} gets only namespaces with replicas in ${rejection.region}, so it never held ${rejection.namespace}. Use a target in its region.`,
+        `${targetArgument} backs up only namespaces with replicas in ${rejection.region}, so it never held ${rejection.namespace}. Use a target in its region.`,
       );
     case 'no-such-store':
       return new CommandFailure(
@@ -278,18 +281,18 @@ function rejectionFailure(
       );
       return new CommandFailure(
         EXIT.conflict,
-        `Two machines, such as a node and its clone, have written to ${targetArgument} as the same store: ${pairs.join('; ')}. Omit the wrong one with --without-store NAME, or permanently with "meridian backup exclude ${targetArgument} NAME". "meridian status" and the log of the production node show its name.`,
+        `Two machines, such as a node and its clone, have written to ${targetArgument} as the same store: ${pairs.join('; ')}. Omit the wrong one with --without-store NAME, or permanently with "meridian backup exclude ${targetArgument} NAME". "meridian status" and the log of the production node show which machine to exclude.`,
       );
     }
     case 'no-such-writer':
       return new CommandFailure(
         EXIT.usage,
-        `The backup has no second writer "${rejection.writer}". Nothing was changed.${rejection.found.length > 0 ? ` The conflicting writers are ${rejection.found.join(', ')}.` : ''}`,
+        `The backup has no second writer "${rejection.writer}": no machine of that name has backed up as the same store as another machine. Nothing was changed.${rejection.found.length > 0 ? ` The conflicting writers are ${rejection.found.join(', ')}.` : ''}`,
       );
     case 'both-writers':
       return new CommandFailure(
         EXIT.usage,
-        `${rejection.writers.join(' and ')} are the two sides of one conflict, so one of them must stay. Nothing was changed. "meridian status" in production names the one to exclude.`,
+        `${rejection.writers.join(' and ')} have both backed up as the same store, so only one of them can be excluded. Nothing was changed. "meridian status" in production names the one to exclude.`,
       );
     case 'no-such-cluster':
       return new CommandFailure(
@@ -322,7 +325,7 @@ function rejectionFailure(
       const advice =
         written.length === 0
           ? 'To finish an interrupted restore, give the same --at as then, if it had one, and add --resume.'
-          : `The keys in ${written.join(', ')} come from clients, not from a restore. If this is the right cluster, stop what writes there, and add ${mayResume ? '--resume --replace' : '--replace'}. ${REPLACE_EFFECT}`;
+          : `The keys in ${written.join(', ')} come from clients, not from a restore. If this is the right cluster, stop the clients that write there, and add ${mayResume ? '--resume --replace' : '--replace'}. ${REPLACE_EFFECT}`;
       return new CommandFailure(
         EXIT.conflict,
         `The cluster is not empty: it has keys in ${namespaces.join(', ')}. Nothing was changed. ${advice}`,
@@ -335,13 +338,13 @@ function rejectionFailure(
           : '';
       return new CommandFailure(
         EXIT.conflict,
-        `The keys in ${rejection.namespaces.join(', ')} were not restored from this restore point, or clients have changed them since. Nothing was changed. To get the keys of the backup, stop what writes there, and add --replace. ${REPLACE_EFFECT}${others}`,
+        `The keys in ${rejection.namespaces.join(', ')} were not restored from this restore point, or clients have changed them since. Nothing was changed. To get the keys of the backup, stop the clients that write there, and add --replace. ${REPLACE_EFFECT}${others}`,
       );
     }
     case 'moment-needed':
       return new CommandFailure(
         EXIT.conflict,
-        `--resume cannot tell which restore point the interrupted restore used: the one that was read is only a copy of the current namespace ${rejection.namespace}. Nothing was changed. Run the command that the interrupted restore has printed, or pass its restore point as a time with --at.`,
+        `--resume cannot tell which restore point the interrupted restore used: a newer backup now holds the current, unrestored data of the namespace ${rejection.namespace}. Nothing was changed. Run the command that the interrupted restore has printed, or pass its restore point as a time with --at.`,
       );
     case 'needs-upgrade':
       return new CommandFailure(
@@ -352,7 +355,7 @@ function rejectionFailure(
     case 'no-room':
       return new CommandFailure(
         EXIT.failed,
-        `The store ${rejection.store} has ${bytesText(rejection.bytesFree)} left, and this needs ${bytesText(rejection.bytesNeeded)}. Nothing was changed.`,
+        `The store ${rejection.store} has ${bytesText(rejection.bytesFree)} left, and this needs ${bytesText(rejection.bytesNeeded)}. Nothing was changed. Free some disk space or enlarge the disk, and restore again.`,
       );
   }
 }

@@ -19,11 +19,22 @@ export async function makeDirectory(path: string): Promise<string | undefined> {
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'ENOTDIR' || code === 'EEXIST') {
-      throw new StoreOpenError('NOT_A_DIRECTORY', `${path} is not a directory, so it cannot hold a store`, error);
+      throw new StoreOpenError(
+        'NOT_A_DIRECTORY',
+        `${path} is not a directory, so it cannot hold a store: remove that file, or choose another path`,
+        error,
+      );
     }
-    if (code === 'ENOSPC') throw new StoreOpenError('NO_SPACE', `the disk of ${path} is full`, error);
+    if (code === 'ENOSPC')
+      throw new StoreOpenError(
+        'NO_SPACE',
+        `the disk of ${path} is full: free some space, and start the node again`,
+        error,
+      );
     const advice =
-      code === 'EROFS' ? ': choose a directory on a writable disk (in a container, under /var/lib/meridian)' : '';
+      code === 'EROFS'
+        ? ': choose a directory on a writable disk (in a container, under /var/lib/meridian)'
+        : ': check its owner and permissions';
     const problem = `the directory ${path} cannot be read and written (${code})${advice}`;
     throw new StoreOpenError('NOT_WRITABLE', problem, error);
   }

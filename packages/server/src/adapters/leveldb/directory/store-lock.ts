@@ -10,7 +10,11 @@ const LOCK_FILE = 'owner.lock';
  */
 export function lockStore(path: string): FileLock {
   const lock = lockOwnerFile(join(path, LOCK_FILE));
-  if (!lock) throw new StoreOpenError('IN_USE', `the store at ${path} is in use by another process`);
+  if (!lock)
+    throw new StoreOpenError(
+      'IN_USE',
+      `the store at ${path} is in use by another process: stop that process, or use another directory`,
+    );
   return lock;
 }
 
@@ -18,6 +22,10 @@ function lockOwnerFile(file: string): FileLock | undefined {
   try {
     return lockFile(file);
   } catch (error) {
-    throw new StoreOpenError('NOT_WRITABLE', `${file} cannot be locked (${(error as Error).message})`, error);
+    throw new StoreOpenError(
+      'NOT_WRITABLE',
+      `${file} cannot be locked (${(error as Error).message}): check its permissions, and that its file system supports locks`,
+      error,
+    );
   }
 }

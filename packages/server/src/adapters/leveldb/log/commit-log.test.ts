@@ -235,7 +235,7 @@ describe('a commit log', () => {
     await mkdir(join(directory, SECOND));
     await expect(CommitLog.open(directory, 0, SALT)).rejects.toMatchObject({
       problem: 'NOT_WRITABLE',
-      message: expect.stringMatching(/commits-1\.log cannot be read and written \(EISDIR\)$/) as string,
+      message: expect.stringMatching(/commits-1\.log cannot be read and written \(EISDIR\): check its owner/) as string,
     });
   });
 

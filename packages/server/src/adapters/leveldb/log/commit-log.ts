@@ -124,7 +124,7 @@ export class CommitLog {
       const entries = entriesOfAllSegments.sort((left, right) => left.number - right.number);
       entries.forEach(({ number }, at) => {
         if (number !== lastFlushedNumber + at + 1)
-          throw corruptionError(SEGMENT_FILES, path, `its log lacks commit ${lastFlushedNumber + at + 1}`);
+          throw corruptionError(SEGMENT_FILES, path, `its commit log lacks commit ${lastFlushedNumber + at + 1}`);
       });
       if (!isReadOnly) for (const [handle, end] of tailsToErase) await eraseTail(handle, end);
       const last = entries.at(-1)?.number ?? lastFlushedNumber;
@@ -133,7 +133,7 @@ export class CommitLog {
     } catch (error) {
       for (const { handle } of segments) await handle.close();
       if (error instanceof StoreOpenError) throw error;
-      const why = `its log cannot be read and written (${messageOf(error)})`;
+      const why = `its commit log cannot be read and written (${messageOf(error)})`;
       throw isUnreadable(error) ? corruptionError(SEGMENT_FILES, path, why) : unreadableError(path, why, error);
     }
   }
@@ -246,10 +246,14 @@ async function openSegment(path: string, file: string): Promise<FileHandle> {
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code !== 'ENOENT')
-      throw new StoreOpenError('NOT_WRITABLE', `${join(path, file)} cannot be read and written (${code})`, error);
+      throw new StoreOpenError(
+        'NOT_WRITABLE',
+        `${join(path, file)} cannot be read and written (${code}): check its owner and permissions`,
+        error,
+      );
     throw new CorruptStoreError(
       [{ name: file }],
-      `the store at ${path} cannot be opened: its log ${file} is not there`,
+      `the store at ${path} cannot be opened: its commit log file ${file} is missing`,
       error,
     );
   }
@@ -360,7 +364,10 @@ async function ensureNoCommits(path: string, file: string): Promise<void> {
   try {
     const { size } = await handle.stat();
     if (!new SegmentReader(handle.fd, size, undefined).entryAt(0)) return;
-    throw unreadableError(path, `${file} has commits, but the store's LevelDB data is missing`);
+    throw unreadableError(
+      path,
+      `${file} has commits, but the store's LevelDB data is missing; put its leveldb directory back, or follow the runbook "A lost disk"`,
+    );
   } finally {
     await handle.close();
   }
@@ -372,10 +379,14 @@ function creationError(path: string, bytes: number, error: unknown): StoreOpenEr
   if (code === 'ENOSPC' || code === 'EDQUOT')
     return new StoreOpenError(
       'NO_SPACE',
-      `the disk of ${path} has too little room for the log of a store, which takes ${bytes} bytes`,
+      `the disk of ${path} has too little room for the store's commit log, which takes ${bytes} bytes: free some space, and start the node again`,
       error,
     );
-  return new StoreOpenError('NOT_WRITABLE', `cannot create the commit log at ${path} (${messageOf(error)})`, error);
+  return new StoreOpenError(
+    'NOT_WRITABLE',
+    `cannot create the commit log at ${path} (${messageOf(error)}): check the disk and the directory's permissions`,
+    error,
+  );
 }
 
 function writeAllSync(fd: number, bytes: Buffer, at: number): void {

@@ -49,7 +49,9 @@ export class SegmentReader {
     for (let read = 0; read < length; ) {
       const count = readSync(this.#fd, bytes, read, length - read, at + read);
       if (count === 0)
-        throw new Error(`a commit log file is truncated: it ends at byte ${at + read} of ${this.#bytes}`);
+        throw new Error(
+          `a commit log file is truncated: it ends at byte ${at + read} of ${this.#bytes}; check the disk, and that no other process changes the store's files`,
+        );
       read += count;
     }
     return bytes;

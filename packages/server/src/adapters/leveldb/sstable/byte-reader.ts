@@ -42,7 +42,8 @@ export class LevelByteReader {
   /** Skips `length` bytes, and returns the offset at which they start. */
   skip(length: number): number {
     this.#at += length;
-    if (this.#at > this.#bytes.length) throw new RangeError('the encoded data is truncated');
+    if (this.#at > this.#bytes.length)
+      throw new RangeError("data in a LevelDB file is truncated, so the file is corrupt; check the store's disk");
     return this.#at - length;
   }
 }

@@ -135,8 +135,8 @@ describe('the handshake', () => {
     [
       'off',
       'require',
-      'tls: the peer refused: it requires TLS, which is off at this node',
-      'tls: "a" does not use TLS, which this node requires',
+      'tls: the peer refused: it requires TLS, which is off at this node; set --peer-tls here',
+      'tls: "a" does not use TLS, which this node requires; set --peer-tls on that node',
     ],
     ['used', 'used', 'proved b, version 10', 'proved a, version 10'],
   ] as const)('without TLS, from a node with "%s" to one with "%s"', (here, there, atDialer, atListener) => {
@@ -167,28 +167,34 @@ describe('the handshake', () => {
 
   it('rejects another cluster at both ends, and names its own cluster only in its own log', () => {
     expect(converse(self('a', { cluster: 'bank' }), 'b', self('b'))).toEqual({
-      atDialer: 'cluster: the peer refused: it belongs to another cluster',
-      atListener: 'cluster: it belongs to cluster "bank", this node to "shop"',
+      atDialer:
+        'cluster: the peer refused: it belongs to another cluster; check the cluster name and peer addresses in both cluster files',
+      atListener:
+        'cluster: it belongs to cluster "bank", this node to "shop"; check the cluster name and peer addresses in both cluster files',
     });
   });
 
   it('rejects another secret', () => {
     const stranger = { key: deriveKey('guess', 'peers') };
     expect(converse(self('a', stranger), 'b', self('b'))).toEqual({
-      atDialer: 'secret: the peer refused: this node does not know its secret',
-      atListener: 'secret: "a" does not know the cluster\'s secret',
+      atDialer: 'secret: the peer refused: this node does not know its secret; give all nodes the same cluster secret',
+      atListener: 'secret: "a" does not know the cluster\'s secret; give all nodes the same secret',
     });
   });
 
   it('rejects names that are not in the cluster, after the proof', () => {
-    expect(converse(self('aa'), 'b', self('b')).atListener).toBe('unknown-node: this cluster has no node "aa"');
+    expect(converse(self('aa'), 'b', self('b')).atListener).toBe(
+      'unknown-node: this cluster has no node "aa"; add it or stop it',
+    );
     const other = deriveKey('guess', 'peers');
     expect(converse(self('aa', { key: other }), 'b', self('b')).atListener).toMatch(/^secret: /);
     expect(converse(self('x'.repeat(200)), 'b', self('b')).atListener.length).toBeLessThan(130);
   });
 
   it('rejects a dialer that wants another node, or that should not connect itself', () => {
-    expect(converse(self('a'), 'c', self('b')).atDialer).toBe('wrong-node: "b" responded instead of "c"');
+    expect(converse(self('a'), 'c', self('b')).atDialer).toBe(
+      'wrong-node: "b" responded instead of "c"; check the peer addresses in the cluster file',
+    );
     expect(converse(self('c'), 'b', self('b')).atListener).toBe(
       'wrong-direction: "c" must not connect: of two nodes, the one whose name sorts first opens the connection',
     );

@@ -108,11 +108,14 @@ export function dialerHandshake(self: HandshakeSelf, to: NodeName, intent?: Dial
         if (frame?.kind !== 'hello') return rejectUnexpectedFrame(frame, self);
         if (frame.cluster !== self.cluster) return rejectOtherCluster(frame, self);
         if (frame.from !== to || frame.to !== self.node)
-          return failed('wrong-node', `${quoted(frame.from)} responded instead of ${quoted(to)}`);
+          return failed(
+            'wrong-node',
+            `${quoted(frame.from)} responded instead of ${quoted(to)}; check the peer addresses in the cluster file`,
+          );
         if (frame.offersTls && self.tls === 'accept') return { kind: 'needs-tls' };
         listenerHello = Uint8Array.from(bytes);
         version = newestCommonVersion(self, frame);
-        if (intent?.mayProve?.() === false) return failed('version', 'the connection is not wanted');
+        if (intent?.mayProve?.() === false) return failed('version', 'this node no longer needs the connection');
         purpose = intent?.purpose;
         return {
           kind: 'continue',
@@ -121,7 +124,7 @@ export function dialerHandshake(self: HandshakeSelf, to: NodeName, intent?: Dial
       }
       if (frame?.kind !== 'proof') return rejectUnexpectedFrame(frame, self);
       if (!timingSafeEqual(frame.proof, computeProof(self.key, 'listener', opening, listenerHello)))
-        return failed('secret', `${quoted(to)} does not know the cluster's secret`);
+        return failed('secret', `${quoted(to)} does not know the cluster's secret; give all nodes the same secret`);
       return { kind: 'proved', peer: to, version, purpose };
     },
   };
@@ -146,10 +149,19 @@ export function listenerHandshake(self: HandshakeSelf): Handshake {
       }
       if (frame?.kind !== 'proof') return rejectUnexpectedFrame(frame, self);
       if (self.tls === 'require')
-        return rejectionWithReply(self, 'tls', `${quoted(hello.from)} does not use TLS, which this node requires`);
+        return rejectionWithReply(
+          self,
+          'tls',
+          `${quoted(hello.from)} does not use TLS, which this node requires; set --peer-tls on that node`,
+        );
       const hellos = [opening, listenerHello] as const;
       const key = findDialerKey(frame.proof, self, [...hellos, frame.purpose]);
-      if (!key) return rejectionWithReply(self, 'secret', `${quoted(hello.from)} does not know the cluster's secret`);
+      if (!key)
+        return rejectionWithReply(
+          self,
+          'secret',
+          `${quoted(hello.from)} does not know the cluster's secret; give all nodes the same secret`,
+        );
       return admit(self, hello, frame.purpose, () => encodeProof(computeProof(key, 'listener', ...hellos)));
     },
   };
@@ -175,10 +187,14 @@ function admit(
     return rejectionWithReply(
       self,
       'wrong-node',
-      `${quoted(hello.from)} wants to connect to ${quoted(hello.to)}, but this is ${quoted(self.node)}`,
+      `${quoted(hello.from)} wants to connect to ${quoted(hello.to)}, but this is ${quoted(self.node)}; check the peer addresses in its cluster file`,
     );
   if (!self.isKnown(hello.from))
-    return rejectionWithReply(self, 'unknown-node', `this cluster has no node ${quoted(hello.from)}`);
+    return rejectionWithReply(
+      self,
+      'unknown-node',
+      `this cluster has no node ${quoted(hello.from)}; add it or stop it`,
+    );
   const peer = hello.from as NodeName;
   if (isDialer(peer, self.node) || purpose?.kind === 'relay')
     return { kind: 'proved', peer, version: newestCommonVersion(self, hello), purpose, reply: proof() };
@@ -195,7 +211,11 @@ function admit(
 
 /** The rejection for an authenticated node while another node of that name is connected from `existingAddress`. */
 export function secondNode(self: HandshakeSelf, name: NodeName, existingAddress: string): HandshakeStep {
-  return rejectionWithReply(self, 'second-node', `another node ${quoted(name)} is connected from ${existingAddress}`);
+  return rejectionWithReply(
+    self,
+    'second-node',
+    `another node ${quoted(name)} is connected from ${existingAddress}; stop one of the two nodes with this name`,
+  );
 }
 
 /**
@@ -246,14 +266,14 @@ function rejectUnexpectedFrame(frame: HandshakeFrame | undefined, self: Handshak
   // A `foreign-hello` comes from a node that shares no protocol version with this node.
   if (frame?.kind === 'foreign-hello')
     return rejectionWithReply(self, 'version', versionMismatchText(frame.version, self));
-  return failed('garbage', 'it did not send a handshake');
+  return failed('garbage', 'it did not send a handshake; check that only Meridian nodes use the peer port');
 }
 
 function rejectOtherCluster(hello: Hello, self: HandshakeSelf): HandshakeStep {
   return rejectionWithReply(
     self,
     'cluster',
-    `it belongs to cluster ${quoted(hello.cluster)}, this node to ${quoted(self.cluster)}`,
+    `it belongs to cluster ${quoted(hello.cluster)}, this node to ${quoted(self.cluster)}; check the cluster name and peer addresses in both cluster files`,
   );
 }
 
@@ -263,13 +283,13 @@ export const PEER_REJECTED = 'the peer refused: ';
 const REJECTION_TEXTS: Readonly<Record<RejectionReason, string>> = {
   // Unused: `versionMismatchText` builds this text.
   version: '',
-  cluster: 'it belongs to another cluster',
-  secret: 'this node does not know its secret',
-  'unknown-node': 'its cluster file has no node of this name',
-  'wrong-node': 'it is not the node that was expected at this address',
+  cluster: 'it belongs to another cluster; check the cluster name and peer addresses in both cluster files',
+  secret: 'this node does not know its secret; give all nodes the same cluster secret',
+  'unknown-node': 'its cluster file has no node of this name; add this node to the cluster, or stop it',
+  'wrong-node': 'it is not the node that was expected at this address; check the peer addresses in the cluster file',
   'wrong-direction': 'it opens the connection itself, because its name sorts first',
-  tls: 'it requires TLS, which is off at this node',
-  'second-node': 'another node of the same name as this one is connected to it',
+  tls: 'it requires TLS, which is off at this node; set --peer-tls here',
+  'second-node': 'another node of the same name as this one is connected to it; stop one of the two',
 };
 
 /** If the frame is a rejection from the peer, returns the failed step with the peer's reason. */
@@ -278,7 +298,11 @@ function parsePeerRejection(frame: HandshakeFrame | undefined, self: HandshakeSe
   const reason = (Object.keys(REJECTION_CODES) as RejectionReason[]).find(
     (name) => REJECTION_CODES[name] === frame.code,
   );
-  if (!reason) return failed('garbage', `the peer refused, for reason ${frame.code}`);
+  if (!reason)
+    return failed(
+      'garbage',
+      `the peer refused, for reason ${frame.code}, which this release does not know; see the peer's log`,
+    );
   const because = reason === 'version' ? versionMismatchText(frame.version, self) : REJECTION_TEXTS[reason];
   return failed(reason, `${PEER_REJECTED}${because}`);
 }

@@ -60,7 +60,7 @@ export class RouteProbe {
 
   stop(): void {
     this.#isStopped = true;
-    this.#connection?.close('its probe is over');
+    this.#connection?.close('the test of this route to the peer has ended');
   }
 
   #openConnection(): void {
@@ -81,7 +81,7 @@ export class RouteProbe {
   }
 
   #fail(): void {
-    this.#connection?.close('its probe has failed');
+    this.#connection?.close('the test of this route to the peer has failed');
     this.#connection = undefined;
     this.goodTicks = 0;
     this.failures += 1;
