@@ -119,7 +119,7 @@ groups:
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "the clock of {{ $labels.node }} is wrong"
+          summary: "the clock of {{ $labels.node }} is out of sync with the other nodes: check NTP"
       - alert: MeridianCertificateExpires
         expr: meridian_tls_certificate_expiry_seconds - time() < 14 * 86400
         for: 1h
@@ -172,7 +172,7 @@ groups:
         for: 2h
         labels: { severity: ticket }
         annotations:
-          summary: "the store of {{ $labels.node }} lacks data, and does not count towards quorums"
+          summary: "the store of {{ $labels.node }} has not finished copying data from its peers, and does not count towards quorums"
       - alert: MeridianDiskDamagesData
         expr: increase(meridian_records_damaged_total[1h]) > 0 or meridian_store_damaged_files > 0
         labels: { severity: ticket }
@@ -183,7 +183,7 @@ groups:
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.node }} rejects connections with a wrong secret"
+          summary: "{{ $labels.node }} rejects peer connections that use a wrong cluster secret: its log has their addresses"
       - alert: MeridianBug
         expr: sum by (region, node) (increase(meridian_operations_total{outcome="INTERNAL"}[15m])) > 0
         labels: { severity: ticket }

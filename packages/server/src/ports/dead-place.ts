@@ -26,7 +26,10 @@ export function deadPlaceOf({ deadFromMs, sequence }: DeadOrder): DeadPlace {
  */
 export function parseDeadPlace(place: DeadPlace): DeadOrder {
   const [, deadFromMs, sequence] = /^(\d{1,16})\/(\d{1,16})$/.exec(place) ?? [];
-  if (deadFromMs === undefined) throw new RangeError('Invalid cursor into the index of deleted and expired rows.');
+  if (deadFromMs === undefined)
+    throw new RangeError(
+      'Internal error: invalid cursor into the index of deleted and expired rows. Please report this bug.',
+    );
   return { deadFromMs: Number(deadFromMs), sequence: Number(sequence) as Sequence };
 }
 

@@ -6,7 +6,10 @@ import { LARGE_BYTES } from './limits.ts';
 import { rejection } from './protocol/replies.ts';
 
 /** Aborts an *attempt* (one run of a command's work) that has to wait for memory. Clients never see this error. */
-const NO_MEMORY = new MeridianError('RATE_LIMITED', 'The read waits for memory, and is then repeated.');
+const NO_MEMORY = new MeridianError(
+  'RATE_LIMITED',
+  'The node is short of memory for the values of this command. The command is retried automatically when memory is free.',
+);
 
 /**
  * Declares the total bytes of values that an attempt is about to hold. It throws if that much memory

@@ -26,7 +26,7 @@ const HTTP_RESPONSE =
 
 const CLIENT_CLOSED_DURING_PAUSE = new Rejection(
   'left during a pause',
-  'TRYAGAIN The node was stalled, and the client closed its side of the connection meanwhile. This command and the following ones were not run.',
+  'TRYAGAIN The node was stalled, and the client closed its side of the connection meanwhile. This command and the following ones were not run. Reconnect, and send them again.',
 );
 
 /** The services that the server provides to its connections. */

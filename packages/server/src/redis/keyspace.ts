@@ -29,7 +29,9 @@ export type OnCopy<Result> = (copy: WorkingCopy, head: ResultHead) => Result | C
 const DECODED_FIELDS_FACTOR = 8;
 /** A string that a command builds is in memory four times: as text, as bytes, in the compression thread, and in its record. */
 const COPIES_PER_BUILT_STRING = 4;
-const DISCONNECTED_ERROR = new RedisError('ERR The connection has ended.');
+const DISCONNECTED_ERROR = new RedisError(
+  'ERR The command was aborted, because the client has disconnected. Reconnect to continue.',
+);
 
 /**
  * One Redis client's access to the keys of one namespace. Commands reach the node only through this class.

@@ -210,7 +210,7 @@ describe('the Redis port', () => {
       "-UNSUPPORTED unknown command 'LPUSH': Meridian has no lists.",
       "-ERR unknown command 'invented': Meridian does not know it.",
       "-UNSUPPORTED unknown command 'CONFIG SET': only notify-keyspace-events can be set.",
-      expect.stringContaining('keeps no functions'),
+      expect.stringContaining('has no Redis functions'),
       expect.stringContaining('not UTF-8'),
     ]);
     expect(Object.fromEntries(server.frontEnd.refused)).toEqual({ lpush: 1, other: 1, config: 1, fcall: 1 });

@@ -72,7 +72,8 @@ export interface StartOptions extends ServeOptions {
 export async function startNode(options: StartOptions): Promise<RunningNode> {
   const { nodeName, clusterFile, settings, version } = options;
   const found = findNode(clusterFile, nodeName);
-  if (!found) throw new Error(`the cluster file has no node ${nodeName}`);
+  if (!found)
+    throw new Error(`the cluster file has no node ${nodeName}; correct the node's name, or add the node to the file`);
   replaceLookup(systemClock);
   // `inOwnFamily` makes the node listen on IPv6 too, if its host name has only IPv6 addresses.
   const nodeConfig = {
@@ -107,7 +108,7 @@ export async function startNode(options: StartOptions): Promise<RunningNode> {
     onFailed: (error) => {
       log.error(
         { event: 'node.restart_failed', reason: (error as Error).message },
-        'the node failed to restart for a store repair; exiting',
+        'the node failed to restart for a store repair; exiting: fix the cause in the reason field, and start the node again',
       );
       process.exit(1);
     },

@@ -21,7 +21,8 @@ export async function checkHealth(probe: string, sources: Omit<SettingSources, '
   const scheme = (tlsSettings(settings)?.http ?? 'off') === 'off' ? 'http' : 'https';
   const url = `${scheme}://${listenAddress ?? configuredAddress}/health/${probe}`;
   const status = await fetchStatus(url, scheme);
-  if (status !== 200) throw new Error(`${url} responded with status ${status}.`);
+  if (status !== 200)
+    throw new Error(`The health check failed: ${url} responded with status ${status}. Check the node's log.`);
 }
 
 /** The node has already validated the file. Validating it again with `readClusterFile` would cost more than everything else. */

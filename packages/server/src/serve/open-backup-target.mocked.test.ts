@@ -126,7 +126,7 @@ describe('a renamed cluster', () => {
     await of('mall', 'us.1')(nightly, true, true);
     await (await of('mall', 'eu.1', 'us.1')(nightly, false)).target.write('stores/a', Buffer.from(''));
     expect(objects.has('stores/a')).toBe(true);
-    await expect(of('staging', 'us.1')(nightly)).rejects.toThrow('A clone needs another location.');
+    await expect(of('staging', 'us.1')(nightly)).rejects.toThrow('is a clone of it, back up to another location.');
   });
 
   it('is taken for a clone if the original has continued the backup', async () => {
@@ -173,7 +173,9 @@ it('rejects a directory that this node does not share with the one that began th
 
 it('rejects a place with other files, and names none of them', async () => {
   objects.set('photo.jpg', Buffer.from(''));
-  await expect(open({ target: TARGET })).rejects.toThrow(/^s3:\S+ has other files\. Use an empty location\.$/);
+  await expect(open({ target: TARGET })).rejects.toThrow(
+    /^s3:\S+ has files that are not part of a Meridian backup\. Use an empty location\.$/,
+  );
 });
 
 it('does not write to an encrypted backup without a key', async () => {

@@ -123,12 +123,12 @@ async function recordClusterRename(
   if (!writer.maySucceed)
     throw new BackupTargetError(
       'INVALID',
-      `This backup belongs to the cluster "${found.cluster}". If you have renamed that cluster, run "meridian backup create ${target} --take-over". A clone needs another location.`,
+      `This backup belongs to the cluster "${found.cluster}". If you have renamed that cluster, run "meridian backup create ${target} --take-over". If this cluster is a clone of it, back up to another location.`,
     );
   if (await writer.isBehind?.(location))
     throw new BackupTargetError(
       'INVALID',
-      `Another disk has since backed up this node's store to ${target}, so this may be a clone of "${found.cluster}". Use another location. If this node's disk was replaced or rolled back, send the command to another node.`,
+      `${target} has a newer backup of this node's store, written from another disk, so this cluster may be a clone of "${found.cluster}". Use another location. If this node's disk was replaced or rolled back, send the command to another node.`,
     );
   ensureEncrypted(target, found, wanted);
   await location.write(renameObjectName(wanted.cluster), Buffer.from('\n'));
@@ -157,7 +157,7 @@ export async function openBackup(
     !(await hasSegments(location)) &&
     (await clusterNumbersIn(location)).length === 1
   )
-    throw new BackupTargetError('NOT_FOUND', `There is no backup in ${url}.`);
+    throw new BackupTargetError('NOT_FOUND', `There is no backup in ${url}. Check the path or URL.`);
   return new CodedBackup(location, { identities });
 }
 
@@ -202,7 +202,7 @@ function otherClusterNameError(target: string, found: Marker, wanted: Marker): B
 function usedByAnotherClusterError(target: string, cluster: string): BackupTargetError {
   return new BackupTargetError(
     'INVALID',
-    `${target} has backups of another cluster that is also called "${cluster}". Use another location. If this cluster replaces that one, finish "meridian backup restore --all" first. A target of the cluster file then resumes by itself, and any other with "meridian backup create --take-over".`,
+    `${target} has backups of another cluster that is also called "${cluster}". Use another location. If this cluster replaces that one, finish "meridian backup restore --all" first. Backups to a target in the cluster file then resume automatically. For any other location, run "meridian backup create" with --take-over.`,
   );
 }
 
@@ -236,7 +236,10 @@ async function writeMarker(location: BackupTarget, target: string, marker: Marke
     // Another node has marked the target since, or the marker was lost.
     if (name === BACKUP_MARKER || (name.startsWith('stores/') && (await hasSegments(location)))) break;
     // The client may name any directory on this machine, so the error must not reveal its contents.
-    throw new BackupTargetError('INVALID', `${target} has other files. Use an empty location.`);
+    throw new BackupTargetError(
+      'INVALID',
+      `${target} has files that are not part of a Meridian backup. Use an empty location.`,
+    );
   }
   await location.write(BACKUP_MARKER, Buffer.from(`${JSON.stringify(marker)}\n`));
   return (await readMarker(location, target)) ?? marker;
@@ -249,9 +252,16 @@ async function readMarker(location: BackupTarget, target: string): Promise<Marke
   } catch (error) {
     if (error instanceof BackupTargetError && error.problem === 'NOT_FOUND') return undefined;
     if (error instanceof BackupTargetError) throw error;
-    throw new BackupTargetError('DAMAGED', `The file ${BACKUP_MARKER} in ${target} is corrupt.`, { cause: error });
+    throw new BackupTargetError(
+      'DAMAGED',
+      `The file ${BACKUP_MARKER} in ${target} is corrupt. It holds no backed-up data: move it out of that location, and try again.`,
+      { cause: error },
+    );
   }
   if (marker.format > BACKUP_FORMAT)
-    throw new BackupTargetError('INVALID', `${target} was written by a newer version of Meridian. Upgrade this one.`);
+    throw new BackupTargetError(
+      'INVALID',
+      `${target} was written by a newer version of Meridian. Upgrade Meridian to use this backup.`,
+    );
   return marker;
 }

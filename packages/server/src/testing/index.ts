@@ -15,7 +15,7 @@ export const startCluster: StartCluster = async (options = {}) => {
   const { regions = ['local'], namespaces = {}, rttMs = 0 } = options;
   const unknown = Object.keys(options).find((name) => !OPTIONS.includes(name));
   if (unknown !== undefined)
-    throw new TypeError(`startCluster has no option "${unknown}". It has ${OPTIONS.join(', ')}.`);
+    throw new TypeError(`startCluster has no option "${unknown}". Its options are ${OPTIONS.join(', ')}.`);
   const isName = (name: unknown): boolean => typeof name === 'string' && new RegExp(NAME_PATTERN).test(name);
   if (
     !Array.isArray(regions) ||
@@ -23,10 +23,12 @@ export const startCluster: StartCluster = async (options = {}) => {
     !regions.every(isName) ||
     new Set(regions).size < regions.length
   )
-    throw new TypeError("`regions` is a list of different names of a-z, 0-9 and -, such as ['us', 'eu', 'ap'].");
+    throw new TypeError(
+      "`regions` must be a list of different names made of a-z, 0-9 and -, such as ['us', 'eu', 'ap'].",
+    );
   if (Array.isArray(namespaces))
-    throw new TypeError("`namespaces` has settings by name, such as { seats: { mode: 'strong' } }.");
-  if (!(rttMs >= 0)) throw new TypeError('`rttMs` is a number of milliseconds, 0 or more.');
+    throw new TypeError("`namespaces` must be an object with settings by name, such as { seats: { mode: 'strong' } }.");
+  if (!(rttMs >= 0)) throw new TypeError('`rttMs` must be a number of milliseconds, 0 or more.');
   for (let starts = 1; ; starts++) {
     const cluster = new Cluster(new NodeProcesses(regions, rttMs, await freePorts(3 * regions.length)));
     try {
@@ -66,7 +68,10 @@ class Cluster implements TestCluster {
   split = async (region: string, other?: string): Promise<void> => {
     this.#nodeOf(region);
     const others = other === undefined ? this.regions.filter((name) => name !== region) : [this.#nodeOf(other).region];
-    if (region === undefined || other === region) throw new TypeError('`split` takes a region, or two different ones.');
+    if (region === undefined || other === region)
+      throw new TypeError(
+        '`split` takes one region to isolate, or two different regions to disconnect from each other.',
+      );
     if (others.length === 0) throw new TypeError('A split needs two regions: pass `regions` to startCluster.');
     const split = others.map((name) => [region, name] as const);
     await Promise.all(this.regions.map((name) => this.client(name).wan({ split })));
@@ -120,13 +125,18 @@ class Cluster implements TestCluster {
   async #until(what: string, condition: (health: Health) => boolean | Promise<boolean>): Promise<void> {
     const clients = this.regions.map((region) => this.client(region));
     for (let polls = 0; polls < POLLS_MAX; polls++) {
-      if (this.#stopping) throw new Error('The cluster was stopped.');
+      if (this.#stopping)
+        throw new Error(
+          'The test cluster was stopped while a call was waiting for its nodes. Await all calls before stop().',
+        );
       const { failure } = this.#processes;
-      if (failure !== undefined) throw new Error(`A node of the cluster has ended. ${failure}`);
+      if (failure !== undefined) throw new Error(`A node of the test cluster has exited unexpectedly. ${failure}`);
       if ((await Promise.all(clients.map((client) => client.health().then(condition, () => false)))).every(Boolean))
         return;
       await sleep(POLL_MS);
     }
-    throw new Error(`The nodes did not ${what} within a minute.`);
+    throw new Error(
+      `The nodes of the test cluster did not ${what} within a minute. Check whether this machine is overloaded.`,
+    );
   }
 }

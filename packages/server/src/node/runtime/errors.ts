@@ -97,7 +97,7 @@ export function storeTooSlow(): MeridianError {
 export function storeUnreadable(): MeridianError {
   return new MeridianError(
     'REPLICA_UNAVAILABLE',
-    'The store of a replica could not be read. Check the health of the nodes.',
+    'The store of a replica could not be read. Try again later, and run "meridian status" to find the failing node.',
   );
 }
 

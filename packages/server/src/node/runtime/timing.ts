@@ -81,7 +81,11 @@ export function firstSuccess<Result>(clock: Clock, attempts: readonly HedgedAtte
       if (failed === attempts.length) {
         isSettled = true;
         cancelTimer();
-        reject(error instanceof Error ? error : new Error('an attempt failed'));
+        reject(
+          error instanceof Error
+            ? error
+            : new Error('all attempts of a request failed for an unknown reason; try again'),
+        );
       } else {
         startNext();
       }

@@ -118,7 +118,10 @@ export class NotAtomic extends MeridianError {
 }
 
 export function stepTooLarge(): NotAtomic {
-  return new NotAtomic('size', `One atomic operation may read at most ${STEP_BYTES_MAX} bytes. Nothing was done.`);
+  return new NotAtomic(
+    'size',
+    `One atomic operation may read at most ${STEP_BYTES_MAX} bytes. Nothing was done. Use fewer keys per transaction, script or command.`,
+  );
 }
 
 /** @throws NotAtomic if a step has read more than `STEP_BYTES_MAX` */

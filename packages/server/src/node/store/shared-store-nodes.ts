@@ -70,7 +70,11 @@ async function fetchLatestTransaction(
 export async function handleLatest(context: Dependencies, from: NodeName, request: Request): Promise<LatestResult> {
   followTimelineIn(context, from, request);
   const latest = context.store.shared?.latest;
-  if (!latest) throw new MeridianError('REPLICA_UNAVAILABLE', 'This node shares its store with no other node.');
+  if (!latest)
+    throw new MeridianError(
+      'REPLICA_UNAVAILABLE',
+      'A peer sent a request that is only for nodes with a shared database, but this node shares its store with no other node. Check that all nodes use the same cluster file.',
+    );
   return [latest.id, latest.version, latest.transaction];
 }
 

@@ -23,12 +23,12 @@ export function asMeridianError(error: unknown): never {
   if (error instanceof StoreFailedError && error.isDoubtful)
     throw new MeridianError(
       'OUTCOME_UNKNOWN',
-      'The store failed. The write may still be present after the node restarts. Read the key to find out.',
+      'The store failed while it saved this write. The write may still be present after the node restarts. Read the key to find out.',
     );
   if (error instanceof StoreFailedError)
     throw new MeridianError(
       'STORE_UNAVAILABLE',
-      'The store failed. Nothing was written. The log of its node has the cause.',
+      'The store failed to write to its disk or database. Nothing was written. Try again later or in another region. The log of its node has the cause.',
     );
   throw error;
 }
@@ -47,14 +47,14 @@ export function otherLayout(): MeridianError {
 export function lostToCorruption(): MeridianError {
   return new MeridianError(
     'REPLICA_UNAVAILABLE',
-    'This store has corrupt files, and may have lost the data in them. Nothing was done. Try again when other replicas can be reached. If there are none, the operator has to restore a backup or accept the loss.',
+    'This store has corrupt files, and may have lost the data in them. Nothing was done. Try again when other replicas can be reached. If there is no other replica, the operator has to restore a backup or accept the loss, as "meridian status" explains.',
   );
 }
 
 export function corruptRecord(key: RecordKey): MeridianError {
   return new MeridianError(
     'REPLICA_UNAVAILABLE',
-    'The record of a key is corrupt on disk. Nothing was done. It is replaced once all other replicas can be reached. If there are none, write the key again or delete it.',
+    'The record of a key is corrupt on disk. Nothing was done. The record is repaired automatically once all other replicas can be reached. If the key has no other replica, write the key again or delete it.',
     { key: plainKeyOf(key) },
   );
 }

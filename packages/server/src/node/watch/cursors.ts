@@ -49,7 +49,7 @@ export class Cursors {
   open(text: string, tag: string): Checkpoint | undefined {
     const [, signedCheckpoint, tagInCursor] = CURSOR.exec(text) ?? [];
     if (signedCheckpoint === undefined)
-      throw invalidCursor('This is not the cursor of a watch. Send the "id" of an event, or "now".');
+      throw invalidCursor('The watch cursor is not valid. Send the "id" of a watch event, or "now".');
     const bytes = this.#seal.open(PURPOSE, signedCheckpoint);
     if (bytes && tagInCursor !== tag)
       throw invalidCursor('This cursor belongs to a watch of another namespace, prefix or key.');

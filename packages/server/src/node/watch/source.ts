@@ -133,7 +133,10 @@ export class WatchSource {
     // A store serves watchers only while it may count in quorums (`mayVote`).
     if (store.id !== request.store || !status.mayVote) throw notReady();
     if (!namespace || namespace === 'dropped')
-      throw new MeridianError('REPLICA_UNAVAILABLE', 'This store does not hold the namespace. Try again later.');
+      throw new MeridianError(
+        'REPLICA_UNAVAILABLE',
+        'The watched namespace was dropped, or its creation has not reached this store yet. Try again later.',
+      );
     // Throws if the range includes keys whose data this store has lost.
     for (const scope of request.keys.scopes) lostKeys.rejectIfLost(...rangeOf(request, scope));
     return namespace;

@@ -154,7 +154,7 @@ export class Watches implements WatchService {
     if (watchRequest.reachAbove !== undefined && this.#reachIn(namespace) <= watchRequest.reachAbove)
       throw new MeridianError(
         'REPLICA_UNAVAILABLE',
-        "This node cannot reach more replicas than the watcher's current node.",
+        "The watch was not moved to this node, because this node cannot reach more replicas than the watcher's current node. Keep the current connection.",
       );
     this.#ensureRunning();
     // `now`: only future changes. Otherwise the full state is sent, for an unusable `cursor` or for a first `start`.

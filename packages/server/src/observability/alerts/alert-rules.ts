@@ -178,7 +178,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     severity: 'ticket',
     forMs: 10 * MINUTE,
     label: 'node',
-    summary: 'the clock of {} is wrong',
+    summary: 'the clock of {} is out of sync with the other nodes: check NTP',
     // The offset from the cluster's median clock, reported as 0 if it is within a second.
     find: thisNodeIf(({ node }) => node.clockAheadMs !== 0),
   },
@@ -256,7 +256,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     severity: 'ticket',
     forMs: 2 * HOUR,
     label: 'node',
-    summary: 'the store of {} lacks data, and does not count towards quorums',
+    summary: 'the store of {} has not finished copying data from its peers, and does not count towards quorums',
     // *Filled* means bootstrapped.
     find: thisNodeIf(({ node }) => !node.isFilled),
   },
@@ -273,7 +273,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     severity: 'ticket',
     forMs: 5 * MINUTE,
     label: 'node',
-    summary: '{} rejects connections with a wrong secret',
+    summary: '{} rejects peer connections that use a wrong cluster secret: its log has their addresses',
     find: thisNodeIf(({ hasRisen }) => hasRisen('secretsRejected', 15 * MINUTE)),
   },
   {

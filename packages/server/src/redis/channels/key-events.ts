@@ -64,7 +64,7 @@ export function checkKeyEventFlags(flags: string): void {
   if (/^[AKEg$xe]*$/.test(flags)) return;
   throw unsupported(
     'key events',
-    `Meridian publishes only the events set, del and expired (${KEY_EVENT_FLAGS}), and these are always on.`,
+    `Meridian publishes only the events set, del and expired (notify-keyspace-events ${KEY_EVENT_FLAGS}), and these are always on. Remove the other flags.`,
   );
 }
 
@@ -100,7 +100,13 @@ export class KeyEvents implements WatchSink {
       this.#opening = { resolve, reject };
     });
     const timeout = setTimeout(
-      () => this.fail(new MeridianError('REPLICA_UNAVAILABLE', 'The keys cannot be watched at the moment. Try again.')),
+      () =>
+        this.fail(
+          new MeridianError(
+            'REPLICA_UNAVAILABLE',
+            'The subscription to keyspace notifications timed out while waiting for the replicas of the keys. Try again.',
+          ),
+        ),
       options.timeoutMs,
     );
     // `ready` may reject before it is awaited below, which must not become an unhandled rejection.
@@ -144,7 +150,12 @@ export class KeyEvents implements WatchSink {
       else if (event.type === 'ready') this.#opening?.resolve();
       // A watch is `reset` when it can no longer report every change.
       else if (event.type === 'reset')
-        this.fail(new MeridianError('REPLICA_UNAVAILABLE', `Changes of keys may have been missed (${event.reason}).`));
+        this.fail(
+          new MeridianError(
+            'REPLICA_UNAVAILABLE',
+            `Keyspace notifications may have been missed (${event.reason}). Subscribe again, and reread the keys.`,
+          ),
+        );
     }
   }
 

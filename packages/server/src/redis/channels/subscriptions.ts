@@ -152,7 +152,7 @@ class Subscriptions implements ChannelSink {
     const { requestId, address } = options;
     frontEnd.log.info(
       { event: 'redis.subscription_failed', requestId, address, reason: failed(error).message },
-      'disconnected a Redis subscriber because its subscriptions could not be maintained',
+      'disconnected a Redis subscriber because one of its subscriptions failed; the client has to reconnect and subscribe again',
     );
     outlet?.end();
     this.close();

@@ -70,7 +70,10 @@ function countPendingMessage({ frontEnd }: Client, copies: WorkingCopies, bytes:
   const { commandBytesMax } = frontEnd.limits;
   const sum = (pendingMessageBytes.get(copies) ?? 0) + PENDING_MESSAGE_BYTES + bytes;
   if (sum > commandBytesMax)
-    throw rejection('VALUE_TOO_LARGE', `A transaction or a script may publish at most ${commandBytesMax} bytes.`);
+    throw rejection(
+      'VALUE_TOO_LARGE',
+      `A transaction or a script may publish at most ${commandBytesMax} bytes. Publish fewer or smaller messages at once.`,
+    );
   pendingMessageBytes.set(copies, sum);
 }
 

@@ -60,7 +60,9 @@ async function execute(client: Client, planned: PlannedTransaction, keys: readon
   const space = client.keyspace();
   // `unconfirmed` counts the `WATCH` commands that have not succeeded.
   if (watched && (watched.unconfirmed > 0 || watched.namespace !== space.name))
-    throw new RedisError('EXECABORT Transaction discarded, because WATCH has failed, or was for another database.');
+    throw new RedisError(
+      'EXECABORT Transaction discarded, because WATCH has failed, or was for another database. Send WATCH again in the selected database, and repeat the transaction.',
+    );
   const canBeAtomic = works.every(({ onCopies }) => onCopies);
   const runAsPipeline = () => runAll(client, works);
   // Without WATCH, no atomic step is needed for a single command, which is atomic anyway, or for

@@ -171,7 +171,8 @@ async function* listPages(client: Client, prefix: string): AsyncGenerator<readon
 async function yieldAndRecheckClient(client: Client): Promise<Keyspace> {
   await new Promise(setImmediate);
   await client.identify();
-  if (client.budget.isGone) throw new RedisError('ERR The connection has ended.');
+  if (client.budget.isGone)
+    throw new RedisError('ERR The command was aborted, because the client has disconnected. Reconnect to continue.');
   return client.keyspace();
 }
 

@@ -90,7 +90,10 @@ function parseCopyOptions({ database }: Client, options: readonly string[]): boo
     if (word === 'replace') mayReplace = true;
     else if (word !== 'db' || at + 1 === options.length) throw syntaxError();
     else if (integerOf(options[++at] as string) !== BigInt(database))
-      throw unsupported('copy', 'Each database is a namespace, and no command uses two of them.');
+      throw unsupported(
+        'copy',
+        'COPY cannot copy a key to another database. Read the key, and write it to the other database.',
+      );
   }
   return mayReplace;
 }

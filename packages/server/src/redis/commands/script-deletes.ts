@@ -165,7 +165,7 @@ export class ScriptDeletes {
     if (!failure) return reply;
     return rejection(
       'OUTCOME_UNKNOWN',
-      `The script has run, but some keys that it deletes may be left: ${failure.message}`,
+      `The script has run, but some keys that it deletes may be left. Check them, and delete them again. Cause: ${failure.message}`,
     );
   }
 

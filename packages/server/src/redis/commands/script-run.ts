@@ -93,9 +93,12 @@ export function runScript(
   };
   function* handleCommand(words: readonly string[], protocol: Protocol): Coroutine<string | Promise<string>> {
     if (++count > argumentsMax)
-      throw rejection('VALUE_TOO_LARGE', `A script may send at most ${argumentsMax} commands. Nothing was written.`);
+      throw rejection(
+        'VALUE_TOO_LARGE',
+        `A script may send at most ${argumentsMax} commands. Nothing was written. Split the work over several scripts.`,
+      );
     bytes += bytesOfCommand(words);
-    if (bytes > commandBytesMax) throw tooLarge('What a script sends', commandBytesMax);
+    if (bytes > commandBytesMax) throw tooLarge('All commands of one script together', commandBytesMax);
     let reply: Reply;
     try {
       const [name, command] = findPermittedCommand(client, find, words, script.isReadOnly);
@@ -134,9 +137,15 @@ function findPermittedCommand(
 ): ReturnType<FindCommand> {
   const [name, command] = lookUpCommand(client, find, words);
   if (WHOLE_NAMESPACE_COMMANDS.has(name))
-    throw unsupported('script', `A script cannot send ${quoted(name)}: it works only on keys that it names or lists.`);
+    throw unsupported(
+      'script',
+      `A script cannot send ${quoted(name)}, which acts on the whole database. Send that command outside the script.`,
+    );
   if (name === 'select' && words[1] !== String(client.database))
-    throw unsupported('script', 'A script can select only the database of its connection. Connect to the other one.');
+    throw unsupported(
+      'script',
+      'A script can select only the database of its connection. Select the other database before you run the script.',
+    );
   // The position of a command's first key is 0 if it has no keys.
   if (name === 'watch' || (command.keys[0] === 0 && !ALLOWED_KEYLESS_COMMANDS.has(name)))
     throw new RedisError('ERR This command is not allowed from script');
@@ -168,7 +177,7 @@ function* encodeAsResp(reply: Reply, protocol: Protocol, bytesMax: number): Coro
   if (reply instanceof Rejection) throw reply;
   const output = new ReplyOutput();
   const count = (bytes: number): void => {
-    if (output.bytes + bytes > bytesMax) throw tooLarge('A reply to a script', bytesMax);
+    if (output.bytes + bytes > bytesMax) throw tooLarge('The reply to a command in a script', bytesMax);
   };
   if (isList(reply)) yield* encodeList(reply, protocol, output, count);
   else encodeReply(reply, protocol, output);

@@ -100,7 +100,10 @@ function pickWithRepeats(
   random: Draws,
 ): Coroutine<readonly string[]> {
   if (count > limits.listedKeysMax)
-    throw rejection('VALUE_TOO_LARGE', `SRANDMEMBER returns at most ${limits.listedKeysMax} members.`);
+    throw rejection(
+      'VALUE_TOO_LARGE',
+      `SRANDMEMBER returns at most ${limits.listedKeysMax} members. Ask for fewer members.`,
+    );
   const replySlots = members.length === 0 ? [] : new Array<string>(count).fill('');
   return mapWithPauses(replySlots, () => members[random.uint32() % members.length] as string);
 }

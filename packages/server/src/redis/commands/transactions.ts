@@ -109,7 +109,10 @@ export function queued(
   const bytes = transaction.bytes + bytesOfCommand(command);
   const { argumentsMax } = frontEnd.limits;
   if (transaction.commands.length >= argumentsMax)
-    throw rejection('VALUE_TOO_LARGE', `A transaction may have at most ${argumentsMax} commands. Nothing was written.`);
+    throw rejection(
+      'VALUE_TOO_LARGE',
+      `A transaction may have at most ${argumentsMax} commands. Nothing was written. Split it into smaller transactions.`,
+    );
   if (bytes > frontEnd.limits.commandBytesMax) throw tooLarge('A transaction', frontEnd.limits.commandBytesMax);
   checkKeys(definition, command);
   transaction.bytes = bytes;
@@ -200,10 +203,16 @@ function endTransaction(client: Client, commandName: string): MultiTransaction {
 async function watch(client: Client, space: Keyspace, watched: Watched, keys: readonly string[]): Promise<Reply> {
   const { versions } = watched;
   if (watched.namespace !== space.name)
-    throw unsupported('watch', 'The keys that are watched must all be in one database.');
+    throw unsupported(
+      'watch',
+      'The keys that are watched must all be in one database. Send UNWATCH before you watch keys in another database.',
+    );
   const newKeys = [...new Set(keys)].filter((key) => !versions.has(key));
   if (versions.size + newKeys.length > STEP_KEYS_MAX)
-    throw rejection('VALUE_TOO_LARGE', `A connection may watch at most ${STEP_KEYS_MAX} keys.`);
+    throw rejection(
+      'VALUE_TOO_LARGE',
+      `A connection may watch at most ${STEP_KEYS_MAX} keys. Watch fewer keys per transaction.`,
+    );
   const recordVersionWork = (key: string): CommandWork => ({
     keys: [key],
     run: () => space.get(key, (found) => versions.set(key, versionOf(found)) && OK),

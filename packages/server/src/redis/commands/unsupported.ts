@@ -14,12 +14,12 @@ export const UNSUPPORTED: Readonly<Record<string, string>> = {
     'xack xackdel xadd xautoclaim xclaim xdel xdelex xgroup xinfo xlen xpending xrange xread xreadgroup xrevrange xsetid xtrim',
   'Meridian has no bitmaps, HyperLogLogs or geospatial indexes':
     'bitcount bitfield bitfield_ro bitop bitpos getbit setbit pfadd pfcount pfmerge geoadd geodist geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch geosearchstore',
-  'each database is a namespace, and no command uses two of them': 'move swapdb',
+  'Meridian cannot move keys between databases': 'move swapdb',
   'only whole keys have a TTL':
     'hexpire hexpireat hexpiretime hgetex hpersist hpexpire hpexpireat hpexpiretime hpttl hsetex httl',
-  'Meridian runs scripts, but keeps no functions': 'fcall fcall_ro',
-  'a write is on disk when it is acknowledged, and a strong namespace waits for other regions too': 'wait waitaof',
-  'Meridian is operated with its own command line':
+  'Meridian has no Redis functions; use EVAL': 'fcall fcall_ro',
+  'acknowledged writes are already on disk; to wait for other regions too, use a strong namespace': 'wait waitaof',
+  'Meridian has no Redis admin commands; use the meridian command line':
     'acl bgrewriteaof bgsave commandlog debug dump failover lastsave latency memory migrate monitor object psync replicaof restore save shutdown slaveof slowlog sync',
   'each node serves all keys, so clients connect to it as to a single server': 'asking cluster sentinel',
   'it is not implemented': 'delex delifeq digest hgetdel hrandfield lcs msetex randomkey sintercard',

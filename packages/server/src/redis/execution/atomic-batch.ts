@@ -247,5 +247,8 @@ function* collectWrites({ byKey }: WorkingCopies, nowMs: number, reserve: Reserv
 }
 
 function writeSizeError(): NotAtomic {
-  return new NotAtomic('size', `One atomic operation may write at most ${STEP_BYTES_MAX} bytes. Nothing was done.`);
+  return new NotAtomic(
+    'size',
+    `One atomic operation may write at most ${STEP_BYTES_MAX} bytes. Nothing was done. Write less per transaction, script or command.`,
+  );
 }

@@ -28,7 +28,7 @@ export type CommandRunOutcome =
  * is retried with all keys locked, or is split into single commands.
  */
 const ATTEMPTS_MAX = 3;
-const CONTENDED = new RedisError('ERR There is too much contention on these keys.');
+const CONTENDED = new RedisError('ERR There is too much contention on these keys. Try again later.');
 const READ_NOT_EXECUTED = rejection(
   'REPLICA_UNAVAILABLE',
   'This read was batched with writes whose outcome is unknown. Nothing was read. Send the read again.',
@@ -38,7 +38,9 @@ class MustSplit extends RedisError {
   readonly before: readonly number[];
 
   constructor(before: readonly number[]) {
-    super('ERR These commands cannot run together atomically.');
+    super(
+      'ERR These commands cannot run together atomically, because they both create and delete a key. Send them separately.',
+    );
     this.before = before;
   }
 }

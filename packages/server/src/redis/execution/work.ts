@@ -115,14 +115,17 @@ export function changingAll(client: Client, keys: readonly string[], onCopies: O
  */
 export function runOn(work: CommandWork, copies: WorkingCopies): ReturnType<OnCopies> {
   if (work.onCopies) return work.onCopies(copies);
-  throw unsupported('command in script', 'This command does not name its keys, so it cannot be part of a script.');
+  throw unsupported(
+    'command in script',
+    'This command does not name its keys, so it cannot be part of a script. Send it outside the script.',
+  );
 }
 
 /** The command name under which a fallback to non-atomic execution is reported. */
 const REPORTED_COMMAND_NAMES = { read: 'read', write: 'mset', delete: 'del' } as const;
 const TOO_MANY_KEYS = new NotAtomic(
   'size',
-  `One atomic operation may use at most ${STEP_KEYS_MAX} keys. Nothing was done.`,
+  `One atomic operation may use at most ${STEP_KEYS_MAX} keys. Nothing was done. Use fewer keys per transaction, script or command.`,
 );
 
 /** A command such as `MSET` or `DEL`: it does the same to each key, and its writes do not depend on what it reads. */

@@ -89,7 +89,10 @@ export class WorkingCopies {
     try {
       if (growth > 0) this.#onGrowth(this.#builtBytes);
     } catch (cause) {
-      throw new EndOfAttempt('There is not enough memory for the values of this operation.', { cause });
+      throw new EndOfAttempt(
+        'There is not enough memory for the values of this operation. It is retried automatically when memory is free.',
+        { cause },
+      );
     }
   }
 

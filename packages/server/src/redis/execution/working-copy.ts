@@ -159,7 +159,9 @@ export class WorkingCopy {
     }
     if (this.#fields) return this.#fields;
     if (this.#baseValue?.fields !== 'too-large')
-      throw new RedisError('WRONGTYPE The value has the content type of a hash or a set, but is not a valid one');
+      throw new RedisError(
+        'WRONGTYPE The value has the content type of a hash or a set, but its content is not a valid hash or set. Overwrite or delete the key.',
+      );
     throw rejection(
       'VALUE_TOO_LARGE',
       `The value has too many entries to be read as a hash or a set: at most ${FIELD_ENTRIES_MAX} are read. It can still be replaced or deleted.`,

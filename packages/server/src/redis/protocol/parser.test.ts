@@ -91,7 +91,7 @@ describe('the parser of commands', () => {
     ['*1\r\n$10001\r\n', 'invalid bulk length'],
     ['*1\r\n$-1\r\n', 'invalid bulk length'],
     ['*1\r\n*1\r\n*1\r\n', "expected '$', got '*'"],
-    ['*1\r\n$1\r\nab\r\n', 'longer than its length'],
+    ['*1\r\n$1\r\nab\r\n', 'does not end at its declared length'],
     ['x'.repeat(201), 'too big inline request'],
     ['set "a\r\n', 'unbalanced quotes'],
     ['POST / HTTP/1.1\r\nflushall\r\n', 'not HTTP'],

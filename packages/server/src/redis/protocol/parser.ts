@@ -133,7 +133,7 @@ export class CommandParser {
     if (!this.#hasBytes(this.#argumentLength + 2)) return false;
     const end = this.#position + this.#argumentLength;
     if (unitAt(this.#text, end) !== CR || unitAt(this.#text, end + 1) !== LF)
-      throw new ProtocolError('an argument is longer than its length says');
+      throw new ProtocolError('a bulk string does not end at its declared length');
     if (!this.#rejection) this.#arguments[this.#argumentsRead++] = this.#text.slice(this.#position, end);
     this.#commandBytes += this.#argumentLength;
     this.#position = end + 2;

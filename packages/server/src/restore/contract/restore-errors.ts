@@ -107,7 +107,7 @@ export class RestoreRejected extends Error {
   alternatives: readonly RestoreAlternative[] = [];
 
   constructor(rejection: RestoreRejection, leads?: CandidateRestorePoints) {
-    super(`The restore was rejected: ${rejection.kind}`);
+    super(`The restore was rejected before it changed anything: ${rejection.kind}`);
     this.rejection = rejection;
     this.leads = leads;
   }
@@ -119,7 +119,10 @@ export class NamespaceUnreadable extends Error {
   readonly namespace: string;
 
   constructor(namespace: string, cause: unknown) {
-    super(`The keys of ${namespace} cannot be listed`, { cause });
+    super(
+      `The restore cannot list the keys of the namespace ${namespace}, and has changed nothing. Check "meridian status", and try again.`,
+      { cause },
+    );
     this.namespace = namespace;
   }
 }
@@ -133,7 +136,7 @@ export class RestoreInterrupted extends Error {
   readonly namespace: string;
 
   constructor(namespace: string, cause: unknown) {
-    super(`The restore of ${namespace} was interrupted`, { cause });
+    super(`The restore of the namespace ${namespace} was interrupted. Run the restore again.`, { cause });
     this.namespace = namespace;
   }
 }

@@ -20,7 +20,8 @@ export interface WaitingSession {
 /** Time for an error to reach a node in another region before that node's own timeout. */
 const RETURN_TRIP_MS = 500;
 
-const NEW_SESSION_ADVICE = 'A new session, or the level quorum, does not wait for these writes and may miss them.';
+const NEW_SESSION_ADVICE =
+  'To avoid the wait, use a new session or the consistency level "quorum", but reads may then miss these writes.';
 
 /**
  * The deadline until which a peer's call may wait for the session's writes. If a store that is down has those writes, the wait

@@ -50,7 +50,7 @@ export function problemsOf(context: ProblemSources): readonly string[] {
       : [`its clock is ${formatDuration(aheadMs)} ${aheadMs > 0 ? 'ahead of' : 'behind'} the cluster's`]),
     ...(metrics.recordsCorruptRecently + metrics.filesCorrupt === 0
       ? []
-      : ['its disk returns other bytes than were written: replace it soon']),
+      : ['its disk has returned corrupt data: replace it soon']),
     ...(cacheProblem ? [cacheProblem] : []),
     ...adapterProblems(),
   ];
@@ -82,7 +82,9 @@ function incompletePeers({ incompleteStores, peers }: ProblemSources): readonly 
 
 function linkProblems({ links, peers }: ProblemSources): readonly string[] {
   const failingPeers = [...peers.all()].filter(({ node }) => links.troubleOf(node).isFailing);
-  return failingPeers.map(({ node }) => `large data does not cross its link to ${node}: check the MTU and packet loss`);
+  return failingPeers.map(
+    ({ node }) => `large messages do not get through its network link to ${node}: check the MTU and packet loss`,
+  );
 }
 
 /** Formats a duration in the largest unit (s, min or h) that gives a value of at least two. */

@@ -253,7 +253,7 @@ export class StoreIdentity {
     else if (this.#ownWritesIntactUpTo !== undefined)
       inBackground(
         log,
-        'recording what the store held at its start',
+        "recording the store's sequence number at startup",
         recordHeldAtStart(store, this.#ownWritesIntactUpTo),
       );
   }
@@ -265,7 +265,8 @@ export class StoreIdentity {
    */
   #recordFile(): void {
     const { store, peers, log } = this.#context;
-    if (this.#isVerified && peers.count > 0) inBackground(log, 'recording the file of the store', recordFile(store));
+    if (this.#isVerified && peers.count > 0)
+      inBackground(log, "recording the identity of the store's file", recordFile(store));
   }
 
   /** Detects lost writes, by comparing how many of this store's writes a peer has seen with how many the store holds. */
@@ -292,7 +293,8 @@ export class StoreIdentity {
     // store (`areUnrelated`). The store then only adopts the peer's claims (`peer.applied`).
     const { skipped } = bootstrap;
     if (!this.#lacksWritesSeenBy(peer)) skipped.forget(peer.storeName);
-    else if (skipped.areUnrelated) inBackground(log, 'inheriting claims', skipped.inherit(peer.applied));
+    else if (skipped.areUnrelated)
+      inBackground(log, "adopting a peer's replication progress", skipped.inherit(peer.applied));
     else this.#afterRefresh(() => this.#bootstrapAgainIfLacking(peer));
   }
 
@@ -356,7 +358,7 @@ export class StoreIdentity {
   /** Takes a new id and bootstraps the store again, because a peer has seen writes, up to `seen`, that it has lost. */
   #renewAfterLostWrites(seen: Sequence): void {
     const warning = 'peers have seen writes from it that it no longer has';
-    const reason = 'its disk is older than what its peers have seen of it';
+    const reason = 'its disk lacks writes that its peers have already received from it';
     this.#renew(warning, reason, () => this.takeNewIdIfBehind(seen, true), { seen, rollback: 'proven' });
   }
 
@@ -382,7 +384,7 @@ export class StoreIdentity {
   renewRejoined(onRenewed: () => Promise<void>): void {
     if (this.#isSavingNewId) return;
     this.#ownWritesIntactUpTo = NO_SEQUENCE;
-    const reason = 'it comes back after it had left the layout';
+    const reason = 'it is rejoining the cluster after it was removed from the layout';
     this.#renew('it is rejoining the layout', reason, () => this.renewRejoined(onRenewed), { onRenewed });
   }
 
@@ -392,7 +394,7 @@ export class StoreIdentity {
     if (this.#isVerified) this.#ownWritesIntactUpTo = undefined;
     const { bootstrap, store } = this.#context;
     const currentUpTo = bootstrap.isBootstrapped() ? store.sequence : bootstrap.currentUpTo;
-    const warning = 'an operator requested a refill';
+    const warning = 'an operator requested a refill, which copies its data from its peers again';
     this.#renew(warning, 'it has lost rows', () => this.renewIncomplete(), { currentUpTo });
   }
 
@@ -432,7 +434,9 @@ export class StoreIdentity {
   #renewPossibleCopy(): void {
     if (this.#isSavingNewId || !this.#gate.isHeld) return;
     const warning = 'its files may be an older copy, and not all peers were reachable';
-    this.#renew(warning, 'it may be an older copy', () => this.#renewPossibleCopy(), { rollback: 'suspected' });
+    this.#renew(warning, 'its files may have been restored from an older snapshot', () => this.#renewPossibleCopy(), {
+      rollback: 'suspected',
+    });
   }
 
   /**

@@ -294,9 +294,13 @@ function encodedWithinLimits(
 }
 
 export function changedSinceRead(key: RecordKey): MeridianError {
-  return new MeridianError('CONDITION_FAILED', 'The key has changed since it was read. Nothing was written.', {
-    key: plainKeyOf(key),
-  });
+  return new MeridianError(
+    'CONDITION_FAILED',
+    'The key has changed since it was read. Nothing was written. Read the key again, then retry.',
+    {
+      key: plainKeyOf(key),
+    },
+  );
 }
 
 function clockWentBackError(key: RecordKey): MeridianError {
@@ -310,7 +314,7 @@ function clockWentBackError(key: RecordKey): MeridianError {
 function needsWholeWriteError(key: RecordKey): MeridianError {
   return new MeridianError(
     'CONDITION_FAILED',
-    'This merge would replace an increment or a whole value that was not read, or this replica has not received the writes that were read. Nothing was written. Read the key again, or write the whole value.',
+    'The merge cannot be applied: either the key was incremented or overwritten since you read it, or this replica does not have the version that you read yet. Nothing was written. Read the key again, or write the whole value.',
     { key: plainKeyOf(key), reason: 'needs-put' },
   );
 }
@@ -318,7 +322,7 @@ function needsWholeWriteError(key: RecordKey): MeridianError {
 function tooManyCountersError(key: RecordKey): MeridianError {
   return new MeridianError(
     'CONDITION_FAILED',
-    'This object has too many counters to tell which increments were read. Nothing was written. Read it again, or use a partial update: a merge sets single fields, and an increment can subtract what you have read.',
+    'This JSON object has too many counters to be overwritten without the risk of losing concurrent increments. Nothing was written. Read the key again and retry, or change single fields with a merge or an increment.',
     { key: plainKeyOf(key) },
   );
 }

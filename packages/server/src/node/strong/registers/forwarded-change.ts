@@ -116,5 +116,8 @@ export function conditionFromWire(kind: string, versions: readonly number[]): Co
   if (kind === 'absent') return versions[0] === undefined ? { kind } : { kind, seen: versions[0], ...orRemovedField };
   if (kind === 'versions') return { kind, versions };
   if (kind === 'seen') return { kind, version: versions[0] ?? 0, ...orRemovedField };
-  throw new MeridianError('INTERNAL', `This node does not know the condition "${kind}".`);
+  throw new MeridianError(
+    'INTERNAL',
+    `This node does not know the condition "${kind}" of a write that another node forwarded. Check that all nodes run the same version of Meridian.`,
+  );
 }

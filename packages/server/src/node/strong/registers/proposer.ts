@@ -269,7 +269,10 @@ export class Proposer {
   async #repeatWithNewReplicas(call: OperationCall, outcome: RunOutcome): Promise<RunOutcome> {
     if (outcome.done.result.kind === 'read') return this.#read(call);
     await this.#proposeAgain(call).catch(() => {
-      throw outcomeUnknown('The layout changed meanwhile, and the new replicas did not confirm the change.', {});
+      throw outcomeUnknown(
+        'The cluster layout changed during the write, and the new replicas of the key did not confirm the write.',
+        {},
+      );
     });
     return { ...outcome, done: { ...outcome.done, cache: undefined } };
   }
@@ -385,7 +388,10 @@ export class Proposer {
     for (const [at, batchedChange] of companions.entries()) {
       const changeOutcome = outcomes.then((all) => all[at + 1] as RegisterChangeOutcome);
       const timeoutError = () =>
-        outcomeUnknown('It was sent together with other changes of this key, and no response arrived in time.', {});
+        outcomeUnknown(
+          'The write was batched with other writes to this key, and the replicas did not confirm the batch in time.',
+          {},
+        );
       batchedChange.settle(batchedChange.deadline.race(changeOutcome, timeoutError));
     }
     return outcomes.then(firstOf);

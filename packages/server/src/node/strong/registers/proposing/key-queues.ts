@@ -77,12 +77,12 @@ export class KeyQueues {
     const exceedsBytesMax = bytes > SMALL_BYTES && this.#pendingBytes + bytes > CHANGE_BYTES_PENDING_MAX;
     if (this.#pending >= WRITES_PENDING_MAX || exceedsBytesMax) {
       const details = { changesPending: this.#pending, bytesPending: this.#pendingBytes };
-      return rateLimited('Too many changes are queued at this node.', details);
+      return rateLimited('Too many writes are queued at this node.', details);
     }
     const waiting = this.#waiting.get(key);
     if (waiting && waiting.length >= WAITING_MAX) {
       const details = { waiting: waiting.length };
-      return rateLimited('Too many changes of this key are queued at this node.', details);
+      return rateLimited('Too many writes to this key are queued at this node.', details);
     }
     this.#pending += 1;
     this.#pendingBytes += bytes;
@@ -187,7 +187,7 @@ export class KeyQueues {
     } catch (error) {
       return error;
     }
-    const detail = `Earlier changes of this key took longer than ${timeoutMs} ms. Nothing was written. Try again later.`;
+    const detail = `This write was queued behind earlier writes to this key, which took longer than ${timeoutMs} ms. Nothing was written. Try again later.`;
     return new MeridianError('RATE_LIMITED', detail, { timeoutMs });
   }
 
