@@ -70,7 +70,8 @@ function toPublishedSchema(schema: Schema, models: Map<string, Model>): Schema {
   if (title === undefined) return description === undefined ? shape : { ...shape, description };
   const reference: Reference = { $ref: modelPath(title), description };
   const model: Model = models.get(title) ?? { schema: shape, references: [] };
-  if (!isDeepStrictEqual(model.schema, shape)) throw new Error(`Two different schemas have the name "${title}".`);
+  if (!isDeepStrictEqual(model.schema, shape))
+    throw new Error(`Internal error: two different OpenAPI schemas have the name "${title}". Please report this bug.`);
   models.set(title, model);
   model.references.push(reference);
   return reference;

@@ -125,7 +125,9 @@ function* checkRecord(record: PortableRecord, location: string, valueBytesMax: n
   for (const sibling of [...record.siblings, ...(record.ledger ?? [])]) {
     const sequenceInVector = Object.hasOwn(record.vector, sibling.store) ? (record.vector[sibling.store] as number) : 0;
     if (sequenceInVector < sibling.sequence)
-      throw invalidBody(`${location} has a sibling with a higher sequence than the record's vector.`);
+      throw invalidBody(
+        `${location} has a sibling with a higher sequence than the record's vector. Send the record as it was exported.`,
+      );
     if (sibling.body !== null) yield* decodeValue(sibling.body, sibling.contentType, location, valueBytesMax);
   }
 }

@@ -138,7 +138,7 @@ const transacting = (operation: object, headers = {}) => ({
 
 it.each<[string, Asked]>([
   ['"wait" must be a time', { request: 'GET /kv/k?wait=600001ms' }],
-  ['only wait until the key is free', { request: 'GET /kv/k?wait=1s', headers: { 'meridian-turn': 'mine' } }],
+  ['only wait until the key has no value', { request: 'GET /kv/k?wait=1s', headers: { 'meridian-turn': 'mine' } }],
   ['1 to 64 ASCII characters', { request: 'GET /kv/k', headers: { 'meridian-turn': 'x'.repeat(65) } }],
   ['"progress" must be a time', { request: 'GET /watch?progress=999ms' }],
   ['a number below 1', { request: 'GET /watch', headers: { 'meridian-reach-above': '1' } }],

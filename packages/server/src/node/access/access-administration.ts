@@ -175,13 +175,19 @@ export class AccessAdministration implements AccessService {
       // Reject the deletion of a role that a token still has. A later role with the same name would give
       // that token unintended permissions.
       const holder = this.#unexpiredTokens(current).find((token) => token.roles.includes(name));
-      if (holder) throw conflict(`The token "${holder.name}" (id ${holder.id}) has this role. Revoke it first.`);
+      if (holder)
+        throw conflict(
+          `The token "${holder.name}" (id ${holder.id}) has this role, so the role cannot be deleted. Revoke the token first.`,
+        );
       return { ...current, roles };
     });
   }
 
   #rejectReadOnlyRole(name: string): void {
-    if (BUILT_IN_ROLES.has(name)) throw conflict(`Every cluster has the role "${name}". Choose another name.`);
+    if (BUILT_IN_ROLES.has(name))
+      throw conflict(
+        `The role "${name}" is built in, and cannot be changed or deleted. For a role of your own, choose another name.`,
+      );
     if (this.#rules?.roles.has(name))
       throw conflict(
         `The role "${name}" is in the cluster file. Change it there, and restart the nodes one at a time.`,

@@ -165,6 +165,6 @@ function mergeRemovedKeys(
 function changesForgottenError(): MeridianError {
   return new MeridianError(
     'CHANGES_FORGOTTEN',
-    'Keys were removed after this sequence, and are not listed any more. Read again with "since=0", and then discard your copies of any keys that were not listed.',
+    'The change feed no longer lists some deletions that were made after the sequence number in "since". Read it again with "since=0", and then discard your copies of any keys that were not listed.',
   );
 }

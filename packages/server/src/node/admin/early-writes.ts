@@ -68,7 +68,7 @@ export class EarlyWrites {
   problems(): readonly string[] {
     if (this.#problem === undefined || this.#writerIds.length === 0) return [];
     return [
-      `it holds writes from before it joined its cluster, and cannot move them to the namespace default yet: ${this.#problem}`,
+      `it holds writes from before it joined its cluster, and cannot move them to the namespace "default" yet: ${this.#problem}`,
     ];
   }
 

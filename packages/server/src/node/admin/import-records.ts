@@ -104,7 +104,7 @@ export class RecordImport implements ImportService {
     if (unconfirmed > 0)
       throw new MeridianError(
         'OUTCOME_UNKNOWN',
-        'No replica confirmed some of the records. They may still be written: import them again.',
+        'Some of the imported records were not confirmed by any replica, so they may or may not have been written. Import them again.',
         {
           records: unconfirmed,
         },
@@ -122,7 +122,7 @@ export class RecordImport implements ImportService {
       const issued = await this.#findLatestSequence(store, sequence, options);
       if (issued !== undefined && sequence > issued) {
         throw invalidBody(
-          'An imported record has a higher sequence number than the store that it names has issued. Check where the records come from.',
+          'An imported record refers to a write that a store of this cluster has not made: its sequence number is too high. Check that the records were exported unchanged, and from the right cluster.',
           {
             store,
             sequence,
@@ -156,7 +156,7 @@ export class RecordImport implements ImportService {
     if (misplacedEntry === undefined) return;
     const { store, sequence } = misplacedEntry.dot;
     throw invalidBody(
-      'A record contains a write that was made for another key or another namespace of this name, or that was lost. Write its value with a PUT instead.',
+      'A record cannot be imported, because this cluster would discard its value as outdated: its version belongs to another key, to an earlier namespace of this name, or to a lost write. Write the value with a PUT instead.',
       { key: plainKeyOf(key), store, sequence },
     );
   }
@@ -182,7 +182,7 @@ export class RecordImport implements ImportService {
     if (knownSequence >= requiredSequence) return knownSequence;
     const unreachableError = new MeridianError(
       'REPLICA_UNAVAILABLE',
-      'A record contains a write of a store that cannot be reached, so the write cannot be checked. Nothing was written. Try again later.',
+      'An imported record cannot be validated, because the store that wrote it cannot be reached. Nothing was written. Try again later.',
       { store },
     );
     // This peer has not announced its store id since this node started, so it may be the store in question.
@@ -276,9 +276,13 @@ export class RecordImport implements ImportService {
   /** Durably schedules anti-entropy with the stores that missed some of the records. */
   async #scheduleComparisons(stores: readonly StoreName[]): Promise<void> {
     await scheduleComparisons(this.#context.store, stores).catch(() => {
-      throw new MeridianError('OUTCOME_UNKNOWN', 'Some replicas may lack some of the records. Import them again.', {
-        stores: [...new Set(stores)],
-      });
+      throw new MeridianError(
+        'OUTCOME_UNKNOWN',
+        'The imported records may not have reached all replicas, and their repair could not be scheduled. Import them again.',
+        {
+          stores: [...new Set(stores)],
+        },
+      );
     });
   }
 

@@ -91,7 +91,7 @@ export class Ledger implements LedgerService {
     if (!entry)
       throw new MeridianError(
         'LEDGER_ENTRY_NOT_FOUND',
-        'The ledger of this key has no value with this id. List the ledger to see the ids.',
+        'The ledger of this key (its values that lost to a concurrent write) has no entry with this id. List the ids with GET /namespaces/NAME/ledger?key=KEY.',
         { key },
       );
     const [decompressedValue] = await this.#context.valueCompressor.decompress([

@@ -47,7 +47,7 @@ const KINDS: ReadonlyMap<string, NonNullable<PortableSibling['kind']>> = new Map
 
 function typeOfKind(kind: PortableSibling['kind']): string {
   for (const [type, name] of KINDS) if (name === kind) return type;
-  throw invalidBody('A value has an unknown kind.');
+  throw invalidBody('A value in an imported record has an unknown "kind". Send the record as it was exported.');
 }
 
 /**
@@ -121,7 +121,9 @@ function parseCausalMetadata(text: string, timeMs: number): CausalMetadata {
   } catch (error) {
     if (!(error instanceof MalformedBytes || error instanceof SyntaxError)) throw error;
   }
-  throw invalidBody('The "notes" of a value are corrupt. Send them as they were exported.');
+  throw invalidBody(
+    'The field "notes" of a value in an imported record is corrupt. Send the record as it was exported.',
+  );
 }
 
 /**
@@ -143,7 +145,9 @@ export function fromPortable(portable: PortableRecord): VersionedRecord {
     .sort(compareEntries);
   const dots = [...siblings, ...ledger.map(({ sibling }) => sibling)].map(({ dot }) => `${dot.store}:${dot.sequence}`);
   if (new Set(dots).size < dots.length)
-    throw invalidBody('A record names the same write twice. Each write may have one value.');
+    throw invalidBody(
+      'An imported record has two values with the same "store" and "sequence". Send the record as it was exported.',
+    );
   return { vector, siblings, ledger };
 }
 
@@ -166,7 +170,7 @@ function parseStoredRecord(bytes: Uint8Array, vector: VersionVector): VersionedR
     if (!(error instanceof MalformedBytes)) throw error;
   }
   throw invalidBody(
-    'The "stored" form of a record is corrupt, or does not belong to its vector. Send the record as it was exported.',
+    'The field "stored" of an imported record is corrupt, or does not match its "vector". Send the record as it was exported.',
   );
 }
 
@@ -188,8 +192,13 @@ function parseVector(entries: Readonly<Record<string, number>>): VersionVector {
   const vector = new Map<StoreId, Sequence>();
   for (const [store, sequence] of Object.entries(entries)) {
     if (!STORE_ID.test(store))
-      throw invalidBody('A vector contains an invalid store id. Store ids look like "us-east-1.k3j9".');
-    if (!Number.isSafeInteger(sequence) || sequence < 1) throw invalidBody('A sequence must be a whole number from 1.');
+      throw invalidBody(
+        'A version vector in an imported record contains an invalid store id. Store ids look like "us-east-1.k3j9".',
+      );
+    if (!Number.isSafeInteger(sequence) || sequence < 1)
+      throw invalidBody(
+        'A version vector in an imported record has an invalid sequence number. Each must be a positive integer.',
+      );
     vector.set(store as StoreId, sequence as Sequence);
   }
   return vector;
@@ -198,7 +207,9 @@ function parseVector(entries: Readonly<Record<string, number>>): VersionVector {
 function parseSibling(portable: PortableSibling, vector: VersionVector): Sibling {
   const dot = { store: portable.store, sequence: portable.sequence } as Dot;
   if (!Number.isSafeInteger(dot.sequence) || dot.sequence < 1 || !covers(vector, dot))
-    throw invalidBody('A value names a write that is not in the vector of its record.');
+    throw invalidBody(
+      'The "store" and "sequence" of a value are not covered by the version vector of its record. Send the record as it was exported.',
+    );
   const sibling = {
     dot,
     timeMs: checkTime(portable.timeMs, VALUE_TIME_MS_MAX),
@@ -209,7 +220,9 @@ function parseSibling(portable: PortableSibling, vector: VersionVector): Sibling
     causal: portable.notes === undefined ? undefined : parseCausalMetadata(portable.notes, portable.timeMs),
   };
   if (portable.kind !== undefined && !isImportable(sibling))
-    throw invalidBody(`A "${portable.kind}" has an invalid body.`);
+    throw invalidBody(
+      `A value of kind "${portable.kind}" in an imported record has an invalid "body". Send the record as it was exported.`,
+    );
   return sibling;
 }
 
@@ -226,7 +239,9 @@ function isImportable(sibling: Sibling): boolean {
 
 function checkTime(timeMs: number, maxMs = TIME_MS_MAX): number {
   if (!Number.isSafeInteger(timeMs) || timeMs < 0 || timeMs > maxMs)
-    throw invalidBody('A time is out of range. Times are milliseconds since 1970.');
+    throw invalidBody(
+      'A timestamp in an imported record is out of range. Timestamps must be whole milliseconds since 1970.',
+    );
   return timeMs;
 }
 
@@ -234,6 +249,8 @@ function parseBase64Body(text: string): Uint8Array {
   try {
     return Uint8Array.fromBase64(text);
   } catch {
-    throw invalidBody('A body is not valid base64.');
+    throw invalidBody(
+      'A "body" or "stored" field in an imported record is not valid base64. Send the record as it was exported.',
+    );
   }
 }

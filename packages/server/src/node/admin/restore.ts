@@ -110,7 +110,9 @@ export class Restore implements RestoreService {
     const namespace = catalog.byId(into as NamespaceId) ?? catalog.get(into);
     if (!namespace || namespace === 'dropped') throw namespaceNotFound(into, catalog.restorable());
     if (new Set(records.map(({ key }) => key)).size < records.length)
-      throw invalidBody('Two records have the same key. Nothing was written.');
+      throw invalidBody(
+        'Two records in this restore request have the same key. Nothing was written. Send each key only once.',
+      );
     const nowMs = this.#context.clusterClock.wallMs();
     const keepsOnlyWinner = namespace.mode === 'strong' || namespace.conflict === 'lww';
     const unexpired = records.flatMap(({ values, ...record }) => {

@@ -411,7 +411,7 @@ function bytesOfData({ bytesUsed, bytesPreallocated = 0 }: StoreMetrics): number
 }
 
 function storeTimeoutError(): Error {
-  return new Error('The store does not respond.');
+  return new Error("This node's store did not report its metrics in time. Check its disk or database.");
 }
 
 /** Keeps one node per store, so that the keys and bytes of a shared store are counted once. */

@@ -95,7 +95,7 @@ export class BackupChecks {
     if (uncovered.length === 0) return targetProblems;
     return [
       ...targetProblems,
-      `no backup includes ${formatNames(uncovered)}, because no target is in a region of its placement`,
+      `no backup includes ${formatNames(uncovered)}, because no backup target is in a region that stores this data; add one to the cluster file`,
     ];
   }
 

@@ -110,7 +110,10 @@ export async function* readForCut(
 }
 
 async function prepareToRead({ lostKeys, store }: Dependencies): Promise<void> {
-  if (lostKeys.hasAny) throw new Error('corrupt store files held keys that have not been recovered');
+  if (lostKeys.hasAny)
+    throw new Error(
+      'this store cannot be backed up, because corrupt store files held keys that have not been recovered; see "meridian status"',
+    );
   await store.shared?.refresh();
 }
 
@@ -191,7 +194,10 @@ async function addSegments(
     ]);
     if (writing) await pace.waitFor(isWriting ? writing : undefined);
     ensureMayContinue();
-    if (store.id !== id) throw new Error('the store has taken a new id, so its next backup starts a new full copy');
+    if (store.id !== id)
+      throw new Error(
+        "the backup was interrupted, because the store's id changed while it ran; the next backup will be a full one",
+      );
     // Abandon the chain if the store has removed tombstones that it lacks. Most removals wait for a running backup.
     // The exceptions are removals that started earlier, and those made by anti-entropy repair.
     if (hasRemovedSince({ copy, beganAt, upTo: after }, context)) return undefined;

@@ -45,7 +45,9 @@ export class Renewal {
         // Judge the old chain as if it had all writes, so that mere lag does not abort the renewal.
         const caughtUp = { ...this.old, upTo: context.store.sequence };
         if (this.old.copy !== oldChainNumber || !canBeContinued(caughtUp, context))
-          throw new Error('the weekly full copy was abandoned, because the scheduled backup starts a full copy itself');
+          throw new Error(
+            'the weekly full backup was cancelled, because the regular scheduled backup is starting a full backup anyway; no action is needed',
+          );
       },
     });
     this.isDone = true;

@@ -78,6 +78,6 @@ export function encodeSummary(summary: StoreSummary): Uint8Array {
 export function decodeSummary(record: Uint8Array): StoreSummary {
   const text = Buffer.from(decodeRecord(record).siblings[0]?.body ?? []).toString();
   const summary = orUndefined(() => JSON.parse(text) as StoreSummary);
-  if (!summary) throw new MalformedBytes('the summary of a store is not JSON');
+  if (!summary) throw new MalformedBytes('the store summary in a backup file is not valid JSON');
   return summary;
 }

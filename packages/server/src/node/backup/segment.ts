@@ -78,7 +78,7 @@ function decodeKey(bytes: Uint8Array): string {
   try {
     return decoder.decode(bytes);
   } catch {
-    throw new MalformedBytes('a key is not UTF-8');
+    throw new MalformedBytes('a key in a backup file is not UTF-8');
   }
 }
 
@@ -86,7 +86,9 @@ export class UnknownSegmentFormat extends Error {
   override readonly name = 'UnknownSegmentFormat';
 
   constructor(format: number) {
-    super(`the backup has format ${format}, which this version of Meridian does not know`);
+    super(
+      `the backup has format ${format}, which this version of Meridian does not know; use the version that wrote the backup, or a newer one`,
+    );
   }
 }
 

@@ -261,6 +261,11 @@ export class BackupSnapshots {
 
   /** Resolves with the result of `work`, or with `undefined` if `work` fails or times out. */
   #resultWithin<Result>(timeoutMs: number, work: Promise<Result>): Promise<Result | undefined> {
-    return within(this.#context.clock, timeoutMs, work, () => new Error('too late')).catch(() => undefined);
+    return within(
+      this.#context.clock,
+      timeoutMs,
+      work,
+      () => new Error('this node did not finish its part of a backup snapshot in time'),
+    ).catch(() => undefined);
   }
 }

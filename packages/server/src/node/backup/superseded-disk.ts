@@ -49,6 +49,6 @@ export async function ensureNotReplaced(
   if (status.mayWrite || !(await isSuperseded(context, target, targetName))) return;
   if (await isDoneWithin(clock, WRITABLE_WAIT_MS_MAX, () => status.mayWrite)) return;
   throw new Error(
-    'another disk has backed up this store since this one did; stop this machine if it was replaced, or else connect it to its peers',
+    "another disk has backed up this store more recently, so this node's disk may be outdated and is not backed up; stop this machine if it was replaced, or else connect it to its peers",
   );
 }

@@ -107,7 +107,7 @@ const RESPONSES_RESENT: ReadonlySet<CallKind> = new Set([
 ]);
 const NO_ROOM: Failure = [
   'REPLICA_UNAVAILABLE',
-  'The response is too large for the link at the moment. Ask for less, or try again later.',
+  'Another node could not send its response, because it is too large for the link between the nodes at the moment. Request less data, or try again later.',
   '{}',
 ];
 
@@ -193,7 +193,8 @@ export class Calls {
     forwarding?: Forwarding,
   ): Promise<Result> {
     const pendingCount = this.#pendingCounts.get(to) ?? 0;
-    if (pendingCount >= CALLS_PENDING_MAX) throw new CallFailed(`too many calls are queued for ${to}`, false);
+    if (pendingCount >= CALLS_PENDING_MAX)
+      throw new CallFailed(`too many calls are queued for the node ${to}; check its load and the network`, false);
     this.#pendingCounts.set(to, pendingCount + 1);
     const id = ++this.#lastId;
     const timeoutMs = typeof timeout === 'number' ? timeout : timeout.timeoutMs;
@@ -228,7 +229,9 @@ export class Calls {
     );
     pending.wasMoving = pending.transfer?.isMoving ?? false;
     if (!pending.transfer) {
-      const reason = this.#links.isUp(to) ? `too much data is queued for the link to ${to}` : `${to} is not connected`;
+      const reason = this.#links.isUp(to)
+        ? `too much data is queued for the link to ${to}; check the network's bandwidth`
+        : `the node ${to} is not connected; check that node and the network`;
       this.#settle(id)?.reject(new CallFailed(reason, false));
     }
     return ensure(result, await promise);
@@ -241,7 +244,7 @@ export class Calls {
       pending.cancelTimer = this.#clock.timer(timeoutMs, () => this.#onTimeout(id, timeoutMs));
       return;
     }
-    this.#fail(id, `no response within ${timeoutMs} ms`);
+    this.#fail(id, `no response within ${timeoutMs} ms from the node ${pending.to}; check that node and the network`);
     this.#links.send(pending.to, [CANCEL, id]);
   }
 
@@ -279,7 +282,7 @@ export class Calls {
   onDown(node: NodeName): void {
     this.#permits.get(node)?.close();
     this.#permits.delete(node);
-    const reason = `the connection to ${node} was lost`;
+    const reason = `the connection to ${node} was lost; check that node and the network`;
     for (const [id, { to, hasPermit, transfer }] of this.#pending) {
       if (to !== node) continue;
       const wasSent = !transfer?.cancel();
@@ -300,12 +303,13 @@ export class Calls {
     for (const [id, { to, sentAtMs }] of this.#pending) {
       if (to !== node || nowMs - sentAtMs < SUSPECT_MS) continue;
       this.#permits.get(node)?.onGivenUp(id);
-      this.#fail(id, `${node} has sent nothing for ${SUSPECT_MS} ms`);
+      this.#fail(id, `the node ${node} has sent nothing for ${SUSPECT_MS} ms; check that node and the network`);
     }
   }
 
   stop(): void {
-    for (const id of [...this.#pending.keys()]) this.#fail(id, 'this node is stopping');
+    for (const id of [...this.#pending.keys()])
+      this.#fail(id, 'a call to another node was cancelled, because this node is stopping');
   }
 
   #isDuplicate(from: NodeName, id: number): boolean {
@@ -377,7 +381,11 @@ export class Calls {
 
 function encodeFailure(error: unknown): Failure {
   if (!(error instanceof MeridianError))
-    return ['INTERNAL', 'A peer failed with an unexpected error. Its log says more.', '{}'];
+    return [
+      'INTERNAL',
+      'Another node failed with an internal error while it handled this request. Find the cause in the logs of the other nodes, and please report this bug.',
+      '{}',
+    ];
   return [error.code, error.message.slice(0, 1000), JSON.stringify(error.figures).slice(0, 4000)];
 }
 

@@ -127,7 +127,10 @@ class SharedCalls<Operation, Result> {
     }
     const pendingCount = this.#pendingCounts.get(peer) ?? 0;
     if (pendingCount >= CALLS_PENDING_MAX) {
-      const failure = new CallFailed(`too many calls are queued for ${peer.node}`, false);
+      const failure = new CallFailed(
+        `too many calls are queued for the node ${peer.node}; check its load and the network`,
+        false,
+      );
       for (const { reject } of members) reject(failure);
       return;
     }

@@ -273,7 +273,7 @@ export class Upgrade implements UpgradeService {
       if (!(error instanceof StoreFailedError || error instanceof StoreFullError)) throw error;
       throw new MeridianError(
         'STORE_UNAVAILABLE',
-        'The store could not record the upgrade. Its log says why. Try again.',
+        "This node could not record the upgrade in its store. Fix the cause that the node's log reports, and try again.",
       );
     });
     for (this.onTick(); !this.isOn(this.#newestVersion); this.onTick()) {

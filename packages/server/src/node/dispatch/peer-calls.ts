@@ -85,7 +85,7 @@ export class PeerCalls {
       return Promise.reject(
         new MeridianError(
           'REPLICA_UNAVAILABLE',
-          `The cluster files of ${from} and ${this.#context.self.node} have different stores. Correct the one that "meridian status" names.`,
+          `The cluster files of ${from} and ${this.#context.self.node} list different stores. Run "meridian status" to see which file is wrong, and correct it.`,
         ),
       );
     return this.#dispatch(from, request, permit);
@@ -121,7 +121,7 @@ export class PeerCalls {
     if (fit === 'behind') layoutNews.sendLayoutTo(from);
     throw new MeridianError(
       'REPLICA_UNAVAILABLE',
-      `${from} and ${this.#context.self.node} follow different layouts at the moment. Try again.`,
+      `${from} and ${this.#context.self.node} have different versions of the cluster layout at the moment. Try again.`,
     );
   }
 

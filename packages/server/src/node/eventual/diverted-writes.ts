@@ -76,7 +76,13 @@ export class DivertedWrites {
     });
     return deadline
       .share(1 / 2)
-      .race(this.#runningPoll, () => new Error('the diverted writes are late'))
+      .race(
+        this.#runningPoll,
+        () =>
+          new Error(
+            'writes that were sent to other stores during a database outage have not replicated to this store yet; the request continues without them',
+          ),
+      )
       .catch(() => undefined);
   }
 

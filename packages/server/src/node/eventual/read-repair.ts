@@ -27,7 +27,7 @@ export function repairReplicas(
     repaired?.catch((error: unknown) =>
       log.debug(
         { event: 'repair.read_repair_failed', requestId, store, reason: (error as Error).message },
-        'read repair failed',
+        'read repair failed to update a stale replica; replication will update it later',
       ),
     );
   }

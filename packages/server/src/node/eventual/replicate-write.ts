@@ -284,7 +284,13 @@ async function mergeAt(
       failure = error;
     }
   }
-  throw failure ?? new CallFailed(`${store} has no node`, false);
+  throw (
+    failure ??
+    new CallFailed(
+      `the write cannot be replicated to the store ${store}, because none of its nodes can be reached; check "meridian status"`,
+      false,
+    )
+  );
 }
 
 function findUntriedNode(peers: Peers, store: StoreName, triedPeers: ReadonlySet<Peer>): Peer | undefined {

@@ -30,7 +30,10 @@ export async function eraseLiveRows(context: Dependencies, startSequence: Sequen
   let keyCount = 0;
   for (const namespace of catalog.all())
     for await (const rows of pagesOf(store, namespace.id, PAGE, clock)) {
-      if (lifecycle.isStopping) throw new Error('the node is stopping');
+      if (lifecycle.isStopping)
+        throw new Error(
+          'the erasure was interrupted, because the node is stopping; run "meridian erase" again after its restart',
+        );
       for (const { key } of await erasePage(context, namespace, rows, startSequence))
         if (keyCount++ < KEYS_NAMED_MAX) keys.push({ namespace: namespace.name, key: plainKeyOf(key) });
     }

@@ -108,7 +108,8 @@ export class Erasure implements ErasureService {
   async #runStep(step: ErasureStep): Promise<PassEnd> {
     const problem = await this.#eraseAndFindProblems(step).catch((error: unknown) => (error as Error).message);
     this.#state = { ...this.#state, problem, phase: --this.#pendingSteps === 0 ? 'ended' : 'removing' };
-    if (problem !== null) return { problem: 'it is incomplete, and "meridian erase" says why' };
+    if (problem !== null)
+      return { problem: 'the erasure of deleted data is incomplete; run "meridian erase" to see why' };
     return { isUnfinished: this.#state.keysLeft > 0 };
   }
 
@@ -124,7 +125,7 @@ export class Erasure implements ErasureService {
     try {
       await this.#waitForFormerValuesToGo();
       const behind = await this.#waitForReplication();
-      if (behind.length > 0) problems.push(`its writes have not reached ${behind.join(', ')}`);
+      if (behind.length > 0) problems.push(`this node's writes have not reached ${behind.join(', ')}`);
       for (const id of catalog.dropped()) await purge.removeAll(id);
       await this.#waitForRowRemoval();
     } finally {
@@ -138,7 +139,9 @@ export class Erasure implements ErasureService {
       await leftoverBytes.eraseNow();
       const copies = (await store.olderCopies?.()) ?? [];
       if (copies.length > 0)
-        problems.push(`older copies stay in its store's directory until you delete them: ${copies.join(', ')}`);
+        problems.push(
+          `old copies of the data remain in this node's store directory until you delete them: ${copies.join(', ')}`,
+        );
     }
     return problems.join('; ') || null;
   }
@@ -220,7 +223,10 @@ export class Erasure implements ErasureService {
     const { clock, lifecycle, store } = this.#context;
     let position: DeadPlace | undefined;
     do {
-      if (lifecycle.isStopping) throw new Error('the node is stopping');
+      if (lifecycle.isStopping)
+        throw new Error(
+          'the erasure was interrupted, because the node is stopping; run "meridian erase" again after its restart',
+        );
       const startedAtMs = clock.monotonicMs();
       const page = await store.deadRows(atMs, position, PAGE);
       await onPage(page.rows);

@@ -104,7 +104,7 @@ export async function adoptPeerFloors(
   if (!mayFinishWithout(unreachable))
     throw new MeridianError(
       'REPLICA_UNAVAILABLE',
-      `This store must ask the other stores which keys were deleted, but cannot reach ${unreachable.join(', ')}.`,
+      `This store must ask the other stores which keys were deleted, but cannot reach ${unreachable.join(', ')}. Check those stores and the network.`,
       { stores: unreachable },
     );
   // Ask only peers that have writes, because no other peer can have removed anything. So a new cluster sends no messages here.
@@ -313,7 +313,7 @@ function isRemovedByPeers(
   const stores = unreachable.map(({ store }) => store);
   throw new MeridianError(
     'REPLICA_UNAVAILABLE',
-    `This store cannot find out whether some of its keys were deleted, until it reaches ${stores.join(', ')}.`,
+    `This store cannot find out whether some of its keys were deleted, until it reaches ${stores.join(', ')}. Check those stores and the network.`,
     { stores },
   );
 }

@@ -42,7 +42,7 @@ export function ensureAtomic(
   const remedy =
     namespace.partitionBy === 'tag'
       ? 'Give them the same hash tag, as in "{cart7}.items" and "{cart7}.total", or use'
-      : 'This namespace ignores hash tags. Use a new one, in which keys with the same {tag} stay together,';
+      : 'This namespace ignores hash tags. Use a new namespace (where keys with the same {tag} stay together),';
   throw new NotAtomic(
     'placement',
     `These keys are on different stores, so they cannot be used in one atomic operation. Nothing was done. ${remedy} a strong namespace, or one that was created with partitionBy "namespace".`,

@@ -163,7 +163,7 @@ function toClientOutcome(
 ): Outcome<KeyWriteResult> {
   if (outcome instanceof Error) return outcome;
   if (mutation.kind === 'create' && outcome.existed) {
-    const detail = `The key has a value already, as read at level ${level}, perhaps from an earlier try of this request. Nothing was written.`;
+    const detail = `The key has a value already, as read at consistency level ${level}, perhaps from an earlier try of this request. Nothing was written.`;
     return new RejectedError('KEY_EXISTS', detail, { key, level }, outcome.head);
   }
   if (mutation.kind !== 'edit') return outcome;

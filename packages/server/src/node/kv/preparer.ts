@@ -232,7 +232,7 @@ function rejectInEventual(
   if (mutation.kind === 'delete' && contextText === '')
     throw new MeridianError(
       'INVALID_CONTEXT',
-      'A delete needs the context of a read that found a value, but this one found none. Nothing was deleted. Read the key again, and decide based on its current value.',
+      'The causal context of this delete is empty, which means that your read found no value to delete. Nothing was deleted. Read the key again, and decide based on its current value.',
     );
 }
 
@@ -246,7 +246,7 @@ function needsStrongNamespace({ name }: Namespace): MeridianError {
 function overlapNeedsContext(): MeridianError {
   return new MeridianError(
     'INVALID_PARAMETER',
-    'To be rejected on a concurrent change, a write needs the context of its read. Nothing was written. If the read found no value, send an empty context.',
+    'A write with "Meridian-Overlap" needs the causal context of your earlier read to detect concurrent changes. Nothing was written. Send it in "Meridian-Context", or an empty context if the read found no value.',
     { parameter: 'Meridian-Overlap' },
   );
 }

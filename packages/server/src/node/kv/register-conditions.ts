@@ -55,7 +55,10 @@ export function conditionOf(
   isCreate: boolean,
 ): Condition {
   if (ifMatch !== undefined && (ifNoneMatch !== undefined || isCreate))
-    throw new MeridianError('INVALID_PARAMETER', 'A change takes "If-Match" or "If-None-Match", not both.');
+    throw new MeridianError(
+      'INVALID_PARAMETER',
+      'A write can have "If-Match" or "If-None-Match", not both. Remove one of them.',
+    );
   // An empty list of `versions` is a condition that no version meets. Version 0 means that the client saw no version.
   if (seen === NO_VALUE) return ifMatch === undefined ? { kind: 'absent' } : { kind: 'versions', versions: [] };
   const version = seen && Math.max(0, ...seen.values());
@@ -66,7 +69,7 @@ export function conditionOf(
     if (ifNoneMatch.trim() !== '*')
       throw new MeridianError(
         'INVALID_PARAMETER',
-        'For a change, "If-None-Match" must be "*": it applies only if there is no live value.',
+        'On a write, "If-None-Match" must be "*", which means that the key must have no value. To require a specific version, use "If-Match".',
         { parameter: 'If-None-Match' },
       );
     return { ...conditionForNoValue(version), ...orIfRemoved };

@@ -176,7 +176,7 @@ export class Tokens implements SessionService {
     if (!context)
       throw new MeridianError(
         'INVALID_CONTEXT',
-        'This cluster did not issue the context for this key. Read the key again, and apply your change to its current value.',
+        'The causal context in the request is invalid: this cluster did not issue it for this key. Read the key again, and apply your change to its current value.',
       );
     return context;
   }

@@ -98,7 +98,7 @@ export class Writes {
       // A ticket limits for how long the client may retry this write. Reject the write if its ticket is outdated.
       if (request.writeId?.ticket) checkTicket(this.#context, namespace, request.writeId.ticket);
       if (!upgrade.isOn(NULL_FIELDS_SINCE) && commit.operations.some(needsNullFields))
-        await upgrade.ensureOn(NULL_FIELDS_SINCE, 'A merge can have "removeWith"', request);
+        await upgrade.ensureOn(NULL_FIELDS_SINCE, 'The merge option "removeWith" can only be used', request);
       // While garbage collection of a strong namespace is behind, writes that may create keys in it are throttled.
       const throttledIndexes = throttle.isThrottling(namespace.id)
         ? throttle.indexesToThrottle(namespace.id, keyEffectsOf(commit, request, namespace, clock))

@@ -44,7 +44,7 @@ function ensureOneDatabase({ peers, store }: Dependencies): void {
   if (nodes.length === 0) return;
   throw new MeridianError(
     'LAYOUT_CONFLICT',
-    `Another database is still in use at ${nodes.join(', ')}. Point all nodes to the database that you want to keep, and try again.`,
+    `A different database than this node's is still in use at ${nodes.join(', ')}, for the same store. Point all of the store's nodes to the database that you want to keep, and try again.`,
     { nodes },
   );
 }

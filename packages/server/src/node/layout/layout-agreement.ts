@@ -117,10 +117,12 @@ export class LayoutAgreement {
     const live = this.#livePeers();
     const differingNodeNames = live.filter(({ layout }) => layout?.file !== fileFingerprint).map(({ node }) => node);
     if (differingNodeNames.length > 0)
-      return `the cluster files of ${self.node} and ${differingNodeNames.join(', ')} have different stores`;
+      return `the cluster files of ${self.node} and ${differingNodeNames.join(', ')} list different stores; give all nodes the same file`;
     const stores = new Set([self.store, ...live.map(({ storeName }) => storeName)]);
     const required = quorumOf(placement.allStores().length);
-    return stores.size < required ? `${required} stores must be up, and ${stores.size} are` : undefined;
+    return stores.size < required
+      ? `${required} stores must be up, and ${stores.size} are; start the others`
+      : undefined;
   }
 
   async #proposeFileLayout(options: RequestOptions): Promise<void> {

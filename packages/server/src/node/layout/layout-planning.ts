@@ -162,7 +162,7 @@ function validateAndCompleteRegions(context: Dependencies, regions: readonly Pla
   );
   const problem =
     stores > PLANNED_STORES_MAX
-      ? `The layout has ${stores} current and former stores. At most ${PLANNED_STORES_MAX} can be planned.`
+      ? `The layout has ${stores} current and former stores. A layout plan supports at most ${PLANNED_STORES_MAX}, so list fewer stores.`
       : problemOfRegions(regions);
   if (problem !== undefined) throw invalidBody(problem);
   const currentRegions = context.placement.layout.regions;

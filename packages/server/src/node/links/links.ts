@@ -134,7 +134,7 @@ export class Links {
     if (bytes <= MESSAGE_BYTES_MAX) return bulk.sender.add(message, bytes, flow, traffic);
     this.#dependencies.log.warn(
       { event: 'peer.message_too_large', peer: to, bytes, bytesMax: MESSAGE_BYTES_MAX },
-      'a message to a peer exceeds the message size limit and was not sent',
+      'a message to a peer exceeds the message size limit and was not sent; please report this as a bug',
     );
     return undefined;
   }
@@ -290,7 +290,7 @@ export class Links {
     } catch (error) {
       this.#dependencies.log.warn(
         { event: 'peer.message_invalid', peer: from, reason: (error as Error).message },
-        'cannot decode a message from a peer; the message was dropped',
+        'cannot decode a message from a peer; the message was dropped; if this repeats, compare the versions of the nodes with meridian status --nodes',
       );
       return undefined;
     }

@@ -106,7 +106,7 @@ export function isUnknown(error: unknown): error is MeridianError {
 function unconfirmedChangeError({ figures: details }: MeridianError): MeridianError {
   return new MeridianError(
     'OUTCOME_UNKNOWN',
-    'Too few stores have confirmed the change in time, and it may still be made. Send the same request again to find out.',
+    'Too few stores confirmed this configuration change in time, so it may or may not take effect. Send the same request again to find out.',
     details,
   );
 }

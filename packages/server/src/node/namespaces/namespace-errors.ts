@@ -5,7 +5,7 @@ import type { DroppedNamespace } from '@meridian/core/cluster/definitions/namesp
 import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
 
 const NAME = /^[a-z0-9][a-z0-9_-]{0,62}$/;
-const NAME_RULE = 'A name is 1 to 63 of a-z, 0-9, "-" and "_", and begins with a letter or digit.';
+const NAME_RULE = 'A name has 1 to 63 of the characters a-z, 0-9, "-" and "_", and begins with a letter or digit.';
 
 export function isNamespaceName(name: string): boolean {
   return NAME.test(name);
@@ -27,7 +27,7 @@ export function namespaceNotFound(name: string, restorable: readonly DroppedName
 function notFoundDetail(name: string, restorable: readonly DroppedNamespace[]): string {
   if (!isNamespaceName(name)) return `There can be no namespace with this name. ${NAME_RULE}`;
   if (!restorable.some((one) => one.name === name))
-    return `There is no namespace "${name}". Check the name. A new namespace is permanently eventual, unless you add --mode strong. Create it with: meridian namespace create ${name}`;
+    return `There is no namespace "${name}". Check the name. A new namespace is eventually consistent unless you add --mode strong, and its mode cannot be changed later. Create it with: meridian namespace create ${name}`;
   return `The namespace "${name}" was dropped. It can be restored with: meridian namespace restore ${name}`;
 }
 
@@ -50,7 +50,7 @@ export function nameIsTaken(name: string, id: string | undefined, keepsDropped: 
   const detail =
     id === undefined
       ? `The namespace "${name}" exists, and there is no dropped namespace with this name to restore.`
-      : `A namespace "${name}" was created after this one was dropped. Drop it first ${effect}, then run: meridian namespace restore ${name} --id ${id}`;
+      : `The dropped namespace cannot be restored, because a new namespace "${name}" has taken its name. Drop the new one first ${effect}, then run: meridian namespace restore ${name} --id ${id}`;
   return new MeridianError('NAMESPACE_CONFLICT', detail, detailsOf(name));
 }
 

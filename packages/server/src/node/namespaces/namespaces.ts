@@ -254,7 +254,7 @@ function rejectConflictingChange(namespace: Namespace, change: NamespaceChange):
   if (placement === undefined || isSamePlacement(placement, namespace.placement)) return;
   throw new MeridianError(
     'NAMESPACE_CONFLICT',
-    'Another request has created or moved the namespace at the same moment. Look at its placement, and try again.',
+    'A concurrent request created the namespace or changed its placement. Check its current placement, and try again if needed.',
     { namespace: namespace.name },
   );
 }

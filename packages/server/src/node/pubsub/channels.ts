@@ -213,5 +213,8 @@ export class Channels implements ChannelService {
 function checkName({ name }: Pick<Topic, 'name'>): void {
   const { nameBytesMax } = CHANNEL_LIMITS;
   if (name.length > nameBytesMax)
-    throw new MeridianError('INVALID_KEY', `A channel or a pattern may have at most ${nameBytesMax} bytes.`);
+    throw new MeridianError(
+      'INVALID_KEY',
+      `A pub/sub channel name or pattern may have at most ${nameBytesMax} bytes. Use a shorter one.`,
+    );
 }

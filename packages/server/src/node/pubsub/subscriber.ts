@@ -48,7 +48,12 @@ export class Subscriber {
       return;
     }
     if (buffer.bytes >= CHANNEL_LIMITS.waitingBytesMax)
-      this.fail(new MeridianError('RATE_LIMITED', 'Too many messages were queued while the token was being checked.'));
+      this.fail(
+        new MeridianError(
+          'RATE_LIMITED',
+          'The subscription was closed, because too many messages were queued while its access token was being checked. Subscribe again.',
+        ),
+      );
     buffer.deliveries.push([group, delivery]);
     buffer.bytes += bytes;
   }

@@ -84,7 +84,7 @@ export class Subscriptions {
   #makeRoomFor(namespace: NamespaceId, newSubscriber: Subscriber): void {
     const limitError = new MeridianError(
       'RATE_LIMITED',
-      `This node has ${CHANNEL_LIMITS.subscriptionsMax} subscriptions, which is its limit, and this namespace has its share of them. End some, or use another node.`,
+      `This node has ${CHANNEL_LIMITS.subscriptionsMax} subscriptions, which is its limit, and this namespace already uses its fair share of them. Unsubscribe from some channels, or use another node.`,
     );
     const largestNamespace = [...this.#topics.values()].reduce((one, other) =>
       other.subscriptions > one.subscriptions ? other : one,

@@ -61,7 +61,7 @@ export class Topics {
     if (this.#patternBytes + patternBytesOf(topic) > patternBytesMax)
       throw new MeridianError(
         'RATE_LIMITED',
-        `The patterns of one namespace may have ${patternBytesMax} bytes at a node, because each message is matched against every pattern. Subscribe to channels by name.`,
+        `The subscription patterns of one namespace may total at most ${patternBytesMax} bytes per node, because each message is matched against every pattern. Subscribe to channels by name.`,
       );
     const group: Group = { namespace: this.name, topic, members: new Set() };
     this.#groups[topic.kind].set(topic.name, group);

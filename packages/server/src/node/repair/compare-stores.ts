@@ -103,7 +103,8 @@ export class StoreComparison implements ComparisonService {
     const { clock, placement, self } = this.#context;
     const startedAtMs = clock.monotonicMs();
     if (region !== undefined && !placement.region(region as RegionName)) {
-      const detail = 'The layout of this cluster has no region with this name.';
+      const detail =
+        'The layout of this cluster has no region with this name. List the regions with "meridian layout show".';
       throw new MeridianError('INVALID_PARAMETER', detail, { region: region.slice(0, 64) });
     }
     const ids =

@@ -72,7 +72,7 @@ export class CorruptStore {
     if (peers.otherStores().length === 0) {
       log.error(
         { event: 'store.corrupt_without_replica', files },
-        'store files are corrupt and no other replica exists; requests are rejected until you restore a backup or accept the loss',
+        'store files are corrupt and no other replica exists; requests are rejected until you restore a backup, or accept the loss as the runbook "Corruption of the only replica" describes',
       );
       return;
     }
@@ -97,7 +97,7 @@ export class CorruptStore {
     else
       log.error(
         { event: 'store.keys_lost', files },
-        'corrupt store files held the only replica of some keys; requests for those keys are rejected',
+        'corrupt store files held the only replica of some keys; requests for those keys are rejected until you restore a backup, or accept the loss as the runbook "Corruption of the only replica" describes',
       );
   }
 

@@ -53,7 +53,9 @@ export class Refills implements RefillService {
     const { storeId: idBefore, isBootstrapped } = peer;
     // A refill gives the store a new id. Nodes of 0.9.0 and earlier ignore the request, and respond with the old id.
     if ((await this.#sendRefillCall(peer, true, options)) === idBefore && isBootstrapped)
-      throw conflict(`${peer.node} has not begun a refill. If it runs 0.9.0 or earlier, upgrade it first.`);
+      throw conflict(
+        `${peer.node} has not begun a refill (copying its data again from the other stores). If it runs 0.9.0 or earlier, upgrade it first.`,
+      );
   }
 
   /** Does nothing if the store is already being bootstrapped, so a repeated request does not restart the copy. */
@@ -80,7 +82,7 @@ export class Refills implements RefillService {
     if (!(await isDoneWithin(clock, halfTimeout.timeoutMs, () => store.id !== id)))
       throw new MeridianError(
         'OUTCOME_UNKNOWN',
-        `${self.store} has not saved its new id yet. Check "meridian status".`,
+        `The refill of ${self.store} was requested, but did not start in time, because the store has not saved its new id yet. Check "meridian status" to see whether it is bootstrapping.`,
       );
   }
 

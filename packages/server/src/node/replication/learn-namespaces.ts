@@ -35,7 +35,10 @@ export async function learnNamespaces(
   const found = await fetchRecords(context, sender, [...unknown], isFollowed);
   await localStore.merge(found.map(([key, bytes]) => ({ key, bytes })));
   const missing = rows.find(({ key }) => !catalog.knows(key));
-  if (missing) throw new Error(`no definition found for the namespace ${namespaceIdOf(missing.key)}`);
+  if (missing)
+    throw new Error(
+      `no definition found for the namespace ${namespaceIdOf(missing.key)}, so its changes replicated from ${sender} cannot be applied yet; they will be requested again`,
+    );
 }
 
 /**

@@ -27,7 +27,7 @@ export function rejectBoundOnMajority({ level, maxStalenessMs }: RequestOptions)
   if (maxStalenessMs === undefined || level === 'eventual' || level === 'session') return;
   throw new MeridianError(
     'INVALID_PARAMETER',
-    `In an eventual namespace, "max-staleness" works only with the levels eventual and session, not with ${level}.`,
+    `In an eventual namespace, "max-staleness" works only with the consistency levels eventual and session, not with ${level}.`,
     { parameter: 'max-staleness' },
   );
 }

@@ -22,9 +22,14 @@ const STALLED_MS = 50;
  * @throws INVALID_BODY
  */
 export function checkAutomatic({ mode, placement }: Namespace, region: string, isReadOnly: boolean): void {
-  if (mode === 'strong') throw invalidBody('"automatic" needs an eventual namespace. Nothing was done.');
+  if (mode === 'strong')
+    throw invalidBody(
+      'A batch with "automatic" needs an eventual namespace, but this one is strong. Nothing was done. Leave out "automatic", or send each operation as a separate request.',
+    );
   if (isReadOnly && placement !== 'all' && !(Object.hasOwn(placement, region) && placement[region]))
-    throw invalidBody('"automatic" reads need a replica in this region. Send each read as a separate request.');
+    throw invalidBody(
+      'In a batch, "automatic" reads need a replica in this region, but the namespace has none here. Send each read as a separate request.',
+    );
 }
 
 /**
@@ -52,7 +57,11 @@ export async function performReads(
 }
 
 function timeoutError(key: string): MeridianError {
-  return new MeridianError('REQUEST_TIMEOUT', 'This read took longer than the others of its batch. Send it again.', {
-    key,
-  });
+  return new MeridianError(
+    'REQUEST_TIMEOUT',
+    'This read was abandoned, because it took much longer than the other reads in its batch. Send it again.',
+    {
+      key,
+    },
+  );
 }

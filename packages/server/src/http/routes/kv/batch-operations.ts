@@ -233,7 +233,8 @@ async function performWriteGroup(
  * @throws SHUTTING_DOWN, RATE_LIMITED
  */
 function checkStartDeadline({ http, beginsUntilMs, beginsWithinMs: batchTimeoutMs }: BatchContext): void {
-  if (http.isStopping) throw new MeridianError('SHUTTING_DOWN', 'This node is stopping. Nothing was done.');
+  if (http.isStopping)
+    throw new MeridianError('SHUTTING_DOWN', 'This node is stopping. Nothing was done. Try another node.');
   if (performance.now() <= beginsUntilMs) return;
   throw new MeridianError(
     'RATE_LIMITED',

@@ -85,7 +85,7 @@ async function deletePrefix(
   let deleted = 0;
   try {
     do {
-      if (http.isStopping) throw new MeridianError('SHUTTING_DOWN', 'This node is stopping.');
+      if (http.isStopping) throw new MeridianError('SHUTTING_DOWN', 'This node is stopping. Try another node.');
       // Charge the previous page's keys to the client's rate limit. On arrival, the request counted as one operation.
       if (page) countOperations(http, service, options, page.deleted);
       const range = { prefix, cursor: page?.cursor, limit: Math.min(LIST_LIMIT_MAX, limit - deleted) };
@@ -115,6 +115,6 @@ function rejectMisplacedLimit({ body, query }: FastifyRequest): void {
 /** The same error, extended with the number of keys deleted before it. */
 function withDeletedCount(deleted: number, thrown: unknown): unknown {
   if (deleted === 0 || !(thrown instanceof MeridianError)) return thrown;
-  const detail = `${thrown.message} ${deleted} keys were deleted before. Send the request again to delete the rest.`;
+  const detail = `${thrown.message} ${deleted} keys were deleted before this error. Send the request again to delete the rest.`;
   return new MeridianError(thrown.code, detail, { ...thrown.figures, deleted });
 }

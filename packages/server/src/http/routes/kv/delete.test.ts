@@ -77,7 +77,7 @@ describe('DELETE /kv/', () => {
       expect.objectContaining({
         code: 'STORE_FULL',
         deleted: 2,
-        detail: 'The disk is full. 2 keys were deleted before. Send the request again to delete the rest.',
+        detail: 'The disk is full. 2 keys were deleted before this error. Send the request again to delete the rest.',
       }),
     ]);
   });

@@ -135,7 +135,7 @@ async function readWhenChanged(
   if (options.turn !== undefined && ifNoneMatch !== '*' && waitMs > 0)
     throw new MeridianError(
       'INVALID_PARAMETER',
-      'With "Meridian-Turn", a read can only wait until the key is free. Send "If-None-Match: *", or leave out "wait".',
+      'A read that reserves the key with "Meridian-Turn" can only wait until the key has no value. Send "If-None-Match: *", or leave out "wait".',
       { parameter: 'Meridian-Turn' },
     );
   const hasChanged = ({ values, head }: KeyReadResult): boolean =>
@@ -249,7 +249,10 @@ function headOfWinner(head: ResultHead, { context }: SeenValue): ResultHead {
 function isUnchanged(request: FastifyRequest, { head }: KeyReadResult, etag: string): boolean {
   const { 'if-match': match, 'if-none-match': noneMatch } = request.headers;
   if (match !== undefined && !namesVersion(match, head.etag)) {
-    throw new MeridianError('CONDITION_FAILED', 'The value has changed: its ETag is not in "If-Match".');
+    throw new MeridianError(
+      'CONDITION_FAILED',
+      'The value has changed: its ETag is not in "If-Match". Read it without that header to get the current version.',
+    );
   }
   return noneMatch !== undefined && namesTag(noneMatch, etag);
 }

@@ -185,9 +185,13 @@ function fromQueryOrBody<Value>(
 ): Value | undefined {
   if (inQuery === undefined) return inBody;
   if (inBody === undefined || inBody === inQuery) return inQuery;
-  throw new MeridianError('INVALID_PARAMETER', `The query and the body have different "${parameter}" values.`, {
-    parameter,
-  });
+  throw new MeridianError(
+    'INVALID_PARAMETER',
+    `The query and the body have different "${parameter}" values. Send only one of them.`,
+    {
+      parameter,
+    },
+  );
 }
 
 /**
@@ -199,7 +203,7 @@ function rejectMergeWithContext(request: FastifyRequest, { kind }: Edit): void {
   if (kind !== 'merge' || contextOf(request) === undefined) return;
   throw new MeridianError(
     'INVALID_PARAMETER',
-    'A merge changes the value that the key has now, not the one that "Meridian-Context" stands for. Nothing was changed. To have it rejected if the key was written since your read, add "Meridian-Overlap: refuse-all". In a strong namespace, "If-Match" makes sure that the value is still the one that you have read.',
+    'A merge cannot use "Meridian-Context" alone, because it always applies to the current value, not to the version that you read. Nothing was changed. Remove the header, or add "Meridian-Overlap: refuse-all" to reject the merge if the key was written since your read. In a strong namespace, you can use "If-Match" instead.',
     { parameter: 'Meridian-Context' },
   );
 }

@@ -112,9 +112,13 @@ function parsePutValue(http: HttpContext, request: Request, key: string): PutVal
   }
   if (ttlSeconds === undefined) return valueOfEnvelope(body, http.limits.valueBytesMax);
   if (body.ttl !== undefined && body.ttl !== ttlSeconds) {
-    throw new MeridianError('INVALID_PARAMETER', 'The query and the envelope have different "ttl" values.', {
-      parameter: 'ttl',
-    });
+    throw new MeridianError(
+      'INVALID_PARAMETER',
+      'The query and the JSON body have different "ttl" values. Send only one of them.',
+      {
+        parameter: 'ttl',
+      },
+    );
   }
   return valueOfEnvelope({ ...body, ttl: ttlSeconds }, http.limits.valueBytesMax);
 }

@@ -88,9 +88,13 @@ async function watch(http: HttpContext, request: Request, reply: FastifyReply): 
 function parseWatchRequest({ query, headers }: Request): WatchRequest {
   const { prefix, key, cursor, values, progress } = query;
   if (key !== undefined && prefix !== undefined)
-    throw new MeridianError('INVALID_PARAMETER', 'A watch has either "key" or "prefix", not both.', {
-      parameter: 'key',
-    });
+    throw new MeridianError(
+      'INVALID_PARAMETER',
+      'A watch request can have either "key" or "prefix", not both. Remove one of them.',
+      {
+        parameter: 'key',
+      },
+    );
   checkBound('prefix', prefix ?? '');
   return {
     scope: key === undefined ? { text: prefix ?? '', isPrefix: true } : { text: checkKey(key), isPrefix: false },

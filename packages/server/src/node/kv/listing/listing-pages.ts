@@ -187,14 +187,18 @@ export class ListingPages {
     const { level } = request.options;
     const peer = store === self.store ? undefined : peers.ofStore(store);
     if (store !== self.store && !peer)
-      throw new MeridianError('REPLICA_UNAVAILABLE', 'A store of the layout has no node. Check the layout.', { store });
+      throw new MeridianError(
+        'REPLICA_UNAVAILABLE',
+        'The keys cannot be listed, because one of their stores has no node in the cluster layout. Check "meridian layout show".',
+        { store },
+      );
     const page = await (peer
       ? this.#scanPeer(peer, request)
       : storeWithin(this.#context, this.#localTimeoutMs(request), this.#scanLocal(request)));
     if (level === 'quorum' && !page.isCounted)
       throw new MeridianError(
         'REPLICA_UNAVAILABLE',
-        'A store that is bootstrapping does not count towards a quorum. Try again later.',
+        'The keys cannot be listed yet: one of their stores is bootstrapping, and does not count towards a quorum. Try again later.',
         { store },
       );
     return page;

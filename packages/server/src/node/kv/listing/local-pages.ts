@@ -232,5 +232,8 @@ export class LocalPages {
 }
 
 function wasDropped(): MeridianError {
-  return new MeridianError('REPLICA_UNAVAILABLE', 'The namespace was dropped. Its data cannot be read.');
+  return new MeridianError(
+    'REPLICA_UNAVAILABLE',
+    'The namespace was dropped, so its keys cannot be listed. See whether it can be restored with: meridian namespace list --dropped',
+  );
 }

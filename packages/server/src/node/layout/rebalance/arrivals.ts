@@ -146,7 +146,7 @@ export class Arrivals {
       if (sourceStates() !== statesAtStart)
         throw new MeridianError(
           'REPLICA_UNAVAILABLE',
-          'A store restarted its bootstrap while keys were being copied from it.',
+          'A store restarted its bootstrap while keys were being copied from it for a layout change. The copy is retried automatically.',
         );
       // Adopt the peers' *floors*: summaries of the keys that they have garbage-collected. A floor's version vector
       // is capped at this store's claims, so this must come after `lowerClaimsOfRetired`.

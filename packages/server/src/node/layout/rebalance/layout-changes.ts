@@ -154,7 +154,7 @@ export class LayoutChanges {
       if (currentLayout.running?.phase === 'cleaning' && !currentLayout.running.isCancelled)
         throw new MeridianError(
           'LAYOUT_CONFLICT',
-          'The change is almost done: the old replicas are deleting their data. To go back, apply the old layout as a new change.',
+          'The layout change is almost done and can no longer be cancelled: the old replicas are already deleting their data. To go back, apply the old layout as a new change.',
         );
       this.#rejectCancelThatLosesData(currentLayout);
       return withCancel(currentLayout);
@@ -172,7 +172,7 @@ export class LayoutChanges {
     if (names.length === 0) return;
     throw new MeridianError(
       'LAYOUT_CONFLICT',
-      `The change cannot be cancelled: a retired store had the only replica of keys in ${names.join(', ')}.`,
+      `The layout change cannot be cancelled: in the old layout, a retired store had the only replica of keys in ${names.join(', ')}. Let the change finish.`,
       { namespaces: names },
     );
   }

@@ -54,7 +54,10 @@ export class LeftoverBytes {
   async #pass(): Promise<PassEnd> {
     await this.remove();
     return this.#isErasureDue && !this.#mayHaveNewDeletes
-      ? { problem: 'the files of the store could not be rewritten' }
+      ? {
+          problem:
+            "the store's files could not be rewritten to erase removed data; see layout.erase_failed in the node's log",
+        }
       : {};
   }
 

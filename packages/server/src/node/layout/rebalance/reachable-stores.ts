@@ -14,7 +14,10 @@ export function reachable({ peers, self, catalog }: Dependencies, stores: Iterab
   return requiredStores.map((name) => {
     const peer = peers.ofStore(name);
     if (!peer || !peers.isLive(peer) || !peer.isBootstrapped)
-      throw new MeridianError('REPLICA_UNAVAILABLE', `The store ${name} cannot be reached, or is bootstrapping.`);
+      throw new MeridianError(
+        'REPLICA_UNAVAILABLE',
+        `The store ${name} cannot be reached, or is bootstrapping. Check it with "meridian status".`,
+      );
     return peer;
   });
 }

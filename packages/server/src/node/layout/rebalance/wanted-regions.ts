@@ -34,11 +34,12 @@ function problemOfNodes(regions: readonly LayoutRegion[], currentRegions: readon
       return `The store ${storeWithoutNode.name} has no node. Add one with its addresses to the nodes of ${name}.`;
     const strayNode = regionNodes.find((node) => stores.every((store) => store.name !== node.store));
     if (strayNode)
-      return `The node ${strayNode.name} has the store ${strayNode.store}, which is not among the stores of ${name}.`;
+      return `The node ${strayNode.name} has the store ${strayNode.store}, which is not among the stores of ${name}. Add the store to that region, or correct the node's store.`;
   }
   for (const [at, node] of nodes.entries()) {
     const earlierNodes = nodes.slice(0, at);
-    if (earlierNodes.some(({ name }) => name === node.name)) return `Two nodes have the name ${node.name}.`;
+    if (earlierNodes.some(({ name }) => name === node.name))
+      return `Two nodes have the name ${node.name} in the new layout. Rename one of them.`;
     const currentNode = currentNodes.get(node.name);
     // Two nodes may not share an address, unless both keep the addresses that they have in the current layout.
     const keepsAddresses = ({ name, peer, http }: LayoutNode): boolean =>
@@ -47,7 +48,8 @@ function problemOfNodes(regions: readonly LayoutRegion[], currentRegions: readon
       (other) =>
         !(keepsAddresses(node) && keepsAddresses(other)) && (other.peer === node.peer || other.http === node.http),
     );
-    if (nodeWithSameAddress) return `The nodes ${nodeWithSameAddress.name} and ${node.name} have the same address.`;
+    if (nodeWithSameAddress)
+      return `The nodes ${nodeWithSameAddress.name} and ${node.name} have the same address. Give each node its own peer and HTTP addresses.`;
     if (currentNode && (currentNode.store !== node.store || currentNode.region !== node.region))
       return `The node ${node.name} has the store ${currentNode.store} in ${currentNode.region}. A node cannot change its store or region. Use another name for the new node.`;
   }
