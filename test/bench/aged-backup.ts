@@ -52,5 +52,5 @@ function segmentOf(number: number): Uint8Array {
       record: encodeRecord(value),
     });
   }
-  return segment.take();
+  return segment.finish();
 }

@@ -23,7 +23,7 @@ export async function startPostgres(session: Session): Promise<Database> {
   const port = await freeBasePort(1);
   const password = randomBytes(12).toString('hex');
   const server = new PostgresServer({
-    folder: join(session.directory, `postgres-${port}`),
+    directory: join(session.directory, `postgres-${port}`),
     port,
     password,
     settings: { max_connections: `${CONNECTIONS}` },

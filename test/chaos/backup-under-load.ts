@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { openDirectoryTarget } from '@meridian/server/adapters/backup/directory-target';
-import { copiesOf, listBackup } from '@meridian/server/node/backup/listing';
+import { groupByChain, listBackup } from '@meridian/server/node/backup/listing';
 import { inParallel } from '@meridian/server/node/runtime/timing';
 import { newCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
@@ -89,7 +89,7 @@ async function load(writer: number): Promise<void> {
 async function backedUp() {
   const { segments } = await listBackup(target);
   const bytes = segments.reduce((sum, { object }) => sum + object.bytes, 0);
-  return { bytes, copies: copiesOf(segments).length, atMs: segments.findLast(({ isEnd }) => isEnd)?.atMs };
+  return { bytes, copies: groupByChain(segments).length, atMs: segments.findLast(({ isEnd }) => isEnd)?.atMs };
 }
 
 /** Runs the node until `isOver`, and kills it. Returns the highest age of the last restore point since the start, if there was one. */

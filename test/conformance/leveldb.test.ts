@@ -67,7 +67,7 @@ describe('opening an embedded store', () => {
       const store = await open(path);
       await store.setMetadataEntry('written', String(Math.random()));
       await store.close();
-      return store.birth;
+      return store.fileCreationTime;
     };
     const [former, moved, copy] = ['former', 'moved', 'copy'].map((name) => join(directory, name)) as [
       string,

@@ -53,7 +53,7 @@ export function describePostgresGuards(server: () => PostgresServer): void {
         proxy.onNextCommit(fault);
         await append(database, 'list', String(at));
       }
-      expect([await read(database, 'list'), database.counters.doubts]).toEqual(['0 1 2', 2]);
+      expect([await read(database, 'list'), database.counters.unknownOutcomes]).toEqual(['0 1 2', 2]);
     });
 
     it('says whether a write that failed may have been stored', async () => {
@@ -67,7 +67,10 @@ export function describePostgresGuards(server: () => PostgresServer): void {
     it('notices that the database has lost a transaction, also when another has taken its place', async () => {
       const database = await open();
       const seen = await append(database, 'list', 'a');
-      const hasSeen = async () => [(await database.readState(seen)).hasSeen, (await database.get([], seen)).hasSeen];
+      const hasSeen = async () => [
+        (await database.readState(seen)).hasKnownTransaction,
+        (await database.get([], seen)).hasKnownTransaction,
+      ];
       expect(await hasSeen()).toEqual([true, true]);
       await query('DELETE FROM SCHEMA.turns WHERE version > 0');
       expect(await hasSeen()).toEqual([false, false]);
@@ -118,7 +121,7 @@ export function describePostgresGuards(server: () => PostgresServer): void {
         connectionsTo(server().settings('postgres', { user: schema, password: 'secret', statementTimeoutMs: 70_000 })),
       );
       onTestFinished(() => session.drop());
-      const responses = await session.run(...session.begin, bind({ name: 'all', text: 'SHOW ALL' }));
+      const responses = await session.run(...session.beginStatements, bind({ name: 'all', text: 'SHOW ALL' }));
       expect(Object.fromEntries(responses.at(-1)?.rows as [string, string][])).toMatchObject({
         synchronous_commit: 'on',
         transaction_isolation: 'read committed',

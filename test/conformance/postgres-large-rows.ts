@@ -94,8 +94,8 @@ export function describePostgresLargeRows(server: () => PostgresServer): void {
       await write(other, 'restored');
       await put(other, 'other', 'value');
       await query(`DELETE FROM SCHEMA.turns WHERE version <= ${lost.version}`);
-      const { hasSeen, rows } = await one.get([KEY], lost);
-      expect([hasSeen, String(rows.get(KEY)?.record).slice(-8)]).toEqual([true, 'restored']);
+      const { hasKnownTransaction, rows } = await one.get([KEY], lost);
+      expect([hasKnownTransaction, String(rows.get(KEY)?.record).slice(-8)]).toEqual([true, 'restored']);
     });
 
     it('is current in another store that has only its first transaction', async () => {
@@ -125,12 +125,12 @@ export function describePostgresLargeRows(server: () => PostgresServer): void {
       const database = await open();
       await write(database, 'a');
       const forgetAndWrite = (): string => {
-        database.forgetRows?.();
+        database.clearRowCache?.();
         return `${PADDING} a`;
       };
       for (const start of [() => words(database), () => change(database, [KEY], forgetAndWrite)]) {
         const inFlight = start();
-        database.forgetRows?.();
+        database.clearRowCache?.();
         await inFlight;
         await corrupt();
         expect(await words(database)).toBe('a!');

@@ -91,8 +91,8 @@ export function describeSharedNodes(
     it('notifies every node of all commits, in order', async () => {
       const followers = stores.map((one) => follow(one));
       // The first two nodes send each other notices. The third gets none, and must poll.
-      store(0).shared?.onChange((notice) => store(1).shared?.notice(notice));
-      store(1).shared?.onChange((notice) => store(0).shared?.notice(notice));
+      store(0).shared?.onChange((notice) => store(1).shared?.applyCommitNotice(notice));
+      store(1).shared?.onChange((notice) => store(0).shared?.applyCommitNotice(notice));
       await Promise.all(
         stores.map(async (one, node) => {
           for (let at = 0; at < 30; at++) await put(one, keyOf(`${node}-${at % 7}`), `${at}`);
@@ -103,7 +103,7 @@ export function describeSharedNodes(
       for (const { records, commits } of followers) {
         expect(Object.fromEntries(records)).toEqual(all);
         expectUnbroken(commits);
-        expect(commits.at(-1)?.isWhole).toBe(true);
+        expect(commits.at(-1)?.listsAllRows).toBe(true);
       }
     });
 
@@ -119,7 +119,7 @@ export function describeSharedNodes(
       const late: (() => void)[] = [];
       let count = 0;
       store(0).shared?.onChange((notice) => {
-        const notify = (): void => store(1).shared?.notice(notice);
+        const notify = (): void => store(1).shared?.applyCommitNotice(notice);
         if (count++ % 3 === 0) late.push(notify);
         else if (count % 3 === 1) notify();
         late.push(notify);

@@ -4,7 +4,7 @@ import { chownSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseClusterFile } from '@meridian/server/config/cluster-file';
 import { parsePostgresUrl } from '@meridian/server/config/postgres-url';
-import { makeSecret } from '@meridian/server/config/secret-file';
+import { createSecretFile } from '@meridian/server/config/secret-file';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { filesOf, imageUser, mountsOf, nodesOf, probedPaths, read } from '../docs/deployment-files.ts';
 import { Authority } from '../support/certificates.ts';
@@ -53,7 +53,7 @@ describe('one node on an embedded store', () => {
     // JSON is YAML.
     const cluster = JSON.stringify({ cluster: 'one', secretFile: './cluster.secret', regions });
     writeFileSync(join(engine.clone, 'cluster.yaml'), cluster);
-    makeSecret(join(engine.clone, 'cluster.secret'));
+    createSecretFile(join(engine.clone, 'cluster.secret'));
     for (const name of ['cluster.yaml', 'cluster.secret']) chownSync(join(engine.clone, name), imageUser, imageUser);
   });
   afterEach(() => engine.run('docker rm --force us-1'));

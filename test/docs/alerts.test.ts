@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ERRORS } from '@meridian/core/base/errors';
 import { ALERT_RULES } from '@meridian/server/observability/alerts/alert-rules';
-import { COUNTED_FROM_START } from '@meridian/server/observability/operation-times';
+import { CLUSTER_ERROR_CODES } from '@meridian/server/observability/operation-times';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 
@@ -76,8 +76,8 @@ describe('the alerts', () => {
     const own = Object.entries(ERRORS).filter(([, { status }]) => status >= 500);
     // A client gets `TOO_STALE` from a healthy cluster too, if its bound is short enough.
     const uncounted = ['NOT_BUILT', 'SHUTTING_DOWN', 'QUOTA_EXCEEDED', 'TOO_STALE'];
-    expect([...COUNTED_FROM_START, ...uncounted].sort()).toEqual(own.map(([code]) => code).sort());
+    expect([...CLUSTER_ERROR_CODES, ...uncounted].sort()).toEqual(own.map(([code]) => code).sort());
     const [requestsFail] = alerts;
-    expect(requestsFail.expr).toContain(`"${[...COUNTED_FROM_START].join('|')}"`);
+    expect(requestsFail.expr).toContain(`"${[...CLUSTER_ERROR_CODES].join('|')}"`);
   });
 });

@@ -2,8 +2,14 @@ import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { ClusterFile, ClusterNode } from '@meridian/server/config/cluster-file';
 import { parsePostgresUrl } from '@meridian/server/config/postgres-url';
-import { OTHER_VARIABLES } from '@meridian/server/config/read-settings';
-import { flagOf, SETTING_NAMES, SETTINGS, settingsOfScope, variableOf } from '@meridian/server/config/settings';
+import { NON_SETTING_VARIABLES } from '@meridian/server/config/read-settings';
+import {
+  envVariableName,
+  SETTING_NAMES,
+  SETTINGS,
+  settingFlagName,
+  settingsOfScope,
+} from '@meridian/server/config/settings';
 import { parse } from 'yaml';
 import { lastOf, parseDockerfile } from './dockerfile.ts';
 
@@ -125,12 +131,12 @@ export function probedPaths(): readonly string[] {
   return Array.from(probes, ([, path = '']) => path);
 }
 
-export const VARIABLES: readonly string[] = [...SETTING_NAMES.map(variableOf), ...OTHER_VARIABLES];
-export const NODE_FLAGS = settingsOfScope('node').map(flagOf);
-export const STOP_DELAY_MS = Number(SETTINGS.stopDelayMs.fallback);
+export const VARIABLES: readonly string[] = [...SETTING_NAMES.map(envVariableName), ...NON_SETTING_VARIABLES];
+export const NODE_FLAGS = settingsOfScope('node').map(settingFlagName);
+export const STOP_DELAY_MS = Number(SETTINGS.stopDelayMs.defaultText);
 /** How long a node may take to close its store (`CLOSE_MS_MAX` in serve/assemble-node.ts). */
 const CLOSE_MS_MAX = 10_000;
-export const STOP_MS_MAX = STOP_DELAY_MS + Number(SETTINGS.stopTimeoutMs.fallback) + CLOSE_MS_MAX;
+export const STOP_MS_MAX = STOP_DELAY_MS + Number(SETTINGS.stopTimeoutMs.defaultText) + CLOSE_MS_MAX;
 
 export const imageUser = Number(lastOf(image, 'USER').split(':')[0]);
 export const exposed = lastOf(image, 'EXPOSE').split(' ').map(Number);

@@ -18,9 +18,9 @@ import { SIBLINGS_MAX } from '@meridian/core/record/merge/update';
 import { AMOUNT_DIGITS_MAX, AMOUNT_PLACES } from '@meridian/core/record/values/amount';
 import { MERGE_BYTES_MAX, PATCH_FIELDS_MAX } from '@meridian/core/record/values/merge-json';
 import { CONTEXT_TALLIES_MAX } from '@meridian/core/record/view/contexts';
-import { CONFLICTS_NAMED_MAX } from '@meridian/core/record/view/object-versions';
+import { CONFLICTS_LISTED_MAX } from '@meridian/core/record/view/object-versions';
 import { CHANGES_BYTES_MAX, SCANNED_BYTES_MAX } from '@meridian/core/record/write/edit-record';
-import { KEYS_KEPT_MS } from '@meridian/server/adapters/jwt/issuer-keys';
+import { STALE_KEYS_LIFETIME_MS } from '@meridian/server/adapters/jwt/issuer-keys';
 import { LONG_THREADS_MAX, SPARE_THREADS } from '@meridian/server/adapters/lua/long-runs';
 import { SCRIPT_HEAP_BYTES } from '@meridian/server/adapters/lua/lua-module';
 import { TCP_LIMITS } from '@meridian/server/adapters/tcp/limits';
@@ -29,11 +29,11 @@ import * as http from '@meridian/server/http/limits';
 import { RECENT_WRITES_MIN } from '@meridian/server/node/kv/recent-writes';
 import * as node from '@meridian/server/node/runtime/limits';
 import { LARGE_STEP_KEYS_MAX, STEP_BYTES_MAX, STEP_KEYS_MAX } from '@meridian/server/node/service/several-keys';
-import { COMPRESSED_FROM_BYTES } from '@meridian/server/node/store/writes/value-compressor';
-import { WAITING_MAX } from '@meridian/server/node/strong/registers/proposing/key-queues';
+import { COMPRESSION_BYTES_MIN } from '@meridian/server/node/store/writes/value-compressor';
+import { CHANGES_QUEUED_PER_KEY_MAX } from '@meridian/server/node/strong/registers/proposing/key-queues';
 import { TRANSACTIONS_WAITING_MAX } from '@meridian/server/node/strong/transactions/transaction-queue';
 import { HISTORY_EVENTS_MAX, HISTORY_PERIODS_MAX } from '@meridian/server/observability/history/history';
-import { SEARCHES_MAX } from '@meridian/server/redis/execution/atomic-batch';
+import { KEY_DISCOVERY_RETRIES_MAX } from '@meridian/server/redis/execution/atomic-batch';
 import { RESP_LIMITS } from '@meridian/server/redis/limits';
 import { describe, expect, it } from 'vitest';
 
@@ -55,13 +55,14 @@ function numbersIn(constants: Readonly<Record<string, unknown>>, prefix = ''): r
   });
 }
 
-/** The sizes of caches, pages and messages between nodes, which only the source explains. */
+/** The sizes of caches, pages and messages between nodes, and an internal delay, which only the source explains. */
 const INTERNAL = [
   'CACHE_LIMITS.ballotsMax',
   'CACHE_LIMITS.sessionsMax',
   'CACHE_LIMITS.signedReadsMax',
   'CACHE_LIMITS.statusesMax',
   'CACHE_LIMITS.streamBaseBytesMax',
+  'CHOSEN_VALUE_DELAY_MS_MAX',
   'COUNTED_CLIENTS_MAX',
   'LINK_LIMITS.urgentBytesMax',
   'REPORTED_CLIENTS_MAX',
@@ -89,24 +90,24 @@ const constants = new Map([
     TRANSACTIONS_WAITING_MAX,
     AMOUNT_DIGITS_MAX,
     AMOUNT_PLACES,
-    CONFLICTS_NAMED_MAX,
+    CONFLICTS_LISTED_MAX,
     CONTEXT_TALLIES_MAX,
     FIELD_ENTRIES_MAX,
     HISTORY_EVENTS_MAX,
     HISTORY_PERIODS_MAX,
     JSON_DEPTH_MAX,
-    KEYS_KEPT_MS,
+    STALE_KEYS_LIFETIME_MS,
     LONG_THREADS_MAX,
     SCRIPT_HEAP_BYTES,
     STEP_BYTES_MAX,
     STEP_KEYS_MAX,
-    SEARCHES_MAX,
+    KEY_DISCOVERY_RETRIES_MAX,
     LARGE_STEP_KEYS_MAX,
     SPARE_THREADS,
     MERGE_BYTES_MAX,
     CHANGES_BYTES_MAX,
     SCANNED_BYTES_MAX,
-    COMPRESSED_FROM_BYTES,
+    COMPRESSION_BYTES_MIN,
     PARTITIONS,
     TTL_SECONDS_MAX,
     PATCH_FIELDS_MAX,
@@ -120,7 +121,7 @@ const constants = new Map([
     RESULTS_WITHOUT_TICKET_MAX,
     SIBLINGS_MAX,
     TCP_LIMITS,
-    WAITING_MAX,
+    CHANGES_QUEUED_PER_KEY_MAX,
   }),
 ]);
 

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { reasonFor, STATE_RULES } from '@meridian/core/cluster/node-status';
+import { describeNodeState, STATE_RULES } from '@meridian/core/cluster/node-status';
 import { expect, it } from 'vitest';
 import { STATE_GROUPS } from '../../packages/client/src/internal/state-groups.ts';
 
@@ -18,7 +18,7 @@ it('the manual has each state of a node, in the words of the node and in the gro
     expect(rows.find(([, name]) => name === state)).toEqual([
       STATE_GROUPS.find(({ states }) => states.includes(state))?.action,
       state,
-      reasonFor(state),
+      describeNodeState(state),
       forbids.join(', '),
       typeof isReady === 'function' ? expect.stringMatching(/^(if|unless|from) /) : isReady ? 'yes' : 'no',
     ]);

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { GROUPS } from '@meridian/server/redis/commands/table';
+import { COMMAND_GROUPS } from '@meridian/server/redis/commands/table';
 import { UNSUPPORTED } from '@meridian/server/redis/commands/unsupported';
 import { expect, it } from 'vitest';
 
@@ -10,6 +10,6 @@ it('docs/guide/redis.md lists the commands that work, and those that are rejecte
     title,
     names?.toLowerCase(),
   ]);
-  const working = Object.entries(GROUPS).map(([group, commands]) => [group, Object.keys(commands).join(' ')]);
+  const working = Object.entries(COMMAND_GROUPS).map(([group, commands]) => [group, Object.keys(commands).join(' ')]);
   expect(rows).toEqual([...working, ...Object.entries(UNSUPPORTED)]);
 });

@@ -4,8 +4,8 @@ import { dirname, join } from 'node:path';
 import { NO_SEQUENCE, type RecordKey, type StoreName } from '@meridian/core/base/ids';
 import type { EmbeddedStoreOptions } from '@meridian/server/adapters/leveldb/embedded-store';
 import { openEmbeddedStore } from '@meridian/server/adapters/leveldb/open-store';
-import { type Faults, inspectTables } from '@meridian/server/adapters/leveldb/repair/inspect-tables';
-import { FIRST_KEY, KIND, LAST_KEY, NOTHING } from '@meridian/server/adapters/leveldb/stored-form';
+import { inspectTables, type SnapshotBugFaults } from '@meridian/server/adapters/leveldb/repair/inspect-tables';
+import { EMPTY_VALUE, FIRST_KEY, KEY_PREFIX, LAST_KEY } from '@meridian/server/adapters/leveldb/stored-form';
 import { REPAIRED_METADATA, type Store } from '@meridian/server/ports/store';
 import { ClassicLevel } from 'classic-level';
 import { expect, vi } from 'vitest';
@@ -76,7 +76,7 @@ export async function writeAffectedStore(path: string): Promise<Versions> {
       await write(store, key, acknowledged[key]);
     }
     // Each commit starts a flush, unless one is running.
-    while (KEYS.some((key) => level.getSync(KIND.record + key)?.at(-1) !== acknowledged[key]))
+    while (KEYS.some((key) => level.getSync(KEY_PREFIX.record + key)?.at(-1) !== acknowledged[key]))
       await store.setNote('turn', randomUUID());
   };
   await writeAll(0);
@@ -84,11 +84,11 @@ export async function writeAffectedStore(path: string): Promise<Versions> {
   const reader = level.iterator();
   for (const version of [1, 2, 3]) await writeAll(version);
   do {
-    for (const key of [FIRST_KEY, LAST_KEY]) await level.put(key, NOTHING);
+    for (const key of [FIRST_KEY, LAST_KEY]) await level.put(key, EMPTY_VALUE);
     await level.compactRange('', '');
   } while (level.getProperty('leveldb.num-files-at-level0') !== '0');
   await reader.close();
-  for (const key of ['key:10', 'key:13']) await level.compactRange(KIND.record + key, KIND.record + key);
+  for (const key of ['key:10', 'key:13']) await level.compactRange(KEY_PREFIX.record + key, KEY_PREFIX.record + key);
   await store.close();
   return acknowledged;
 }
@@ -96,8 +96,8 @@ export async function writeAffectedStore(path: string): Promise<Versions> {
 export const NO_FAULTS = { outdatedRows: 0, returnedRows: 0, strayIndexEntries: 0, endangeredKeys: 0 };
 
 /** Opens the store, checks all ways to read it, and returns what a repair has reported. */
-export async function expectRepaired(path: string, expected: Versions): Promise<Faults | undefined> {
-  let faults: Faults | undefined;
+export async function expectRepaired(path: string, expected: Versions): Promise<SnapshotBugFaults | undefined> {
+  let faults: SnapshotBugFaults | undefined;
   const store = await openEmbeddedStore({
     ...optionsFor(path),
     onRepaired: (found) => {

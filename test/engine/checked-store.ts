@@ -36,7 +36,7 @@ export class CheckedStore {
     const writes = keys.map((key) => ({ key, record: recordAt(key, moment) }));
     const misread = await this.#store.update(keys, (view) => ({
       writes,
-      notes: new Map([[MOMENT_NOTE, String(moment)]]),
+      metadataEntries: new Map([[MOMENT_NOTE, String(moment)]]),
       result: keys.find((key, at) => !isSame(view.record(at), recordAt(key, moment - 1))),
     }));
     assert(!misread, `an update was given a wrong row of ${misread}`);

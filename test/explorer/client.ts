@@ -4,17 +4,23 @@ import type { Ballot, ProposerId } from '@meridian/core/consensus/paxos/ballot';
 import type { BallotCacheEntry } from '@meridian/core/consensus/paxos/cache-entry';
 import { NO_FLOOR } from '@meridian/core/consensus/paxos/floor';
 import type { Member, Members, PaxosReply, Question } from '@meridian/core/consensus/paxos/messages';
-import type { Attempt, Done, Operation, OperationResult, Transition } from '@meridian/core/consensus/paxos/operation';
+import type {
+  Attempt,
+  Operation,
+  OperationOutcome,
+  OperationResult,
+  Transition,
+} from '@meridian/core/consensus/paxos/operation';
 import {
-  onLeaseOver,
+  onLeaseExpired,
   onReplies,
   outcomeIfStopped,
   retry,
-  settleNow,
   startChanges,
   startRead,
+  writeBackNow,
 } from '@meridian/core/consensus/paxos/proposer';
-import { openLeases } from '@meridian/core/consensus/paxos/readers';
+import { findBlockingLeases } from '@meridian/core/consensus/paxos/readers';
 import { request as someChange } from '@meridian/core/consensus/paxos/register.testing';
 import { NO_COMPRESSION } from '@meridian/core/record/values/compressed-value.testing';
 import { type Interned, intern, memoized } from './interning.ts';
@@ -48,7 +54,7 @@ export type Client = Interned<{
 export interface Reaction {
   readonly client: Client;
   readonly sent?: { readonly question: Interned<Question>; readonly to: readonly number[] } | undefined;
-  readonly done?: Done;
+  readonly done?: OperationOutcome;
 }
 
 export function newClient(request: Request, round: number): Client {
@@ -63,7 +69,7 @@ export const begin = memoized((client: Client, seen: Seen, members: Members, bef
     id: `${at}.1/${at}` as ProposerId,
     quorum: { required: majorityOf(members.length) },
     compression: NO_COMPRESSION,
-    tellsHomes: true,
+    sendsBaseHome: true,
     // No transaction runs here, so an intent is one that has failed.
     statusOf: () => 'dropped' as const,
   };
@@ -93,14 +99,14 @@ export const timeOut = memoized((client: Client): Reaction => {
 });
 
 export const writeBack = memoized(
-  (client: Client): Reaction => react(client, settleNow(client.operation as Operation)),
+  (client: Client): Reaction => react(client, writeBackNow(client.operation as Operation)),
 );
 
 /** The call to the reader fails, and the grantor says that the lease is over. `undefined` if the client does not wait for that lease. */
 export const giveUpOnReader = memoized((client: Client, reader: number): Reaction | undefined => {
   const { operation } = hear(client, reader, undefined).client;
-  const [lease] = operation ? openLeases(operation.phase) : [];
-  return lease && react(client, onLeaseOver(operation as Operation, lease));
+  const [lease] = operation ? findBlockingLeases(operation.phase) : [];
+  return lease && react(client, onLeaseExpired(operation as Operation, lease));
 });
 
 export function majorityOf(count: number): number {

@@ -4,9 +4,9 @@
 import type { RecordKey, StoreName } from '@meridian/core/base/ids';
 import type { Ballot } from '@meridian/core/consensus/paxos/ballot';
 import { awaitedReaders, type LeaseScope } from '@meridian/core/consensus/paxos/lease-scope';
-import { canServeRead, witnessesOf, witnessesOfWrite } from '@meridian/core/consensus/paxos/local-read';
+import { canServeRead, witnessesOfRead, witnessesOfWrite } from '@meridian/core/consensus/paxos/local-read';
 import type { Accept, Member, PaxosReply, Question } from '@meridian/core/consensus/paxos/messages';
-import type { Done } from '@meridian/core/consensus/paxos/operation';
+import type { OperationOutcome } from '@meridian/core/consensus/paxos/operation';
 import { withReaders } from '@meridian/core/consensus/paxos/readers';
 import { EMPTY_REGISTER } from '@meridian/core/consensus/paxos/register';
 import { CACHE_LIMITS } from '@meridian/server/node/runtime/limits';
@@ -44,8 +44,12 @@ export const replyAsGrantor = memoized(
     if (!lease || lease.isForgotten) return { ...answered, told };
     const homes = new BaseHomes();
     if (told)
-      homes.after(KEY, told as Question & Told, { kind: 'accepted', ballot: told.ballot, promised: told.ballot });
-    const baseHome = homes.after(KEY, question, answered.reply);
+      homes.recordAndGetBaseHome(KEY, told as Question & Told, {
+        kind: 'accepted',
+        ballot: told.ballot,
+        promised: told.ballot,
+      });
+    const baseHome = homes.recordAndGetBaseHome(KEY, question, answered.reply);
     const readers = awaitedReaders([{ id: reader.id, scope: lease.scope }], baseHome);
     const isTold = question.kind === 'accept' && answered.reply.kind === 'accepted' && question.baseHome !== undefined;
     return {
@@ -65,26 +69,37 @@ function readerWith({ scope, confirmed }: Lease) {
     self: { store: reader.name as StoreName },
     status: { mayVote: true },
   };
-  const keys = new ConfirmedKeys(context as never, { isReader: true, in: () => leases } as unknown as HeldLeases);
+  const keys = new ConfirmedKeys(
+    context as never,
+    { hasRequestedLeases: true, unexpiredIn: () => leases } as unknown as HeldLeases,
+  );
   if (confirmed) keys.confirm(KEY, { ...confirmed, leases }, [grantor]);
   return { keys, leases };
 }
 
 /** The lease after an operation of the reader has ended. `hasLasted` says whether that began under this lease. */
-export const confirming = memoized((lease: Lease, { found, accepts, chosen }: Done, hasLasted: boolean): Lease => {
-  const { keys, leases } = readerWith(lease);
-  const ballot = found ? found.ballot : (chosen ?? undefined);
-  const witnesses = found ? witnessesOf(found.queries, ballot) : accepts ? witnessesOfWrite(accepts) : [];
-  const isConfirmed = keys.confirm(KEY, { ballot, leases: hasLasted ? leases : [] }, witnesses);
-  return isConfirmed ? intern({ ...lease, confirmed: { ballot } }) : lease;
-});
+export const confirming = memoized(
+  (lease: Lease, { readEvidence, accepts, chosen }: OperationOutcome, hasLasted: boolean): Lease => {
+    const { keys, leases } = readerWith(lease);
+    const ballot = readEvidence ? readEvidence.ballot : (chosen ?? undefined);
+    const witnesses = readEvidence
+      ? witnessesOfRead(readEvidence.queries, ballot)
+      : accepts
+        ? witnessesOfWrite(accepts)
+        : [];
+    const isConfirmed = keys.confirm(KEY, { ballot, leases: hasLasted ? leases : [] }, witnesses);
+    return isConfirmed ? intern({ ...lease, confirmed: { ballot } }) : lease;
+  },
+);
 
 /** What a read at the reader gets, if its row may serve it. */
 export const localRead = memoized((lease: Lease, { row = EMPTY_REGISTER }: Disk): Seen | undefined => {
   const { keys, leases } = readerWith(lease);
-  const confirmation = keys.under(KEY, leases);
+  const confirmation = keys.findConfirmation(KEY, leases);
   const value = row.accepted?.value ?? null;
-  return confirmation && canServeRead(row, confirmation.ballot, 0) && keys.cover(KEY, confirmation.leases, value)
+  return confirmation &&
+    canServeRead(row, confirmation.ballot, 0) &&
+    keys.doLeasesCoverValue(KEY, confirmation.leases, value)
     ? intern({ actions: { k: 'read' }, outcome: 'answered', answer: { k: numberIn(value) }, after: [] } as const)
     : undefined;
 });

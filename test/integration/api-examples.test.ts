@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
-import { FIRST_STEP } from '@meridian/server/http/routes/examples';
+import { PREREQUISITE_LABEL } from '@meridian/server/http/routes/examples';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { type Demo, REDIS_PORT_OFFSET, startDemo } from '../support/demo.ts';
 import { eventually } from '../support/eventually.ts';
@@ -111,7 +111,7 @@ class Examples {
   }
 }
 
-const needsStep = ({ description }: Call) => description?.includes(FIRST_STEP) === true;
+const needsStep = ({ description }: Call) => description?.includes(PREREQUISITE_LABEL) === true;
 
 async function newDemo(): Promise<{ demo: Demo; examples: Examples }> {
   const demo = await startDemo({ wan: { rttMs: 5 } });

@@ -5,7 +5,7 @@
 import { dirname } from 'node:path';
 import { type NamespaceId, recordKey, type StoreName } from '@meridian/core/base/ids';
 import { decodeRecord } from '@meridian/core/record/codec/record-codec';
-import { lastTimeOf } from '@meridian/core/record/entries/record';
+import { latestWriteTimeMs } from '@meridian/core/record/entries/record';
 import { openPostgresDatabase } from '@meridian/server/adapters/postgres/postgres-database';
 import { SharedStore } from '@meridian/server/adapters/shared-store/shared-store';
 import { systemClock } from '@meridian/server/adapters/system/system-clock';
@@ -27,7 +27,7 @@ function expectKeys(rows: readonly StoredRow[], contents: string): void {
   const { count, default: shown } = JSON.parse(contents) as Contents;
   const named = Object.entries(shown as Record<string, object>).filter(([, found]) => !('status' in found));
   const readable = rows
-    .filter(({ key, record }) => key.startsWith(inDefault('')) && lastTimeOf(decodeRecord(record)) !== undefined)
+    .filter(({ key, record }) => key.startsWith(inDefault('')) && latestWriteTimeMs(decodeRecord(record)) !== undefined)
     .map(({ key }) => key);
   expect(readable).toEqual(expect.arrayContaining(named.map(([key]) => inDefault(key))));
   expect(readable.filter((key) => key.startsWith(inDefault('many:'))).length).toBeGreaterThanOrEqual(count);

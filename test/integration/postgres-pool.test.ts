@@ -8,14 +8,15 @@ it('keeps a connection in the pool if its read times out while the session is be
   const server = await PostgresServer.start();
   onTestFinished(() => server.remove());
   const connections = connectionsTo(server.settings('postgres', { poolSize: 1 }));
-  const read = (text: string) => connections.borrow(async ({ client }) => (await client.query(text)).rows);
+  const read = (text: string) =>
+    connections.withPooledConnection(async ({ client }) => (await client.query(text)).rows);
   const driver = pg.Client.prototype as { query: (text: string) => Promise<unknown> };
   const { query } = driver;
   const { promise: hasTimedOut, resolve: onTimedOut } = Promise.withResolvers<void>();
   onTestFinished(() => void vi.restoreAllMocks());
 
   // The failure discards the only connection, so the pool opens another one for the queued read.
-  const failing = connections.borrow(async ({ client }) => {
+  const failing = connections.withPooledConnection(async ({ client }) => {
     const result = client.query('SELECT 1 / 0');
     vi.spyOn(driver, 'query').mockImplementation(async function (this: pg.Client, ...values) {
       await hasTimedOut;

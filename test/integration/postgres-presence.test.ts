@@ -2,7 +2,7 @@
 
 import { systemClock } from '@meridian/server/adapters/system/system-clock';
 import { parseClusterFile } from '@meridian/server/config/cluster-file';
-import { databaseUser } from '@meridian/server/serve/database-user';
+import { buildDatabaseUser } from '@meridian/server/serve/database-user';
 import { openStore } from '@meridian/server/serve/open-store';
 import { expect, it, onTestFinished } from 'vitest';
 import { SILENT_LOG, stub } from '../../packages/server/src/node/store/context.testing.ts';
@@ -20,7 +20,7 @@ it('opens a database under another cluster name only after its node has stopped'
     const system = { clock: systemClock, random: systemRandom, log: SILENT_LOG };
     const { store } = await openStore(node, false, stub({}), {
       ...system,
-      databaseUser: databaseUser(file, node, [Uint8Array.of(secret)]),
+      databaseUser: buildDatabaseUser(file, node, [Uint8Array.of(secret)]),
     });
     onTestFinished(() => store.close());
     return store;

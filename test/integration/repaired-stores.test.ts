@@ -5,10 +5,10 @@ import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { RecordKey } from '@meridian/core/base/ids';
-import { readFileList } from '@meridian/server/adapters/leveldb/file-list';
+import { readManifest } from '@meridian/server/adapters/leveldb/file-list';
 import { openEmbeddedStore } from '@meridian/server/adapters/leveldb/open-store';
-import { tableName } from '@meridian/server/adapters/leveldb/sstable/table-file';
-import { KIND, rangeOf } from '@meridian/server/adapters/leveldb/stored-form';
+import { tableFileName } from '@meridian/server/adapters/leveldb/sstable/table-file';
+import { KEY_PREFIX, rangeOfPrefix } from '@meridian/server/adapters/leveldb/stored-form';
 import { ClassicLevel } from 'classic-level';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import {
@@ -89,8 +89,8 @@ describe('a store in which release 0.5.0 reads old values and removed rows', () 
   });
 
   it('stays closed if its files are really corrupt', async () => {
-    const [number] = [...(await readFileList(rowsDirectory())).tables].find(([, bytes]) => bytes > 100_000)!;
-    const table = join(rowsDirectory(), tableName(number));
+    const [number] = [...(await readManifest(rowsDirectory())).tables].find(([, bytes]) => bytes > 100_000)!;
+    const table = join(rowsDirectory(), tableFileName(number));
     await writeFile(table, (await readFile(table)).fill(0, 50_000, 50_100));
     await writeFile(report(), '[]');
     await expect(openEmbeddedStore(optionsFor(path))).rejects.toThrow('restore a backup');
@@ -99,7 +99,7 @@ describe('a store in which release 0.5.0 reads old values and removed rows', () 
 
   it('keeps the rows whose index entries were lost in another way', async () => {
     const level = new ClassicLevel(rowsDirectory());
-    await level.clear(rangeOf(KIND.index));
+    await level.clear(rangeOfPrefix(KEY_PREFIX.index));
     await level.close();
     await expect(openEmbeddedStore(optionsFor(path))).rejects.toThrow('restore a backup');
     const salvaged = await openEmbeddedStore({ ...optionsFor(path), hasOtherStores: true });

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { RecordKey, StoreName } from '@meridian/core/base/ids';
-import { BEHIND_MS_MAX, CachedStore } from '@meridian/server/adapters/cache/cached-store';
+import { CachedStore, COMMIT_LAG_MS_MAX } from '@meridian/server/adapters/cache/cached-store';
 import { openPostgresDatabase } from '@meridian/server/adapters/postgres/postgres-database';
 import { RedisCache } from '@meridian/server/adapters/redis/redis-cache';
 import { SharedStore } from '@meridian/server/adapters/shared-store/shared-store';
@@ -92,11 +92,11 @@ describe.each([
     await put(writer, 'new');
     const writtenAtMs = performance.now();
     writer.isCut = false;
-    for (let startedAtMs = writtenAtMs; startedAtMs < writtenAtMs + BEHIND_MS_MAX + 200; ) {
+    for (let startedAtMs = writtenAtMs; startedAtMs < writtenAtMs + COMMIT_LAG_MS_MAX + 200; ) {
       expect(await read(writer)).toBe('new');
       startedAtMs = performance.now();
       const seen = await read(other);
-      if (startedAtMs > writtenAtMs + BEHIND_MS_MAX) expect(seen).toBe('new');
+      if (startedAtMs > writtenAtMs + COMMIT_LAG_MS_MAX) expect(seen).toBe('new');
       await sleep(5);
       // After one read returned the new value, the cache is correct, and no read may return the old one.
       if (seen === 'new') expect(await read(other)).toBe('new');

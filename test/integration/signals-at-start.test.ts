@@ -4,7 +4,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { unitText } from '@meridian/server/cli/setup/install-script';
+import { systemdUnitText } from '@meridian/server/cli/setup/install-script';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type Cluster, newCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
@@ -45,7 +45,7 @@ describe('a node that starts', () => {
   });
 
   it('survives the reload command of its systemd unit at any moment', async () => {
-    const unit = unitText({ cluster: 'shop', node: 'us-1', endpoint: '', files: [], secrets: [], backups: [] });
+    const unit = systemdUnitText({ cluster: 'shop', node: 'us-1', endpoint: '', files: [], secrets: [], backups: [] });
     const command = /^ExecReload=(.*)$/m.exec(unit)?.[1] ?? '';
     const node = cluster.spawn('us-1');
     await reloadThroughStart(node, () => execFileSync('sh', ['-c', command], { env: { MAINPID: String(node.pid) } }));

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseClusterFile } from '@meridian/server/config/cluster-file';
 import { readSettings } from '@meridian/server/config/read-settings';
-import { dashed, SETTING_NAMES, type SettingName, variableOf } from '@meridian/server/config/settings';
+import { envVariableName, SETTING_NAMES, type SettingName, toKebabCase } from '@meridian/server/config/settings';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { commandLineChanges, commandsOfToday } from './command-line.ts';
@@ -29,15 +29,15 @@ describe(`what the command line of ${NEWEST} took`, () => {
 
   const settings = parse(releasedText(NEWEST, 'settings.yaml')) as Readonly<Record<string, ReleasedSetting>>;
   it.each(Object.entries(settings))('is taken: the setting %s, with its values and its default', (key, setting) => {
-    const name = SETTING_NAMES.find((candidate) => dashed(candidate) === key);
+    const name = SETTING_NAMES.find((candidate) => toKebabCase(candidate) === key);
     expect(name, `There is no setting ${key} any more. ${ADVICE}`).toBeDefined();
     const readFrom = (env: Record<string, string>) =>
-      readSettings([name as SettingName], { flags: {}, env, folder: directory })[name as SettingName];
+      readSettings([name as SettingName], { flags: {}, env, workingDirectory: directory })[name as SettingName];
     const advice = `${key} is read otherwise. ${ADVICE}`;
     expect(readFrom({}), advice).toEqual(setting.default);
     const config = join(directory, `${key}.yaml`);
     for (const [text, value] of setting.takes) {
-      expect(readFrom({ [variableOf(name as string)]: text }), advice).toEqual(value);
+      expect(readFrom({ [envVariableName(name as string)]: text }), advice).toEqual(value);
       writeFileSync(config, stringify({ [key]: value }));
       expect(readFrom({ MERIDIAN_CONFIG: config }), advice).toEqual(value);
     }

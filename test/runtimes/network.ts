@@ -7,7 +7,7 @@ import {
   type Server,
   type ServerResponse,
 } from 'node:http';
-import { RESULT_OF } from '@meridian/core/base/write-id';
+import { RESULT_OF_PATH_PREFIX } from '@meridian/core/base/write-id';
 import { freeBasePort } from '../support/free-ports.ts';
 
 /**
@@ -83,7 +83,7 @@ export class Network implements Disposable {
   #relay(node: string, rules: GatewayRules, request: IncomingMessage, response: ServerResponse): void {
     const { method, url = '', headers } = request;
     const reject = (status: number) => void response.writeHead(status, { 'access-control-allow-origin': '*' }).end();
-    const isLookup = method !== 'OPTIONS' && url.startsWith(RESULT_OF);
+    const isLookup = method !== 'OPTIONS' && url.startsWith(RESULT_OF_PATH_PREFIX);
     const isWrite = method !== 'GET' && method !== 'OPTIONS' && !isLookup;
     if (this.#hanging === `http://${headers.host}`) this.#held.push(() => this.#relay(node, rules, request, response));
     else if (headers['transfer-encoding']) reject(411);

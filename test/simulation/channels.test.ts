@@ -22,7 +22,7 @@ const CHANNELS = ['open/a', 'open/b', 'secret'];
 const OPTIONS = optionsOf();
 
 const channel = (name: string) => ({ kind: 'channel', name }) as const;
-const beginning = (start: string): Topic => ({ kind: 'pattern', name: `${start}*`, start, matches: () => true });
+const beginning = (prefix: string): Topic => ({ kind: 'pattern', name: `${prefix}*`, prefix, matches: () => true });
 
 /** The admin may do everything. The guest may read `open/` in `default`, and the outsider nothing. */
 function closeAccess({ simulated }: TestCluster): void {

@@ -1,5 +1,5 @@
 import type { Placement } from '@meridian/core/cluster/placement/layout';
-import { costOf } from '@meridian/core/cluster/placement/placement-cost';
+import { estimatePlacementCost } from '@meridian/core/cluster/placement/placement-cost';
 import { regionsWith, worldRttMs } from '@meridian/core/cluster/placement/placement-cost.testing';
 import { onCluster, optionsOf, type TestCluster } from '@meridian/server/node/cluster.testing';
 import { expect, it } from 'vitest';
@@ -35,7 +35,7 @@ it.each<[string, Record<string, number>, Placement]>([
         expect.soft(tookMs, what).toBeLessThan(predictedMs + DISKS_MS_MAX);
         await cluster.time.sleep(500);
       };
-      for (const { region, wait } of costOf(placement, regionsWith(stores), worldRttMs).costs) {
+      for (const { region, wait } of estimatePlacementCost(placement, regionsWith(stores), worldRttMs).costs) {
         const { readMs = Number.NaN, firstWriteMs = Number.NaN } = wait ?? {};
         const write = () => cluster.put(`${region}-1`, region, 'value', STRONG);
         await expectToTake(`a first write in ${region}`, firstWriteMs, write);

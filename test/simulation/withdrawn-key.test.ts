@@ -1,5 +1,5 @@
 import { KeyServer, newKey, ruleWith, sign } from '@meridian/server/adapters/jwt/issuer.testing';
-import { jwtVerifier } from '@meridian/server/adapters/jwt/jwt-verifier';
+import { startJwtVerifier } from '@meridian/server/adapters/jwt/jwt-verifier';
 import { NO_TOKENS, SimulatedNode } from '@meridian/server/node/simulated-node.testing';
 import { expect, it, onTestFinished } from 'vitest';
 import { KeptLog } from '../conformance/transport-networks.ts';
@@ -12,7 +12,7 @@ it('rejects a JWT whose key was withdrawn while the machine slept', async () => 
   const node = await SimulatedNode.start({
     accessRules: NO_TOKENS,
     prepare: ({ simulated }) => {
-      simulated.jwtVerifierOf = (clock) => jwtVerifier([rule], { clock, log: new KeptLog() });
+      simulated.jwtVerifierOf = (clock) => startJwtVerifier([rule], { clock, log: new KeptLog() });
     },
   });
   const { access } = await node.onCluster((cluster) => cluster.node('us-east-1'));

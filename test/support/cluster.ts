@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ClientOptions, MeridianClient } from '@meridian/client/client';
 import type { WanChange } from '@meridian/client/types';
-import { makeSecret } from '@meridian/server/config/secret-file';
+import { createSecretFile } from '@meridian/server/config/secret-file';
 import { eventually } from './eventually.ts';
 import { freeBasePort } from './free-ports.ts';
 import { MeridianProcess } from './meridian-process.ts';
@@ -51,7 +51,7 @@ export async function newCluster(shape: Shape, rttMs = 0): Promise<Cluster> {
     ]),
   );
   const cluster = new Cluster(directory, places);
-  makeSecret(join(directory, 'cluster.secret'));
+  createSecretFile(join(directory, 'cluster.secret'));
   await writeFile(cluster.file, clusterText(shape, places, rttMs));
   return cluster;
 }

@@ -43,14 +43,14 @@ export class Impostor {
       key: deriveKey(deriveKey(secret, 'peers'), 'peer handshake'),
       nonce: systemRandom.id(NONCE_CHARS),
       tls: 'off' as const,
-      isKnown: () => true,
+      isKnownPeer: () => true,
     };
     const steps = dialerHandshake(self, to as NodeName);
     const proved = new Promise<boolean>((resolve) => {
       let isOver = false;
       const reader = new FrameReader(64 * 1024, (bytes, from, end) => {
         if (isOver) return true;
-        const step = steps.take(bytes.subarray(from, end));
+        const step = steps.handleFrame(bytes.subarray(from, end));
         if (step.kind === 'continue') void this.send(framed(step.reply));
         else {
           isOver = true;
@@ -61,7 +61,7 @@ export class Impostor {
       this.#socket.on('data', (chunk: Buffer) => void (isOver || reader.read(chunk)));
       void this.closed.then(() => resolve(false));
     });
-    await this.send(framed(steps.opening));
+    await this.send(framed(steps.firstFrame));
     return proved;
   }
 

@@ -6,7 +6,7 @@ import { coveringVector } from '@meridian/core/record/causality/context';
 import type { Dot } from '@meridian/core/record/causality/dot';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import { deriveKey } from '@meridian/server/adapters/system/derive-key';
-import { keyedSeal } from '@meridian/server/adapters/system/keyed-seal';
+import { createKeyedSeal } from '@meridian/server/adapters/system/keyed-seal';
 import { readSecret } from '@meridian/server/config/secret-file';
 import { Tokens } from '@meridian/server/node/kv/tokens';
 import { type Demo, REGIONS, type Region } from './demo.ts';
@@ -57,7 +57,9 @@ export class Load {
 
   constructor(demo: Demo) {
     this.#demo = demo;
-    this.#tokens = new Tokens(keyedSeal(deriveKey(readSecret(join(demo.dataDir, 'cluster.secret')).bytes, 'tokens')));
+    this.#tokens = new Tokens(
+      createKeyedSeal(deriveKey(readSecret(join(demo.dataDir, 'cluster.secret')).bytes, 'tokens')),
+    );
   }
 
   start(writersPerRegion: number): void {
@@ -113,7 +115,7 @@ export class Load {
     value: string | null,
     { level, context }: { level: string; context?: string | undefined },
   ): Promise<{ attempt: AttemptedWrite; context?: string; response?: HttpResponse }> {
-    const past = context === undefined ? undefined : this.#tokens.openContext(keyOf(key), context);
+    const past = context === undefined ? undefined : this.#tokens.decodeContext(keyOf(key), context);
     const attempt: AttemptedWrite = {
       key,
       region,
@@ -145,13 +147,13 @@ export class Load {
       return;
     }
     attempt.outcome = 'acknowledged';
-    const [dot, ...more] = this.#tokens.openSession(headers.get('meridian-session') ?? undefined);
+    const [dot, ...more] = this.#tokens.decodeSession(headers.get('meridian-session') ?? undefined);
     if (!dot || more.length > 0)
       throw new Error(`The session token of one write covers ${more.length + (dot ? 1 : 0)} writes.`);
     attempt.dot = { store: dot[0], sequence: dot[1] };
     if (attempt.past) return;
     // A write without a context has seen everything that its replica had: the record without the write itself.
-    const context = this.#tokens.openContext(keyOf(attempt.key), headers.get('meridian-context') ?? undefined);
+    const context = this.#tokens.decodeContext(keyOf(attempt.key), headers.get('meridian-context') ?? undefined);
     const after = new Map(context?.vector);
     after.set(dot[0], (dot[1] - 1) as (typeof dot)[1]);
     attempt.past = after;

@@ -51,10 +51,10 @@ export async function makeUpdates(store: Store, each: number, report: (acknowled
     for (let count = 0; count < each; count++) {
       const number = numberIn(store, writer) + 1;
       const writes = updateOf(writer, number);
-      const notes = new Map([[captionOf(writer), String(number)]]);
+      const metadataEntries = new Map([[captionOf(writer), String(number)]]);
       await store.update(
         writes.map(({ key }) => key),
-        () => ({ writes, notes, result: undefined }),
+        () => ({ writes, metadataEntries, result: undefined }),
       );
       report(`${writer} ${number} ${store.sequence}`);
     }

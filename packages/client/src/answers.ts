@@ -2,7 +2,7 @@
 
 import type { HttpAnswer } from './connection.ts';
 import { problemOf } from './errors.ts';
-import { textOf } from './internal/utf8.ts';
+import { decodeBodyText } from './internal/utf8.ts';
 import type { AnswerHead, Receipt, ValueHead } from './types.ts';
 
 /** @throws MeridianRequestError for statuses of 400 and above */
@@ -24,7 +24,7 @@ export function unlessNotFound(response: HttpAnswer): HttpAnswer | undefined {
 /** The error code of a response. Unlike `problemOf`, this creates no error, whose stack trace would cost more than the rest of a read. */
 function codeOf(response: HttpAnswer): unknown {
   try {
-    return ((response.json ?? JSON.parse(textOf(response))) as { readonly code?: unknown }).code;
+    return ((response.json ?? JSON.parse(decodeBodyText(response))) as { readonly code?: unknown }).code;
   } catch {
     return undefined;
   }

@@ -10,13 +10,13 @@ import {
   timerDelayMs,
 } from './connection.ts';
 import { allFailed, MeridianUnreachableError, problemOf } from './errors.ts';
-import { endingOfError, endingOfResponse, kindOf } from './internal/endings.ts';
+import { classifyRequest, classifyResponse, classifySendError } from './internal/endings.ts';
 import {
   type Attempt,
+  attemptMayBeApplied,
   type Call,
   type Ending,
   type KeyProgress,
-  leavesDoubt,
   nextStep,
   sendsDuplicates,
 } from './internal/retry-policy.ts';
@@ -63,7 +63,7 @@ export class Attempts<Node extends TargetNode = HttpConnection> {
   #resolve: (attempt: TrackedAttempt | undefined) => void = () => {};
 
   constructor(nodes: readonly Node[], request: HttpRequest, { timeoutMs, patienceMs, slot, retryUnsent }: Pace) {
-    const kind = kindOf(request);
+    const kind = classifyRequest(request);
     // A `retryable` write is one that any node can deduplicate. Its hedging delay allows for uploading the body.
     const uploadMs = kind === 'retryable' ? (request.body?.length ?? 0) / BODY_BYTES_PER_MS : 0;
     this.#nodes = nodes;
@@ -76,7 +76,7 @@ export class Attempts<Node extends TargetNode = HttpConnection> {
       deadlineMs: performance.now() + timeoutMs,
       patienceMs: patienceMs + uploadMs,
       retriesUnsent: retryUnsent === true,
-      settlesDoubts: request.onDoubt !== undefined,
+      resolvesUnknownOutcomes: request.onDoubt !== undefined,
     };
     this.#abortController = sendsDuplicates(this.#call) ? new AbortController() : undefined;
   }
@@ -150,11 +150,11 @@ export class Attempts<Node extends TargetNode = HttpConnection> {
         // This header marks a response from a strong namespace, where the writes to a key queue behind each other.
         if (answer.headers.has('meridian-ticket')) this.#onKeyServed(attempt, sentAtMs);
         attempt.answer = answer;
-        this.#onAttemptEnded(attempt, endingOfResponse(answer, attempt));
+        this.#onAttemptEnded(attempt, classifyResponse(answer, attempt));
       },
       (error: unknown) => {
         attempt.error = error;
-        attempt.ending = endingOfError(error, this.#call.kind);
+        attempt.ending = classifySendError(error, this.#call.kind);
         // A framework such as Next.js threw from its own `fetch` instead of sending, so another node would not help.
         if (isFrameworkSignal(error)) this.#endCall(undefined);
         else this.#onAttemptEnded(attempt, attempt.ending);
@@ -184,7 +184,7 @@ export class Attempts<Node extends TargetNode = HttpConnection> {
   #returnOrThrowFailure(): Served<Node> {
     const nonLookupAttempts = this.#attempts.filter(({ isLookup }) => !isLookup);
     const attemptsInDoubt =
-      this.#call.kind === 'read' ? [] : nonLookupAttempts.filter(({ ending }) => leavesDoubt(ending));
+      this.#call.kind === 'read' ? [] : nonLookupAttempts.filter(({ ending }) => attemptMayBeApplied(ending));
     const reportedAttempts = attemptsInDoubt.length > 0 ? attemptsInDoubt : nonLookupAttempts;
     const denial = this.#describeDeniedRetry();
     const lastResponded = reportedAttempts.findLast(({ answer }) => answer);

@@ -3,7 +3,7 @@
 
 import { hasFields } from './edits.ts';
 import { type Digits, parseExact } from './exact-json.ts';
-import { plainCopy } from './internal/plain-copy.ts';
+import { copyIfPlainJson } from './internal/plain-copy.ts';
 import { jsonText } from './json-text.ts';
 import { randomHex } from './runtimes.ts';
 
@@ -16,7 +16,7 @@ export type Fields = Readonly<Record<string, unknown>>;
 export function storedFields(value: unknown, digits: Digits | undefined): Fields | undefined {
   if (!hasFields(value)) return undefined;
   try {
-    const stored = plainCopy(value) ?? parseExact(jsonText(value, digits, true));
+    const stored = copyIfPlainJson(value) ?? parseExact(jsonText(value, digits, true));
     return hasFields(stored) ? stored : undefined;
   } catch {
     // The write of the whole value will report what JSON cannot represent.

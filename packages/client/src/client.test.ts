@@ -3,7 +3,7 @@ import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Sequence, StoreId } from '../../core/src/base/ids.ts';
 import { deriveKey } from '../../server/src/adapters/system/derive-key.ts';
-import { keyedSeal } from '../../server/src/adapters/system/keyed-seal.ts';
+import { createKeyedSeal } from '../../server/src/adapters/system/keyed-seal.ts';
 import { toStandardForm } from '../../server/src/http/request/proxy-safe-form.ts';
 import { Tokens } from '../../server/src/node/kv/tokens.ts';
 import { MeridianClient } from './client.ts';
@@ -59,9 +59,10 @@ const problem = (response: ServerResponse, status: number, body: object) => {
   response.end(JSON.stringify(body));
 };
 
-const tokens = new Tokens(keyedSeal(deriveKey('the secret of a cluster', 'seal')));
+const tokens = new Tokens(createKeyedSeal(deriveKey('the secret of a cluster', 'seal')));
 /** The token of a session that covers the writes of these stores up to these sequence numbers. */
-const token = (seen: Record<string, number>) => tokens.session(new Map(Object.entries(seen) as [StoreId, Sequence][]));
+const token = (seen: Record<string, number>) =>
+  tokens.signSession(new Map(Object.entries(seen) as [StoreId, Sequence][]));
 
 async function gather<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
   const gathered: Item[] = [];

@@ -1,6 +1,6 @@
 // Validates the conditions of a client's write (compare-and-set, idempotency key), and turns them into HTTP headers.
 
-import { tagsIn, versionTagOf } from '../../core/src/base/entity-tags.ts';
+import { parseEtags, versionTagOf } from '../../core/src/base/entity-tags.ts';
 import { MeridianRequestError } from './errors.ts';
 
 /** Conditions for a write. Only strong namespaces accept them; others respond with CONDITION_NEEDS_STRONG_NAMESPACE. */
@@ -57,6 +57,6 @@ function normalizeEntityTags(text: string): string {
     const detail = '`ifMatch` must be an entity tag, or several in quotes with commas between them.';
     throw new MeridianRequestError(400, 'INVALID_PARAMETER', detail, { parameter: 'If-Match' });
   }
-  const tags = text.includes('"') ? tagsIn(text) : [text];
+  const tags = text.includes('"') ? parseEtags(text) : [text];
   return tags.map((tag) => `"${versionTagOf(tag)}"`).join(', ');
 }

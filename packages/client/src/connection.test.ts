@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { answer } from './answers.testing.ts';
 import { claimOf, type HttpAnswer, HttpConnection, type HttpRequest } from './connection.ts';
-import { NoResponse, type Outgoing } from './internal/transport/transport.ts';
+import { NoResponse, type OutgoingRequest } from './internal/transport/transport.ts';
 
 const GET: HttpRequest = { method: 'GET', path: '/kv/k' };
 const PUT: HttpRequest = { method: 'PUT', path: '/kv/k' };
@@ -9,15 +9,15 @@ const lost = (wasSent: boolean, thrown?: unknown) => new NoResponse({ cause: thr
 
 /** Its requests get the replies in order, and errors among them are thrown. Later requests wait until they are aborted. */
 function connectionWith(...replies: (HttpAnswer | Error)[]) {
-  const sent: Outgoing[] = [];
-  const send = (request: Outgoing) => {
+  const sent: OutgoingRequest[] = [];
+  const send = (request: OutgoingRequest) => {
     const reply = replies[sent.push(request) - 1];
     const { promise, resolve, reject } = Promise.withResolvers<HttpAnswer>();
     if (reply instanceof Error) reject(reply);
     else if (reply) resolve(reply);
     return { response: promise, abort: () => reject(lost(true)) };
   };
-  const network = { transportTo: () => ({ send }), isDirect: true, close: async () => {} };
+  const network = { transportTo: () => ({ send }), bypassesFetch: true, close: async () => {} };
   return { connection: new HttpConnection('http://a', 1_000, network), sent };
 }
 

@@ -3,9 +3,9 @@
 // nor alter a request. Nodes before 0.8.0 accept only the *older format*, which has the plain method and path.
 // A *slot* is a permit for one in-flight request. A `Claim` here is a request for a slot, not a replication watermark.
 
-import { RESULT_OF } from '../../core/src/base/write-id.ts';
+import { RESULT_OF_PATH_PREFIX } from '../../core/src/base/write-id.ts';
 import { type Doubt, foreign, MeridianUnreachableError, problemOf } from './errors.ts';
-import { endingOfError } from './internal/endings.ts';
+import { classifySendError } from './internal/endings.ts';
 import { Liveness } from './internal/liveness.ts';
 import type { KeyProgress } from './internal/retry-policy.ts';
 import { fetchNetwork } from './internal/transport/network.ts';
@@ -153,7 +153,7 @@ export class HttpConnection implements Sender {
     try {
       return await this.attempt(request, acquiredSlot);
     } catch (error) {
-      if (request.method !== 'GET' || endingOfError(error, 'read') !== 'broken') throw error;
+      if (request.method !== 'GET' || classifySendError(error, 'read') !== 'broken') throw error;
       return this.attempt({ ...request, timeoutMs: deadlineMs - performance.now() });
     }
   }
@@ -227,7 +227,7 @@ export class HttpConnection implements Sender {
       exchange.abort();
     };
     const onHead = (bytes: number): void => {
-      this.liveness.onHeard();
+      this.liveness.recordResponse();
       request.onHead?.();
       if (bytes < LARGE_RESPONSE_BYTES_MIN || isStream) return;
       slot?.prolong(bytes / BODY_BYTES_PER_MS);
@@ -235,8 +235,8 @@ export class HttpConnection implements Sender {
       clearTimeout(timer);
       timer = setTimeout(giveUp, timerDelayMs(allowedMs - (performance.now() - startedMs)));
     };
-    // `RESULT_OF` is the path prefix under which a node returns the stored result of a write.
-    const target = (request.isLookup ? RESULT_OF : '') + form.path + queryText(form.query);
+    // `RESULT_OF_PATH_PREFIX` is the path prefix under which a node returns the stored result of a write.
+    const target = (request.isLookup ? RESULT_OF_PATH_PREFIX : '') + form.path + queryText(form.query);
     const headers = buildHeaders(request, timeoutMs);
     const exchange = this.#transport.send({ method: form.method, target, headers, body, isStream, onHead });
     let timer = setTimeout(giveUp, timerDelayMs(allowedMs));
@@ -249,10 +249,10 @@ export class HttpConnection implements Sender {
       signal?.throwIfAborted();
       if (!(error instanceof NoResponse)) throw error;
       // Next.js throws from its own `fetch` to stop prerendering, and must get the same object back.
-      if (isFrameworkSignal(error.thrown)) throw error.thrown;
+      if (isFrameworkSignal(error.originalError)) throw error.originalError;
       const { cause, reason, wasSent } = error.failure;
       if (!hasTimedOut) throw new MeridianUnreachableError(this.endpoint, reason, { isTimeout: false, wasSent, cause });
-      const timeoutDetails = { isTimeout: true, wasSent: true, cause: error.thrown };
+      const timeoutDetails = { isTimeout: true, wasSent: true, cause: error.originalError };
       throw new MeridianUnreachableError(
         this.endpoint,
         `no response within ${Math.round(allowedMs)} ms`,

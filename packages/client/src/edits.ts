@@ -4,7 +4,7 @@
 import type { HttpAnswer } from './connection.ts';
 import { exactTextOf, parseExact } from './exact-json.ts';
 import { refusal } from './given-options.ts';
-import { textOf } from './internal/utf8.ts';
+import { decodeBodyText } from './internal/utf8.ts';
 
 type Parse = (text: string) => unknown;
 type Fields = Readonly<Record<string, unknown>>;
@@ -43,13 +43,13 @@ export function refuseOptionsAsStep(step: Fields, optionNames: readonly string[]
 export function counterIn(response: HttpAnswer, parse: Parse): unknown {
   const parsed = (response.json as { readonly value?: unknown } | undefined)?.value;
   if (Number.isSafeInteger(parsed)) return parsed;
-  const text = COUNTER.exec(textOf(response))?.[1];
+  const text = COUNTER.exec(decodeBodyText(response))?.[1];
   return text === undefined ? undefined : parseExactSum(text, parse);
 }
 
 /** The `value` of a response, with numbers at full precision. */
 export function exactValueIn(response: HttpAnswer): unknown {
-  return (parseExact(textOf(response)) as { readonly value?: unknown } | null)?.value;
+  return (parseExact(decodeBodyText(response)) as { readonly value?: unknown } | null)?.value;
 }
 
 /**

@@ -5,7 +5,7 @@
 import { Attempts, type Pace } from './attempts.ts';
 import { claimOf, type HttpAnswer, HttpConnection, type HttpRequest, type Sender } from './connection.ts';
 import { Holders } from './holders.ts';
-import { patienceMsOf, SLOW_MS } from './internal/retry-policy.ts';
+import { computeHedgingDelayMs, SLOW_MS } from './internal/retry-policy.ts';
 import type { Network } from './internal/transport/transport.ts';
 import { pause } from './patience.ts';
 import { lot } from './runtimes.ts';
@@ -63,7 +63,7 @@ function singleNodeSender(node: HttpConnection, defaultTimeoutMs: number, retryU
     endpoint: node.endpoint,
     send: (request) => {
       const { timeoutMs = defaultTimeoutMs } = request;
-      const pace = { timeoutMs, patienceMs: patienceMsOf(false, timeoutMs), retryUnsent };
+      const pace = { timeoutMs, patienceMs: computeHedgingDelayMs(false, timeoutMs), retryUnsent };
       return new Attempts(nodes, request, pace).run().then(({ answer: response }) => response);
     },
   };
@@ -123,7 +123,7 @@ export class Endpoints implements Sender {
     const isQuickRead = request.method === 'GET' || (request.routedLike !== undefined && request.repeated === 'none');
     // The hedging delay: how long to wait before the next node is tried too. It is shorter for reads, and for automatic
     // batches (`routedLike`) that only read (`repeated` is `none`).
-    const patienceMs = patienceMsOf(isQuickRead, timeoutMs + waitMs, holdMs);
+    const patienceMs = computeHedgingDelayMs(isQuickRead, timeoutMs + waitMs, holdMs);
     // `undefined` if the request needs no slot.
     const slotRequest = claimOf(request, startedMs, timeoutMs);
     for (;;) {
@@ -173,7 +173,7 @@ export class Endpoints implements Sender {
     const [preferred] = this.#nodes;
     const sentAtMs = performance.now();
     // If this count has not risen when the response is overdue, the node is suspected of having stopped.
-    const responseCount = nodes[0]?.liveness.signs ?? 0;
+    const responseCount = nodes[0]?.liveness.responseCount ?? 0;
     // Marks the node as slow well before the timeout. If it has stopped, later requests then go to another node.
     const slowTimer = setTimeout(() => this.#onSlow(nodes[0], responseCount), SLOW_MS + (request.holdMs ?? 0));
     try {
@@ -181,7 +181,7 @@ export class Endpoints implements Sender {
       request.onServed?.(nodes.slice(nodes.indexOf(node) + 1).map(({ endpoint }) => endpoint));
       if (node !== preferred || response.status >= 500) this.#compareSoon();
       else if (performance.now() - sentAtMs <= NEAR_MS) this.#nextComparisonAtMs = sentAtMs + COMPARE_EVERY_MS;
-      if (node !== nodes[0]) nodes[0]?.liveness.onOverdue(responseCount);
+      if (node !== nodes[0]) nodes[0]?.liveness.suspectIfSilentSince(responseCount);
       if (node !== preferred && response.status < 500) this.#prefer(node);
       this.#holders.onAnswer(this.#nodes, request, response);
       return response;
@@ -237,10 +237,10 @@ export class Endpoints implements Sender {
    * watches or queued requests still depend on the slow node. In that case this starts the comparison itself.
    */
   #onSlow(node: HttpConnection | undefined, responseCount: number): void {
-    node?.liveness.onOverdue(responseCount);
+    node?.liveness.suspectIfSilentSince(responseCount);
     this.#compareSoon();
     const wasComparedRecently = performance.now() - this.#comparisonBeganAtMs < COMPARE_AGAIN_MS;
-    const hasWaitingWork = this.#nodes[0]?.slots.hasWaiters || node?.liveness.isWatched;
+    const hasWaitingWork = this.#nodes[0]?.slots.hasWaiters || node?.liveness.hasListeners;
     if (hasWaitingWork && !wasComparedRecently) void this.#compare(COMPARE_MS_MAX, undefined);
   }
 
@@ -255,6 +255,6 @@ export class Endpoints implements Sender {
     this.#nodes[0]?.slots.dismiss();
     const demoted = this.#nodes.slice(0, at);
     this.#nodes = [...this.#nodes.slice(at), ...demoted];
-    for (const { liveness } of demoted) liveness.onOtherNodeHeard();
+    for (const { liveness } of demoted) liveness.onOtherNodeResponded();
   }
 }

@@ -6,7 +6,7 @@
 import { valueForm } from '../../core/src/base/media-types.ts';
 import type { Digits } from './exact-json.ts';
 import { refusal, warnOnce, withOwnTtl } from './given-options.ts';
-import { wellFormed } from './internal/well-formed.ts';
+import { replaceLoneSurrogates } from './internal/well-formed.ts';
 import { argumentText, argumentTexts, type Json, type JsonMembers, jsonObject, jsonText } from './json-text.ts';
 import { HEADER, taken } from './kinds.ts';
 import { plainOptions } from './option-kinds.ts';
@@ -117,7 +117,7 @@ export function mediaTypeOf(contentType: unknown): string {
 }
 
 function encodeUtf8(text: string): Uint8Array {
-  return new TextEncoder().encode(wellFormed(text));
+  return new TextEncoder().encode(replaceLoneSurrogates(text));
 }
 
 /**

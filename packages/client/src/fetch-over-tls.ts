@@ -2,8 +2,8 @@
 
 import type { IncomingMessage } from 'node:http';
 import type { Readable, Transform } from 'node:stream';
-import { certificatesOf } from './internal/certificates.ts';
-import { recordConnectErrorOf } from './internal/connect-errors.ts';
+import { getOrCreateCertificates } from './internal/certificates.ts';
+import { recordHandshakeErrors } from './internal/connect-errors.ts';
 import type { ClientCertificate, TlsOptions } from './internal/tls-options.ts';
 
 type Zlib = typeof import('node:zlib');
@@ -21,7 +21,7 @@ export type { ClientCertificate, TlsOptions };
  * @throws TypeError on platforms without `node:https`, and if a certificate or key cannot be used
  */
 export function fetchOverTls(options: TlsOptions): typeof fetch {
-  const { agent } = certificatesOf(options);
+  const { agent } = getOrCreateCertificates(options);
   return (input, init = {}) => {
     const url = input instanceof Request ? input.url : input.toString();
     if (!url.startsWith('https:')) return fetch(input, init);
@@ -35,7 +35,7 @@ export function fetchOverTls(options: TlsOptions): typeof fetch {
         headers: { ...(init.headers as Record<string, string>), ...(createZstdDecompress && ACCEPT_ZSTD) },
         ...(init.signal ? { signal: init.signal } : {}),
       });
-      recordConnectErrorOf(request);
+      recordHandshakeErrors(request);
       request.on('error', reject);
       request.on('response', (incoming) => {
         try {

@@ -4,7 +4,7 @@
 import { MeridianRequestError } from './errors.ts';
 import { type Digits, ExactNumber } from './exact-json.ts';
 import { warnOnce } from './given-options.ts';
-import { wellFormed } from './internal/well-formed.ts';
+import { replaceLoneSurrogates } from './internal/well-formed.ts';
 import { ownTextOf, tagOf } from './kinds.ts';
 import { TextDecoder } from './platform.ts';
 
@@ -50,7 +50,7 @@ export function checkedJson(name: string, given: unknown, isOperation = false): 
     const text = argumentAsString(given) ?? '';
     const { key } = Object(JSON.parse(text));
     if (text.isWellFormed()) return text as Json;
-    if (!isOperation || String(key).isWellFormed()) return wellFormed(text) as Json;
+    if (!isOperation || String(key).isWellFormed()) return replaceLoneSurrogates(text) as Json;
   } catch {
     // The parser's error is dropped, because it would quote the text.
   }

@@ -4,7 +4,7 @@
 import { Attempts } from './attempts.ts';
 import type { HttpRequest, Sender } from './connection.ts';
 import { MeridianUnreachableError } from './errors.ts';
-import { kindOf } from './internal/endings.ts';
+import { classifyRequest } from './internal/endings.ts';
 import { outcomeOfAnswer, repeatedEffectOf } from './retries.ts';
 
 /**
@@ -40,7 +40,7 @@ export function withSecondTry(sender: Sender, defaultTimeoutMs: number): Sender 
   return {
     endpoint: sender.endpoint,
     send: async (request) => {
-      if (kindOf(request) !== 'keyed') return sender.send(request);
+      if (classifyRequest(request) !== 'keyed') return sender.send(request);
       const { timeoutMs = defaultTimeoutMs } = request;
       return (await new Attempts([node], request, { timeoutMs, patienceMs: timeoutMs }).run()).answer;
     },

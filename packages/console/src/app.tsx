@@ -6,14 +6,14 @@ import type { ComponentChildren, VNode } from 'preact';
 import { useCallback, useMemo, useState } from 'preact/hooks';
 import { Backups } from './backups.tsx';
 import { Connection } from './connection.ts';
-import { failureText, isRejected, needsToken } from './failure.ts';
+import { failureText, isForbiddenOrUnsupported, needsToken } from './failure.ts';
 import { HotKeys } from './hot-keys.tsx';
-import { Keys } from './keys/keys.tsx';
+import { KeysView } from './keys/keys.tsx';
 import { Login } from './login.tsx';
 import { Overview } from './overview/overview.tsx';
 import { VIEWS, type View } from './place.ts';
 import { SlowRequests } from './slow-requests.tsx';
-import { usePlace } from './use-place.ts';
+import { useConsoleLocation } from './use-place.ts';
 import { usePolling } from './use-polling.ts';
 import { type UserPermissions, userPermissionsOf } from './user-permissions.ts';
 
@@ -43,7 +43,7 @@ export function App({ endpoint }: { readonly endpoint: string }): VNode {
 }
 
 interface Access {
-  readonly rights: UserPermissions;
+  readonly permissions: UserPermissions;
   readonly namespaces: readonly NamespaceInfo[];
 }
 
@@ -52,11 +52,11 @@ async function fetchAccess(connection: Connection): Promise<Access> {
   // During an upgrade, a load balancer may route to a node of the previous release, which lacks this
   // route. Assume all permissions then: the node itself rejects what is not allowed.
   const grantsRequest = client.grants().catch((error: unknown) => {
-    if (!isRejected(error)) throw error;
+    if (!isForbiddenOrUnsupported(error)) throw error;
     return ALL_GRANTS;
   });
   const [grants, namespaces] = await Promise.all([grantsRequest, client.namespaces()]);
-  return { rights: userPermissionsOf(grants), namespaces };
+  return { permissions: userPermissionsOf(grants), namespaces };
 }
 
 interface ViewsProps extends Access {
@@ -64,9 +64,9 @@ interface ViewsProps extends Access {
   readonly connection: Connection;
 }
 
-function Views({ endpoint, connection, rights: permissions, namespaces }: ViewsProps): VNode {
+function Views({ endpoint, connection, permissions, namespaces }: ViewsProps): VNode {
   // `place` is the user's location in the console (view, namespace, open key), and `go` navigates to another.
-  const [place, go] = usePlace();
+  const [place, go] = useConsoleLocation();
   const defaultNamespace = namespaces.find(({ name }) => name === 'default') ?? namespaces[0];
   const namespace = place.namespace ?? defaultNamespace?.name ?? 'default';
   const allowedViews = VIEWS.filter((view) => isAllowed(view, permissions, namespaces));
@@ -94,11 +94,11 @@ function Views({ endpoint, connection, rights: permissions, namespaces }: ViewsP
         />
       )}
       {view === 'Keys' && (
-        <Keys
+        <KeysView
           key={namespace}
           connection={connection}
           namespaces={namespaces}
-          rights={permissions}
+          permissions={permissions}
           place={{ ...place, view, namespace }}
           go={go}
         />
@@ -113,7 +113,7 @@ function Views({ endpoint, connection, rights: permissions, namespaces }: ViewsP
 function isAllowed(view: View, permissions: UserPermissions, namespaces: readonly NamespaceInfo[]): boolean {
   if (view === 'Overview' || view === 'Requests') return permissions.mayOnCluster('monitor');
   if (view === 'Backups') return permissions.mayOnCluster('admin');
-  return namespaces.some(({ name }) => permissions.may('list', name, permissions.prefixIn(name)));
+  return namespaces.some(({ name }) => permissions.may('list', name, permissions.listablePrefix(name)));
 }
 
 interface FrameProps {

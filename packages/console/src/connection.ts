@@ -19,7 +19,7 @@ export class Connection {
   }
 
   /** A connection to another node, with the same token. */
-  to(endpoint: string): Connection {
+  forEndpoint(endpoint: string): Connection {
     const other = this.#connectionsByEndpoint.get(endpoint) ?? new Connection(endpoint, this.token);
     this.#connectionsByEndpoint.set(endpoint, other);
     return other;

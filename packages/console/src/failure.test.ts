@@ -1,13 +1,13 @@
 import { MeridianRequestError, MeridianUnreachableError } from '@meridian/client/errors';
 import { expect, it } from 'vitest';
-import { failureText, isRejected, needsToken } from './failure.ts';
+import { failureText, isForbiddenOrUnsupported, needsToken } from './failure.ts';
 
 const rejection = (status: number) => new MeridianRequestError(status, 'CODE', 'The reason.');
 
 it('asks for a token only after a 401, and tells what is not offered from what has failed', () => {
   const statuses = [400, 401, 403, 404, 503];
   expect(statuses.filter((status) => needsToken(rejection(status)))).toEqual([401]);
-  expect(statuses.filter((status) => isRejected(rejection(status)))).toEqual([403, 404]);
+  expect(statuses.filter((status) => isForbiddenOrUnsupported(rejection(status)))).toEqual([403, 404]);
 });
 
 it('says what went wrong without codes and addresses', () => {

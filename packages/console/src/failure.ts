@@ -15,6 +15,6 @@ export function needsToken(error: unknown): boolean {
 }
 
 /** Whether the client lacks permission for the request, or the node does not support it. */
-export function isRejected(error: unknown): boolean {
+export function isForbiddenOrUnsupported(error: unknown): boolean {
   return error instanceof MeridianRequestError && (error.status === 403 || error.status === 404);
 }

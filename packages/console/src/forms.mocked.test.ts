@@ -7,7 +7,7 @@ import { expect, it, vi } from 'vitest';
 import { Connection } from './connection.ts';
 import { mounted } from './hooks.testing.ts';
 import { Editor } from './keys/editor.tsx';
-import { NewKey } from './keys/new-key.tsx';
+import { NewKeyForm } from './keys/new-key.tsx';
 import { TtlForm } from './keys/ttl.tsx';
 import { Login } from './login.tsx';
 
@@ -60,7 +60,7 @@ it('creates a key with exactly the JSON that was typed, or not at all', async ()
     return new Response(null, { status: 403 });
   };
   const client = new MeridianClient({ endpoint: 'http://127.0.0.1', fetch });
-  const submit = formOf(() => NewKey({ client, onCreated: () => undefined }));
+  const submit = formOf(() => NewKeyForm({ client, onCreated: () => undefined }));
   const key = 'a","ttl":5,"b":"\n';
   for (const textarea of ODD) await submit({ input: key, textarea });
   const values = ['1e999', '1e308', '-1', '60', '{"n":1e999}'];

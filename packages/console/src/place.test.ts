@@ -1,10 +1,16 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { fragmentOf, placeOf } from './place.ts';
+import { formatUrlFragment, parseUrlFragment } from './place.ts';
 
 it('the URL of a key is easy to read', () => {
-  expect(fragmentOf({ view: 'Keys', namespace: 'shop', key: 'cart:7/a' })).toBe('#Keys?namespace=shop&key=cart:7/a');
-  expect([placeOf('#Requests'), placeOf('#other'), placeOf('')]).toEqual([{ view: 'Requests' }, {}, {}]);
+  expect(formatUrlFragment({ view: 'Keys', namespace: 'shop', key: 'cart:7/a' })).toBe(
+    '#Keys?namespace=shop&key=cart:7/a',
+  );
+  expect([parseUrlFragment('#Requests'), parseUrlFragment('#other'), parseUrlFragment('')]).toEqual([
+    { view: 'Requests' },
+    {},
+    {},
+  ]);
 });
 
 it('every key comes back from its URL', () => {
@@ -12,7 +18,7 @@ it('every key comes back from its URL', () => {
   fc.assert(
     fc.property(texts, texts, (prefix, key) => {
       const place = { view: 'Keys', namespace: 'default', prefix, key } as const;
-      expect(placeOf(new URL(fragmentOf(place), 'http://127.0.0.1/console/').hash)).toEqual(place);
+      expect(parseUrlFragment(new URL(formatUrlFragment(place), 'http://127.0.0.1/console/').hash)).toEqual(place);
     }),
     { examples: [['%3A', ' a&key=b#c+?%']] },
   );

@@ -1,13 +1,13 @@
 import { expect, it, vi } from 'vitest';
 import { mounted } from './hooks.testing.ts';
-import { usePlace } from './use-place.ts';
+import { useConsoleLocation } from './use-place.ts';
 
 it('follows the URL, and adds to the history unless it is told to replace', async () => {
   const [location, replaceState, events] = [{ hash: '#Keys' }, vi.fn(), new EventTarget()];
   vi.stubGlobal('location', location).stubGlobal('history', { replaceState });
   for (const name of ['addEventListener', 'removeEventListener'] as const)
     vi.stubGlobal(name, events[name].bind(events));
-  const { after } = mounted(usePlace);
+  const { after } = mounted(useConsoleLocation);
   const [first, go] = await after(0);
   go({ view: 'Backups' });
   go({ prefix: 'a' }, 'replace');

@@ -22,5 +22,5 @@ it('tells monitoring from administration', () => {
 });
 
 it('begins a listing where the client may list in that namespace', () => {
-  expect(['shop', 'logs', 'other'].map((name) => rights.prefixIn(name))).toEqual(['cart:', 'app/', '']);
+  expect(['shop', 'logs', 'other'].map((name) => rights.listablePrefix(name))).toEqual(['cart:', 'app/', '']);
 });

@@ -10,7 +10,7 @@ export interface UserPermissions {
   may(verb: Verb, namespace: string, start: string): boolean;
   mayOnCluster(verb: 'monitor' | 'admin'): boolean;
   /** The first granted key prefix that the user may list in the namespace. Empty if that is all keys, or none. */
-  prefixIn(namespace: string): string;
+  listablePrefix(namespace: string): string;
 }
 
 export function userPermissionsOf(grants: readonly ApiGrant[]): UserPermissions {
@@ -18,7 +18,7 @@ export function userPermissionsOf(grants: readonly ApiGrant[]): UserPermissions 
   return {
     may: (verb, namespace, start) => allows(permissions, verb, namespace, start),
     mayOnCluster: (verb) => allowsOnCluster(permissions, verb),
-    prefixIn: (namespace) => {
+    listablePrefix: (namespace) => {
       const prefixes = permissions.list.map(({ prefix }) => prefix);
       return prefixes.find((prefix) => allows(permissions, 'list', namespace, prefix)) ?? '';
     },

@@ -7,7 +7,7 @@ import { PlacementTable } from '@meridian/core/cluster/placement/placement-table
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { type Chunk, emptyChunk } from '@meridian/core/replication/digests/chunk-list';
-import { CHUNK_KEYS, countRow, endsChunk, type ScanRules } from '@meridian/core/replication/digests/chunk-scan';
+import { applyRowToChunk, CHUNK_KEYS, endsChunk, type ScanRules } from '@meridian/core/replication/digests/chunk-scan';
 import { PeerDigests } from '@meridian/core/replication/digests/peer-digests';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
 import { layoutIn, placementIn, type Shape } from './shape.ts';
@@ -43,7 +43,7 @@ export function chunksOf(shape: Shape, keys: number): Chunk[] {
   for (let at = 0; at < keys; at++) {
     const key = recordKey(NAMESPACE, `user:${at}`);
     const keyHash = xxh3Hashes.text(key);
-    countRow(chunks.at(-1)!, { key, keyHash, record: row }, 1, rules, 0);
+    applyRowToChunk(chunks.at(-1)!, { key, keyHash, record: row }, 1, rules, 0);
     if (endsChunk(keyHash, CHUNK_KEYS)) chunks.push(emptyChunk(key, 0));
   }
   return chunks;

@@ -23,6 +23,6 @@ export async function idleBytesWithLeases(cluster: CountingCluster): Promise<num
 /** Those of one node, without the series of its adapters and of the process. */
 export async function metricsSeries({ members }: CountingCluster): Promise<number> {
   const metrics = new Metrics({});
-  metrics.watch(() => members[0]!.process!.node.metrics(), []);
+  metrics.registerNodeMetrics(() => members[0]!.process!.node.metrics(), []);
   return (await metrics.text()).split('\n').filter((line) => line.startsWith('meridian')).length;
 }

@@ -1,4 +1,4 @@
-import { continuedLayout } from '@meridian/core/cluster/placement/plan/continued-layout';
+import { withStoreHistory } from '@meridian/core/cluster/placement/plan/continued-layout';
 import { type CountingCluster, cpuMs, numbered, optionsOf } from './counting-cluster.ts';
 import { layoutIn } from './shape.ts';
 
@@ -17,7 +17,7 @@ export async function longestStallMs(cluster: CountingCluster): Promise<number> 
   await cluster.untilQuiet();
 
   const { node } = cluster.members[0]!.process!;
-  const regions = continuedLayout(simulated.layout.regions, layoutIn(cluster.shape, 1).regions);
+  const regions = withStoreHistory(simulated.layout.regions, layoutIn(cluster.shape, 1).regions);
   await simulated.start(simulated.addMember(regions[0]!.nodes.at(-1)!, { ...simulated.layout, regions }));
   let [longestMs, lastMs] = [0, cpuMs()];
   time.afterEvent = () => {
@@ -27,7 +27,7 @@ export async function longestStallMs(cluster: CountingCluster): Promise<number> 
   await node.applyLayout(regions, (await node.service.layout.agreed(optionsOf())).version, optionsOf());
   await cluster.until(
     'the store to join',
-    () => node.layoutProgress.phase === 'stable' && node.layoutProgress.waitsFor.length === 0,
+    () => node.layoutProgress.phase === 'stable' && node.layoutProgress.unfinishedStores.length === 0,
   );
   return longestMs;
 }

@@ -91,12 +91,12 @@ class Side {
       self: { node: name, store: name },
       storeChunks: new StoreChunks({ ...shared, storeName: name as StoreName, onCorrupt: () => undefined }),
       localStore: new LocalStore(store, catalog, systemClock, NO_COMPRESSION, HOOKS_OF_LONE_STORE),
-      peers: { ofStore: () => peer, isLive: () => true },
+      peers: { bestNodeOfStore: () => peer, isLive: () => true },
       calls: { call: (_to: string, _id: string, _timeoutMs: number, call: Call) => this.#call(call) },
       metrics: newMetrics(),
     } as unknown as NodeContext;
     const missingRows = {
-      onMissingAt: async (_peer: unknown, toSend: readonly RecordKey[]) => ({ toSend, isConclusive: true }),
+      onMissingAtPeer: async (_peer: unknown, toSend: readonly RecordKey[]) => ({ toSend, isConclusive: true }),
       onMissingHere: async () => {},
     };
     this.comparison = new StoreComparison(this.context, undefined as never, missingRows as unknown as MissingRows);

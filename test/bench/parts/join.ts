@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { plannedSeconds } from '@meridian/server/cli/layout/layout-plan';
+import { estimateChangeSeconds } from '@meridian/server/cli/layout/layout-plan';
 import { bulkLoad } from '../bulk-load.ts';
 import { type Figure, figure } from '../figure.ts';
 import { HttpClient } from '../http-client.ts';
@@ -45,7 +45,7 @@ async function detailsOf({ session, options, say }: PartContext, namespaces: num
     const moved = await keysHeld(http, joining.url);
     await joining.stop();
     const note = [...phases].map(([phase, since]) => `${phase} from ${since.toFixed(0)} s`).join(', ');
-    const [wanted, planned] = [TARGET_KEYS_PER_SECOND, plannedSeconds(plan)];
+    const [wanted, planned] = [TARGET_KEYS_PER_SECOND, estimateChangeSeconds(plan)];
     return [
       figure({
         part: 'join',

@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { join } from 'node:path';
-import { placeOf } from '@meridian/server/adapters/postgres/settings';
+import { describeDatabase } from '@meridian/server/adapters/postgres/settings';
 import { ROOT } from '../../tiers/tiers.ts';
 import { dropSchemas, givenSettings, openIn, prefixOf } from './schemas.ts';
 
@@ -33,7 +33,7 @@ function report(error: unknown): number {
 }
 
 try {
-  process.stdout.write(`Testing ${placeOf(givenSettings())} in the schemas ${prefix}*\n`);
+  process.stdout.write(`Testing ${describeDatabase(givenSettings())} in the schemas ${prefix}*\n`);
   process.exitCode = await runSuite().catch(report);
   await dropSchemas((name) => name.startsWith(prefix)).catch((cause: Error) => {
     throw new Error(`if any of these schemas were created, they are still there: ${cause.message}`, { cause });

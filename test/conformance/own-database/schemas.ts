@@ -1,5 +1,5 @@
 import { openPostgresDatabase } from '@meridian/server/adapters/postgres/postgres-database';
-import { DEFINITION_TIMEOUT_MS, type PostgresSettings } from '@meridian/server/adapters/postgres/settings';
+import { DDL_TIMEOUT_MS, type PostgresSettings } from '@meridian/server/adapters/postgres/settings';
 import { SharedStore } from '@meridian/server/adapters/shared-store/shared-store';
 import { systemClock } from '@meridian/server/adapters/system/system-clock';
 import { parsePostgresUrl } from '@meridian/server/config/postgres-url';
@@ -28,7 +28,7 @@ export async function openIn(schema: string): Promise<SharedStore> {
 
 /** Lends a connection to the primary, with time for slow statements. */
 export async function withClient<Result>(use: (client: Client) => Promise<Result>): Promise<Result> {
-  const { client } = await connectionsTo(givenSettings()).open(DEFINITION_TIMEOUT_MS);
+  const { client } = await connectionsTo(givenSettings()).open(DDL_TIMEOUT_MS);
   try {
     return await use(client);
   } finally {

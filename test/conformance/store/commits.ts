@@ -11,7 +11,11 @@ export function describeCommits(subject: StoreUnderTest): void {
       store.queue.setPaused(true);
       const waiting = [put(store, 'a', 'earlier'), put(store, 'a', 'later')];
       for (const note of ['one', 'two'])
-        await store.queue.updateFirst(() => ({ writes: [], notes: new Map([['note', note]]), result: undefined }));
+        await store.queue.updateFirst(() => ({
+          writes: [],
+          metadataEntries: new Map([['note', note]]),
+          result: undefined,
+        }));
       expect([store.metadataEntry('note'), store.sequence]).toEqual(['two', 0]);
       store.queue.setPaused(false);
       await Promise.all(waiting);

@@ -2,7 +2,7 @@ import { NO_SEQUENCE } from '@meridian/core/base/ids';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import type { Sibling } from '@meridian/core/record/entries/record';
 import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
-import { deadPlaceOf } from '@meridian/server/ports/dead-place';
+import { encodeDeadRowCursor } from '@meridian/server/ports/dead-place';
 import type { PageLimits, Store } from '@meridian/server/ports/store';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -146,7 +146,7 @@ export function describeDeadRows(
       await write(subject.store, 'b', expiring(500));
       await write(subject.store, 'c', expiring(600));
       await write(subject.store, 'd', expiring(NOW_MS + 100));
-      const from = deadPlaceOf({ deadFromMs: 600, sequence: NO_SEQUENCE });
+      const from = encodeDeadRowCursor({ deadFromMs: 600, sequence: NO_SEQUENCE });
       await write(subject.store, 'b', expiring(700));
       const { rows } = await subject.store.deadRows(NOW_MS, from, ALL);
       expect(rows.map((row) => row.key)).toEqual(['c', 'b']);

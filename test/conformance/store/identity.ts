@@ -14,7 +14,7 @@ export function describeIdentity(subject: StoreUnderTest): void {
         subject.store.renewId(),
         subject.store.update([key('a')], (view) => ({
           writes: [{ key: key('a'), record: bytes('3') }],
-          result: { store: view.store, nextSequence: view.nextSequence, applied: new Map(view.applied) },
+          result: { store: view.store, nextSequence: view.nextSequence, applied: new Map(view.claims) },
         })),
       ]);
       expect(subject.store.id).not.toBe(old);

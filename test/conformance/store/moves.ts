@@ -1,6 +1,6 @@
 import { NO_SEQUENCE, type RecordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
-import type { DeadPlace, PageLimits, Store, StoredRow } from '@meridian/server/ports/store';
+import type { DeadRowCursor, PageLimits, Store, StoredRow } from '@meridian/server/ports/store';
 
 export const ALL: PageLimits = { rowsMax: 1_000_000, bytesMax: Number.MAX_SAFE_INTEGER };
 export const FIRST = '' as RecordKey;
@@ -56,7 +56,7 @@ export async function failureOf(promise: Promise<unknown>): Promise<unknown> {
 /** The dead rows at `atMs`, page by page. A page may be empty although others follow. */
 export async function deadPagesOf(store: Store, atMs: number, limits = ALL): Promise<readonly StoredRow[][]> {
   const pages: StoredRow[][] = [];
-  let place: DeadPlace | undefined;
+  let place: DeadRowCursor | undefined;
   do {
     const { rows, next } = await store.deadRows(atMs, place, limits);
     pages.push([...rows]);

@@ -48,8 +48,8 @@ export function describeUpdating(subject: StoreUnderTest): void {
       const raise = (name: string) =>
         subject.store.update([key(name)], (view) => {
           found.push(view.metadataEntry('removed'));
-          const notes = new Map([['removed', `${view.metadataEntry('removed') ?? ''}${name}`]]);
-          return { writes: [{ key: key(name), record: null }], notes, result: null };
+          const metadataEntries = new Map([['removed', `${view.metadataEntry('removed') ?? ''}${name}`]]);
+          return { writes: [{ key: key(name), record: null }], metadataEntries, result: null };
         });
       await put(subject.store, 'a', '1');
       await Promise.all([raise('a'), raise('b')]);
@@ -63,7 +63,7 @@ export function describeUpdating(subject: StoreUnderTest): void {
     it('passes the id, next sequence, claims and positions to a decision', async () => {
       const views: unknown[] = [];
       const look: Decide<null> = (view) => {
-        views.push([view.store, view.nextSequence, [...view.applied], view.position(ORIGIN)]);
+        views.push([view.store, view.nextSequence, [...view.claims], view.position(ORIGIN)]);
         return { writes: [], result: null };
       };
       await Promise.all([

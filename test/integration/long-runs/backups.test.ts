@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { zstdDecompressSync } from 'node:zlib';
 import { runCommand } from '@meridian/server/cli/command-line.testing';
-import { segmentRows } from '@meridian/server/node/backup/segment';
+import { decodeSegmentRows } from '@meridian/server/node/backup/segment';
 import { startNode } from '@meridian/server/serve/assemble-node';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
@@ -104,7 +104,7 @@ describe('a backup of three regions', () => {
     const stores = join(demo.dataDir, 'secret', 'stores');
     const [name = ''] = (await readdir(stores, { recursive: true })).filter((one) => one.endsWith('-end'));
     const decrypted = spawnSync('age', ['-d', '-i', 'backup.key', join(stores, name)], { cwd: demo.dataDir });
-    expect([...segmentRows(zstdDecompressSync(decrypted.stdout))].length).toBeGreaterThan(CARTS.length);
+    expect([...decodeSegmentRows(zstdDecompressSync(decrypted.stdout))].length).toBeGreaterThan(CARTS.length);
   });
 
   it('is complete and restores, though a node is killed meanwhile', async () => {

@@ -3,11 +3,11 @@
 import { NO_SEQUENCE, type RecordKey, type StoreName } from '@meridian/core/base/ids';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
-import { HIDDEN } from '@meridian/server/adapters/postgres/dead-statements';
+import { TTL_ENTRY_OFFSET } from '@meridian/server/adapters/postgres/dead-statements';
 import { openPostgresDatabase } from '@meridian/server/adapters/postgres/postgres-database';
 import { SharedStore } from '@meridian/server/adapters/shared-store/shared-store';
 import { systemClock } from '@meridian/server/adapters/system/system-clock';
-import { deadPlaceOf } from '@meridian/server/ports/dead-place';
+import { encodeDeadRowCursor } from '@meridian/server/ports/dead-place';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { ALL, deadPagesOf, remove } from '../../conformance/store/moves.ts';
 import { releasedProgram } from '../../released/program.ts';
@@ -55,7 +55,7 @@ describe('a value with a TTL that is written again', () => {
   /** The time and the sequence of each entry, which must be hidden from release 0.2.0. */
   async function entries(): Promise<unknown[][]> {
     const rows = await server.query('SELECT dead_from::float8, sequence::float8 FROM meridian.dead_rows', name);
-    return rows.map((row) => Object.values(row).map((number) => Number(number) + HIDDEN));
+    return rows.map((row) => Object.values(row).map((number) => Number(number) + TTL_ENTRY_OFFSET));
   }
 
   async function deadAt(atMs: number): Promise<number[]> {
@@ -79,7 +79,7 @@ describe('a value with a TTL that is written again', () => {
 
   it('is found by a watcher that reads from a time after its entry', async () => {
     await write(endMs, endMs + MINUTE_MS);
-    const from = deadPlaceOf({ deadFromMs: endMs + 1, sequence: NO_SEQUENCE });
+    const from = encodeDeadRowCursor({ deadFromMs: endMs + 1, sequence: NO_SEQUENCE });
     expect((await store.deadRows(endMs + MINUTE_MS, from, ALL)).rows).toMatchObject([{ sequence: 2 }]);
   });
 
@@ -122,7 +122,7 @@ describe('a value with a TTL that is written again', () => {
   it('replaces an entry of release 0.2.0, which deletes those that are due and wrong', async () => {
     await write(endMs);
     await server.query(
-      `UPDATE meridian.dead_rows SET dead_from = dead_from + ${HIDDEN}, sequence = sequence + ${HIDDEN}`,
+      `UPDATE meridian.dead_rows SET dead_from = dead_from + ${TTL_ENTRY_OFFSET}, sequence = sequence + ${TTL_ENTRY_OFFSET}`,
       name,
     );
     expect(await deadAt(endMs)).toEqual([1]);

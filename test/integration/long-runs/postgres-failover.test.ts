@@ -2,7 +2,7 @@
 
 import type { StoreName } from '@meridian/core/base/ids';
 import { openPostgresDatabase } from '@meridian/server/adapters/postgres/postgres-database';
-import { GONE_MS } from '@meridian/server/adapters/postgres/timelines';
+import { ABANDON_AFTER_MS } from '@meridian/server/adapters/postgres/timelines';
 import { systemClock } from '@meridian/server/adapters/system/system-clock';
 import { parsePostgresUrl } from '@meridian/server/config/postgres-url';
 import type { Timeline } from '@meridian/server/ports/store';
@@ -99,7 +99,7 @@ describe('a URL with several hosts', () => {
       database.followTimeline((await open([second])).timeline as Timeline);
       if (writes) await put(database, 'key', 'new');
       await second.stop();
-      for (skippedMs of [0, GONE_MS])
+      for (skippedMs of [0, ABANDON_AFTER_MS])
         await expect.poll(() => read(database, 'key').catch(String)).toMatch('former primary');
       database.unusedTimeline?.abandon();
       expect(await read(database, 'key').catch(() => database.rejection)).toMatch(writes ? 'was promoted' : /^old$/);
@@ -180,14 +180,14 @@ describe('a former primary that still responds', () => {
     await promote();
     proxy.serverPort = second.port;
     const latest = await put(await open([proxy]), 'key', 'new');
-    expect(await reader.readState(latest)).toMatchObject({ hasSeen: true });
+    expect(await reader.readState(latest)).toMatchObject({ hasKnownTransaction: true });
     expect(
       await writer.transact(
         [],
         () => undefined,
         () => latest,
       ),
-    ).toMatchObject({ hasSeen: true });
+    ).toMatchObject({ hasKnownTransaction: true });
   });
 
   it('does not pass for a loss to reads that queue for a connection', async () => {
@@ -195,7 +195,7 @@ describe('a former primary that still responds', () => {
     await promote();
     const latest = await put(await open([second]), 'key', 'new');
     const found = await Promise.all(Array.from({ length: 20 }, () => reader.get([], latest)));
-    expect(found.filter(({ hasSeen }) => !hasSeen)).toEqual([]);
+    expect(found.filter(({ hasKnownTransaction }) => !hasKnownTransaction)).toEqual([]);
   });
 
   it('serves no more reads once a new connection has reached its successor', async () => {

@@ -104,7 +104,7 @@ describe('a connection that breaks', () => {
       await turn;
     });
     expect(await read(database, 'list')).toBe('a b');
-    expect(database.counters.doubts).toBe(0);
+    expect(database.counters.unknownOutcomes).toBe(0);
     expect(database.counters.retries).toBeGreaterThan(0);
   });
 
@@ -124,7 +124,7 @@ describe('a connection that breaks', () => {
     const state = await append(database, 'list', 'b');
     expect(await read(database, 'list')).toBe('a b');
     expect(state.version).toBe(2);
-    expect(database.counters).toMatchObject({ doubts: 1, retries: 1 });
+    expect(database.counters).toMatchObject({ unknownOutcomes: 1, retries: 1 });
   });
 
   it('before the response to the commit: the node finds that it succeeded, and does not repeat it', async () => {
@@ -134,8 +134,8 @@ describe('a connection that breaks', () => {
     const state = await append(database, 'list', 'b');
     expect(await read(database, 'list')).toBe('a b');
     expect(state).toMatchObject({ version: 2, sequence: 2 });
-    expect(await database.readState(state)).toEqual({ ...state, hasSeen: true });
-    expect(database.counters).toMatchObject({ doubts: 1, retries: 0 });
+    expect(await database.readState(state)).toEqual({ ...state, hasKnownTransaction: true });
+    expect(database.counters).toMatchObject({ unknownOutcomes: 1, retries: 0 });
   });
 
   it('repeatedly, also while the node checks the outcome', async () => {
@@ -146,7 +146,7 @@ describe('a connection that breaks', () => {
     proxy.onNextCommit('request lost');
     await append(database, 'list', 'b');
     expect(await read(database, 'list')).toBe('a b');
-    expect(database.counters.doubts).toBe(2);
+    expect(database.counters.unknownOutcomes).toBe(2);
   });
 
   it('and cannot be restored in time: the outcome is unknown, and the next transaction works', async () => {
@@ -254,7 +254,7 @@ describe('a transaction that the server rolls back', () => {
     proxy.onNextCommit({ sqlState: '40001' });
     await append(database, 'list', 'b');
     expect(await read(database, 'list')).toBe('a b');
-    expect(database.counters).toMatchObject({ retries: 1, doubts: 0 });
+    expect(database.counters).toMatchObject({ retries: 1, unknownOutcomes: 0 });
   });
 
   it('after a deadlock is repeated', async () => {
@@ -438,12 +438,16 @@ describe('a database that lost its last transaction', () => {
       await database.transact(
         [],
         ({ state }) => {
-          inTurn = state.hasSeen;
+          inTurn = state.hasKnownTransaction;
           return undefined;
         },
         () => seen,
       );
-      return [(await database.readState(seen)).hasSeen, (await database.get([], seen)).hasSeen, inTurn];
+      return [
+        (await database.readState(seen)).hasKnownTransaction,
+        (await database.get([], seen)).hasKnownTransaction,
+        inTurn,
+      ];
     };
     expect([await look(kept), await look(lost)]).toEqual([
       [true, true, true],

@@ -187,6 +187,6 @@ describe('settings of a role', () => {
     const changed = await database.changes(NO_SEQUENCE, limits);
     expect([scanned.rows.length, changed.rows.length]).toEqual([1, 1]);
     expect((await database.readState(NOTHING_SEEN)).version).toBe(3);
-    expect(database.counters).toMatchObject({ retries: 0, doubts: 0, connections: 1 });
+    expect(database.counters).toMatchObject({ retries: 0, unknownOutcomes: 0, connections: 1 });
   });
 });

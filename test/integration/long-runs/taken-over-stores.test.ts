@@ -160,7 +160,7 @@ describe('an embedded store in LMDB', () => {
   it('is rejected by the previous release as soon as what that writes would not count', async () => {
     const store = await open();
     const expected = await contentsOf(store);
-    vi.spyOn(Database.prototype, 'setFinal').mockRejectedValueOnce(new Error('killed'));
+    vi.spyOn(Database.prototype, 'markMigrationFinal').mockRejectedValueOnce(new Error('killed'));
     await expect(store.requireVersion(12)).rejects.toThrow('killed');
     await store.close();
     expect([...(await releasedFiles()).keys()]).toEqual(['data.mdb']);
@@ -210,23 +210,23 @@ describe('an embedded store in LMDB', () => {
     await second.close();
     const again = await open();
     await again.close();
-    expect(second.birth).not.toBe(first.birth);
-    expect(again.birth).toBe(second.birth);
+    expect(second.fileCreationTime).not.toBe(first.fileCreationTime);
+    expect(again.fileCreationTime).toBe(second.fileCreationTime);
   });
 
   it('keeps its birth, so that it is not taken for a copy', async () => {
     const store = await open();
-    const { birth } = store;
+    const { fileCreationTime } = store;
     await store.close();
     const again = await open();
-    expect(again.birth).toBe(birth);
+    expect(again.fileCreationTime).toBe(fileCreationTime);
     await again.close();
     const other = join(cluster.directory, 'other');
     await cp(path, other, { recursive: true });
     await rm(path, { recursive: true });
     path = other;
     const copy = await open();
-    expect(copy.birth).not.toBe(birth);
+    expect(copy.fileCreationTime).not.toBe(fileCreationTime);
     await copy.close();
   });
 

@@ -2,14 +2,14 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { StoreId } from '@meridian/core/base/ids';
-import { folderOf } from '@meridian/core/protocol/backup-names';
+import { chainDirectoryOf } from '@meridian/core/protocol/backup-names';
 import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { temporaryDirectory } from '@meridian/server/adapters/temporary-directory.testing';
-import { type CopySettings, settingsOf, writeSettings } from '@meridian/server/node/backup/copy-sidecars';
+import { type ChainSettings, readChainSettings, writeChainSettings } from '@meridian/server/node/backup/copy-sidecars';
 import { decodeSummary, encodeSummary, type StoreSummary } from '@meridian/server/node/backup/segment-summary';
 import { stub } from '@meridian/server/node/store/context.testing';
 import type { BackupTarget } from '@meridian/server/ports/backup-target';
-import { backupTargetsOf } from '@meridian/server/serve/open-backup-target';
+import { createBackupTargetOpener } from '@meridian/server/serve/open-backup-target';
 import { expect, it } from 'vitest';
 import { complete, expectText, textOf } from './fixtures.ts';
 
@@ -17,8 +17,8 @@ const DISK = 'us-1.a' as StoreId;
 const PUBLIC_KEY = 'age1nct25jfjt7thkn4qelnt6clf98g6f92egg9keaf0jdjsmngqqu3qkkrwvy';
 
 function open(directory: string, cluster: string, store: string, publicKey: string | undefined): Promise<unknown> {
-  const openTarget = backupTargetsOf(stub({ cluster, regions: [], backupTargets: [] }));
-  const writer = { store: store as StoreId, knows: (id: StoreId) => id === store, mayBegin: true };
+  const openTarget = createBackupTargetOpener(stub({ cluster, regions: [], backupTargets: [] }));
+  const writer = { store: store as StoreId, isOfSameCluster: (id: StoreId) => id === store, mayInitialize: true };
   return openTarget({ target: pathToFileURL(directory).href, publicKey }, writer);
 }
 
@@ -39,16 +39,16 @@ it("a backup's marker keeps out other clusters and unencrypted copies", async ()
 });
 
 it('the settings of a copy are read and written', async () => {
-  const settings = complete<CopySettings>({ publicKey: 'age1key', region: 'eu' });
+  const settings = complete<ChainSettings>({ publicKey: 'age1key', region: 'eu' });
   const copy = { store: DISK, copy: 2, epoch: 4 };
-  const name = `${folderOf(copy)}settings.json`;
+  const name = `${chainDirectoryOf(copy)}settings.json`;
   const written = new Map<string, Uint8Array>();
   const target = stub<BackupTarget>({
     read: () => Promise.resolve(Buffer.from(textOf('backup-settings'))),
     write: (object: string, bytes: Uint8Array) => Promise.resolve(void written.set(object, bytes)),
   });
-  expect(await settingsOf(target, copy, stub({ notes: new Set([name]) }))).toEqual(settings);
-  await writeSettings(target, copy, settings);
+  expect(await readChainSettings(target, copy, stub({ sidecars: new Set([name]) }))).toEqual(settings);
+  await writeChainSettings(target, copy, settings);
   expectText(written.get(name), 'backup-settings');
 });
 

@@ -1,12 +1,12 @@
 import type { NamespaceId, StoreId } from '@meridian/core/base/ids';
 import { VERBS } from '@meridian/core/cluster/access/grants';
 import type { AccessDefinition } from '@meridian/core/cluster/definitions/access-definition';
-import { type LayoutDefinition, retirementOf } from '@meridian/core/cluster/definitions/layout-definition';
+import { findRetirement, type LayoutDefinition } from '@meridian/core/cluster/definitions/layout-definition';
 import type { Definition } from '@meridian/core/cluster/definitions/namespace-definition';
 import { PHASE_RULES } from '@meridian/core/cluster/placement/layout-phases';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
 import { KnownDefinitions } from '@meridian/server/node/store/catalog/known-definitions';
-import { definitionBody } from '@meridian/server/node/store/catalog/stored-definition';
+import { encodeDefinition } from '@meridian/server/node/store/catalog/stored-definition';
 import { stub } from '@meridian/server/node/store/context.testing';
 import { expect, it } from 'vitest';
 import { complete, expectText, textOf } from './fixtures.ts';
@@ -36,13 +36,13 @@ it('a namespace with a restorable predecessor is read and written', () => {
   const former = { mode: 'eventual', conflict: 'siblings', partitionBy: 'namespace', localReads: ['eu'] } as const;
   const kept = [{ ...settings, ...former, ...drop, generation: 1 }];
   const definition = complete<Definition>({ ...live, generation: 2, isDropped: false, lastGeneration: 3, kept });
-  expectText(definitionBody(definition), 'namespace');
+  expectText(encodeDefinition(definition), 'namespace');
 
   const catalog = catalogWith('shop', 'namespace');
   // Only the layout says whether a namespace is moving.
   expect(catalog.get('shop')).toEqual({ ...live, id: 'shop.2', name: 'shop', movingFrom: undefined });
   expect(catalog.restorable()).toEqual([{ id: SHOP, name: 'shop', ...drop }]);
-  expect(catalog.dropped()).toEqual(['shop.3']);
+  expect(catalog.droppedNamespaceIds()).toEqual(['shop.3']);
 });
 
 it('a layout in the middle of a change is read and written', () => {
@@ -69,13 +69,13 @@ it('a layout in the middle of a change is read and written', () => {
       after: [{ ...region, latitude: 50, longitude: 8, nodes }],
     },
   });
-  expectText(definitionBody(layout), 'layout');
+  expectText(encodeDefinition(layout), 'layout');
   expectText(JSON.stringify(Object.keys(PHASE_RULES)), 'layout-phases');
 
   const known = catalogWith('_layout', 'layout').layout;
   expect(known.latest).toEqual(layout);
   expect([known.epoch, known.isChanging]).toEqual([4, true]);
-  const retired = ['us-1.a', 'us-1.b'].filter((id) => retirementOf(known.latest, id as StoreId));
+  const retired = ['us-1.a', 'us-1.b'].filter((id) => findRetirement(known.latest, id as StoreId));
   expect(retired).toEqual(['us-1.a']);
 });
 
@@ -84,6 +84,6 @@ it('tokens and roles are read and written', () => {
     tokens: [{ id: 't1', name: 'app', sha256: 'ab12', roles: ['shopper'], expiresAtMs: 1000 }],
     roles: [{ name: 'shopper', grants: [{ verbs: VERBS, namespace: 'shop', prefix: 'cart:' }] }],
   });
-  expectText(definitionBody(access), 'access');
+  expectText(encodeDefinition(access), 'access');
   expect(catalogWith('_access', 'access').access).toEqual(access);
 });

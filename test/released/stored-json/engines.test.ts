@@ -3,9 +3,18 @@ import { join } from 'node:path';
 import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import { FieldMap } from '@meridian/core/record/legacy/field-map';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
-import { type CorruptFile, readReport, writeReport } from '@meridian/server/adapters/leveldb/corruption/corrupt-file';
-import { decodeEntry, LogEntryWriter, stateAfter } from '@meridian/server/adapters/leveldb/log/log-entry';
-import { jsonBytes, type Origin, parse, type StoredHead } from '@meridian/server/adapters/leveldb/stored-form';
+import {
+  type CorruptFile,
+  readCorruptionReport,
+  writeCorruptionReport,
+} from '@meridian/server/adapters/leveldb/corruption/corrupt-file';
+import { applyEntryToState, decodeEntry, LogEntryWriter } from '@meridian/server/adapters/leveldb/log/log-entry';
+import {
+  jsonBytes,
+  type MigrationOrigin,
+  parseJsonBytes,
+  type StoredHead,
+} from '@meridian/server/adapters/leveldb/stored-form';
 import { Presence } from '@meridian/server/adapters/postgres/presence';
 import { temporaryDirectory } from '@meridian/server/adapters/temporary-directory.testing';
 import { stub } from '@meridian/server/node/store/context.testing';
@@ -17,7 +26,7 @@ const POSITION = complete<StreamPosition>({ cursor: 7, applied: 6, isFilled: tru
 
 describe('the embedded engine reads and writes', () => {
   function expectBothWays(value: object, fixture: string): void {
-    expect(parse(Buffer.from(textOf(fixture)))).toEqual(value);
+    expect(parseJsonBytes(Buffer.from(textOf(fixture)))).toEqual(value);
     expectText(jsonBytes(value), fixture);
   }
 
@@ -25,7 +34,8 @@ describe('the embedded engine reads and writes', () => {
     const log = { logNumber: 3, logSalt: 77, logBytes: 4096 };
     expectBothWays(complete<StoredHead>({ format: 10, id: DISK, sequence: 9, ...log, isSound: true }), 'engine-head');
     expectBothWays(POSITION, 'engine-position');
-    expectBothWays(complete<Origin>({ mark: 'm1', lastWrite: 'w1', formerBirth: 'b1', birth: 'b2' }), 'engine-origin');
+    const origin = complete<MigrationOrigin>({ mark: 'm1', lastWrite: 'w1', formerBirth: 'b1', birth: 'b2' });
+    expectBothWays(origin, 'engine-origin');
   });
 
   it('changes of metadata in its log', () => {
@@ -38,15 +48,15 @@ describe('the embedded engine reads and writes', () => {
     const [before, after] = [stateWith('eu-1.a', []), stateWith('eu-1.b', [['a', 'b']])];
     const entry = new LogEntryWriter(77).encode(1, { before, after, rows: [], removed: [] });
     expect(entry.toString('latin1')).toContain(textOf('log-entry'));
-    expect(stateAfter(before, decodeEntry(entry))).toEqual(after);
+    expect(applyEntryToState(before, decodeEntry(entry))).toEqual(after);
   });
 
   it('its report of corrupt files', async () => {
     const files = [complete<CorruptFile>({ name: '000007.ldb', blocks: [{ first: 'ra', last: 'rm' }] })];
     const [read, written] = [temporaryDirectory(), temporaryDirectory()];
     writeFileSync(join(read, 'damage.json'), textOf('corruption-report'));
-    expect(await readReport(read)).toEqual(files);
-    await writeReport(written, files);
+    expect(await readCorruptionReport(read)).toEqual(files);
+    await writeCorruptionReport(written, files);
     expectText(readFileSync(join(written, 'damage.json')), 'corruption-report');
   });
 });
@@ -55,7 +65,7 @@ describe("a node's entry in PostgreSQL", () => {
   function presenceOf(cluster: string, run: (statement: unknown, ...values: unknown[]) => Promise<string[][]>) {
     const settings = { host: 'db', port: 5432, database: 'main', schema: 'meridian' };
     const parts = {
-      connections: { settings, system: '42' },
+      connections: { settings, systemIdentifier: '42' },
       reads: { run },
       clock: { wallMs: () => 600_001, monotonicMs: () => 0 },
     };

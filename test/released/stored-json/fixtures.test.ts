@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { EXEMPT, FIXTURES } from './fixtures.ts';
 
 const PACKAGES = join(import.meta.dirname, '../../../packages');
-const PARSES_JSON = /\b(JSON\.parse|parseJson|parseLists|definitionIn)\b(?!`)/;
+const PARSES_JSON = /\b(JSON\.parse|parseJson|parseLists|parseDefinition)\b(?!`)/;
 
 it('each source file that parses JSON has a fixture, or a reason why it needs none', () => {
   const parsing = globSync('{core,server}/src/**/*.ts', { cwd: PACKAGES })

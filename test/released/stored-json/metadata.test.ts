@@ -3,21 +3,21 @@ import { type Loss, rollbackMarks } from '@meridian/core/cluster/definitions/los
 import type { SegmentName } from '@meridian/core/protocol/backup-names';
 import { END_LEASE, LEASE, type LeaseCall } from '@meridian/core/protocol/calls';
 import {
-  asOwn,
-  type CopyPlace,
+  type ChainResumeState,
   isAheadOfDisk,
+  matchOwnSegment,
   recordSegments,
-  unfinishedCopies,
+  unfinishedChainEnds,
 } from '@meridian/server/node/backup/own-segments';
 import { Upgrade } from '@meridian/server/node/cluster/upgrade';
-import { ownWritesOf, recordOwnWrites } from '@meridian/server/node/store/bootstrap/own-writes';
-import { type SavedNamespace, saveChunks, savedChunks } from '@meridian/server/node/store/chunks/saved-chunks';
+import { loadOwnWrites, recordOwnWrites } from '@meridian/server/node/store/bootstrap/own-writes';
+import { loadSavedChunks, type SavedNamespace, saveChunks } from '@meridian/server/node/store/chunks/saved-chunks';
 import { SILENT_LOG, storedKey, stub } from '@meridian/server/node/store/context.testing';
 import { isFenced, Losses } from '@meridian/server/node/store/losses/losses';
-import { type Removed, RemovedSummaries } from '@meridian/server/node/store/metadata/removed-summaries';
+import { type RemovalSummary, RemovedSummaries } from '@meridian/server/node/store/metadata/removed-summaries';
 import { onStore } from '@meridian/server/node/store/store.testing';
 import { SharedGrants } from '@meridian/server/node/strong/registers/leases/shared-grants';
-import { SALVAGE_METADATA, type Salvage, type Store, salvageIn } from '@meridian/server/ports/store';
+import { parseSalvage, SALVAGE_METADATA, type Salvage, type Store } from '@meridian/server/ports/store';
 import { describe, expect, it } from 'vitest';
 import { complete, expectNote, expectText, noteNameOf, putNote, textOf } from './fixtures.ts';
 
@@ -51,7 +51,7 @@ describe('a stored loss', () => {
       await putNote(store, 'losses');
       const accepted = lossesOf(store, 4, 901);
       expect(accepted.known).toEqual([loss]);
-      expect(accepted.open).toEqual([]);
+      expect(accepted.unaccepted).toEqual([]);
       expect([DISK, store.id].map((id) => accepted.isStoreFenced(id))).toEqual([true, false]);
       expect(isFenced(stub({ id: DISK, metadataEntry: (name: string) => store.metadataEntry(name) }))).toBe(true);
     }));
@@ -60,16 +60,19 @@ describe('a stored loss', () => {
     onStore(async ({ store }) => {
       await putNote(store, 'losses');
       expect(rollbackMarks(lossesOf(store).known)).toEqual([900]);
-      expect([4, 5].map((epoch) => lossesOf(store, epoch).of(storedKey('a', 'shop')))).toEqual([undefined, loss]);
+      expect([4, 5].map((epoch) => lossesOf(store, epoch).openLossFor(storedKey('a', 'shop')))).toEqual([
+        undefined,
+        loss,
+      ]);
     }));
 });
 
 it('the evidence of a rollback is read and written', () =>
   onStore(async ({ store }) => {
-    const own = complete<ReturnType<typeof ownWritesOf>>({ rollback: 'proven', held: [[DISK, 7]] });
+    const own = complete<ReturnType<typeof loadOwnWrites>>({ rollback: 'proven', held: [[DISK, 7]] });
     await putNote(store, 'own-writes');
-    expect(ownWritesOf(store, 'suspected', true)).toEqual(own);
-    await recordOwnWrites(store, ownWritesOf(store, 'suspected', false));
+    expect(loadOwnWrites(store, 'suspected', true)).toEqual(own);
+    await recordOwnWrites(store, loadOwnWrites(store, 'suspected', false));
     expectNote(store, 'own-writes-suspected');
     await recordOwnWrites(store, own);
     expectNote(store, 'own-writes');
@@ -77,16 +80,19 @@ it('the evidence of a rollback is read and written', () =>
 
 it('the summary of removed records is read and written', () =>
   onStore(async ({ store }) => {
-    const removed: Required<Removed> = {
+    const removed: Required<RemovalSummary> = {
       upTo: 9 as Sequence,
       seen: new Map([[DISK, 7 as Sequence]]),
       expiredUpToMs: 1000,
       unshownAtMs: 2000,
       scope: { by: 'tag', partitions: new Map([[DISK, 8n]]) },
     };
-    expectText(new RemovedSummaries().after(store, new Map([[SHOP, removed]])).get(noteNameOf('removed')), 'removed');
+    expectText(
+      new RemovedSummaries().entriesAfterRemoval(store, new Map([[SHOP, removed]])).get(noteNameOf('removed')),
+      'removed',
+    );
     await putNote(store, 'removed');
-    expect(new RemovedSummaries().of(store, SHOP)).toEqual(removed);
+    expect(new RemovedSummaries().forNamespace(store, SHOP)).toEqual(removed);
   }));
 
 it('the chunks of a namespace are read and written', () =>
@@ -98,7 +104,7 @@ it('the chunks of a namespace are read and written', () =>
       chunks: [[storedKey('m', 'shop'), 3, 40, 1, 5000, 1000, 0, [[0, 'ff']]]],
     });
     await store.setMetadataEntry(noteNameOf('chunks'), `${store.id} ${store.sequence}\n${textOf('chunks')}`);
-    expect(savedChunks(store).get(SHOP)).toEqual(saved);
+    expect(loadSavedChunks(store).get(SHOP)).toEqual(saved);
     await store.setMetadataEntry(noteNameOf('chunks'), '');
     await saveChunks(store, [saved]);
     expectText(store.metadataEntry(noteNameOf('chunks'))?.split('\n')[1], 'chunks');
@@ -118,8 +124,8 @@ describe('the protocol versions of a store', () => {
       await putNote(store, 'protocol');
       const { upgrade, required } = await start(store);
       expect(required).toEqual([16]);
-      expect([15, 16].map((version) => upgrade.isOn(version))).toEqual([true, false]);
-      expect([14, 15].map((version) => upgrade.mayBeMadeSince(version))).toEqual([true, false]);
+      expect([15, 16].map((version) => upgrade.isEnabled(version))).toEqual([true, false]);
+      expect([14, 15].map((version) => upgrade.knowsNoStoreOlderThan(version))).toEqual([true, false]);
     }));
 
   it('are written', () =>
@@ -134,7 +140,7 @@ it('a salvage is read and written', () =>
     const lost = [{ from: storedKey('a', 'shop'), to: storedKey('m', 'shop') }];
     const salvage = complete<Salvage>({ stage: 'filling', files: ['000007.ldb'], lost, formerIds: [DISK] });
     await putNote(store, 'salvage');
-    expect(salvageIn(store.metadataEntry(SALVAGE_METADATA))).toEqual(salvage);
+    expect(parseSalvage(store.metadataEntry(SALVAGE_METADATA))).toEqual(salvage);
     expectText(JSON.stringify(salvage), 'salvage');
     const stages: Record<Salvage['stage'], true> = { salvaged: true, filling: true, filled: true };
     expectText(JSON.stringify(Object.keys(stages)), 'salvage-stages');
@@ -148,23 +154,23 @@ it('the leases of a shared store are read and written', () =>
     const call = [LEASE, reader, 0, 0, [SHOP]] as unknown as LeaseCall;
     const grants = start();
     for (let count = 0; count < 2; count++) await grants.onLease('eu-1' as NodeName, call, scope);
-    await grants.onEnd([END_LEASE, reader, SHOP]);
+    await grants.onEndLease([END_LEASE, reader, SHOP]);
     expectNote(store, 'shared-leases');
 
     await putNote(store, 'shared-leases');
-    expect(start().readersIn(SHOP)).toEqual([{ id: reader, scope }]);
+    expect(start().leaseHoldersIn(SHOP)).toEqual([{ id: reader, scope }]);
     expect(await start().onLease('eu-1' as NodeName, call, scope), 'an ending lease is not renewed').toEqual([]);
   }));
 
 describe("a store's own backup segments", () => {
   const segment = stub<SegmentName>({ copy: 2, upTo: 9 as Sequence, atMs: 1000, isEnd: true });
-  const own = { ...segment, ...complete<CopyPlace>({ beganAt: 5, landmarks: [6, 8] }) };
+  const own = { ...segment, ...complete<ChainResumeState>({ beganAt: 5, landmarks: [6, 8] }) };
 
   it('are recognized', () =>
     onStore(async ({ store }) => {
       await putNote(store, 'backup-segments');
-      expect(asOwn(store, segment)).toEqual(own);
-      expect(unfinishedCopies(store)).toEqual([]);
+      expect(matchOwnSegment(store, segment)).toEqual(own);
+      expect(unfinishedChainEnds(store)).toEqual([]);
       const older = { ...segment, atMs: 999 };
       expect(['nightly', 'other'].map((target) => isAheadOfDisk(store, target, older))).toEqual([false, true]);
     }));

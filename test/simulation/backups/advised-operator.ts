@@ -2,7 +2,7 @@ import { fail } from 'node:assert';
 import { explainBackupErrors, warningText } from '@meridian/server/cli/backup/backup-reports';
 import type { RestoreCluster, Warning } from '@meridian/server/restore/contract/dependencies';
 import { RestoreRejected } from '@meridian/server/restore/contract/restore-errors';
-import { planOrAdvise } from '@meridian/server/restore/plan/alternatives';
+import { planOrSuggestAlternatives } from '@meridian/server/restore/plan/alternatives';
 import type { RestorePlan, WantedRestore } from '@meridian/server/restore/plan/restore-plan';
 import type { BackupSource } from '@meridian/server/restore/read/read-backup';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
@@ -32,7 +32,11 @@ export async function ask({ source, wanted, cluster }: Command): Promise<Result>
     notes += `${warningText(warning)}\n`;
   };
   try {
-    return { plan: await planOrAdvise(source, wanted, { cluster, observer: { ...SILENT, warn } }), warnings, notes };
+    return {
+      plan: await planOrSuggestAlternatives(source, wanted, { cluster, observer: { ...SILENT, warn } }),
+      warnings,
+      notes,
+    };
   } catch (rejected) {
     if (!(rejected instanceof RestoreRejected)) throw rejected;
     if (warnings.includes('cut-behind') || warnings.includes('disks-lost'))

@@ -1,7 +1,7 @@
-import { copiesOf, listBackup } from '@meridian/server/node/backup/listing';
+import { groupByChain, listBackup } from '@meridian/server/node/backup/listing';
 import type { Service } from '@meridian/server/node/service/service';
 import { BackupTargetError } from '@meridian/server/ports/backup-target';
-import { openedAt, pointAt } from '@meridian/server/restore/points/restore-point';
+import { findRestorePointAt, unpackPacksSpanning } from '@meridian/server/restore/points/restore-point';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import { layoutFor } from '../cluster/layouts.ts';
 import type { Member } from '../cluster/member.ts';
@@ -89,17 +89,20 @@ class MonthsRun {
     const nowMs = wallMsOf(cluster);
     const { segments } = await listBackup(cluster.backups);
     // A copy with an object from a clock that was ahead stays until that date is past.
-    const old = copiesOf(segments).find((copy) => copy.every(({ atMs }) => atMs < nowMs - OBJECTS_KEPT_MS));
+    const old = groupByChain(segments).find((copy) => copy.every(({ atMs }) => atMs < nowMs - OBJECTS_KEPT_MS));
     if (old) throw new InvariantBroken(10, `the backup still has ${old[0]?.object.name} at ${nowMs}`);
     const spanOf = (times: readonly number[]): number => Math.max(...times) - Math.min(...times);
-    const long = copiesOf(segments).find(
+    const long = groupByChain(segments).find(
       (copy) =>
         spanOf(copy.map(({ atMs }) => atMs).filter((atMs) => atMs <= nowMs && atMs > nowMs - KEEP_MS)) > COPY_MS_MAX,
     );
     if (long) throw new InvariantBroken(10, `the copy of ${long[0]?.object.name} is never begun afresh`);
     const kept = this.#moments.filter(({ atMs }) => atMs > nowMs - KEEP_MS);
     const firstMs = kept[0]!.atMs;
-    if (pointAt(await openedAt(cluster.backups, segments, firstMs), firstMs).length < cluster.onePerStore().length)
+    if (
+      findRestorePointAt(await unpackPacksSpanning(cluster.backups, segments, firstMs), firstMs).length <
+      cluster.onePerStore().length
+    )
       throw new InvariantBroken(1, `the backup has lost a store as it was at ${firstMs}`);
     for (let restores = 0; restores < RESTORES; restores++) {
       const { atMs, answers: responses } = restores === 0 ? kept[0]! : this.#random.pick(kept);

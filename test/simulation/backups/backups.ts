@@ -1,11 +1,11 @@
 import { type RecordKey, recordKey, type Sequence, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { parseSegmentName, type SegmentName } from '@meridian/core/protocol/backup-names';
-import { deadFromMs } from '@meridian/core/replication/stored-record';
+import { collectableFromMs } from '@meridian/core/replication/stored-record';
 import { listBackup } from '@meridian/server/node/backup/listing';
-import { type StoredSegment, segmentsOfPack } from '@meridian/server/node/backup/pack-file';
-import { segmentRows } from '@meridian/server/node/backup/segment';
+import { type StoredSegment, unpackSegments } from '@meridian/server/node/backup/pack-file';
+import { decodeSegmentRows } from '@meridian/server/node/backup/segment';
 import { BackupTargetError } from '@meridian/server/ports/backup-target';
-import { openedAt, pointAt } from '@meridian/server/restore/points/restore-point';
+import { findRestorePointAt, unpackPacksSpanning } from '@meridian/server/restore/points/restore-point';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import { layoutFor } from '../cluster/layouts.ts';
 import type { Member } from '../cluster/member.ts';
@@ -128,7 +128,9 @@ class BackupRun {
   /** One object of the latest backup fails. The other stores have all keys of the namespaces that are in every region. */
   async #checkRestore(): Promise<void> {
     const { backups } = this.#cluster;
-    const { segments } = this.#random.pick(pointAt((await listBackup(backups)).segments, Number.MAX_SAFE_INTEGER));
+    const { segments } = this.#random.pick(
+      findRestorePointAt((await listBackup(backups)).segments, Number.MAX_SAFE_INTEGER),
+    );
     const { object, pack } = this.#random.pick(segments.slice(0, Math.max(1, segments.length - 1)));
     if (pack || (segments.length > 1 && this.#random.chance(0.5))) backups.objects.delete(object.name);
     else backups.corrupt.add(object.name);
@@ -197,7 +199,7 @@ class BackupRun {
     this.#emptiedAtMs = this.#time.nowMs;
     await this.#mustPut(EVENTUAL_NAMESPACES[0] as SimulatedNamespace, 'after-emptying');
     await this.#time.sleep(NOTICED_MS);
-    const copied = pointAt((await listBackup(backups)).segments, Number.MAX_SAFE_INTEGER);
+    const copied = findRestorePointAt((await listBackup(backups)).segments, Number.MAX_SAFE_INTEGER);
     if (copied.length < this.#cluster.onePerStore().length)
       throw new InvariantBroken(1, `an emptied target has got only ${copied.length} stores again`);
   }
@@ -434,7 +436,7 @@ class BackupRun {
     // Another node of a shared store may have overtaken this segment, and copied the deletion.
     const latest = this.#copied({ ...end, upTo: Number.MAX_SAFE_INTEGER as Sequence });
     const hasValue = (record: Uint8Array) =>
-      (deadFromMs(record) ?? Number.POSITIVE_INFINITY) > EPOCH_MS + this.#time.nowMs;
+      (collectableFromMs(record) ?? Number.POSITIVE_INFINITY) > EPOCH_MS + this.#time.nowMs;
     for (const [key, record] of left)
       if (hasValue(record) && hasValue(latest.get(key)!))
         throw new InvariantBroken(
@@ -450,7 +452,7 @@ class BackupRun {
     );
     // Two nodes of a shared store may copy at once, while they do not reach each other.
     for (const { stored } of segments.sort((a, b) => a.upTo - b.upTo || a.atMs - b.atMs))
-      for (const { key, record } of segmentRows(stored)) rows.set(key, record);
+      for (const { key, record } of decodeSegmentRows(stored)) rows.set(key, record);
     return rows;
   }
 
@@ -468,7 +470,7 @@ class BackupRun {
     const moments = Array.from({ length: this.#isScheduled ? MOMENTS : 0 }, () => this.#random.pick(times));
     const lastMs = Math.max(...times);
     for (const timeMs of [...moments, lastMs]) {
-      const point = pointAt(await openedAt(this.#cluster.backups, segments, timeMs), timeMs);
+      const point = findRestorePointAt(await unpackPacksSpanning(this.#cluster.backups, segments, timeMs), timeMs);
       if (!point.some(({ atMs }) => atMs === timeMs))
         throw new InvariantBroken(1, `the moment ${timeMs} cannot be restored`);
       if (point.length === this.#cluster.onePerStore().length) await this.#checkMoment(timeMs, timeMs === lastMs);
@@ -478,8 +480,8 @@ class BackupRun {
   async #checkMoment(timeMs: number, isLast: boolean): Promise<void> {
     const { rows: merged } = await readSimulated(this.#cluster, timeMs);
     try {
-      for (const { store, atMs } of merged.point)
-        if (merged.brokenStores.has(store) && (isLast || !this.#racedWithEmptying(atMs - EPOCH_MS)))
+      for (const { store, atMs } of merged.storePoints)
+        if (merged.storesWithCorruptCopy.has(store) && (isLast || !this.#racedWithEmptying(atMs - EPOCH_MS)))
           throw new InvariantBroken(1, `the copy of ${store} has a gap`);
       const present = new Map<RecordKey, string>();
       for (const namespace of await merged.namespaces())
@@ -501,7 +503,7 @@ function segmentsOf(name: string, stored: Uint8Array): readonly StoredSegment[] 
   const parsed = parseSegmentName(name);
   if (!parsed) return [];
   const segment = { ...parsed, object: { name, bytes: stored.length }, stored };
-  return parsed.pack ? segmentsOfPack(segment) : [segment];
+  return parsed.pack ? unpackSegments(segment) : [segment];
 }
 
 const textOf = (values: readonly { readonly body: Uint8Array | null }[]): string =>

@@ -64,13 +64,13 @@ it('leaves out lost transactions that meet later ones, and names the time that h
   const { plan } = await ask({ source: sourceOf(cluster), wanted });
   await plan?.rows.close();
   const leftOut = plan?.rows.caveats.find((caveat) => caveat.kind === 'left-out');
-  expect(leftOut?.doubts).toMatchObject([
+  expect(leftOut?.risks).toMatchObject([
     { reason: 'written-since-loss', keys: 10 },
     { reason: 'overwritten-since-loss', examples: ['stock'] },
   ]);
-  const [way] = leftOut?.ways ?? [];
+  const [way] = leftOut?.alternatives ?? [];
   assert(leftOut && way?.kind === 'earlier');
-  const [{ stores }, beforeMs] = [leftOut.doubts[0]!, way.atMs];
+  const [{ stores }, beforeMs] = [leftOut.risks[0]!, way.atMs];
   expect(await restored(operator, { atMs: beforeMs })).toEqual({ orders: 10, stock: 49 });
   expect(await restored(operator, { withoutStores: [...stores] })).toEqual({ orders: 1, stock: 58 });
   expect(await restored(operator, { allowsMissing: true })).toEqual({ orders: 11, stock: 58 });

@@ -1,7 +1,7 @@
 import { type NodeName, type StoreName, storeNameOf } from '@meridian/core/base/ids';
-import { continuedLayout } from '@meridian/core/cluster/placement/plan/continued-layout';
-import { segmentsOf } from '@meridian/core/protocol/backup-names';
-import { corruptionName } from '@meridian/server/node/backup/copy-sidecars';
+import { withStoreHistory } from '@meridian/core/cluster/placement/plan/continued-layout';
+import { segmentPrefixFor } from '@meridian/core/protocol/backup-names';
+import { corruptionSidecarName } from '@meridian/server/node/backup/copy-sidecars';
 import { listBackup } from '@meridian/server/node/backup/listing';
 import { pruneBackup } from '@meridian/server/restore/manage/prune-backup';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
@@ -172,8 +172,8 @@ export async function lostRows(operator: Operator): Promise<void> {
   operator.stop([member]);
   cluster.withLostRows.add(member.storeName);
   member.disk.loseRows((key) => key.startsWith('default.') && random.chance(0.8));
-  for (const segment of (await listBackup(cluster.backups, segmentsOf(id))).segments)
-    cluster.backups.objects.set(corruptionName(segment), Buffer.from(''));
+  for (const segment of (await listBackup(cluster.backups, segmentPrefixFor(id))).segments)
+    cluster.backups.objects.set(corruptionSidecarName(segment), Buffer.from(''));
   await operator.settle();
   await operator.backUpAndCheck(0);
   const undetectedAtMs = operator.nowMs;
@@ -204,7 +204,7 @@ async function layoutChange(operator: Operator): Promise<void> {
   ];
   const nodes = [...region.nodes.filter(({ store }) => store !== leaving), node];
   const wanted = cluster.layout.regions.map((one) => (one === region ? { ...region, stores, nodes } : one));
-  const after = { ...cluster.layout, regions: continuedLayout(cluster.layout.regions, wanted) };
+  const after = { ...cluster.layout, regions: withStoreHistory(cluster.layout.regions, wanted) };
   const epochBefore = cluster.members[0]?.process?.node.layoutProgress.epoch ?? 0;
   operator.tell(`${name} joins, and ${leaving ?? 'no store'} leaves`);
   cluster.beginChange(after);
@@ -216,8 +216,8 @@ async function layoutChange(operator: Operator): Promise<void> {
   await operator.backUp();
   await operator.check();
   const hasEnded = ({ process, storeName }: Member): boolean => {
-    const { phase, epoch = 0, waitsFor = [] } = process?.node.layoutProgress ?? {};
-    return storeName === leaving || (phase === 'stable' && epoch > epochBefore + 1 && waitsFor.length === 0);
+    const { phase, epoch = 0, unfinishedStores = [] } = process?.node.layoutProgress ?? {};
+    return storeName === leaving || (phase === 'stable' && epoch > epochBefore + 1 && unfinishedStores.length === 0);
   };
   await operator.run(untilChanged(cluster, () => cluster.members.every(hasEnded)));
   for (const member of cluster.members.filter(({ storeName }) => storeName === leaving)) cluster.remove(member);

@@ -1,4 +1,4 @@
-import { SegmentWriter, segmentRows } from '@meridian/server/node/backup/segment';
+import { decodeSegmentRows, SegmentWriter } from '@meridian/server/node/backup/segment';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import type { Outcome } from '../kinds.ts';
 import { playSilentChanges } from './nothing-in-silence.ts';
@@ -88,6 +88,6 @@ async function restoreAndRead(operator: Operator): Promise<void> {
 /** Up to release 0.6.0, a segment had no summary of its store. */
 function withOnlyRows(segment: Uint8Array): Uint8Array {
   const writer = new SegmentWriter();
-  for (const row of segmentRows(segment)) writer.add(row);
-  return writer.take();
+  for (const row of decodeSegmentRows(segment)) writer.add(row);
+  return writer.finish();
 }

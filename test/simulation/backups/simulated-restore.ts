@@ -1,7 +1,7 @@
 import { tmpdir } from 'node:os';
 import type { NamespaceId, Sequence, StoreId } from '@meridian/core/base/ids';
 import { fromApi } from '@meridian/core/cluster/placement/namespace-settings';
-import { decodePast } from '@meridian/core/consensus/codec/past-codec';
+import { decodeRestoredMetadata } from '@meridian/core/consensus/codec/past-codec';
 import { renderNamespace } from '@meridian/server/http/routes/namespaces/render-namespace';
 import type { Observer, RestoreCluster, Time, Warning } from '@meridian/server/restore/contract/dependencies';
 import { planRestore } from '@meridian/server/restore/plan/plan-restore';
@@ -126,18 +126,18 @@ export function callsOf(member: Member, cluster: SimulatedCluster, requests: Req
     },
     roleNames: unused,
     addAccess: unused,
-    checkWriters: async () => void (await inVirtualTime(cluster, service.backups.status(options()))),
-    continueBackups: async () => [],
+    checkForSecondWriters: async () => void (await inVirtualTime(cluster, service.backups.status(options()))),
+    resumeBackups: async () => [],
     async condition() {
       const away = cluster.members.filter(
         ({ name }) => name !== member.name && !cluster.network.link(member.name, name).isUp,
       );
-      return { away: away.map(({ name }) => name), earlierNodes: [] };
+      return { unreachable: away.map(({ name }) => name), olderReleaseNodes: [] };
     },
     regions: async () => new Map([...regions].map(([name, stores]) => [name, stores.length])),
-    canReadAtHome: async () => service.upgrade.status().isFinished,
+    supportsHomeReads: async () => service.upgrade.status().isFinished,
     store: async () => ({ name: 'simulated', bytesFree: undefined }),
-    prepare(name, { formerGeneration: generation, formerVersionBase: versionBase, formerIds, ...settings }) {
+    prepareNamespace(name, { formerGeneration: generation, formerVersionBase: versionBase, formerIds, ...settings }) {
       return inVirtualTime(
         cluster,
         service.backupRestore.prepare(
@@ -151,13 +151,14 @@ export function callsOf(member: Member, cluster: SimulatedCluster, requests: Req
     write(into, records, how) {
       const decoded = records.map(({ key, values, past, includes }) => ({
         key,
-        past: past === undefined ? undefined : decodePast(Buffer.from(past, 'base64')),
+        past: past === undefined ? undefined : decodeRestoredMetadata(Buffer.from(past, 'base64')),
         includes: includes && new Map(Object.entries(includes) as [StoreId, Sequence][]),
         values: values.map((value) => ({ ...value, body: Buffer.from(value.body, 'base64') })),
       }));
       return inVirtualTime(cluster, service.backupRestore.write(into, decoded, how, requests.options('eventual')));
     },
-    swap: async (name, id) => void (await inVirtualTime(cluster, service.drops.replace(name, id, options()))),
+    swapInNamespace: async (name, id) =>
+      void (await inVirtualTime(cluster, service.drops.replace(name, id, options()))),
     droppedNamespaces: async () => [],
   };
 }

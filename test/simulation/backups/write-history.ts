@@ -1,4 +1,4 @@
-import { decodeStored } from '@meridian/core/replication/stored-record';
+import { decodeRowAsRecord } from '@meridian/core/replication/stored-record';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import type { SimulatedNamespace } from '../cluster/targets.ts';
 
@@ -48,7 +48,7 @@ export class KeyHistory {
 
   /** The write that a stored row shows. */
   writeIn(record: Uint8Array): Write | undefined {
-    const [shown] = decodeStored(record)?.siblings ?? [];
+    const [shown] = decodeRowAsRecord(record)?.siblings ?? [];
     if (!shown?.body) return shown && this.deleteAt(shown.timeMs);
     const text = Buffer.from(shown.body).toString();
     return this.writes.find(({ value }) => value === text);

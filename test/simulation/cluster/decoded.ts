@@ -1,7 +1,7 @@
 // The checks look at the same rows again and again, and decoding them each time would take a fifth of a run.
 
 import { decodeRecord } from '@meridian/core/record/codec/record-codec';
-import { deadFromMs, decodeStored, unseenFromMs } from '@meridian/core/replication/stored-record';
+import { collectableFromMs, decodeRowAsRecord, hiddenFromReadsAtMs } from '@meridian/core/replication/stored-record';
 
 /** Remembers the result for as long as its input lives, which must never change. */
 export function remembered<Input extends object, Result>(compute: (input: Input) => Result): (input: Input) => Result {
@@ -17,6 +17,6 @@ export function remembered<Input extends object, Result>(compute: (input: Input)
 }
 
 export const decodedRecord = remembered((bytes: Uint8Array) => decodeRecord(bytes));
-export const decodedRow = remembered((bytes: Uint8Array) => decodeStored(bytes));
-export const deadFrom = remembered((bytes: Uint8Array) => deadFromMs(bytes) ?? Number.POSITIVE_INFINITY);
-export const unseenFrom = remembered((bytes: Uint8Array) => unseenFromMs(bytes) ?? Number.POSITIVE_INFINITY);
+export const decodedRow = remembered((bytes: Uint8Array) => decodeRowAsRecord(bytes));
+export const deadFrom = remembered((bytes: Uint8Array) => collectableFromMs(bytes) ?? Number.POSITIVE_INFINITY);
+export const unseenFrom = remembered((bytes: Uint8Array) => hiddenFromReadsAtMs(bytes) ?? Number.POSITIVE_INFINITY);

@@ -3,7 +3,7 @@
 import { deepStrictEqual, ok } from 'node:assert';
 import type { NamespaceMode } from '@meridian/core/cluster/placement/namespace';
 import type { KeyReadResult, PutValue } from '@meridian/server/node/service/key-values';
-import { resultOf } from '@meridian/server/node/service/outcome';
+import { unwrapOutcome } from '@meridian/server/node/service/outcome';
 import type { Level, RequestOptions } from '@meridian/server/node/service/request';
 import type { Service } from '@meridian/server/node/service/service';
 import type { WatchSink } from '@meridian/server/node/service/watch';
@@ -102,7 +102,7 @@ async function increment({ service, namespace, prefix, options }: Place): Promis
 
 async function writeBatch({ service, namespace, prefix, options }: Place): Promise<void> {
   const mutations = BATCH.map((key) => ({ key: prefix + key, action: putOf(key) }));
-  for (const outcome of await service.keyValues.writeEach(namespace, mutations, options())) resultOf(outcome);
+  for (const outcome of await service.keyValues.writeEach(namespace, mutations, options())) unwrapOutcome(outcome);
 }
 
 function readBatch(place: Place): Promise<unknown> {

@@ -1,5 +1,5 @@
 import type { NodeName, RecordKey, StoreName } from '@meridian/core/base/ids';
-import { BEHIND_MS_MAX, CachedStore } from '@meridian/server/adapters/cache/cached-store';
+import { CachedStore, COMMIT_LAG_MS_MAX } from '@meridian/server/adapters/cache/cached-store';
 import type { Clock } from '@meridian/server/ports/clock';
 import type { Log } from '@meridian/server/ports/log';
 import type { RecentRecord, Store } from '@meridian/server/ports/store';
@@ -54,7 +54,9 @@ export class Caches {
       const startedAtMs = this.#time.nowMs;
       const read = await cached.getRecent(key, isEnough);
       if (this.#isOutdated(read, startedAtMs, database, key))
-        this.#onBroken(new InvariantBroken(13, `${storeName} shows ${key} as it was over ${BEHIND_MS_MAX} ms before`));
+        this.#onBroken(
+          new InvariantBroken(13, `${storeName} shows ${key} as it was over ${COMMIT_LAG_MS_MAX} ms before`),
+        );
       return read;
     };
     const seen = replaced(cached, { getRecent });
@@ -66,7 +68,7 @@ export class Caches {
   #isOutdated(read: RecentRecord, startedAtMs: number, database: SimulatedServer, key: RecordKey): boolean {
     if (startedAtMs - database.failedOverAtMs < LOSS_NOTICED_MS) return false;
     const row = database.rowAt(key);
-    if (!row || startedAtMs - row.atMs <= BEHIND_MS_MAX) return false;
+    if (!row || startedAtMs - row.atMs <= COMMIT_LAG_MS_MAX) return false;
     return !read.record || Buffer.compare(read.record, row.record) !== 0;
   }
 

@@ -24,13 +24,13 @@ export async function damageDisk(
   const keys = [...new Set([...disk.durableKeys(), ...(older?.durableKeys() ?? [])])].filter(isLost);
   const writes = keys.map((key) => ({ key, record: older?.durableRecord(key) ?? null }));
   const salvage: Salvage = { stage: 'salvaged', files: [CORRUPT_FILE], lost: [lost] };
-  const notes = new Map([[SALVAGE_METADATA, JSON.stringify(salvage)]]);
+  const metadataEntries = new Map([[SALVAGE_METADATA, JSON.stringify(salvage)]]);
   const clock = new ProcessClock(cluster.time, 0);
   const random = new SeededRandom(Math.floor(cluster.time.nowMs));
   const store = new SimulatedStore({ disk, storeName: member.storeName, clock, random });
   await store.renewId();
   await store.forgetPositions();
-  await store.update(keys, () => ({ writes, notes, result: undefined }));
+  await store.update(keys, () => ({ writes, metadataEntries, result: undefined }));
   await store.close();
   member.disk = disk;
 }

@@ -1,4 +1,4 @@
-import { UNFLAGGED_MS } from '@meridian/server/node/runtime/limits';
+import { CHOSEN_VALUE_DELAY_MS_MAX } from '@meridian/server/node/runtime/limits';
 import { Requests } from '../cluster/requests.ts';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { SimulatedNamespace } from '../cluster/targets.ts';
@@ -45,7 +45,7 @@ export class Drops implements Fault {
   /** Restores all namespaces. */
   async finish(): Promise<void> {
     // By then, a drop with an unknown outcome has either taken effect or never will.
-    await this.#cluster.time.sleep(UNFLAGGED_MS + 2_000);
+    await this.#cluster.time.sleep(CHOSEN_VALUE_DELAY_MS_MAX + 2_000);
     for (const { name } of this.#candidates) while (!(await this.#restore(name))) await this.#cluster.time.sleep(100);
   }
 

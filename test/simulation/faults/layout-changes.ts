@@ -2,7 +2,7 @@ import { MeridianError } from '@meridian/core/base/errors';
 import type { NodeName, RegionName, StoreName } from '@meridian/core/base/ids';
 import type { Layout, LayoutRegion } from '@meridian/core/cluster/placement/layout';
 import { CHANGE_PHASES, type LayoutPhase } from '@meridian/core/cluster/placement/layout-phases';
-import { continuedLayout } from '@meridian/core/cluster/placement/plan/continued-layout';
+import { withStoreHistory } from '@meridian/core/cluster/placement/plan/continued-layout';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import { untilChanged } from '../cluster/waits.ts';
 import type { SeededRandom } from '../ports/seeded-random.ts';
@@ -59,7 +59,7 @@ export class LayoutChanges implements Fault {
       this.#isChanging = true;
       const { layout } = this.#cluster;
       const { regions } = this.#nextLayout();
-      await this.#change({ ...layout, regions: continuedLayout(layout.regions, regions) });
+      await this.#change({ ...layout, regions: withStoreHistory(layout.regions, regions) });
       this.#isChanging = false;
     }
   }
@@ -82,7 +82,7 @@ export class LayoutChanges implements Fault {
     let reached: Layout | undefined;
     const isOver = () => reached !== undefined;
     const phase = () => this.#phase();
-    const isDone = () => this.#progress().some((one) => one.phase === phase() && one.waitsFor.length === 0);
+    const isDone = () => this.#progress().some((one) => one.phase === phase() && one.unfinishedStores.length === 0);
     const played = Promise.all([
       steerAtRandom(this.#cluster, this.#random.fork(), this.#tell, phase, isOver),
       this.#quietKeys.run(isOver),
@@ -132,10 +132,10 @@ export class LayoutChanges implements Fault {
     return names.every((name) => {
       const figures = this.#cluster.members.find((member) => member.name === name)?.process?.node.metrics();
       if (!figures) return false;
-      const { phase, epoch, waitsFor } = figures.layout;
+      const { phase, epoch, unfinishedStores } = figures.layout;
       const known = [name, ...figures.peers.map(({ node }) => node)];
       // The first epoch of a change is the next one after the last change. It is never the last.
-      const isOver = phase === 'stable' && epoch > this.#epoch + 1 && waitsFor.length === 0;
+      const isOver = phase === 'stable' && epoch > this.#epoch + 1 && unfinishedStores.length === 0;
       return isOver && known.length === names.length && names.every((one) => known.includes(one));
     });
   }

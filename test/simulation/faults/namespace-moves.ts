@@ -94,8 +94,12 @@ export class NamespaceMoves implements Fault {
   #isComplete(): boolean {
     const { members } = this.#cluster;
     return members.every(({ process }) => {
-      const { phase, epoch, waitsFor } = process?.node.layoutProgress ?? { phase: undefined, epoch: 0, waitsFor: [] };
-      return phase === 'stable' && epoch > this.#epoch + 1 && waitsFor.length === 0;
+      const { phase, epoch, unfinishedStores } = process?.node.layoutProgress ?? {
+        phase: undefined,
+        epoch: 0,
+        unfinishedStores: [],
+      };
+      return phase === 'stable' && epoch > this.#epoch + 1 && unfinishedStores.length === 0;
     });
   }
 

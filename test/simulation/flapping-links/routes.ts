@@ -41,7 +41,7 @@ export class Route {
 
 /** What the choice of a route sees of a `PeerConnection`. */
 class Connection {
-  echoes = 0;
+  echoesReturned = 0;
   isClosed = false;
   receivedAtMs: number;
   readonly isAwaitingData = true;
@@ -54,13 +54,13 @@ class Connection {
     this.receivedAtMs = time.nowMs;
   }
 
-  get pongs(): number {
-    return this.echoes;
+  get pongsReceived(): number {
+    return this.echoesReturned;
   }
 
   askForEcho(): void {
     const onResponse = (): void => {
-      this.echoes += 1;
+      this.echoesReturned += 1;
       this.receivedAtMs = this.#time.nowMs;
     };
     this.#route.roundTrips(1, onResponse, () => this.close());
@@ -100,7 +100,7 @@ export class DialingNode {
     this.#time.at(PING_MS, () => this.#ping());
     if (this.link?.main.isClosed) this.link = undefined;
     if (this.link) this.link.main.askForEcho();
-    else if (!this.#dialer.isMoving) void this.#connectMain(undefined, () => !this.link);
+    else if (!this.#dialer.isSwitchingRoute) void this.#connectMain(undefined, () => !this.link);
   }
 
   #connect(via: NodeName | undefined): Promise<Connection | undefined> {

@@ -114,7 +114,7 @@ export class FrontEnd {
       get publicService() {
         return withoutProcess();
       },
-      refuse: withoutProcess,
+      rejectCredentials: withoutProcess,
       stop: () => undefined,
     };
   }

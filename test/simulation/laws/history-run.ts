@@ -2,7 +2,7 @@ import type { Context } from '@meridian/core/record/causality/context';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import type { Edit } from '@meridian/core/record/edits/edit';
 import type { Sibling } from '@meridian/core/record/entries/record';
-import { mediaOf } from '@meridian/core/record/values/object-types';
+import { contentTypeFor } from '@meridian/core/record/values/object-types';
 import { CONTEXT_TALLIES_MAX } from '@meridian/core/record/view/contexts';
 import { holdsValue } from '@meridian/core/record/view/key-parts';
 import type { WholeValue } from '@meridian/core/record/view/whole-values';
@@ -208,7 +208,7 @@ export class HistoryRun {
 
   #overwrite(json: unknown, endMs: number, context?: Context, asksRejection = false): Act {
     const [body, contentType] =
-      json === null ? [null, ''] : [this.#bytesOf(json), mediaOf(this.#history.workload.type ?? 'json')];
+      json === null ? [null, ''] : [this.#bytesOf(json), contentTypeFor(this.#history.workload.type ?? 'json')];
     const value = { body, contentType, expiresAtMs: endMs === NEVER ? null : endMs, session: EMPTY_VECTOR };
     return (writer) => writer.overwrite(context, value, asksRejection);
   }

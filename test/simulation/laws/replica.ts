@@ -1,19 +1,19 @@
 import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import type { Context } from '@meridian/core/record/causality/context';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
-import { decodeRecord, encodeRecord, recordDeadFromMs } from '@meridian/core/record/codec/record-codec';
+import { decodeRecord, encodeRecord, readRecordDeadAtMs } from '@meridian/core/record/codec/record-codec';
 import { checkChanges } from '@meridian/core/record/entries/check-changes';
 import type { Sibling, VersionedRecord } from '@meridian/core/record/entries/record';
 import { mergeRecords } from '@meridian/core/record/merge/merge';
 import { NO_COMPRESSION } from '@meridian/core/record/values/compressed-value.testing';
-import { namesIn } from '@meridian/core/record/values/paths';
-import { contextAfter, contextOfAll, contextOfValue } from '@meridian/core/record/view/contexts';
+import { parseFieldPath } from '@meridian/core/record/values/paths';
+import { contextAfterWrite, contextOfValue, contextOfWholeRecord } from '@meridian/core/record/view/contexts';
 import { hiddenValues } from '@meridian/core/record/view/hidden-values';
-import { overruledIn } from '@meridian/core/record/view/overruled';
-import { ShownKey } from '@meridian/core/record/view/shown-key';
+import { findOverruledRemovals } from '@meridian/core/record/view/overruled';
+import { KeyView } from '@meridian/core/record/view/shown-key';
 import { shownValues, type WholeValue } from '@meridian/core/record/view/whole-values';
 import { RecordWriter } from '@meridian/core/record/write/record-writer';
-import { recordBefore } from '@meridian/core/replication/gc';
+import { baseRecordForNewKey } from '@meridian/core/replication/gc';
 
 /** One store's copy of a key. It is the only part of this check that touches records and contexts. */
 export class Replica {
@@ -43,30 +43,30 @@ export class Replica {
   }
 
   overruled(winner: WholeValue | undefined) {
-    const removals = winner ? overruledIn(this.record!, winner, this.#showing) : [];
-    return removals.map(({ dot, path }) => ({ at: Number(/\d+/.exec(dot.store)), path: namesIn(path) }));
+    const removals = winner ? findOverruledRemovals(this.record!, winner, this.#showing) : [];
+    return removals.map(({ dot, path }) => ({ at: Number(/\d+/.exec(dot.store)), path: parseFieldPath(path) }));
   }
 
   ledger(): readonly Sibling[] {
     const record = this.#isLww ? this.record : undefined;
     if (!record) return [];
-    return [...hiddenValues(new ShownKey(record, this.#showing)), ...record.ledger.map(({ sibling }) => sibling)];
+    return [...hiddenValues(new KeyView(record, this.#showing)), ...record.ledger.map(({ sibling }) => sibling)];
   }
 
   /** The context of the value with this rank, or of the whole key. */
   context(rank: number | undefined): Context {
     return rank === undefined
-      ? contextOfAll(this.record)
+      ? contextOfWholeRecord(this.record)
       : contextOfValue(this.record!, this.values()[rank]!, NO_COMPRESSION.decompress);
   }
 
   /** The context in the response to this store's last write. */
   contextAfter(sent: Context): Context {
-    return contextAfter(this.record!, sent, { store: this.#store, sequence: this.#sequence as Sequence });
+    return contextAfterWrite(this.record!, sent, { store: this.#store, sequence: this.#sequence as Sequence });
   }
 
   write<Result>(act: (writer: RecordWriter) => Result): { readonly answer: Result; readonly isStored: boolean } {
-    const writer = new RecordWriter(this.record ?? recordBefore(this.#removed), {
+    const writer = new RecordWriter(this.record ?? baseRecordForNewKey(this.#removed), {
       firstDot: { store: this.#store, sequence: (this.#sequence + 1) as Sequence },
       wallMs: this.nowMs(),
       session: EMPTY_VECTOR,
@@ -74,12 +74,12 @@ export class Replica {
       compression: NO_COMPRESSION,
     });
     const response = act(writer);
-    const { record, steps } = writer;
-    if (steps > 0) this.bytes = encodeRecord(record!);
+    const { record, dotsUsed } = writer;
+    if (dotsUsed > 0) this.bytes = encodeRecord(record!);
     // An import must accept all that a store writes.
-    if (steps > 0 && record?.changes) checkChanges(this.record!.changes!, record.vector);
-    this.#sequence += steps;
-    return { answer: response, isStored: steps > 0 };
+    if (dotsUsed > 0 && record?.changes) checkChanges(this.record!.changes!, record.vector);
+    this.#sequence += dotsUsed;
+    return { answer: response, isStored: dotsUsed > 0 };
   }
 
   /** What this store would hold after it has merged these records. */
@@ -87,7 +87,7 @@ export class Replica {
     return others.reduce((held, { bytes, record }) => {
       if (!record) return held;
       const merged = mergeRecords(held && decodeRecord(held), record, this.#removed);
-      return !merged.changed ? held : merged.isIncoming ? bytes : encodeRecord(merged.record);
+      return !merged.changed ? held : merged.equalsIncoming ? bytes : encodeRecord(merged.record);
     }, this.bytes);
   }
 
@@ -98,7 +98,7 @@ export class Replica {
 }
 
 export function isDead(bytes: Uint8Array | undefined, nowMs: number): boolean {
-  return !bytes || (recordDeadFromMs(bytes) ?? Number.POSITIVE_INFINITY) <= nowMs;
+  return !bytes || (readRecordDeadAtMs(bytes) ?? Number.POSITIVE_INFINITY) <= nowMs;
 }
 
 /** Clocks that differ end a value in the ledger at different moments. Until the next comparison, one replica may then still list it. */

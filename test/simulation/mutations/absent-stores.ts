@@ -31,8 +31,8 @@ export const ABSENT_STORE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: `${NODE}/kv/listing/listed-stores.ts`,
-        find: 'if (sources.length === 0) throw noSourceReached(list);',
-        replacement: 'if (sources.length === 0 && lists.length === 1) throw noSourceReached(list);',
+        find: 'if (sources.length === 0) throw noPartitionReplicaReached(list);',
+        replacement: 'if (sources.length === 0 && lists.length === 1) throw noPartitionReplicaReached(list);',
       },
     ],
     foundBy: scenario('absent-stores', 'listingsOfTagsWithStoreDownInEachRegion'),
@@ -63,7 +63,7 @@ export const ABSENT_STORE_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'feed-shares-narrow-watermark': {
     rule: 'a watermark that has left out some stores is not passed on to watchers of other keys',
-    edits: [{ file: `${NODE}/watch/feed.ts`, find: 'view.unrelated ?', replacement: 'false ?' }],
+    edits: [{ file: `${NODE}/watch/feed.ts`, find: 'view.unrelated\n      ?', replacement: 'false ?' }],
     foundBy: scenario('watch-absent-stores', 'watcherJoinsFeedOfOtherKeys'),
   },
   'lost-replica-goes-unnoticed': {
@@ -82,8 +82,8 @@ export const ABSENT_STORE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: `${NODE}/watch/views.ts`,
-        find: 'assigned.every((id) => id !== undefined) ? this.#viewOf(namespace, ids, assigned) : undefined',
-        replacement: 'this.#viewOf(namespace, ids, assigned.filter(Boolean))',
+        find: 'sourceByPartition.every((id) => id !== undefined)\n      ? this.#viewOf(namespace, ids, sourceByPartition)\n      : undefined',
+        replacement: 'this.#viewOf(namespace, ids, sourceByPartition.filter(Boolean))',
       },
     ],
     foundBy: scenario('watch-absent-stores', 'watchesOfTagsWithStoreDownInEachRegion'),

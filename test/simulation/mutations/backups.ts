@@ -18,7 +18,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/backup/find-copy.ts',
-        find: ' && !hasRemovedSince(last, context)',
+        find: ' && !hasRemovedUncopiedTombstones(last, context)',
         replacement: '',
       },
     ],
@@ -45,8 +45,8 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
       {
         file: 'packages/server/src/node/backup/copy-store.ts',
-        find: 'if (hasRemovedSince(',
-        replacement: 'if (after < 0 && hasRemovedSince(',
+        find: 'if (hasRemovedUncopiedTombstones(',
+        replacement: 'if (after < 0 && hasRemovedUncopiedTombstones(',
       },
     ],
     foundBy: seeds('backups'),
@@ -56,7 +56,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/backup/copy-store.ts',
-        find: 'target.has(segmentName(last))',
+        find: 'target.has(segmentName(lastSegment))',
         replacement: 'target !== undefined',
       },
       {
@@ -116,8 +116,8 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/backup/find-copy.ts',
-        find: '!hasRemovedSince(last, context)',
-        replacement: '!hasRemovedSince({ ...last, beganAt: NO_SEQUENCE }, context)',
+        find: '!hasRemovedUncopiedTombstones(last, context)',
+        replacement: '!hasRemovedUncopiedTombstones({ ...last, beganAt: NO_SEQUENCE }, context)',
       },
     ],
     foundBy: seeds('operators', 80),
@@ -138,8 +138,8 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/restore/merge/outdated-rows.ts',
-        find: 'latest.keys.includes(shortHashOf(xxh3Hashes, key))',
-        replacement: 'latest.keys.includes(-shortHashOf(xxh3Hashes, key))',
+        find: 'latest.keys.includes(shortKeyHash(xxh3Hashes, key))',
+        replacement: 'latest.keys.includes(-shortKeyHash(xxh3Hashes, key))',
       },
     ],
     foundBy: scenario('lacking-keys', 'removedKeyStaysInDoubt'),
@@ -182,8 +182,8 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/restore/losses/lost-disks.ts',
-        find: "markLeftOut(id, 'written-since-loss');\n      continue;",
-        replacement: "markLeftOut(id, 'written-since-loss');",
+        find: "markWritesOmitted(id, 'written-since-loss');\n      continue;",
+        replacement: "markWritesOmitted(id, 'written-since-loss');",
       },
     ],
     foundBy: scenario('recoveries', 'latestMomentRestoresBesideLostWrites'),
@@ -248,8 +248,8 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/restore/read/merge-copies.ts',
-        find: 'copy.isComplete ? copiesBetween(',
-        replacement: '!copy.isComplete ? copiesBetween(',
+        find: 'copy.isComplete ? findCopiesSinceLoss(',
+        replacement: '!copy.isComplete ? findCopiesSinceLoss(',
       },
     ],
     foundBy: scenario('recoveries', 'restoreForgetsHarmlessLoss'),
@@ -270,8 +270,8 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/restore/plan/occupied-namespaces.ts',
-        find: 'values.length > 0 && !areSame(',
-        replacement: 'values.length < 0 && !areSame(',
+        find: 'values.length > 0 && !haveSameValues(',
+        replacement: 'values.length < 0 && !haveSameValues(',
       },
     ],
     foundBy: seeds('operators', 120),
@@ -303,8 +303,8 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/backup/backups.ts',
-        find: 'before.isAskedAgain = true',
-        replacement: 'before.isAskedAgain = false',
+        find: 'before.isRequestedAgain = true',
+        replacement: 'before.isRequestedAgain = false',
       },
     ],
     foundBy: seeds('backups'),
@@ -385,7 +385,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/backup/maintain-backup.ts',
-        find: 'clusterClock.isAgreed ?',
+        find: 'clusterClock.knowsMajorityOfClocks ?',
         replacement: 'clusterClock ?',
       },
     ],
@@ -440,7 +440,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/restore/plan/alternatives.ts',
-        find: 'await context.cluster?.checkWriters?.();',
+        find: 'await context.cluster?.checkForSecondWriters?.();',
         replacement: '',
       },
     ],
@@ -462,8 +462,8 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/restore/points/chosen-writers.ts',
-        find: 'segments, after.atMs)',
-        replacement: 'segments, -after.atMs)',
+        find: 'segments, continuesFrom.atMs)',
+        replacement: 'segments, -continuesFrom.atMs)',
       },
     ],
     foundBy: scenario('cloned-machines', 'cloneOutlivesItsOriginal'),

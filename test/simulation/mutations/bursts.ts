@@ -9,12 +9,14 @@ const RESPONSE = 'packages/server/src/node/kv/batching/uncommitted-result.ts';
 export const BURST_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'burst-not-batched': {
     rule: 'updates that wait for a key share the next commit',
-    edits: [{ file: QUEUES, find: 'isAlone = !mayShare(options)', replacement: 'isAlone = true' }],
+    edits: [{ file: QUEUES, find: 'needsOwnCommit = !mayShare(options)', replacement: 'needsOwnCommit = true' }],
     foundBy: scenario('bursts', 'aRateLimiterInOneRegion'),
   },
   'queue-needs-same-keys': {
     rule: 'updates that lock a common key share a commit',
-    edits: [{ file: QUEUES, find: 'locked.map((key) => prefix + key)', replacement: '[prefix + locked.toSorted()]' }],
+    edits: [
+      { file: QUEUES, find: 'lockedKeys.map((key) => prefix + key)', replacement: '[prefix + lockedKeys.toSorted()]' },
+    ],
     foundBy: scenario('bursts', 'usersAndAGlobalKeyInOneRegion'),
   },
   'queue-follows-chain': {
@@ -35,7 +37,7 @@ export const BURST_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'batch-skips-lock': {
     rule: 'an update joins a batch only if the batch holds all its locks',
-    edits: [{ file: QUEUES, find: '!update.locked.every((key) => locked.has(key))', replacement: 'false' }],
+    edits: [{ file: QUEUES, find: '!update.lockedKeys.every((key) => locked.has(key))', replacement: 'false' }],
     foundBy: scenario('bursts', 'aLateUpdateTakesItsOwnLocks'),
   },
   'batch-shares-unavailable-key': {
@@ -45,7 +47,7 @@ export const BURST_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'batch-first-tries-without-turn': {
     rule: 'a batch on a hot key asks for a reservation at once',
-    edits: [{ file: QUEUES, find: 'batch?.read.some(isHot) === true', replacement: 'false' }],
+    edits: [{ file: QUEUES, find: 'batch?.readKeys.some(isHot) === true', replacement: 'false' }],
     foundBy: scenario('bursts', 'aSlidingWindowOnBusyNodes'),
   },
   'loser-retries-alone': {
@@ -60,7 +62,7 @@ export const BURST_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'batch-mixes-up-keys': {
     rule: 'each update of a batch gets its values in the order of its own keys',
-    edits: [{ file: BATCH, find: 'readResults = read.map(', replacement: 'readResults = this.read.map(' }],
+    edits: [{ file: BATCH, find: 'readResults = readKeys.map(', replacement: 'readResults = this.readKeys.map(' }],
     foundBy: scenario('bursts', 'aSlidingWindowInOneRegion'),
   },
   'batch-forgets-earlier-writes': {
@@ -76,7 +78,7 @@ export const BURST_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'queue-mixes-locks': {
     rule: 'updates share a queue only if they leave the same keys unlocked',
-    edits: [{ file: QUEUES, find: '[read.length === 1, exempt]', replacement: '[read.length === 1]' }],
+    edits: [{ file: QUEUES, find: '[readKeys.length === 1, exempt]', replacement: '[readKeys.length === 1]' }],
     foundBy: scenario('bursts', 'aReadOnlyKeyIsNotWaitedForBehindOthers'),
   },
   'batch-runs-on-read-value': {
@@ -108,7 +110,7 @@ export const BURST_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'batch-shares-rejection': {
     rule: 'after a rejected commit, each update of the batch runs alone',
-    edits: [{ file: BATCH, find: 'if (isRejection(error) || ', replacement: 'if (' }],
+    edits: [{ file: BATCH, find: 'if (isContentRejection(error) || ', replacement: 'if (' }],
     foundBy: scenario('bursts', 'aRejectedCommitFailsOnlyItsCause'),
   },
   'batch-checks-quota-once': {
@@ -169,7 +171,7 @@ export const BURST_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'batch-drops-options': {
     rule: 'an update with conditions or a session has a commit of its own',
-    edits: [{ file: QUEUES, find: 'isAlone = !mayShare(options)', replacement: 'isAlone = false' }],
+    edits: [{ file: QUEUES, find: 'needsOwnCommit = !mayShare(options)', replacement: 'needsOwnCommit = false' }],
     foundBy: scenario('bursts', 'anIdempotencyKeyBelongsToOneUpdate'),
   },
 };

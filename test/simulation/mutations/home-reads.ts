@@ -7,12 +7,14 @@ const LEASES = 'packages/server/src/node/strong/registers/leases';
 export const HOME_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'writer-ignores-home': {
     rule: 'a write waits for the home of its base',
-    edits: [{ file: `${PAXOS}/lease-scope.ts`, find: '|| covers(scope, baseHome)', replacement: "|| scope === 'all'" }],
+    edits: [
+      { file: `${PAXOS}/lease-scope.ts`, find: '|| scopeCovers(scope, baseHome)', replacement: "|| scope === 'all'" },
+    ],
     foundBy: seeds('registers+home-reads+missed-registers'),
   },
   'reader-ignores-home': {
     rule: 'a reader serves local reads only for the values of its region',
-    edits: [{ file: `${LEASES}/confirmed-keys.ts`, find: '=> covers(scope, home)', replacement: '=> true' }],
+    edits: [{ file: `${LEASES}/confirmed-keys.ts`, find: '=> scopeCovers(scope, home)', replacement: '=> true' }],
     foundBy: seeds('home-leases'),
   },
   'transaction-ignores-home': {
@@ -28,7 +30,7 @@ export const HOME_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'base-not-known': {
     rule: 'a write waits for all readers unless its base is known to be chosen',
-    edits: [{ file: `${PAXOS}/proposal-rounds.ts`, find: 'tellsHomes && isSettled', replacement: 'tellsHomes' }],
+    edits: [{ file: `${PAXOS}/proposal-rounds.ts`, find: 'sendsBaseHome && isSettled', replacement: 'sendsBaseHome' }],
     foundBy: scenario('home-reads', 'writeOnAbandonedWrite'),
   },
   'base-held-by-majority': {
@@ -53,8 +55,8 @@ export const HOME_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: `${LEASES}/confirmed-keys.ts`,
-        find: 'homeOf(value)',
-        replacement: 'homeOf(value && ({ body: value.body, writer: value.writer } as RegisterValue))',
+        find: 'homeStoreOf(value)',
+        replacement: 'homeStoreOf(value && ({ body: value.body, writer: value.writer } as RegisterValue))',
       },
     ],
     foundBy: scenario('home-reads', 'intentOfAnotherRegion'),

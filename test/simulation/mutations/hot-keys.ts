@@ -14,7 +14,7 @@ export const HOT_KEY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: `${STRONG}/contention/hot-keys.ts`,
-        find: ' || peers.ofStore(store)?.region === self.region',
+        find: ' || peers.bestNodeOfStore(store)?.region === self.region',
         replacement: '',
       },
     ],
@@ -47,7 +47,9 @@ export const HOT_KEY_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'turns-stay-behind': {
     rule: 'a node ends its reservations on a key that has moved to another region',
-    edits: [{ file: `${STRONG}/contention/hot-keys.ts`, find: 'this.#reservations.vacate(key);', replacement: ';' }],
+    edits: [
+      { file: `${STRONG}/contention/hot-keys.ts`, find: 'this.#reservations.releaseKey(key);', replacement: ';' },
+    ],
     foundBy: scenario('busy-keys-by-region', 'regionJoinsAndLeavesUpdates'),
   },
   'move-home-unheeded': {
@@ -67,7 +69,7 @@ export const HOT_KEY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: `${STRONG}/contention/hot-keys.ts`,
-        find: 'this.#notices.announceUsed(key, heat.users.sharedMs(nowMs));',
+        find: 'this.#notices.announceUsed(key, heat.users.remainingSharedMs(nowMs));',
         replacement: ';',
       },
     ],
@@ -108,7 +110,9 @@ export const HOT_KEY_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'line-of-lock-moves': {
     rule: 'a lock with waiters counts as shared',
-    edits: [{ file: `${STRONG}/contention/hot-keys.ts`, find: 'this.onUsed([key], USED_MS);', replacement: '' }],
+    edits: [
+      { file: `${STRONG}/contention/hot-keys.ts`, find: 'this.onUsed([key], REGION_USE_TTL_MS);', replacement: '' },
+    ],
     foundBy: scenario('busy-keys-by-region', 'lineOfALockKeepsItsOrderWhenRegionsJoin'),
   },
   'neighbours-compared-by-jitter': {
@@ -127,7 +131,7 @@ export const HOT_KEY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: `${STRONG}/contention/hot-keys.ts`,
-        find: 'if (!upgrade.isOn(USED_KEYS_SINCE)) return;',
+        find: 'if (!upgrade.isEnabled(USED_KEYS_SINCE)) return;',
         replacement: '',
       },
     ],
@@ -149,7 +153,7 @@ export const HOT_KEY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: `${STRONG}/transactions/intent-resolver.ts`,
-        find: ' || this.#hotKeys.belongsElsewhere(key)',
+        find: ' || this.#hotKeys.isUsedOnlyInOtherRegion(key)',
         replacement: '',
       },
       {
@@ -165,7 +169,7 @@ export const HOT_KEY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: `${STRONG}/contention/hot-keys.ts`,
-        find: 'if (heat.sentUse?.isShared && !isShared) this.mark(key);',
+        find: 'if (heat.lastUseNotice?.isShared && !isShared) this.markHot(key);',
         replacement: '',
       },
     ],

@@ -7,7 +7,7 @@ export const LAW_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/record/view/key-parts.ts',
-        find: '? beforeMs : fromMs',
+        find: '? beforeMs\n      : fromMs',
         replacement: '? fromMs : fromMs',
       },
     ],
@@ -18,7 +18,7 @@ export const LAW_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/record/view/key-parts.ts',
-        find: '? beforeMs : fromMs',
+        find: '? beforeMs\n      : fromMs',
         replacement: '? beforeMs : beforeMs',
       },
     ],
@@ -34,8 +34,8 @@ export const LAW_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/record/objects/shown-object.ts',
-        find: 'firstUnseen(change, seen)?.was',
-        replacement: 'change.was',
+        find: 'firstUnseen(change, seen)?.previousDigest',
+        replacement: 'change.previousDigest',
       },
     ],
     foundBy: seeds('laws', 60),
@@ -89,8 +89,8 @@ export const LAW_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/record/write/record-writer.ts',
-        find: 'const isUnknown = ',
-        replacement: 'const isUnknown = value.body && ',
+        find: 'const isUnknown =',
+        replacement: 'const isUnknown =value.body && ',
       },
     ],
     foundBy: seeds('laws', 60),

@@ -45,7 +45,7 @@ export const LAYOUT_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/layout/layout.ts',
-        find: '(await arrivals.copy(running))',
+        find: '(await gainedKeys.copy(running))',
         replacement: 'true',
       },
     ],
@@ -67,7 +67,7 @@ export const LAYOUT_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/layout/rebalance/layout-changes.ts',
-        find: 'isFirst && this.waitsFor().length === 0',
+        find: 'isFirst && this.unfinishedStores().length === 0',
         replacement: 'isFirst',
       },
     ],
@@ -78,7 +78,7 @@ export const LAYOUT_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/layout/layout.ts',
-        find: 'await rewriteMoved(context, proposer);',
+        find: 'await rewriteMovedRegisters(context, proposer);',
         replacement: '',
       },
     ],
@@ -123,7 +123,7 @@ export const LAYOUT_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/layout/offline-change.ts',
-        find: 'fingerprintOf(agreed.layout.regions, hashes)',
+        find: 'fingerprintOfRegions(agreed.layout.regions, hashes)',
         replacement: 'loss.placedBy',
       },
     ],

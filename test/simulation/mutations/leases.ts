@@ -100,8 +100,8 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/strong/registers/leases/leased-reads.ts',
-        find: 'confirmed.cover(key, leases, result.value))\n      void this.#confirm(key, result.found, leases, requestId);',
-        replacement: 'true) void this.#confirm(key, result.found, confirmed.leasesFor(key), requestId);',
+        find: 'confirmed.doLeasesCoverValue(key, leases, result.value))\n      void this.#confirm(key, result.readEvidence, leases, requestId);',
+        replacement: 'true) void this.#confirm(key, result.readEvidence, confirmed.leasesFor(key), requestId);',
       },
     ],
     foundBy: seeds('lease-scenarios', 120),
@@ -122,8 +122,8 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/strong/registers/leases/held-leases.ts',
-        find: 'askedAtMs + LEASE_HELD_MS',
-        replacement: 'clock.monotonicMs() + LEASE_HELD_MS',
+        find: 'askedAtMs + LEASE_HOLDER_MS',
+        replacement: 'clock.monotonicMs() + LEASE_HOLDER_MS',
       },
     ],
     foundBy: seeds('lease-scenarios', 120),
@@ -133,8 +133,8 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/runtime/limits.ts',
-        find: 'LEASE_KEPT_MS = 2_500',
-        replacement: 'LEASE_KEPT_MS = 2_000',
+        find: 'LEASE_GRANTOR_MS = 2_500',
+        replacement: 'LEASE_GRANTOR_MS = 2_000',
       },
     ],
     foundBy: seeds('lease-scenarios', 120),
@@ -231,8 +231,8 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/replication/sender.ts',
-        find: 'this.#collaborators.learn(follower.storeId).then(',
-        replacement: 'Promise.race([this.#collaborators.learn(follower.storeId), undefined]).then(',
+        find: 'this.#collaborators.saveStoreId(follower.storeId).then(',
+        replacement: 'Promise.race([this.#collaborators.saveStoreId(follower.storeId), undefined]).then(',
       },
     ],
     foundBy: seeds('lease-scenarios', 120),
@@ -275,7 +275,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/strong/registers/leases/lease-lists.ts',
-        find: '!areEqual(kept.answer.numbers, numbers)',
+        find: '!areNestedListsEqual(kept.answer.numbers, numbers)',
         replacement: 'numbers.some((number, at) => number && number !== kept.answer?.numbers[at])',
       },
     ],
@@ -286,7 +286,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/strong/registers/leases/lease-requests.ts',
-        find: '!sent || !areEqual(sent.list, list)',
+        find: '!sent || !areNestedListsEqual(sent.list, list)',
         replacement: '!sent',
       },
     ],
@@ -330,12 +330,12 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/strong/registers/leases/leases.ts',
-        find: 'if (write) heldLeases.drop();',
+        find: 'if (write) heldLeases.dropAll();',
         replacement: '',
       },
       {
         file: 'packages/server/src/node/strong/registers/leases/held-leases.ts',
-        find: 'if (view !== this.#term?.view) this.drop();',
+        find: 'if (view !== this.#term?.view) this.dropAll();',
         replacement: '',
       },
     ],

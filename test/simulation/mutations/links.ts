@@ -127,7 +127,7 @@ export const LINK_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/strong/registers/known-values.ts',
-        find: 'value: decodeEncodedValue(base)',
+        find: 'value: decodeValueLazily(base)',
         replacement: 'value: null',
       },
     ],

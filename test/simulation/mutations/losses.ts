@@ -6,7 +6,11 @@ export const LOSS_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'serves-by-own-file': {
     rule: 'a node serves only by a placement that its cluster has agreed on',
     edits: [
-      { file: `${NODE}/store/health/live-facts.ts`, find: 'this.#from.bootstrap.isFileDisputed', replacement: 'false' },
+      {
+        file: `${NODE}/store/health/live-facts.ts`,
+        find: 'this.#from.bootstrap.isClusterFileDisputed',
+        replacement: 'false',
+      },
     ],
     foundBy: scenario('cluster-files', 'oneNodeHasAnotherFile'),
   },
@@ -66,7 +70,9 @@ export const LOSS_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'returning-store-awaited': {
     rule: 'a bootstrap does not wait until a majority has taken a retired store back',
-    edits: [{ file: `${NODE}/gc/removed-elsewhere.ts`, find: 'peers.returning(name)', replacement: 'undefined' }],
+    edits: [
+      { file: `${NODE}/gc/removed-elsewhere.ts`, find: 'peers.findRejoiningNode(name)', replacement: 'undefined' },
+    ],
     foundBy: scenario('retirement', 'retiredStoreHasLastCopyOfChosenValue'),
   },
   'restart-doubles-bootstrap': {

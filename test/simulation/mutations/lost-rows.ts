@@ -13,7 +13,7 @@ export const LOST_ROW_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: `${NODE}/repair/missing-rows.ts`,
-        find: 'keys.length === 0 || incompleteStores.hasOwn',
+        find: 'keys.length === 0 || incompleteStores.includesThisStore',
         replacement: 'true',
       },
     ],
@@ -21,7 +21,9 @@ export const LOST_ROW_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'incomplete-not-told': {
     rule: 'every node hears of an incomplete store',
-    edits: [{ file: `${NODE}/heartbeat/heartbeat.ts`, find: 'learnIncomplete(this.#context, ping);', replacement: '' }],
+    edits: [
+      { file: `${NODE}/heartbeat/heartbeat.ts`, find: 'learnIncompleteStores(this.#context, ping);', replacement: '' },
+    ],
     foundBy: scenario('lost-rows', 'storeLosesAllRows'),
   },
   'refill-without-peer': {
@@ -83,7 +85,9 @@ export const LOST_ROW_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'refill-drops-own-rows': {
     rule: 'a refill keeps the rows that the store had',
-    edits: [{ file: `${NODE}/repair/missing-rows.ts`, find: 'row.sequence > currentUpTo', replacement: 'true' }],
+    edits: [
+      { file: `${NODE}/repair/missing-rows.ts`, find: 'row.sequence > refillStartSequence', replacement: 'true' },
+    ],
     foundBy: scenario('lost-rows', 'wrongStoreIsRefilled'),
   },
   'refill-drops-own-registers': {
@@ -93,7 +97,9 @@ export const LOST_ROW_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'refill-keeps-late-value': {
     rule: 'a refill removes a deleted value that a late message has brought',
-    edits: [{ file: `${NODE}/repair/missing-rows.ts`, find: 'row.sequence > currentUpTo', replacement: 'false' }],
+    edits: [
+      { file: `${NODE}/repair/missing-rows.ts`, find: 'row.sequence > refillStartSequence', replacement: 'false' },
+    ],
     foundBy: scenario('lost-rows', 'refillMeetsSecondLossAndLateMessage'),
   },
   'lost-key-written-blindly': {
@@ -128,7 +134,7 @@ export const LOST_ROW_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: `${NODE}/repair/missing-rows.ts`,
-        find: 'descends(appliedSequences.allClaims(), ofBoth)',
+        find: 'descends(appliedSequences.claimsIncludingOwn(), ofBoth)',
         replacement: 'true',
       },
     ],
@@ -149,7 +155,7 @@ export const LOST_ROW_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: `${NODE}/store/identity/identity.ts`,
-        find: 'hold(cause.currentUpTo !== undefined)',
+        find: 'close(cause.currentUpTo !== undefined)',
         replacement: 'hold()',
       },
     ],
@@ -160,7 +166,7 @@ export const LOST_ROW_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: `${NODE}/repair/lost-majority.ts`,
-        find: 'lacksFormerData(context) || bootstrap',
+        find: 'isBootstrappingWithoutData(context) || bootstrap',
         replacement: 'bootstrap',
       },
     ],
@@ -174,7 +180,11 @@ export const LOST_ROW_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'refill-without-source-succeeds': {
     rule: 'a refill reports the keys that have no other replica left',
     edits: [
-      { file: `${NODE}/repair/lost-majority.ts`, find: ' || bootstrap.currentUpTo !== undefined', replacement: '' },
+      {
+        file: `${NODE}/repair/lost-majority.ts`,
+        find: ' || bootstrap.refillStartSequence !== undefined',
+        replacement: '',
+      },
     ],
     foundBy: scenario('last-good-copy', 'storeIsRefilledWithoutRetiredOne'),
   },
@@ -191,7 +201,7 @@ export const LOST_ROW_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'record-of-older-disk-kept': {
     rule: 'a new disk keeps no deleted record that it has copied from an older one',
-    edits: [{ file: `${NODE}/gc/gc.ts`, find: 'hasReadRenewedStore(context.store)', replacement: 'false' }],
+    edits: [{ file: `${NODE}/gc/gc.ts`, find: 'mayHaveReadRolledBackPeer(context.store)', replacement: 'false' }],
     foundBy: scenario('lost-rows', 'newDiskCopiesFromOlderOne'),
   },
 };

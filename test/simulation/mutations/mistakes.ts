@@ -48,7 +48,9 @@ export const MISTAKE_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'silence-founds-cluster': {
     rule: 'an empty node that hears nobody serves nothing',
-    edits: [{ file: `${NODE}/store/bootstrap/empty-start.ts`, find: 'quorumOf(1 + others.length)', replacement: '1' }],
+    edits: [
+      { file: `${NODE}/store/bootstrap/empty-start.ts`, find: 'majoritySize(1 + others.length)', replacement: '1' },
+    ],
     foundBy: scenario('empty-node', 'emptyNodeWaitsForItsCluster'),
   },
   'early-writes-purged': {

@@ -70,7 +70,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/record/write/draft.ts',
-        find: "change.kind === 'count' && store !== this.writing.dot.store",
+        find: "change.kind === 'count' && store !== this.writeStamp.dot.store",
         replacement: 'false',
       },
     ],
@@ -219,7 +219,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/store/writes/next-record.ts',
-        find: ' || hasWrittenSince(held, context, store)',
+        find: ' || hasWrittenSince(storedRecord, context, store)',
         replacement: '',
       },
     ],

@@ -57,7 +57,7 @@ export const OFFER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/consensus/paxos/proposal-rounds.ts',
-        find: 'if (!isDeclined(accepts, offer)) return retrying(operation, replies);',
+        find: 'if (!isOfferRejectedByAll(accepts, offer)) return retryTransition(operation, replies);',
         replacement: '',
       },
     ],
@@ -68,7 +68,7 @@ export const OFFER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/consensus/paxos/proposal-rounds.ts',
-        find: 'if (!isDeclined(accepts, offer)) return',
+        find: 'if (!isOfferRejectedByAll(accepts, offer)) return',
         replacement: 'if (true) return',
       },
     ],

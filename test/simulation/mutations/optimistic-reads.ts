@@ -14,13 +14,17 @@ export const GUESS_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'guess-trusted-after-throw': {
     rule: 'an update whose function throws checks its optimistic read',
     edits: [
-      { file: UPDATE, find: 'if (isSent && !isRejection(error))', replacement: 'if (!isSent || !isRejection(error))' },
+      {
+        file: UPDATE,
+        find: 'if (isSent && !isContentRejection(error))',
+        replacement: 'if (!isSent || !isContentRejection(error))',
+      },
     ],
     foundBy: scenario('guesses', 'anUpdateThatThrows'),
   },
   'guess-trusted-after-refusal': {
     rule: 'an update whose commit is rejected checks its optimistic read',
-    edits: [{ file: UPDATE, find: 'if (isSent && !isRejection(error))', replacement: 'if (isSent)' }],
+    edits: [{ file: UPDATE, find: 'if (isSent && !isContentRejection(error))', replacement: 'if (isSent)' }],
     foundBy: scenario('guesses', 'anUpdateBeyondTheQuota'),
   },
   'guess-compared-without-version': {
@@ -30,7 +34,7 @@ export const GUESS_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'guess-not-told': {
     rule: 'the result of a transaction says that it is an optimistic read',
-    edits: [{ file: TRANSACTIONS, find: 'isGuess: true', replacement: 'isGuess: false' }],
+    edits: [{ file: TRANSACTIONS, find: 'isOptimistic: true', replacement: 'isGuess: false' }],
     foundBy: seeds('transactions+calm+plain'),
   },
   'guess-of-several-keys': {
@@ -58,8 +62,8 @@ export const GUESS_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/redis/execution/atomic-batch.ts',
-        find: 'throw new MissingKey(copies.missing);',
-        replacement: 'read.push(...copies.missing);\n  throw new MissingKey([]);',
+        find: 'throw new MissingKey(copies.missingKeys);',
+        replacement: 'read.push(...copies.missingKeys);\n  throw new MissingKey([]);',
       },
     ],
     foundBy: scenario('guesses', 'aScriptThatFindsItsKeys'),

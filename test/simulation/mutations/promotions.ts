@@ -9,7 +9,7 @@ export const PROMOTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: `${NODE}/store/shared-store-nodes.ts`,
-        find: 'followTimelineIn(context, from, request);',
+        find: 'followReportedTimeline(context, from, request);',
         replacement: '',
       },
     ],

@@ -41,7 +41,7 @@ export const READINESS_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'referrals-take-all-time': {
     rule: 'a listing does not depend on the stores that it is referred to',
-    edits: [{ file: `${NODE}/kv/listing/referred-pages.ts`, find: 'share(1 / 2,', replacement: 'share(1,' }],
+    edits: [{ file: `${NODE}/kv/listing/referred-pages.ts`, find: 'subDeadline(1 / 2,', replacement: 'share(1,' }],
     foundBy: scenario('returning-listings', 'listingSucceedsIfOtherRegionDoesNotRespond'),
   },
   'fresh-without-majority': {
@@ -49,7 +49,7 @@ export const READINESS_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: `${NODE}/watch/majority-checks.ts`,
-        find: 'quorumProblem(this.#context, { namespace }, stores)',
+        find: 'findQuorumError(this.#context, { namespace }, stores)',
         replacement: 'undefined',
       },
     ],

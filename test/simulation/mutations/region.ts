@@ -73,7 +73,7 @@ export const REGION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/eventual/handover.ts',
-        find: 'isServing || isLeaving',
+        find: 'isServing || isShuttingDown',
         replacement: 'isServing',
       },
     ],
@@ -139,7 +139,7 @@ export const REGION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/strong/transactions/coordinator.ts',
-        find: 'if (group.hasGivenUp?.()) throw new MustReroute();',
+        find: 'if (group.isAbandonedBySender?.()) throw new MustReroute();',
         replacement: '',
       },
     ],
@@ -162,7 +162,7 @@ export const REGION_MUTATIONS: Readonly<Record<string, Mutation>> = {
       {
         file: 'packages/server/src/node/eventual/replicate-write.ts',
         find: 'isEverywhere ? undefined : withStandIns(context, key, quorum)',
-        replacement: 'undefined as Confirmers | undefined',
+        replacement: 'undefined as ConfirmingReplicas | undefined',
       },
     ],
     foundBy: scenario('region', 'aZoneIsLost'),

@@ -24,7 +24,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/consensus/paxos/overflowed-requests.ts',
-        find: 'return mark !== undefined && !isOutdated(mark, agreedMs);',
+        find: 'return mark !== undefined && !isIdempotencyKeyExpired(mark, agreedMs);',
         replacement: 'return false;',
       },
     ],
@@ -35,7 +35,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/consensus/transactions/evaluate.ts',
-        find: "if (overflowingIds && appliedUnderKey(current, overflowingIds)) return { kind: 'listed' };",
+        find: "if (overflowingIds && findByIdempotencyKey(current, overflowingIds)) return { kind: 'listed' };",
         replacement: '',
       },
     ],
@@ -84,7 +84,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
       {
         file: 'packages/server/src/node/strong/registers/proposing/replica-set.ts',
-        find: 'this.#identity.rounds.above(aboveRound)',
+        find: 'this.#identity.rounds.allocateAbove(aboveRound)',
         replacement: 'aboveRound + 1',
       },
     ],
@@ -97,7 +97,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
         file: 'packages/core/src/consensus/paxos/tally.ts',
         find: 'return withResponse(tally, at, reply);',
         replacement:
-          'const { answers, ...after } = withResponse(tally, at, reply);\n  return { ...after, answers: [...answers, reply] };',
+          'const { answers, ...after } = withResponse(tally, at, reply);\n  return { ...after, responses: [...answers, reply] };',
       },
       {
         file: 'packages/server/src/node/strong/registers/proposing/rounds.ts',
@@ -173,8 +173,8 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/strong/registers/proposing/operation-failure.ts',
-        find: 'if (isDoubtful) return',
-        replacement: 'if (isDoubtful && isRead) return',
+        find: 'if (isOutcomeUnknown)\n    return',
+        replacement: 'if (isOutcomeUnknown && isRead) return',
       },
     ],
     foundBy: seeds('registers+hot-key+usual-faults+plain'),
@@ -184,8 +184,8 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/consensus/paxos/merge-register.ts',
-        find: 'isBootstrap ? recover : replay',
-        replacement: 'replay',
+        find: 'isBootstrap ? mergeForRecovery : mergeRespectingPromises',
+        replacement: 'mergeRespectingPromises',
       },
     ],
     foundBy: scenario('lost-disk', 'witnessFillsNewDiskLast'),
@@ -217,7 +217,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/consensus/paxos/register-read.ts',
-        find: 'floorIn(committed).round < ballot.round',
+        find: 'decodeFloor(committed).round < ballot.round',
         replacement: 'true',
       },
     ],
@@ -294,8 +294,8 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/gc/removed-elsewhere.ts',
-        find: 'floorOfNamespace(store, id).round > 0',
-        replacement: 'floorOfNamespace(store, id).round < 0',
+        find: 'readNamespaceFloor(store, id).round > 0',
+        replacement: 'readNamespaceFloor(store, id).round < 0',
       },
     ],
     foundBy: scenario('retirement', 'retiredStoreRejoinsWithDeletedRegister'),
@@ -375,7 +375,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
       {
         file: 'packages/server/src/node/strong/registers/durable-acceptor.ts',
-        find: 'return layout.hasRetired &&',
+        find: 'return layout.hasRetiredStores &&',
         replacement: 'return !layout &&',
       },
     ],

@@ -101,7 +101,7 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
       {
         file: 'packages/server/src/node/store/rows/merge-rows.ts',
-        find: 'outcome.isIncoming ? row.bytes : encodeRecord(record)',
+        find: 'outcome.equalsIncoming ? row.bytes : encodeRecord(record)',
         replacement: 'encodeRecord(record)',
       },
     ],
@@ -172,7 +172,7 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/store/writes/next-record.ts',
-        find: 'contextAfter(record, context, { store, sequence }),',
+        find: 'contextAfterWrite(record, context, { store, sequence }),',
         replacement: 'record,',
       },
     ],
@@ -216,7 +216,7 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/store/writes/next-record.ts',
-        find: 'deletesUnseen || holdsValue(current)',
+        find: 'deletesUnseen || holdsValue(baseRecord)',
         replacement: 'deletesUnseen || hadValue',
       },
     ],
@@ -261,8 +261,8 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/gc/dead-rows.ts',
-        find: 'if (waitsFor.length === 0)',
-        replacement: 'if (waitsFor.length < 9)',
+        find: 'if (blockingStores.length === 0)',
+        replacement: 'if (blockingStores.length < 9)',
       },
     ],
     foundBy: seeds('expiry+usual-faults+plain'),
@@ -299,8 +299,8 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
       {
         file: 'packages/server/src/node/gc/garbage-collector.ts',
-        find: ' && descends(applied, vector)',
-        replacement: ' && applied !== undefined',
+        find: ' && descends(claims, vector)',
+        replacement: ' && claims !== undefined',
       },
     ],
     foundBy: scenario('removal', 'recordDeletedWhileReplicaIsAway'),
@@ -310,8 +310,8 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/store/local-store.ts',
-        find: 'held ?? recordBefore(this.removedSummaries.before(view, key, this.#catalog))',
-        replacement: 'held ?? recordBefore(undefined)',
+        find: 'storedRecord ?? baseRecordForNewKey(this.removedSummaries.removedWritesForKey(view, key, this.#catalog))',
+        replacement: 'storedRecord ?? baseRecordForNewKey(undefined)',
       },
     ],
     foundBy: scenario('removal', 'writeAfterRemovalMeetsTombstone'),

@@ -99,7 +99,7 @@ export const RETRY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/kv/write-ids.ts',
-        find: "'strong' || !upgrade.isOn(RETRYABLE_WRITES_SINCE)",
+        find: "'strong' || !upgrade.isEnabled(RETRYABLE_WRITES_SINCE)",
         replacement: "'strong'",
       },
     ],

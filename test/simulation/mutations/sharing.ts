@@ -40,8 +40,8 @@ export const SHARING_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/replication/sender.ts',
-        find: '    for (const row of wanted) follower.held.push(row);',
-        replacement: '    if (wanted.length > 0) follower.held = [...wanted];',
+        find: '    for (const row of wanted) follower.bufferedRows.push(row);',
+        replacement: '    if (wanted.length > 0) follower.bufferedRows = [...wanted];',
       },
     ],
     foundBy: seeds('eventual+sessions+calm+plain'),

@@ -12,15 +12,17 @@ export const SLOW_BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: BACKUPS,
-        find: 'await copy.ahead.read(',
-        replacement: "await copy.backup?.target.has('any');\n await copy.ahead.read(",
+        find: 'await copy.cutBuffer.bufferCut(',
+        replacement: "await copy.openedBackup?.target.has('any');\n await copy.cutBuffer.bufferCut(",
       },
     ],
     foundBy: scenario('slow-backups', 'cutWithSlowTarget'),
   },
   'age-of-last-upload': {
     rule: 'with transactions, a backup is as old as its last usable cut',
-    edits: [{ file: BACKUPS, find: 'copy.last, this.snapshots.areNeeded)', replacement: 'copy.last, false)' }],
+    edits: [
+      { file: BACKUPS, find: 'copy.lastSegment, this.snapshots.needsCuts)', replacement: 'copy.lastSegment, false)' },
+    ],
     foundBy: scenario('slow-backups', 'cutThatIsNotStored'),
   },
   'own-part-makes-a-cut': {
@@ -35,7 +37,7 @@ export const SLOW_BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'request-ends-with-earlier-cut': {
     rule: 'a requested copy goes on after the pages that a cut had read before the request',
-    edits: [{ file: BACKUPS, find: 'copy.isAskedAgain || isRepeated)', replacement: 'copy.isAskedAgain)' }],
+    edits: [{ file: BACKUPS, find: 'copy.isRequestedAgain || isRepeated)', replacement: 'copy.isRequestedAgain)' }],
     foundBy: scenario('slow-backups', 'requestBehindACut'),
   },
   'restart-forgets-transactions': {
@@ -43,15 +45,21 @@ export const SLOW_BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/backup/snapshots.ts',
-        find: 'if (!wereNeeded && this.areNeeded)',
-        replacement: 'if (wereNeeded && !this.areNeeded)',
+        find: 'if (!wereNeeded && this.needsCuts)',
+        replacement: 'if (wereNeeded && !this.needsCuts)',
       },
     ],
     foundBy: scenario('slow-backups', 'restartBeforeFirstCut'),
   },
   'age-ignores-absent-store': {
     rule: 'the age of a backup is known only if the stores that respond have all keys',
-    edits: [{ file: ALL_STORES, find: 'areEnoughFor(namespaces, stores,', replacement: 'areEnoughFor([], stores,' }],
+    edits: [
+      {
+        file: ALL_STORES,
+        find: 'storesCoverNamespaces(namespaces, stores,',
+        replacement: 'storesCoverNamespaces([], stores,',
+      },
+    ],
     foundBy: scenario('slow-backups', 'ageWithStoreDown'),
   },
 };

@@ -40,8 +40,8 @@ export const SLOW_PART_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/runtime/waiting.ts',
-        find: '3 * leftMs < hadMs',
-        replacement: 'leftMs > hadMs',
+        find: '3 * leftMs < leftOnArrivalMs',
+        replacement: 'leftMs > leftOnArrivalMs',
       },
     ],
     foundBy: scenario('slow-parts', 'transactionsOfTwoRegionsRecoverFromHiccup'),

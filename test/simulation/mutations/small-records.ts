@@ -9,7 +9,7 @@ export const SMALL_RECORD_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: `${NODE}/store/metadata/removed-summaries.ts`,
-        find: '?? removedIn(removed, partition)',
+        find: '?? removedWritesInPartition(removed, partition)',
         replacement:
           '?? new Map([...removed.seen].filter(([id]) => catalog.holders(key).some(({ store }) => id.startsWith(store))))',
       },
@@ -28,7 +28,13 @@ export const SMALL_RECORD_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'removal-waits-for-unrelated-store': {
     rule: 'the removal of a key waits only for its replicas',
-    edits: [{ file: `${NODE}/gc/dead-rows.ts`, find: 'reports.of(name, replicas)', replacement: 'reports.of(name)' }],
+    edits: [
+      {
+        file: `${NODE}/gc/dead-rows.ts`,
+        find: 'reports.latestUsableReport(name, replicas)',
+        replacement: 'reports.latestUsableReport(name)',
+      },
+    ],
     foundBy: scenario('small-records', 'removalGoesOnBesideAbsentStore'),
   },
   'settled-without-all-stores': {
@@ -64,7 +70,7 @@ export const SMALL_RECORD_MUTATIONS: Readonly<Record<string, Mutation>> = {
       {
         file: `${NODE}/store/freshness/applied-sequences.ts`,
         find: 'claims.set(origin, applied)',
-        replacement: 'claims.set(origin, this.appliedOf(origin))',
+        replacement: 'claims.set(origin, this.appliedSequenceOf(origin))',
       },
     ],
     foundBy: scenario('deferred-claims', 'loneWriteSyncsOnlyItsReplicas'),

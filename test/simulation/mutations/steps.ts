@@ -18,8 +18,8 @@ export const STEP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/eventual/record-writes.ts',
-        find: 'localStore.writeTogether(all, countRead)',
-        replacement: 'Promise.all(all.map((one) => localStore.writeTogether([one]))).then((each) => each.flat())',
+        find: 'localStore.writeAtomically(all, countRead)',
+        replacement: 'Promise.all(all.map((one) => localStore.writeAtomically([one]))).then((each) => each.flat())',
       },
     ],
     foundBy: seeds('eventual-steps+shared-store+usual-faults+plain'),
@@ -29,9 +29,9 @@ export const STEP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/eventual/record-reads.ts',
-        find: 'localStore.readTogether(keys, count)',
+        find: 'localStore.readAtomically(keys, count)',
         replacement:
-          'keys.reduce(async (all, key) => [...(await all), ...(await localStore.readTogether([key], count))], Promise.resolve([]))',
+          'keys.reduce(async (all, key) => [...(await all), ...(await localStore.readAtomically([key], count))], Promise.resolve([]))',
       },
     ],
     foundBy: seeds('eventual-steps+shared-store+usual-faults+plain'),
@@ -52,8 +52,8 @@ export const STEP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/redis/execution/command-order.ts',
-        find: '#byKey: KeyOrder | undefined;',
-        replacement: '#byKey: KeyOrder | undefined = new KeyOrder();',
+        find: '#byKey: PerKeySerializer | undefined;',
+        replacement: '#byKey: PerKeySerializer | undefined = new PerKeySerializer();',
       },
     ],
     foundBy: scenario('pipelines', 'aFlagFollowsItsPage'),
@@ -63,8 +63,8 @@ export const STEP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/redis/commands/exec.ts',
-        find: 'hasChanged ? NO_LIST :',
-        replacement: 'hasChanged && !mayWrite ? NO_LIST :',
+        find: 'hasChanged ? NULL_ARRAY :',
+        replacement: 'hasChanged && !mayWrite ? NULL_ARRAY :',
       },
     ],
     foundBy: seeds('eventual-steps+shared-store+usual-faults+plain'),

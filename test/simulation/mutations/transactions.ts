@@ -129,7 +129,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/strong/registers/intents/intent-reads.ts',
-        find: 'if (isCommitted(statusCache.of(id))) return true;',
+        find: 'if (isCommitted(statusCache.statusOf(id))) return true;',
         replacement: 'if (id) return true;',
       },
     ],
@@ -140,7 +140,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/strong/registers/intents/intent-reads.ts',
-        find: '? first : await this.stored(call)',
+        find: '? first : await this.readStoredValue(call)',
         replacement: '? first : first',
       },
     ],
@@ -206,8 +206,8 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/consensus/paxos/reserved-ballot.ts',
-        find: 'blank(versionBefore(null, floor))',
-        replacement: 'blank(0)',
+        find: 'placeholderTombstone(baseVersionForNextChange(null, floor))',
+        replacement: 'placeholderTombstone(0)',
       },
     ],
     foundBy: scenario('transaction-leftovers', 'createdAfterRemoval'),
@@ -240,8 +240,8 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/strong/registers/intents/intent-proposer.ts',
-        find: "replicas.attempt(aboveRound), 'fence')",
-        replacement: "replicas.attempt(aboveRound), 'resolve')",
+        find: "replicas.newAttempt(aboveRound), 'fence')",
+        replacement: "replicas.newAttempt(aboveRound), 'resolve')",
       },
     ],
     foundBy: scenario('transaction-races', 'intentAtOneReplica'),
@@ -311,7 +311,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/restore/merge/merged-rows.ts',
-        find: 'value: resolved(accepted.value)',
+        find: 'value: applyCommittedIntent(accepted.value)',
         replacement: 'value: accepted.value',
       },
     ],
@@ -333,12 +333,12 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/backup/snapshots.ts',
-        find: 'part.read.resolve(true);',
-        replacement: 'await release(this.#context.store, part.id);\n part.read.resolve(true);',
+        find: 'part.wasRead.resolve(true);',
+        replacement: 'await release(this.#context.store, part.id);\n part.wasRead.resolve(true);',
       },
       {
         file: 'packages/server/src/node/backup/snapshots.ts',
-        find: 'const hasLasted = await release(this.#context.store, id);',
+        find: 'const hasLasted = await releaseBackupHold(this.#context.store, id);',
         replacement: 'const hasLasted = true;',
       },
     ],
@@ -360,7 +360,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/consensus/transactions/markers.ts',
-        find: ' || (isIdempotencyRecordKey(key) && !isBlank(value))',
+        find: ' || (isIdempotencyRecordKey(key) && !isPlaceholder(value))',
         replacement: '',
       },
     ],

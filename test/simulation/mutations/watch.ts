@@ -19,7 +19,7 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
       {
         file: 'packages/server/src/node/watch/source-rows.ts',
         find: '[...written.rows, ...expired.rows,',
-        replacement: '[...(from.walkFrom === null ? written.rows : []), ...expired.rows,',
+        replacement: '[...(from.initialScanFrom === null ? written.rows : []), ...expired.rows,',
       },
     ],
     foundBy: seeds('watch+usual-faults+plain'),
@@ -30,7 +30,7 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
       {
         file: 'packages/server/src/node/watch/source-rows.ts',
         find: '.map((row) => listed(EXISTING, row))',
-        replacement: '.filter((row) => unseenFromMs(row.record) !== 0).map((row) => listed(EXISTING, row))',
+        replacement: '.filter((row) => hiddenFromReadsAtMs(row.record) !== 0).map((row) => listed(EXISTING, row))',
       },
     ],
     foundBy: seeds('watch+usual-faults+plain'),
@@ -73,8 +73,8 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/watch/source-rows.ts',
-        find: '(unseenFromMs(row.record) ? listed',
-        replacement: '(unseenFromMs(row.record) === -1 ? listed',
+        find: ' hiddenFromReadsAtMs(row.record) ? listed',
+        replacement: ' hiddenFromReadsAtMs(row.record) === -1 ? listed',
       },
     ],
     foundBy: seeds('watch+usual-faults+plain'),
@@ -84,9 +84,9 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/watch/pages.ts',
-        find: '&& decodeStored(bytes);',
+        find: '&& decodeRowAsRecord(bytes);',
         replacement:
-          '&& (isRegisterBytes(bytes) ? registerRecord(decodeRegister(bytes).accepted) : decodeStored(bytes));',
+          '&& (isRegisterBytes(bytes) ? registerRecord(decodeRegister(bytes).accepted) : decodeRowAsRecord(bytes));',
       },
       {
         file: 'packages/server/src/node/watch/pages.ts',
@@ -144,7 +144,11 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'watermark-without-margin': {
     rule: 'the watermark of registers waits until their flags are written',
     edits: [
-      { file: 'packages/server/src/node/watch/watermarks.ts', find: 'isStrong ? UNFLAGGED_MS : 0', replacement: '0' },
+      {
+        file: 'packages/server/src/node/watch/watermarks.ts',
+        find: 'isStrong ? CHOSEN_VALUE_DELAY_MS_MAX : 0',
+        replacement: '0',
+      },
     ],
     foundBy: seeds('watch-watermarks+plain'),
   },
@@ -204,7 +208,7 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/watch/feed.ts',
-        find: 'from = earlierOf(from, offsetIn(own as WatchProgress, source));',
+        find: 'from = sharedPageStart(from, offsetInSource(ownProgress as WatchProgress, source));',
         replacement: '',
       },
     ],
@@ -231,8 +235,8 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
       {
         file: 'packages/server/src/node/watch/feed.ts',
-        find: 'return shownAtMs < offsetIn(',
-        replacement: 'return -shownAtMs > offsetIn(',
+        find: 'return ttlEvaluatedAtMs < offsetInSource(',
+        replacement: 'return -ttlEvaluatedAtMs > offsetInSource(',
       },
     ],
     foundBy: scenario('watch', 'moveToSlowClock'),
@@ -258,8 +262,8 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/watch/catch-up.ts',
-        find: 'watcher.knownTo !== view.servers &&',
-        replacement: 'watcher.isOver &&',
+        find: 'watcher.expiriesKnownTo !== view.sourceProcesses &&',
+        replacement: 'watcher.isClosed &&',
       },
     ],
     foundBy: scenario('watch', 'partExpiresAtNewSource'),
@@ -299,7 +303,9 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'waiting-read-goes-back': {
     rule: 'a read that waits holds back what is older than its tag',
-    edits: [{ file: 'packages/server/src/node/watch/waiting-read.ts', find: 'waiting.tags ?? []', replacement: '[]' }],
+    edits: [
+      { file: 'packages/server/src/node/watch/waiting-read.ts', find: 'waiting.knownEtags ?? []', replacement: '[]' },
+    ],
     foundBy: scenario('watch', 'waitAtLaggingNode'),
   },
   'watcher-is-always-fresh': {
@@ -318,7 +324,7 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/watch/feed.ts',
-        find: 'offsetBefore(firstUnsent, offsetIn(startProgress, page.source), page.to)',
+        find: 'offsetBefore(firstUnsent, offsetInSource(startProgress, page.source), page.to)',
         replacement: 'page.to',
       },
     ],

@@ -1,23 +1,28 @@
-import { compareDeadOrder, type DeadOrder, deadPlaceOf, parseDeadPlace } from '@meridian/server/ports/dead-place';
-import type { DeadPage, DeadPlace, PageLimits, StoredRow } from '@meridian/server/ports/store';
+import {
+  compareDeadRowPositions,
+  type DeadRowPosition,
+  encodeDeadRowCursor,
+  parseDeadRowCursor,
+} from '@meridian/server/ports/dead-place';
+import type { DeadRowCursor, DeadRowPage, PageLimits, StoredRow } from '@meridian/server/ports/store';
 import { deadFrom } from '../cluster/decoded.ts';
 
 /** `deadRows` from all rows, without an index. */
 export function deadPageOf(
   rows: Iterable<StoredRow>,
   atMs: number,
-  after: DeadPlace | undefined,
+  after: DeadRowCursor | undefined,
   { rowsMax, bytesMax }: PageLimits,
-): DeadPage {
-  const from = after === undefined ? undefined : parseDeadPlace(after);
-  const dead: (DeadOrder & { readonly row: StoredRow })[] = [];
+): DeadRowPage {
+  const from = after === undefined ? undefined : parseDeadRowCursor(after);
+  const dead: (DeadRowPosition & { readonly row: StoredRow })[] = [];
   for (const row of rows) {
     const found = deadFrom(row.record);
     if (found > atMs) continue;
     const entry = { deadFromMs: found, sequence: row.sequence, row };
-    if (!from || compareDeadOrder(entry, from) > 0) dead.push(entry);
+    if (!from || compareDeadRowPositions(entry, from) > 0) dead.push(entry);
   }
-  dead.sort(compareDeadOrder);
+  dead.sort(compareDeadRowPositions);
   let bytes = 0;
   let end = 0;
   while (end < dead.length && (end === 0 || (end < rowsMax && bytes < bytesMax)))
@@ -25,6 +30,6 @@ export function deadPageOf(
   const last = dead[end - 1];
   return {
     rows: dead.slice(0, end).map(({ row }) => row),
-    next: last && end < dead.length ? deadPlaceOf(last) : undefined,
+    next: last && end < dead.length ? encodeDeadRowCursor(last) : undefined,
   };
 }

@@ -15,9 +15,9 @@ export function simulatedCompressor(clock: Clock, level: number): Compressor {
   return {
     codings: ['zstd'],
     compress: (bytes) => whenDone(bytes.length, zstd(bytes)),
-    expand,
+    decompressUpload: expand,
     decompress: (frames) =>
       whenDone(Math.max(0, ...frames.map(({ plainBytes }) => plainBytes)), frames.map(decompress)),
-    atOnce: { zstd, decompress },
+    synchronous: { zstd, decompress },
   };
 }

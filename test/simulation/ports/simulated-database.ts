@@ -9,11 +9,11 @@ import {
 } from '@meridian/core/base/ids';
 import type { CommitChanges } from '@meridian/server/adapters/commit-batch';
 import type {
-  FoundState,
-  LatestTransaction,
+  GetLatestTransaction,
   SharedDatabase,
   SharedRows,
   SharedState,
+  StateReadResult,
   TransactionDecision,
 } from '@meridian/server/adapters/shared-store/shared-database';
 import type { CancelTimer, Clock } from '@meridian/server/ports/clock';
@@ -21,8 +21,8 @@ import type { Random } from '@meridian/server/ports/random';
 import {
   type ChangesPage,
   type DatabaseWarning,
-  type DeadPage,
-  type DeadPlace,
+  type DeadRowCursor,
+  type DeadRowPage,
   type PageLimits,
   type RowPage,
   type ScanLimits,
@@ -349,7 +349,7 @@ export class SimulatedDatabase implements SharedDatabase {
   async transact(
     keys: readonly RecordKey[],
     decide: TransactionDecision,
-    latest: LatestTransaction,
+    latest: GetLatestTransaction,
   ): Promise<SharedState> {
     const startedAtMs = this.#clock.monotonicMs();
     for (;;) {
@@ -366,7 +366,7 @@ export class SimulatedDatabase implements SharedDatabase {
   async #attempt(
     keys: readonly RecordKey[],
     decide: TransactionDecision,
-    latest: LatestTransaction,
+    latest: GetLatestTransaction,
   ): Promise<SharedState | undefined> {
     const connection = this.#server.connections;
     this.#reconnect();
@@ -379,7 +379,7 @@ export class SimulatedDatabase implements SharedDatabase {
       if (this.#breaks()) return undefined;
       const { state, image } = this.#server;
       const rows = new Map(keys.map((key) => [key, image.rows.get(key)]));
-      const found = { ...state, hasSeen: this.#server.hasSeen(seen) };
+      const found = { ...state, hasKnownTransaction: this.#server.hasSeen(seen) };
       await this.#wait(TRIP_MS);
       const changes = decide({ state: found, read: (key) => rows.get(key) });
       return changes ? await this.#commit(turn, changes) : state;
@@ -434,7 +434,7 @@ export class SimulatedDatabase implements SharedDatabase {
         if (row) rows.set(key, row);
       }
       const { id, version, transaction } = server.state;
-      return { id, version, transaction, hasSeen: server.hasSeen(seen), rows };
+      return { id, version, transaction, hasKnownTransaction: server.hasSeen(seen), rows };
     }, seen);
   }
 
@@ -447,7 +447,7 @@ export class SimulatedDatabase implements SharedDatabase {
     });
   }
 
-  deadRows(atMs: number, after: DeadPlace | undefined, limits: PageLimits): Promise<DeadPage> {
+  deadRows(atMs: number, after: DeadRowCursor | undefined, limits: PageLimits): Promise<DeadRowPage> {
     return this.#read((image) => deadPageOf(image.rows.values(), atMs, after, limits));
   }
 
@@ -459,8 +459,8 @@ export class SimulatedDatabase implements SharedDatabase {
     });
   }
 
-  readState(seen: TransactionRef): Promise<FoundState> {
-    return this.#read((_image, server) => ({ ...server.state, hasSeen: server.hasSeen(seen) }), seen);
+  readState(seen: TransactionRef): Promise<StateReadResult> {
+    return this.#read((_image, server) => ({ ...server.state, hasKnownTransaction: server.hasSeen(seen) }), seen);
   }
 
   requireVersion(version: number): Promise<void> {

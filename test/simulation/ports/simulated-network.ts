@@ -288,12 +288,12 @@ export class SimulatedTransport implements Transport {
   }
 
   /** To a node, a detour is a new connection with a longer delay. Other faults make those. */
-  detourTo(): undefined {
+  relayTo(): undefined {
     return undefined;
   }
 
   /** The simulated network connects all nodes that run. */
-  follow(): void {}
+  setNodes(): void {}
 
   bufferedBytes(): number {
     return 0;

@@ -167,7 +167,7 @@ describe('a faulty disk', () => {
     const writes = [put(store, 'b')];
     const removal = store.update(['a' as RecordKey], () => ({
       writes: [{ key: 'a' as RecordKey, record: null }],
-      notes: new Map([['removed', 'a']]),
+      metadataEntries: new Map([['removed', 'a']]),
       result: 'removed',
     }));
     writes.push(put(store, 'c'));

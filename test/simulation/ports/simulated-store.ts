@@ -10,9 +10,9 @@ import {
 } from '@meridian/core/base/ids';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
 import {
+  clearPositions,
   withMetadataEntry,
   withMetadataEntryReplaced,
-  withoutPositions,
   withRenewedId,
 } from '@meridian/server/adapters/amendments';
 import { type CommitChanges, freesSpace, type StoreState } from '@meridian/server/adapters/commit-batch';
@@ -21,8 +21,8 @@ import type { CancelTimer, Clock } from '@meridian/server/ports/clock';
 import type { Random } from '@meridian/server/ports/random';
 import {
   type ChangesPage,
-  type DeadPage,
-  type DeadPlace,
+  type DeadRowCursor,
+  type DeadRowPage,
   type Decide,
   type PageLimits,
   type RecentRecord,
@@ -170,7 +170,7 @@ export interface SimulatedStoreOptions {
 /** The store port in memory, on simulated time: the same seed gives the same run. */
 export class SimulatedStore implements Store {
   readonly isNew: boolean;
-  readonly birth: string | undefined;
+  readonly fileCreationTime: string | undefined;
   readonly #disk: SimulatedDisk;
   readonly #storeName: StoreName;
   readonly #clock: Clock;
@@ -194,7 +194,7 @@ export class SimulatedStore implements Store {
       notes: new Map(),
     }));
     this.isNew = isNew;
-    this.birth = this.#disk.birth;
+    this.fileCreationTime = this.#disk.birth;
     this.#visible = image;
     this.#group = new GroupCommit({
       target: { read: (key) => this.#visible.rows.get(key), commit: (changes) => this.#commit(changes) },
@@ -267,7 +267,7 @@ export class SimulatedStore implements Store {
     });
   }
 
-  deadRows(atMs: number, after: DeadPlace | undefined, limits: PageLimits): Promise<DeadPage> {
+  deadRows(atMs: number, after: DeadRowCursor | undefined, limits: PageLimits): Promise<DeadRowPage> {
     return this.#read(() => deadPageOf(this.#visible.rows.values(), atMs, after, limits));
   }
 
@@ -276,7 +276,7 @@ export class SimulatedStore implements Store {
   }
 
   forgetPositions(): Promise<void> {
-    return this.#group.amend(withoutPositions);
+    return this.#group.amend(clearPositions);
   }
 
   metadataEntry(name: string): string | undefined {

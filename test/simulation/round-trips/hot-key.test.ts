@@ -45,9 +45,9 @@ it(
         const { head } = await keyValues.get(
           NAMESPACE,
           `${allowsOptimisticRead}`,
-          optionsOf({ level: 'strong', turn: 'mine', allowsOptimisticRead }),
+          optionsOf({ level: 'strong', reservationName: 'mine', allowsOptimisticRead }),
         );
-        expect(head.isGuess).toBe(allowsOptimisticRead);
+        expect(head.isOptimistic).toBe(allowsOptimisticRead);
       }
     }),
 );

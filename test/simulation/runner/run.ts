@@ -1,5 +1,5 @@
 import { inspect } from 'node:util';
-import { MEMO_LIMITS, setMemoLimits } from '@meridian/core/base/memo-limits';
+import { DEFAULT_MEMO_LIMITS, setMemoLimits } from '@meridian/core/base/memo-limits';
 import { FAULT_EXEMPTIONS } from '../cluster/fault-exemptions.ts';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import type { Member } from '../cluster/member.ts';
@@ -28,7 +28,7 @@ const AFTER_FAULTS_MS = 2_000;
  * each workload check its result. It depends on nothing but the seed and the names of the parts that it must have (see `drawPlan`).
  */
 export function runSeed(seed: number, names: readonly string[] = []): Promise<RunResult> {
-  return new Runner(seed, names).play().finally(() => setMemoLimits(MEMO_LIMITS));
+  return new Runner(seed, names).play().finally(() => setMemoLimits(DEFAULT_MEMO_LIMITS));
 }
 
 class Runner implements Run {

@@ -1,6 +1,6 @@
 // @module-tag ci
 
-import { MEMO_LIMITS, memoLimits } from '@meridian/core/base/memo-limits';
+import { DEFAULT_MEMO_LIMITS, memoLimits } from '@meridian/core/base/memo-limits';
 import { expect, it } from 'vitest';
 import { runSeed } from './run.ts';
 
@@ -9,5 +9,5 @@ it('plays the same run with small memos as without, and leaves the process its l
   const usual = await runSeed(1, names);
   const small = await runSeed(1, [...names, 'small-memos']);
   expect(small).toMatchObject({ hash: usual.hash, failure: undefined });
-  expect(memoLimits).toEqual(MEMO_LIMITS);
+  expect(memoLimits).toEqual(DEFAULT_MEMO_LIMITS);
 });

@@ -1,4 +1,4 @@
-import { MEMO_LIMITS, type MemoLimits } from '@meridian/core/base/memo-limits';
+import { DEFAULT_MEMO_LIMITS, type MemoLimits } from '@meridian/core/base/memo-limits';
 import type { Layout } from '@meridian/core/cluster/placement/layout';
 import type { LocalReads } from '@meridian/core/cluster/placement/namespace';
 import type { CacheLimits } from '@meridian/server/node/runtime/limits';
@@ -89,7 +89,7 @@ const SMALL_MEMOS: MemoLimits = {
 };
 
 export function memoLimitsWith(has: Run['has']): MemoLimits {
-  return has('small-memos') ? SMALL_MEMOS : MEMO_LIMITS;
+  return has('small-memos') ? SMALL_MEMOS : DEFAULT_MEMO_LIMITS;
 }
 
 /** What the strong namespaces have at first. */
@@ -132,7 +132,7 @@ export function configure(cluster: SimulatedCluster, has: Run['has'], random: Se
   if (has('frequent-repair')) cluster.compareEveryMs = COMPARE_EVERY_MS;
   if (has('wide-windows')) cluster.streamLimits = WIDE_WINDOWS;
   if (has('large-values')) cluster.streamLimits = { ...WIDE_WINDOWS, windowBytesMax: 4_000_000 };
-  if (has('small-is-large')) cluster.linkLimits = { urgentBytesMax: 150, deltasFromBytes: 32 };
+  if (has('small-is-large')) cluster.linkLimits = { urgentBytesMax: 150, deltaBytesMin: 32 };
   if (has('slow-bulk')) cluster.network.bulkDelayMs = random.pick([20, 60, 120]);
   if (has('skewed-clocks'))
     for (const member of cluster.members) member.clockOffsetMs = Math.round(random.between(-450, 450));

@@ -7,7 +7,11 @@ import { guardedService } from '@meridian/server/node/access/guarded-service';
 import type { Updater } from '@meridian/server/node/service/key-values';
 import type { RequestOptions } from '@meridian/server/node/service/request';
 import type { Service } from '@meridian/server/node/service/service';
-import { type KeysUpdater, type KeyUpdated, OptimisticReadDeclined } from '@meridian/server/node/service/several-keys';
+import {
+  type KeysUpdater,
+  type KeyUpdateWrite,
+  OptimisticReadDeclined,
+} from '@meridian/server/node/service/several-keys';
 import { codeOf, type TestCluster, valuesOf } from '../../../packages/server/src/node/cluster.testing.ts';
 import { isAccept } from '../../../packages/server/src/node/strong/registers/register-messages.testing.ts';
 import { NODES, strongOptions } from '../../../packages/server/src/node/strong/registers/strong-cluster.testing.ts';
@@ -294,7 +298,7 @@ export function multiOnOverlappingKeys(): Promise<void> {
 function updateBoth(
   cluster: TestCluster,
   letter: string,
-  more: readonly KeyUpdated[] = [],
+  more: readonly KeyUpdateWrite[] = [],
   options: Partial<RequestOptions> = {},
 ): Promise<unknown> {
   const decide: KeysUpdater<string>['decide'] = async ([found], namespace) => {

@@ -20,7 +20,7 @@ export async function isApplied(write: Promise<unknown>): Promise<boolean> {
 export async function update(cluster: TestCluster, node: string, name: string, thinkMs = 0): Promise<void> {
   for (let tries = 0; ; tries++) {
     ok(tries < 10, `an update at ${node} starves`);
-    const options = { ...STRONG, turn: tries === 0 ? undefined : name };
+    const options = { ...STRONG, reservationName: tries === 0 ? undefined : name };
     const read = await cluster.node(node).service.keyValues.get('bank', 'count', optionsOf(options));
     await cluster.time.sleep(thinkMs);
     const next = `${Number(valuesOf(read)[0] ?? 0) + 1}`;
@@ -65,12 +65,12 @@ export async function transaction(
 export async function lock(cluster: TestCluster, node: string, name: string, isWanted = () => true): Promise<void> {
   const { service } = cluster.node(node);
   const ended = new Promise<void>(() => {});
-  const waiting = { waitMs: 5_000, isNews: () => true, ended, reidentify: () => service };
+  const waiting = { waitMs: 5_000, isNewToClient: () => true, ended, reidentify: () => service };
   const take = (more: Partial<RequestOptions>) =>
     isApplied(cluster.put(node, 'lock', name, { ...STRONG, conditions: ABSENT, ...more }));
   if (await take({})) return;
-  do await service.watches.readWhenChanged('bank', 'lock', waiting, optionsOf({ turn: name }));
-  while (isWanted() && !(await take({ turn: name })));
+  do await service.watches.readWhenChanged('bank', 'lock', waiting, optionsOf({ reservationName: name }));
+  while (isWanted() && !(await take({ reservationName: name })));
 }
 
 export const unlock = (cluster: TestCluster, node: string) =>

@@ -165,7 +165,7 @@ export const regionJoinsAndLeavesTransactions = () => joinAndLeave(addingTo('cou
 export function washingtonLeavesTheKeyToTokyo(): Promise<void> {
   return inDemo(async (cluster) => {
     const poll: Work = (_cluster, node) =>
-      cluster.get(node, 'count', { ...STRONG, turn: 'poller' }).then(() => cluster.time.sleep(100));
+      cluster.get(node, 'count', { ...STRONG, reservationName: 'poller' }).then(() => cluster.time.sleep(100));
     const [tokyo, washington] = [new Clients(cluster, 'ap-1', 8), new Clients(cluster, 'us-1', 1, poll)];
     await cluster.time.sleep(5_900);
     await washington.stop();
@@ -214,12 +214,14 @@ export function regionsThatMissEachOthersNoticesMeet(): Promise<void> {
 /** Tokyo's only read waits for longer than a use counts, behind the slow functions of Frankfurt. It must keep its place. */
 export function regionThatWaitsCountsAsAUser(): Promise<void> {
   return inDemo(async (cluster) => {
-    const readAndWrite = async (_cluster: TestCluster, node: string, turn: string): Promise<boolean> => {
+    const readAndWrite = async (_cluster: TestCluster, node: string, reservationName: string): Promise<boolean> => {
       const { head } = await cluster
         .node(node)
-        .service.keyValues.get('bank', 'key', optionsOf({ ...LONG_TIMEOUT, turn }));
+        .service.keyValues.get('bank', 'key', optionsOf({ ...LONG_TIMEOUT, reservationName }));
       await cluster.time.sleep(600);
-      return isApplied(cluster.put(node, 'key', turn, { ...LONG_TIMEOUT, turn, context: head.context }));
+      return isApplied(
+        cluster.put(node, 'key', reservationName, { ...LONG_TIMEOUT, reservationName, context: head.context }),
+      );
     };
     await readAndWrite(cluster, 'ap-1', 'first');
     const frankfurt = new Clients(cluster, 'eu-1', 12, readAndWrite);
@@ -232,7 +234,7 @@ export function regionThatWaitsCountsAsAUser(): Promise<void> {
 /** A function has earned a long reservation by being slow, and its key cools down meanwhile. */
 export function writeAfterALongTurnEndsIt(): Promise<void> {
   return inDemo(async (cluster) => {
-    const inTurn = { ...STRONG, turn: 'slow' };
+    const inTurn = { ...STRONG, reservationName: 'slow' };
     await cluster.put('ap-1', 'key', 'first', STRONG);
     for (const [thinkMs, conditions] of [
       [4_000, ABSENT],

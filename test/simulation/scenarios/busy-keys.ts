@@ -195,7 +195,7 @@ export function turnWithoutAWriteHoldsUpOthersOnce(): Promise<void> {
   return inDemo(async (cluster) => {
     for (const pauseMs of [100, 1_500]) {
       const polling = ratesOf(cluster, 1, 12, async (node) => {
-        await cluster.get(node, 'key', { ...STRONG, turn: `poller-${pauseMs}` });
+        await cluster.get(node, 'key', { ...STRONG, reservationName: `poller-${pauseMs}` });
         await cluster.time.sleep(pauseMs);
       });
       await cluster.time.sleep(3_000);

@@ -1,7 +1,7 @@
 // A cache in front of a shared store.
 
 import { deepStrictEqual } from 'node:assert';
-import { BEHIND_MS_MAX, CachedStore } from '@meridian/server/adapters/cache/cached-store';
+import { CachedStore, COMMIT_LAG_MS_MAX } from '@meridian/server/adapters/cache/cached-store';
 import type { Clock } from '@meridian/server/ports/clock';
 import type { Log } from '@meridian/server/ports/log';
 import type { Store } from '@meridian/server/ports/store';
@@ -39,7 +39,7 @@ export function cacheFailsOverToReplacedValue(): Promise<void> {
       server.stopReplica();
       await cluster.put('us-1', 'key', 'new');
       server.failOver();
-      await cluster.time.sleep(BEHIND_MS_MAX + 1);
+      await cluster.time.sleep(COMMIT_LAG_MS_MAX + 1);
       for (const node of ['us-2', 'us-1'])
         deepStrictEqual(await cluster.get(node, 'key'), ['new'], `${node} shows a replaced value`);
     },
@@ -64,7 +64,7 @@ export function cacheIsReadAfterSleep(): Promise<void> {
       void simulated.suspendDuring(cluster.member('us-2'), () => replaced.promise, 1_000);
       await cluster.put('us-1', 'key', 'new');
       server.failOver();
-      await time.sleep(BEHIND_MS_MAX + 1);
+      await time.sleep(COMMIT_LAG_MS_MAX + 1);
       replaced.resolve();
       await time.sleep(0);
       deepStrictEqual(await cluster.get('us-2', 'key'), ['new'], 'us-2 shows a replaced value');

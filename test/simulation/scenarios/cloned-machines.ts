@@ -1,7 +1,7 @@
 // A clone writes to the backup of its original. Disks that were moved or rolled back look much the same, and must raise no alarm.
 
 import { deepStrictEqual, match, ok } from 'node:assert';
-import { copiesOf, listBackup } from '@meridian/server/node/backup/listing';
+import { groupByChain, listBackup } from '@meridian/server/node/backup/listing';
 import { WriterLog } from '@meridian/server/node/backup/writer-log';
 import { excludeWriters } from '@meridian/server/restore/manage/exclude-writers';
 import { verifyBackup } from '@meridian/server/restore/manage/verify-backup';
@@ -68,7 +68,7 @@ async function excludeAsAdvised(machines: Machines): Promise<void> {
 /** The full copies beyond the first of each store id. A restart may give a store a new id. */
 async function extraCopiesIn({ cluster }: Machines): Promise<number> {
   const { segments } = await listBackup(cluster.backups);
-  return copiesOf(segments).length - new Set(segments.map(({ store }) => store)).size;
+  return groupByChain(segments).length - new Set(segments.map(({ store }) => store)).size;
 }
 
 /** The clone continues the very copy of its original. */
@@ -284,7 +284,7 @@ export async function backupWorksWithoutLogOfWriters(): Promise<void> {
     await production.save('order', 'real');
     await ensureOneWriter(production, { order: 'real' });
     deepStrictEqual((await restoredBy(production.restore())).notes.includes('cannot be detected'), 'list' in denied);
-    deepStrictEqual((await verifyBackup(backups, SILENT)).damage, []);
+    deepStrictEqual((await verifyBackup(backups, SILENT)).corruptCopies, []);
     const warnings = async () => (await inVirtualTime(production.cluster, production.service.status.health())).warnings;
     match(String(await warnings()), /second writers.*not detected/);
     backups.denied = {};

@@ -18,7 +18,7 @@ export async function restoreReadsPastDamagedObject(): Promise<void> {
   try {
     const keys: string[] = [];
     for (const namespace of await rows.namespaces()) for await (const { key } of rows.keys(namespace)) keys.push(key);
-    deepStrictEqual({ keys, broken: [...rows.brokenStores] }, { keys: ['after', 'before'], broken: ['us'] });
+    deepStrictEqual({ keys, broken: [...rows.storesWithCorruptCopy] }, { keys: ['after', 'before'], broken: ['us'] });
   } finally {
     await rows.close();
   }

@@ -1,7 +1,7 @@
 // What the namespace `default` is like in a new cluster and in an old one, whose nodes must never disagree about that.
 
 import { deepStrictEqual, ok } from 'node:assert';
-import { continuedLayout } from '@meridian/core/cluster/placement/plan/continued-layout';
+import { withStoreHistory } from '@meridian/core/cluster/placement/plan/continued-layout';
 import { ONE_COPY_PER_MACHINE_SINCE, PROTOCOL_VERSION } from '@meridian/core/protocol/protocol';
 import {
   codeOf,
@@ -151,7 +151,7 @@ export function newDiskOfShrunkClusterLosesNoWrite(): Promise<void> {
     await changeTo(cluster, THREE_REGIONS);
     cluster.crash('us-2');
     cluster.wipe('us-1');
-    const regions = continuedLayout(simulated.layout.regions, layoutOf(THREE_REGIONS).regions);
+    const regions = withStoreHistory(simulated.layout.regions, layoutOf(THREE_REGIONS).regions);
     simulated.layout = { ...simulated.layout, regions };
     isolate(cluster, 'us-1');
     await cluster.start('us-1');

@@ -2,7 +2,7 @@
 
 import { deepStrictEqual, rejects } from 'node:assert';
 import { MeridianError } from '@meridian/core/base/errors';
-import type { KeyReadResult, Updated } from '@meridian/server/node/service/key-values';
+import type { KeyReadResult, UpdaterDecision } from '@meridian/server/node/service/key-values';
 import { type Regions, THREE_REGIONS, valuesOf } from '../../../packages/server/src/node/cluster.testing.ts';
 import type { NamespaceChange } from '../../../packages/server/src/node/service/namespaces.ts';
 import {
@@ -35,11 +35,14 @@ function whileBehind(play: (clients: StrongClients) => Promise<void>, settings: 
 
 async function trySeparator(clients: StrongClients, node: string, key = 'k'): Promise<string> {
   const response = await clients.read(node, key, GUESS);
-  return `${response.head.isGuess ? 'guess' : 'read'} ${valuesOf(response)[0]}`;
+  return `${response.head.isOptimistic ? 'guess' : 'read'} ${valuesOf(response)[0]}`;
 }
 
 /** Updates `k` in Tokyo, and returns the result and the values that `decide` has got. */
-async function update(clients: StrongClients, decide: (text: string) => Updated<string>): Promise<readonly string[]> {
+async function update(
+  clients: StrongClients,
+  decide: (text: string) => UpdaterDecision<string>,
+): Promise<readonly string[]> {
   const seen: string[] = [];
   const noting = (found: KeyReadResult) => {
     seen.push(valuesOf(found)[0] ?? '');
@@ -49,7 +52,7 @@ async function update(clients: StrongClients, decide: (text: string) => Updated<
   return [await keyValues.update(EXACT, 'k', { decide: noting }, strongOptions()), ...seen];
 }
 
-function putting(text: string): Updated<string> {
+function putting(text: string): UpdaterDecision<string> {
   return {
     result: 'written',
     mutation: { kind: 'put', value: { body: Buffer.from(text), contentType: 'text/plain' } },
@@ -127,7 +130,7 @@ export function severalKeysOfATransaction(): Promise<void> {
     const read = async (...operations: readonly object[]) => {
       const asked = { operations: operations.map((more) => ({ key: 'k', action: 'get' as const, ...more })) };
       const { transactions } = cluster.node('ap-1').service;
-      const { results, isGuess: isOptimistic } = await transactions.run(
+      const { results, isOptimistic } = await transactions.run(
         EXACT,
         { ...asked, forUpdate: true },
         strongOptions(GUESS),
@@ -147,10 +150,10 @@ export function signsOfAWrongGuess(): Promise<void> {
     await cluster.time.sleep(1_001);
     deepStrictEqual(await trySeparator(clients, 'us-1', 'expired'), 'read undefined');
     deepStrictEqual(await trySeparator(clients, 'us-1', 'absent'), 'guess undefined');
-    await clients.read('us-1', 'busy', { turn: 'mine' });
+    await clients.read('us-1', 'busy', { reservationName: 'mine' });
     deepStrictEqual(await trySeparator(clients, 'us-1', 'busy'), 'read one');
     await acceptedAtUsOnly(clients, cluster, 'changing', 'two');
-    deepStrictEqual((await clients.read('us-1', 'changing', GUESS)).head.isGuess, false);
+    deepStrictEqual((await clients.read('us-1', 'changing', GUESS)).head.isOptimistic, false);
   });
 }
 
@@ -185,7 +188,7 @@ export function aRegionWithoutAReplica(): Promise<void> {
     await clients.put('us-1', 'k', 'one');
     await cluster.time.sleep(1_000);
     const { head } = await clients.read('sa-1', 'k', GUESS);
-    deepStrictEqual([head.isGuess, head.receipt.rounds, head.receipt.level], [true, 1, 'eventual']);
+    deepStrictEqual([head.isOptimistic, head.receipt.rounds, head.receipt.level], [true, 1, 'eventual']);
   });
 }
 

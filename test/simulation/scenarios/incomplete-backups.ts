@@ -1,7 +1,7 @@
 // A store silently loses rows, and then writes a full copy.
 
 import { deepStrictEqual, doesNotMatch, match } from 'node:assert';
-import { corruptionName, incompleteIn, namesToPrune } from '@meridian/server/node/backup/copy-sidecars';
+import { corruptionSidecarName, findIncompleteStores, namesToPrune } from '@meridian/server/node/backup/copy-sidecars';
 import { listBackup } from '@meridian/server/node/backup/listing';
 import { optionsOf } from '@meridian/server/node/cluster.testing';
 import { restoredBy } from '../backups/advised-operator.ts';
@@ -34,7 +34,7 @@ async function withLostRows(): Promise<{ machines: Machines; beforeMs: number }>
   cluster.crash(cluster.members[0]!);
   cluster.members[0]!.disk.loseRows((key) => key.endsWith('order'));
   for (const segment of (await listBackup(cluster.backups, 'stores/us-')).segments)
-    cluster.backups.objects.set(corruptionName(segment), Buffer.from(''));
+    cluster.backups.objects.set(corruptionSidecarName(segment), Buffer.from(''));
   await machines.start();
   return { machines, beforeMs };
 }
@@ -54,7 +54,7 @@ export async function lostRowsAreRestoredFromOtherStores(): Promise<void> {
     match(notes, /us-east\S* has lost rows/);
     doesNotMatch(notes, /may be missing/);
   };
-  const reported = async () => [...incompleteIn(await listBackup(cluster.backups))];
+  const reported = async () => [...findIncompleteStores(await listBackup(cluster.backups))];
   const undetectedAtMs = wallMsOf(cluster);
   deepStrictEqual(await reported(), []);
   await ensureKept();

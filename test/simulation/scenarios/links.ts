@@ -274,7 +274,7 @@ export function racingUpdatesOfLargeValueCostLittle(): Promise<void> {
     await cluster.settle();
     const update = async (node: string, at: number): Promise<void> => {
       const { keyValues } = cluster.node(node).service;
-      const options = optionsOf({ level: 'strong', timeoutMs: 10_000, turn: node });
+      const options = optionsOf({ level: 'strong', timeoutMs: 10_000, reservationName: node });
       const { head, values } = await keyValues.get(LOCKS.in, 'file', options);
       const changed = {
         body: values[0]!.body.slice().fill(7, 100 * at, 100 * at + 20),

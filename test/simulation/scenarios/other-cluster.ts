@@ -185,11 +185,11 @@ export function storeOfStagingInNewCluster(): Promise<void> {
 /** The only node of staging takes the database for a copy, and records its own cluster name there. */
 export function databaseIsOpenedByStaging(): Promise<void> {
   return withData(WITH_DATABASE, async (cluster) => {
-    const notes = new Map([
+    const metadataEntries = new Map([
       ['cluster', 'staging'],
       ['former-cluster-names', 'test'],
     ]);
-    await cluster.member('eu-2').process?.store.update([], () => ({ writes: [], notes, result: undefined }));
+    await cluster.member('eu-2').process?.store.update([], () => ({ writes: [], metadataEntries, result: undefined }));
     cluster.crash('eu-2');
     await cluster.settle();
     match((await healthOf(cluster, 'eu-1')).problems.join(), /cluster staging has used this database of test/);

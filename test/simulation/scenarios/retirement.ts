@@ -6,7 +6,7 @@ import { ABSENT, DIGESTS, MERGE, REGISTER, REMOVED } from '@meridian/core/protoc
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
-import { raisedFloor } from '@meridian/server/node/store/metadata/register-floors';
+import { entriesToRaiseFloor } from '@meridian/server/node/store/metadata/register-floors';
 import {
   codeOf,
   onCluster,
@@ -160,7 +160,7 @@ export function retiredStoreHasLastCopyOfChosenValue(): Promise<void> {
     // Promises that a store gives while it is cut off end up in its floor, although nothing was deleted.
     await cluster.member('ap-1').process?.store.update([], (view) => ({
       writes: [],
-      notes: new Map(raisedFloor(view, namespaceIdFor(LOCKS.in, 1), { round: 1_000, version: 0 })),
+      metadataEntries: new Map(entriesToRaiseFloor(view, namespaceIdFor(LOCKS.in, 1), { round: 1_000, version: 0 })),
       result: undefined,
     }));
     // us-1 must still lack the value when the new disk decides whether to keep it.

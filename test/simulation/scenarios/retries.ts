@@ -5,7 +5,7 @@ import { RESULT_KEEP_MS } from '@meridian/core/consensus/paxos/client-writes';
 import { RETRYABLE_WRITES_SINCE } from '@meridian/core/protocol/protocol';
 import { codeOf, optionsOf, type TestCluster, THREE_REGIONS } from '@meridian/server/node/cluster.testing';
 import type { KeyMutation } from '@meridian/server/node/service/key-values';
-import { resultOf } from '@meridian/server/node/service/outcome';
+import { unwrapOutcome } from '@meridian/server/node/service/outcome';
 import {
   EXACT,
   onStrongCluster,
@@ -22,7 +22,7 @@ async function copiesOf(clients: StrongClients, action: KeyMutation['action']) {
   const send = (isRetry: boolean) => async (node: string) => {
     const options = strongOptions({ writeId: { client: 'c', lane: 0, sequence: 1, nonce: 1, ticket, isRetry } });
     const { keyValues } = clients.cluster.node(node).service;
-    return resultOf((await keyValues.writeEach(EXACT, [{ key: 'key', action, context: undefined }], options))[0]!);
+    return unwrapOutcome((await keyValues.writeEach(EXACT, [{ key: 'key', action, context: undefined }], options))[0]!);
   };
   return { first: send(false), retry: send(true), ticket };
 }

@@ -47,7 +47,7 @@ async function heldKeys(cluster: TestCluster): Promise<readonly string[]> {
 export function readsWithTurns(): Promise<void> {
   return inShop('strong', async (cluster) => {
     const { keyValues } = tokenAt(cluster, 'us-1');
-    for (const key of KEYS) await keyValues.get('bank', key, optionsOf({ ...LONG_TIMEOUT, turn: key }));
+    for (const key of KEYS) await keyValues.get('bank', key, optionsOf({ ...LONG_TIMEOUT, reservationName: key }));
     deepStrictEqual(await heldKeys(cluster), ['cart'], 'a turn holds the wrong keys');
   });
 }

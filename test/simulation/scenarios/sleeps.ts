@@ -2,7 +2,7 @@
 
 import { deepStrictEqual, ok } from 'node:assert';
 import { onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '@meridian/server/node/cluster.testing';
-import { LEASE_HELD_MS } from '@meridian/server/node/runtime/limits';
+import { LEASE_HOLDER_MS } from '@meridian/server/node/runtime/limits';
 import { SHARED_LEASES_ENTRY } from '@meridian/server/node/strong/registers/leases/lease-view';
 import { createNamespace, until, withoutStream } from './staging.testing.ts';
 import { Watcher } from './watcher.testing.ts';
@@ -95,7 +95,7 @@ export function leaseIsGrantedDuringSleep(): Promise<void> {
   return onCluster({ us: { sharing: 2 }, ap: 1 }, async (cluster) => {
     const { namespaces } = cluster.node('us-1').service;
     // An acceptor does this before it replies.
-    const vote = () => cluster.member('us-2').process?.store.shared?.refreshMetadata(LEASE_HELD_MS);
+    const vote = () => cluster.member('us-2').process?.store.shared?.refreshMetadata(LEASE_HOLDER_MS);
     const knowsLease = (node: string) =>
       cluster.member(node).process?.store.metadataEntry(SHARED_LEASES_ENTRY)?.includes('ap-1');
     await vote();

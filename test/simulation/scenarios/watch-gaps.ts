@@ -2,7 +2,7 @@
 
 import { deepStrictEqual, ok } from 'node:assert';
 import { REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
-import type { ReadWait } from '@meridian/server/node/service/watch';
+import type { LongPollOptions } from '@meridian/server/node/service/watch';
 import {
   codeOf,
   onCluster,
@@ -13,9 +13,9 @@ import {
 import { createNamespace, KEYS, removeSoon, untilRemoved } from './staging.testing.ts';
 import { Watcher } from './watcher.testing.ts';
 
-const waitingForValue = (waitMs: number): ReadWait => ({
+const waitingForValue = (waitMs: number): LongPollOptions => ({
   waitMs,
-  isNews: ({ values }) => values.length > 0,
+  isNewToClient: ({ values }) => values.length > 0,
   reidentify: () => ({ checkAhead: () => undefined }),
   ended: new Promise(() => undefined),
 });

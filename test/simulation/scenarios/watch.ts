@@ -25,7 +25,12 @@ class Follower {
   #cursor: string | undefined;
   #close: (() => void) | undefined;
 
-  async connect(cluster: TestCluster, node: string, namespace = 'default', reachAbove?: number): Promise<this> {
+  async connect(
+    cluster: TestCluster,
+    node: string,
+    namespace = 'default',
+    reachableFractionAbove?: number,
+  ): Promise<this> {
     this.#close?.();
     const asked = { scope: { text: '', isPrefix: true }, cursor: this.#cursor, withValues: true, progressMs: 1_000 };
     const client = { checkAhead: () => undefined };
@@ -36,7 +41,12 @@ class Follower {
       fail: (error: unknown) => cluster.simulated.onBrokenInvariant(`a watcher has failed: ${String(error)}`),
     };
     const { watches } = cluster.node(node).service;
-    const watch = await watches.open(namespace, { ...asked, reachAbove }, { ...sink, send: this.#take }, optionsOf());
+    const watch = await watches.open(
+      namespace,
+      { ...asked, reachableFractionAbove },
+      { ...sink, send: this.#take },
+      optionsOf(),
+    );
     this.#close = () => watch.close();
     return this;
   }
@@ -302,7 +312,7 @@ export async function waitAtLaggingNode(): Promise<void> {
       const tagOf = async (key: string) =>
         (await cluster.node('us-1').service.keyValues.get(namespace, key, optionsOf())).head.etag;
       const wait = async (key: string, tag: string) => {
-        const isNews = ({ head }: KeyReadResult) => head.etag !== tag;
+        const isNewToClient = ({ head }: KeyReadResult) => head.etag !== tag;
         const client = {
           reidentify: () => ({ checkAhead: () => undefined }),
           ended: new Promise<void>(() => undefined),
@@ -311,7 +321,7 @@ export async function waitAtLaggingNode(): Promise<void> {
         const response = await watches.readWhenChanged(
           namespace,
           key,
-          { ...client, waitMs: 3_000, tags: [tag], isNews },
+          { ...client, waitMs: 3_000, knownEtags: [tag], isNewToClient },
           optionsOf(),
         );
         return response.isBehind ? 'behind' : valuesOf(response).join();

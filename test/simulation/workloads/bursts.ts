@@ -1,6 +1,6 @@
 import { isErrorCode, MeridianError } from '@meridian/core/base/errors';
 import type { MeridianNode } from '@meridian/server/node/node';
-import type { KeyReadResult, Updated } from '@meridian/server/node/service/key-values';
+import type { KeyReadResult, UpdaterDecision } from '@meridian/server/node/service/key-values';
 import type { RequestOptions } from '@meridian/server/node/service/request';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import type { Member } from '../cluster/member.ts';
@@ -41,7 +41,7 @@ function checked(reply: Reply): Reply {
   throw isErrorCode(code) ? new MeridianError(code, 'The Redis port has rejected it.') : new Error(reply);
 }
 
-function updating(decide: (text: string, word: string) => Updated<Told>) {
+function updating(decide: (text: string, word: string) => UpdaterDecision<Told>) {
   return ({ node, key, word, options }: Call): Promise<Told> =>
     node.service.keyValues.update(NAMESPACE, key, { decide: (found) => decide(textOf(found), word) }, options);
 }

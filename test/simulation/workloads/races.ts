@@ -1,5 +1,5 @@
 import type { KeyReadResult } from '@meridian/server/node/service/key-values';
-import { resultOf } from '@meridian/server/node/service/outcome';
+import { unwrapOutcome } from '@meridian/server/node/service/outcome';
 import type { RequestOptions } from '@meridian/server/node/service/request';
 import type { Service } from '@meridian/server/node/service/service';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
@@ -39,7 +39,7 @@ function readAndMerge(rejectsOverlap: 'region' | 'all'): Way {
     const { head, values } = await keyValues.get(namespace, key, options);
     const edit = { kind: 'merge', patch: jsonOf({ [field]: true }).body, create: values.length === 0 } as const;
     const mutation = { key, action: { kind: 'edit', edit }, context: head.context } as const;
-    return (await keyValues.writeEach(namespace, [mutation], { ...options, rejectsOverlap })).map(resultOf);
+    return (await keyValues.writeEach(namespace, [mutation], { ...options, rejectsOverlap })).map(unwrapOutcome);
   };
 }
 
@@ -48,7 +48,7 @@ const WAYS: Readonly<Record<string, Way>> = {
   'put unless it overlaps': (service, namespace, key, field, options) =>
     readAndPut(service, namespace, key, field, { ...options, rejectsOverlap: true }),
   'put in its turn': (service, namespace, key, field, options) =>
-    readAndPut(service, namespace, key, field, { ...options, turn: field }),
+    readAndPut(service, namespace, key, field, { ...options, reservationName: field }),
   update: ({ keyValues }, namespace, key, field, options) => {
     const decide = (read: KeyReadResult) =>
       ({ result: true, mutation: { kind: 'put', value: jsonOf({ ...fieldsIn(read), [field]: true }) } }) as const;

@@ -37,7 +37,7 @@ export class PostgresServer {
     this.#root = root;
     this.port = port;
     this.#server = new DemoServer({
-      folder: join(root, 'data'),
+      directory: join(root, 'data'),
       port,
       password: PASSWORD,
       settings: { max_connections: '60', ...settings },

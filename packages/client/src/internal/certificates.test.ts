@@ -1,5 +1,5 @@
 import { afterEach, expect, it, vi } from 'vitest';
-import { certificatesOf } from './certificates.ts';
+import { getOrCreateCertificates } from './certificates.ts';
 
 const pem = (label: string) => `-----BEGIN ${label}-----\nunusable`;
 const [certificate, key] = [pem('CERTIFICATE'), pem('PRIVATE KEY')];
@@ -19,17 +19,18 @@ it.each([
       throw new Error('bad PEM');
     },
   });
-  expect(() => certificatesOf(options)).toThrow(message);
+  expect(() => getOrCreateCertificates(options)).toThrow(message);
 });
 
 it('explains that certificates need Node', () => {
   withTls(undefined);
-  expect(() => certificatesOf({ ca: certificate })).toThrow('need Node');
+  expect(() => getOrCreateCertificates({ ca: certificate })).toThrow('need Node');
 });
 
 it('shares connections only between clients with the same certificates', () => {
   withTls({ createSecureContext: (options: object) => options });
-  const of = (name: string) => certificatesOf({ ca: certificate, clientCertificate: { certificate, key: key + name } });
+  const of = (name: string) =>
+    getOrCreateCertificates({ ca: certificate, clientCertificate: { certificate, key: key + name } });
   expect(of('one').secureContext).toEqual({ ca: [certificate], cert: certificate, key: `${key}one` });
   expect(of('one')).toBe(of('one'));
   expect(of('one')).not.toBe(of('other'));

@@ -20,7 +20,7 @@ const certificatesCache = new BoundedMap<string, Certificates>(256);
 let lastId = 0;
 
 /** @throws TypeError on platforms without `node:tls`, and if a certificate or key cannot be used */
-export function certificatesOf({ ca, clientCertificate }: TlsOptions): Certificates {
+export function getOrCreateCertificates({ ca, clientCertificate }: TlsOptions): Certificates {
   // Not imported, so that browser bundlers do not try to resolve the module.
   const tls = globalThis.process?.getBuiltinModule?.('node:tls');
   if (!tls)

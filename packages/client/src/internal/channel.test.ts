@@ -9,7 +9,7 @@ it.each([{ autoBatch: false }, { maxInFlight: 1 }, { receipt: true }, { parse: J
 );
 
 it("batches over an application's `fetch` only on request", () => {
-  expect([channel({}).batches, channel({ autoBatch: true }).batches]).toEqual([false, true]);
+  expect([channel({}).isBatchingEnabled, channel({ autoBatch: true }).isBatchingEnabled]).toEqual([false, true]);
 });
 
 it('takes a whole number from 1, or infinity, as `maxInFlight`', () => {

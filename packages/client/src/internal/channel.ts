@@ -64,12 +64,12 @@ export class Channel {
    * Whether calls are batched. By default, not over `fetch`: code that replaces `fetch` expects one
    * request per call, and edge runtimes drop the pending work of a finished request.
    */
-  get batches(): boolean {
-    return this.#batchesAlways || this.network.isDirect;
+  get isBatchingEnabled(): boolean {
+    return this.#batchesAlways || this.network.bypassesFetch;
   }
 
   /** The endpoint that gets this key's requests because it has a replica. `undefined` if they go to the fastest one. */
-  holderOf(keyPath: string): string | undefined {
+  findReplicaEndpoint(keyPath: string): string | undefined {
     return this.#endpoints instanceof Endpoints ? this.#endpoints.holderOf(keyPath) : undefined;
   }
 }

@@ -9,7 +9,7 @@ import * as tls from 'node:tls';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Authority } from '../../../../test/support/certificates.ts';
 import { MeridianClient } from '../client.ts';
-import { isConnectError, recordConnectErrorOf, recordConnectErrorsOfFetch } from './connect-errors.ts';
+import { isConnectError, recordConnectErrorsOfFetch, recordHandshakeErrors } from './connect-errors.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'meridian-tls-'));
 const authority = new Authority(directory);
@@ -131,7 +131,7 @@ it.each([
   'an early error proves that nothing was sent only on a new connection in Node: %s',
   (_what, versions, connecting, isProof) => {
     const [request, error] = [new EventEmitter().on('error', () => {}), new Error('reset')];
-    inRuntime(versions, () => recordConnectErrorOf(request as ClientRequest));
+    inRuntime(versions, () => recordHandshakeErrors(request as ClientRequest));
     request.emit('socket', Object.assign(new EventEmitter(), { connecting }));
     request.emit('error', error);
     expect(isConnectError(error)).toBe(isProof);

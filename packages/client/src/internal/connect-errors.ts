@@ -31,7 +31,7 @@ function onMessage(message: unknown): void {
 }
 
 /** Records the error of an HTTPS request if it occurs before the end of the handshake. */
-export function recordConnectErrorOf(request: ClientRequest): void {
+export function recordHandshakeErrors(request: ClientRequest): void {
   if (!isNode()) return;
   request.once('socket', (socket) => {
     if (!socket.connecting) return;

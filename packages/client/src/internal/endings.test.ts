@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { answer } from '../answers.testing.ts';
 import type { HttpRequest } from '../connection.ts';
 import { MeridianUnreachableError } from '../errors.ts';
-import { endingOfError, endingOfResponse, isOverload, kindOf } from './endings.ts';
+import { classifyRequest, classifyResponse, classifySendError, isOverload } from './endings.ts';
 
 const KEY = { 'idempotency-key': 'one' };
 const [REGION, TICKET] = [{ 'meridian-region': 'us' }, { 'meridian-ticket': '1.epoch' }];
@@ -14,7 +14,7 @@ it.each<[Partial<HttpRequest>, string]>([
   [{ headers: KEY }, 'keyed'],
   [{ headers: KEY, onDoubt: () => {} }, 'repeatable'],
 ])('a POST with %o is %s', (request, kind) => {
-  expect(kindOf({ method: 'POST', path: '/kv/k', ...request })).toBe(kind);
+  expect(classifyRequest({ method: 'POST', path: '/kv/k', ...request })).toBe(kind);
 });
 
 it.each([
@@ -28,7 +28,7 @@ it.each([
   ['a rate limit', {}, answer(429), 'postponed'],
   ["a proxy's 408", {}, answer(408), 'gateway'],
   ["a node's 408", {}, answer(408, { code: 'REQUEST_TIMEOUT' }), 'declined'],
-])('classifies %s', (_what, attempt, response, ending) => expect(endingOfResponse(response, attempt)).toBe(ending));
+])('classifies %s', (_what, attempt, response, ending) => expect(classifyResponse(response, attempt)).toBe(ending));
 
 const unsent = (code: string) =>
   new MeridianUnreachableError('a', code, { isTimeout: false, wasSent: false, cause: { code } });
@@ -39,7 +39,7 @@ it.each([
   ['a reset during the handshake', 'plain', unsent('ECONNRESET'), 'unsent'],
   ['a refused connection', 'read', unsent('ECONNREFUSED'), 'unsent'],
 ] as const)('classifies %s of a %s call', (_what, kind, error, ending) => {
-  expect(endingOfError(error, kind)).toBe(ending);
+  expect(classifySendError(error, kind)).toBe(ending);
 });
 
 it.each([

@@ -18,7 +18,7 @@ import type { Attempt, CallKind, Ending } from './retry-policy.ts';
  * - `repeatable`: any other idempotent change.
  * - `plain`: not safe to retry.
  */
-export function kindOf(request: HttpRequest): CallKind {
+export function classifyRequest(request: HttpRequest): CallKind {
   // The effect of sending the request twice: `none`, the `same` as sending it once, or it is applied `again`.
   const repeated = repeatedEffectOf(request);
   if (repeated === 'none') return 'read';
@@ -37,7 +37,7 @@ export function kindOf(request: HttpRequest): CallKind {
  * - `gateway`: a proxy reported an error, possibly after forwarding the request.
  * - `unknown`: the node does not know whether it was applied.
  */
-export function endingOfResponse(response: HttpAnswer, { isLookup, isRetry }: Partial<Attempt> = {}): Ending {
+export function classifyResponse(response: HttpAnswer, { isLookup, isRetry }: Partial<Attempt> = {}): Ending {
   const { status, headers } = response;
   if (isLookup) {
     // `meridian-replayed` marks a stored result. A gateway may have removed that header, so any success from a node
@@ -50,11 +50,11 @@ export function endingOfResponse(response: HttpAnswer, { isLookup, isRetry }: Pa
   if (isRetry && hasTicket) return 'done';
   // The rejection of a first attempt is not stored, so it is not final while a duplicate may still be applied.
   if (status < 500 && hasTicket) return 'postponed';
-  return endingOfStatus(status, status < 500 && status !== 408 ? undefined : problemOf(response).code);
+  return classifyErrorStatus(status, status < 500 && status !== 408 ? undefined : problemOf(response).code);
 }
 
 /** Classifies an error status. */
-export function endingOfStatus(status: number, code = ''): Ending {
+export function classifyErrorStatus(status: number, code = ''): Ending {
   if (status < 500 && status !== 408) return status === 429 ? 'postponed' : 'rejected';
   return isErrorCode(code) ? ENDING_BY_OUTCOME[outcomeOfCode(code)] : 'gateway';
 }
@@ -63,7 +63,7 @@ export function endingOfStatus(status: number, code = ''): Ending {
 const ENDING_BY_OUTCOME = { decided: 'rejected', 'not-applied': 'declined', unknown: 'unknown' } as const;
 
 /** Classifies an attempt without a response: never sent (`unsent`), connection `broken`, or otherwise `unknown`. */
-export function endingOfError(error: unknown, kind: CallKind): Ending {
+export function classifySendError(error: unknown, kind: CallKind): Ending {
   if (!(error instanceof MeridianUnreachableError)) return outcomeOfError(error) === 'unknown' ? 'unknown' : 'unsent';
   if (error.wasSent) return error.isTimeout ? 'unknown' : 'broken';
   // Node reports a reset if the server closes the connection during the TLS handshake.

@@ -6,7 +6,7 @@ const turn = () => new Promise((resolve) => setImmediate(resolve));
 /** A client that is closed while a request, or a call of several requests, is running. */
 async function closingDuring(isLongCall: boolean) {
   const [lifetime, release] = [new Lifetime(() => 'http://a'), vi.fn(async () => {})];
-  lifetime.enter(isLongCall);
+  lifetime.beginCall(isLongCall);
   void lifetime.close(release);
   await turn();
   return { lifetime, release };
@@ -14,19 +14,19 @@ async function closingDuring(isLongCall: boolean) {
 
 it('accepts no new request or watch while a closed client waits for a request', async () => {
   const { lifetime } = await closingDuring(false);
-  expect(() => lifetime.enter()).toThrow('is closed');
-  expect(() => lifetime.whenClosing(() => {})).toThrow('is closed');
+  expect(() => lifetime.beginCall()).toThrow('is closed');
+  expect(() => lifetime.addCloseListener(() => {})).toThrow('is closed');
 });
 
 it('lets a running call make its requests after `close`, and keeps the connections until it ends', async () => {
   const { lifetime, release } = await closingDuring(true);
-  expect(() => lifetime.enter(true)).toThrow('is closed');
-  for (let request = 0; request < 2; request++) await lifetime.during(turn, false);
+  expect(() => lifetime.beginCall(true)).toThrow('is closed');
+  for (let request = 0; request < 2; request++) await lifetime.trackCall(turn, false);
   expect(release).not.toHaveBeenCalled();
-  lifetime.leave(true);
+  lifetime.endCall(true);
   await turn();
   expect(release).toHaveBeenCalledOnce();
-  expect(() => lifetime.enter()).toThrow('is closed');
+  expect(() => lifetime.beginCall()).toThrow('is closed');
 });
 
 it('closes an idle client at once', async () => {

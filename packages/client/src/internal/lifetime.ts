@@ -1,7 +1,7 @@
 // Implements the graceful `close` of a client: new calls are rejected, and running calls finish first.
 
 import { MeridianUnreachableError } from '../errors.ts';
-import { atTurnEnd } from './turn-end.ts';
+import { atEndOfEventLoopTurn } from './turn-end.ts';
 
 /** Counts a client's in-flight work, so that `close` can wait for it. */
 export class Lifetime {
@@ -25,39 +25,39 @@ export class Lifetime {
   }
 
   /**
-   * Registers a request, or with `isMultiRequest` a call that makes several. Call `leave` when it ends.
+   * Registers a request, or with `isMultiRequest` a call that makes several. Call `endCall` when it ends.
    * @throws MeridianUnreachableError if the client is closed
    */
-  enter(isMultiRequest = false): void {
+  beginCall(isMultiRequest = false): void {
     if (this.#isClosing && (isMultiRequest || this.#multiRequestCalls === 0)) throw this.#closedError();
-    this.#parent?.enter(isMultiRequest);
+    this.#parent?.beginCall(isMultiRequest);
     this.#runningCount += 1;
     if (isMultiRequest) this.#multiRequestCalls += 1;
   }
 
-  leave(isMultiRequest = false): void {
-    this.#parent?.leave(isMultiRequest);
+  endCall(isMultiRequest = false): void {
+    this.#parent?.endCall(isMultiRequest);
     this.#runningCount -= 1;
     if (isMultiRequest) this.#multiRequestCalls -= 1;
     if (this.#runningCount === 0) this.#onIdle?.();
   }
 
-  async during<Result>(call: () => Promise<Result>, isMultiRequest = true): Promise<Result> {
-    this.enter(isMultiRequest);
+  async trackCall<Result>(call: () => Promise<Result>, isMultiRequest = true): Promise<Result> {
+    this.beginCall(isMultiRequest);
     try {
       return await call();
     } finally {
-      this.leave(isMultiRequest);
+      this.endCall(isMultiRequest);
     }
   }
 
   /**
    * Calls `listener` when the client is closed. Returns a function that unregisters it.
-   * @throws like `enter`
+   * @throws like `beginCall`
    */
-  whenClosing(listener: (reason: Error) => void): () => void {
+  addCloseListener(listener: (reason: Error) => void): () => void {
     if (this.#isClosing) throw this.#closedError();
-    const cancelAtParent = this.#parent?.whenClosing(listener);
+    const cancelAtParent = this.#parent?.addCloseListener(listener);
     this.#listeners.add(listener);
     return () => {
       cancelAtParent?.();
@@ -73,7 +73,7 @@ export class Lifetime {
 
   async #untilIdle(): Promise<void> {
     // A call that has just started may not have issued its request yet, so this waits for one event loop turn.
-    await new Promise<void>(atTurnEnd);
+    await new Promise<void>(atEndOfEventLoopTurn);
     this.#isClosing = true;
     for (const listener of this.#listeners) listener(this.#closedError());
     if (this.#runningCount > 0) await new Promise<void>((resolve) => (this.#onIdle = resolve));

@@ -6,11 +6,11 @@ it.each([
   [true, 0],
 ])('a node with an overdue request has sent something else: %s. It is reported %i time(s)', (wasHeard, count) => {
   const [liveness, onSilent] = [new Liveness(), vi.fn()];
-  liveness.whenSilent(onSilent);
-  const { signs } = liveness;
-  if (wasHeard) liveness.onHeard();
-  liveness.onOverdue(signs);
-  liveness.onOtherNodeHeard();
-  liveness.onOtherNodeHeard();
+  liveness.addUnresponsiveListener(onSilent);
+  const { responseCount } = liveness;
+  if (wasHeard) liveness.recordResponse();
+  liveness.suspectIfSilentSince(responseCount);
+  liveness.onOtherNodeResponded();
+  liveness.onOtherNodeResponded();
   expect(onSilent).toHaveBeenCalledTimes(count);
 });

@@ -8,40 +8,40 @@ export class Liveness {
   #responseCount = 0;
   #isSuspected = false;
 
-  get isWatched(): boolean {
+  get hasListeners(): boolean {
     return this.#listeners.size > 0;
   }
 
   /** How many times the node has responded. */
-  get signs(): number {
+  get responseCount(): number {
     return this.#responseCount;
   }
 
   /** Records a response from this node, which clears any suspicion. */
-  onHeard(): void {
+  recordResponse(): void {
     this.#responseCount += 1;
     this.#isSuspected = false;
   }
 
   /**
    * Suspects the node if it has not responded to anything since an overdue request was sent.
-   * @param responseCountAtSend the value of `signs` when that request was sent
+   * @param responseCountAtSend the value of `responseCount` when that request was sent
    */
-  onOverdue(responseCountAtSend: number): void {
+  suspectIfSilentSince(responseCountAtSend: number): void {
     if (this.#responseCount === responseCountAtSend) this.#isSuspected = true;
   }
 
   /**
    * Another node has responded, so the client's own network works. Notifies the listeners if this node is suspected.
    */
-  onOtherNodeHeard(): void {
+  onOtherNodeResponded(): void {
     if (!this.#isSuspected) return;
     this.#isSuspected = false;
     for (const listener of this.#listeners) listener();
   }
 
   /** Calls `listener` whenever the node is found unresponsive. Returns the function that removes the listener. */
-  whenSilent(listener: () => void): () => void {
+  addUnresponsiveListener(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { plainCopy } from './plain-copy.ts';
+import { copyIfPlainJson } from './plain-copy.ts';
 
 const ANY = fc.anything({
   withBigInt: true,
@@ -14,7 +14,7 @@ it('copies a value only if JSON would give the same', () => {
   let copied = 0;
   fc.assert(
     fc.property(fc.oneof(ANY, fc.jsonValue(), fc.constant(JSON.parse('{"__proto__":{"a":-0}}'))), (value) => {
-      const copy = plainCopy([value, -0]);
+      const copy = copyIfPlainJson([value, -0]);
       if (copy === undefined) return;
       copied += 1;
       expect(copy).toStrictEqual(JSON.parse(JSON.stringify([value, -0])));
@@ -26,7 +26,10 @@ it('copies a value only if JSON would give the same', () => {
 
 it('shares nothing with the value, and leaves a circular one alone', () => {
   const value = { items: [{ count: 1 }] };
-  const copy = plainCopy(value);
+  const copy = copyIfPlainJson(value);
   value.items[0]!.count = 2;
-  expect([copy, plainCopy(Object.assign(value, { self: value }))]).toEqual([{ items: [{ count: 1 }] }, undefined]);
+  expect([copy, copyIfPlainJson(Object.assign(value, { self: value }))]).toEqual([
+    { items: [{ count: 1 }] },
+    undefined,
+  ]);
 });

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
-import { plainCopy } from './plain-copy.ts';
+import { copyIfPlainJson } from './plain-copy.ts';
 
 it('copies every kind of JSON value', () => {
   const value = { text: 'a', flag: false, none: null, items: [1.5] };
-  expect(plainCopy(value)).toStrictEqual(value);
+  expect(copyIfPlainJson(value)).toStrictEqual(value);
 });
 
 it.each([
@@ -14,4 +14,4 @@ it.each([
   ['an undefined item', [undefined]],
   ['an undefined field', { a: undefined }],
   ['a field named `__proto__`', JSON.parse('{"__proto__":{}}')],
-])('does not copy %s', (_what, value) => expect(plainCopy({ value })).toBeUndefined());
+])('does not copy %s', (_what, value) => expect(copyIfPlainJson({ value })).toBeUndefined());

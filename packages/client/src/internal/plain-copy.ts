@@ -7,7 +7,7 @@ const DEPTH_MAX = 100;
  * Deep-copies a value that survives a JSON round trip unchanged. Returns `undefined` for any other value, such as
  * one with a `Date` or a rounded integer. Several times faster than serializing and parsing.
  */
-export function plainCopy(value: unknown, depth = 0): unknown {
+export function copyIfPlainJson(value: unknown, depth = 0): unknown {
   if (typeof value === 'string' || typeof value === 'boolean' || value === null) return value;
   // Adding 0 turns -0 into 0, as JSON does.
   if (typeof value === 'number') return Math.abs(value) <= Number.MAX_SAFE_INTEGER ? value + 0 : undefined;
@@ -21,7 +21,7 @@ type Fields = Record<string, unknown>;
 function copyOfArray(items: readonly unknown[], depth: number): unknown[] | undefined {
   const copy: unknown[] = [];
   for (let at = 0; at < items.length; at++) {
-    const item = plainCopy(items[at], depth);
+    const item = copyIfPlainJson(items[at], depth);
     if (item === undefined) return undefined;
     copy.push(item);
   }
@@ -31,7 +31,7 @@ function copyOfArray(items: readonly unknown[], depth: number): unknown[] | unde
 function copyOfObject(fields: Fields, depth: number): Fields | undefined {
   const copy: Fields = {};
   for (const name of Object.keys(fields)) {
-    const field = plainCopy(fields[name], depth);
+    const field = copyIfPlainJson(fields[name], depth);
     if (field === undefined || name === '__proto__') return undefined;
     copy[name] = field;
   }

@@ -2,7 +2,7 @@
 // a response. If the second connection is refused, their error looks as if nothing had been sent. The client would then
 // fail over to another node, and apply the write twice (docs/internals/retries.md).
 
-import type { Outgoing } from './transport/transport.ts';
+import type { OutgoingRequest } from './transport/transport.ts';
 
 interface ResendGuard {
   /** Overrides for the request's `fetch` options. */
@@ -11,7 +11,7 @@ interface ResendGuard {
   readonly mayResend?: true;
 }
 
-type Request = Pick<Outgoing, 'method' | 'target' | 'body'>;
+type Request = Pick<OutgoingRequest, 'method' | 'target' | 'body'>;
 
 /**
  * How to keep Deno or Bun from resending this request on their own. Empty if no precaution is needed.

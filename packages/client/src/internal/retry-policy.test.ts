@@ -6,10 +6,10 @@ import { MeridianClient } from '../client.ts';
 import { mayBeApplied } from '../retries.ts';
 import {
   type Attempt,
-  afterBatch,
-  afterBatchedCall,
-  afterRejectedId,
   type Call,
+  decideAfterFailedBatch,
+  decideAfterFailedBatchCall,
+  decideAfterRejectedId,
   type Ending,
   type KeyProgress,
   nextStep,
@@ -291,7 +291,7 @@ describe('the next step of a call', () => {
     deadlineMs: 9_000,
     patienceMs: 3_000,
     retriesUnsent: false,
-    settlesDoubts: false,
+    resolvesUnknownOutcomes: false,
   };
   /** An attempt without an ending has waited for its response since the call began. */
   const at = (node: number, ending?: Ending, round = 0): Attempt => ({
@@ -317,7 +317,7 @@ describe('the next step of a call', () => {
     ['a write in doubt is not sent again after a rejection', {}, [at(0, 'broken'), at(1, 'rejected')], 'fail'],
     [
       'a caller that settles doubts gets that rejection',
-      { settlesDoubts: true },
+      { resolvesUnknownOutcomes: true },
       [at(0, 'broken'), at(1, 'rejected')],
       'return',
     ],
@@ -384,7 +384,7 @@ it.each([
   [false, 0, 2, 'give-up'],
   [true, 60_001, 0, 'in-doubt'],
 ])('a rejected id (ticket: %s, age: %i ms, earlier rejections: %i) leads to %s', (hasTicket, ageMs, count, step) => {
-  expect(afterRejectedId(hasTicket, ageMs, count)).toBe(step);
+  expect(decideAfterRejectedId(hasTicket, ageMs, count)).toBe(step);
 });
 
 it.each([
@@ -398,7 +398,10 @@ it.each([
 ] as const)(
   'a batch of %s is %s with %i ms left. Resent singly: %s, pause: %s',
   (calls, ending, leftMs, goesAlone, pauses) => {
-    expect(afterBatch(calls === 'reads', ending, leftMs)).toEqual({ goesAlone, pauses });
+    expect(decideAfterFailedBatch(calls === 'reads', ending, leftMs)).toEqual({
+      resendsIndividually: goesAlone,
+      pausesBatching: pauses,
+    });
   },
 );
 
@@ -412,5 +415,5 @@ it.each([
   ['write', 'rejected', 'VALUE_TOO_LARGE', 1, 'return'],
   ['read', 'rejected', 'KEY_NOT_FOUND', 1, 'return'],
 ] as const)('a batched %s that ends as %s (%s) with %i ms left: %s', (call, ending, code, leftMs, step) => {
-  expect(afterBatchedCall(call === 'read', ending, code, leftMs)).toBe(step);
+  expect(decideAfterFailedBatchCall(call === 'read', ending, code, leftMs)).toBe(step);
 });

@@ -40,7 +40,7 @@ export interface Call {
   /** Whether to keep retrying until the timeout while no node is reachable, or all report that they did nothing. */
   readonly retriesUnsent: boolean;
   /** The caller accepts a rejection even while another attempt may still be applied. */
-  readonly settlesDoubts: boolean;
+  readonly resolvesUnknownOutcomes: boolean;
 }
 
 export interface Attempt {
@@ -97,12 +97,12 @@ const WAIT: Step = { action: 'wait' };
 const FAIL: Step = { action: 'fail' };
 
 /** See `Call.patienceMs`. `holdMs` is how long the node may deliberately hold a read (long poll). */
-export function patienceMsOf(isQuickRead: boolean, timeoutMs: number, holdMs = 0): number {
+export function computeHedgingDelayMs(isQuickRead: boolean, timeoutMs: number, holdMs = 0): number {
   return isQuickRead ? holdMs + Math.min(SLOW_MS, timeoutMs / 3) : timeoutMs / 3;
 }
 
 /** Whether an attempt with this outcome may have been applied, or may still be. */
-export function leavesDoubt(ending: Ending | undefined): boolean {
+export function attemptMayBeApplied(ending: Ending | undefined): boolean {
   return ending === undefined || ending === 'broken' || ending === 'gateway' || ending === 'unknown';
 }
 
@@ -123,9 +123,9 @@ export function nextStep(
   const doneIndex = attempts.findIndex(({ ending }) => ending === 'done');
   if (doneIndex >= 0) return { action: 'return', at: doneIndex, isInDoubt: false };
 
-  const isInDoubt = call.kind !== 'read' && attempts.some(({ ending }) => leavesDoubt(ending));
+  const isInDoubt = call.kind !== 'read' && attempts.some(({ ending }) => attemptMayBeApplied(ending));
   const rejectedIndex = attempts.findLastIndex(({ ending }) => ending === 'rejected' || ending === 'postponed');
-  if (rejectedIndex >= 0 && (!isInDoubt || call.settlesDoubts))
+  if (rejectedIndex >= 0 && (!isInDoubt || call.resolvesUnknownOutcomes))
     return { action: 'return', at: rejectedIndex, isInDoubt };
 
   // The step if nothing more can be sent: wait for the attempts in flight, or fail if there are none.
@@ -189,7 +189,7 @@ function triesSameNode({ kind, nodeCount }: Call, attempts: readonly Attempt[], 
   const previousAttempt = attempts.at(-2);
   if (ending === undefined || (previousAttempt?.node === node && previousAttempt.round === round)) return false;
   if (kind === 'read') return ending === 'broken' || (ending === 'gateway' && nodeCount === 1);
-  return kind === 'keyed' && nodeCount === 1 && leavesDoubt(ending);
+  return kind === 'keyed' && nodeCount === 1 && attemptMayBeApplied(ending);
 }
 
 /**
@@ -222,7 +222,7 @@ export function pauseAfterRateLimitMs(retryAfterMs: number, leftMs: number, jitt
  * @param ageMs the time since the write was first sent
  * @param rejections how many times the id was already rejected in this call
  */
-export function afterRejectedId(
+export function decideAfterRejectedId(
   hasTicket: boolean,
   ageMs: number,
   rejections: number,
@@ -234,30 +234,33 @@ export function afterRejectedId(
 
 /**
  * What to do when an automatic batch, which the client formed from concurrent calls, ends without results.
- * - `goesAlone`: its calls are retried individually, because that is safe, and so get their own errors.
- * - `pauses`: batching should pause, because the batch itself may be the cause. A gateway may forbid batches, and a
- *   rate limit admits a batch only as a whole.
+ * - `resendsIndividually`: its calls are retried individually, because that is safe, and so get their own errors.
+ * - `pausesBatching`: batching should pause, because the batch itself may be the cause. A gateway may forbid batches,
+ *   and a rate limit admits a batch only as a whole.
  */
-export function afterBatch(
+export function decideAfterFailedBatch(
   isRead: boolean,
   ending: Ending,
   leftMs: number,
-): { readonly goesAlone: boolean; readonly pauses: boolean } {
+): { readonly resendsIndividually: boolean; readonly pausesBatching: boolean } {
   const isUnavailable = ending === 'unsent' || ending === 'declined';
   const isUnapplied = ending === 'rejected' || ending === 'postponed';
-  return { goesAlone: !isUnavailable && (isRead || isUnapplied) && leftMs > 0, pauses: !isUnavailable };
+  return {
+    resendsIndividually: !isUnavailable && (isRead || isUnapplied) && leftMs > 0,
+    pausesBatching: !isUnavailable,
+  };
 }
 
 /**
  * What to do when one call in an automatic batch fails: resend it `alone`, report it `in-doubt`, or `return` its error.
  */
-export function afterBatchedCall(
+export function decideAfterFailedBatchCall(
   isRead: boolean,
   ending: Ending,
   code: string | undefined,
   leftMs: number,
 ): 'alone' | 'in-doubt' | 'return' {
-  if (!isRead && leavesDoubt(ending)) return 'in-doubt';
+  if (!isRead && attemptMayBeApplied(ending)) return 'in-doubt';
   // An unbatched call renews its session, and does not share the response size limit with other calls.
   const isCausedByBatching = code === 'INVALID_SESSION' || (isRead && code === 'VALUE_TOO_LARGE');
   return (ending !== 'rejected' || isCausedByBatching) && leftMs > 0 ? 'alone' : 'return';

@@ -6,7 +6,7 @@
 // - `epoch`: a string that changes when the namespace is replaced or loses data.
 
 import { BoundedMap } from '../../../core/src/base/bounded-map.ts';
-import { type Ticket, ticketIn } from '../../../core/src/base/write-id.ts';
+import { parseTicket, type Ticket } from '../../../core/src/base/write-id.ts';
 import type { HttpAnswer } from '../connection.ts';
 
 const NAMESPACES_MAX = 1_000;
@@ -32,7 +32,7 @@ export class Tickets extends BoundedMap<string, () => Ticket> {
   }
 
   onResponse(namespace: string, { headers }: HttpAnswer): void {
-    const ticket = ticketIn(headers.get('meridian-ticket') ?? '');
+    const ticket = parseTicket(headers.get('meridian-ticket') ?? '');
     if (!ticket) return;
     const ageMs = stopwatch();
     this.set(namespace, () => ({ epoch: ticket.epoch, timeMs: Math.floor(ticket.timeMs + ageMs()) }));

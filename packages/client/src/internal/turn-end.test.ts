@@ -1,5 +1,5 @@
 import { afterEach, expect, it, vi } from 'vitest';
-import { atTurnEnd } from './turn-end.ts';
+import { atEndOfEventLoopTurn } from './turn-end.ts';
 
 afterEach(() => void vi.unstubAllGlobals());
 
@@ -10,7 +10,7 @@ it.each([
 ])('whether microtasks suffice to end a turn if `setImmediate` is %s', async (_what, given, hasEnded) => {
   vi.stubGlobal('setImmediate', given);
   const onEnd = vi.fn();
-  atTurnEnd(onEnd);
+  atEndOfEventLoopTurn(onEnd);
   for (let left = 5; left > 0; left--) await Promise.resolve();
   expect(onEnd).not.toHaveBeenCalled();
   for (let left = 50; left > 0; left--) await Promise.resolve();

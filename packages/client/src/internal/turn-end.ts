@@ -20,7 +20,7 @@ const MICROTASKS = 16;
  * Calls `callback` at the end of this event loop turn. Under fake timers and outside Node.js, it only waits for a few
  * microtasks.
  */
-export function atTurnEnd(callback: () => void): void {
+export function atEndOfEventLoopTurn(callback: () => void): void {
   const defer = realSetImmediate();
   if (defer) defer(callback);
   else afterMicrotasks(MICROTASKS, callback);

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { WRITE_ID, type WriteId, writeIdIn } from '../../../core/src/base/write-id.ts';
+import { parseWriteId, WRITE_ID_PARAMETER, type WriteId } from '../../../core/src/base/write-id.ts';
 import type { HttpAnswer, HttpRequest } from '../connection.ts';
 import { WriteIds } from './write-ids.ts';
 
@@ -7,7 +7,7 @@ function answer(status: number, headers: Record<string, string> = {}, body = {})
   return { status, headers: new Headers(headers), bytes: new TextEncoder().encode(JSON.stringify(body)) };
 }
 const DONE = answer(200, { 'meridian-ticket': '5.epoch' });
-const REJECTED = answer(400, {}, { parameter: WRITE_ID });
+const REJECTED = answer(400, {}, { parameter: WRITE_ID_PARAMETER });
 const PUT: HttpRequest = { method: 'PUT', path: '/kv/k' };
 
 /** A client whose node gives these responses, and then `DONE`. With `hasTicket`, it has read a strong key before. */
@@ -15,7 +15,7 @@ async function client(responses: (HttpAnswer | Promise<HttpAnswer>)[] = [], hasT
   const sent: (Partial<WriteId> & Pick<HttpRequest, 'repeated'>)[] = [];
   const send = async ({ method, identify, repeated }: HttpRequest): Promise<HttpAnswer> => {
     if (method === 'GET') return DONE;
-    sent.push({ ...writeIdIn(identify?.(false) ?? '', ''), ...(repeated && { repeated }) });
+    sent.push({ ...parseWriteId(identify?.(false) ?? '', ''), ...(repeated && { repeated }) });
     return responses.shift() ?? DONE;
   };
   const ids = new WriteIds({ endpoint: 'http://a', send }, 100_000);
@@ -109,7 +109,7 @@ describe('a write whose id is rejected', () => {
 
 it.each([
   [400, 'ttl'],
-  [503, WRITE_ID],
+  [503, WRITE_ID_PARAMETER],
 ])('a write is not resent after a %i about the parameter %s', async (status, parameter) => {
   const { ids } = await client([answer(status, {}, { parameter })]);
   expect((await ids.send(PUT)).status).toBe(status);

@@ -4,13 +4,13 @@
 // An id may include a *ticket*: a token from an earlier response of a strong namespace, by which a node can tell
 // whether it would still remember a first attempt. Only a write with a ticket can be retried on any node.
 
-import { acceptHeaderOf, WRITE_ID, type WriteId } from '../../../core/src/base/write-id.ts';
+import { acceptHeaderOf, WRITE_ID_PARAMETER, type WriteId } from '../../../core/src/base/write-id.ts';
 import { claimOf, type HttpAnswer, type HttpRequest, type Sender } from '../connection.ts';
 import { MeridianUnreachableError, problemOf } from '../errors.ts';
 import { repeatedEffectOf } from '../retries.ts';
 import { randomHex } from '../runtimes.ts';
 import { type Slot, Slots } from '../slots.ts';
-import { afterRejectedId, type KeyProgress } from './retry-policy.ts';
+import { decideAfterRejectedId, type KeyProgress } from './retry-policy.ts';
 import { stopwatch, Tickets } from './tickets.ts';
 
 /** The number of possible nonces. A nonce tells apart processes that were started from the same memory snapshot. */
@@ -26,9 +26,9 @@ const KEY_PATH = /^((?:\/namespaces\/[^/]+)?\/kv\/)[^/]+$/;
 
 /** The state of a key that has writes in progress. */
 interface KeyWrites {
-  calls: number;
+  callCount: number;
   /** How many lanes have been allocated, including the free ones. */
-  lanes: number;
+  laneCount: number;
   readonly freeLanes: number[];
   /** Enforces `LANES_MAX`. */
   readonly slots: Slots;
@@ -89,19 +89,19 @@ export class WriteIds implements Sender {
 
   #write(request: HttpRequest, path: string, namespace: string): Promise<HttpAnswer> {
     const key: KeyWrites = this.#keys.get(path) ?? {
-      calls: 0,
-      lanes: 0,
+      callCount: 0,
+      laneCount: 0,
       freeLanes: [],
       slots: new Slots(this.endpoint, LANES_MAX, 'to this key'),
       progress: new Map(),
     };
-    if (key.calls++ === 0) this.#keys.set(path, key);
+    if (key.callCount++ === 0) this.#keys.set(path, key);
     const isBatch = request.method === 'POST' && request.keyPath === undefined;
     const call: Call = { request, namespace: isBatch ? undefined : namespace, key };
     return this.#sendWithinKeyLimit(call).finally(() => {
       if (call.id) key.freeLanes.push(call.id.lane);
       call.slot?.release();
-      if (--key.calls === 0) this.#keys.delete(path);
+      if (--key.callCount === 0) this.#keys.delete(path);
     });
   }
 
@@ -124,7 +124,7 @@ export class WriteIds implements Sender {
     const ticket = call.id ? undefined : this.#tickets.get(namespace);
     // Called for each attempt. The id travels in the `Accept` header.
     const identify = (isRetry: boolean): string => {
-      call.id ??= this.#newWriteId(key.freeLanes.pop() ?? key.lanes++, ticket?.());
+      call.id ??= this.#newWriteId(key.freeLanes.pop() ?? key.laneCount++, ticket?.());
       call.ageMs ??= stopwatch();
       return acceptHeaderOf({ ...call.id, isRetry });
     };
@@ -132,13 +132,13 @@ export class WriteIds implements Sender {
     return this.#sender
       .send({ ...request, timeoutMs, identify, repeated: ticket ? 'same' : 'again', keyProgress: key.progress })
       .then((response) => {
-        const isIdRejected = response.status === 400 && problemOf(response).figures.parameter === WRITE_ID;
+        const isIdRejected = response.status === 400 && problemOf(response).figures.parameter === WRITE_ID_PARAMETER;
         // A success without a ticket came through a proxy or node that ignores write ids.
         if (isIdRejected || (response.status < 300 && !response.headers.has('meridian-ticket')))
           this.#tickets.delete(namespace);
         if (!isIdRejected || !call.id) return response;
         // The node rejected the write's id. If it is safe, the write is resent without its ticket, or with a new id.
-        const step = afterRejectedId(call.id.ticket !== undefined, call.ageMs?.() ?? 0, rejections);
+        const step = decideAfterRejectedId(call.id.ticket !== undefined, call.ageMs?.() ?? 0, rejections);
         if (step === 'give-up') return response;
         if (step === 'in-doubt')
           throw new MeridianUnreachableError(

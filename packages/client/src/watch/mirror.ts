@@ -64,7 +64,7 @@ export class Mirrors {
   /** Starts a mirror, and resolves once it has the current state of the watched keys. */
   async open<Value>(watched: Watched, options: MirrorOptions): Promise<Mirror<Value>> {
     const mirror = new WatchingMirror<unknown>(this.#requests, watched, options);
-    const unregister = this.#requests.lifetime.whenClosing(() => mirror.close());
+    const unregister = this.#requests.lifetime.addCloseListener(() => mirror.close());
     this.#openMirrors.add(mirror);
     await new Promise<void>(
       (resolve, reject) =>

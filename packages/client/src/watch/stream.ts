@@ -161,7 +161,7 @@ async function* readEvents(
   const connectionError = (reason: string, cause?: unknown) =>
     new MeridianUnreachableError(endpoint, reason, { isTimeout: silenceReason !== undefined, wasSent: true, cause });
   // `liveness` is shared with the client's other calls to this node, which may notice sooner that it is dead.
-  const stopListening = liveness?.whenSilent(() =>
+  const stopListening = liveness?.addUnresponsiveListener(() =>
     giveUp('the watch was disconnected, because other requests to this node got no response'),
   );
   signal.addEventListener('abort', cancel);
@@ -173,7 +173,7 @@ async function* readEvents(
         .catch((error: unknown) => Promise.reject(connectionError(failureOf(error).reason, error)))
         .finally(() => clearTimeout(timer));
       if (!value) break;
-      liveness?.onHeard();
+      liveness?.recordResponse();
       yield* events.take(decoder.decode(value, { stream: true }));
     }
     throw connectionError(silenceReason ?? 'the node or a proxy closed the watch stream');

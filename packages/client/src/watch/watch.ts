@@ -56,7 +56,7 @@ export function watch<Value>(requests: Requests, watched: Watched, options: Watc
   const cursor = options.cursor;
   async function* events(): AsyncGenerator<WatchEvent<Value>, undefined> {
     const order = new EventOrder<Value>(requests.parse, cursor);
-    const unregister = requests.lifetime.whenClosing(() => closing.abort());
+    const unregister = requests.lifetime.addCloseListener(() => closing.abort());
     try {
       for await (const sent of sentEvents(requests, watched, { ...options, cursor, signal }))
         for (const event of order.take(sent))

@@ -5,20 +5,20 @@ import type { NodeHistory } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { Chart, type Line, type Period } from './chart.tsx';
-import { spanMinutesOf } from './scales.ts';
+import { chooseSpanMinutes } from './scales.ts';
 
 const perSecond = (count: number, { lengthMs }: Period): number => (1_000 * count) / lengthMs;
 
 const REQUESTS: readonly Line[] = [
-  { name: 'key operations', colour: 'first', valueIn: (period) => perSecond(period.operations, period) },
+  { name: 'key operations', colour: 'first', valueAt: (period) => perSecond(period.operations, period) },
 ];
 const LATENCY: readonly Line[] = [
-  { name: 'average', colour: 'first', valueIn: ({ meanMs }) => meanMs },
-  { name: 'p99', colour: 'second', valueIn: ({ p99Ms }) => p99Ms },
+  { name: 'average', colour: 'first', valueAt: ({ meanMs }) => meanMs },
+  { name: 'p99', colour: 'second', valueAt: ({ p99Ms }) => p99Ms },
 ];
 const ERRORS: readonly Line[] = [
-  { name: 'failed', colour: 'failed', valueIn: (period) => perSecond(period.failed, period) },
-  { name: 'rejected by a limit', colour: 'third', valueIn: (period) => perSecond(period.refused, period) },
+  { name: 'failed', colour: 'failed', valueAt: (period) => perSecond(period.failed, period) },
+  { name: 'rejected by a limit', colour: 'third', valueAt: (period) => perSecond(period.refused, period) },
 ];
 /** CSS classes. The replication lag chart shows at most this many regions, each in one of these colours. */
 const COLOURS = ['first', 'second', 'third'];
@@ -26,26 +26,28 @@ const COLOURS = ['first', 'second', 'third'];
 export function Charts({ history }: { readonly history: NodeHistory }): VNode {
   const [hoveredAtMs, setHoveredAtMs] = useState<number>();
   const toMs = history.nowMs;
-  const fromMs = toMs - 60_000 * spanMinutesOf(toMs - (history.periods[0]?.endMs ?? toMs));
+  const fromMs = toMs - 60_000 * chooseSpanMinutes(toMs - (history.periods[0]?.endMs ?? toMs));
   const periods = history.periods.filter(({ endMs }) => endMs >= fromMs && endMs <= toMs);
-  const pointed =
+  const hoveredPeriod =
     hoveredAtMs === undefined ? undefined : (periods.find(({ endMs }) => endMs >= hoveredAtMs) ?? periods.at(-1));
-  const timeline = { periods, fromMs, toMs, pointed, onPoint: setHoveredAtMs };
+  const timeline = { periods, fromMs, toMs, hoveredPeriod, onHover: setHoveredAtMs };
   // A series without errors gets a neutral colour, because a red line would look like trouble even at zero.
   const errors = ERRORS.map((line) =>
-    periods.some((period) => line.valueIn(period)) ? line : { ...line, colour: 'idle' },
+    periods.some((period) => line.valueAt(period)) ? line : { ...line, colour: 'idle' },
   );
   const lags = lagLines(periods);
   return (
     <section>
       <h2>
-        Activity at {history.node} <span class="hint">{headingHint(pointed, periods)}</span>
+        Activity at {history.node} <span class="hint">{headingHint(hoveredPeriod, periods)}</span>
       </h2>
       <div class="charts">
-        <Chart title="Requests per second" lines={REQUESTS} textOf={rateText} timeline={timeline} />
-        <Chart title="Latency" lines={LATENCY} textOf={durationText} timeline={timeline} />
-        <Chart title="Errors per second" lines={errors} textOf={rateText} timeline={timeline} />
-        {lags.length > 0 && <Chart title="Replication lag" lines={lags} textOf={durationText} timeline={timeline} />}
+        <Chart title="Requests per second" lines={REQUESTS} formatValue={rateText} timeline={timeline} />
+        <Chart title="Latency" lines={LATENCY} formatValue={durationText} timeline={timeline} />
+        <Chart title="Errors per second" lines={errors} formatValue={rateText} timeline={timeline} />
+        {lags.length > 0 && (
+          <Chart title="Replication lag" lines={lags} formatValue={durationText} timeline={timeline} />
+        )}
       </div>
     </section>
   );
@@ -68,7 +70,7 @@ function lagLines(periods: readonly Period[]): readonly Line[] {
     .map((name, at) => ({
       name,
       colour: COLOURS[at] as string,
-      valueIn: ({ lagMs }) => (Object.hasOwn(lagMs, name) ? (lagMs[name] as number) : null),
+      valueAt: ({ lagMs }) => (Object.hasOwn(lagMs, name) ? (lagMs[name] as number) : null),
     }));
 }
 

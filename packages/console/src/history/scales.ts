@@ -10,12 +10,12 @@ export interface Sample {
 const SPANS_MINUTES = [5, 15, 30, 60] as const;
 
 /** How many minutes the charts show, if the oldest sample has this age. */
-export function spanMinutesOf(ageMs: number): number {
+export function chooseSpanMinutes(ageMs: number): number {
   return SPANS_MINUTES.find((minutes) => ageMs <= minutes * 60_000) ?? 60;
 }
 
 /** The smallest of 1, 2, 5, 10, 20 and so on that is at least `value`. */
-export function roundedUp(value: number): number {
+export function roundUpAxisMax(value: number): number {
   const power = 10 ** Math.floor(Math.log10(Math.max(1, value)));
   return ([1, 2, 5].find((step) => step * power >= value) ?? 10) * power;
 }
@@ -24,7 +24,7 @@ export function roundedUp(value: number): number {
  * Makes an SVG path in a box of 100 by 100. Each unbroken run of samples begins with a line of length zero, so that an isolated sample is
  * drawn as a dot.
  */
-export function pathOf(samples: readonly Sample[], fromMs: number, toMs: number, axisMax: number): string {
+export function buildSvgPath(samples: readonly Sample[], fromMs: number, toMs: number, axisMax: number): string {
   return samples
     .map(({ atMs, value }, at) => {
       if (value === null) return '';

@@ -1,11 +1,11 @@
 import type { ListPage } from '@meridian/client/types';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { type Branch, type Branches, branchesPage, matchesPage, type Position } from './branches.ts';
+import { fetchMatchingKeys, fetchTreePage, type ResumePosition, type TreeItem, type TreePage } from './branches.ts';
 
 /** Lists these keys three at a time. */
 function lister(keys: readonly string[], prefix: string) {
-  return async ({ start = '', cursor }: Position): Promise<ListPage> => {
+  return async ({ start = '', cursor }: ResumePosition): Promise<ListPage> => {
     const rest = keys.filter((key) => key.startsWith(prefix) && key >= start && key > (cursor ?? '')).sort();
     const items = rest.slice(0, 3).map((key) => ({ key }));
     return rest.length > 3 ? { items, cursor: rest[2] as string } : { items };
@@ -15,12 +15,12 @@ function lister(keys: readonly string[], prefix: string) {
 it('gathers keys in folders, and jumps over a large one', async () => {
   const many = Array.from({ length: 1_000 }, (_none, at) => `session:${at}`);
   const keys = ['a/1', 'a/2', 'b', 'one:key', ...many, 'session;', 'z'];
-  expect(await branchesPage(lister(keys, ''), '')).toEqual({
+  expect(await fetchTreePage(lister(keys, ''), '')).toEqual({
     items: [
-      { path: 'a/', keys: { count: 2, isExact: true }, conflict: false },
+      { path: 'a/', folderSize: { count: 2, isExact: true }, conflict: false },
       { path: 'b', conflict: false },
       { path: 'one:key', conflict: false },
-      { path: 'session:', keys: { count: 2, isExact: false }, conflict: false },
+      { path: 'session:', folderSize: { count: 2, isExact: false }, conflict: false },
       { path: 'session;', conflict: false },
       { path: 'z', conflict: false },
     ],
@@ -28,10 +28,10 @@ it('gathers keys in folders, and jumps over a large one', async () => {
 });
 
 async function leavesOf(keys: readonly string[], prefix: string): Promise<readonly string[]> {
-  const all: Branch[] = [];
-  for (let page: Partial<Branches> = { next: {} }; page.next; all.push(...(page.items ?? [])))
-    page = await branchesPage(lister(keys, prefix), prefix, page.next);
-  const below = all.map(async (branch) => (branch.keys ? leavesOf(keys, branch.path) : [branch.path]));
+  const all: TreeItem[] = [];
+  for (let page: Partial<TreePage> = { next: {} }; page.next; all.push(...(page.items ?? [])))
+    page = await fetchTreePage(lister(keys, prefix), prefix, page.next);
+  const below = all.map(async (branch) => (branch.folderSize ? leavesOf(keys, branch.path) : [branch.path]));
   return (await Promise.all(below)).flat();
 }
 
@@ -51,18 +51,18 @@ it.each([
 ])('ends a page after %s', async (_limit, length, count) => {
   const items = Array.from({ length }, (_none, at) => ({ key: `k${at}` }));
   let requests = 0;
-  const page = await branchesPage(async () => (++requests < 99 ? { items, cursor: 'more' } : { items }), '');
+  const page = await fetchTreePage(async () => (++requests < 99 ? { items, cursor: 'more' } : { items }), '');
   expect([page.items.length, page.next]).toEqual([count, { cursor: 'more' }]);
 });
 
 it('marks a folder if any of its keys has a conflict', async () => {
-  const { items } = await branchesPage(async () => ({ items: [{ key: 'a/1' }, { key: 'a/2', conflict: true }] }), '');
+  const { items } = await fetchTreePage(async () => ({ items: [{ key: 'a/1' }, { key: 'a/2', conflict: true }] }), '');
   expect(items).toMatchObject([{ path: 'a/', conflict: true }]);
 });
 
 it('shows a folder as a folder if the page ends after its first key', async () => {
-  const { items } = await branchesPage(lister(['a', 'b', 'c/1', 'c/2'], ''), '');
-  expect(items.at(-1)).toMatchObject({ path: 'c/', keys: { count: 1, isExact: false } });
+  const { items } = await fetchTreePage(lister(['a', 'b', 'c/1', 'c/2'], ''), '');
+  expect(items.at(-1)).toMatchObject({ path: 'c/', folderSize: { count: 1, isExact: false } });
 });
 
 it.each([
@@ -72,7 +72,7 @@ it.each([
 ])('ends a search by pattern after %s', async (_limit, pages, isMatch, expected) => {
   const items = Array.from({ length: 50 }, (_none, at) => ({ key: `k${at}` }));
   let requests = 0;
-  await matchesPage(
+  await fetchMatchingKeys(
     async () => (++requests < pages ? { items, cursor: 'more' } : { items }),
     () => isMatch,
   );

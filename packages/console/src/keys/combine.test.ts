@@ -1,13 +1,13 @@
 import { parseExact } from '@meridian/client/exact-json';
 import type { ValueSeen } from '@meridian/client/types';
 import { describe, expect, it } from 'vitest';
-import { combinationOf, lastExpiryOf } from './combine.ts';
+import { latestExpiryOf, suggestCombination } from './combine.ts';
 
 const seen = (value: unknown, more: Partial<ValueSeen> = {}): ValueSeen => ({ value, region: 'us', time: '', ...more });
 
 function ofJson(...texts: readonly string[]) {
-  const combination = combinationOf(texts.map((text) => seen(parseExact(text))));
-  return [combination?.text.replaceAll(/\s/g, ''), combination?.undecided];
+  const combination = suggestCombination(texts.map((text) => seen(parseExact(text))));
+  return [combination?.text.replaceAll(/\s/g, ''), combination?.unmergedPaths];
 }
 
 describe('a combination of concurrent values', () => {
@@ -28,24 +28,24 @@ describe('a combination of concurrent values', () => {
   it('lives as long as the longest of them', () => {
     const [soon, late] = ['2030-01-01T00:00:00.000Z', '2031-01-01T00:00:00.000Z'];
     const until = (...times: readonly (string | null)[]) =>
-      lastExpiryOf(times.map((expiresAt) => seen(1, { expiresAt })));
+      latestExpiryOf(times.map((expiresAt) => seen(1, { expiresAt })));
     expect([until(soon, late, soon), until(soon, null)]).toEqual([late, null]);
   });
 
   it('has the lines of all texts', () => {
     const texts = ['a\nb', 'a\nc'].map((text) => seen(text, { contentType: 'text/plain; charset=utf-8' }));
-    expect(combinationOf(texts)?.text).toBe('a\nb\nc');
+    expect(suggestCombination(texts)?.text).toBe('a\nb\nc');
   });
 
   it('keeps lines and items as often as any value has them', () => {
     const texts = ['[a]\non', '[a]\non\n[b]\non'].map((text) => seen(text, { contentType: 'text/plain' }));
-    expect(combinationOf(texts)?.text).toBe('[a]\non\n[b]\non');
+    expect(suggestCombination(texts)?.text).toBe('[a]\non\n[b]\non');
     expect(ofJson('["a"]', '["a","a"]', '["a","a"]')).toEqual(['["a","a"]', []]);
   });
 
   it('does not join texts of one line, or versions of what may be one object in an array', () => {
     const texts = ['5', '7'].map((text) => seen(text, { contentType: 'text/plain' }));
-    expect(combinationOf(texts)).toEqual({ text: '5', undecided: [[]] });
+    expect(suggestCombination(texts)).toEqual({ text: '5', unmergedPaths: [[]] });
     expect(ofJson('{"a":[{"n":1}]}', '{"a":[{"n":2}]}')).toEqual(['{"a":[{"n":1}]}', [['a']]]);
     expect(ofJson('[{"n":1}]', '[{"n":1},{"n":2}]')).toEqual(['[{"n":1},{"n":2}]', []]);
   });
@@ -53,6 +53,6 @@ describe('a combination of concurrent values', () => {
   it('does not exist for bytes, or for values of different types', () => {
     const bytes = seen('/w==', { encoding: 'base64', contentType: 'image/png' });
     const hash = seen({ a: '1' }, { contentType: 'application/json;kind=hash' });
-    expect([combinationOf([bytes, bytes]), combinationOf([seen({}), hash])]).toEqual([undefined, undefined]);
+    expect([suggestCombination([bytes, bytes]), suggestCombination([seen({}), hash])]).toEqual([undefined, undefined]);
   });
 });

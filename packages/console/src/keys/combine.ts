@@ -3,51 +3,51 @@
 
 import { jsonText } from '@meridian/client/json-text';
 import type { ValueSeen } from '@meridian/client/types';
-import { indented } from './json-layout.ts';
-import { SHOWN_MAX, shownValue } from './value-text.ts';
+import { indentJson } from './json-layout.ts';
+import { SHOWN_LENGTH_MAX, toShownValue } from './value-text.ts';
 
 /** A suggested value that would replace several concurrent values. */
 export interface Combination {
   readonly text: string;
   /** The paths of the fields that could not be combined, and so keep the winner's value. An empty path means the whole value. */
-  readonly undecided: readonly (readonly string[])[];
+  readonly unmergedPaths: readonly (readonly string[])[];
 }
 
 /**
  * Suggests a merge of concurrent values: the union of the fields of objects, of the items of arrays, or of the lines of texts. The first of
  * `values` must be the winner. Returns `undefined` if the values differ in content type, or cannot be edited as text.
  */
-export function combinationOf(values: readonly ValueSeen[]): Combination | undefined {
-  const displayForms = values.map(shownValue);
+export function suggestCombination(values: readonly ValueSeen[]): Combination | undefined {
+  const displayForms = values.map(toShownValue);
   const kind = displayForms[0]?.kind;
   const isAlike = values.every(
     ({ contentType }, at) => contentType === values[0]?.contentType && displayForms[at]?.kind === kind,
   );
-  if (!isAlike || kind === 'bytes' || displayForms.reduce((sum, { text }) => sum + text.length, 0) > SHOWN_MAX)
+  if (!isAlike || kind === 'bytes' || displayForms.reduce((sum, { text }) => sum + text.length, 0) > SHOWN_LENGTH_MAX)
     return undefined;
   if (kind === 'text') return combineTexts(displayForms.map(({ text }) => text));
-  const undecided: (readonly string[])[] = [];
+  const unmergedPaths: (readonly string[])[] = [];
   const mergedValue = combineJsonValues(
     values.map(({ value }) => value),
     [],
-    undecided,
+    unmergedPaths,
   );
-  return { text: indented(jsonText(mergedValue)), undecided };
+  return { text: indentJson(jsonText(mergedValue)), unmergedPaths };
 }
 
 /**
  * Returns the latest expiry time of the values, or `null` if one of them never expires. The combined value gets this expiry, so that no
  * part of it expires earlier than it would have.
  */
-export function lastExpiryOf(values: readonly ValueSeen[]): string | null {
+export function latestExpiryOf(values: readonly ValueSeen[]): string | null {
   const times = values.flatMap(({ expiresAt }) => expiresAt ?? []);
   return times.length < values.length ? null : (times.toSorted().at(-1) ?? null);
 }
 
 function combineTexts(texts: readonly string[]): Combination {
   const isOneLine = texts.every((text) => !text.trimEnd().includes('\n'));
-  if (isOneLine) return { text: texts[0] as string, undecided: [[]] };
-  return { text: unionOf(texts.map((text) => text.split('\n'))).join('\n'), undecided: [] };
+  if (isOneLine) return { text: texts[0] as string, unmergedPaths: [[]] };
+  return { text: unionOf(texts.map((text) => text.split('\n'))).join('\n'), unmergedPaths: [] };
 }
 
 /** Merges JSON values recursively. Where they cannot be merged, keeps the winner, and adds the path to `undecided`. */

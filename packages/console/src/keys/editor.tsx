@@ -2,7 +2,7 @@ import { parseExact } from '@meridian/client/exact-json';
 import type { ReadEntry } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import { Download, Value, ValueMetadata } from './value.tsx';
-import { draftProblem, SHOWN_MAX, shownValue } from './value-text.ts';
+import { findDraftProblem, SHOWN_LENGTH_MAX, toShownValue } from './value-text.ts';
 
 interface EditorProps {
   /** The entry that is shown, or that was shown when the user started editing. */
@@ -18,8 +18,8 @@ interface EditorProps {
 
 /** A text editor for a value. Binary values and long texts are read-only. */
 export function Editor({ entry, draft, isOutdated, onDraft, onSave }: EditorProps): VNode {
-  const shown = shownValue(entry);
-  if (!onSave || shown.kind === 'bytes' || shown.text.length > SHOWN_MAX)
+  const shown = toShownValue(entry);
+  if (!onSave || shown.kind === 'bytes' || shown.text.length > SHOWN_LENGTH_MAX)
     return (
       <>
         <ValueMetadata seen={entry} shown={shown} />
@@ -28,7 +28,7 @@ export function Editor({ entry, draft, isOutdated, onDraft, onSave }: EditorProp
       </>
     );
   const text = draft ?? shown.text;
-  const problem = shown.kind === 'json' ? draftProblem(text, entry) : undefined;
+  const problem = shown.kind === 'json' ? findDraftProblem(text, entry) : undefined;
   return (
     <form
       onSubmit={(event) => {

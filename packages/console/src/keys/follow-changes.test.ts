@@ -6,7 +6,7 @@ async function following() {
   const node = watchedNode();
   const [told, stop] = [[] as string[], new AbortController()];
   const tell = (what: string): void => void told.push(what);
-  const ended = followChanges(node.client, 'k', { onLiveness: tell, onChange: tell }, stop.signal);
+  const ended = followChanges(node.client, 'k', { onWatchState: tell, onChange: tell }, stop.signal);
   await vi.advanceTimersByTimeAsync(249);
   expect(node.asked).toEqual([]);
   await vi.advanceTimersByTimeAsync(1);

@@ -13,10 +13,10 @@ const PROGRESS_MS = 5_000;
 const CHANGES_PER_SECOND_MAX = 1_000;
 
 /** The state of the watch. Unless it is `live`, changes may be missed. `flooded`: paused after too many changes. */
-export type Liveness = 'connecting' | 'live' | 'flooded' | 'unavailable';
+export type WatchState = 'connecting' | 'live' | 'flooded' | 'unavailable';
 
-export interface Follower {
-  readonly onLiveness: (liveness: Liveness) => void;
+export interface WatchListener {
+  readonly onWatchState: (liveness: WatchState) => void;
   /** The key was written or deleted, or has expired. */
   readonly onChange: (key: string) => void;
 }
@@ -25,18 +25,18 @@ export interface Follower {
 export async function followChanges(
   client: MeridianClient,
   prefix: string,
-  follower: Follower,
+  follower: WatchListener,
   signal: AbortSignal,
 ): Promise<void> {
-  follower.onLiveness('connecting');
+  follower.onWatchState('connecting');
   await pause(START_AFTER_MS, signal);
   while (!signal.aborted) {
-    const stateAfterWatch = await watchUntilFlooded(client, prefix, follower, signal).then<Liveness, Liveness>(
+    const stateAfterWatch = await watchUntilFlooded(client, prefix, follower, signal).then<WatchState, WatchState>(
       () => 'flooded',
       () => 'unavailable',
     );
     if (signal.aborted) return;
-    follower.onLiveness(stateAfterWatch);
+    follower.onWatchState(stateAfterWatch);
     await pause(RETRY_MS, signal);
   }
 }
@@ -44,13 +44,13 @@ export async function followChanges(
 async function watchUntilFlooded(
   client: MeridianClient,
   prefix: string,
-  { onLiveness, onChange }: Follower,
+  { onWatchState, onChange }: WatchListener,
   signal: AbortSignal,
 ): Promise<void> {
   const onError = (error: Error): void => {
     // An error with the detail `reach` only warns that the node is cut off from most replicas. The stream is still
     // open and has all changes that this region can show, so it stays `live`. Any other error means a reconnect.
-    if (!(error instanceof MeridianRequestError && 'reach' in error.figures)) onLiveness('connecting');
+    if (!(error instanceof MeridianRequestError && 'reach' in error.figures)) onWatchState('connecting');
   };
   const events = client.watch({ prefix }, { cursor: 'now', values: false, progressMs: PROGRESS_MS, signal, onError });
   let currentSecond = { endsAtMs: 0, changes: 0 };
@@ -59,7 +59,7 @@ async function watchUntilFlooded(
     if (event.key === undefined) {
       isResetting = event.type === 'reset' || (isResetting && event.type !== 'ready');
       // `moved` only says that the watch now reads from other stores, not whether it is up to date.
-      if (event.type !== 'moved') onLiveness(isResetting ? 'connecting' : 'live');
+      if (event.type !== 'moved') onWatchState(isResetting ? 'connecting' : 'live');
       continue;
     }
     if (performance.now() > currentSecond.endsAtMs) currentSecond = { endsAtMs: performance.now() + 1_000, changes: 0 };

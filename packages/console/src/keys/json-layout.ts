@@ -1,7 +1,7 @@
 const TOKENS = /"(?:[^"\\]|\\.)*"|[{}[\],:]|[^\s{}[\],:"]+/g;
 
 /** Indents a JSON text, and leaves everything else unchanged, such as the digits of long numbers. */
-export function indented(json: string): string {
+export function indentJson(json: string): string {
   const parts: string[] = [];
   let depth = 0;
   let previousToken = '';

@@ -5,8 +5,8 @@ import { bytesText, countText } from '@meridian/client/reports/figures';
 import type { VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { failureText } from '../failure.ts';
-import { type Branch, folderOf } from './branches.ts';
-import type { Liveness } from './follow-changes.ts';
+import { findChildFolder, type TreeItem } from './branches.ts';
+import type { WatchState } from './follow-changes.ts';
 import { TimeLeft } from './ttl.tsx';
 import type { Changes } from './use-changes.ts';
 import { type Listing, useListing } from './use-listing.ts';
@@ -17,9 +17,9 @@ interface Tree {
   /** The state of the watch, and the keys that it has just reported as changed, which are highlighted. */
   readonly changes: Changes;
   /** Counts the user's writes from this page. The lists reload when it increases, even without a watch. */
-  readonly ownChanges: number;
+  readonly ownWriteCount: number;
   readonly withSizes: boolean;
-  readonly selected: string | undefined;
+  readonly selectedKey: string | undefined;
   readonly linkTo: (key: string) => string;
 }
 
@@ -29,23 +29,28 @@ interface KeyListProps {
   /** The prefix that was listed. */
   readonly prefix: string;
   /** Whether this list is the content of a folder. The folder's path is then omitted from the names. */
-  readonly isInner?: boolean;
+  readonly isInsideFolder?: boolean;
 }
 
 /** One level of the tree of keys. */
-export function KeyList({ tree, listing: { value, error, more, refresh }, prefix, isInner }: KeyListProps): VNode {
-  const ownChangesWhenListed = useRef(tree.ownChanges);
+export function KeyList({
+  tree,
+  listing: { value, error, loadMore, refresh },
+  prefix,
+  isInsideFolder,
+}: KeyListProps): VNode {
+  const ownChangesWhenListed = useRef(tree.ownWriteCount);
   useEffect(() => {
-    if (ownChangesWhenListed.current !== tree.ownChanges) void refresh();
-    ownChangesWhenListed.current = tree.ownChanges;
-  }, [tree.ownChanges]);
+    if (ownChangesWhenListed.current !== tree.ownWriteCount) void refresh();
+    ownChangesWhenListed.current = tree.ownWriteCount;
+  }, [tree.ownWriteCount]);
   if (!value) return <p class={error ? 'failure' : 'hint'}>{error ? failureText(error) : 'Loading keys…'}</p>;
   const { items, next } = value;
-  const { recent } = tree.changes;
+  const { changedAtMsByKey } = tree.changes;
   const changedFolders = new Set(
-    [...recent.keys()].filter((key) => key.startsWith(prefix)).map((key) => folderOf(key, prefix)),
+    [...changedAtMsByKey.keys()].filter((key) => key.startsWith(prefix)).map((key) => findChildFolder(key, prefix)),
   );
-  const nameOf = (path: string): string => (isInner && path !== prefix ? path.slice(prefix.length) : path);
+  const nameOf = (path: string): string => (isInsideFolder && path !== prefix ? path.slice(prefix.length) : path);
   return (
     <>
       {items.length === 0 && (
@@ -55,11 +60,11 @@ export function KeyList({ tree, listing: { value, error, more, refresh }, prefix
       )}
       <ul>
         {items.map((branch) =>
-          branch.keys ? (
+          branch.folderSize ? (
             <Folder
               key={`folder ${branch.path}`}
               tree={tree}
-              branch={branch}
+              item={branch}
               name={nameOf(branch.path)}
               isChanged={changedFolders.has(branch.path)}
               isAlone={items.length === 1}
@@ -67,10 +72,10 @@ export function KeyList({ tree, listing: { value, error, more, refresh }, prefix
           ) : (
             <li key={`key ${branch.path}`}>
               <a
-                class={recent.has(branch.path) ? 'row changed' : 'row'}
+                class={changedAtMsByKey.has(branch.path) ? 'row changed' : 'row'}
                 href={tree.linkTo(branch.path)}
                 aria-label={`${branch.path}${branch.conflict ? ' conflict' : ''}`}
-                aria-current={branch.path === tree.selected}
+                aria-current={branch.path === tree.selectedKey}
               >
                 <bdi>{nameOf(branch.path)}</bdi>
                 {branch.conflict && <span class="badge warn">conflict</span>}
@@ -82,7 +87,7 @@ export function KeyList({ tree, listing: { value, error, more, refresh }, prefix
         )}
       </ul>
       {next !== undefined && (
-        <button type="button" class="plain" onClick={() => void more()}>
+        <button type="button" class="plain" onClick={() => void loadMore()}>
           Load more
         </button>
       )}
@@ -93,19 +98,19 @@ export function KeyList({ tree, listing: { value, error, more, refresh }, prefix
 
 interface FolderProps {
   readonly tree: Tree;
-  readonly branch: Branch;
+  readonly item: TreeItem;
   readonly name: string;
   readonly isChanged: boolean;
   /** Whether the folder is the only item on its level. It then starts expanded. */
   readonly isAlone: boolean;
 }
 
-function Folder({ tree, branch: { path, keys, conflict }, name, isChanged, isAlone }: FolderProps): VNode {
-  const hasSelected = tree.selected?.startsWith(path) ?? false;
+function Folder({ tree, item: { path, folderSize, conflict }, name, isChanged, isAlone }: FolderProps): VNode {
+  const hasSelected = tree.selectedKey?.startsWith(path) ?? false;
   const [isOpen, setIsOpen] = useState(hasSelected || isAlone);
   useEffect(() => {
     if (hasSelected) setIsOpen(true);
-  }, [tree.selected]);
+  }, [tree.selectedKey]);
   return (
     <li>
       <button
@@ -118,8 +123,8 @@ function Folder({ tree, branch: { path, keys, conflict }, name, isChanged, isAlo
         <bdi>{name}</bdi>
         {conflict && !isOpen && <span class="badge warn">conflict</span>}
         <span class="count">
-          {countText(keys?.count)}
-          {!keys?.isExact && '+'}
+          {countText(folderSize?.count)}
+          {!folderSize?.isExact && '+'}
         </span>
       </button>
       {isOpen && <FolderContents tree={tree} path={path} />}
@@ -131,19 +136,19 @@ function FolderContents({ tree, path }: { readonly tree: Tree; readonly path: st
   const listing = useListing(tree.client, { prefix: path, withSizes: tree.withSizes }, tree.changes);
   return (
     <div class="inside">
-      <KeyList tree={tree} listing={listing} prefix={path} isInner={true} />
+      <KeyList tree={tree} listing={listing} prefix={path} isInsideFolder={true} />
     </div>
   );
 }
 
-const LIVENESS_TEXTS: Readonly<Record<Liveness, string>> = {
+const LIVENESS_TEXTS: Readonly<Record<WatchState, string>> = {
   connecting: 'Connecting…',
   live: 'Live',
   flooded: 'Too many changes for live updates: the list refreshes every few seconds',
   unavailable: 'Not live: the list refreshes every few seconds',
 };
 
-export function LivenessIndicator({ liveness }: { readonly liveness: Liveness }): VNode {
+export function WatchStateIndicator({ liveness }: { readonly liveness: WatchState }): VNode {
   return (
     <p class="hint" role="status">
       <span class={liveness === 'live' ? 'dot' : 'dot idle'} />

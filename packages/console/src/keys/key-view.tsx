@@ -8,13 +8,13 @@ import type { VNode } from 'preact';
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
 import { failureText } from '../failure.ts';
 import { type Polled, usePolling } from '../use-polling.ts';
-import { type Combination, lastExpiryOf } from './combine.ts';
+import { type Combination, latestExpiryOf } from './combine.ts';
 import { Editor } from './editor.tsx';
-import { NewKey } from './new-key.tsx';
+import { NewKeyForm } from './new-key.tsx';
 import { CombinationWarning, Siblings } from './siblings.tsx';
 import { Ttl } from './ttl.tsx';
-import { WATCHED_EVERY_MS } from './use-changes.ts';
-import { SHOWN_MAX, shownValue } from './value-text.ts';
+import { WATCHED_POLL_INTERVAL_MS } from './use-changes.ts';
+import { SHOWN_LENGTH_MAX, toShownValue } from './value-text.ts';
 
 /** The polling interval without a watch. */
 const POLL_INTERVAL_MS = 3_000;
@@ -37,9 +37,9 @@ interface KeyViewProps {
 /** An edited text, and the entry that it is based on. */
 interface Draft {
   readonly text: string;
-  readonly from: ReadEntry;
+  readonly baseEntry: ReadEntry;
   /** Set only if the text started as a merge of concurrent values: the paths of the fields that could not be merged. */
-  readonly undecided?: Combination['undecided'];
+  readonly unmergedPaths?: Combination['unmergedPaths'];
 }
 
 /** Shows a key with its value, or with all its siblings if there are several. */
@@ -62,7 +62,7 @@ export function KeyView({ client, name, isWatched, changedAtMs, may, onChange }:
   };
   const entry = readResult?.entry;
   // The user's draft is kept, whatever happens to the key meanwhile.
-  const editedEntry = draft?.from ?? (entry?.siblings ? undefined : entry);
+  const editedEntry = draft?.baseEntry ?? (entry?.siblings ? undefined : entry);
   return (
     <article>
       <h2>
@@ -71,7 +71,7 @@ export function KeyView({ client, name, isWatched, changedAtMs, may, onChange }:
       {!readResult && <p class={error ? 'failure' : 'hint'}>{error ? failureText(error) : 'Reading…'}</p>}
       {readResult && !entry && <p class="hint">This key has no value.</p>}
       {readResult && !entry && !draft && may('write') && (
-        <NewKey client={client} name={name} onCreated={(key) => void refresh().then(() => onChange(key))} />
+        <NewKeyForm client={client} name={name} onCreated={(key) => void refresh().then(() => onChange(key))} />
       )}
       {/* Warns of deletes and field removals that had no effect, because a concurrent write won. */}
       {overruledSentences(entry?.overruled, momentText).map((sentence) => (
@@ -103,7 +103,7 @@ export function KeyView({ client, name, isWatched, changedAtMs, may, onChange }:
           }
         />
       )}
-      {draft?.undecided && <CombinationWarning undecided={draft.undecided} />}
+      {draft?.unmergedPaths && <CombinationWarning unmergedPaths={draft.unmergedPaths} />}
       {editedEntry && (
         <Editor
           entry={editedEntry}
@@ -111,7 +111,7 @@ export function KeyView({ client, name, isWatched, changedAtMs, may, onChange }:
           // Not while saving: the watch can report the user's own save before the save's response arrives.
           isOutdated={!isWriting && editedEntry.head.etag !== entry?.head.etag}
           onDraft={(text) => {
-            setDraft(text === undefined ? undefined : { ...draft, text, from: editedEntry });
+            setDraft(text === undefined ? undefined : { ...draft, text, baseEntry: editedEntry });
             if (text === undefined) setFailure(undefined);
           }}
           onSave={
@@ -141,7 +141,7 @@ export function KeyView({ client, name, isWatched, changedAtMs, may, onChange }:
 }
 
 function draftOf(combination: Combination, entry: ReadEntry): Draft {
-  return { ...combination, from: { ...entry, expiresAt: lastExpiryOf(entry.siblings ?? [entry]) } };
+  return { ...combination, baseEntry: { ...entry, expiresAt: latestExpiryOf(entry.siblings ?? [entry]) } };
 }
 
 /** Reads a key, and rereads it when it changes. A large value is never polled. */
@@ -159,10 +159,15 @@ function useKey(
     if (largeValueCache.current?.changes === changeCountAtRead) return largeValueCache.current.found;
     const found = await client.read(name);
     largeValueCache.current =
-      found.entry && shownValue(found.entry).bytes > SHOWN_MAX ? { found, changes: changeCountAtRead } : undefined;
+      found.entry && toShownValue(found.entry).bytes > SHOWN_LENGTH_MAX
+        ? { found, changes: changeCountAtRead }
+        : undefined;
     return found;
   }, [client, name]);
-  const { value, error, refresh, refreshSoon } = usePolling(readKey, isWatched ? WATCHED_EVERY_MS : POLL_INTERVAL_MS);
+  const { value, error, refresh, refreshSoon } = usePolling(
+    readKey,
+    isWatched ? WATCHED_POLL_INTERVAL_MS : POLL_INTERVAL_MS,
+  );
   const readSoon = (): void => {
     changeCount.current++;
     refreshSoon(largeValueCache.current ? LARGE_PAUSE_MS : PAUSE_MS);

@@ -4,31 +4,31 @@ import type { NamespaceInfo } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import type { Connection } from '../connection.ts';
-import { fragmentOf, type Place } from '../place.ts';
-import type { Go } from '../use-place.ts';
+import { type ConsoleLocation, formatUrlFragment } from '../place.ts';
+import type { Navigate } from '../use-place.ts';
 import type { UserPermissions } from '../user-permissions.ts';
-import { KeyList, LivenessIndicator } from './key-list.tsx';
+import { KeyList, WatchStateIndicator } from './key-list.tsx';
 import { KeyView } from './key-view.tsx';
-import { NewKey } from './new-key.tsx';
+import { NewKeyForm } from './new-key.tsx';
 import { PrefixDeletion } from './prefix-deletion.tsx';
 import { type Region, RegionSwitch, useRegions } from './regions.tsx';
 import { Replicas } from './replicas.tsx';
-import { searchOf } from './search.ts';
+import { parseSearch } from './search.ts';
 import { useChanges } from './use-changes.ts';
 import { useListing } from './use-listing.ts';
 
 interface KeysProps {
   readonly connection: Connection;
   readonly namespaces: readonly NamespaceInfo[];
-  readonly rights: UserPermissions;
+  readonly permissions: UserPermissions;
   /** The user's location in the console, as kept in the URL: the namespace, region, prefix and open key. */
-  readonly place: Place & { readonly namespace: string };
+  readonly place: ConsoleLocation & { readonly namespace: string };
   /** Navigates to another location. */
-  readonly go: Go;
+  readonly go: Navigate;
 }
 
-export function Keys(props: KeysProps): VNode {
-  const { place, rights: permissions } = props;
+export function KeysView(props: KeysProps): VNode {
+  const { place, permissions } = props;
   const regions = useRegions(props.connection, permissions.mayOnCluster('monitor'));
   const connection =
     place.region === undefined ? props.connection : regions?.find(({ name }) => name === place.region)?.connection;
@@ -37,7 +37,7 @@ export function Keys(props: KeysProps): VNode {
   return (
     <p class="failure">
       This page cannot reach the region {place.region}.{' '}
-      <a href={fragmentOf({ ...place, region: undefined })}>Use this node's region.</a>
+      <a href={formatUrlFragment({ ...place, region: undefined })}>Use this node's region.</a>
     </p>
   );
 }
@@ -46,16 +46,16 @@ function RegionKeys({
   connection,
   regions,
   namespaces,
-  rights: permissions,
+  permissions,
   place,
   go,
 }: KeysProps & { readonly regions: readonly Region[] }): VNode {
-  const { namespace, prefix: searchText = permissions.prefixIn(namespace) } = place;
-  const { prefix, matches } = useMemo(() => searchOf(searchText), [searchText]);
+  const { namespace, prefix: searchText = permissions.listablePrefix(namespace) } = place;
+  const { prefix, matches } = useMemo(() => parseSearch(searchText), [searchText]);
   const mayRead = permissions.may('read', namespace, prefix);
   const [isOnlyConflicts, setIsOnlyConflicts] = useState(false);
   const [wantsNewKeyForm, setWantsNewKeyForm] = useState(false);
-  const [ownChanges, setOwnChanges] = useState(0);
+  const [ownWriteCount, setOwnChanges] = useState(0);
   const client = connection.client(namespace);
   const changes = useChanges(client, prefix, mayRead);
   const listing = useListing(client, { prefix, matches, isOnlyConflicts, withSizes: mayRead }, changes);
@@ -72,7 +72,7 @@ function RegionKeys({
     if (location.hash === fragmentAtRender) show(key);
     setOwnChanges((count) => count + 1);
   };
-  const linkTo = (key: string): string => fragmentOf({ ...place, key });
+  const linkTo = (key: string): string => formatUrlFragment({ ...place, key });
   // Deleting by prefix is not offered for a list that is filtered by conflicts or by a pattern, because such a list
   // shows only some of the keys that would be deleted.
   const listsEntirePrefix = prefix !== '' && !isOnlyConflicts && !matches && (listing.value?.items.length ?? 0) > 0;
@@ -114,18 +114,18 @@ function RegionKeys({
             Only conflicts
           </label>
         )}
-        {permissions.may('write', namespace, permissions.prefixIn(namespace)) && (
+        {permissions.may('write', namespace, permissions.listablePrefix(namespace)) && (
           <button type="button" onClick={() => show(undefined, true)}>
             New key
           </button>
         )}
       </form>
       {mayDeleteAll && <PrefixDeletion key={prefix} client={client} prefix={prefix} onDeleted={() => onOwnWrite()} />}
-      <LivenessIndicator liveness={changes.liveness} />
+      <WatchStateIndicator liveness={changes.watchState} />
       <div class="columns">
         <div class="list">
           <KeyList
-            tree={{ client, changes, ownChanges, withSizes: mayRead, selected: place.key, linkTo }}
+            tree={{ client, changes, ownWriteCount, withSizes: mayRead, selectedKey: place.key, linkTo }}
             listing={listing}
             prefix={prefix}
           />
@@ -139,25 +139,25 @@ function RegionKeys({
           {paneContent === undefined && listing.value?.items.length !== 0 && (
             <p class="hint nothing">Choose a key to see its value.</p>
           )}
-          {paneContent === 'new' && <NewKey client={client} onCreated={onOwnWrite} />}
+          {paneContent === 'new' && <NewKeyForm client={client} onCreated={onOwnWrite} />}
           {typeof paneContent === 'object' && (
             <KeyView
               key={`${namespace}/${paneContent.key}`}
               client={client}
               name={paneContent.key}
-              isWatched={changes.liveness === 'live' && paneContent.key.startsWith(prefix)}
-              changedAtMs={changes.recent.get(paneContent.key)}
+              isWatched={changes.watchState === 'live' && paneContent.key.startsWith(prefix)}
+              changedAtMs={changes.changedAtMsByKey.get(paneContent.key)}
               may={(verb) => permissions.may(verb, namespace, paneContent.key)}
               onChange={onOwnWrite}
             />
           )}
           {typeof paneContent === 'object' && mayInspect(permissions, namespace, paneContent.key) && (
             <Replicas
-              hasRings={permissions.mayOnCluster('monitor')}
+              showsHashRings={permissions.mayOnCluster('monitor')}
               connection={connection}
               namespace={namespace}
               name={paneContent.key}
-              others={regions.filter(({ name }) => name !== region)}
+              otherRegions={regions.filter(({ name }) => name !== region)}
             />
           )}
         </div>

@@ -5,7 +5,7 @@ import { parseExact } from '@meridian/client/exact-json';
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { failureText } from '../failure.ts';
-import { jsonProblem } from './value-text.ts';
+import { findJsonProblem } from './value-text.ts';
 
 interface NewKeyProps {
   readonly client: MeridianClient;
@@ -14,14 +14,14 @@ interface NewKeyProps {
   readonly onCreated: (key: string) => void;
 }
 
-export function NewKey({ client, name = '', onCreated }: NewKeyProps): VNode {
+export function NewKeyForm({ client, name = '', onCreated }: NewKeyProps): VNode {
   const [key, setKey] = useState(name);
   const [text, setText] = useState('');
   const [ttl, setTtl] = useState('');
   const [isJson, setIsJson] = useState(true);
   const [failure, setFailure] = useState('');
   const create = async (): Promise<void> => {
-    const problem = isJson ? jsonProblem(text) : undefined;
+    const problem = isJson ? findJsonProblem(text) : undefined;
     if (problem !== undefined) {
       setFailure(`${problem}. Put text in double quotes, or choose the type Text.`);
       return;

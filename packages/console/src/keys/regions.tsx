@@ -3,7 +3,7 @@
 import type { VNode } from 'preact';
 import { useCallback } from 'preact/hooks';
 import type { Connection } from '../connection.ts';
-import { fragmentOf, type Place } from '../place.ts';
+import { type ConsoleLocation, formatUrlFragment } from '../place.ts';
 import { usePolling } from '../use-polling.ts';
 
 const POLL_INTERVAL_MS = 30_000;
@@ -32,7 +32,8 @@ async function fetchRegions(connection: Connection): Promise<readonly Region[]> 
     const reachableFirst = nodes.toSorted((one, other) => Number(other.reachable) - Number(one.reachable));
     const origins = reachableFirst.map(({ http }) => new URL(`${location.protocol}//${http}`).origin);
     const origin = origins.find(isTrusted) ?? origins[0] ?? location.origin;
-    const remoteConnection = isTrusted(origin) && isTrusted(location.origin) ? connection.to(origin) : undefined;
+    const remoteConnection =
+      isTrusted(origin) && isTrusted(location.origin) ? connection.forEndpoint(origin) : undefined;
     return { name, origin, connection: name === health.region ? connection : remoteConnection };
   });
 }
@@ -42,7 +43,7 @@ interface RegionSwitchProps {
   /** The region that is read and written. */
   readonly current: string | undefined;
   /** The user's location in the console, which the links to other regions preserve. */
-  readonly place: Place;
+  readonly place: ConsoleLocation;
 }
 
 /** The region selector. A region that this page may not send requests to opens in its own console. */
@@ -57,8 +58,8 @@ export function RegionSwitch({ regions, current, place }: RegionSwitchProps): VN
           aria-current={name === current}
           href={
             connection
-              ? fragmentOf({ ...place, region: name })
-              : `${origin}/console/${fragmentOf({ ...place, region: undefined })}`
+              ? formatUrlFragment({ ...place, region: name })
+              : `${origin}/console/${formatUrlFragment({ ...place, region: undefined })}`
           }
           title={connection ? undefined : `Opens the console at ${origin}`}
         >

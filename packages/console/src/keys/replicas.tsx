@@ -11,7 +11,7 @@ import {
   verdictOf,
 } from '@meridian/client/reports/inspection';
 import type { KeyInspection } from '@meridian/client/types';
-import { withStates } from '@meridian/core/base/replica-states';
+import { withReplicaStates } from '@meridian/core/base/replica-states';
 import type { VNode } from 'preact';
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
 import type { Connection } from '../connection.ts';
@@ -19,7 +19,7 @@ import { failureText } from '../failure.ts';
 import { Rings } from '../ring/rings.tsx';
 import { usePolling } from '../use-polling.ts';
 import type { Region } from './regions.tsx';
-import { SHOWN_MAX } from './value-text.ts';
+import { SHOWN_LENGTH_MAX } from './value-text.ts';
 
 /** Each replica reads the whole value, so a large one is inspected less often. */
 const [POLL_INTERVAL_MS, LARGE_POLL_INTERVAL_MS] = [2_000, 15_000];
@@ -32,23 +32,23 @@ interface ReplicasProps {
   readonly namespace: string;
   readonly name: string;
   /** Whether to also show the key's partition on each region's hash ring. */
-  readonly hasRings: boolean;
+  readonly showsHashRings: boolean;
   /** The regions other than the connection's. */
-  readonly others: readonly Region[];
+  readonly otherRegions: readonly Region[];
 }
 
 /** Each replica's copy of a key, side by side. */
-export function Replicas({ connection, namespace, name, hasRings, others }: ReplicasProps): VNode {
+export function Replicas({ connection, namespace, name, showsHashRings, otherRegions }: ReplicasProps): VNode {
   const client = connection.client(namespace);
-  const regions = useRef(others);
-  regions.current = others;
+  const regions = useRef(otherRegions);
+  regions.current = otherRegions;
   const [everyMs, setEveryMs] = useState(POLL_INTERVAL_MS);
   const inspectKey = useCallback(
     async () => withUnreachableReplicas(await client.inspectKey(name), regions.current),
     [client, name],
   );
   const { value: inspection, error } = usePolling(inspectKey, everyMs);
-  const isLarge = inspection?.replicas.some(({ copy }) => copy?.values.some(({ bytes }) => bytes > SHOWN_MAX));
+  const isLarge = inspection?.replicas.some(({ copy }) => copy?.values.some(({ bytes }) => bytes > SHOWN_LENGTH_MAX));
   useEffect(() => setEveryMs(isLarge ? LARGE_POLL_INTERVAL_MS : POLL_INTERVAL_MS), [isLarge]);
   return (
     <aside class="inspection" aria-label="Replicas">
@@ -71,7 +71,7 @@ export function Replicas({ connection, namespace, name, hasRings, others }: Repl
           </li>
         ))}
       </ul>
-      {inspection && hasRings && (
+      {inspection && showsHashRings && (
         <Rings connection={connection} namespace={namespace} partition={inspection.partition} />
       )}
     </aside>
@@ -97,10 +97,10 @@ async function withUnreachableReplicas(inspection: KeyInspection, regions: reado
   );
   const all = [inspection, ...(await Promise.all(inspections))].flatMap((one) => one?.replicas ?? []);
   const copyAt = (store: string) => all.find((replica) => replica.store === store && replica.copy)?.copy ?? null;
-  // `withStates` compares the copies, and marks each replica as current, behind, concurrent or unreachable.
+  // `withReplicaStates` compares the copies, and marks each replica as current, behind, concurrent or unreachable.
   return {
     ...inspection,
-    replicas: withStates(inspection.replicas.map((replica) => ({ ...replica, copy: copyAt(replica.store) }))),
+    replicas: withReplicaStates(inspection.replicas.map((replica) => ({ ...replica, copy: copyAt(replica.store) }))),
   };
 }
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { searchOf } from './search.ts';
+import { parseSearch } from './search.ts';
 
 it.each([
   ['cart:', 'cart:'],
@@ -9,7 +9,7 @@ it.each([
   ['a?[b]', 'a?[b]'],
   ['a\\*', 'a*'],
 ])('takes %s for the prefix "%s"', (text, prefix) => {
-  expect(searchOf(text)).toEqual({ prefix });
+  expect(parseSearch(text)).toEqual({ prefix });
 });
 
 it.each([
@@ -17,7 +17,7 @@ it.each([
   ['*:[0-7]', '', ['cart:7', 'user:1']],
   ['c?rt*8', 'c', ['cart:8']],
 ])('matches %s as Redis does', (text, prefix, found) => {
-  const search = searchOf(text);
+  const search = parseSearch(text);
   const keys = ['cart:7', 'cart:7:é', 'cart:8', 'user:1'];
   expect([search.prefix, keys.filter((key) => search.matches?.(key))]).toEqual([prefix, found]);
 });

@@ -5,9 +5,9 @@ import { fieldsText, momentText } from '@meridian/client/reports/figures';
 import type { Entry, SiblingSeen } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
-import { type Combination, combinationOf } from './combine.ts';
+import { type Combination, suggestCombination } from './combine.ts';
 import { Value, ValueMetadata } from './value.tsx';
-import { SHOWN_MAX, type ShownValue, shownValue } from './value-text.ts';
+import { SHOWN_LENGTH_MAX, type ShownValue, toShownValue } from './value-text.ts';
 
 interface SiblingsProps {
   readonly siblings: readonly SiblingSeen[];
@@ -19,9 +19,9 @@ interface SiblingsProps {
 
 /** Shows concurrent values side by side, and highlights the lines that they do not all share. */
 export function Siblings({ siblings, conflicts, onKeep, onCombine }: SiblingsProps): VNode {
-  const shown = siblings.map(shownValue);
-  const combination = useMemo(() => combinationOf(siblings), [siblings]);
-  const lines = shown.map(({ text }) => new Set(text.slice(0, SHOWN_MAX).split('\n').map(withoutComma)));
+  const shown = siblings.map(toShownValue);
+  const combination = useMemo(() => suggestCombination(siblings), [siblings]);
+  const lines = shown.map(({ text }) => new Set(text.slice(0, SHOWN_LENGTH_MAX).split('\n').map(withoutComma)));
   return (
     <>
       <p class="warning">
@@ -41,7 +41,7 @@ export function Siblings({ siblings, conflicts, onKeep, onCombine }: SiblingsPro
             <ValueMetadata seen={sibling} shown={shown[at] as ShownValue} />
             <Value
               shown={shown[at] as ShownValue}
-              isMarked={(line) => !lines.every((others) => others.has(withoutComma(line)))}
+              isHighlighted={(line) => !lines.every((others) => others.has(withoutComma(line)))}
             />
             {sibling.expiresAt && <p class="hint">expires {momentText(sibling.expiresAt)}</p>}
             {onKeep && (
@@ -69,11 +69,11 @@ function withoutComma(line: string): string {
 }
 
 /**
- * The warning shown before the user saves a merge of siblings. `undecided` has the paths of the fields that could not
- * be merged. An empty path means the entire value.
+ * The warning shown before the user saves a merge of siblings. `unmergedPaths` has the paths of the fields that could
+ * not be merged. An empty path means the entire value.
  */
-export function CombinationWarning({ undecided }: Pick<Combination, 'undecided'>): VNode {
-  if (undecided.some((path) => path.length === 0))
+export function CombinationWarning({ unmergedPaths }: Pick<Combination, 'unmergedPaths'>): VNode {
+  if (unmergedPaths.some((path) => path.length === 0))
     return (
       <p class="warning">
         The concurrent values cannot be combined, so the editor shows the winning value. Saving replaces all of them.
@@ -82,8 +82,8 @@ export function CombinationWarning({ undecided }: Pick<Combination, 'undecided'>
   return (
     <p class="conflicts">
       This combines all concurrent values, so it may bring back what one writer removed.{' '}
-      {undecided.length > 0 && (
-        <span class="warning">Check {fieldsText(undecided)}, where the winner's value was taken. </span>
+      {unmergedPaths.length > 0 && (
+        <span class="warning">Check {fieldsText(unmergedPaths)}, where the winner's value was taken. </span>
       )}
       Saving replaces all of them, and keeps the longest TTL.
     </p>

@@ -2,7 +2,7 @@
 
 import type { MeridianClient } from '@meridian/client/client';
 import { useEffect, useState } from 'preact/hooks';
-import { followChanges, type Liveness } from './follow-changes.ts';
+import { followChanges, type WatchState } from './follow-changes.ts';
 
 /** Changes are collected for this long, and then rendered together. */
 const BATCH_MS = 200;
@@ -10,22 +10,22 @@ const BATCH_MS = 200;
 const RECENT_MS = 2_500;
 
 /** A watched key is still polled at this interval, because no event is sent when only one of its siblings expires. */
-export const WATCHED_EVERY_MS = 60_000;
+export const WATCHED_POLL_INTERVAL_MS = 60_000;
 
 export interface Changes {
-  readonly liveness: Liveness;
+  readonly watchState: WatchState;
   /** The keys that have just changed, each with the time of its last change. */
-  readonly recent: ReadonlyMap<string, number>;
+  readonly changedAtMsByKey: ReadonlyMap<string, number>;
 }
 
-const NO_CHANGES: Omit<Changes, 'liveness'> = { recent: new Map() };
+const NO_CHANGES: Omit<Changes, 'watchState'> = { changedAtMsByKey: new Map() };
 
 /**
  * Watches a prefix while the page is visible. Use it only once per page: each watch occupies a connection, and a
  * browser allows only six per host.
  */
 export function useChanges(client: MeridianClient, prefix: string, isAllowed: boolean): Changes {
-  const [liveness, setLiveness] = useState<Liveness>('connecting');
+  const [liveness, setLiveness] = useState<WatchState>('connecting');
   const [changes, setChanges] = useState(NO_CHANGES);
   const isVisible = useIsVisible();
   useEffect(() => {
@@ -37,14 +37,14 @@ export function useChanges(client: MeridianClient, prefix: string, isAllowed: bo
       const cutoffMs = performance.now() - RECENT_MS;
       const keysToHighlight = new Map(recent);
       for (const [key, atMs] of recent) if (atMs < cutoffMs) recent.delete(key);
-      setChanges({ recent: keysToHighlight });
+      setChanges({ changedAtMsByKey: keysToHighlight });
       timer = keysToHighlight.size > 0 ? setTimeout(publish, BATCH_MS) : undefined;
     };
     const onChange = (key: string): void => {
       recent.set(key, performance.now());
       timer ??= setTimeout(publish);
     };
-    void followChanges(client, prefix, { onLiveness: setLiveness, onChange }, closing.signal);
+    void followChanges(client, prefix, { onWatchState: setLiveness, onChange }, closing.signal);
     return () => {
       closing.abort();
       clearTimeout(timer);
@@ -52,7 +52,7 @@ export function useChanges(client: MeridianClient, prefix: string, isAllowed: bo
       setChanges(NO_CHANGES);
     };
   }, [client, prefix, isAllowed, isVisible]);
-  return { liveness: isAllowed ? liveness : 'unavailable', ...changes };
+  return { watchState: isAllowed ? liveness : 'unavailable', ...changes };
 }
 
 function useIsVisible(): boolean {

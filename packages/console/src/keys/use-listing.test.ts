@@ -1,28 +1,28 @@
 import type { MeridianClient } from '@meridian/client/client';
 import { expect, it, vi } from 'vitest';
 import { mounted } from '../hooks.testing.ts';
-import type { Liveness } from './follow-changes.ts';
+import type { WatchState } from './follow-changes.ts';
 import { useListing } from './use-listing.ts';
 
-function listing(isSearch: boolean, liveness: Liveness) {
+function listing(isSearch: boolean, watchState: WatchState) {
   const listPage = vi.fn(async (_range: object, cursor?: string) =>
     cursor ? { items: [{ key: 'k2' }] } : { items: [{ key: 'k1' }], cursor: 'next' },
   );
   const client = { listPage } as unknown as MeridianClient;
-  const recent = new Map<string, number>();
+  const changedAtMsByKey = new Map<string, number>();
   return {
     listPage,
-    recent,
-    ...mounted(() => useListing(client, { prefix: 'k', isOnlyConflicts: isSearch }, { liveness, recent })),
+    recent: changedAtMsByKey,
+    ...mounted(() => useListing(client, { prefix: 'k', isOnlyConflicts: isSearch }, { watchState, changedAtMsByKey })),
   };
 }
 
 it('shows one more page of conflicts on demand, until there is none', async () => {
   const { listPage, after } = listing(true, 'unavailable');
-  const { value, more } = await after(0);
+  const { value, loadMore } = await after(0);
   expect(value).toEqual({ items: [{ path: 'k1', conflict: true }], next: { cursor: 'next' } });
-  await more();
-  await more();
+  await loadMore();
+  await loadMore();
   expect((await after(0)).value).toMatchObject({ items: [{ path: 'k1' }, { path: 'k2' }], next: undefined });
   expect(listPage.mock.lastCall).toMatchObject([{ prefix: 'k', values: false, conflicts: true }, 'next']);
 });
@@ -48,7 +48,7 @@ it.each([
 ])('%s', async (_what, query, paths, requests) => {
   const listPage = vi.fn(async () => ({ items: [{ key: 'a/1' }, { key: 'a/2' }] }));
   const client = { listPage } as unknown as MeridianClient;
-  const changes = { liveness: 'unavailable', recent: new Map<string, number>() } as const;
+  const changes = { watchState: 'unavailable', changedAtMsByKey: new Map<string, number>() } as const;
   const { after } = mounted(() => useListing(client, { prefix: '', ...query }, changes));
   expect((await after(0)).value?.items.map(({ path }) => path)).toEqual(paths);
   await after(4_000);

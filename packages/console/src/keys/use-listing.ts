@@ -3,9 +3,9 @@
 import type { MeridianClient } from '@meridian/client/client';
 import { useCallback, useEffect, useMemo, useRef } from 'preact/hooks';
 import { type Polled, usePolling } from '../use-polling.ts';
-import { type Branches, branchesPage, matchesPage, type Position } from './branches.ts';
+import { fetchMatchingKeys, fetchTreePage, type ResumePosition, type TreePage } from './branches.ts';
 import type { Search } from './search.ts';
-import { type Changes, WATCHED_EVERY_MS } from './use-changes.ts';
+import { type Changes, WATCHED_POLL_INTERVAL_MS } from './use-changes.ts';
 
 /**
  * `everyMs` is the polling interval without a watch, and `pauseMs` the minimum pause before a refresh after a change.
@@ -15,11 +15,11 @@ const LIST = { pageSize: 200, everyMs: 3_000, pauseMs: 1_000 };
 /** A search by pattern or for conflicts is refreshed less often, because it reads far more keys than it shows. */
 const SEARCH = { pageSize: 200, everyMs: 10_000, pauseMs: 10_000 };
 
-export interface Listing extends Polled<Branches> {
+export interface Listing extends Polled<TreePage> {
   /** The region that served the listing. */
   readonly region: string | undefined;
   /** Shows one more page. */
-  readonly more: () => Promise<void>;
+  readonly loadMore: () => Promise<void>;
 }
 
 export interface ListingQuery extends Search {
@@ -40,7 +40,7 @@ export function useListing(client: MeridianClient, query: ListingQuery, changes:
     [client, prefix, matches, conflicts],
   );
   const load = useCallback(() => {
-    const list = async ({ start, cursor }: Position) => {
+    const list = async ({ start, cursor }: ResumePosition) => {
       const page = await client.listPage({ prefix, start, pageSize, values: false, conflicts, sizes }, cursor);
       listState.region = page.region;
       // In a search for conflicts, every result gets the conflict badge. The node flags only keys with siblings, but
@@ -48,28 +48,28 @@ export function useListing(client: MeridianClient, query: ListingQuery, changes:
       return conflicts ? { ...page, items: page.items.map((item) => ({ ...item, conflict: true })) } : page;
     };
     return loadFirstPages(
-      (from) => (conflicts || matches ? matchesPage(list, matches, from) : branchesPage(list, prefix, from)),
+      (from) => (conflicts || matches ? fetchMatchingKeys(list, matches, from) : fetchTreePage(list, prefix, from)),
       listState.pages,
     );
   }, [listState, sizes]);
-  const isLive = changes.liveness === 'live';
-  const listing = usePolling(load, Math.max(isLive ? WATCHED_EVERY_MS : 0, everyMs * listState.pages));
+  const isLive = changes.watchState === 'live';
+  const listing = usePolling(load, Math.max(isLive ? WATCHED_POLL_INTERVAL_MS : 0, everyMs * listState.pages));
   const { refresh, refreshSoon } = listing;
   const changedAtMs = useRef(0);
-  for (const [key, atMs] of changes.recent)
+  for (const [key, atMs] of changes.changedAtMsByKey)
     if (key.startsWith(prefix)) changedAtMs.current = Math.max(changedAtMs.current, atMs);
   // Also refreshes when the watch starts, since it does not report earlier changes.
   useEffect(() => {
     if (isLive) refreshSoon(pauseMs * listState.pages);
   }, [isLive, changedAtMs.current]);
-  const more = (): Promise<void> => {
+  const loadMore = (): Promise<void> => {
     listState.pages++;
     return refresh();
   };
-  return { ...listing, more, region: listState.region };
+  return { ...listing, loadMore, region: listState.region };
 }
 
-async function loadFirstPages(load: (from?: Position) => Promise<Branches>, count: number): Promise<Branches> {
+async function loadFirstPages(load: (from?: ResumePosition) => Promise<TreePage>, count: number): Promise<TreePage> {
   let all = await load();
   for (let pages = 1; pages < count && all.next !== undefined; pages++) {
     const page = await load(all.next);

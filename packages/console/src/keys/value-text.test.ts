@@ -1,21 +1,21 @@
 import { describe, expect, it } from 'vitest';
-import { draftProblem, fileOf, SHOWN_MAX, shownValue } from './value-text.ts';
+import { findDraftProblem, SHOWN_LENGTH_MAX, toDownloadBlob, toShownValue } from './value-text.ts';
 
 const HASH = { contentType: 'application/json;kind=hash' };
 const SET = { contentType: 'application/json;kind=set' };
 
 describe('a changed text', () => {
   it('can be any JSON for a JSON value', () => {
-    expect(draftProblem('[1]', {})).toBeUndefined();
-    expect(draftProblem('{', {})).toContain('Invalid JSON');
+    expect(findDraftProblem('[1]', {})).toBeUndefined();
+    expect(findDraftProblem('{', {})).toContain('Invalid JSON');
   });
 
   it('must keep the form of a hash or a set', () => {
-    expect([draftProblem('{"a":"1"}', HASH), draftProblem('{"a":true}', SET)]).toEqual([undefined, undefined]);
-    expect(draftProblem('{"a":"1","":1}', HASH)).toBe('A hash must be an object of strings. Change "".');
-    expect(draftProblem('{"a":false}', SET)).toBe('A set must be an object whose members are true. Change "a".');
-    expect(draftProblem('["a"]', SET)).toBe('A set must be an object whose members are true.');
-    expect(draftProblem('{}', HASH)).toBe('A hash cannot be empty. Delete the key instead.');
+    expect([findDraftProblem('{"a":"1"}', HASH), findDraftProblem('{"a":true}', SET)]).toEqual([undefined, undefined]);
+    expect(findDraftProblem('{"a":"1","":1}', HASH)).toBe('A hash must be an object of strings. Change "".');
+    expect(findDraftProblem('{"a":false}', SET)).toBe('A set must be an object whose members are true. Change "a".');
+    expect(findDraftProblem('["a"]', SET)).toBe('A set must be an object whose members are true.');
+    expect(findDraftProblem('{}', HASH)).toBe('A hash cannot be empty. Delete the key instead.');
   });
 });
 
@@ -29,15 +29,15 @@ describe('a value', () => {
     ['text', { ...WRITE, value: 'é', contentType: 'text/plain' }, 'é', 'é', 'text/plain'],
     ['bytes', bytes('\n ~\x7f'), `000000  ${'0a 20 7e 7f'.padEnd(48)} · ~·`, '\n ~\x7f', 'image/png'],
   ])('is shown as %s, and saved as it is stored', async (kind, seen, text, stored, type) => {
-    const file = fileOf(seen);
-    expect(shownValue(seen)).toEqual({ kind, text, bytes: file.size, isWhole: true });
+    const file = toDownloadBlob(seen);
+    expect(toShownValue(seen)).toEqual({ kind, text, bytes: file.size, isWhole: true });
     expect([await file.text(), file.type]).toEqual([stored, type]);
   });
 
   it('that is long is shown in part, or without indentation', () => {
-    const whole = shownValue(bytes('x'.repeat(4_096)));
+    const whole = toShownValue(bytes('x'.repeat(4_096)));
     expect(whole.isWhole).toBe(true);
-    expect(shownValue(bytes('x'.repeat(4_097)))).toEqual({ ...whole, bytes: 4_097, isWhole: false });
-    expect(shownValue({ ...WRITE, value: ['x'.repeat(SHOWN_MAX)] }).text.slice(0, 3)).toBe('["x');
+    expect(toShownValue(bytes('x'.repeat(4_097)))).toEqual({ ...whole, bytes: 4_097, isWhole: false });
+    expect(toShownValue({ ...WRITE, value: ['x'.repeat(SHOWN_LENGTH_MAX)] }).text.slice(0, 3)).toBe('["x');
   });
 });

@@ -3,7 +3,7 @@
 import { jsonText } from '@meridian/client/json-text';
 import type { ValueSeen } from '@meridian/client/types';
 import { collectionKindOf, textOf } from '@meridian/client/values';
-import { indented } from './json-layout.ts';
+import { indentJson } from './json-layout.ts';
 
 /** How a value is shown, and whether it can be edited as text. */
 export interface ShownValue {
@@ -15,11 +15,11 @@ export interface ShownValue {
 }
 
 /** The maximum length of a text that is displayed or edited. A longer text would freeze the page. */
-export const SHOWN_MAX = 200_000;
+export const SHOWN_LENGTH_MAX = 200_000;
 const BYTES_SHOWN = 4_096;
 const BYTES_IN_LINE = 16;
 
-export function shownValue(storedValue: ValueSeen): ShownValue {
+export function toShownValue(storedValue: ValueSeen): ShownValue {
   const plain = textOf(storedValue);
   if (plain !== undefined) return { kind: 'text', text: plain, bytes: new Blob([plain]).size, isWhole: true };
   if (storedValue.encoding === 'base64') {
@@ -28,12 +28,12 @@ export function shownValue(storedValue: ValueSeen): ShownValue {
     return { kind: 'bytes', text, bytes: bytes.length, isWhole: bytes.length <= BYTES_SHOWN };
   }
   const json = jsonText(storedValue.value);
-  const text = json.length > SHOWN_MAX ? json : indented(json);
+  const text = json.length > SHOWN_LENGTH_MAX ? json : indentJson(json);
   return { kind: 'json', text, bytes: new Blob([json]).size, isWhole: true };
 }
 
 /** The value as a file. */
-export function fileOf(storedValue: ValueSeen): Blob {
+export function toDownloadBlob(storedValue: ValueSeen): Blob {
   const text = textOf(storedValue);
   const type = storedValue.contentType ?? 'application/json';
   if (text !== undefined) return new Blob([text], { type });
@@ -44,7 +44,7 @@ export function fileOf(storedValue: ValueSeen): Blob {
 }
 
 /** Why a text is not valid JSON, or `undefined` if it is. */
-export function jsonProblem(text: string): string | undefined {
+export function findJsonProblem(text: string): string | undefined {
   try {
     JSON.parse(text);
     return undefined;
@@ -57,9 +57,9 @@ export function jsonProblem(text: string): string | undefined {
  * Why a text cannot replace a JSON value, or `undefined` if it can. A hash or a set keeps its type, so
  * the text must have the matching form.
  */
-export function draftProblem(text: string, storedValue: Partial<ValueSeen>): string | undefined {
+export function findDraftProblem(text: string, storedValue: Partial<ValueSeen>): string | undefined {
   const kind = collectionKindOf(storedValue);
-  const problem = jsonProblem(text);
+  const problem = findJsonProblem(text);
   if (problem !== undefined || kind === undefined) return problem;
   const rule =
     kind === 'hash' ? 'A hash must be an object of strings' : 'A set must be an object whose members are true';

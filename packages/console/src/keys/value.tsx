@@ -4,23 +4,23 @@ import { bytesText, momentText } from '@meridian/client/reports/figures';
 import type { ValueSeen } from '@meridian/client/types';
 import { collectionKindOf } from '@meridian/client/values';
 import type { VNode } from 'preact';
-import { fileOf, SHOWN_MAX, type ShownValue } from './value-text.ts';
+import { SHOWN_LENGTH_MAX, type ShownValue, toDownloadBlob } from './value-text.ts';
 
 interface ValueProps {
   readonly shown: ShownValue;
-  readonly isMarked?: (line: string) => boolean;
+  readonly isHighlighted?: (line: string) => boolean;
 }
 
-export function Value({ shown: { text, isWhole }, isMarked }: ValueProps): VNode {
-  const part = text.slice(0, SHOWN_MAX);
+export function Value({ shown: { text, isWhole }, isHighlighted }: ValueProps): VNode {
+  const part = text.slice(0, SHOWN_LENGTH_MAX);
   const isTruncated = !isWhole || part.length < text.length;
   return (
     <>
       <pre>
-        {isMarked && !isTruncated
+        {isHighlighted && !isTruncated
           ? part
               .split('\n')
-              .map((line, at) => (isMarked(line) ? <mark key={`${at}`}>{`${line}\n`}</mark> : `${line}\n`))
+              .map((line, at) => (isHighlighted(line) ? <mark key={`${at}`}>{`${line}\n`}</mark> : `${line}\n`))
           : part}
       </pre>
       {isTruncated && <p class="hint">The value is truncated for display.</p>}
@@ -45,7 +45,7 @@ export function ValueMetadata({ seen, shown }: { readonly seen: ValueSeen; reado
 export function Download({ seen }: { readonly seen: ValueSeen }): VNode {
   const save = (): void => {
     const link = document.createElement('a');
-    link.href = URL.createObjectURL(fileOf(seen));
+    link.href = URL.createObjectURL(toDownloadBlob(seen));
     link.download = 'value';
     link.click();
     URL.revokeObjectURL(link.href);

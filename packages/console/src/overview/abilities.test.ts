@@ -1,6 +1,6 @@
 import type { NamespaceInfo, RegionStatus } from '@meridian/client/types';
 import { describe, expect, it } from 'vitest';
-import { abilitiesOf } from './abilities.ts';
+import { assessAvailability } from './abilities.ts';
 
 /** `stores` has a sign for each store of a region: `+` if it responds, `-` if not. */
 function textsOf(stores: Readonly<Record<string, string>>, ...more: readonly NamespaceInfo[]): readonly string[] {
@@ -9,7 +9,7 @@ function textsOf(stores: Readonly<Record<string, string>>, ...more: readonly Nam
     nodes: signs.split('').map((sign, at) => ({ store: `${name}-${at}`, reachable: sign === '+', keys: 1 })),
   }));
   const namespaces = [{ name: 'default' }, ...more];
-  return abilitiesOf(regions as unknown as RegionStatus[], namespaces, 'us').map(({ text }) => text);
+  return assessAvailability(regions as unknown as RegionStatus[], namespaces, 'us').map(({ text }) => text);
 }
 
 describe('what still works', () => {

@@ -8,7 +8,7 @@ import { listText } from './summary.ts';
 /** Whether a kind of request works for all keys, for some keys, or for none. */
 type State = 'works' | 'partly' | 'fails';
 
-export interface Ability {
+export interface RequestAvailability {
   readonly state: State;
   readonly text: string;
 }
@@ -16,7 +16,7 @@ export interface Ability {
 /** The stores of one region, and how many of them hold each key of a namespace. */
 interface RegionStores {
   /** Whether this is the region of the node that the console is connected to. */
-  readonly isHere: boolean;
+  readonly isLocal: boolean;
   readonly stores: number;
   /** How many of the stores are usable from the node that the console is connected to. */
   readonly usable: number;
@@ -27,14 +27,14 @@ interface RegionStores {
  * Determines which kinds of request can reach enough replicas from a node in the region `here`, given the
  * placement of each namespace. The result is empty while that node can use all stores.
  */
-export function abilitiesOf(
+export function assessAvailability(
   regions: readonly RegionStatus[],
   namespaces: readonly NamespaceInfo[],
   here: string,
-): readonly Ability[] {
+): readonly RequestAvailability[] {
   const storeCounts = regions.map(({ name, nodes }) => ({
     name,
-    isHere: name === here,
+    isLocal: name === here,
     stores: new Set(nodes.map(({ store }) => store)).size,
     usable: new Set(nodes.filter((node) => node.reachable && !isWithoutStore(node)).map(({ store }) => store)).size,
   }));
@@ -47,7 +47,8 @@ export function abilitiesOf(
   const assessNamespaces = (
     affectedNamespaces: readonly NamespaceInfo[],
     stateOf: (perRegion: readonly RegionStores[]) => State,
-  ): Ability => summarizeStates(Map.groupBy(affectedNamespaces, (namespace) => stateOf(storesPerRegionOf(namespace))));
+  ): RequestAvailability =>
+    summarizeStates(Map.groupBy(affectedNamespaces, (namespace) => stateOf(storesPerRegionOf(namespace))));
   const eventual = namespaces.filter(({ mode }) => mode !== 'strong');
   const [reads, writes] = [assessNamespaces(eventual, stateOfReads), assessNamespaces(eventual, stateOfWrites)];
   const eventualAbilities =
@@ -58,12 +59,12 @@ export function abilitiesOf(
   return [...(eventual.length > 0 ? eventualAbilities : []), ...(namespaces.length > 0 ? [quorumAbility] : [])];
 }
 
-function withSubject(subject: string, { state, text }: Ability): Ability {
+function withSubject(subject: string, { state, text }: RequestAvailability): RequestAvailability {
   return { state, text: `${subject} ${text}.` };
 }
 
 /** Summarizes the states of the namespaces in a text such as "work, but fail in the namespace x". `withSubject` adds the subject. */
-function summarizeStates(byState: ReadonlyMap<State, readonly NamespaceInfo[]>): Ability {
+function summarizeStates(byState: ReadonlyMap<State, readonly NamespaceInfo[]>): RequestAvailability {
   const where = (state: State): string => {
     const names = (byState.get(state) ?? []).map(({ name }) => name);
     return byState.size === 1 ? '' : ` in the ${names.length === 1 ? 'namespace' : 'namespaces'} ${listText(names)}`;
@@ -101,7 +102,7 @@ function stateOfQuorums(perRegion: readonly RegionStores[]): State {
  * is forwarded to another region instead. So even if no key has a local majority, some keys may still be writable.
  */
 function stateOfWrites(perRegion: readonly RegionStores[]): State {
-  const localRegion = perRegion.find(({ isHere }) => isHere);
+  const localRegion = perRegion.find(({ isLocal }) => isLocal);
   if (!localRegion || localRegion.replicas < 2 || localRegion.usable === 0) return stateOfReads(perRegion);
   const state = stateOfQuorums([localRegion]);
   return state === 'fails' && localRegion.stores - localRegion.usable >= localRegion.replicas ? 'partly' : state;

@@ -2,7 +2,7 @@
 
 import type { Point } from './projection.ts';
 
-export interface WantedLabel {
+export interface LabelToPlace {
   readonly name: string;
   readonly point: Point;
   readonly width: number;
@@ -31,7 +31,7 @@ const GAP = 9;
  * Places each label below or above its point. A label that is not important is omitted if it would cover another label or
  * point, so the important labels must come first. Returns the top centre of each label, by name.
  */
-export function placeLabels(labels: readonly WantedLabel[], drawing: DrawingSize): ReadonlyMap<string, Point> {
+export function placeLabels(labels: readonly LabelToPlace[], drawing: DrawingSize): ReadonlyMap<string, Point> {
   const occupiedBoxes: Box[] = labels.map(({ point: { x, y } }) => ({
     left: x - 5,
     right: x + 5,

@@ -1,6 +1,6 @@
 import type { RegionStatus } from '@meridian/client/types';
 import { expect, it } from 'vitest';
-import { isRelayed, isRelaying, type Link, linksOf } from './links.ts';
+import { deriveRegionLinks, isRelayed, isRelaying, type Link } from './links.ts';
 
 function link(ends: string, via?: string, state: Link['state'] = 'up'): Link {
   return { ends: ends.split(' ').map((name) => ({ name })), via, state } as unknown as Link;
@@ -28,5 +28,5 @@ it.each(['us eu', 'eu us'])('a link to a region that nobody reaches is silent, i
     const reachable = name === 'us';
     return { name, reachable, nodes: [{ name, store: name, reachable, unreachable: ['eu'] }] };
   });
-  expect(linksOf(regions as unknown as RegionStatus[], 'us')).toMatchObject([{ state: 'silent' }]);
+  expect(deriveRegionLinks(regions as unknown as RegionStatus[], 'us')).toMatchObject([{ state: 'silent' }]);
 });

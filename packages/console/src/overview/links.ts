@@ -18,13 +18,13 @@ export interface Link {
   /** Whether the demo has cut the link, or partitioned its regions. */
   readonly isCutByDemo: boolean;
   /** Whether the link is saturated, so that bulk data is queued in either direction. */
-  readonly isFull: boolean;
+  readonly isSaturated: boolean;
   /** The region that relays the traffic while the direct link is down. */
   readonly via: string | undefined;
 }
 
 /** Who can reach a node: the queried node (`up`), only other nodes (`elsewhere`), or none of the reachable nodes (`down`). */
-export function reachOf(
+export function nodeReachability(
   { reachable, store }: NodeStatus,
   regions: readonly RegionStatus[],
 ): 'up' | 'elsewhere' | 'down' {
@@ -37,13 +37,13 @@ export function reachOf(
 }
 
 /** Whether none of the reachable nodes can reach the region. */
-export function isSilent({ nodes }: RegionStatus, regions: readonly RegionStatus[]): boolean {
-  return nodes.every((node) => reachOf(node, regions) === 'down');
+export function isRegionUnresponsive({ nodes }: RegionStatus, regions: readonly RegionStatus[]): boolean {
+  return nodes.every((node) => nodeReachability(node, regions) === 'down');
 }
 
 /** All links between regions. `here` is the region of the queried node. */
-export function linksOf(regions: readonly RegionStatus[], here: string, wan?: WanStatus): readonly Link[] {
-  const silent = new Set(regions.filter((region) => isSilent(region, regions)));
+export function deriveRegionLinks(regions: readonly RegionStatus[], here: string, wan?: WanStatus): readonly Link[] {
+  const silent = new Set(regions.filter((region) => isRegionUnresponsive(region, regions)));
   return regions.flatMap((one, at) =>
     regions.slice(at + 1).map((other) => {
       const remoteEnd = one.name === here ? other : other.name === here ? one : undefined;
@@ -58,7 +58,7 @@ export function linksOf(regions: readonly RegionStatus[], here: string, wan?: Wa
         state: reportedState === 'cut' && mayBeDown ? 'silent' : reportedState,
         rttMs: remoteEnd?.rttMs ?? emulatedMs ?? null,
         isCutByDemo,
-        isFull: saturatedOrRelayedLinks.some(({ fullForSeconds }) => fullForSeconds > 0),
+        isSaturated: saturatedOrRelayedLinks.some(({ fullForSeconds }) => fullForSeconds > 0),
         via: regions.find(({ nodes }) =>
           nodes.some(({ name }) => saturatedOrRelayedLinks.some(({ via }) => via === name)),
         )?.name,

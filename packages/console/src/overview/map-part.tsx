@@ -2,7 +2,7 @@ import type { ComponentChildren, VNode } from 'preact';
 
 interface MapPartProps {
   /** The element's CSS classes. */
-  readonly look: string;
+  readonly className: string;
   readonly title: string;
   /** If set, the element acts as a button. */
   readonly action: { readonly name: string; readonly run: () => void } | undefined;
@@ -10,10 +10,10 @@ interface MapPartProps {
 }
 
 /** A link or a region on the map. */
-export function MapPart({ look, title, action, children }: MapPartProps): VNode {
+export function MapPart({ className, title, action, children }: MapPartProps): VNode {
   if (!action)
     return (
-      <g class={look}>
+      <g class={className}>
         <title>{title}</title>
         {children}
       </g>
@@ -21,7 +21,7 @@ export function MapPart({ look, title, action, children }: MapPartProps): VNode 
   return (
     // biome-ignore lint/a11y/useSemanticElements: SVG has no buttons
     <g
-      class={`${look} active`}
+      class={`${className} active`}
       role="button"
       tabindex={0}
       aria-label={action.name}

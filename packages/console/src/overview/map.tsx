@@ -4,11 +4,19 @@ import { durationText } from '@meridian/client/reports/figures';
 import type { RegionStatus } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { LAND } from './land.ts';
+import { COASTLINES_PATH } from './land.ts';
 import { isRelayed, isRelaying, type Link } from './links.ts';
 import { MapPart } from './map-part.tsx';
-import { bendOf, inCircle, middleOf, type Point, pointOf, STRETCH, viewOf } from './projection.ts';
-import { type Isolation, RegionMarks } from './region-marks.tsx';
+import {
+  arrangeInCircle,
+  curveControlPoint,
+  curveMidpoint,
+  fitViewport,
+  type Point,
+  projectToPixels,
+  VERTICAL_STRETCH,
+} from './projection.ts';
+import { type IsolationControls, RegionMarks } from './region-marks.tsx';
 
 interface MapProps {
   readonly regions: readonly RegionStatus[];
@@ -18,7 +26,7 @@ interface MapProps {
   /** Cuts or heals a link. Set only in the demo cluster, whose WAN is emulated. */
   readonly onToggle?: ((link: Link) => void) | undefined;
   /** Lets a click isolate a region from all others, or reconnect it. Also only in the demo. */
-  readonly isolation?: Isolation | undefined;
+  readonly isolation?: IsolationControls | undefined;
 }
 
 const INITIAL_WIDTH = 900;
@@ -37,7 +45,7 @@ export function WorldMap({
 }: MapProps): VNode {
   // The latitude 0 means an unknown location. The regions are then arranged in a circle, without a world map.
   const areLocationsKnown = reportedRegions.every(({ latitude }) => latitude !== 0);
-  const regions = areLocationsKnown ? reportedRegions : inCircle(reportedRegions);
+  const regions = areLocationsKnown ? reportedRegions : arrangeInCircle(reportedRegions);
   const positionedRegion = (end: RegionStatus): RegionStatus => regions.find(({ name }) => name === end.name) ?? end;
   const links = reportedLinks.map(
     (link): Link => ({ ...link, ends: [positionedRegion(link.ends[0]), positionedRegion(link.ends[1])] }),
@@ -53,9 +61,9 @@ export function WorldMap({
     observer.observe(element);
     return () => observer.disconnect();
   }, []);
-  const view = viewOf(regions, width, width < NARROW_WIDTH ? HEIGHT_RATIO_NARROW : HEIGHT_RATIO_WIDE);
+  const view = fitViewport(regions, width, width < NARROW_WIDTH ? HEIGHT_RATIO_NARROW : HEIGHT_RATIO_WIDE);
   const { scale, height, left, top } = view;
-  const points = regions.map((region) => pointOf(region, view));
+  const points = regions.map((region) => projectToPixels(region, view));
   const isCrowded = regions.length > REGIONS_WITH_ALL_LINKS;
   const isBroken = (link: Link): boolean => link.state === 'cut' || isRelayed(link);
   const isShown = (link: Link): boolean =>
@@ -71,16 +79,16 @@ export function WorldMap({
         {areLocationsKnown && (
           <path
             class="land"
-            d={LAND}
-            transform={`translate(${-left * scale} ${top * scale * STRETCH}) scale(${scale / 4} ${(scale * STRETCH) / 4})`}
+            d={COASTLINES_PATH}
+            transform={`translate(${-left * scale} ${top * scale * VERTICAL_STRETCH}) scale(${scale / 4} ${(scale * VERTICAL_STRETCH) / 4})`}
           />
         )}
         {shownLinks.map((link) => (
           <LinkLine
             key={link.ends.map(({ name }) => name).join('|')}
             link={link}
-            points={[pointOf(link.ends[0], view), pointOf(link.ends[1], view)]}
-            all={points}
+            points={[projectToPixels(link.ends[0], view), projectToPixels(link.ends[1], view)]}
+            regionPoints={points}
             hasLabel={!isCrowded || isBroken(link)}
             isRelay={isRelaying(link, links)}
             onToggle={onToggle}
@@ -96,23 +104,23 @@ interface LinkProps {
   readonly link: Link;
   readonly points: readonly [Point, Point];
   /** The positions of all regions. */
-  readonly all: readonly Point[];
+  readonly regionPoints: readonly Point[];
   readonly hasLabel: boolean;
   readonly isRelay: boolean;
   readonly onToggle: MapProps['onToggle'];
 }
 
-function LinkLine({ link, points: [one, other], all, hasLabel, isRelay, onToggle }: LinkProps): VNode {
-  const bend = bendOf(one, other, all);
-  const middle = middleOf(one, bend, other);
+function LinkLine({ link, points: [one, other], regionPoints, hasLabel, isRelay, onToggle }: LinkProps): VNode {
+  const bend = curveControlPoint(one, other, regionPoints);
+  const middle = curveMidpoint(one, bend, other);
   const curve = `M${one.x} ${one.y}Q${bend.x} ${bend.y} ${other.x} ${other.y}`;
   const label = [linkLabel(link), isRelay && 'relay'].filter(Boolean).join(', ');
-  const classNames = ['link', link.state, link.isFull && 'full', link.via && 'detoured', isRelay && 'relay'];
+  const classNames = ['link', link.state, link.isSaturated && 'full', link.via && 'detoured', isRelay && 'relay'];
   const names = link.ends.map(({ name }) => name).join(' and ');
   const name = `${link.isCutByDemo ? 'Heal' : 'Cut'} the link between ${names}`;
   return (
     <MapPart
-      look={classNames.filter(Boolean).join(' ')}
+      className={classNames.filter(Boolean).join(' ')}
       title={`${names}: ${label}`}
       action={onToggle && { name, run: () => onToggle(link) }}
     >
@@ -129,8 +137,8 @@ function LinkLine({ link, points: [one, other], all, hasLabel, isRelay, onToggle
 
 const LABELS = { cut: 'cut', silent: 'no response', unknown: '?' } as const;
 
-function linkLabel({ state, rttMs, isFull, via }: Link): string {
+function linkLabel({ state, rttMs, isSaturated, via }: Link): string {
   if (state !== 'up') return LABELS[state];
   const routeText = via ? `via ${via}` : rttMs === null ? '' : durationText(Math.round(rttMs));
-  return isFull ? [routeText, 'full'].filter(Boolean).join(', ') : routeText;
+  return isSaturated ? [routeText, 'full'].filter(Boolean).join(', ') : routeText;
 }

@@ -3,7 +3,7 @@
 import { bytesText, countText } from '@meridian/client/reports/figures';
 import type { Health, NamespaceInfo } from '@meridian/client/types';
 import type { VNode } from 'preact';
-import { isElsewhere, placementText } from './placement.ts';
+import { isStoredOnlyElsewhere, placementText } from './placement.ts';
 
 interface NamespacesProps {
   readonly namespaces: readonly NamespaceInfo[];
@@ -31,7 +31,7 @@ export function Namespaces({ namespaces, health, onOpen }: NamespacesProps): VNo
             const { name, mode, quotaBytes } = namespace;
             const usage = health.namespaces.find((one) => one.name === name);
             const nearQuotaUsage = health.nearQuota.find((one) => one.name === name);
-            const isOnlyInOtherRegions = isElsewhere(namespace, health.region, usage?.keys ?? 0);
+            const isOnlyInOtherRegions = isStoredOnlyElsewhere(namespace, health.region, usage?.keys ?? 0);
             return (
               <tr key={name}>
                 <td>

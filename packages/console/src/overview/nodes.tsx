@@ -5,7 +5,7 @@ import { bytesText, countText, durationText, hitRateText } from '@meridian/clien
 import type { NodeStatus, RegionStatus } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { reachOf } from './links.ts';
+import { nodeReachability } from './links.ts';
 
 interface NodesProps {
   readonly regions: readonly RegionStatus[];
@@ -101,7 +101,7 @@ function LoadCells({ load }: { readonly load: NodeStatus['load'] }): VNode {
 }
 
 function NodeName({ node, regions }: { readonly node: NodeStatus; readonly regions: readonly RegionStatus[] }): VNode {
-  const reach = reachOf(node, regions);
+  const reach = nodeReachability(node, regions);
   return (
     <>
       <span class="whole">

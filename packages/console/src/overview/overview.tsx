@@ -5,18 +5,18 @@ import type { Health, NamespaceInfo, RegionStatus, WanChange, WanStatus } from '
 import type { VNode } from 'preact';
 import { useCallback, useState } from 'preact/hooks';
 import type { Connection } from '../connection.ts';
-import { failureText, isRejected } from '../failure.ts';
+import { failureText, isForbiddenOrUnsupported } from '../failure.ts';
 import { Charts } from '../history/charts.tsx';
 import { Events } from '../history/events.tsx';
 import { RingSection } from '../ring/ring-section.tsx';
 import { usePolling } from '../use-polling.ts';
-import { type Ability, abilitiesOf } from './abilities.ts';
-import { linksOf } from './links.ts';
+import { assessAvailability, type RequestAvailability } from './abilities.ts';
+import { deriveRegionLinks } from './links.ts';
 import { WorldMap } from './map.tsx';
 import { Namespaces } from './namespaces.tsx';
 import { Nodes } from './nodes.tsx';
-import { type Summary, summaryOf } from './summary.ts';
-import { isIsolated, linkToggled, regionToggled } from './wan-changes.ts';
+import { type Summary, summarizeCluster } from './summary.ts';
+import { changeToToggleLink, changeToToggleRegion, isIsolated } from './wan-changes.ts';
 
 const STATUS_POLL_MS = 1_000;
 const HISTORY_POLL_MS = 4_000;
@@ -44,15 +44,15 @@ export function Overview({ connection, namespaces, mayCut, onOpen }: OverviewPro
   const [failure, setFailure] = useState('');
   if (!cluster) return <p class={error ? 'summary bad' : 'summary'}>{error ? failureText(error) : 'Loading…'}</p>;
   const { health, regions, wan } = cluster;
-  const links = linksOf(regions, health.region, wan);
+  const links = deriveRegionLinks(regions, health.region, wan);
   const unstyled = (_style: string, text: string): string => text;
   const warnings = [...attentionLines({ health, regions }, Date.now(), unstyled), ...accessLines(health, unstyled)];
   // Which kinds of request still work while some stores are unavailable.
-  const abilities = error ? [] : abilitiesOf(regions, namespaces, health.region);
+  const abilities = error ? [] : assessAvailability(regions, namespaces, health.region);
   const hasProblems = regions.some(({ nodes }) => nodes.some(({ problems }) => problems?.length > 0));
   const summary: Summary = error
     ? { tone: 'bad', text: failureText(error), detail: 'Showing the last known state.' }
-    : summaryOf(regions, links, health, warnings.length > 0);
+    : summarizeCluster(regions, links, health, warnings.length > 0);
   const changeWan = async (changeOf: (current: WanStatus) => WanChange): Promise<void> => {
     setFailure('');
     const client = connection.client();
@@ -75,13 +75,14 @@ export function Overview({ connection, namespaces, mayCut, onOpen }: OverviewPro
           links={links}
           here={health.region}
           onToggle={
-            wan && (({ ends }) => void changeWan((current) => linkToggled([ends[0].name, ends[1].name], current)))
+            wan &&
+            (({ ends }) => void changeWan((current) => changeToToggleLink([ends[0].name, ends[1].name], current)))
           }
           isolation={
             wan && regions.length > 1
               ? {
                   isIsolated: (region) => isIsolated(region, wan),
-                  onToggle: (region) => void changeWan((current) => regionToggled(region, current)),
+                  onToggle: (region) => void changeWan((current) => changeToToggleRegion(region, current)),
                 }
               : undefined
           }
@@ -112,7 +113,7 @@ function Headline({ tone, text, detail }: Summary): VNode {
 }
 
 interface AbilitiesProps {
-  readonly abilities: readonly Ability[];
+  readonly abilities: readonly RequestAvailability[];
   readonly node: string;
   /** Whether a reachable node has a problem, such as a full disk, which may make it unusable too. */
   readonly hasProblems: boolean;
@@ -168,5 +169,5 @@ async function fetchCluster(connection: Connection, mayCut: boolean): Promise<Cl
 
 /** Ignores a 403 or 404 response to the request for the WAN's state: only demo nodes have that route. */
 function ignoreRejection(error: unknown): undefined {
-  if (!isRejected(error)) throw error;
+  if (!isForbiddenOrUnsupported(error)) throw error;
 }

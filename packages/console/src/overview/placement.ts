@@ -15,7 +15,7 @@ export function placementText({ placement = 'all' }: NamespaceInfo): string {
  * Whether a namespace is stored only in other regions, so that a key count of 0 would make it appear
  * empty. A namespace that is moving away still has keys here.
  */
-export function isElsewhere({ placement = 'all' }: NamespaceInfo, here: string, keysHere: number): boolean {
+export function isStoredOnlyElsewhere({ placement = 'all' }: NamespaceInfo, here: string, keysHere: number): boolean {
   return placement !== 'all' && keysHere === 0 && regionsWithReplicas(placement).every(([region]) => region !== here);
 }
 

@@ -20,7 +20,7 @@ export interface Viewport {
 }
 
 /** Stretches the map vertically, so that middle latitudes have their true shape. */
-export const STRETCH = 1.3;
+export const VERTICAL_STRETCH = 1.3;
 /** The latitudes at which the map ends. */
 const [NORTH, SOUTH] = [82, -56];
 /** The margin around the outermost regions, in degrees. */
@@ -32,16 +32,16 @@ const SPAN_MIN = 70;
  * The tightest viewport of this width that contains all places. Its height is `heightRatio` times its width, unless
  * the places need more height.
  */
-export function viewOf(places: readonly GeoPoint[], width: number, heightRatio: number): Viewport {
+export function fitViewport(places: readonly GeoPoint[], width: number, heightRatio: number): Viewport {
   const longitudes = places.map(({ longitude }) => longitude);
   const latitudes = places.map(({ latitude }) => latitude);
   const [west, east] = [Math.min(...longitudes) - MARGIN, Math.max(...longitudes) + MARGIN];
   const [south, north] = [Math.min(...latitudes) - MARGIN, Math.max(...latitudes) + MARGIN];
-  const span = Math.min(360, Math.max(SPAN_MIN, east - west, ((north - south) * STRETCH) / heightRatio));
+  const span = Math.min(360, Math.max(SPAN_MIN, east - west, ((north - south) * VERTICAL_STRETCH) / heightRatio));
   const scale = width / span;
-  const heightOf = (degrees: number): number => degrees * STRETCH * scale;
+  const heightOf = (degrees: number): number => degrees * VERTICAL_STRETCH * scale;
   const height = Math.ceil(Math.min(heightOf(NORTH - SOUTH), Math.max(width * heightRatio, heightOf(north - south))));
-  const degreesHigh = height / scale / STRETCH;
+  const degreesHigh = height / scale / VERTICAL_STRETCH;
   return {
     scale,
     height,
@@ -54,7 +54,7 @@ export function viewOf(places: readonly GeoPoint[], width: number, heightRatio: 
  * Arranges the regions in a circle. Used when some have the latitude 0, which means that their
  * location is unknown. No map is drawn under them.
  */
-export function inCircle<Region extends GeoPoint>(regions: readonly Region[]): readonly Region[] {
+export function arrangeInCircle<Region extends GeoPoint>(regions: readonly Region[]): readonly Region[] {
   return regions.map((region, at) => {
     const angle = (2 * Math.PI * at) / regions.length;
     return { ...region, latitude: 15 * Math.sin(angle), longitude: -60 * Math.cos(angle) };
@@ -65,8 +65,8 @@ function clamp(value: number, least: number, most: number): number {
   return Math.max(least, Math.min(most, value));
 }
 
-export function pointOf({ latitude, longitude }: GeoPoint, { scale, left, top }: Viewport): Point {
-  return { x: (longitude - left) * scale, y: (top - latitude) * scale * STRETCH };
+export function projectToPixels({ latitude, longitude }: GeoPoint, { scale, left, top }: Viewport): Point {
+  return { x: (longitude - left) * scale, y: (top - latitude) * scale * VERTICAL_STRETCH };
 }
 
 /** How far a link's curve bends, as a fraction of its length. */
@@ -76,7 +76,7 @@ const BEND = 0.35;
  * The control point of a link's Bézier curve. The curve bends north, like a great-circle route. If another region lies
  * between the two ends and north of the straight line, it bends south instead, so that no two links overlap.
  */
-export function bendOf(one: Point, other: Point, regionPoints: readonly Point[]): Point {
+export function curveControlPoint(one: Point, other: Point, regionPoints: readonly Point[]): Point {
   const slope = (other.y - one.y) / (other.x - one.x || 1);
   const isNorthOfLine = ({ x, y }: Point): boolean =>
     (x - one.x) * (x - other.x) < 0 && y < one.y + slope * (x - one.x) && x !== one.x && x !== other.x;
@@ -86,6 +86,6 @@ export function bendOf(one: Point, other: Point, regionPoints: readonly Point[])
 }
 
 /** The middle of the curve. */
-export function middleOf(one: Point, bend: Point, other: Point): Point {
+export function curveMidpoint(one: Point, bend: Point, other: Point): Point {
   return { x: one.x / 4 + bend.x / 2 + other.x / 4, y: one.y / 4 + bend.y / 2 + other.y / 4 };
 }

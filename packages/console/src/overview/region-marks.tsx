@@ -4,14 +4,14 @@ import { isWell } from '@meridian/client/reports/attention';
 import { durationText } from '@meridian/client/reports/figures';
 import type { RegionStatus } from '@meridian/client/types';
 import type { VNode } from 'preact';
-import type { WantedLabel } from './labels.ts';
+import type { LabelToPlace } from './labels.ts';
 import { placeLabels } from './labels.ts';
-import { isSilent } from './links.ts';
+import { isRegionUnresponsive } from './links.ts';
 import { MapPart } from './map-part.tsx';
-import { pointOf, type Viewport } from './projection.ts';
+import { projectToPixels, type Viewport } from './projection.ts';
 
 /** Isolates and reconnects regions. Only in the demo. */
-export interface Isolation {
+export interface IsolationControls {
   readonly isIsolated: (region: string) => boolean;
   readonly onToggle: (region: string) => void;
 }
@@ -22,12 +22,12 @@ interface RegionMarksProps {
   readonly here: string;
   readonly view: Viewport;
   readonly width: number;
-  readonly isolation: Isolation | undefined;
+  readonly isolation: IsolationControls | undefined;
 }
 
-interface Mark extends WantedLabel {
+interface Mark extends LabelToPlace {
   readonly state: 'up' | 'partly' | 'down';
-  readonly note: string;
+  readonly caption: string;
 }
 
 /** The approximate character width of a name and of a caption. */
@@ -39,20 +39,20 @@ export function RegionMarks({ regions, here, view, width, isolation }: RegionMar
     const textWidth = Math.max(region.name.length * NAME_WIDTH, caption.length * CAPTION_WIDTH);
     const state = stateOf(region, regions);
     const isImportant = region.name === here || state !== 'up';
-    return { name: region.name, state, note: caption, point: pointOf(region, view), width: textWidth, isImportant };
+    return { name: region.name, state, caption, point: projectToPixels(region, view), width: textWidth, isImportant };
   });
   const importantFirst = marks.toSorted((one, other) => Number(other.isImportant) - Number(one.isImportant));
   const labels = placeLabels(importantFirst, { width, height: view.height });
   return (
     <>
-      {marks.map(({ name, state, note: caption, point }) => {
+      {marks.map(({ name, state, caption, point }) => {
         const label = labels.get(name);
         const action = isolation && {
           name: `${isolation.isIsolated(name) ? 'Reconnect' : 'Isolate'} ${name}`,
           run: () => isolation.onToggle(name),
         };
         return (
-          <MapPart key={name} look={`region ${state}`} title={`${name}: ${caption}`} action={action}>
+          <MapPart key={name} className={`region ${state}`} title={`${name}: ${caption}`} action={action}>
             {action && <circle class="halo" cx={point.x} cy={point.y} r={16} />}
             <circle cx={point.x} cy={point.y} r={6} />
             {label && (
@@ -73,7 +73,7 @@ export function RegionMarks({ regions, here, view, width, isolation }: RegionMar
 }
 
 function stateOf(region: RegionStatus, regions: readonly RegionStatus[]): Mark['state'] {
-  if (isSilent(region, regions)) return 'down';
+  if (isRegionUnresponsive(region, regions)) return 'down';
   return region.nodes.every(isWell) ? 'up' : 'partly';
 }
 

@@ -1,7 +1,7 @@
 import type { NodeStatus, RegionStatus, WanStatus } from '@meridian/client/types';
 import { describe, expect, it } from 'vitest';
-import { linksOf, reachOf } from './links.ts';
-import { listText, summaryOf } from './summary.ts';
+import { deriveRegionLinks, nodeReachability } from './links.ts';
+import { listText, summarizeCluster } from './summary.ts';
 
 const HERE = { node: 'us-1', region: 'us' };
 
@@ -21,7 +21,8 @@ function region(name: string, unreachable: readonly string[] = [], more: Partial
 }
 
 const AWAY = { reachable: false, lagMs: 41_000 };
-const summary = (...regions: readonly RegionStatus[]) => summaryOf(regions, linksOf(regions, 'us'), HERE);
+const summary = (...regions: readonly RegionStatus[]) =>
+  summarizeCluster(regions, deriveRegionLinks(regions, 'us'), HERE);
 
 describe('the summary', () => {
   it('says that all is well', () => {
@@ -34,7 +35,7 @@ describe('the summary', () => {
 
   it('says less if there are warnings below it', () => {
     const textOf = (regions: readonly RegionStatus[], hasWarnings: boolean) =>
-      summaryOf(regions, [], HERE, hasWarnings).text;
+      summarizeCluster(regions, [], HERE, hasWarnings).text;
     expect(textOf([region('us'), region('eu')], true)).toBe('2 regions are connected and up to date.');
     expect([true, false].map((hasWarnings) => textOf([region('us')], hasWarnings))).toEqual([
       'All nodes are responding.',
@@ -66,12 +67,14 @@ describe('the summary', () => {
   it('says that a region is cut off if the demo has cut its links', () => {
     const regions = [region('us', ['eu-1']), region('eu', [], AWAY), region('ap', ['eu-1'])];
     const wan = { rtt: {}, split: ['us', 'ap'].map((other) => ['eu', other]) } as unknown as WanStatus;
-    expect(summaryOf(regions, linksOf(regions, 'us', wan), HERE).text).toBe('eu is cut off from all other regions.');
+    expect(summarizeCluster(regions, deriveRegionLinks(regions, 'us', wan), HERE).text).toBe(
+      'eu is cut off from all other regions.',
+    );
   });
 
   it('does not guess how regions are connected that it cannot ask', () => {
     const regions = [region('us', ['eu-1', 'ap-1']), region('eu', [], AWAY), region('ap', [], AWAY)];
-    expect(linksOf(regions, 'us').map(({ state }) => state)).toEqual(['silent', 'silent', 'unknown']);
+    expect(deriveRegionLinks(regions, 'us').map(({ state }) => state)).toEqual(['silent', 'silent', 'unknown']);
     expect(summary(...regions).text).toBe('us cannot reach any other region.');
   });
 
@@ -83,14 +86,14 @@ describe('the summary', () => {
 
 it('links of the demo have the emulated round trip, and say whether they were cut', () => {
   const wan = { rtt: { 'ap|eu': 233 }, split: [['ap', 'eu']] } as unknown as WanStatus;
-  const link = linksOf([region('us'), region('eu'), region('ap')], 'us', wan)[2];
+  const link = deriveRegionLinks([region('us'), region('eu'), region('ap')], 'us', wan)[2];
   expect([link?.rttMs, link?.isCutByDemo]).toEqual([233, true]);
 });
 
 it('a node is not taken for cut off because another node serves its store', () => {
   const eu = region('eu');
   const killed = { ...eu.nodes[0], name: 'eu-2', reachable: false } as NodeStatus;
-  expect(reachOf(killed, [region('us'), { ...eu, nodes: [...eu.nodes, killed] }])).toBe('down');
+  expect(nodeReachability(killed, [region('us'), { ...eu, nodes: [...eu.nodes, killed] }])).toBe('down');
 });
 
 it('warns of a node that is down in a region that responds', () => {
@@ -105,12 +108,12 @@ it('a link is full or detoured if either of its ends says so', () => {
     { to: 'us-1', fullForSeconds: 0, via: 'ap-1' },
     { to: 'ap-1', fullForSeconds: 1, via: null },
   ];
-  const links = linksOf(
+  const links = deriveRegionLinks(
     [region('us'), { ...eu, nodes: eu.nodes.map((node) => ({ ...node, troubledLinks })) }, region('ap')],
     'us',
   );
   expect(links.map(({ via }) => via)).toEqual(['ap', undefined, undefined]);
-  expect(links.map(({ isFull }) => isFull)).toEqual([false, false, true]);
+  expect(links.map(({ isSaturated }) => isSaturated)).toEqual([false, false, true]);
 });
 
 it('a list has at most four names', () => {
@@ -122,7 +125,7 @@ it('a list has at most four names', () => {
 
 it('measures the links of its own region, wherever that stands in the list', () => {
   const regions = [region('eu', [], { rttMs: 70 }), region('us', [], { rttMs: 0 }), region('ap', [], { rttMs: 200 })];
-  expect(linksOf(regions, 'us').map(({ rttMs }) => rttMs)).toEqual([70, null, 200]);
+  expect(deriveRegionLinks(regions, 'us').map(({ rttMs }) => rttMs)).toEqual([70, null, 200]);
 });
 
 it.each([
@@ -130,6 +133,6 @@ it.each([
   [2, '2 links are down. Other regions relay their traffic.'],
 ])('warns of %i relayed links', (count, text) => {
   const regions = ['us', 'eu', 'ap', 'sa'].map((name) => region(name));
-  const links = linksOf(regions, 'us').map((link, at) => (at < count ? { ...link, via: 'sa' } : link));
-  expect(summaryOf(regions, links, HERE)).toMatchObject({ tone: 'warn', text });
+  const links = deriveRegionLinks(regions, 'us').map((link, at) => (at < count ? { ...link, via: 'sa' } : link));
+  expect(summarizeCluster(regions, links, HERE)).toMatchObject({ tone: 'warn', text });
 });

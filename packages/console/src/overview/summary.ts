@@ -2,7 +2,7 @@
 
 import { durationText } from '@meridian/client/reports/figures';
 import type { Health, RegionStatus } from '@meridian/client/types';
-import { isRelayed, isSilent, type Link } from './links.ts';
+import { isRegionUnresponsive, isRelayed, type Link } from './links.ts';
 
 export interface Summary {
   readonly tone: 'good' | 'warn' | 'bad';
@@ -19,7 +19,7 @@ const LAG_MS_MIN = 1_000;
  * Summarizes the cluster's state as seen by `node`. If `hasWarnings` is set, the page lists warnings below the
  * summary, so the summary does not call the cluster healthy.
  */
-export function summaryOf(
+export function summarizeCluster(
   regions: readonly RegionStatus[],
   links: readonly Link[],
   { node, region: here }: Pick<Health, 'node' | 'region'>,
@@ -56,7 +56,9 @@ function outageText(
   // No traffic passes on either kind of link. `cut`: both regions are running. `silent`: one of them may be down.
   const cut = links.filter(({ state }) => state === 'cut');
   const ends = new Set(links.filter(({ state }) => state === 'silent').flatMap((link) => link.ends));
-  const silent = regions.filter((region) => ends.has(region) && isSilent(region, regions)).map(({ name }) => name);
+  const silent = regions
+    .filter((region) => ends.has(region) && isRegionUnresponsive(region, regions))
+    .map(({ name }) => name);
   if (silent.length === 0) return cut.length > 0 ? { text: cutText(cut, links), doubt: '' } : undefined;
   if (silent.length > 1 && silent.length === regions.length - 1)
     return {

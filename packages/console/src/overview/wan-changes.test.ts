@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { linkToggled, regionToggled } from './wan-changes.ts';
+import { changeToToggleLink, changeToToggleRegion } from './wan-changes.ts';
 
 const pairs = (text: string) => (text.match(/\w\w/g) ?? []).map((pair) => pair.split('') as [string, string]);
 const faults = (regions: string, split = '', cut = '') => ({
@@ -10,24 +10,24 @@ const faults = (regions: string, split = '', cut = '') => ({
 const HEAL = { heal: true, everywhere: true };
 
 it('cuts a link without partitioning its regions, and heals only that link', () => {
-  expect(linkToggled(['a', 'b'], faults('abc'))).toEqual({ cut: pairs('ab'), everywhere: true });
-  expect(linkToggled(['a', 'b'], faults('abc', 'ac', 'ba bc'))).toEqual({
+  expect(changeToToggleLink(['a', 'b'], faults('abc'))).toEqual({ cut: pairs('ab'), everywhere: true });
+  expect(changeToToggleLink(['a', 'b'], faults('abc', 'ac', 'ba bc'))).toEqual({
     ...HEAL,
     split: pairs('ac'),
     cut: pairs('bc'),
   });
-  expect(linkToggled(['a', 'b'], faults('abc', 'ba'))).toEqual(HEAL);
+  expect(changeToToggleLink(['a', 'b'], faults('abc', 'ba'))).toEqual(HEAL);
 });
 
 it('isolates a region that still has a link', () => {
-  expect(regionToggled('a', faults('abc', 'ab'))).toEqual({ split: pairs('ab ac'), everywhere: true });
+  expect(changeToToggleRegion('a', faults('abc', 'ab'))).toEqual({ split: pairs('ab ac'), everywhere: true });
 });
 
 it('reconnects a region, and keeps the faults of the others', () => {
-  expect(regionToggled('a', faults('abc', 'ab ca', 'ab bc'))).toEqual({ ...HEAL, cut: pairs('bc') });
-  expect(regionToggled('a', faults('abcd', 'ab ac ad bc bd'))).toEqual({ ...HEAL, split: pairs('ab bc bd') });
+  expect(changeToToggleRegion('a', faults('abc', 'ab ca', 'ab bc'))).toEqual({ ...HEAL, cut: pairs('bc') });
+  expect(changeToToggleRegion('a', faults('abcd', 'ab ac ad bc bd'))).toEqual({ ...HEAL, split: pairs('ab bc bd') });
 });
 
 it('reconnects a region when all are isolated', () => {
-  expect(regionToggled('a', faults('abc', 'ab ac bc'))).toEqual({ ...HEAL, split: pairs('bc') });
+  expect(changeToToggleRegion('a', faults('abc', 'ab ac bc'))).toEqual({ ...HEAL, split: pairs('bc') });
 });

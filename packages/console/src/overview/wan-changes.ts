@@ -13,7 +13,7 @@ export function isIsolated(region: string, { regions, split }: Faults): boolean 
 }
 
 /** Cuts a direct link like `meridian wan cut`, or heals it if it is cut or partitioned. */
-export function linkToggled(link: Pair, { split, cut = [] }: Faults): WanChange {
+export function changeToToggleLink(link: Pair, { split, cut = [] }: Faults): WanChange {
   const isOther = (pair: Pair): boolean => !isSamePair(pair, link);
   if ([...split, ...cut].every(isOther)) return { cut: [link], everywhere: true };
   return healedExcept(split.filter(isOther), cut.filter(isOther));
@@ -23,7 +23,7 @@ export function linkToggled(link: Pair, { split, cut = [] }: Faults): WanChange 
  * Isolates a region like `meridian wan split`, or reconnects it to the regions that are not isolated themselves. If
  * all regions are isolated, it is reconnected to all of them.
  */
-export function regionToggled(region: string, faults: Faults): WanChange {
+export function changeToToggleRegion(region: string, faults: Faults): WanChange {
   const others = faults.regions.filter((other) => other !== region);
   if (!isIsolated(region, faults)) return { split: others.map((other) => [region, other]), everywhere: true };
   const connected = others.filter((other) => !isIsolated(other, faults));

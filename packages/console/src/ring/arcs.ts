@@ -7,7 +7,7 @@ export function pointAt(fraction: number, radius: number): string {
 }
 
 /** An SVG path along the given partitions of a ring with `count` partitions. Adjacent partitions form one arc, so that no seams show. */
-export function arcsOf(partitions: Iterable<number>, count: number, radius: number): string {
+export function buildArcsPath(partitions: Iterable<number>, count: number, radius: number): string {
   const all = new Set(partitions);
   const arcTo = (position: number): string => `A${radius} ${radius} 0 0 1 ${pointAt(position / count, radius)}`;
   return [...all]

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { groupedPositions, labelsOf } from './grouping.ts';
+import { groupedPositions, shortStoreLabels } from './grouping.ts';
 
 const store = (owned: number[], arriving: number[] = [], leaving: number[] = []) => ({ owned, arriving, leaving });
 
@@ -14,7 +14,7 @@ it('keeps partitions that leave the region, or that it lacks, off the arcs of it
 });
 
 it('labels stores with their own numbers only if those are distinct', () => {
-  expect(labelsOf(['us-1', 'us-10', 'us-3'])).toEqual(['1', '10', '3']);
-  expect(labelsOf(['a-1', 'b-1'])).toEqual(['1', '2']);
-  expect(labelsOf(['us-7', 'us-107'])).toEqual(['1', '2']);
+  expect(shortStoreLabels(['us-1', 'us-10', 'us-3'])).toEqual(['1', '10', '3']);
+  expect(shortStoreLabels(['a-1', 'b-1'])).toEqual(['1', '2']);
+  expect(shortStoreLabels(['us-7', 'us-107'])).toEqual(['1', '2']);
 });

@@ -23,7 +23,7 @@ export function groupedPositions(stores: readonly Store[]): (partition: number) 
  * A label of at most two characters for each store's arc: the number at the end of the store's name,
  * if these are all distinct, or else its position in the list.
  */
-export function labelsOf(names: readonly string[]): readonly string[] {
+export function shortStoreLabels(names: readonly string[]): readonly string[] {
   const numbers = names.map((name) => /(?<!\d)\d{1,2}$/.exec(name)?.[0] ?? '');
   // A name without a number gives ''. Adding '' to the set makes such a name count as a duplicate.
   const areDistinct = new Set([...numbers, '']).size > names.length;

@@ -7,8 +7,8 @@ import { countText, plural } from '@meridian/client/reports/figures';
 import type { RegionRings } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { arcsOf, pointAt } from './arcs.ts';
-import { groupedPositions, labelsOf } from './grouping.ts';
+import { buildArcsPath, pointAt } from './arcs.ts';
+import { groupedPositions, shortStoreLabels } from './grouping.ts';
 
 type Region = RegionRings['regions'][number];
 type Store = Region['stores'][number] & { readonly color: string; readonly label: string };
@@ -30,7 +30,7 @@ const LABELLED_SHARE_MIN = 0.03;
 
 export function RegionRing({ region, ...ringProps }: RingProps & { readonly region: Region }): VNode {
   const [chosenName, choose] = useState<string>();
-  const labels = region.stores.length > 1 ? labelsOf(region.stores.map(({ name }) => name)) : [];
+  const labels = region.stores.length > 1 ? shortStoreLabels(region.stores.map(({ name }) => name)) : [];
   const stores = region.stores.map((store, at) => ({
     ...store,
     color: `oklch(0.72 0.12 ${185 + at * HUE_STEP})`,
@@ -83,13 +83,13 @@ function Circle({ stores, chosen, count, partition }: CircleProps): VNode {
           key={store.name}
           class="arcs"
           stroke={store.color}
-          d={arcsOf((chosen ? store.held : store.owned).map(positionOf), count, RADIUS)}
+          d={buildArcsPath((chosen ? store.held : store.owned).map(positionOf), count, RADIUS)}
         >
           <title>{store.name}</title>
         </path>
       ))}
       {!chosen && stores.length > 1 && <ArcMarks stores={stores} count={count} />}
-      <path class="moving" d={arcsOf([...moving].map(positionOf), count, MOVING_RADIUS)} />
+      <path class="moving" d={buildArcsPath([...moving].map(positionOf), count, MOVING_RADIUS)} />
       {markerFraction !== undefined && (
         <path
           class="position"

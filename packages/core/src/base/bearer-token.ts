@@ -4,6 +4,6 @@ export function isBearerToken(text: string): boolean {
 }
 
 /** Masks the tokens that Meridian generates. Users paste them by mistake where an id, a name or a path is expected. */
-export function withoutTokens(text: string): string {
+export function maskTokens(text: string): string {
   return text.replaceAll(/mrd_[\w-]{43}/g, 'mrd_...');
 }

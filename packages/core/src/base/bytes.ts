@@ -1,6 +1,6 @@
 // Binary encoding primitives: a writer and a reader for varints, short strings and blobs, and byte string comparison.
 
-import { unitAt } from './key-map.ts';
+import { codeUnitAt } from './key-map.ts';
 
 /** Thrown when bytes cannot be decoded. The message includes none of the bytes, because they may be secret. */
 export class MalformedBytes extends Error {
@@ -127,7 +127,7 @@ export class ByteWriter {
     const bytes = this.#bytes;
     const from = this.#end;
     for (let at = 0; at < length; at++) {
-      const code = unitAt(text, at);
+      const code = codeUnitAt(text, at);
       if (!isPrintable(code)) this.reject('a string field has characters other than printable ASCII');
       bytes[from + at] = code;
     }
@@ -283,7 +283,7 @@ export class ByteReader {
   }
 
   /** The current offset, for `bytesSince` and `rewind`. */
-  get at(): number {
+  get offset(): number {
     return this.#at;
   }
 
@@ -341,6 +341,6 @@ function internText(bytes: Uint8Array, from: number, length: number): string {
   return slot.text;
 }
 
-export function viewOf({ buffer, byteOffset, length }: Uint8Array): DataView {
+export function dataViewOf({ buffer, byteOffset, length }: Uint8Array): DataView {
   return new DataView(buffer, byteOffset, length);
 }

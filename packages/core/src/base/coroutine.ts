@@ -18,11 +18,11 @@ const STEP_ITEMS = 64;
 export const STEP_LENGTH = 64 * 1024;
 
 /** Tracks the work budget of a loop over strings, to decide when it should pause. */
-export class Pace {
+export class PauseBudget {
   #length = 0;
 
   /** Counts one item with a text of this length, and returns whether it is time for a pause. */
-  isDue(length: number): boolean {
+  shouldPauseAfter(length: number): boolean {
     this.#length += length + STEP_LENGTH / STEP_ITEMS;
     if (this.#length < STEP_LENGTH) return false;
     this.#length = 0;
@@ -32,11 +32,11 @@ export class Pace {
 
 /** Like `texts.forEach`, with pauses. */
 export function* eachWithPauses(texts: Iterable<string>, use: (text: string, at: number) => unknown): Coroutine<void> {
-  const pace = new Pace();
+  const pace = new PauseBudget();
   let at = 0;
   for (const text of texts) {
     use(text, at++);
-    if (pace.isDue(text.length)) yield;
+    if (pace.shouldPauseAfter(text.length)) yield;
   }
 }
 
@@ -59,6 +59,6 @@ export function isCoroutine<Result>(work: Result | Coroutine<Result>): work is C
 }
 
 /** Runs `work` if it is a coroutine, and otherwise returns it as the finished result. */
-export function* stepsOf<Result>(work: Result | Coroutine<Result>): Coroutine<Result> {
+export function* toCoroutine<Result>(work: Result | Coroutine<Result>): Coroutine<Result> {
   return isCoroutine(work) ? yield* work : work;
 }

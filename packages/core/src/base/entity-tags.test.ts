@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { namesTag, namesVersion, rawTag, versionTagOf } from './entity-tags.ts';
+import { headerMatchesEtag, headerMatchesVersion, rawValueEtag, versionTagOf } from './entity-tags.ts';
 
 /** How proxies change a tag when they compress a response. */
 const changes: readonly ((tag: string) => string)[] = [
@@ -17,23 +17,23 @@ describe('entity tags', () => {
     // The second and third tag end like a suffix. Tags of eventual namespaces may do so by chance.
     for (const tag of ['v3.1', 'aaaaaaaaaaaaaaaaa-br', 'aaaaaaaaaaaaaaaa-raw']) {
       for (const change of changes) {
-        expect(namesVersion(change(tag), tag), change(tag)).toBe(true);
-        expect(namesVersion(change(rawTag(tag)), tag), change(rawTag(tag))).toBe(true);
-        expect(namesTag(change(tag), tag)).toBe(true);
-        expect(namesTag(change(rawTag(tag)), rawTag(tag))).toBe(true);
-        expect(namesTag(change(rawTag(tag)), tag)).toBe(false);
-        expect(namesTag(change(tag), rawTag(tag))).toBe(false);
-        expect(namesVersion(change(tag), 'v4.1')).toBe(false);
+        expect(headerMatchesVersion(change(tag), tag), change(tag)).toBe(true);
+        expect(headerMatchesVersion(change(rawValueEtag(tag)), tag), change(rawValueEtag(tag))).toBe(true);
+        expect(headerMatchesEtag(change(tag), tag)).toBe(true);
+        expect(headerMatchesEtag(change(rawValueEtag(tag)), rawValueEtag(tag))).toBe(true);
+        expect(headerMatchesEtag(change(rawValueEtag(tag)), tag)).toBe(false);
+        expect(headerMatchesEtag(change(tag), rawValueEtag(tag))).toBe(false);
+        expect(headerMatchesVersion(change(tag), 'v4.1')).toBe(false);
       }
     }
   });
 
   it('are found in a list', () => {
-    expect(namesTag('"a", W/"b" ,"c"', 'b')).toBe(true);
-    expect(namesVersion('"a","b-raw"', 'b')).toBe(true);
-    expect(namesTag('*', 'b')).toBe(true);
-    expect(namesVersion(' * ', 'b')).toBe(true);
-    for (const header of ['b', '', '"ab"', '"b ', '"b "']) expect(namesVersion(header, 'b')).toBe(false);
+    expect(headerMatchesEtag('"a", W/"b" ,"c"', 'b')).toBe(true);
+    expect(headerMatchesVersion('"a","b-raw"', 'b')).toBe(true);
+    expect(headerMatchesEtag('*', 'b')).toBe(true);
+    expect(headerMatchesVersion(' * ', 'b')).toBe(true);
+    for (const header of ['b', '', '"ab"', '"b ', '"b "']) expect(headerMatchesVersion(header, 'b')).toBe(false);
   });
 
   it('become the tag of the version without their suffixes', () => {

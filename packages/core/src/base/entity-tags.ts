@@ -14,7 +14,7 @@ const CODING = /--?(?:gzip|br|zstd|deflate)$/i;
 const RAW = '-raw';
 
 /** The ETag for a value that is served as raw bytes, not in a JSON envelope. All tags in this file are without quotes. */
-export function rawTag(versionTag: string): string {
+export function rawValueEtag(versionTag: string): string {
   return versionTag + RAW;
 }
 
@@ -28,7 +28,7 @@ export function versionTagOf(tag: string): string {
 }
 
 /** The tags in a header such as `If-Match`, without quotes and `W/`. */
-export function tagsIn(header: string): string[] {
+export function parseEtags(header: string): string[] {
   return Array.from(header.matchAll(TAGS), ([, tag = '']) => tag);
 }
 
@@ -36,17 +36,18 @@ export function tagsIn(header: string): string[] {
  * Whether an `If-None-Match` header matches this ETag. The tag must match in both the version and the
  * form of the value (JSON envelope or raw).
  */
-export function namesTag(header: string, tag: string): boolean {
+export function headerMatchesEtag(header: string, tag: string): boolean {
   if (header.trim() === '*') return true;
-  return tagsIn(header).some(
+  return parseEtags(header).some(
     (requested) => denotesTag(requested, tag) || denotesTag(requested.replace(CODING, ''), tag),
   );
 }
 
 /** Whether an `If-Match` header matches this version, by the tag of either its JSON envelope or its raw value. */
-export function namesVersion(header: string, versionTag: string): boolean {
+export function headerMatchesVersion(header: string, versionTag: string): boolean {
   return (
-    namesTag(header, versionTag) || tagsIn(header).some((requested) => denotesTag(versionTagOf(requested), versionTag))
+    headerMatchesEtag(header, versionTag) ||
+    parseEtags(header).some((requested) => denotesTag(versionTagOf(requested), versionTag))
   );
 }
 

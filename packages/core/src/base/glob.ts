@@ -1,7 +1,7 @@
 // Parses and matches Redis glob patterns, with `*`, `?`, `[a-c]`, `[^a]` and `\`. Matching is bytewise, so patterns and
 // names are binary strings: one character per byte.
 
-import { type Coroutine, Pace, STEP_LENGTH } from './coroutine.ts';
+import { type Coroutine, PauseBudget, STEP_LENGTH } from './coroutine.ts';
 
 const ANY_TEXT = Symbol('any text');
 /** An inclusive range of bytes. */
@@ -15,7 +15,7 @@ const PART = /\*+|\?|\[(\^?)((?:\\.|[^\]])*)\]?|\\?(.)/gs;
 const CLASS_MEMBER = /\\(.)|(.)-(.)|(.)/gs;
 const BYTES = 256;
 
-export function partsOf(pattern: string): readonly Part[] {
+export function parseGlob(pattern: string): readonly Part[] {
   return Array.from(pattern.matchAll(PART), ([whole, caret, classContents, literal]): Part => {
     if (literal !== undefined) return literal;
     if (classContents !== undefined) return { ranges: rangesOf(classContents), isNegated: caret === '^' };
@@ -24,7 +24,7 @@ export function partsOf(pattern: string): readonly Part[] {
 }
 
 /** The literal prefix that all matching names share. */
-export function startOf(parts: readonly Part[]): string {
+export function literalPrefixOf(parts: readonly Part[]): string {
   const plainCount = parts.findIndex((part) => typeof part !== 'string');
   return ((plainCount < 0 ? parts : parts.slice(0, plainCount)) as string[]).join('');
 }
@@ -42,7 +42,7 @@ function rangesOf(classContents: string): readonly Range[] {
  * would take time proportional to the name's length times the pattern's.
  * Bit `n` of the state is set if the bytes so far match the first `n` characters of the pattern.
  */
-export class Matcher {
+export class GlobMatcher {
   /** The number of characters in the pattern, excluding its stars. */
   readonly #length: number;
   /** How many 32-bit words the state and each mask need. */
@@ -77,9 +77,9 @@ export class Matcher {
   }
 
   /** Returns the names that match. Pauses between names and within long ones, so that other work can run. */
-  *matching(names: readonly string[]): Coroutine<readonly string[]> {
+  *filterMatching(names: readonly string[]): Coroutine<readonly string[]> {
     const matchingNames: string[] = [];
-    const pace = new Pace();
+    const pace = new PauseBudget();
     const stepLength = Math.ceil(STEP_LENGTH / this.#words);
     // Whether the pattern ends with `*`, so that a name matches as soon as a prefix of it does.
     const isOpenEnded = hasBit(this.#starMask, this.#length);
@@ -89,10 +89,10 @@ export class Matcher {
       for (let at = 0; isUndecided && at < name.length; at += stepLength) {
         const end = Math.min(name.length, at + stepLength);
         isUndecided = this.#advance(name, at, end, isOpenEnded);
-        if (pace.isDue((end - at) * this.#words)) yield;
+        if (pace.shouldPauseAfter((end - at) * this.#words)) yield;
       }
       if (hasBit(this.#state, this.#length)) matchingNames.push(name);
-      if (pace.isDue(0)) yield;
+      if (pace.shouldPauseAfter(0)) yield;
     }
     return matchingNames;
   }

@@ -1,5 +1,5 @@
 /** Splits items into groups, in order. A group ends with the item that reaches a limit, so the group may exceed `bytesMax`. */
-export function* groupsOf<Item>(
+export function* splitIntoGroups<Item>(
   items: Iterable<Item>,
   countMax: number,
   bytesMax: number,

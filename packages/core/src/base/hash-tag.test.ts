@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { decidingPrefixOf, hashedPartOf } from './hash-tag.ts';
+import { hashedPartOf, partitioningPrefixOf } from './hash-tag.ts';
 
 it.each([
   ['{user7}cart', 'user7'],
@@ -16,5 +16,5 @@ it.each([
   ['cart:{a}:5', undefined, undefined],
   ['cart:{a}:5', 'namespace', ''],
 ] as const)('the partition of %s, by %s, is decided by the prefix %j', (key, partitionBy, prefix) => {
-  expect(decidingPrefixOf(key, partitionBy)).toBe(prefix);
+  expect(partitioningPrefixOf(key, partitionBy)).toBe(prefix);
 });

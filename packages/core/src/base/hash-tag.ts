@@ -17,7 +17,7 @@ export function hashedPartOf(key: string, partitionBy: PartitionBy): string {
  * The shortest prefix of a key that gives all keys with that prefix the same partition. `undefined` if there is none.
  * With `tag`, this is `cart:{7}` for the key `cart:{7}:items`.
  */
-export function decidingPrefixOf(key: string, partitionBy: PartitionBy | undefined): string | undefined {
+export function partitioningPrefixOf(key: string, partitionBy: PartitionBy | undefined): string | undefined {
   if (partitionBy === 'namespace') return '';
   const hasTag = partitionBy === 'tag' && hashedPartOf(key, partitionBy) !== key;
   return hasTag ? key.slice(0, key.indexOf('}', key.indexOf('{')) + 1) : undefined;

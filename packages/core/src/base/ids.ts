@@ -1,6 +1,6 @@
 // The types of the cluster's names and ids, functions that build and split them, and the sort order of keys.
 
-import { unitAt } from './key-map.ts';
+import { codeUnitAt } from './key-map.ts';
 
 /** Branded types, so that one kind of name cannot be passed as another. ARCHITECTURE.md explains the terms. */
 declare const brand: unique symbol;
@@ -47,8 +47,8 @@ let lastNamespace = '' as NamespaceId;
 export function namespaceIdOf(key: RecordKey): NamespaceId {
   const { length } = lastNamespace;
   let at = 0;
-  if (key.length > length) while (at < length && unitAt(key, at) === unitAt(lastNamespace, at)) at++;
-  if (at < length || unitAt(key, at) !== 0) lastNamespace = key.slice(0, key.indexOf(SEPARATOR)) as NamespaceId;
+  if (key.length > length) while (at < length && codeUnitAt(key, at) === codeUnitAt(lastNamespace, at)) at++;
+  if (at < length || codeUnitAt(key, at) !== 0) lastNamespace = key.slice(0, key.indexOf(SEPARATOR)) as NamespaceId;
   return lastNamespace;
 }
 

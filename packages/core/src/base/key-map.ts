@@ -1,13 +1,13 @@
 // A seeded string hash, and a hash map built on it, for fast lookups of keys that come from requests.
 
-// oxlint-disable-next-line typescript/unbound-method -- `unitAt` passes the string as `this`.
+// oxlint-disable-next-line typescript/unbound-method -- `codeUnitAt` passes the string as `this`.
 const { charCodeAt } = String.prototype;
 
 /**
  * The same as `text.charCodeAt(at)`, but faster in loops over keys: once a function has seen strings in several
  * of V8's internal representations, V8 looks that method up again for each character.
  */
-export function unitAt(text: string, at: number): number {
+export function codeUnitAt(text: string, at: number): number {
   return charCodeAt.call(text, at);
 }
 
@@ -32,7 +32,7 @@ export function keyHashSeed(): number {
 export function hashOfKey(key: string, seed: number): number {
   let hash = seed;
   for (let at = 0, { length } = key; at < length; at++) {
-    hash = Math.imul(hash + unitAt(key, at) + 1, 0x9e3779b1);
+    hash = Math.imul(hash + codeUnitAt(key, at) + 1, 0x9e3779b1);
     hash ^= hash >>> 15;
   }
   return hash & 0x3fffffff;

@@ -19,7 +19,7 @@ const UTF8_NAMES: ReadonlySet<string> = new Set(['utf-8', 'utf8', 'us-ascii']);
 
 export function valueForm(type: string): ValueForm {
   if (type === JSON_MEDIA) return 'json';
-  const essence = essenceOf(type);
+  const essence = bareMediaType(type);
   if (essence !== JSON_MEDIA && !TEXT.test(essence)) return 'base64';
   // A JSON response is UTF-8, so text in another charset is sent as base64 to keep its bytes.
   if (!isInUtf8(type)) return 'base64';
@@ -27,7 +27,7 @@ export function valueForm(type: string): ValueForm {
 }
 
 /** A media type without its parameters, in lower case. */
-export function essenceOf(type: string): string {
+export function bareMediaType(type: string): string {
   const end = type.indexOf(';');
   return (end < 0 ? type : type.slice(0, end)).trim().toLowerCase();
 }

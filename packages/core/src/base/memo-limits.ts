@@ -16,7 +16,7 @@ export interface MemoLimits {
   readonly memoryShare: number;
 }
 
-export const MEMO_LIMITS: MemoLimits = {
+export const DEFAULT_MEMO_LIMITS: MemoLimits = {
   objectsFromBytes: 512,
   collectionsFromBytes: 4 * 1024,
   attemptsFromKeys: 8,
@@ -24,7 +24,7 @@ export const MEMO_LIMITS: MemoLimits = {
 };
 
 /** The current limits. Like the memos, they are per process, not per node. */
-export let memoLimits: MemoLimits = { ...MEMO_LIMITS };
+export let memoLimits: MemoLimits = { ...DEFAULT_MEMO_LIMITS };
 
 /** Lets the simulator lower the limits, so that its small values exercise the caches too. Clears each `Memo`. */
 export function setMemoLimits(limits: MemoLimits): void {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { nearest } from './nearest.ts';
+import { findClosestWord } from './nearest.ts';
 
 it.each([
   ['STATUS', 'status'],
@@ -9,5 +9,5 @@ it.each([
   ['bakcup', 'backup'],
   ['bakcut', undefined],
 ])('takes %s for %s, because a third of the letters may differ', (word, meant) => {
-  expect(nearest(word, ['stats', 'status', 'states', 'backup', 'ETAG'])).toBe(meant);
+  expect(findClosestWord(word, ['stats', 'status', 'states', 'backup', 'ETAG'])).toBe(meant);
 });

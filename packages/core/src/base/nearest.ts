@@ -1,5 +1,5 @@
 /** Returns the entry of `known` that is most similar to `word`, within an edit distance of `distanceMax`. */
-export function nearest(
+export function findClosestWord(
   word: string,
   known: Iterable<string>,
   distanceMax = Math.ceil(word.length / 3),
@@ -14,8 +14,8 @@ export function nearest(
 }
 
 /** Returns `, did you mean 'x'?`, or an empty string. */
-export function hint(word: string, known: Iterable<string>): string {
-  const suggestion = nearest(word, known);
+export function didYouMeanSuffix(word: string, known: Iterable<string>): string {
+  const suggestion = findClosestWord(word, known);
   return suggestion === undefined ? '' : `, did you mean '${suggestion}'?`;
 }
 

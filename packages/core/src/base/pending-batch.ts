@@ -1,4 +1,4 @@
-export interface BatchRules<Batch> {
+export interface BatchCallbacks<Batch> {
   readonly create: () => Batch;
   /** Schedules a call of `send`, for example at the end of this event loop turn. */
   readonly schedule: (send: () => void) => void;
@@ -7,10 +7,10 @@ export interface BatchRules<Batch> {
 
 /** Collects small items into one batch, which is sent shortly after the first item was added. */
 export class PendingBatch<Batch> {
-  readonly #callbacks: BatchRules<Batch>;
+  readonly #callbacks: BatchCallbacks<Batch>;
   #batch: Batch | undefined;
 
-  constructor(callbacks: BatchRules<Batch>) {
+  constructor(callbacks: BatchCallbacks<Batch>) {
     this.#callbacks = callbacks;
   }
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { type ComparedCopy, withStates } from './replica-states.ts';
+import { type ComparedCopy, withReplicaStates } from './replica-states.ts';
 
 const eventual = (clock: ComparedCopy['clock'], valueCount = 1) => ({ clock, version: null, valueCount });
 const strong = (version: number, valueCount = 1) => ({ clock: {}, version, valueCount });
@@ -15,5 +15,5 @@ it.each([
   ['have an older and a newer delete of a strong key', strong(1, 0), strong(2, 0), 'behind current'],
   ['do not both respond', null, strong(1), 'unreachable current'],
 ])('the states of two replicas that %s', (_what, one, other, expected) => {
-  expect(withStates([{ copy: one }, { copy: other }]).map(({ state }) => state)).toEqual(expected.split(' '));
+  expect(withReplicaStates([{ copy: one }, { copy: other }]).map(({ state }) => state)).toEqual(expected.split(' '));
 });

@@ -13,7 +13,7 @@ export interface ComparedCopy {
 }
 
 /** Adds a `state` to each replica. A replica without a copy has not responded. */
-export function withStates<Replica extends { readonly copy: ComparedCopy | null }>(
+export function withReplicaStates<Replica extends { readonly copy: ComparedCopy | null }>(
   replicas: readonly Replica[],
 ): (Replica & { readonly state: ReplicaState })[] {
   const copies = replicas.flatMap(({ copy }) => copy ?? []);

@@ -18,7 +18,7 @@ function shape<Value>(name: string, check: (value: unknown) => boolean): Shape<V
 }
 
 /** An integer from 0 to 2^53 - 1. */
-export const whole = shape<number>('whole', (value) => Number.isSafeInteger(value) && (value as number) >= 0);
+export const wholeNumber = shape<number>('whole', (value) => Number.isSafeInteger(value) && (value as number) >= 0);
 export const flag = shape<boolean>('flag', (value) => typeof value === 'boolean');
 export const bytes = shape<Uint8Array>('bytes', (value) => value instanceof Uint8Array);
 
@@ -82,7 +82,10 @@ export function tuple<const Fields extends readonly Field[]>(
 }
 
 /** A tuple with optional trailing fields. With `optionalFields` A and B, it may be followed by nothing, A, or A, B. */
-export function extended<Value>(of: TupleShape<Value>, ...optionalFields: readonly Shape<unknown>[]): Shape<Value> {
+export function withOptionalFields<Value>(
+  of: TupleShape<Value>,
+  ...optionalFields: readonly Shape<unknown>[]
+): Shape<Value> {
   return shape([of, ...optionalFields].map(({ name }) => name).join(' + '), (value) => {
     if (of.check(value)) return true;
     if (!Array.isArray(value) || value.length <= of.length) return false;
@@ -94,7 +97,7 @@ export function extended<Value>(of: TupleShape<Value>, ...optionalFields: readon
 }
 
 /** Accepts exactly the value `wanted`. */
-export function only<const Value extends number | string>(wanted: Value): Shape<Value> {
+export function exactValue<const Value extends number | string>(wanted: Value): Shape<Value> {
   return shape(String(wanted), (value) => value === wanted);
 }
 
@@ -115,12 +118,12 @@ export function oneOfOrLater<const Choices extends Kinds>(choices: Choices): Sha
   const known = oneOf(choices);
   return shape(`${known.name} | later`, (value) => {
     if (known.check(value)) return true;
-    return Array.isArray(value) && whole.check(value[0]) && value[0] >= choices.length;
+    return Array.isArray(value) && wholeNumber.check(value[0]) && value[0] >= choices.length;
   });
 }
 
 /** Returns `value` with the type of the shape. Throws `MalformedBytes` if it does not match. */
-export function ensure<Value>(of: Shape<Value>, value: unknown): Value {
+export function requireShape<Value>(of: Shape<Value>, value: unknown): Value {
   if (!of.check(value)) throw new MalformedBytes('a message does not match the schema of the peer protocol');
   return value;
 }

@@ -35,25 +35,25 @@ export interface Ticket {
  * The name of the id's parameter in `Accept`. An `INVALID_PARAMETER` error that names it means that the node could not
  * use the id, and that this attempt had no effect.
  */
-export const WRITE_ID = 'write-id';
+export const WRITE_ID_PARAMETER = 'write-id';
 
 /**
  * A path prefix. Resending a write to `/result-of/<its path>` only requests the result of the earlier attempt. No node
  * of any release applies such a request as a write.
  */
-export const RESULT_OF = '/result-of';
+export const RESULT_OF_PATH_PREFIX = '/result-of';
 
 /**
  * The header also lists plain `application/json`, for gateways that check `Accept`: a media range with a parameter
  * matches only types with that parameter (RFC 9110, 12.5.1).
  */
-const ACCEPT_START = `application/json, application/json;${WRITE_ID}=`;
+const ACCEPT_START = `application/json, application/json;${WRITE_ID_PARAMETER}=`;
 
 /**
  * The `Accept` header of a read that requests a ticket, with `0` in place of an id. A proxy that strips write ids
  * strips this too, so its clients never retry.
  */
-export const ACCEPT_TICKET = `${ACCEPT_START}0`;
+export const ACCEPT_REQUESTING_TICKET = `${ACCEPT_START}0`;
 
 /** `<client>.<lane>.<sequence>.<nonce>`, then optionally the ticket's `.<timeMs>.<epoch>`, and `.r` for a retry. */
 const WRITE_ID_PATTERN =
@@ -65,7 +65,7 @@ export function acceptHeaderOf({ client, lane, sequence, nonce, ticket, isRetry 
 }
 
 /** Parses the write id in an `Accept` header. Ids are scoped to the `principal`, so that no client can get another client's result. */
-export function writeIdIn(accept: string, principal: string, fingerprint?: number): WriteId | undefined {
+export function parseWriteId(accept: string, principal: string, fingerprint?: number): WriteId | undefined {
   const parts = WRITE_ID_PATTERN.exec(accept);
   if (!parts) return undefined;
   const { 1: client, 2: lane, 3: sequence, 4: nonce, 5: timeMs, 6: epoch, 7: retry } = parts;
@@ -84,7 +84,7 @@ export function ticketText({ timeMs, epoch }: Ticket): string {
   return `${timeMs}.${epoch}`;
 }
 
-export function ticketIn(text: string): Ticket | undefined {
+export function parseTicket(text: string): Ticket | undefined {
   const [, timeMs, epoch] = /^(\d{1,13})\.(\w{1,32})$/.exec(text) ?? [];
   return epoch === undefined ? undefined : { timeMs: Number(timeMs), epoch };
 }

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { StoreId } from '../base/ids.ts';
-import { adopted, clusterText, isSameCluster, type StoreOrigin } from './cluster-identity.ts';
+import { clusterText, isSameCluster, mergeClusterIdentity, type StoreOrigin } from './cluster-identity.ts';
 
 const IN_FILE = 'shop';
 const SHARED = { storeIds: ['us-1.a' as StoreId] };
@@ -30,7 +30,7 @@ it.each([
   ['takes a name that its cluster file confirms', store(null, 'old'), store('1', 'shop'), ['1', 'shop', ['old']]],
   ['keeps its name otherwise', store('1', 'old'), store(null, 'first'), ['1', 'old', []]],
 ])('a store that meets another %s', (_what, own, other, expected) => {
-  const { id, name, formerNames } = adopted(own, other, IN_FILE);
+  const { id, name, formerNames } = mergeClusterIdentity(own, other, IN_FILE);
   expect([id, name, formerNames]).toEqual(expected);
 });
 

@@ -44,16 +44,16 @@ export function isSameCluster(one: StoreOrigin, other: StoreOrigin, nameInFile: 
  * The identity that a store adopts after contact with another store of the same cluster. It takes the other's id if it
  * has none, and the name in the cluster file if the other store already has that name.
  */
-export function adopted(ownOrigin: StoreOrigin, other: StoreOrigin, nameInFile: string): ClusterIdentity {
+export function mergeClusterIdentity(ownOrigin: StoreOrigin, other: StoreOrigin, nameInFile: string): ClusterIdentity {
   if (other.isBlank) return ownOrigin;
   if (ownOrigin.isBlank) return other;
   const formerNames = [...ownOrigin.formerNames, ...other.formerNames];
   const merged = { id: ownOrigin.id ?? other.id, name: ownOrigin.name, formerNames };
-  return renamed(merged, other.name === nameInFile ? nameInFile : ownOrigin.name);
+  return withClusterName(merged, other.name === nameInFile ? nameInFile : ownOrigin.name);
 }
 
 /** The identity under the name `to`. Its previous name is added to `formerNames`. */
-export function renamed({ id, name, formerNames }: ClusterIdentity, to: string): ClusterIdentity {
+export function withClusterName({ id, name, formerNames }: ClusterIdentity, to: string): ClusterIdentity {
   const otherNames = new Set([...formerNames, name].filter((former) => former !== to));
   return { id, name: to, formerNames: [...otherNames].sort().slice(0, FORMER_NAMES_MAX) };
 }

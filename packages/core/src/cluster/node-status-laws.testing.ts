@@ -1,6 +1,6 @@
 import { expect } from 'vitest';
 import { WELL } from './node-status.testing.ts';
-import { type NodeFacts, type NodeStatus, reasonFor, statusOf } from './node-status.ts';
+import { createNodeStatus, describeNodeState, type NodeFacts, type NodeStatus } from './node-status.ts';
 
 type Flag = Exclude<keyof NodeFacts, 'store' | 'lastWrite'>;
 /** Each flag doubles the time of the exhaustive test. These two affect only readiness, and have simulator scenarios. */
@@ -14,22 +14,22 @@ const isInside = (is: NodeFacts): boolean =>
     is.isOfOtherCluster ||
     is.hasLeft ||
     is.isFenced ||
-    is.isFileDisputed ||
+    is.isClusterFileDisputed ||
     is.isRejectedWhileEmpty ||
     is.isEmptyAndAlone ||
-    (is.isStranger && !is.isBootstrapped)
+    (is.isUnknownToCluster && !is.isBootstrapped)
   );
 const isInTransit = (is: NodeFacts): boolean =>
   is.isStarting || is.isDraining || is.isRejected || is.isCutOff || is.isCatchingUp;
 
 const LAWS = Object.entries<(status: NodeStatus, is: NodeFacts) => boolean>({
-  'only a member answers clients, and it does so even if it is cut off': ({ mayRead, rejection }, is) =>
-    mayRead === isInside(is) && mayRead === (rejection === undefined),
+  'only a member answers clients, and it does so even if it is cut off': ({ mayRead, readRejectionReason }, is) =>
+    mayRead === isInside(is) && mayRead === (readRejectionReason === undefined),
   'no sequence is given out or sent while the disk may be an older copy': ({ mayWrite, mayReplicate }, is) =>
     mayReplicate === is.isVerified && mayWrite === (is.isVerified && isInside(is)),
-  'a store votes unless it may have forgotten something, or was given up': ({ mayVote, isCounted }, is) =>
+  'a store votes unless it may have forgotten something, or was given up': ({ mayVote, countsTowardQuorum }, is) =>
     mayVote === (is.isBootstrapped && is.isVerified && !is.isFenced && !is.isOfOtherCluster) &&
-    isCounted === (mayVote && is.hasMetPeer),
+    countsTowardQuorum === (mayVote && is.hasMetPeer),
   'a node is ready unless its clients would wait, fail, or fare better elsewhere': ({ isReady }, is) =>
     isReady ===
     (isInside(is) &&
@@ -40,31 +40,33 @@ const LAWS = Object.entries<(status: NodeStatus, is: NodeFacts) => boolean>({
       !(is.hasStandIn && (is.store === 'stalled' || is.store === 'unreachable'))),
   'a store that has its data is read even if it cannot write': ({ isStoreReadable }, is) =>
     isStoreReadable === (is.isBootstrapped && is.store !== 'unreachable'),
-  'a stalled store that nobody can replace still gets work': ({ isStoreOffered }, is) =>
-    isStoreOffered === (is.store === 'stalled' ? !is.hasStandIn : is.store !== 'unreachable'),
+  'a stalled store that nobody can replace still gets work': ({ acceptsPeerWork }, is) =>
+    acceptsPeerWork === (is.store === 'stalled' ? !is.hasStandIn : is.store !== 'unreachable'),
   'a store is unfit if it stalls or fails, and works if it is fit and can be reached': (status, is) =>
     status.isStoreReachable === (is.store !== 'unreachable') &&
-    status.isStoreFit === (is.store !== 'stalled' && is.lastWrite === 'stored') &&
-    status.isStoreWorking === (status.isStoreFit && status.isStoreReachable),
+    status.isStoreFitToCoordinate === (is.store !== 'stalled' && is.lastWrite === 'stored') &&
+    status.isStoreWorking === (status.isStoreFitToCoordinate && status.isStoreReachable),
   'a failed write counts even if the store also stalls or does not answer': (status, is) =>
     status.isStoreWritable === (is.lastWrite === 'stored') && status.isStoreFull === (is.lastWrite === 'no-room'),
   'a node is serving just if all is well, and its state explains a refusal': (status, is) => {
-    const { state, rejection } = status;
+    const { state, readRejectionReason } = status;
     const isWell =
       status.isReady &&
       status.mayVote &&
       status.isStoreWorking &&
       !status.isCorrupt &&
-      !is.hasOpenLoss &&
+      !is.hasUnacceptedLoss &&
       !is.isIncomplete;
-    return state === 'serving' ? isWell : !isWell && (rejection === undefined || rejection === reasonFor(state));
+    return state === 'serving'
+      ? isWell
+      : !isWell && (readRejectionReason === undefined || readRejectionReason === describeNodeState(state));
   },
 });
 
 /** Checks the laws for all facts that differ from `WELL` in at most so many flags, and returns how many these are. */
 export function checkAll(differencesMax: number): number {
   const facts = { ...WELL };
-  const status = statusOf(facts);
+  const status = createNodeStatus(facts);
   let count = 0;
   const vary = (from: number, left: number): void => {
     count += 1;

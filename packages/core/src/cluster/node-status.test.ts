@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { WELL } from './node-status.testing.ts';
-import { type NodeFacts, statusOf } from './node-status.ts';
+import { createNodeStatus, type NodeFacts } from './node-status.ts';
 import { checkAll } from './node-status-laws.testing.ts';
 
 describe('the status of a node', () => {
@@ -13,10 +13,10 @@ describe('the status of a node', () => {
     [{ store: 'unreachable', lastWrite: 'failed' }, ['no-database']],
     [{ lastWrite: 'no-room', isCutOff: true, isCatchingUp: true }, ['cut-off', 'disk-full']],
     [{ isBootstrapped: false, isBootstrapLate: true, isVerified: false }, ['verifying']],
-    [{ isFenced: true, hasOpenLoss: true, isCutOff: true }, ['shut-out']],
-    [{ hasCorruptFiles: true, lastWrite: 'failed', hasOpenLoss: true }, ['damaged', 'majority-lost']],
+    [{ isFenced: true, hasUnacceptedLoss: true, isCutOff: true }, ['shut-out']],
+    [{ hasCorruptFiles: true, lastWrite: 'failed', hasUnacceptedLoss: true }, ['damaged', 'majority-lost']],
   ])('tells causes before their effects: %o', (facts, troubles) => {
-    expect(statusOf({ ...WELL, ...facts }).troubles).toEqual(troubles);
+    expect(createNodeStatus({ ...WELL, ...facts }).abnormalStates).toEqual(troubles);
   });
 });
 
@@ -25,7 +25,7 @@ it.each<[string, Partial<NodeFacts>, boolean]>([
   ['takes a new id with its first write', { isNewIdOnDemand: true }, true],
   ['is starting a refill', { isRefillStarting: true }, true],
 ])('whether a node is ready whose unverified store %s', (_what, facts, isReady) => {
-  expect(statusOf({ ...WELL, isVerified: false, ...facts }).isReady).toBe(isReady);
+  expect(createNodeStatus({ ...WELL, isVerified: false, ...facts }).isReady).toBe(isReady);
 });
 
 const INCOMPLETE = { isIncomplete: true, hasReadyPeerStore: true };
@@ -38,5 +38,5 @@ it.each<[string, Partial<NodeFacts>, boolean]>([
   ['it is incomplete, and no other store is ready', { isIncomplete: true }, true],
   ['its refill is running', { ...INCOMPLETE, isBootstrapped: false, isBootstrapLate: true }, true],
 ])('whether a node is ready with data if %s', (_when, facts, isReady) => {
-  expect(statusOf({ ...WELL, ...facts }).isReadyWithData).toBe(isReady);
+  expect(createNodeStatus({ ...WELL, ...facts }).isReadyWithData).toBe(isReady);
 });

@@ -1,4 +1,4 @@
-import { type NodeFacts, type NodeStatus, statusOf } from './node-status.ts';
+import { createNodeStatus, type NodeFacts, type NodeStatus } from './node-status.ts';
 
 /** The facts of a node with which nothing is the matter. */
 export const WELL: NodeFacts = {
@@ -8,8 +8,8 @@ export const WELL: NodeFacts = {
   isOfOtherCluster: false,
   hasLeft: false,
   isFenced: false,
-  isFileDisputed: false,
-  isStranger: false,
+  isClusterFileDisputed: false,
+  isUnknownToCluster: false,
   isRejectedWhileEmpty: false,
   isEmptyAndAlone: false,
   isRejected: false,
@@ -26,12 +26,12 @@ export const WELL: NodeFacts = {
   hasLostKeys: false,
   isIncomplete: false,
   hasReadyPeerStore: false,
-  hasOpenLoss: false,
+  hasUnacceptedLoss: false,
   store: 'answering',
   lastWrite: 'stored',
 };
 
 /** The status of a node that is well but for these facts. They are asked anew each time. */
 export function statusWith(others: () => Partial<NodeFacts> = () => ({})): NodeStatus {
-  return statusOf(new Proxy(WELL, { get: (well, name: keyof NodeFacts) => others()[name] ?? well[name] }));
+  return createNodeStatus(new Proxy(WELL, { get: (well, name: keyof NodeFacts) => others()[name] ?? well[name] }));
 }

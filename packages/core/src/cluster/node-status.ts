@@ -24,9 +24,9 @@ export interface NodeFacts {
   /** The node is fenced (barred from the cluster): it runs on a disk that an operator has declared lost. */
   readonly isFenced: boolean;
   /** The node's cluster file places keys in a way that the cluster has not agreed on. */
-  readonly isFileDisputed: boolean;
+  readonly isClusterFileDisputed: boolean;
   /** The node is unknown to its peers, or it is new and reaches none of the older stores. */
-  readonly isStranger: boolean;
+  readonly isUnknownToCluster: boolean;
   /**
    * The node's store has never had the data, no connected peer has it, and a peer rejects the node's connections. Or the
    * node started on an empty database, and another node of its store uses a different database.
@@ -72,7 +72,7 @@ export interface NodeFacts {
    */
   readonly hasReadyPeerStore: boolean;
   /** Acknowledged writes may have been lost along with a majority of their replicas, and no operator has accepted the loss. */
-  readonly hasOpenLoss: boolean;
+  readonly hasUnacceptedLoss: boolean;
 }
 
 type Activity = 'read' | 'write' | 'replicate' | 'vote';
@@ -118,7 +118,7 @@ const RULES = {
   },
   // The node must vote, because that is how nodes agree on a changed cluster file. Only nodes with the same file request its vote.
   disputed: {
-    when: (facts) => facts.isFileDisputed,
+    when: (facts) => facts.isClusterFileDisputed,
     forbids: ['read', 'write'],
     isReady: false,
     subject: 'node',
@@ -126,7 +126,7 @@ const RULES = {
       'it has a cluster file whose stores, capacities, zones or region order the cluster has not agreed on; restart it with the agreed file',
   },
   joining: {
-    when: (facts) => !facts.isBootstrapped && facts.isStranger,
+    when: (facts) => !facts.isBootstrapped && facts.isUnknownToCluster,
     forbids: ['read', 'write'],
     isReady: false,
     subject: 'node',
@@ -202,7 +202,7 @@ const RULES = {
   },
   'majority-lost': {
     // A fenced node never learns that the loss has been accepted.
-    when: (facts) => facts.hasOpenLoss && !facts.isFenced,
+    when: (facts) => facts.hasUnacceptedLoss && !facts.isFenced,
     forbids: [],
     isReady: true,
     subject: 'cluster',
@@ -284,7 +284,7 @@ const NO_VOTES = forbidding('vote');
  * Derives a status from facts. Each getter reads only the facts that it needs, on access. So a node calls this once, with live
  * facts that track its components: the status is then never stale, and a request allocates nothing for it.
  */
-export function statusOf(facts: NodeFacts): NodeStatus {
+export function createNodeStatus(facts: NodeFacts): NodeStatus {
   return new NodeStatus(facts);
 }
 
@@ -339,7 +339,7 @@ class NodeStatus {
    * Two cases skip this check, and require only a completed bootstrap: a key's only replica, and the node's own store
    * in a listing.
    */
-  get isCounted(): boolean {
+  get countsTowardQuorum(): boolean {
     return this.mayVote && this.#facts.hasMetPeer;
   }
 
@@ -357,7 +357,7 @@ class NodeStatus {
   }
 
   /** Whether other nodes should send this node work for its store. */
-  get isStoreOffered(): boolean {
+  get acceptsPeerWork(): boolean {
     const { store } = this.#facts;
     return store !== 'unreachable' && !(store === 'stalled' && this.#facts.hasStandIn);
   }
@@ -376,7 +376,7 @@ class NodeStatus {
    * Whether the node should choose its own store for work that another store can do, such as running consensus for a key or
    * holding a lease. Unlike `isStoreWorking`, this stays true while a database is not responding, until a write to it fails.
    */
-  get isStoreFit(): boolean {
+  get isStoreFitToCoordinate(): boolean {
     return this.#facts.store !== 'stalled' && this.isStoreWritable;
   }
 
@@ -413,7 +413,7 @@ class NodeStatus {
   }
 
   /** The states to report to operators. States in which the node is not ready come first. */
-  get troubles(): readonly AbnormalState[] {
+  get abnormalStates(): readonly AbnormalState[] {
     return STATE_RULES.filter(({ when }) => when(this.#facts))
       .sort((one, other) => Number(this.#isReadyIn(one)) - Number(this.#isReadyIn(other)))
       .filter((rule, _at, activeRules) => rule === activeRules.find(({ subject }) => subject === rule.subject))
@@ -422,13 +422,13 @@ class NodeStatus {
 
   /** The most important state. If the node may not read, or is not ready, this is why. */
   get state(): NodeState {
-    return this.troubles[0] ?? 'serving';
+    return this.abnormalStates[0] ?? 'serving';
   }
 
   /** Why the node may not read, or `undefined` if it may. */
-  get rejection(): string | undefined {
+  get readRejectionReason(): string | undefined {
     const rule = NO_READS.find(({ when }) => when(this.#facts));
-    return rule && reasonFor(rule.state);
+    return rule && describeNodeState(rule.state);
   }
 
   #noRuleApplies(rules: readonly Rule[]): boolean {
@@ -442,6 +442,6 @@ class NodeStatus {
 }
 
 /** Describes a state, as a phrase to follow the node's name. `names` lists the affected files or stores. */
-export function reasonFor(state: AbnormalState, names = ''): string {
+export function describeNodeState(state: AbnormalState, names = ''): string {
   return RULES[state].reason.replace('{}', () => names && ` (${names})`);
 }

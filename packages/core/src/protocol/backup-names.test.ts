@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Sequence, StoreId } from '../base/ids.ts';
-import { covers, obsoleteSegments, parseSegmentName, type SegmentName, segmentName } from './backup-names.ts';
+import { obsoleteSegments, parseSegmentName, type SegmentName, segmentCovers, segmentName } from './backup-names.ts';
 
 const SEGMENT: SegmentName = {
   store: 'us-east-1.abc' as StoreId,
@@ -29,7 +29,7 @@ describe('the name of a segment', () => {
 
 it('a pack covers only what lies within both its sequences and its times', () => {
   const pack = { ...SEGMENT, atMs: 20, pack: { fromMs: 10, segments: 2 } };
-  const isCovered = (more: object): boolean => covers(pack, { ...SEGMENT, atMs: 10, ...more });
+  const isCovered = (more: object): boolean => segmentCovers(pack, { ...SEGMENT, atMs: 10, ...more });
   expect([{}, { atMs: 20 }].map(isCovered)).toEqual([true, true]);
   expect([{ atMs: 9 }, { atMs: 21 }, { after: 40 }, { upTo: 20_001 }].filter(isCovered)).toEqual([]);
 });

@@ -24,7 +24,7 @@ export const BACKUP_FORMAT = 5;
  * The format that nodes write. Until an upgrade is finished, the previous release must be able to read it.
  * `isProtocolEnabled` returns whether the cluster may use the features of a protocol version.
  */
-export function backupFormatWith(isProtocolEnabled: (since: number) => boolean): number {
+export function backupFormatToWrite(isProtocolEnabled: (since: number) => boolean): number {
   if (isProtocolEnabled(RETRYABLE_WRITES_SINCE)) return BACKUP_FORMAT;
   return isProtocolEnabled(NULL_FIELDS_SINCE) ? 4 : 3;
 }
@@ -79,27 +79,27 @@ const SEQUENCE_DIGITS = 16;
 const sequenceText = (sequence: number): string => String(sequence).padStart(SEQUENCE_DIGITS, '0');
 
 /** The prefix of the names of all segments of a store. */
-export function segmentsOf(store: StoreId): string {
+export function segmentPrefixFor(store: StoreId): string {
   return `stores/${store}/`;
 }
 
 /** The directory that holds the objects of one backup chain, with a trailing slash. */
-export function folderOf({ store, copy, epoch }: Pick<SegmentName, 'store' | 'copy' | 'epoch'>): string {
-  return `${segmentsOf(store)}${copy}.${epoch}/`;
+export function chainDirectoryOf({ store, copy, epoch }: Pick<SegmentName, 'store' | 'copy' | 'epoch'>): string {
+  return `${segmentPrefixFor(store)}${copy}.${epoch}/`;
 }
 
 export function segmentName(segment: SegmentName): string {
   const { after, upTo, atMs, isEnd, isByKey, cut, pack } = segment;
   const end = cut === undefined ? 'end' : `cut.${cut}`;
   const kind = pack ? `${pack.fromMs}-${pack.segments}.tar` : isEnd ? end : isByKey ? 'keys' : 'part';
-  return `${folderOf(segment)}${sequenceText(after)}-${sequenceText(upTo)}-${atMs}-${kind}`;
+  return `${chainDirectoryOf(segment)}${sequenceText(after)}-${sequenceText(upTo)}-${atMs}-${kind}`;
 }
 
 /** The time of a pack's first segment, or the time of a single segment. */
 export const firstMsOf = ({ pack, atMs }: SegmentName): number => pack?.fromMs ?? atMs;
 
 /** Whether the sequence and time ranges of `outer` contain those of `inner`. Both must belong to the same backup chain. */
-export function covers(outer: SegmentName, inner: SegmentName): boolean {
+export function segmentCovers(outer: SegmentName, inner: SegmentName): boolean {
   const hasSequences = outer.after <= inner.after && inner.upTo <= outer.upTo;
   return hasSequences && firstMsOf(outer) <= firstMsOf(inner) && inner.atMs <= outer.atMs;
 }

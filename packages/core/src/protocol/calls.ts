@@ -1,16 +1,16 @@
 import type { NamespaceId } from '../base/ids.ts';
 import {
   bytes,
-  extended,
+  exactValue,
   flag,
   list,
   nullable,
-  only,
   type Shape,
   text,
   tuple,
   type ValueOf,
-  whole,
+  wholeNumber,
+  withOptionalFields,
 } from '../base/shape.ts';
 import type { ProposerId } from '../consensus/paxos/ballot.ts';
 import { detailedEdit } from '../record/edits/edit-fields.ts';
@@ -34,9 +34,9 @@ import {
  * The remote calls that one node makes to another in a REQUEST message, and their results. Each call is an array whose first
  * field is one of these numbers.
  *
- * Each constant in lower case is a *shape*, which validates a value: `whole` is a non-negative integer, `flag` a
- * boolean, `vector` a version vector, and `text(n)` a string of limited length. `extended` appends optional fields to a
- * tuple. A constant such as `READ_FIELD` maps a call's field names to their positions in the array.
+ * Each constant in lower case is a *shape*, which validates a value: `wholeNumber` is a non-negative integer, `flag` a
+ * boolean, `vector` a version vector, and `text(n)` a string of limited length. `withOptionalFields` appends optional
+ * fields to a tuple. A constant such as `READ_FIELD` maps a call's field names to their positions in the array.
  */
 
 export const READ = 0;
@@ -71,50 +71,50 @@ export const RENEW_LEASES = 28;
 export const DESCRIBE = 29;
 
 /** Reads one key from a replica, once its store has the writes of the session token. Result: `readResult`. */
-const read = tuple({ kind: only(READ) }, { key: recordKey }, { session: nullable(vector) });
+const read = tuple({ kind: exactValue(READ) }, { key: recordKey }, { session: nullable(vector) });
 export const READ_FIELD = read.field;
 /** Asks a replica to merge rows durably. Result: `mergeResult`. */
-const merge = tuple({ kind: only(MERGE) }, { rows });
+const merge = tuple({ kind: exactValue(MERGE) }, { rows });
 export const MERGE_FIELD = merge.field;
 /** Forwards a write of an eventual key to a replica. Result: `editedWriteResult`. */
 const write = tuple(
-  { kind: only(WRITE) },
+  { kind: exactValue(WRITE) },
   { key: recordKey },
   // `null` deletes.
   { body: nullable(bytes) },
   { contentType: text(255) },
   // `null` means no expiry.
-  { ttlMs: nullable(whole) },
+  { ttlMs: nullable(wholeNumber) },
   { context: nullable(context) },
   { session: vector },
   { level: text(16) },
   // 1 means: write only if the key has no value.
-  { conditions: whole },
+  { conditions: wholeNumber },
 );
 export const WRITE_FIELD = write.field;
 /** Reads a page of a range of keys, once the store has the writes of the session token. Result: `scanResult`. */
 const scan = tuple(
-  { kind: only(SCAN) },
+  { kind: exactValue(SCAN) },
   { from: recordKey },
   { to: recordKey },
-  { rowsMax: whole },
-  { bytesMax: whole },
+  { rowsMax: wholeNumber },
+  { bytesMax: wholeNumber },
   { session: nullable(vector) },
   // Asks for hashes of the records instead of the records, for anti-entropy.
   { isFingerprints: flag },
 );
 export const SCAN_FIELD = scan.field;
 /** Asks for the size and the sequence of a node's store. Result: `statusResult`. */
-const status = tuple({ kind: only(STATUS) });
+const status = tuple({ kind: exactValue(STATUS) });
 /** Fetches the stored rows of a list of keys. */
-const fetch = tuple({ kind: only(FETCH) }, { keys: list(recordKey, 10_000) });
+const fetch = tuple({ kind: exactValue(FETCH) }, { keys: list(recordKey, 10_000) });
 export const FETCH_FIELD = fetch.field;
 
 /** The maximum number of registers in one call. */
 export const REGISTERS_MAX = 1024;
 /** Carries a batch of Paxos messages to an acceptor. Result: `registerResult`. */
 const register = tuple(
-  { kind: only(REGISTER) },
+  { kind: exactValue(REGISTER) },
   { keys: list(recordKey, REGISTERS_MAX) },
   // One Paxos message per key, encoded by register-question-codec.ts.
   { questions: bytes },
@@ -122,62 +122,71 @@ const register = tuple(
 export const REGISTER_FIELD = register.field;
 /** Forwards a write of a register. Result: `editedChangeResult`. */
 const change = tuple(
-  { kind: only(CHANGE) },
+  { kind: exactValue(CHANGE) },
   { key: recordKey },
   // `null` without an idempotency key.
   { idempotencyId: nullable(text(32)) },
   // `null` deletes.
   { body: nullable(bytes) },
   { contentType: text(255) },
-  { ttlMs: nullable(whole) },
+  { ttlMs: nullable(wholeNumber) },
   { session: vector },
   { conditionKind: text(16) },
-  { conditionVersions: list(whole, 64) },
+  { conditionVersions: list(wholeNumber, 64) },
 );
 export const CHANGE_FIELD = change.field;
 /** Forwards a linearizable read of a register. Result: `consultResult`. */
-const consult = tuple({ kind: only(CONSULT) }, { key: recordKey });
+const consult = tuple({ kind: exactValue(CONSULT) }, { key: recordKey });
 
 /**
  * Asks a node that shares this node's store for the latest database transaction that it knows of. Result:
  * `latestResult`.
  */
-const latest = tuple({ kind: only(LATEST) });
+const latest = tuple({ kind: exactValue(LATEST) });
 
 /** Asks which of these keys the store has deleted and garbage-collected. Result: `absentResult`. */
-const absent = tuple({ kind: only(ABSENT) }, { keys: list(recordKey, 10_000) });
+const absent = tuple({ kind: exactValue(ABSENT) }, { keys: list(recordKey, 10_000) });
 
 /** Asks for the digests of a range of keys, to compare two stores. Result: `digestsResult`. */
-const digests = tuple({ kind: only(DIGESTS) }, { after: recordKey }, { upTo: recordKey }, { keysPerDigest: whole });
+const digests = tuple(
+  { kind: exactValue(DIGESTS) },
+  { after: recordKey },
+  { upTo: recordKey },
+  { keysPerDigest: wholeNumber },
+);
 export const DIGESTS_FIELD = digests.field;
 
 /** Asks a replica to agree to the removal of deleted registers of one namespace. Result: `agreementResult`. */
 const tombstones = tuple(
-  { kind: only(TOMBSTONES) },
+  { kind: exactValue(TOMBSTONES) },
   // All replicas of the keys.
   { members: list(tuple({ storeName }, { storeId }), 4096) },
   // The *floor* that the store must persist: an upper bound on the rounds and versions of removed registers.
   { floor },
   // Each key, with the ballot of its tombstone.
-  { tombstones: list(tuple({ key: recordKey }, { round: whole }, { proposer: text<ProposerId>(260) }), 10_000) },
+  { tombstones: list(tuple({ key: recordKey }, { round: wholeNumber }, { proposer: text<ProposerId>(260) }), 10_000) },
 );
 
 /** Asks for a summary of what the store has garbage-collected in these namespaces. Result: `removedResult`. */
-const removed = tuple({ kind: only(REMOVED) }, { namespaces: list(text<NamespaceId>(200), 100_000) });
+const removed = tuple({ kind: exactValue(REMOVED) }, { namespaces: list(text<NamespaceId>(200), 100_000) });
 
 /**
  * Asks a node to back up its store, encrypted with the public key. If both fields are `null`, the node
  * only reports on its last backups. Result: `backupResult`.
  */
-const backup = tuple({ kind: only(BACKUP) }, { target: nullable(text(2048)) }, { publicKey: nullable(text(4096)) });
+const backup = tuple(
+  { kind: exactValue(BACKUP) },
+  { target: nullable(text(2048)) },
+  { publicKey: nullable(text(4096)) },
+);
 
-/** Like SCAN, but reads a page from the end of the range, in reverse order. Result: `listedResult`. */
+/** Like SCAN, but reads a page from the end of the range, in reverse order. Result: `listingPageResult`. */
 const scanBack = tuple(
-  { kind: only(SCAN_BACK) },
+  { kind: exactValue(SCAN_BACK) },
   { from: recordKey },
   { to: recordKey },
-  { rowsMax: whole },
-  { bytesMax: whole },
+  { rowsMax: wholeNumber },
+  { bytesMax: wholeNumber },
   { session: nullable(vector) },
   { isWithoutDeleted: flag },
 );
@@ -187,7 +196,7 @@ const scanBack = tuple(
  * its own store. Result: `leaseResult`.
  */
 const lease = tuple(
-  { kind: only(LEASE) },
+  { kind: exactValue(LEASE) },
   { reader: storeId },
   // Identifies the current run of the reader's process.
   { run: text(64) },
@@ -215,7 +224,7 @@ const leaseList = tuple(
  * only its `listId`, and `list` is `null`. Result: `renewLeasesResult`.
  */
 const renewLeases = tuple(
-  { kind: only(RENEW_LEASES) },
+  { kind: exactValue(RENEW_LEASES) },
   { listId: text(32) },
   // The id of the last response that the reader has received for this list.
   { answerId: nullable(text(32)) },
@@ -223,15 +232,15 @@ const renewLeases = tuple(
 );
 
 /** Asks a replica to let a reader's read lease expire. The replica responds, with its own store id, only once the lease has expired. */
-const endLease = tuple({ kind: only(END_LEASE) }, { reader: storeId }, { namespace: text<NamespaceId>(200) });
+const endLease = tuple({ kind: exactValue(END_LEASE) }, { reader: storeId }, { namespace: text<NamespaceId>(200) });
 
 /** The maximum number of reads or writes in one call. */
 export const BATCHED_CALLS_MAX = 256;
 /** Several READ calls without session tokens. Result: `readManyResult`. */
-const readMany = tuple({ kind: only(READ_MANY) }, { keys: list(recordKey, BATCHED_CALLS_MAX) });
+const readMany = tuple({ kind: exactValue(READ_MANY) }, { keys: list(recordKey, BATCHED_CALLS_MAX) });
 /** Several WRITE calls. Result: `writeManyResult`. */
 const writeMany = tuple(
-  { kind: only(WRITE_MANY) },
+  { kind: exactValue(WRITE_MANY) },
   { writes: list(tuple({ call: write }, { extraFields }), BATCHED_CALLS_MAX) },
 );
 
@@ -240,17 +249,17 @@ export const WATCH_SCOPES_MAX = 64;
 /** A watcher's read position in one store (`SourceOffset`). */
 const watchOffset = tuple(
   { sequence },
-  { timeMs: whole },
+  { timeMs: wholeNumber },
   // The watcher has seen all expirations before `timeMs`, and those at exactly that time up to this sequence.
   { expiredUpTo: sequence },
   // A number that changes whenever the store removes a value without leaving a row that records the removal.
-  { untraced: nullable(whole) },
+  { untracedRemovalTimeSum: nullable(wholeNumber) },
   // The key at which the initial scan of existing rows continues, or `null` once it is complete.
-  { walkFrom: nullable(text(1025)) },
+  { initialScanFrom: nullable(text(1025)) },
 );
 /** Reads a page for watchers. Result: `watchResult`. */
 const watch = tuple(
-  { kind: only(WATCH) },
+  { kind: exactValue(WATCH) },
   { namespace: text<NamespaceId>(200) },
   // The expected id of the store.
   { storeId },
@@ -258,14 +267,14 @@ const watch = tuple(
   // `null` requests the current offset.
   { from: nullable(watchOffset) },
   // How long to wait for a change.
-  { waitMs: whole },
+  { waitMs: wholeNumber },
 );
 
 const stepValue = tuple(
   { body: bytes },
   { contentType: text(255) },
-  { ttlMs: nullable(whole) },
-  { expiresAtMs: nullable(whole) },
+  { ttlMs: nullable(wholeNumber) },
+  { expiresAtMs: nullable(wholeNumber) },
 );
 /** What a transaction step writes: a value, an edit, or a delete if both are `null`. */
 const stepChange = tuple({ value: nullable(stepValue) }, { edit: nullable(detailedEdit) });
@@ -276,14 +285,14 @@ const transactionStep = tuple(
   // `null` for a `get` or `check`.
   { change: nullable(stepChange) },
   { conditionKind: text(16) },
-  { conditionVersions: list(whole, 64) },
+  { conditionVersions: list(wholeNumber, 64) },
 );
 /** The key under which a transaction stores its result for retries, and a hash of the request. */
 const sentIdempotencyRecord = tuple({ key: text(1024) }, { id: text(32) });
 export type SentIdempotencyRecord = ValueOf<typeof sentIdempotencyRecord>;
 /** Forwards a transaction. Result: `transactResult`. */
 const transact = tuple(
-  { kind: only(TRANSACT) },
+  { kind: exactValue(TRANSACT) },
   { namespace: text<NamespaceId>(200) },
   { steps: list(transactionStep, 1_000) },
   { session: vector },
@@ -301,11 +310,11 @@ export const TRANSACT_FIELD = transact.field;
  * markers. Unless the read must be linearizable, the replica returns the value that it knows to be chosen. Result:
  * `inspectResult`.
  */
-const inspect = tuple({ kind: only(INSPECT) }, { key: recordKey }, { isLinearizable: flag });
+const inspect = tuple({ kind: exactValue(INSPECT) }, { key: recordKey }, { isLinearizable: flag });
 export const INSPECT_FIELD = inspect.field;
 /** Asks a replica to propose a register's value again, without the markers that can be removed. */
 const resolveMarkers = tuple(
-  { kind: only(RESOLVE) },
+  { kind: exactValue(RESOLVE) },
   { key: recordKey },
   { attemptId: text(32) },
   // The status of the transaction attempt, or `last` if it has committed and no other key still has its intent.
@@ -321,11 +330,11 @@ export type CutStep = 'lead' | 'lead-now' | 'prepare' | 'hold' | 'copy' | 'relea
  * One step of a *cut*: a point at which the backups of all stores end together, so that no transaction is restored in
  * part. Result: `cutResult`.
  */
-const cut = tuple({ kind: only(CUT) }, { step: text<CutStep>(16) }, { target: text(2048) }, { id: text(32) });
+const cut = tuple({ kind: exactValue(CUT) }, { step: text<CutStep>(16) }, { target: text(2048) }, { id: text(32) });
 export const CUT_FIELD = cut.field;
 /** Asks a node how many subscriptions it has. Result: `subscribersResult`. */
 const subscribers = tuple(
-  { kind: only(SUBSCRIBERS) },
+  { kind: exactValue(SUBSCRIBERS) },
   { namespace: text<NamespaceId>(200) },
   { subscriptionKind: text<'channel' | 'shard' | 'pattern'>(16) },
   // `null` requests all names.
@@ -336,7 +345,7 @@ const subscribers = tuple(
 const STEP_KEYS_MAX = 10_000;
 /** Reads a consistent snapshot of keys at their decider, the replica that runs atomic operations on them. Result: `readStepResult`. */
 const readStep = tuple(
-  { kind: only(READ_STEP) },
+  { kind: exactValue(READ_STEP) },
   { keys: list(recordKey, STEP_KEYS_MAX) },
   // The name of a reservation to acquire on the keys first. A call without keys releases that reservation.
   { turn: nullable(text(64)) },
@@ -346,13 +355,13 @@ const readStep = tuple(
  * in the WRITE call is a placeholder. Result: `writeStepResult`.
  */
 const writeStep = tuple(
-  { kind: only(WRITE_STEP) },
+  { kind: exactValue(WRITE_STEP) },
   { accesses: list(tuple({ call: write }, { extraFields }, { isWritten: flag }), STEP_KEYS_MAX) },
 );
 export const WRITE_STEP_FIELD = writeStep.field;
 
 /** Asks for a summary of a store's copy of a key, for operators. Result: `describeResult`. */
-const describe = tuple({ kind: only(DESCRIBE) }, { key: recordKey });
+const describe = tuple({ kind: exactValue(DESCRIBE) }, { key: recordKey });
 
 export const allCalls = [
   read,
@@ -394,23 +403,23 @@ export const readResult = tuple(
   { storeId },
   // Whether the store may count in a quorum.
   { isCounted: flag },
-  { stalenessMs: nullable(whole) },
+  { stalenessMs: nullable(wholeNumber) },
 );
 /** `changed` counts the rows that changed something, and `conflicts` the changed rows that have conflicts after the merge. */
-export const mergeResult = tuple({ storeId }, { changed: whole }, { conflicts: whole });
+export const mergeResult = tuple({ storeId }, { changed: wholeNumber }, { conflicts: wholeNumber });
 export const writeResult = tuple(
   { storeId },
   // 0 if nothing was written.
   { sequence },
   // The client's new context.
   { context },
-  { timeMs: whole },
-  { expiresAtMs: nullable(whole) },
+  { timeMs: wholeNumber },
+  { expiresAtMs: nullable(wholeNumber) },
   // Whether the key had a value before.
   { existed: flag },
-  { replicasAsked: whole },
-  { replicasAnswered: whole },
-  { rounds: whole },
+  { replicasAsked: wholeNumber },
+  { replicasAnswered: wholeNumber },
+  { rounds: wholeNumber },
   // The writes that a rejection of this write reveals to the client. They are added to its session token.
   { seen: vector },
 );
@@ -421,13 +430,13 @@ export const scanResult = tuple(
   { isComplete: flag },
   // Whether the store may count in a quorum.
   { isCounted: flag },
-  { stalenessMs: nullable(whole) },
+  { stalenessMs: nullable(wholeNumber) },
 );
 /** The replies are in the order of the questions, and encoded by register-reply-codec.ts. */
 export const registerResult = tuple({ storeId }, { replies: bytes });
 /** Appended to the result of a REGISTER call: per reply, the stores that hold read leases on its register. */
-const namedReaders = list(tuple({ replyIndex: whole }, { readers: list(storeId, 4096) }), REGISTERS_MAX);
-export const registerResultWithReaders = extended(registerResult, namedReaders) as Shape<
+const namedReaders = list(tuple({ replyIndex: wholeNumber }, { readers: list(storeId, 4096) }), REGISTERS_MAX);
+export const registerResultWithReaders = withOptionalFields(registerResult, namedReaders) as Shape<
   readonly [...RegisterResult, ValueOf<typeof namedReaders>?]
 >;
 export type RegisterResultWithReaders = ValueOf<typeof registerResultWithReaders>;
@@ -437,7 +446,7 @@ export const shortRegisterResult = tuple(
   { replies: bytes },
   { namedReaders },
   // The indexes of the replies that omit their value, because the caller has it.
-  { leftOut: list(whole, REGISTERS_MAX) },
+  { leftOut: list(wholeNumber, REGISTERS_MAX) },
 );
 export type ShortRegisterResult = ValueOf<typeof shortRegisterResult>;
 /** The result of a LEASE call: the lease number per namespace, or `null` if no lease is granted. */
@@ -453,15 +462,15 @@ export const changeResult = tuple(
   { storeId },
   // The outcome of the write, such as `changed` or `condition-failed`.
   { verdict: text(32) },
-  { version: whole },
-  { timeMs: whole },
-  { expiresAtMs: nullable(whole) },
+  { version: wholeNumber },
+  { timeMs: wholeNumber },
+  { expiresAtMs: nullable(wholeNumber) },
   // Whether the key had a value before.
   { existed: flag },
   { writer: nullable(storeId) },
-  { rounds: whole },
-  { replicasAsked: whole },
-  { replicasAnswered: whole },
+  { rounds: wholeNumber },
+  { replicasAsked: wholeNumber },
+  { replicasAnswered: wholeNumber },
   // If nothing was written, the session token that is stored with the existing value.
   { seen: vector },
 );
@@ -469,13 +478,13 @@ export const changeResult = tuple(
 export const consultResult = tuple(
   { storeId },
   { value: bytes },
-  { rounds: whole },
-  { replicasAsked: whole },
-  { replicasAnswered: whole },
+  { rounds: wholeNumber },
+  { replicasAsked: wholeNumber },
+  { replicasAnswered: wholeNumber },
 );
-export const statusResult = tuple({ records: whole }, { usedBytes: whole }, { sequence });
+export const statusResult = tuple({ records: wholeNumber }, { usedBytes: wholeNumber }, { sequence });
 export const fetchResult = rows;
-export const latestResult = tuple({ storeId }, { version: whole }, { transactionName });
+export const latestResult = tuple({ storeId }, { version: wholeNumber }, { transactionName });
 export const absentResult = tuple(
   { storeId },
   // A missing record proves a deletion only if the store had merged the write. These are the store's claims (replication
@@ -487,16 +496,16 @@ export const absentResult = tuple(
 /** The digests are defined in replication/digests/range-digests.ts, and `upTo` is the last key that they cover. */
 export const digestsResult = tuple({ storeId }, { upTo: recordKey }, { digests: bytes });
 /** Whether the store agrees to the removal of each key, and the highest round that it has promised for those keys. */
-export const agreementResult = tuple({ storeId }, { agreed: list(flag, 10_000) }, { promisedRound: whole });
+export const agreementResult = tuple({ storeId }, { agreed: list(flag, 10_000) }, { promisedRound: wholeNumber });
 const storeBackup = tuple(
   { state: text<'none' | 'running' | 'done' | 'failed'>(16) },
   { target: nullable(text(2048)) },
-  { startedAtMs: nullable(whole) },
+  { startedAtMs: nullable(wholeNumber) },
   // The target has all changes up to this time.
-  { completeAtMs: nullable(whole) },
-  { records: whole },
-  { bytes: whole },
-  { progressThousandths: whole },
+  { completeAtMs: nullable(wholeNumber) },
+  { records: wholeNumber },
+  { bytes: wholeNumber },
+  { progressThousandths: wholeNumber },
   { problem: nullable(text(1000)) },
 );
 /** The result of a BACKUP call: the state of the store's backup to each target. */
@@ -507,21 +516,21 @@ export const removedResult = tuple({ storeId }, { summaries: list(removalSummary
 /**
  * Since protocol `REMOVAL_SCOPES_SINCE`, a *scope* may follow: the partitions in which each store wrote those records.
  */
-const scopedSummary = extended(removalSummary, encodedScope) as Shape<
+const scopedSummary = withOptionalFields(removalSummary, encodedScope) as Shape<
   readonly [...ValueOf<typeof removalSummary>, EncodedScope?]
 >;
 export const scopedRemovedResult = tuple({ storeId }, { summaries: list(scopedSummary, 100_000) });
 
 /** Appended to a page of a key listing, because the page may cover more keys than it has rows. */
-export const coverage = tuple(
+export const pageCoverage = tuple(
   // `null` if the store has scanned the whole range.
   { scannedUpTo: nullable(recordKey) },
   // The writes of the deleted keys that were left out of the page. The client's session token must cover them too.
   { seen: vector },
 );
 /** The result of a scan for a key listing. */
-export const listedResult = extended(scanResult, coverage) as Shape<
-  readonly [...ValueOf<typeof scanResult>, ValueOf<typeof coverage>?]
+export const listingPageResult = withOptionalFields(scanResult, pageCoverage) as Shape<
+  readonly [...ValueOf<typeof scanResult>, ValueOf<typeof pageCoverage>?]
 >;
 /** The resulting numbers of an increment (`Edited.counter`). */
 const countedValue = nullable(text(1_000_000));
@@ -529,32 +538,32 @@ const countedValue = nullable(text(1_000_000));
 export const sentTotals = list(tuple({ storeId }, { sequence }, { total: text(64) }), 4096);
 export type SentTotals = ValueOf<typeof sentTotals>;
 /** The subtotals of the counters in an object's fields. `path` is a digest of the field's path. */
-const sentFieldTotals = list(tuple({ path: whole }, { totals: sentTotals }), 4096);
+const sentFieldTotals = list(tuple({ path: wholeNumber }, { totals: sentTotals }), 4096);
 /**
  * The parts of a client's context that concern partial updates: the counters that it saw in fields, and which of an
  * object's conflicting values it replaces (`shownAs`).
  */
-export const sentFieldContext = tuple({ fieldTotals: nullable(sentFieldTotals) }, { shownAs: nullable(whole) });
+export const sentFieldContext = tuple({ fieldTotals: nullable(sentFieldTotals) }, { shownAs: nullable(wholeNumber) });
 export type SentFieldContext = ValueOf<typeof sentFieldContext>;
 /**
  * Appended to the result of an edit: the counter's new value, and each store's share of the counter, for the
  * writer's new context. The result of a put or delete also carries the totals of fields.
  */
-export const ofCounter = tuple({ value: countedValue }, { totals: nullable(sentTotals) });
-/** `ofCounter`, optionally followed by the subtotals of counters in fields. */
-export const counted = extended(ofCounter, sentFieldTotals) as Shape<
-  readonly [...ValueOf<typeof ofCounter>, ValueOf<typeof sentFieldTotals>?]
+export const counterResult = tuple({ value: countedValue }, { totals: nullable(sentTotals) });
+/** `counterResult`, optionally followed by the subtotals of counters in fields. */
+export const counterResultWithFields = withOptionalFields(counterResult, sentFieldTotals) as Shape<
+  readonly [...ValueOf<typeof counterResult>, ValueOf<typeof sentFieldTotals>?]
 >;
 /** The *incarnation* of a key: one lifetime, from its creation at `firstMs` until it is deleted or expires. */
 export const sentIncarnation = tuple(
-  { firstMs: whole },
+  { firstMs: wholeNumber },
   // The incarnation's end time plus one, or 0 if it has no end.
-  { end: whole },
+  { end: wholeNumber },
 );
 export type SentIncarnation = ValueOf<typeof sentIncarnation>;
 /** A `writeResult`, optionally followed by the results of counters and by the key's incarnation. */
-export const editedWriteResult = extended(writeResult, counted, sentIncarnation) as Shape<
-  readonly [...WriteResult, ValueOf<typeof counted>?, SentIncarnation?]
+export const editedWriteResult = withOptionalFields(writeResult, counterResultWithFields, sentIncarnation) as Shape<
+  readonly [...WriteResult, ValueOf<typeof counterResultWithFields>?, SentIncarnation?]
 >;
 export type EditedWriteResult = ValueOf<typeof editedWriteResult>;
 /** The result of each call in a READ_MANY or WRITE_MANY. `null` means that the call was not executed, and must be sent on its own. */
@@ -562,7 +571,7 @@ export const readManyResult = list(nullable(readResult), BATCHED_CALLS_MAX);
 export const writeManyResult = list(nullable(editedWriteResult), BATCHED_CALLS_MAX);
 /** `null` means that the combined size of the records is too large. */
 export const readStepResult = nullable(
-  tuple({ storeId }, { stalenessMs: nullable(whole) }, { records: list(nullable(bytes), STEP_KEYS_MAX) }),
+  tuple({ storeId }, { stalenessMs: nullable(wholeNumber) }, { records: list(nullable(bytes), STEP_KEYS_MAX) }),
 );
 export type ReadStepResult = ValueOf<typeof readStepResult>;
 /** The result for each key, with its record if it was read. `null` means that the combined size is too large, and nothing was written. */
@@ -570,13 +579,19 @@ export const writeStepResult = nullable(
   list(tuple({ result: editedWriteResult }, { record: nullable(bytes) }), STEP_KEYS_MAX),
 );
 export type WriteStepResult = ValueOf<typeof writeStepResult>;
-export const editedChangeResult = extended(changeResult, countedValue) as Shape<
+export const editedChangeResult = withOptionalFields(changeResult, countedValue) as Shape<
   readonly [...ChangeResult, ValueOf<typeof countedValue>?]
 >;
 export type EditedChangeResult = ValueOf<typeof editedChangeResult>;
 
 /** `list` is why the row is reported: 0 if it was written, 1 if it has expired, and 2 if the initial scan found it. */
-const watchedRow = tuple({ list: whole }, { key: recordKey }, { sequence }, { timeMs: whole }, { record: bytes });
+const watchedRow = tuple(
+  { list: wholeNumber },
+  { key: recordKey },
+  { sequence },
+  { timeMs: wholeNumber },
+  { record: bytes },
+);
 /** A page of changed rows for a watcher. `to` is the position from which to read the next page. */
 export const watchResult = tuple(
   // Set if the store cannot report every change since the requested position, so the watcher must start over.
@@ -584,20 +599,20 @@ export const watchResult = tuple(
   { rows: list(watchedRow, 100_000) },
   { to: watchOffset },
   { isComplete: flag },
-  { clockMs: whole },
+  { clockMs: wholeNumber },
   // For each other store, a sequence up to which this store had that store's data before it read the page.
   { watermark: vector },
   // The store's layout epoch, a counter that rises with each phase of a layout change.
-  { epoch: whole },
-  { waitedMs: whole },
-  { stalenessMs: nullable(whole) },
+  { epoch: wholeNumber },
+  { waitedMs: wholeNumber },
+  { stalenessMs: nullable(wholeNumber) },
 );
 
 export const transactResult = tuple(
   { outcome: text(16) },
   { results: bytes },
   // The index of the rejected step, if any, and the reason.
-  { rejectedAt: whole },
+  { rejectedAt: wholeNumber },
   { reason: text(32) },
   // Whether the caller has a reservation: other writes of the keys wait between its read and its commit.
   { hasTurn: flag },
@@ -608,7 +623,7 @@ export const transactResult = tuple(
  * Only a local read reports `promisedRound` and `removals`. `removals` changes whenever the replica agrees to remove
  * deleted keys. If two reads of an absent key return the same text, the key was not created and removed in between.
  */
-export const inspectResult = tuple({ value: bytes }, { promisedRound: whole }, { removals: nullable(text(300)) });
+export const inspectResult = tuple({ value: bytes }, { promisedRound: wholeNumber }, { removals: nullable(text(300)) });
 export const resolveResult = flag;
 /**
  * The result of a CUT call. The meaning of `remark` depends on the step:
@@ -620,24 +635,24 @@ export const resolveResult = flag;
  */
 export const cutResult = tuple({ isDone: flag }, { remark: nullable(text(32)) });
 /** Lists only the names that have subscriptions. */
-export const subscribersResult = list(tuple({ name: text(1024) }, { count: whole }), 10_000);
+export const subscribersResult = list(tuple({ name: text(1024) }, { count: wholeNumber }), 10_000);
 
 export const DESCRIBED_VALUES_MAX = 8;
 const describedValue = tuple(
   // The first bytes of the value.
   { start: bytes },
-  { length: whole },
+  { length: wholeNumber },
   { contentType: text(255) },
   { writer: storeId },
-  { timeMs: whole },
-  { expiresAtMs: nullable(whole) },
+  { timeMs: wholeNumber },
+  { expiresAtMs: nullable(wholeNumber) },
 );
 export const describeResult = tuple(
   // For a register, the vector has one entry, with the register's version.
   { vector },
   // Whether a register has a later proposal or an intent, which may already be committed.
   { hasPendingWrite: flag },
-  { valueCount: whole },
+  { valueCount: wholeNumber },
   { values: list(describedValue, DESCRIBED_VALUES_MAX) },
 );
 

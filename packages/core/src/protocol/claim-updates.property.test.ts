@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { EMPTY_VECTOR, type VersionVector } from '../record/causality/version-vector.ts';
 import { vector } from '../record/entries/record.testing.ts';
-import { afterUpdate, type ClaimUpdate, type ReceivedClaims, SentClaims } from './claim-updates.ts';
+import { applyClaimUpdate, type ClaimUpdate, type ReceivedClaims, SentClaims } from './claim-updates.ts';
 
 /** A sender, a receiver, and the messages between them. */
 class Exchange {
@@ -38,7 +38,7 @@ class Exchange {
     const [update, claims] = this.#updates[place] ?? [];
     if (!update) return;
     if (!isTwice) this.#updates.splice(place, 1);
-    const heard = afterUpdate(this.heard, update);
+    const heard = applyClaimUpdate(this.heard, update);
     if (heard) {
       this.heard = heard;
       expect(heard.claims).toEqual(claims);

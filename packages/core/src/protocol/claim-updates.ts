@@ -1,7 +1,7 @@
 import type { Sequence, StoreId } from '../base/ids.ts';
 import { EMPTY_VECTOR, type VersionVector } from '../record/causality/version-vector.ts';
-import type { VectorEntries } from './message-fields.ts';
-import { vectorSince } from './vector-entries.ts';
+import type { WireVector } from './message-fields.ts';
+import { vectorFromWireOrReuse } from './vector-entries.ts';
 
 /**
  * The message in which a store periodically sends its claims (replication watermarks) to a peer. It is a delta, because there can
@@ -17,7 +17,7 @@ export interface ClaimUpdate {
   readonly number: number;
   /** The number of the earlier update to which `changes` apply. 0 means a full update, with every claim in `all`. */
   readonly since: number;
-  readonly all: VectorEntries;
+  readonly all: WireVector;
   /** The changed claims as a flat list of pairs: index in the last full list, then the new sequence. */
   readonly changes: readonly number[];
 }
@@ -30,7 +30,7 @@ export class SentClaims {
    * full list again, because deltas refer to store ids by their index.
    */
   #fullListNumber = 0;
-  #claims: VectorEntries = [];
+  #claims: WireVector = [];
   /** For each claim, the number of the update in which it changed last. */
   #lastChangeNumbers: number[] = [];
 
@@ -72,7 +72,7 @@ export class SentClaims {
 export interface ReceivedClaims {
   readonly number: number;
   /** The store ids of the last full list, to which deltas refer by index. */
-  readonly places: readonly StoreId[];
+  readonly storeIds: readonly StoreId[];
   readonly claims: VersionVector;
 }
 
@@ -81,17 +81,21 @@ export interface ReceivedClaims {
  * its base is missing here, or a later update has already arrived. The caller must then ignore the whole message, because the
  * message also carries the peer's own sequence, which is valid only together with claims from the same moment.
  */
-export function afterUpdate(
+export function applyClaimUpdate(
   received: ReceivedClaims | undefined,
   { number, since, all, changes }: ClaimUpdate,
 ): ReceivedClaims | undefined {
   if (since === 0)
-    return { number, places: all.map(([id]) => id), claims: vectorSince(received?.claims ?? EMPTY_VECTOR, all) };
+    return {
+      number,
+      storeIds: all.map(([id]) => id),
+      claims: vectorFromWireOrReuse(received?.claims ?? EMPTY_VECTOR, all),
+    };
   if (!received || received.number < since || received.number > number) return undefined;
   if (changes.length === 0) return received;
   const claims = new Map(received.claims);
   for (let at = 0; at < changes.length; at += 2) {
-    const id = received.places[changes[at] as number];
+    const id = received.storeIds[changes[at] as number];
     if (id === undefined) return undefined;
     claims.set(id, changes[at + 1] as Sequence);
   }

@@ -1,7 +1,7 @@
 // Converts edits (partial updates) to and from the tuples that peer calls carry.
 
 import type { Edit } from '../record/edits/edit.ts';
-import type { DetailedEdit, SentEdit } from '../record/edits/edit-fields.ts';
+import type { DetailedEdit, WireEdit } from '../record/edits/edit-fields.ts';
 
 const NO_BYTES = new Uint8Array(0);
 
@@ -10,7 +10,7 @@ const NO_BYTES = new Uint8Array(0);
  * This form has no field for the namespace's default TTL, so an increment without its own TTL carries the default. A
  * JSON merge patch uses the `min` position for `removeWith`, the string that removes a field in the patch.
  */
-function encodeShortForm(edit: Edit): SentEdit {
+function encodeShortForm(edit: Edit): WireEdit {
   if (edit.kind === 'merge') return [edit.kind, '0', edit.removeWith ?? null, null, null, edit.patch];
   if (edit.kind === 'increment-fields') return [edit.kind, '0', null, null, null, edit.steps];
   if (edit.kind === 'touch') return [edit.kind, '0', null, null, edit.ttlMs, null];
@@ -22,18 +22,25 @@ function encodeShortForm(edit: Edit): SentEdit {
 /**
  * Encodes an edit with all its options: [short form, own TTL, default TTL, a touch's expiry time, object type, flag].
  * - Each TTL is wrapped in a list, which is empty if the TTL is unset, because `null` means no expiry.
- * - For an increment, the flag (`needsWhole`) requires an integer. For a merge, it allows creating the key.
+ * - For an increment, the flag (`requiresInteger`) requires an integer. For a merge, it allows creating the key.
  */
-export function detailedEditEntries(edit: Edit): DetailedEdit {
+export function encodeDetailedEdit(edit: Edit): DetailedEdit {
   const listOf = (ttlMs: number | null | undefined) => (ttlMs === undefined ? [] : [ttlMs]);
   const shortForm = encodeShortForm(edit);
   if (edit.kind === 'touch') return [shortForm, [edit.ttlMs], [], edit.expiresAtMs ?? null, null, false];
   const [ownTtl, defaultTtl] = [listOf(edit.ttlMs), listOf(edit.defaultTtlMs)];
-  if (edit.kind === 'increment') return [shortForm, ownTtl, defaultTtl, null, null, edit.needsWhole === true];
+  if (edit.kind === 'increment') return [shortForm, ownTtl, defaultTtl, null, null, edit.requiresInteger === true];
   return [shortForm, ownTtl, defaultTtl, null, edit.type ?? null, edit.kind === 'merge' && edit.create === true];
 }
 
-export function detailedEditOf([shortForm, [ttlMs], [defaultTtlMs], expiresAtMs, type, isFlagged]: DetailedEdit): Edit {
+export function decodeDetailedEdit([
+  shortForm,
+  [ttlMs],
+  [defaultTtlMs],
+  expiresAtMs,
+  type,
+  isFlagged,
+]: DetailedEdit): Edit {
   // For a merge, the `min` position carries `removeWith`.
   const [kind, by, min, max, , json] = shortForm;
   if (kind === 'touch') return { kind, ttlMs: ttlMs ?? null, expiresAtMs: expiresAtMs ?? undefined };
@@ -50,5 +57,13 @@ export function detailedEditOf([shortForm, [ttlMs], [defaultTtlMs], expiresAtMs,
   if (kind === 'increment-fields')
     return { kind, steps: json ?? NO_BYTES, ttlMs, defaultTtlMs, type: type ?? undefined };
   const numberIn = (bound: string | null): number | undefined => (bound === null ? undefined : Number(bound));
-  return { kind: 'increment', by, needsWhole: isFlagged, min: numberIn(min), max: numberIn(max), ttlMs, defaultTtlMs };
+  return {
+    kind: 'increment',
+    by,
+    requiresInteger: isFlagged,
+    min: numberIn(min),
+    max: numberIn(max),
+    ttlMs,
+    defaultTtlMs,
+  };
 }

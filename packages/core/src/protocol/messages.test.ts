@@ -2,9 +2,9 @@ import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MalformedBytes } from '../base/bytes.ts';
-import { ensure, type Shape, text, whole } from '../base/shape.ts';
+import { requireShape, type Shape, text, wholeNumber } from '../base/shape.ts';
 import * as asked from './calls.ts';
-import { EXTRA, extraOf, withExtras } from './extra-fields.ts';
+import { EXTRA, readExtraField, withExtras } from './extra-fields.ts';
 import * as wire from './messages.ts';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from './protocol.ts';
 import { wireShapes } from './wire-shapes.testing.ts';
@@ -150,10 +150,10 @@ describe('extra fields', () => {
   });
 
   it('are found by their tag if they have the expected shape', () => {
-    expect(extraOf(extended, EXTRA.versions, text(64))).toBe('1.2.3');
-    expect(extraOf(extended, EXTRA.versions, whole)).toBeUndefined();
-    expect(extraOf(extended, EXTRA.layout, text(64))).toBeUndefined();
-    expect(extraOf(greeting, EXTRA.versions, text(64))).toBeUndefined();
+    expect(readExtraField(extended, EXTRA.versions, text(64))).toBe('1.2.3');
+    expect(readExtraField(extended, EXTRA.versions, wholeNumber)).toBeUndefined();
+    expect(readExtraField(extended, EXTRA.layout, text(64))).toBeUndefined();
+    expect(readExtraField(greeting, EXTRA.versions, text(64))).toBeUndefined();
   });
 
   it('are rejected unless they are pairs of a tag and a value', () => {
@@ -270,17 +270,17 @@ describe('a result', () => {
   it.each(results)(
     'of a %s is taken, and rejected with a field too few, too many or of a wrong type',
     (_name, shape, result) => {
-      expect(ensure(shape, result)).toBe(result);
-      expect(() => ensure(shape, result.slice(1))).toThrow(MalformedBytes);
-      expect(() => ensure(shape, [...result, 1])).toThrow(MalformedBytes);
+      expect(requireShape(shape, result)).toBe(result);
+      expect(() => requireShape(shape, result.slice(1))).toThrow(MalformedBytes);
+      expect(() => requireShape(shape, [...result, 1])).toThrow(MalformedBytes);
       for (let at = 0; at < result.length; at++)
-        expect(() => ensure(shape, result.with(at, -1))).toThrow(MalformedBytes);
+        expect(() => requireShape(shape, result.with(at, -1))).toThrow(MalformedBytes);
     },
   );
 
   it('of a fetch has a limited number of rows', () => {
-    expect(ensure(asked.fetchResult, rows)).toBe(rows);
-    expect(() => ensure(asked.fetchResult, [['k', 'not bytes']])).toThrow(MalformedBytes);
-    expect(() => ensure(asked.fetchResult, new Array(100_001).fill(rows[0]))).toThrow(MalformedBytes);
+    expect(requireShape(asked.fetchResult, rows)).toBe(rows);
+    expect(() => requireShape(asked.fetchResult, [['k', 'not bytes']])).toThrow(MalformedBytes);
+    expect(() => requireShape(asked.fetchResult, new Array(100_001).fill(rows[0]))).toThrow(MalformedBytes);
   });
 });

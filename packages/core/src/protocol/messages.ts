@@ -1,19 +1,19 @@
 import type { NamespaceId } from '../base/ids.ts';
 import {
   bytes,
-  ensure,
-  extended,
+  exactValue,
   flag,
   list,
   nullable,
   oneOfOrLater,
-  only,
+  requireShape,
   type Shape,
   type TupleShape,
   text,
   tuple,
   type ValueOf,
-  whole,
+  wholeNumber,
+  withOptionalFields,
 } from '../base/shape.ts';
 import { FORMER_NAMES_MAX } from '../cluster/cluster-identity.ts';
 import type { ProposerId } from '../consensus/paxos/ballot.ts';
@@ -21,7 +21,6 @@ import { allCalls, type Call, RENEW_LEASES } from './calls.ts';
 import {
   extraFields,
   KIND,
-  type RowEntries,
   recordKey,
   requestId,
   rows,
@@ -30,13 +29,14 @@ import {
   storeName,
   transactionName,
   vector,
+  type WireRows,
 } from './message-fields.ts';
 import { CLUSTER_ID_SINCE, PROTOCOL_VERSION } from './protocol.ts';
 
 /**
  * The kinds of message between nodes. Each message is an array whose first field is its kind. Records are sent as the bytes of
  * `record-codec.ts`. The calls that a REQUEST can carry are in `calls.ts`, and the optional fields that can end any message are in
- * `extra-fields.ts`. Each constant in lower case is a *shape*, which validates a value: `whole` is a non-negative
+ * `extra-fields.ts`. Each constant in lower case is a *shape*, which validates a value: `wholeNumber` is a non-negative
  * integer, `flag` a boolean, and `text(n)` a string of limited length. A *lane* is one of the TCP connections between
  * two nodes, each for traffic of a different priority.
  */
@@ -68,7 +68,7 @@ export const ORIGIN = 19;
  * 900, but the receiver's own sequence is only 700, the receiver runs on an old snapshot. It then takes a new store id.
  */
 const hello = tuple(
-  { kind: only(HELLO) },
+  { kind: exactValue(HELLO) },
   { storeName },
   { storeId },
   { sequence },
@@ -77,7 +77,7 @@ const hello = tuple(
 );
 /** One store (the follower) asks another (the origin) to start streaming its changes. */
 const follow = tuple(
-  { kind: only(FOLLOW) },
+  { kind: exactValue(FOLLOW) },
   { origin: storeId },
   { follower: storeId },
   // The origin's sequence at which the stream resumes.
@@ -87,13 +87,18 @@ const follow = tuple(
   // Asks for all records. Otherwise only records with writes of the origin are sent.
   { isBootstrap: flag },
   // The number that identifies this stream.
-  { stream: whole },
+  { stream: wholeNumber },
 );
 /** Asks a store to stop streaming its changes to this node, because another node on the same shared store now receives them. */
-const unfollow = tuple({ kind: only(UNFOLLOW) }, { origin: storeId }, { follower: storeId }, { stream: whole });
+const unfollow = tuple(
+  { kind: exactValue(UNFOLLOW) },
+  { origin: storeId },
+  { follower: storeId },
+  { stream: wholeNumber },
+);
 /** A batch of a change stream. */
 const replicationBatch = tuple(
-  { kind: only(REPLICATION_BATCH) },
+  { kind: exactValue(REPLICATION_BATCH) },
   { origin: storeId },
   { follower: storeId },
   { from: sequence },
@@ -101,12 +106,12 @@ const replicationBatch = tuple(
   // The batch reaches the end of a consistent view of the origin's index, so no write up to `upTo` is missing.
   { isWhole: flag },
   { rows },
-  { stream: whole },
+  { stream: wholeNumber },
 );
 export const REPLICATION_BATCH_FIELD = replicationBatch.field;
 /** The receiver of a change stream acknowledges that changes are on its disk. */
 const applied = tuple(
-  { kind: only(APPLIED) },
+  { kind: exactValue(APPLIED) },
   { origin: storeId },
   { follower: storeId },
   // The stream was read up to here.
@@ -116,31 +121,31 @@ const applied = tuple(
 );
 /** The heartbeat, which describes the sender and its store. */
 const ping = tuple(
-  { kind: only(PING) },
-  { wallMs: whole },
+  { kind: exactValue(PING) },
+  { wallMs: wholeNumber },
   { storeId },
   { sequence },
   { isBootstrapped: flag },
   { claims: vector },
   // A hash of the namespaces that the sender knows.
-  { catalogHash: whole },
+  { catalogHash: wholeNumber },
   // Whether its store is responding.
   { isServing: flag },
 );
 export const PING_FIELD = ping.field;
 /** The response to a ping. It echoes the wall-clock time that the ping carried. */
-const pong = tuple({ kind: only(PONG) }, { wallMs: whole });
+const pong = tuple({ kind: exactValue(PONG) }, { wallMs: wholeNumber });
 
 /** The shape of a remote call, in a protocol version that knows only the first `callKindCount` kinds of call. */
 const requestOf = (callKindCount: number) =>
   tuple(
-    { kind: only(REQUEST) },
+    { kind: exactValue(REQUEST) },
     // The call id, which the response repeats.
-    { id: whole },
+    { id: wholeNumber },
     // The id of the client's request, for the logs.
     { requestId },
     // The time remaining until the caller's deadline.
-    { timeoutMs: whole },
+    { timeoutMs: wholeNumber },
     { call: oneOfOrLater(allCalls.slice(0, callKindCount)) as Shape<Call> },
   );
 const request = requestOf(allCalls.length);
@@ -150,22 +155,22 @@ const failure = tuple({ code: text(64) }, { detail: text(1000) }, { figuresJson:
 export type Failure = ValueOf<typeof failure>;
 /** The result in the response to a call. Any value passes here: results differ by call, so the caller validates them. */
 const result: Shape<unknown> = { name: 'result', check: (_value): _value is unknown => true };
-const response = tuple({ kind: only(RESPONSE) }, { id: whole }, { failure: nullable(failure) }, { result });
+const response = tuple({ kind: exactValue(RESPONSE) }, { id: wholeNumber }, { failure: nullable(failure) }, { result });
 export const RESPONSE_FIELD = response.field;
 
 /** Notifies replicas that proposals were chosen. The message has no response, and may be lost. */
 const chosen = tuple(
-  { kind: only(CHOSEN) },
+  { kind: exactValue(CHOSEN) },
   { proposer: text<ProposerId>(260) },
   { keys: list(recordKey, 4096) },
   // The round of each key's ballot.
-  { rounds: list(whole, 4096) },
+  { rounds: list(wholeNumber, 4096) },
 );
 export const CHOSEN_FIELD = chosen.field;
 
 /** Notifies the other nodes that share a store that a database transaction was committed. */
 const committed = tuple(
-  { kind: only(COMMITTED) },
+  { kind: exactValue(COMMITTED) },
   { storeId },
   { from: sequence },
   { upTo: sequence },
@@ -173,7 +178,7 @@ const committed = tuple(
   { rows: nullable(list(tuple({ key: recordKey }, { sequence }, { record: bytes }), 4096)) },
   // Whether anything besides rows has changed.
   { changesState: flag },
-  { version: whole },
+  { version: wholeNumber },
   { name: transactionName },
   // The name of the store's previous transaction.
   { nameBefore: transactionName },
@@ -181,14 +186,14 @@ const committed = tuple(
 
 /** Notifies other nodes of transaction outcomes, which saves them a round of reads. The message has no response, and may be lost. */
 const decided = tuple(
-  { kind: only(DECIDED) },
+  { kind: exactValue(DECIDED) },
   // The ids of committed attempts. An attempt is one try to commit a transaction in a strong namespace.
   { committed: list(text(32), 4096) },
   // The ids of attempts that are applied on all their keys, so that the proofs of their commit (commit markers) can be
   // removed.
   { resolved: list(text(32), 4096) },
   // The sender's round-trip time to a majority.
-  { majorityRttMs: whole },
+  { majorityRttMs: wholeNumber },
 );
 export const DECIDED_FIELD = decided.field;
 
@@ -203,9 +208,9 @@ const publishedRun = tuple(
 );
 /** A batch of messages for subscribers. It may be lost. */
 const published = tuple(
-  { kind: only(PUBLISHED) },
+  { kind: exactValue(PUBLISHED) },
   { processId: text(32) },
-  { number: whole },
+  { number: wholeNumber },
   { runs: list(publishedRun, 4096) },
 );
 export const PUBLISHED_FIELD = published.field;
@@ -215,26 +220,26 @@ export const PUBLISHED_FIELD = published.field;
  * within that lane.
  */
 const fragment = tuple(
-  { kind: only(FRAGMENT) },
-  { flow: whole },
+  { kind: exactValue(FRAGMENT) },
+  { flow: wholeNumber },
   // The number and the length refer to the whole message. A length of 0 means that the remaining fragments will not be sent.
-  { number: whole },
-  { length: whole },
-  { from: whole },
+  { number: wholeNumber },
+  { length: wholeNumber },
+  { from: wholeNumber },
   { part: bytes },
 );
 /** Measures a lane: carries the number of bytes of bulk data sent on the lane before this message, and the sender's clock time. */
-const mark = tuple({ kind: only(MARK) }, { sentBytes: whole }, { sentAtMs: whole });
+const mark = tuple({ kind: exactValue(MARK) }, { sentBytes: wholeNumber }, { sentAtMs: wholeNumber });
 export const MARK_FIELD = mark.field;
 /** The response to a mark, which repeats its fields. */
-const markSeen = tuple({ kind: only(MARK_SEEN) }, { sentBytes: whole }, { sentAtMs: whole });
+const markSeen = tuple({ kind: exactValue(MARK_SEEN) }, { sentBytes: wholeNumber }, { sentAtMs: wholeNumber });
 /** Lists the flows of the bulk lane in which the sender has overdue data. */
-const backlog = tuple({ kind: only(BACKLOG) }, { flows: list(whole, 16) });
+const backlog = tuple({ kind: exactValue(BACKLOG) }, { flows: list(wholeNumber, 16) });
 export const BACKLOG_FIELD = backlog.field;
 /** Signals that the sender has stopped waiting for the response to the call with this id. */
-const cancel = tuple({ kind: only(CANCEL) }, { id: whole });
+const cancel = tuple({ kind: exactValue(CANCEL) }, { id: wholeNumber });
 /** Tests a connection. The transport itself echoes the message on the same connection. */
-const echo = tuple({ kind: only(ECHO) }, { isReturning: flag }, { padding: bytes });
+const echo = tuple({ kind: exactValue(ECHO) }, { isReturning: flag }, { padding: bytes });
 export const ECHO_FIELD = echo.field;
 
 export const ORIGIN_IDS_MAX = 256;
@@ -243,7 +248,7 @@ export const ORIGIN_IDS_MAX = 256;
  * not replicate to each other. It precedes the hello, and is sent again when it changes.
  */
 const origin = tuple(
-  { kind: only(ORIGIN) },
+  { kind: exactValue(ORIGIN) },
   { id: nullable(text(64)) },
   { name: text(255) },
   { formerNames: list(text(255), FORMER_NAMES_MAX) },
@@ -278,23 +283,23 @@ const messages = [
 ] as const;
 
 /** The shape of all messages that a version of the protocol knows. */
-export function messageOf(version: number): Shape<readonly [number, ...unknown[]]> {
+export function messageShapeForVersion(version: number): Shape<readonly [number, ...unknown[]]> {
   // Older versions lack ORIGIN, the last kind of message, and all calls from RENEW_LEASES on.
   const knownShapes =
     version < CLUSTER_ID_SINCE ? messages.slice(0, ORIGIN).with(REQUEST, requestOf(RENEW_LEASES)) : messages;
   return oneOfOrLater(
-    knownShapes.map((kind) => extended(kind as TupleShape<readonly [number, ...unknown[]]>, extraFields)),
+    knownShapes.map((kind) => withOptionalFields(kind as TupleShape<readonly [number, ...unknown[]]>, extraFields)),
   );
 }
 
-export const message = messageOf(PROTOCOL_VERSION);
+export const message = messageShapeForVersion(PROTOCOL_VERSION);
 export type Message = ValueOf<(typeof messages)[number]>;
 export type MessageKind = Message[typeof KIND];
 export type Hello = ValueOf<typeof hello>;
 export type Follow = ValueOf<typeof follow>;
 export type ReplicationBatch = ValueOf<typeof replicationBatch>;
 
-export function rowsOf(sent: ReplicationBatch): RowEntries {
+export function rowsOf(sent: ReplicationBatch): WireRows {
   return sent[REPLICATION_BATCH_FIELD.rows];
 }
 
@@ -316,10 +321,10 @@ export type ChosenBallots = ValueOf<typeof chosen>;
  * @throws MalformedBytes if `value` is not a message
  */
 export function checkMessage(value: unknown): Message {
-  return ensure(message as Shape<Message>, value);
+  return requireShape(message as Shape<Message>, value);
 }
 
-export function hasExtras(sent: Message): boolean {
+export function hasExtraFields(sent: Message): boolean {
   const shape: { readonly length: number } | undefined = messages[sent[KIND]];
   return shape !== undefined && sent.length > shape.length;
 }

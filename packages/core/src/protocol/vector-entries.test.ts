@@ -2,32 +2,32 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { EMPTY_VECTOR } from '../record/causality/version-vector.ts';
 import { anyVector, vector } from '../record/entries/record.testing.ts';
-import type { VectorEntries } from './message-fields.ts';
-import { vectorEntries, vectorOf, vectorSince } from './vector-entries.ts';
+import type { WireVector } from './message-fields.ts';
+import { vectorFromWire, vectorFromWireOrReuse, vectorToWire } from './vector-entries.ts';
 
-const entries = (...list: [string, number][]) => list as unknown as VectorEntries;
+const entries = (...list: [string, number][]) => list as unknown as WireVector;
 
 describe('a vector between nodes', () => {
   it('can be restored from its entries', () => {
     fc.assert(
       fc.property(anyVector, (drawn) => {
-        expect(vectorOf(vectorEntries(drawn))).toEqual(drawn);
+        expect(vectorFromWire(vectorToWire(drawn))).toEqual(drawn);
       }),
     );
-    expect(vectorOf([])).toBe(EMPTY_VECTOR);
+    expect(vectorFromWire([])).toBe(EMPTY_VECTOR);
   });
 
   it('is not made anew if it is the same as before', () => {
     fc.assert(
       fc.property(anyVector, anyVector, (before, after) => {
-        expect(vectorSince(before, vectorEntries(after))).toEqual(after);
-        expect(vectorSince(before, vectorEntries(before))).toBe(before);
+        expect(vectorFromWireOrReuse(before, vectorToWire(after))).toEqual(after);
+        expect(vectorFromWireOrReuse(before, vectorToWire(before))).toBe(before);
       }),
     );
   });
 
   it('has no entry of 0, and only the higher of two for the same store', () => {
-    expect(vectorOf(entries(['a', 0], ['b', 3], ['b', 2]))).toEqual(vector({ b: 3 }));
-    expect(vectorOf(entries(['b', 2], ['b', 3]))).toEqual(vector({ b: 3 }));
+    expect(vectorFromWire(entries(['a', 0], ['b', 3], ['b', 2]))).toEqual(vector({ b: 3 }));
+    expect(vectorFromWire(entries(['b', 2], ['b', 3]))).toEqual(vector({ b: 3 }));
   });
 });

@@ -1,4 +1,4 @@
-import { sentEdit } from '../record/edits/edit-fields.ts';
+import { wireEdit } from '../record/edits/edit-fields.ts';
 import {
   absentResult,
   agreementResult,
@@ -14,7 +14,7 @@ import {
   inspectResult,
   latestResult,
   leaseResult,
-  listedResult,
+  listingPageResult,
   mergeResult,
   readManyResult,
   readResult,
@@ -37,13 +37,13 @@ import {
   writeStepResult,
 } from './calls.ts';
 import { announcedVersions, loadedStatusResult, sentDetails } from './extra-fields.ts';
-import { messageOf } from './messages.ts';
+import { messageShapeForVersion } from './messages.ts';
 import { DESCRIBE_SINCE, PROTOCOL_VERSION, REMOVAL_SCOPES_SINCE, SHORT_RENEWALS_SINCE } from './protocol.ts';
 
 /** The shapes of all messages and results as text. Nodes with the same version of the protocol must have the same shapes. */
 export function wireShapes(version = PROTOCOL_VERSION): string {
   return [
-    messageOf(version),
+    messageShapeForVersion(version),
     readResult,
     mergeResult,
     writeResult,
@@ -60,8 +60,8 @@ export function wireShapes(version = PROTOCOL_VERSION): string {
     agreementResult,
     version >= REMOVAL_SCOPES_SINCE ? scopedRemovedResult : removedResult,
     backupResult,
-    listedResult,
-    sentEdit,
+    listingPageResult,
+    wireEdit,
     sentTotals,
     editedWriteResult,
     editedChangeResult,

@@ -39,7 +39,7 @@ export interface UpdateSteps {
 export const DELETE = { kind: 'delete' } as const;
 
 /** The value that a put or a create writes. `undefined` for other mutations. */
-export function valueIn<Value>(mutation: Mutation<Value>): Value | undefined {
+export function writtenValueOf<Value>(mutation: Mutation<Value>): Value | undefined {
   return mutation.kind === 'put' || mutation.kind === 'create' ? mutation.value : undefined;
 }
 

@@ -12,7 +12,7 @@ const BLOCK_BYTES_MIN = 64;
 const FACTOR = 0x2c1b3c6d;
 
 /** Computes the block sums of `base`. They take about 1 KB for a base of 100 KB, and 10 KB for a base of 8 MiB. */
-export function blockSumsOf(base: Uint8Array): Uint8Array {
+export function computeBlockSums(base: Uint8Array): Uint8Array {
   // Longer blocks need fewer sums, but each change costs a whole block.
   const blockBytes = Math.max(BLOCK_BYTES_MIN, Math.ceil(Math.sqrt(1.5 * base.length)));
   const sums = new DataView(new ArrayBuffer(SUM_BYTES * Math.floor(base.length / blockBytes)));
@@ -28,7 +28,7 @@ export function blockSumsOf(base: Uint8Array): Uint8Array {
  * Returns a delta that turns the base described by these sums into `target`. In the worst case it contains the whole target.
  * @throws MalformedBytes
  */
-export function deltaBySums(encoded: Uint8Array, target: Uint8Array, hash: Hash): Uint8Array {
+export function computeDeltaFromSums(encoded: Uint8Array, target: Uint8Array, hash: Hash): Uint8Array {
   const { blockBytes, sums } = decodeSums(encoded);
   const blocks = new Map(sums.map((sum, block) => [sum, block] as const).reverse());
   const writer = new DeltaWriter(target);
@@ -37,7 +37,7 @@ export function deltaBySums(encoded: Uint8Array, target: Uint8Array, hash: Hash)
     const match = findBlock(blocks, blockBytes, target, at);
     if (!match) {
       // The search skips increasingly far ahead, so unrelated values cost little.
-      at += blockBytes + Math.floor((at - writer.done) / 4);
+      at += blockBytes + Math.floor((at - writer.encodedUpTo) / 4);
       continue;
     }
     at = match.at + blockBytes;
@@ -75,9 +75,9 @@ function sumOf(bytes: Uint8Array, from: number, length: number): number {
 function decodeSums(encoded: Uint8Array): { readonly blockBytes: number; readonly sums: readonly number[] } {
   const reader = new ByteReader(encoded);
   const blockBytes = reader.varint();
-  const length = Math.floor((encoded.length - reader.at) / SUM_BYTES);
+  const length = Math.floor((encoded.length - reader.offset) / SUM_BYTES);
   if (blockBytes < Math.max(BLOCK_BYTES_MIN, length))
     throw new MalformedBytes('the checksums for a delta transfer have too small a block size');
-  const view = new DataView(encoded.buffer, encoded.byteOffset + reader.at);
+  const view = new DataView(encoded.buffer, encoded.byteOffset + reader.offset);
   return { blockBytes, sums: Array.from({ length }, (_none, block) => view.getInt32(SUM_BYTES * block)) };
 }

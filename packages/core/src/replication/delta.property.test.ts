@@ -4,8 +4,8 @@ import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MalformedBytes } from '../base/bytes.ts';
-import { blockSumsOf, deltaBySums } from './block-sums.ts';
-import { applyDelta, deltaOf } from './delta.ts';
+import { computeBlockSums, computeDeltaFromSums } from './block-sums.ts';
+import { applyDelta, computeDelta } from './delta.ts';
 
 const hash = (bytes: Uint8Array) => createHash('sha256').update(bytes).digest().readBigUInt64BE();
 const noise = (seed: number, outputLength: number) =>
@@ -30,7 +30,7 @@ describe('a delta from block sums', () => {
   it('brings back the target, and takes a few blocks for each change', () => {
     fc.assert(
       fc.property(edited, ({ base, target }) => {
-        const delta = deltaBySums(blockSumsOf(base), target, hash);
+        const delta = computeDeltaFromSums(computeBlockSums(base), target, hash);
         expect(delta.length).toBeLessThan(16 * Math.sqrt(base.length));
         expect(hash(applyDelta(base, delta, hash, BYTES_MAX) as Uint8Array)).toBe(hash(target));
       }),
@@ -41,14 +41,14 @@ describe('a delta from block sums', () => {
     const values = [new Uint8Array(), noise(1, 63), noise(1, 64), new Uint8Array(9_000), noise(2, 9_000)];
     for (const base of values)
       for (const target of values) {
-        const delta = deltaBySums(blockSumsOf(base), target, hash);
+        const delta = computeDeltaFromSums(computeBlockSums(base), target, hash);
         expect(delta.length).toBeLessThan(base === target ? 150 : target.length + 20);
         expect(hash(applyDelta(base, delta, hash, BYTES_MAX) as Uint8Array)).toBe(hash(target));
       }
   });
 
   it('rejects blocks without a length', () => {
-    expect(() => deltaBySums(new Uint8Array(5), noise(1, 100), hash)).toThrow(MalformedBytes);
+    expect(() => computeDeltaFromSums(new Uint8Array(5), noise(1, 100), hash)).toThrow(MalformedBytes);
   });
 });
 
@@ -56,7 +56,7 @@ describe('a delta', () => {
   it('brings back the target, and takes little more than the changes', () => {
     fc.assert(
       fc.property(edited, ({ base, target }) => {
-        const delta = deltaOf(base, target, hash) as Uint8Array;
+        const delta = computeDelta(base, target, hash) as Uint8Array;
         expect(delta.length).toBeLessThan(600);
         expect(hash(applyDelta(base, delta, hash, BYTES_MAX) as Uint8Array)).toBe(hash(target));
       }),
@@ -66,7 +66,7 @@ describe('a delta', () => {
   it('never gives other bytes if it or its base is corrupt', () => {
     fc.assert(
       fc.property(edited, fc.boolean(), fc.nat(), fc.nat(255), ({ base, target }, isInBase, at, byte) => {
-        const [delta, held] = [deltaOf(base, target, hash) as Uint8Array, base.slice()];
+        const [delta, held] = [computeDelta(base, target, hash) as Uint8Array, base.slice()];
         const corrupt = isInBase ? held : delta;
         corrupt[at % corrupt.length] = byte;
         expect(hash(applyDelta(held, delta, hash, BYTES_MAX) ?? target)).toBe(hash(target));
@@ -76,7 +76,7 @@ describe('a delta', () => {
 
   it('is not made for unrelated values, and not applied beyond the limit', () => {
     const base = noise(1, 5_000);
-    expect(deltaOf(base, noise(2, 5_000), hash)).toBeUndefined();
-    expect(applyDelta(base, deltaOf(base, base, hash) as Uint8Array, hash, 4_999)).toBeUndefined();
+    expect(computeDelta(base, noise(2, 5_000), hash)).toBeUndefined();
+    expect(applyDelta(base, computeDelta(base, base, hash) as Uint8Array, hash, 4_999)).toBeUndefined();
   });
 });

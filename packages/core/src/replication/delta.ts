@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter, MalformedBytes, viewOf } from '../base/bytes.ts';
+import { ByteReader, ByteWriter, dataViewOf, MalformedBytes } from '../base/bytes.ts';
 
 /**
  * A delta encodes bytes as their difference from a *base* that the receiver probably has. It treats the bytes as opaque.
@@ -16,7 +16,7 @@ const MATCH_BYTES_MIN = 16;
 const INDEXED_MAX = 1_024;
 
 /** Returns a delta that turns `base` into `target`, or `undefined` if more than half of the target is new. */
-export function deltaOf(base: Uint8Array, target: Uint8Array, hash: Hash): Uint8Array | undefined {
+export function computeDelta(base: Uint8Array, target: Uint8Array, hash: Hash): Uint8Array | undefined {
   const writer = new DeltaWriter(target);
   let newBytesLeft = target.length / 2;
   let offsets: Map<number, number> | undefined;
@@ -34,20 +34,20 @@ export function deltaOf(base: Uint8Array, target: Uint8Array, hash: Hash): Uint8
     if (length < MATCH_BYTES_MIN) {
       // Try every offset for one stride (the distance between indexed offsets of the base), which finds any long match
       // here. Then skip increasingly far ahead, so that unrelated values cost little.
-      at += ++misses % strideOf(base) === 0 ? at - writer.done : 1;
+      at += ++misses % strideOf(base) === 0 ? at - writer.encodedUpTo : 1;
       continue;
     }
-    for (; at > writer.done && from > 0 && base[from - 1] === target[at - 1]; length++) {
+    for (; at > writer.encodedUpTo && from > 0 && base[from - 1] === target[at - 1]; length++) {
       at--;
       from--;
     }
-    newBytesLeft -= at - writer.done;
+    newBytesLeft -= at - writer.encodedUpTo;
     if (newBytesLeft < 0) return undefined;
     writer.copy(at, length, from);
     [shift, misses] = [from - at, 0];
     at += length;
   }
-  return target.length - writer.done > newBytesLeft ? undefined : writer.finish(hash);
+  return target.length - writer.encodedUpTo > newBytesLeft ? undefined : writer.finish(hash);
 }
 
 /** Writes the delta of a target from start to end. Bytes that are not copied from the base are included as new bytes. */
@@ -55,7 +55,7 @@ export class DeltaWriter {
   readonly #writer = new ByteWriter();
   readonly #target: Uint8Array;
   /** The offset up to which the target has been encoded. */
-  done = 0;
+  encodedUpTo = 0;
 
   constructor(target: Uint8Array) {
     this.#target = target;
@@ -65,16 +65,16 @@ export class DeltaWriter {
 
   /** Emits a copy: the `length` bytes at `at` in the target equal the bytes at `from` in the base. */
   copy(at: number, length: number, from: number): void {
-    this.#writer.blob(this.#target.subarray(this.done, at));
+    this.#writer.blob(this.#target.subarray(this.encodedUpTo, at));
     this.#writer.varint(length);
     this.#writer.varint(from);
-    this.done = at + length;
+    this.encodedUpTo = at + length;
   }
 
   finish(hash: Hash): Uint8Array {
-    this.#writer.blob(this.#target.subarray(this.done));
+    this.#writer.blob(this.#target.subarray(this.encodedUpTo));
     const delta = this.#writer.take();
-    viewOf(delta).setBigUint64(0, hash(this.#target));
+    dataViewOf(delta).setBigUint64(0, hash(this.#target));
     return delta;
   }
 }
@@ -83,7 +83,7 @@ export class DeltaWriter {
  * The length of the bytes that a delta produces.
  * @throws MalformedBytes
  */
-export function lengthAfter(delta: Uint8Array): number {
+export function deltaTargetLength(delta: Uint8Array): number {
   return new ByteReader(delta.subarray(HASH_BYTES)).varint();
 }
 
@@ -108,7 +108,7 @@ export function applyDelta(base: Uint8Array, delta: Uint8Array, hash: Hash, byte
       target.set(part, at);
       at += part.length;
     }
-    return hash(target) === viewOf(delta).getBigUint64(0) ? target : undefined;
+    return hash(target) === dataViewOf(delta).getBigUint64(0) ? target : undefined;
   } catch (error) {
     if (error instanceof MalformedBytes) return undefined;
     throw error;

@@ -1,6 +1,6 @@
 import { covers, EMPTY_VECTOR, type VersionVector } from '../record/causality/version-vector.ts';
 import { type VersionedRecord, withChanges } from '../record/entries/record.ts';
-import { endsIn } from '../record/view/key-parts.ts';
+import { expiryTimesOf } from '../record/view/key-parts.ts';
 
 /**
  * A store's promise not to extend the TTL of values that had expired by a given time. An expired record may be removed only once
@@ -32,7 +32,7 @@ export const NO_PROMISE: ExpiryPromise = { pastMs: 0, ahead: { pastMs: 0, seen: 
  * The old promise still holds for the writes that `claims` covers, the highest claims that the store has sent so far. That is enough,
  * because peers rely on a promise only for records covered by the claims sent with it.
  */
-export function afterClockWentBack(oldPromise: ExpiryPromise, pastMs: number, claims: VersionVector): ExpiryPromise {
+export function lowerExpiryPromise(oldPromise: ExpiryPromise, pastMs: number, claims: VersionVector): ExpiryPromise {
   const earlierFuturePromiseMs = oldPromise.ahead.pastMs > pastMs ? oldPromise.ahead.pastMs : 0;
   return { pastMs, ahead: { pastMs: Math.max(oldPromise.pastMs, earlierFuturePromiseMs), seen: claims } };
 }
@@ -60,5 +60,5 @@ function restrictedTo(record: VersionedRecord, seen: VersionVector): VersionedRe
 
 /** The latest expiry time among the record's values that is not after `limitMs`; 0 if there is none. */
 function lastExpiryUpTo(record: VersionedRecord, limitMs: number): number {
-  return Math.max(0, ...endsIn(record).filter((endMs) => endMs <= limitMs));
+  return Math.max(0, ...expiryTimesOf(record).filter((endMs) => endMs <= limitMs));
 }

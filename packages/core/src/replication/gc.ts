@@ -24,27 +24,31 @@ export interface ClaimReport {
  * The two progress reports that this store keeps per peer. Tombstone removal may rely on the older
  * report. The newer report is pending until this store has merged the same writes.
  */
-export interface Reports {
+export interface PeerClaimReports {
   /** The latest report for which this store has itself merged every write that the report covers. Tombstone removal relies only on it. */
-  readonly counted: ClaimReport | undefined;
-  /** A newer report, which replaces `counted` once this store has merged all the writes that it covers. */
-  readonly next: ClaimReport | undefined;
+  readonly usable: ClaimReport | undefined;
+  /** A newer report, which replaces `usable` once this store has merged all the writes that it covers. */
+  readonly pending: ClaimReport | undefined;
 }
 
-export const NO_REPORTS: Reports = { counted: undefined, next: undefined };
+export const NO_REPORTS: PeerClaimReports = { usable: undefined, pending: undefined };
 
 /**
  * Adds a peer's latest report of which writes it has merged. Tombstone removal may rely on the report only once this store has merged the
  * same writes (rule 1 of removal). Otherwise a record could look deleted merely because a write that was concurrent with the delete has not
  * arrived yet. `merged` holds the claims of this store.
  */
-export function addReport({ counted, next }: Reports, latest: ClaimReport, merged: VersionVector): Reports {
+export function addReport(
+  { usable, pending }: PeerClaimReports,
+  latest: ClaimReport,
+  merged: VersionVector,
+): PeerClaimReports {
   // A peer gets a new id with a new disk. Reports under its former id no longer count.
   const isMerged = ({ id, claims }: ClaimReport) => id === latest.id && descends(merged, claims);
-  if (isMerged(latest)) return { counted: latest, next: undefined };
-  if (next && isMerged(next)) return { counted: next, next: latest };
+  if (isMerged(latest)) return { usable: latest, pending: undefined };
+  if (pending && isMerged(pending)) return { usable: pending, pending: latest };
   const keepIfSameStoreId = (report: ClaimReport | undefined) => (report?.id === latest.id ? report : undefined);
-  return { counted: keepIfSameStoreId(counted), next: keepIfSameStoreId(next) ?? latest };
+  return { usable: keepIfSameStoreId(usable), pending: keepIfSameStoreId(pending) ?? latest };
 }
 
 /**
@@ -67,7 +71,7 @@ export function allowsRemoval(
  * Without it, a tombstone that other replicas still hold would count as concurrent with the new value. The tombstone
  * would stay as a sibling of the value, or even hide it if the delete came from a fast clock.
  */
-export function recordBefore(removed: VersionVector | undefined): VersionedRecord | undefined {
+export function baseRecordForNewKey(removed: VersionVector | undefined): VersionedRecord | undefined {
   return removed && removed.size > 0 ? { vector: removed, siblings: [], ledger: [] } : undefined;
 }
 
@@ -78,7 +82,7 @@ export function recordBefore(removed: VersionVector | undefined): VersionedRecor
  *
  * Returns `record` itself if no value is dropped, and `undefined` if the claims cover the whole record.
  */
-export function withoutRemoved(record: VersionedRecord, claims: VersionVector): VersionedRecord | undefined {
+export function withoutCollectedByPeer(record: VersionedRecord, claims: VersionVector): VersionedRecord | undefined {
   if (descends(claims, record.vector)) return undefined;
   // Marks (which record how much of a counter was overwritten) are kept, and so are the tombstones of a record that
   // still has changes (CRDT entries). The peer accepts both again with the writes that it lacks (see `mergeRecords`).

@@ -54,7 +54,13 @@ describe('the claim to what a store that is gone has written', () => {
   it('is no higher for a store that joins, before it serves anything', () => {
     const before = layoutOf({ us: 1, eu: 1, ap: 1, af: 1 });
     const changing = new CurrentPlacement(new PlacementTable(before, xxh3Hashes.text), xxh3Hashes.text);
-    changing.follow({ epoch: 1, since: 1, phase: 'announced', before: before.regions, after: table.layout.regions });
+    changing.adoptLayout({
+      epoch: 1,
+      since: 1,
+      phase: 'announced',
+      before: before.regions,
+      after: table.layout.regions,
+    });
     const placements = [{ us: 1, eu: 1, af: 1 }];
     expect(claimOf(LOST, { 'eu-1': 5, 'ap-1': 9 }, placements, 'us-2', changing)).toBe(5);
   });

@@ -7,16 +7,16 @@ import {
   decodeScope,
   encodedScope,
   encodeScope,
-  joinRemoved,
+  mergeRemovedWrites,
   type RemovedWrites,
-  removedAt,
-  removedIn,
+  removedWritesInPartition,
+  summarizeRemovedRecord,
 } from './removed-writes.ts';
 
 const vectorOf = (entries: Record<string, number>) =>
   new Map(Object.entries(entries).map(([id, sequence]) => [id as StoreId, sequence as Sequence]));
 const at = (partition: number, entries: Record<string, number>) =>
-  removedAt(vectorOf(entries), 'key', partition as Partition);
+  summarizeRemovedRecord(vectorOf(entries), 'key', partition as Partition);
 const stored = ({ seen, scope }: RemovedWrites): RemovedWrites => ({
   seen,
   scope: decodeScope(scope && encodeScope(scope)),
@@ -36,26 +36,28 @@ describe('the summary of removed records', () => {
         let summary: RemovedWrites = { seen: new Map() };
         for (const pass of passes) {
           const each = pass.map(({ vector, partitions, by }) =>
-            by ? removedAt(vector, by, partitions[by] as Partition) : { seen: vector },
+            by ? summarizeRemovedRecord(vector, by, partitions[by] as Partition) : { seen: vector },
           );
-          summary = stored(joinRemoved([summary, joinRemoved(each)]));
+          summary = stored(mergeRemovedWrites([summary, mergeRemovedWrites(each)]));
         }
         for (const { vector, partitions } of passes.flat()) {
           const partition = partitions[summary.scope?.by === 'tag' ? 'tag' : 'key'] as Partition;
-          expect(descends(removedIn(summary, partition), vector)).toBe(true);
+          expect(descends(removedWritesInPartition(summary, partition), vector)).toBe(true);
         }
       }),
     );
   });
 
   it('leaves out the stores that wrote only in other partitions', () => {
-    const summary = stored(joinRemoved([{ seen: vectorOf({ old: 1 }) }, at(1, { a: 1, b: 2 }), at(2, { a: 3, c: 4 })]));
-    expect(removedIn(summary, 1 as Partition)).toEqual(vectorOf({ old: 1, a: 3, b: 2 }));
-    expect(removedIn(summary, 3 as Partition)).toEqual(vectorOf({ old: 1 }));
+    const summary = stored(
+      mergeRemovedWrites([{ seen: vectorOf({ old: 1 }) }, at(1, { a: 1, b: 2 }), at(2, { a: 3, c: 4 })]),
+    );
+    expect(removedWritesInPartition(summary, 1 as Partition)).toEqual(vectorOf({ old: 1, a: 3, b: 2 }));
+    expect(removedWritesInPartition(summary, 3 as Partition)).toEqual(vectorOf({ old: 1 }));
   });
 
   it.each([1, 100, 1024])('encodes %i partitions of a store in at most 257 characters', (count) => {
-    const summary = joinRemoved(ALL_PARTITIONS.slice(-count).map((partition) => at(partition, { a: 1 })));
+    const summary = mergeRemovedWrites(ALL_PARTITIONS.slice(-count).map((partition) => at(partition, { a: 1 })));
     expect(encodedScope.check(summary.scope && encodeScope(summary.scope))).toBe(true);
     expect(stored(summary)).toEqual(summary);
   });

@@ -6,9 +6,9 @@ import { join, type VersionVector } from '../record/causality/version-vector.ts'
 
 /**
  * Summarizes the writes of the records that a store has garbage-collected from one namespace. The version vector of a
- * new record starts from this summary (`recordBefore`), so that it supersedes tombstones that other replicas still
- * have. Invariant: `removedIn(summary, partition)` covers the version vector of every record that was removed from that
- * partition.
+ * new record starts from this summary (`baseRecordForNewKey`), so that it supersedes tombstones that other replicas
+ * still have. Invariant: `removedWritesInPartition(summary, partition)` covers the version vector of every record that
+ * was removed from that partition.
  *
  * The *scope* keeps new vectors small: if store A occurs only in records removed from partition 7, a new record in
  * partition 8 needs no entry for A. Filtering by the key's replicas would be simpler, but would miss the writes of
@@ -29,19 +29,19 @@ export interface RemovalScope {
 }
 
 /** The summary of one removed record. */
-export function removedAt(seen: VersionVector, by: PartitionBy, partition: Partition): RemovedWrites {
+export function summarizeRemovedRecord(seen: VersionVector, by: PartitionBy, partition: Partition): RemovedWrites {
   const bit = 1n << BigInt(partition);
   return { seen, scope: { by, partitions: new Map([...seen.keys()].map((id) => [id, bit])) } };
 }
 
 /** The writes that a new record in this partition must supersede. `partition` must be computed by the method in `scope.by`. */
-export function removedIn({ seen, scope }: RemovedWrites, partition: Partition): VersionVector {
+export function removedWritesInPartition({ seen, scope }: RemovedWrites, partition: Partition): VersionVector {
   const bit = 1n << BigInt(partition);
   return new Map([...seen].filter(([id]) => ((scope?.partitions.get(id) ?? bit) & bit) !== 0n));
 }
 
 /** Combines `summaries` into one summary that covers all their records. */
-export function joinRemoved(summaries: readonly RemovedWrites[]): RemovedWrites {
+export function mergeRemovedWrites(summaries: readonly RemovedWrites[]): RemovedWrites {
   const seen = summaries.reduce<VersionVector>((all, one) => join(all, one.seen), new Map());
   const by = summaries.findLast(({ scope }) => scope)?.scope?.by;
   if (by === undefined) return { seen };

@@ -7,11 +7,11 @@ import type { Proposal, RegisterValue } from '../consensus/paxos/register.ts';
 import { encodeRecord } from '../record/codec/record-codec.ts';
 import { anyRecord, dot, record, sibling, vector } from '../record/entries/record.testing.ts';
 import type { Sibling, VersionedRecord } from '../record/entries/record.ts';
-import { deadFromMs } from './stored-record.ts';
+import { collectableFromMs } from './stored-record.ts';
 
 const written = (sequence: number, changes: Partial<Sibling> = {}) =>
   sibling(dot('us-1.a', sequence), sequence, changes);
-const deadFrom = (stored: VersionedRecord) => deadFromMs(encodeRecord(stored));
+const deadFrom = (stored: VersionedRecord) => collectableFromMs(encodeRecord(stored));
 
 describe('a record is dead', () => {
   it('from 0 if all of it is deleted', () => {
@@ -64,7 +64,7 @@ describe('a register is dead', () => {
     },
   });
   const deadWith = (accepted: Proposal | undefined, committed: Proposal | undefined) =>
-    deadFromMs(
+    collectableFromMs(
       encodeRegister({
         promised: { round: 9, proposer: 'us-1.a' as ProposerId },
         accepted,
@@ -90,5 +90,5 @@ describe('a register is dead', () => {
 
 it('bytes that cannot be read count as live', () => {
   for (const bytes of [[], [1], [1, 9], [1, 0, 1, 0], [2], [2, 9], [3, 0, 0, 0]])
-    expect(deadFromMs(Uint8Array.from(bytes))).toBeUndefined();
+    expect(collectableFromMs(Uint8Array.from(bytes))).toBeUndefined();
 });

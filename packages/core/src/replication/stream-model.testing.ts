@@ -13,7 +13,14 @@ import {
   type StreamBatch,
   type StreamPosition,
 } from './change-stream.ts';
-import { addReport, allowsRemoval, NO_REPORTS, type Reports, recordBefore, withoutRemoved } from './gc.ts';
+import {
+  addReport,
+  allowsRemoval,
+  baseRecordForNewKey,
+  NO_REPORTS,
+  type PeerClaimReports,
+  withoutCollectedByPeer,
+} from './gc.ts';
 
 /** What the tests switch off, one at a time, to see what it prevents. */
 export type Rule =
@@ -77,7 +84,7 @@ export class ModelStore {
   readonly id: StoreId;
   readonly rows = new Map<RecordKey, Row>();
   /** By name: what the others have reported of their claims. */
-  readonly #reports = new Map<StoreName, Reports>();
+  readonly #reports = new Map<StoreName, PeerClaimReports>();
   readonly #without: Rules;
   readonly #isLww: boolean;
   readonly #clockAheadMs: number;
@@ -140,7 +147,7 @@ export class ModelStore {
 
   /** What a write here replaces. */
   #before(key: RecordKey): VersionedRecord | undefined {
-    return this.record(key) ?? recordBefore(this.#without.has('write-has-seen') ? undefined : this.#removed);
+    return this.record(key) ?? baseRecordForNewKey(this.#without.has('write-has-seen') ? undefined : this.#removed);
   }
 
   /** What a write here has seen. Where the last writer wins, a context counts only as far as the store has seen it too. */
@@ -170,8 +177,8 @@ export class ModelStore {
 
   merge(key: RecordKey, bytes: Uint8Array, claims = this.claims()): void {
     const guard = this.#without.has('guard') ? EMPTY_VECTOR : claims;
-    const { record, changed, isIncoming } = mergeRecords(this.record(key), recordOf(bytes), guard);
-    if (changed) this.#save(key, isIncoming ? bytes : encodeRecord(record));
+    const { record, changed, equalsIncoming } = mergeRecords(this.record(key), recordOf(bytes), guard);
+    if (changed) this.#save(key, equalsIncoming ? bytes : encodeRecord(record));
   }
 
   position(origin: StoreId): StreamPosition {
@@ -243,7 +250,7 @@ export class ModelStore {
     for (const [key, { bytes }] of [...this.rows]) {
       if (rows.has(key)) continue;
       const record = recordOf(bytes);
-      const left = withoutRemoved(record, claims);
+      const left = withoutCollectedByPeer(record, claims);
       if (!left) this.#remove(key);
       else if (left !== record) this.#save(key, encodeRecord(left));
     }
@@ -275,7 +282,7 @@ export class ModelStore {
   /** Removes records with nothing live in them, if all `others` have seen them. Returns how many. */
   collect(others: readonly StoreId[]): number {
     if (!this.#isBootstrapped) return 0;
-    const told = others.map((id) => this.#reports.get(storeNameOf(id))?.counted?.claims ?? EMPTY_VECTOR);
+    const told = others.map((id) => this.#reports.get(storeNameOf(id))?.usable?.claims ?? EMPTY_VECTOR);
     let collected = 0;
     for (const [key, { bytes }] of this.rows) {
       const { siblings, vector } = recordOf(bytes);

@@ -44,7 +44,7 @@ export interface RunOutcome {
 type Content =
   | { readonly kind: 'follow'; readonly follow: Follow }
   | { readonly kind: 'batch'; readonly batch: Batch }
-  | { readonly kind: 'applied'; readonly applied: Sequence }
+  | { readonly kind: 'applied'; readonly claims: Sequence }
   | { readonly kind: 'record'; readonly key: RecordKey; readonly bytes: Uint8Array }
   | { readonly kind: 'told'; readonly claims: VersionVector; readonly isBootstrapped: boolean };
 type Message = Content & { readonly from: StoreId; readonly to: StoreId };
@@ -218,7 +218,7 @@ class Run {
     const store = this.#stores.find(({ id }) => id === message.to);
     if (!store) return;
     if (message.kind === 'follow') store.onFollow(message.from, message.follow);
-    else if (message.kind === 'applied') store.onApplied(message.from, message.applied);
+    else if (message.kind === 'applied') store.onApplied(message.from, message.claims);
     else if (message.kind === 'told') store.hear(message.from, message.claims, message.isBootstrapped);
     else if (message.kind === 'record') store.merge(message.key, message.bytes);
     else this.#deliverBatch(store, message.from, message.batch);
@@ -234,7 +234,7 @@ class Run {
     );
     store.checkBootstrapped(this.#othersOf(store));
     const origin = this.#stores.find(({ id }) => id === from);
-    if (joins && origin) this.#send(store, origin, { kind: 'applied', applied: store.position(from).applied });
+    if (joins && origin) this.#send(store, origin, { kind: 'applied', claims: store.position(from).applied });
   }
 
   #idsOfOthers(store: ModelStore): readonly StoreId[] {

@@ -2,7 +2,7 @@
 // `draft.notes` holds the metadata entries, and `draft.positions` how far other stores' writes have been merged.
 
 import type { Sequence, StoreId } from '@meridian/core/base/ids';
-import { type CommitDraft, extended } from './commit-batch.ts';
+import { type CommitDraft, copyMapWithEntry } from './commit-batch.ts';
 
 /**
  * A change to a store's metadata (id, replication positions, metadata entries). It is queued and committed in order with record updates.
@@ -17,19 +17,23 @@ export function withRenewedId(formerId: StoreId, id: StoreId): Amendment<void> {
   return (draft) => {
     if (draft.id !== formerId) return;
     const sequence = draft.sequence as Sequence;
-    draft.positions = extended(draft.positions, draft.id, { cursor: sequence, applied: sequence, isFilled: true });
+    draft.positions = copyMapWithEntry(draft.positions, draft.id, {
+      cursor: sequence,
+      applied: sequence,
+      isFilled: true,
+    });
     draft.id = id;
   };
 }
 
 /** Forgets how far the store has merged the writes of every other store. */
-export function withoutPositions(draft: CommitDraft): void {
+export function clearPositions(draft: CommitDraft): void {
   if (draft.positions.size > 0) draft.positions = new Map();
 }
 
 export function withMetadataEntry(name: string, text: string): Amendment<void> {
   return (draft) => {
-    if (draft.notes.get(name) !== text) draft.notes = extended(draft.notes, name, text);
+    if (draft.notes.get(name) !== text) draft.notes = copyMapWithEntry(draft.notes, name, text);
   };
 }
 
@@ -41,7 +45,7 @@ export function withMetadataEntryReplaced(
 ): Amendment<boolean> {
   return (draft) => {
     if (draft.notes.get(name) !== expected) return false;
-    draft.notes = extended(draft.notes, name, text);
+    draft.notes = copyMapWithEntry(draft.notes, name, text);
     return true;
   };
 }

@@ -34,7 +34,7 @@ export class Batcher<Item, Result> {
   }
 
   /** Adds an item to the next batch, and resolves with the item's result. Rejects if that batch fails. */
-  ask(item: Item, bytes = 0): Promise<Result | undefined> {
+  submit(item: Item, bytes = 0): Promise<Result | undefined> {
     return new Promise((resolve, reject) => {
       this.#waiting.open().push({ item, bytes, resolve, reject });
     });

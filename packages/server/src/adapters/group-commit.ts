@@ -213,7 +213,7 @@ export class GroupCommit implements UpdateQueue {
   #runQueued(batch: CommitBatch): Request[] {
     let requests: Request[] = [];
     const queue = this.#queue;
-    while (requests.length < queue.length && !batch.isLarge && !batch.hasReadMuch) {
+    while (requests.length < queue.length && !batch.isFull && !batch.hasReachedReadLimit) {
       const request = queue[requests.length] as Request;
       if (!this.#isReady(request) || (requests[0]?.isSecondAttempt && !request.isSecondAttempt)) break;
       batch.run(request);
@@ -264,7 +264,7 @@ export class GroupCommit implements UpdateQueue {
     if (removed.length > 0) this.#notify(this.#rowListeners, removed);
     if (after.sequence === before.sequence) return;
     this.#notify(this.#rowListeners, rows);
-    this.#notify(this.#listeners, { from: before.sequence, upTo: after.sequence, rows, isWhole: true });
+    this.#notify(this.#listeners, { from: before.sequence, upTo: after.sequence, rows, listsAllRows: true });
   }
 
   #notify<Change>(listeners: readonly ((change: Change) => void)[], change: Change): void {

@@ -38,7 +38,7 @@ describe('monitoring shows the current metrics', () => {
   it('of PostgreSQL', () => {
     const counters = newCounters();
     const metrics = postgresMetrics(counters);
-    Object.assign(counters, { transactions: 2, doubts: 1 });
+    Object.assign(counters, { transactions: 2, unknownOutcomes: 1 });
     expect(shown(metrics)).toEqual({ postgres_transactions_total: 2, postgres_unanswered_commits_total: 1 });
   });
 

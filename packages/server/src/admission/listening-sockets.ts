@@ -5,7 +5,7 @@ import { type AddressInfo, createServer, Server, type ServerOpts } from 'node:ne
 export const LISTENING_SOCKETS = 16;
 
 /** Socket options for client connections. */
-export const CLIENT_SOCKETS = {
+export const CLIENT_SOCKET_OPTIONS = {
   allowHalfOpen: true,
   noDelay: true,
   // Firewalls drop connections that are idle for a few minutes, and clients may disappear without closing their connections.
@@ -42,7 +42,7 @@ export class ListeningSockets {
     await listen({ host, port: reusePort ? await unusedPort(host, port) : port, reusePort });
     const boundAddress = this.#server.address() as AddressInfo;
     while (reusePort && this.#extraListeners.length + 1 < LISTENING_SOCKETS && this.#server.listening) {
-      const extraListener = createServer(CLIENT_SOCKETS, (socket) => this.#server.emit('connection', socket));
+      const extraListener = createServer(CLIENT_SOCKET_OPTIONS, (socket) => this.#server.emit('connection', socket));
       this.#extraListeners.push(extraListener);
       try {
         await once(

@@ -10,7 +10,7 @@ const WAKING_MS = 5_000;
  * during a pause may have written a newer value at another node, which its old request must not overwrite. So after a
  * pause, the front ends check that the client is still connected before they run a write.
  */
-export class Pauses {
+export class PauseDetector {
   readonly #pauseMsMin: number;
   #tickedAtMs = performance.now();
   /** The time of the last tick by the wall clock, because the monotonic clock stops while the machine is suspended. */
@@ -29,13 +29,13 @@ export class Pauses {
 
   #tick(): void {
     // Called for its side effect: it records a pause that has just ended.
-    this.wasPaused();
+    this.wasRecentlyPaused();
     this.#tickedAtMs = performance.now();
     this.#tickedAtWallMs = Date.now();
   }
 
   /** Whether requests sent during a pause may still be waiting to be read. */
-  wasPaused(): boolean {
+  wasRecentlyPaused(): boolean {
     const nowMs = performance.now();
     const sinceTickMs = Math.max(nowMs - this.#tickedAtMs, Date.now() - this.#tickedAtWallMs);
     if (sinceTickMs >= TICK_MS + this.#pauseMsMin) this.#wokeAtMs = nowMs;
@@ -47,6 +47,6 @@ export class Pauses {
  * Calls `next` after the next event loop iteration. By then it is known whether the client of a request that was just
  * read has disconnected, because Node.js reads the end of a connection one iteration after its data.
  */
-export function afterNextTurn(next: () => void): void {
+export function afterNextLoopIteration(next: () => void): void {
   setImmediate(() => setImmediate(next));
 }

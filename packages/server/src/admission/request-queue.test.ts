@@ -74,7 +74,7 @@ class SimulatedNode {
       }
       for (const sentAtMs of sent) {
         this.#nowMs += READ_MS;
-        if (this.#queue.hasTime()) this.#handle(sentAtMs);
+        if (this.#queue.canHandleNow()) this.#handle(sentAtMs);
         else if (this.#queue.isFull) this.#queue.reject(sentAtMs);
         else this.#queue.add(sentAtMs);
       }
@@ -156,7 +156,7 @@ describe('a node whose requests each cause much work later on', () => {
       finishTurn: () => {},
     };
     const queue = new RequestQueue<0>(HTTP_LIMITS.queueMsMax, { now: () => nowMs }, (end) => ends.push(end), actions);
-    const read = () => (queue.hasTime() ? actions.handle() : queue.isFull ? queue.reject(0) : queue.add(0));
+    const read = () => (queue.canHandleNow() ? actions.handle() : queue.isFull ? queue.reject(0) : queue.add(0));
     for (; nowMs < forMs; nowMs += READ_MS) {
       [nowMs, free, answered, begun] = [nowMs + begun * WORK_MS, free + begun, answered + begun, 0];
       for (; dueAtMs <= nowMs; dueAtMs += 1_000 / perSecond) {

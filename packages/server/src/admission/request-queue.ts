@@ -80,7 +80,7 @@ export class RequestQueue<Request> {
   }
 
   /** Whether the next request can be handled immediately. Must be called for each request. If it returns false, call `add` or `reject`. */
-  hasTime(): boolean {
+  canHandleNow(): boolean {
     const nowMs = this.#clock.now();
     if (!this.#isInTurn) this.#startTurn(nowMs);
     return this.#waiting.length === 0 && nowMs - this.#turnStartedAtMs < this.#turnMs;
@@ -171,7 +171,7 @@ export class RequestQueue<Request> {
   }
 }
 
-export function overloaded(): MeridianError {
+export function overloadedError(): MeridianError {
   return new MeridianError('RATE_LIMITED', 'This node is overloaded. Nothing was done. Try again later.', {
     limit: 'nodeLoad',
   });

@@ -9,9 +9,9 @@ export interface TlsHandshakes {
     /** A client has connected without TLS. */
     onPlain(socket: Socket): void;
   }): void;
-  take(socket: Socket): void;
+  accept(socket: Socket): void;
   /** Closes the connections whose handshake is not finished. */
-  closeUnfinished(): void;
+  closePendingHandshakes(): void;
 }
 
 /**
@@ -25,5 +25,5 @@ export function enableTls(server: Server, handshakes: TlsHandshakes, rejectPlain
     for (const listener of listeners) listener.call(server, socket);
   };
   handshakes.start({ onSecure: serve, onPlain: handshakes.allowsPlain ? serve : rejectPlain });
-  server.on('connection', (socket: Socket) => handshakes.take(socket));
+  server.on('connection', (socket: Socket) => handshakes.accept(socket));
 }

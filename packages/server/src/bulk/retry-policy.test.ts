@@ -20,5 +20,5 @@ it.each([
 
 it('pauses for at most five seconds, and starts afresh when a row gets through', () => {
   const policy = new RetryPolicy(7);
-  expect([2, 2, 2, 2, 2, 2, 1].map((left) => policy.after(undefined, left))).toEqual([...DOUBLING, 5_000, 200]);
+  expect([2, 2, 2, 2, 2, 2, 1].map((left) => policy.nextDelayMs(undefined, left))).toEqual([...DOUBLING, 5_000, 200]);
 });

@@ -34,7 +34,7 @@ export class RetryPolicy {
    * `undefined` if only some of its rows failed. `rowsLeft` counts the request's rows that remain to be written.
    * `rowsWritten` counts the rows that the whole import has written, because all its requests share one rate limit.
    */
-  after(error: unknown, rowsLeft = 1, rowsWritten = 0): number | undefined {
+  nextDelayMs(error: unknown, rowsLeft = 1, rowsWritten = 0): number | undefined {
     if (rowsLeft < this.#rowsLeft) this.#attempts = 0;
     this.#rowsLeft = rowsLeft;
     if (isRateLimited(error)) return this.#rateLimitDelayMs(error, rowsWritten);
@@ -68,7 +68,7 @@ export async function withRetries<Result>(
     try {
       return await request();
     } catch (error) {
-      const pauseMs = isTemporary(error) && !needsOperatorAction(error) ? retryPolicy.after(error) : undefined;
+      const pauseMs = isTemporary(error) && !needsOperatorAction(error) ? retryPolicy.nextDelayMs(error) : undefined;
       if (pauseMs === undefined) throw error;
       await pause(pauseMs);
     }

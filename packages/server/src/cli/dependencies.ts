@@ -28,7 +28,7 @@ export interface RunningNode {
    * Reports the node as not ready, and keeps serving for `stopDelayMs`, or until `hurry` aborts, so that load balancers
    * can send requests elsewhere.
    */
-  leave(hurry: AbortSignal): Promise<void>;
+  drain(hurry: AbortSignal): Promise<void>;
   /** Stops accepting requests, finishes those in flight, then flushes and closes the store. May be called twice. */
   stop(): Promise<void>;
 }
@@ -50,16 +50,16 @@ export interface Dependencies {
   readonly stdin: Readable & { readonly isTTY?: boolean };
   readonly env: Readonly<Record<string, string | undefined>>;
   /** The working directory: relative paths are resolved against it, and meridian.yaml is read from it. */
-  readonly folder: string;
+  readonly workingDirectory: string;
   readonly version: string;
   /** The command that `demo` runs to start a node: the executable and its arguments before `serve`. */
-  readonly self: readonly string[];
+  readonly selfCommand: readonly string[];
   /** Delivers the signals that stop long-running commands: `process`, or a fake in tests. */
   readonly signals: SignalSource;
   /**
-   * Locks a file until `free` is called or this process ends. Returns `undefined` if another process holds the lock.
+   * Locks a file until `release` is called or this process ends. Returns `undefined` if another process holds the lock.
    */
-  readonly lockFile: (path: string) => { free(): void } | undefined;
+  readonly lockFile: (path: string) => { release(): void } | undefined;
 }
 
 /** The part of `process` that long-running commands listen to. */

@@ -1,7 +1,7 @@
 // Formats the error message of a failed command.
 
 import { MeridianRequestError, MeridianUnreachableError } from '@meridian/client/errors';
-import { withoutTokens } from '@meridian/core/base/bearer-token';
+import { maskTokens } from '@meridian/core/base/bearer-token';
 import { escapeControls } from '@meridian/core/base/control-characters';
 import { isLoopback } from '../config/loopback.ts';
 import { CommandFailure, exitCodeOf } from './exit-codes.ts';
@@ -17,14 +17,14 @@ export function failureText(error: unknown, isJson: boolean, hasClusterFile = fa
   const line = errorLine(error);
   if (line === '') return '';
   const text = isJson
-    ? JSON.stringify({ error: line, ...jsonFields(error), exitCode: exitCodeOf(error) })
+    ? JSON.stringify({ error: line, ...errorJsonFields(error), exitCode: exitCodeOf(error) })
     : `meridian: ${line}${adviceFor(error, hasClusterFile)}`;
   return `${escapeControls(text)}\n`;
 }
 
 /** The error in one line, without the tokens and passwords of the arguments that it repeats. */
 export function errorLine(error: unknown): string {
-  return withoutTokens(firstLineOf(error)).replaceAll(URL_PASSWORD, '$1...@');
+  return maskTokens(firstLineOf(error)).replaceAll(URL_PASSWORD, '$1...@');
 }
 
 function firstLineOf(error: unknown): string {
@@ -53,7 +53,7 @@ function adviceFor(error: unknown, hasClusterFile: boolean): string {
 }
 
 /** The error fields that `--json` prints in addition to the message. */
-export function jsonFields(error: unknown): object {
+export function errorJsonFields(error: unknown): object {
   if (error instanceof MeridianRequestError) return { ...error.figures, code: error.code, status: error.status };
   return error instanceof CommandFailure ? error.fields : {};
 }

@@ -1,7 +1,7 @@
 // Groups and orders the commands and options in the output of `--help`, which the library Commander generates.
 
 import { type Command, Help, type HelpConfiguration } from 'commander';
-import { CONNECTION_OPTIONS, REQUEST_OPTIONS } from './input/options.ts';
+import { CONNECTION_OPTIONS_HEADING, REQUEST_OPTIONS_HEADING } from './input/options.ts';
 
 /** The top-level commands grouped by task, in the order in which `--help` lists them. */
 const TASKS: Readonly<Record<string, readonly string[]>> = {
@@ -14,7 +14,7 @@ const TASKS: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** The order of headings in `--help`. Unlisted headings, such as that of a command's own options, come first. */
-const HEADINGS = [...Object.keys(TASKS), REQUEST_OPTIONS, CONNECTION_OPTIONS];
+const HEADINGS = [...Object.keys(TASKS), REQUEST_OPTIONS_HEADING, CONNECTION_OPTIONS_HEADING];
 const COMMANDS = Object.values(TASKS).flat();
 const LAST_OPTIONS = ['json', 'help'];
 

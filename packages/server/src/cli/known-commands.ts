@@ -1,6 +1,6 @@
 // Detects unknown commands and mistyped flags, and suggests what the user may have meant.
 
-import { nearest } from '@meridian/core/base/nearest';
+import { findClosestWord } from '@meridian/core/base/nearest';
 import type { Command } from 'commander';
 import { CommandFailure, EXIT } from './exit-codes.ts';
 
@@ -57,7 +57,7 @@ export function flagHint(command: Command, message: string): string {
     : /^unknown option '-(\w[\w-]*)/.exec(message)?.[1];
   if (!word) return '';
   const suggestedFlags =
-    word.length === 1 ? flags.filter((flag) => flag.startsWith(word)) : [nearest(word, flags) ?? []].flat();
+    word.length === 1 ? flags.filter((flag) => flag.startsWith(word)) : [findClosestWord(word, flags) ?? []].flat();
   return didYouMean(suggestedFlags.map((flag) => `--${flag}`));
 }
 
@@ -68,7 +68,7 @@ function unknownCommand(name: string, parent: Command, root: Command): CommandFa
 function commandHint(word: string, parent: Command, root: Command): string {
   const names = parent.commands.map((command) => command.name());
   const synonyms = SYNONYMS.find((words) => words.includes(word));
-  const suggestion = synonyms ? names.find((known) => synonyms.includes(known)) : nearest(word, names);
+  const suggestion = synonyms ? names.find((known) => synonyms.includes(known)) : findClosestWord(word, names);
   if (suggestion !== undefined) {
     const nestedMatches = parent.commands.flatMap((command) => commandsNamed(word, command));
     return didYouMean([suggestion]) + (nestedMatches.length > 0 ? ` There is also ${nestedMatches.join(' or ')}.` : '');

@@ -17,11 +17,11 @@ import { checkCommands, flagHint } from './known-commands.ts';
 import { addLayoutCommands } from './layout/layout-commands.ts';
 import { addNamespaceCommands } from './namespaces/namespace-commands.ts';
 import { addOperatorCommands } from './operator/operator-commands.ts';
-import { failureOf, watchOutput } from './output/broken-outputs.ts';
+import { flushAndGetError, trackOutputErrors } from './output/broken-outputs.ts';
 import { styleFor } from './output/style.ts';
 import { addRedisCheckCommand } from './redis-check/redis-check-command.ts';
 import { addServeCommand } from './serve/serve-command.ts';
-import { NAMES } from './setup/new-files.ts';
+import { FILE_NAMES } from './setup/new-files.ts';
 import { addSetupCommands } from './setup/setup-commands.ts';
 import { addTransferCommands } from './transfer/transfer-commands.ts';
 
@@ -93,7 +93,7 @@ export function program(dependencies: Dependencies, isJson = false): Command {
  */
 export async function run(argv: readonly string[], dependencies: Dependencies): Promise<number> {
   const { stdout, stderr } = dependencies;
-  for (const output of [stdout, stderr]) watchOutput(output);
+  for (const output of [stdout, stderr]) trackOutputErrors(output);
   const isJson = asksForJson(argv);
   try {
     const root = program(dependencies, isJson);
@@ -102,7 +102,7 @@ export async function run(argv: readonly string[], dependencies: Dependencies): 
     const line = argv[0] === 'help' ? [...argv.slice(1), '--help'] : [...argv];
     checkCommands(root, line);
     await root.parseAsync(line, { from: 'user' });
-    const outputError = await failureOf(stdout);
+    const outputError = await flushAndGetError(stdout);
     if (outputError)
       throw new CommandFailure(
         EXIT.failed,
@@ -132,8 +132,8 @@ function usageLine(text: string, root: Command): string {
   return line + flagHint(root, line);
 }
 
-function hasClusterFile({ folder: directory }: Dependencies): boolean {
-  return existsSync(join(directory, NAMES.cluster));
+function hasClusterFile({ workingDirectory: directory }: Dependencies): boolean {
+  return existsSync(join(directory, FILE_NAMES.cluster));
 }
 
 function isTracing({ env }: Dependencies): boolean {

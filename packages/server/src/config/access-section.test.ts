@@ -1,7 +1,7 @@
 import { layoutFingerprint } from '@meridian/core/cluster/placement/layout';
 import { describe, expect, it } from 'vitest';
 import { parseClusterFile } from './cluster-file.ts';
-import { layoutOf } from './cluster-layout.ts';
+import { layoutFromClusterFile } from './cluster-layout.ts';
 
 const OPEN = `
 cluster: shop
@@ -103,8 +103,10 @@ describe('the section "access" of a cluster file', () => {
   });
 
   it('is no part of the layout, so it can change with a restart of one node after the other', () => {
-    expect(layoutOf(parse(CLOSED))).toEqual(layoutOf(parse(OPEN)));
-    expect(layoutFingerprint(layoutOf(parse(CLOSED)))).toBe(layoutFingerprint(layoutOf(parse(OPEN))));
+    expect(layoutFromClusterFile(parse(CLOSED))).toEqual(layoutFromClusterFile(parse(OPEN)));
+    expect(layoutFingerprint(layoutFromClusterFile(parse(CLOSED)))).toBe(
+      layoutFingerprint(layoutFromClusterFile(parse(OPEN))),
+    );
   });
 
   it.each([

@@ -1,15 +1,15 @@
-import { hint } from '@meridian/core/base/nearest';
+import { didYouMeanSuffix } from '@meridian/core/base/nearest';
 import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
 import { BUILT_IN_ROLES } from '@meridian/core/cluster/access/grants';
 import { type ClusterDocument, NAME_PATTERN } from './cluster-schema.ts';
-import { issuerRuleOf } from './issuer-rules.ts';
+import { parseIssuerRule } from './issuer-rules.ts';
 import type { ConfigErrorFactory } from './setting-error.ts';
 
 /**
  * Validates the cluster file's `access` section beyond what the schema can express, and fills in defaults.
  * Relative paths are resolved against `directory`. Throws the error that `errorAt` returns.
  */
-export function accessRulesOf(
+export function parseAccessSection(
   section: NonNullable<ClusterDocument['access']>,
   directory: string,
   errorAt: ConfigErrorFactory,
@@ -62,7 +62,7 @@ export function accessRulesOf(
     anonymous,
     certificates,
     issuers: issuers?.map((issuer, at) =>
-      issuerRuleOf(issuer, directory, (field, problem) => errorAt(`access.issuers[${at}]${field}`, problem)),
+      parseIssuerRule(issuer, directory, (field, problem) => errorAt(`access.issuers[${at}]${field}`, problem)),
     ),
   };
 }
@@ -76,5 +76,5 @@ function checkRoles(
   const unknownRoleIndex = roles.findIndex((role) => !knownRoles.includes(role));
   if (unknownRoleIndex < 0) return;
   const name = roles[unknownRoleIndex] as string;
-  throw errorAt(`${at}[${unknownRoleIndex}]`, `there is no role '${name}'${hint(name, knownRoles)}`);
+  throw errorAt(`${at}[${unknownRoleIndex}]`, `there is no role '${name}'${didYouMeanSuffix(name, knownRoles)}`);
 }

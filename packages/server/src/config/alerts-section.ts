@@ -7,7 +7,7 @@ import type { ConfigErrorFactory } from './setting-error.ts';
 export type AlertReceivers = NonNullable<ClusterDocument['alerts']>;
 
 /** Throws if a value is not an HTTP or HTTPS URL. The error omits the value, which may hold a secret. */
-export function alertReceiversOf(receivers: AlertReceivers, errorAt: ConfigErrorFactory): AlertReceivers {
+export function validateAlertReceivers(receivers: AlertReceivers, errorAt: ConfigErrorFactory): AlertReceivers {
   for (const [name, url] of Object.entries(receivers))
     if (!/^https?:/i.test(url) || !URL.canParse(url))
       throw errorAt(`alerts.${name}`, 'expected a URL that begins with https:// or http://');

@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
-import { backupTargetsOf } from './backup-section.ts';
+import { parseBackupTargets } from './backup-section.ts';
 
 const NIGHTLY = { name: 'nightly', url: 's3://backups/shop' };
 const complain = (at: string, problem: string) => new Error(`${at}: ${problem}`);
-const read = (...targets: Parameters<typeof backupTargetsOf>[0]) =>
-  backupTargetsOf(targets, ['eu'], '/etc/meridian', complain);
+const read = (...targets: Parameters<typeof parseBackupTargets>[0]) =>
+  parseBackupTargets(targets, ['eu'], '/etc/meridian', complain);
 
 it('fills in the defaults of a target for backups', () => {
   const [target] = read({ ...NIGHTLY, credentialsFile: 'aws' });

@@ -20,7 +20,7 @@ const DEFAULT_INTERVAL = '10s';
 const MS_PER_UNIT: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 
 /** Fills in defaults. Throws the error that `errorAt` returns for duplicate target names, or for an unknown region. */
-export function backupTargetsOf(
+export function parseBackupTargets(
   targets: readonly RawBackupTarget[],
   regions: readonly string[],
   directory: string,
@@ -52,7 +52,7 @@ export function backupTargetsOf(
  * Validates `backup.places`, the locations under which clients may start other backups. Throws the error that
  * `errorAt` returns for a location that is neither a directory nor a bucket.
  */
-export function backupPlacesOf(places: readonly string[], errorAt: ConfigErrorFactory): readonly string[] {
+export function validateBackupLocations(places: readonly string[], errorAt: ConfigErrorFactory): readonly string[] {
   for (const [at, url] of places.entries()) checkUrl(url, `backup.places[${at}]`, errorAt);
   return places;
 }

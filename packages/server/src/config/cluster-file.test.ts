@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import { layoutFingerprint } from '@meridian/core/cluster/placement/layout';
 import { describe, expect, it } from 'vitest';
 import { type ClusterRegion, findNode, linkRttMs, parseClusterFile, readClusterFile } from './cluster-file.ts';
-import { layoutOf, nodesWithDifferentCache } from './cluster-layout.ts';
+import { layoutFromClusterFile, nodesWithDifferentCache } from './cluster-layout.ts';
 
 const SHOP = `
 cluster: shop
@@ -37,7 +37,7 @@ describe('a cluster file', () => {
   });
 
   it('is the first layout if it names no versions', () => {
-    const layout = layoutOf(parse(SHOP));
+    const layout = layoutFromClusterFile(parse(SHOP));
     expect(layout).toMatchObject({ version: 1, cluster: 'shop' });
     expect(layout.regions[1]).toMatchObject({
       name: 'mars',
@@ -58,7 +58,7 @@ describe('a cluster file', () => {
       const file = parse(sharing(TWO));
       expect(file.regions[0]?.nodes.map(({ storeName }) => storeName)).toEqual(['us-1', 'us-1']);
       expect(findNode(file, 'us-1')?.node).toMatchObject({ store: 'postgres://a@db/shop', cache: 'redis://r' });
-      expect(layoutOf(file).regions[0]).toMatchObject({
+      expect(layoutFromClusterFile(file).regions[0]).toMatchObject({
         stores: [{ name: 'us-1', region: 'us-east', capacity: 1, joined: 1 }],
         nodes: [
           { name: 'us-1', store: 'us-1' },
@@ -69,7 +69,7 @@ describe('a cluster file', () => {
 
     it('takes its name, capacity and first version from any of the nodes', () => {
       const file = parse(sharing(TWO.replace('pool=4"', 'pool=4", storeName: orders, capacity: 3, joined: 2')));
-      expect(layoutOf(file).regions[0]?.stores).toEqual([
+      expect(layoutFromClusterFile(file).regions[0]?.stores).toEqual([
         { name: 'orders', region: 'us-east', capacity: 3, joined: 2 },
       ]);
     });
@@ -77,7 +77,7 @@ describe('a cluster file', () => {
     it('has two stores in two databases, or in two schemas of one', () => {
       for (const other of ['db/other', 'db/shop?schema=other']) {
         const file = parse(sharing(TWO.replace('db:5432/shop?pool=4', other)));
-        expect(layoutOf(file).regions[0]?.stores.map(({ name }) => name)).toEqual(['us-1', 'us-2']);
+        expect(layoutFromClusterFile(file).regions[0]?.stores.map(({ name }) => name)).toEqual(['us-1', 'us-2']);
       }
     });
 
@@ -121,7 +121,7 @@ describe('a cluster file', () => {
       );
 
     it('is the layout of the highest version that it names', () => {
-      const late = layoutOf(parse(withHistory('joined: 4', '{ name: us-2, left: 4 }')));
+      const late = layoutFromClusterFile(parse(withHistory('joined: 4', '{ name: us-2, left: 4 }')));
       expect(late).toMatchObject({
         version: 4,
         regions: [
@@ -132,11 +132,13 @@ describe('a cluster file', () => {
           { stores: [{ name: 'red', joined: 1 }], formerStores: [] },
         ],
       });
-      expect(layoutOf(parse(withHistory('joined: 4', '{ name: us-2, left: 9, joined: 7 }'))).version).toBe(9);
+      expect(layoutFromClusterFile(parse(withHistory('joined: 4', '{ name: us-2, left: 9, joined: 7 }'))).version).toBe(
+        9,
+      );
     });
 
     it('allows a store to come back from the version in which it left', () => {
-      const [region] = layoutOf(
+      const [region] = layoutFromClusterFile(
         parse(withHistory('joined: 5', '{ name: us-1, left: 2 }', '{ name: us-1, joined: 4, left: 5, capacity: 3 }')),
       ).regions;
       expect(region?.formerStores).toHaveLength(2);

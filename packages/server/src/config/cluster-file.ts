@@ -3,20 +3,20 @@
 import { dirname, resolve } from 'node:path';
 import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
 import type { RateLimits } from '@meridian/core/cluster/access/rate-limits';
-import { accessRulesOf } from './access-section.ts';
-import { type AlertReceivers, alertReceiversOf } from './alerts-section.ts';
-import { backupPlacesOf, backupTargetsOf, type ClusterBackupTarget } from './backup-section.ts';
+import { parseAccessSection } from './access-section.ts';
+import { type AlertReceivers, validateAlertReceivers } from './alerts-section.ts';
+import { type ClusterBackupTarget, parseBackupTargets, validateBackupLocations } from './backup-section.ts';
 import { checkClusterRules } from './cluster-rules.ts';
 import { ClusterDocument } from './cluster-schema.ts';
-import { emptyNodesWaitFromMs } from './empty-nodes.ts';
-import { digestsOf, type FileDigests } from './file-digests.ts';
-import { rateLimitsOf } from './limits-section.ts';
-import { readNamedFile } from './read-file.ts';
-import { schemaProblem } from './schema-problem.ts';
+import { parseEmptyNodesWait } from './empty-nodes.ts';
+import { computeFileDigests, type FileDigests } from './file-digests.ts';
+import { parseLimitsSection } from './limits-section.ts';
+import { readConfiguredFile } from './read-file.ts';
+import { findSchemaViolation } from './schema-problem.ts';
 import { SettingError } from './setting-error.ts';
 import { checkStoreHistory } from './store-history.ts';
-import { databaseOf } from './store-location.ts';
-import { byLinkName, estimatedRttMs, linkName, measuredRttMs } from './wan-places.ts';
+import { databaseIdentityOf } from './store-location.ts';
+import { estimatedRttMs, indexByLinkName, linkName, measuredRttMs } from './wan-places.ts';
 import { parseYaml } from './yaml-text.ts';
 
 export interface ClusterNode {
@@ -85,7 +85,7 @@ export interface ClusterFile {
   readonly bulkMbitMax: number | undefined;
   /** `undefined`: the cluster is open, and every client may do everything. */
   readonly access: AccessRules | undefined;
-  /** Additional tokens of `access`, which `withTokensOfFiles` merges into it. */
+  /** Additional tokens of `access`, which `loadTokenFiles` merges into it. */
   readonly tokenFiles: readonly ClusterTokenFile[];
   /** `undefined`: no limits. */
   readonly limits: RateLimits | undefined;
@@ -99,13 +99,13 @@ export interface ClusterFile {
 
 /** @throws SettingError with a one-line message, if the file is missing, unreadable or invalid */
 export function readClusterFile(path: string): ClusterFile {
-  return parseClusterFile(path, readNamedFile(path, 'there is no such cluster file').toString());
+  return parseClusterFile(path, readConfiguredFile(path, 'there is no such cluster file').toString());
 }
 
 /** Like `readClusterFile`, for a text that was already read. Its paths are relative to the directory of `path`. */
 export function parseClusterFile(path: string, text: string): ClusterFile {
   const document = parseYaml(path, text);
-  const problem = schemaProblem(ClusterDocument, document);
+  const problem = findSchemaViolation(ClusterDocument, document);
   if (problem) throw new SettingError(errorLocation(path, problem.path), problem.problem);
   const directory = dirname(resolve(path));
   const clusterDocument = document as ClusterDocument;
@@ -119,25 +119,26 @@ export function parseClusterFile(path: string, text: string): ClusterFile {
     cluster: clusterDocument.cluster,
     secretFile: resolve(directory, clusterDocument.secretFile),
     regions,
-    emptyNodesWaitFromMs: emptyNodesWaitFromMs(clusterDocument.emptyNodesWait, errorAt),
-    wanRttMs: byLinkName(clusterDocument.wan?.rtt ?? {}),
+    emptyNodesWaitFromMs: parseEmptyNodesWait(clusterDocument.emptyNodesWait, errorAt),
+    wanRttMs: indexByLinkName(clusterDocument.wan?.rtt ?? {}),
     relayRegions: clusterDocument.links?.relayRegions,
     bulkMbitMax: clusterDocument.links?.bulkMbitMax,
-    access: clusterDocument.access && accessRulesOf(clusterDocument.access, directory, errorAt),
+    access: clusterDocument.access && parseAccessSection(clusterDocument.access, directory, errorAt),
     tokenFiles: (clusterDocument.access?.tokens ?? []).flatMap(({ name, tokenFile, roles }) =>
       tokenFile === undefined ? [] : [{ name, path: resolve(directory, tokenFile), roles }],
     ),
     limits:
-      clusterDocument.limits && rateLimitsOf(clusterDocument.limits, clusterDocument.access !== undefined, errorAt),
-    backupTargets: backupTargetsOf(
+      clusterDocument.limits &&
+      parseLimitsSection(clusterDocument.limits, clusterDocument.access !== undefined, errorAt),
+    backupTargets: parseBackupTargets(
       clusterDocument.backup?.targets ?? [],
       regions.map(({ name }) => name),
       directory,
       errorAt,
     ),
-    backupPlaces: clusterDocument.backup?.places && backupPlacesOf(clusterDocument.backup.places, errorAt),
-    alerts: alertReceiversOf(clusterDocument.alerts ?? {}, errorAt),
-    digests: digestsOf(clusterDocument),
+    backupPlaces: clusterDocument.backup?.places && validateBackupLocations(clusterDocument.backup.places, errorAt),
+    alerts: validateAlertReceivers(clusterDocument.alerts ?? {}, errorAt),
+    digests: computeFileDigests(clusterDocument),
   };
 }
 
@@ -153,9 +154,10 @@ function resolveRegion(region: RawRegion, directory: string): ClusterRegion {
 }
 
 function resolveNode(node: RawNode, nodes: readonly RawNode[], directory: string): ClusterNode {
-  const database = databaseOf(node.store);
+  const database = databaseIdentityOf(node.store);
   // Nodes with the same database share one store, so a store setting on any of them applies to all.
-  const nodesOfStore = database === undefined ? [node] : nodes.filter(({ store }) => databaseOf(store) === database);
+  const nodesOfStore =
+    database === undefined ? [node] : nodes.filter(({ store }) => databaseIdentityOf(store) === database);
   return {
     ...node,
     store: database === undefined ? resolve(directory, node.store) : node.store,

@@ -9,7 +9,7 @@ import { parseRedisUrl } from './redis-url.ts';
  * Converts the cluster file's current and former stores into a layout. `joined` and `left` are the layout versions in
  * which a store was added and removed. The highest of them is the version of this layout.
  */
-export function layoutOf({ cluster, regions }: ClusterFile): Layout {
+export function layoutFromClusterFile({ cluster, regions }: ClusterFile): Layout {
   const versions = regions.flatMap(({ nodes, formerStores }) => [
     ...nodes.map(({ joined }) => joined),
     ...formerStores.map(({ left }) => left),

@@ -1,10 +1,10 @@
 import { normalize } from 'node:path';
-import { hint } from '@meridian/core/base/nearest';
+import { didYouMeanSuffix } from '@meridian/core/base/nearest';
 import type { ClusterDocument } from './cluster-schema.ts';
 import { parsePostgresUrl } from './postgres-url.ts';
 import { parseRedisUrl } from './redis-url.ts';
 import type { ConfigErrorFactory } from './setting-error.ts';
-import { databaseOf, storeLocation } from './store-location.ts';
+import { databaseIdentityOf, parseStoreLocation } from './store-location.ts';
 
 /**
  * Validates the cluster file's regions, nodes, stores and links beyond what the schema can express.
@@ -43,7 +43,7 @@ type NodeWithPath = ClusterDocument['regions'][number]['nodes'][number] & { read
 
 /** Checks the node's `store`, a directory or a PostgreSQL URL, and the URL of its Redis `cache`. */
 function checkEngine(node: NodeWithPath, errorAt: ConfigErrorFactory): void {
-  const location = storeLocation(node.store);
+  const location = parseStoreLocation(node.store);
   // The error omits the value, because a password could be anywhere in it.
   if (!location)
     throw errorAt(
@@ -74,9 +74,9 @@ function errorMessageFrom(parse: () => unknown): string | undefined {
 
 /** A directory belongs to one node. A database is one store, shared by all nodes of one region that specify it. */
 function checkStores(nodes: readonly NodeWithPath[], errorAt: ConfigErrorFactory): void {
-  const embeddedNodes = nodes.filter(({ store }) => databaseOf(store) === undefined);
+  const embeddedNodes = nodes.filter(({ store }) => databaseIdentityOf(store) === undefined);
   const databaseNodes = nodes.filter((node) => !embeddedNodes.includes(node));
-  const databases = Map.groupBy(databaseNodes, ({ store }) => databaseOf(store));
+  const databases = Map.groupBy(databaseNodes, ({ store }) => databaseIdentityOf(store));
   checkDistinct(
     embeddedNodes.map(({ store, at }) => ({ value: normalize(`${store}/.`), at: `${at}.store` })),
     'embedded store',
@@ -138,7 +138,7 @@ function checkLinks(file: ClusterDocument, errorAt: ConfigErrorFactory): void {
   const names = file.regions.map((region) => region.name);
   for (const [at, name] of (file.links?.relayRegions ?? []).entries())
     if (!names.includes(name))
-      throw errorAt(`links.relayRegions[${at}]`, `there is no region '${name}'${hint(name, names)}`);
+      throw errorAt(`links.relayRegions[${at}]`, `there is no region '${name}'${didYouMeanSuffix(name, names)}`);
   const seen = new Map<string, string>();
   for (const link of Object.keys(file.wan?.rtt ?? {})) {
     const at = `wan.rtt["${link}"]`;
@@ -147,7 +147,7 @@ function checkLinks(file: ClusterDocument, errorAt: ConfigErrorFactory): void {
       throw errorAt(at, "write a link as 'region|region', with two different regions");
     const unknownRegion = linkRegions.find((end) => !names.includes(end));
     if (unknownRegion !== undefined)
-      throw errorAt(at, `there is no region '${unknownRegion}'${hint(unknownRegion, names)}`);
+      throw errorAt(at, `there is no region '${unknownRegion}'${didYouMeanSuffix(unknownRegion, names)}`);
     const canonical = linkRegions.toSorted().join('|');
     const first = seen.get(canonical);
     if (first !== undefined) throw errorAt(at, `the link is already given as "${first}"`);

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { parseClusterFile } from './cluster-file.ts';
-import { layoutOf } from './cluster-layout.ts';
+import { layoutFromClusterFile } from './cluster-layout.ts';
 
 const SHOP = `
 cluster: shop
@@ -28,7 +28,7 @@ it('a cluster file says where data may go, and for how long backups keep it', ()
     backupTargets: [{ region: 'eu', keepMs: 7_200_000, everyMs: 180_000 }],
     alerts: { heartbeat: 'https://watch.example' },
   });
-  expect(layoutOf(parse()).regions[0]?.stores).toMatchObject([{ zone: 'b' }]);
+  expect(layoutFromClusterFile(parse()).regions[0]?.stores).toMatchObject([{ zone: 'b' }]);
 });
 
 it('an empty list of places or relays allows none, and a missing one all', () => {

@@ -1,6 +1,6 @@
 // Helpers shared by the parsers of PostgreSQL and Redis URLs.
 
-import type { SettingKind } from './setting-kinds.ts';
+import type { SettingParser } from './setting-kinds.ts';
 
 /** The query parameters of a database URL. Errors have one-line, user-facing messages. */
 export class UrlParameters {
@@ -20,17 +20,17 @@ export class UrlParameters {
     return this.#values.get(name);
   }
 
-  read<Value>(name: string, kind: SettingKind<Value>, defaultValue: Value): Value {
-    return this.optional(name, kind) ?? defaultValue;
+  parseOrDefault<Value>(name: string, kind: SettingParser<Value>, defaultValue: Value): Value {
+    return this.parseOptional(name, kind) ?? defaultValue;
   }
 
-  optional<Value>(name: string, kind: SettingKind<Value>): Value | undefined {
+  parseOptional<Value>(name: string, kind: SettingParser<Value>): Value | undefined {
     const text = this.#values.get(name);
-    return text === undefined ? undefined : readPart(name, kind, text);
+    return text === undefined ? undefined : parseUrlPart(name, kind, text);
   }
 
   /** PEM files: the CA certificates that may sign the server's certificate, and this node's own certificate and key. */
-  certificates(): DatabaseCertificateFiles {
+  certificateFiles(): DatabaseCertificateFiles {
     const certificate = this.get('sslcert');
     const key = this.get('sslkey');
     if ((certificate === undefined) !== (key === undefined))
@@ -45,14 +45,14 @@ export interface DatabaseCertificateFiles {
   readonly key: string | undefined;
 }
 
-export function readPart<Value>(name: string, kind: SettingKind<Value>, text: string): Value {
+export function parseUrlPart<Value>(name: string, kind: SettingParser<Value>, text: string): Value {
   const value = kind.parse(text);
   if (value === undefined) throw new Error(`${name} is ${JSON.stringify(text)}: expected ${kind.expected}`);
   return value;
 }
 
 /** Percent-decodes a URL component. */
-export function decodedPart(part: string, partName: string): string {
+export function percentDecodePart(part: string, partName: string): string {
   try {
     return decodeURIComponent(part);
   } catch {

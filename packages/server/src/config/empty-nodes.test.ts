@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { parseClusterFile } from './cluster-file.ts';
-import { emptyNodesWaitOfNewCluster } from './empty-nodes.ts';
+import { initialEmptyNodesWait } from './empty-nodes.ts';
 
 const FILE = `cluster: shop
 secretFile: secret
@@ -16,7 +16,7 @@ it('is off by default, and begins at once or at a given time', () => {
 });
 
 it('begins six hours after init', () => {
-  expect((Number(fromMs(emptyNodesWaitOfNewCluster())) - Date.now()) / 3_600_000).toBeCloseTo(6, 1);
+  expect((Number(fromMs(initialEmptyNodesWait())) - Date.now()) / 3_600_000).toBeCloseTo(6, 1);
 });
 
 it.each(['yes', '1', '', '2027-01-31T18:00:00', '2027-13-01T00:00:00Z'])('rejects "%s"', (value) => {

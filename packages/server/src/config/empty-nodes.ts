@@ -8,7 +8,7 @@ const TIME_PATTERN = /^\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-]\d\d:\d\d)$/;
 const SETUP_PERIOD_MS = 6 * 3_600_000;
 
 /** The wall-clock time from which the setting `emptyNodesWait` applies: 0 if always, `undefined` if never. */
-export function emptyNodesWaitFromMs(
+export function parseEmptyNodesWait(
   settingValue: unknown,
   errorAt: (at: string, what: string) => Error,
 ): number | undefined {
@@ -22,6 +22,6 @@ export function emptyNodesWaitFromMs(
 }
 
 /** The value that `init` writes. */
-export function emptyNodesWaitOfNewCluster(): string {
+export function initialEmptyNodesWait(): string {
   return new Date(Date.now() + SETUP_PERIOD_MS).toISOString().replace(/\.\d+/, '');
 }

@@ -11,7 +11,11 @@ export interface FileDigests {
   readonly settings: string;
 }
 
-export function digestsOf({ regions, secretFile: _path, ...settings }: Readonly<Record<string, unknown>>): FileDigests {
+export function computeFileDigests({
+  regions,
+  secretFile: _path,
+  ...settings
+}: Readonly<Record<string, unknown>>): FileDigests {
   return { layout: digestOf(regions), settings: digestOf(settings) };
 }
 

@@ -10,7 +10,7 @@ const CLOCK_TOLERANCE_SECONDS = 30;
  * Validates an entry of the cluster file's `access.issuers`, which lists the trusted issuers of JWTs, and fills in
  * defaults. The schema was already checked. `errorAt` receives the field, and returns the error to throw.
  */
-export function issuerRuleOf(
+export function parseIssuerRule(
   issuerEntry: RawIssuer,
   directory: string,
   errorAt: (field: string, problem: string) => Error,

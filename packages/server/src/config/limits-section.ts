@@ -8,7 +8,7 @@ type RawLimits = NonNullable<ClusterDocument['limits']>;
  * Converts the cluster file's `limits` section, and fills in defaults. Throws the error that `errorAt`
  * returns for token or role limits in a cluster without access control.
  */
-export function rateLimitsOf(
+export function parseLimitsSection(
   { perToken, perAddress, roles = {} }: RawLimits,
   hasAccess: boolean,
   errorAt: ConfigErrorFactory,

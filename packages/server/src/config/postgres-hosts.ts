@@ -1,6 +1,6 @@
 // Parses the list of hosts in a PostgreSQL URL.
 
-import { decodedPart, readPart, type UrlParameters } from './database-url.ts';
+import { parseUrlPart, percentDecodePart, type UrlParameters } from './database-url.ts';
 import { integer } from './setting-kinds.ts';
 
 export interface PostgresHost {
@@ -17,7 +17,7 @@ const HOSTS = /^([^/?#]*\/\/(?:[^/?#]*@)?)([^/?#]*)(.*)$/s;
 const NO_HOST = /^(?=(:\d+)?$)/;
 
 /** Splits `postgres://user@a:1,b:2/db` into one URL per host, because `URL` allows only one. Empty if any is malformed. */
-export function urlPerHost(text: string): readonly URL[] {
+export function splitIntoUrlPerHost(text: string): readonly URL[] {
   const [, login = text, hosts = '', rest = ''] = HOSTS.exec(text) ?? [];
   if (hosts.includes(', ') || /^[^?]*,\s*postgres(ql)?:\/\//.test(text))
     throw new Error('list several hosts in one URL, without spaces: postgres://USER@HOST1,HOST2/DATABASE');
@@ -30,14 +30,18 @@ export function urlPerHost(text: string): readonly URL[] {
  * As in libpq, the query parameters `host` and `port` are lists that override the URL's hosts and ports, and a single
  * port applies to all hosts.
  */
-export function hostsOf(urls: readonly URL[], parameters: UrlParameters): readonly [PostgresHost, ...PostgresHost[]] {
-  const names = parameters.get('host')?.split(',') ?? urls.map(({ hostname }) => decodedPart(hostname, 'the host'));
+export function parsePostgresHosts(
+  urls: readonly URL[],
+  parameters: UrlParameters,
+): readonly [PostgresHost, ...PostgresHost[]] {
+  const names =
+    parameters.get('host')?.split(',') ?? urls.map(({ hostname }) => percentDecodePart(hostname, 'the host'));
   const ports = parameters.get('port')?.split(',') ?? urls.map(({ port }) => port);
   if (ports.length > 1 && ports.length !== names.length)
     throw new Error(`the URL has ${ports.length} ports: give one for all hosts, or one per host`);
   const [first, ...others] = names.map((name, at) => {
     const port = ports[at] ?? ports[0];
-    return { host: name.replace(/^\[(.*)\]$/, '$1'), port: port ? readPart('port', PORT, port) : PORT_DEFAULT };
+    return { host: name.replace(/^\[(.*)\]$/, '$1'), port: port ? parseUrlPart('port', PORT, port) : PORT_DEFAULT };
   });
   if (!first || names.includes('')) throw new Error('the URL has no host: postgres://USER@HOST/DATABASE');
   return [first, ...others];

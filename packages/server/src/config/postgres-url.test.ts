@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { placeOf } from '../adapters/postgres/settings.ts';
+import { describeDatabase } from '../adapters/postgres/settings.ts';
 import { parsePostgresUrl } from './postgres-url.ts';
-import { databaseOf } from './store-location.ts';
+import { databaseIdentityOf } from './store-location.ts';
 
 describe('the URL of a PostgreSQL database', () => {
   it('needs only user, host and database', () => {
@@ -32,8 +32,8 @@ describe('the URL of a PostgreSQL database', () => {
       poolSize: 20,
       statementTimeoutMs: 2_500,
     });
-    expect(placeOf(parsePostgresUrl(url))).toBe('db.example:6432/my kv');
-    expect(placeOf(parsePostgresUrl('postgres://m:secret@[::1]:5433/kv'))).toBe('[::1]:5433/kv');
+    expect(describeDatabase(parsePostgresUrl(url))).toBe('db.example:6432/my kv');
+    expect(describeDatabase(parsePostgresUrl('postgres://m:secret@[::1]:5433/kv'))).toBe('[::1]:5433/kv');
   });
 
   it.each([
@@ -77,7 +77,7 @@ describe('the URL of a PostgreSQL database', () => {
     ['m@localhost/kv?host=/one', 'm@localhost/kv?host=/two', false],
     ['m@/kv?host=/one', 'n@%2Fone/kv', true],
   ])('says whether %s and %s are one store', (one, other, isSame) => {
-    expect(databaseOf(`postgres://${one}`) === databaseOf(`postgres://${other}`)).toBe(isSame);
+    expect(databaseIdentityOf(`postgres://${one}`) === databaseIdentityOf(`postgres://${other}`)).toBe(isSame);
   });
 
   it('contains the password, or else it comes from a file or PGPASSWORD', () => {
@@ -140,7 +140,7 @@ describe('a URL with several hosts', () => {
     ['m@/kv?host=one,two&port=1,2', 'one:1,two:2/kv'],
     ['m@one,two/kv?port=7', 'one:7,two:7/kv'],
   ])('is read as libpq reads it: %s', (url, place) => {
-    expect(placeOf(parsePostgresUrl(`postgres://${url}`))).toBe(place);
+    expect(describeDatabase(parsePostgresUrl(`postgres://${url}`))).toBe(place);
   });
 
   it.each([
@@ -159,6 +159,6 @@ describe('a URL with several hosts', () => {
   });
 
   it('names the same store in any order', () => {
-    expect(databaseOf('postgres://m@one,two/kv')).toBe(databaseOf('postgres://m@two,one:5432/kv'));
+    expect(databaseIdentityOf('postgres://m@one,two/kv')).toBe(databaseIdentityOf('postgres://m@two,one:5432/kv'));
   });
 });

@@ -1,7 +1,7 @@
-import { type DatabaseCertificateFiles, decodedPart, UrlParameters } from './database-url.ts';
+import { type DatabaseCertificateFiles, percentDecodePart, UrlParameters } from './database-url.ts';
 import { isLoopback } from './loopback.ts';
-import { hostsOf, type PostgresHost, urlPerHost } from './postgres-hosts.ts';
-import { choice, integer, matching } from './setting-kinds.ts';
+import { type PostgresHost, parsePostgresHosts, splitIntoUrlPerHost } from './postgres-hosts.ts';
+import { choice, integer, textMatching } from './setting-kinds.ts';
 
 /** The settings in the URL of a PostgreSQL database. Files are only named here, not read. */
 export interface PostgresUrl extends PostgresHost {
@@ -31,10 +31,10 @@ const TLS_MODE = choice<PostgresTlsMode>('disable', 'require', 'verify-ca', 'ver
 const CHANNEL_BINDING = choice('disable', 'prefer', 'require');
 const TRUE_OR_FALSE = choice('true', 'false');
 /** Rejects control characters. A zero byte would end the string early in the connection's startup message. */
-const TEXT = matching(/^\P{Cc}+$/u, 'text without control characters');
+const TEXT = textMatching(/^\P{Cc}+$/u, 'text without control characters');
 /** The values of `target_session_attrs`. libpq's other values request a standby, which a store cannot use. */
 const SESSION_ATTRS = choice('any', 'read-write', 'primary');
-const SCHEMA = matching(
+const SCHEMA = textMatching(
   /^(?!pg_)[a-z_][a-z0-9_]{0,62}$/,
   'lower-case letters, digits and _, at most 63 characters, not beginning with pg_',
 );
@@ -73,15 +73,15 @@ export function parsePostgresUrl(
   text: string,
   environment: { readonly PGPASSWORD?: string | undefined } = {},
 ): PostgresUrl {
-  const urls = urlPerHost(text);
+  const urls = splitIntoUrlPerHost(text);
   const [url] = urls;
   if (url?.protocol !== 'postgres:' && url?.protocol !== 'postgresql:') {
     throw new Error('expected postgres://USER:PASSWORD@HOST:PORT/DATABASE, with special characters as %XX');
   }
   const parameters = new UrlParameters(url.searchParams, PARAMETERS);
-  const [first, ...others] = hostsOf(urls, parameters);
+  const [first, ...others] = parsePostgresHosts(urls, parameters);
   const database = parseDatabaseName(url);
-  const user = decodedPart(url.username, 'the user');
+  const user = percentDecodePart(url.username, 'the user');
   if (user === '') throw new Error('the URL has no user: postgres://USER@HOST/DATABASE');
   const tls = parseTlsSettings(parameters, [first, ...others]);
   return {
@@ -93,34 +93,34 @@ export function parsePostgresUrl(
     tls,
     channelBinding: parseChannelBinding(parameters, tls.mode),
     ...parseConnectionOptions(parameters),
-    schema: parameters.read('schema', SCHEMA, 'meridian'),
-    poolSize: parameters.read('pool', integer(1, 1_000), 8),
-    statementTimeoutMs: parameters.read('statement_timeout', integer(100, 600_000), 5_000),
+    schema: parameters.parseOrDefault('schema', SCHEMA, 'meridian'),
+    poolSize: parameters.parseOrDefault('pool', integer(1, 1_000), 8),
+    statementTimeoutMs: parameters.parseOrDefault('statement_timeout', integer(100, 600_000), 5_000),
   };
 }
 
 function parseConnectionOptions(
   parameters: UrlParameters,
 ): Pick<PostgresUrl, 'options' | 'applicationName' | 'connectTimeoutMs' | 'isPooled' | 'needsWritable'> {
-  const seconds = parameters.optional('connect_timeout', integer(1, 600));
+  const seconds = parameters.parseOptional('connect_timeout', integer(1, 600));
   return {
-    options: parameters.optional('options', TEXT),
-    applicationName: parameters.optional('application_name', TEXT),
+    options: parameters.parseOptional('options', TEXT),
+    applicationName: parameters.parseOptional('application_name', TEXT),
     connectTimeoutMs: seconds === undefined ? undefined : seconds * 1_000,
-    needsWritable: parameters.optional('target_session_attrs', SESSION_ATTRS) === 'read-write' ? true : undefined,
-    isPooled: parameters.optional('pgbouncer', TRUE_OR_FALSE) === 'true' ? true : undefined,
+    needsWritable: parameters.parseOptional('target_session_attrs', SESSION_ATTRS) === 'read-write' ? true : undefined,
+    isPooled: parameters.parseOptional('pgbouncer', TRUE_OR_FALSE) === 'true' ? true : undefined,
   };
 }
 
 function parseChannelBinding(parameters: UrlParameters, mode: PostgresTlsMode): PostgresUrl['channelBinding'] {
-  const binding = parameters.read('channel_binding', CHANNEL_BINDING, 'disable');
+  const binding = parameters.parseOrDefault('channel_binding', CHANNEL_BINDING, 'disable');
   if (binding === 'require' && mode === 'disable')
     throw new Error('channel_binding=require needs TLS, so it works neither with sslmode=disable nor on a Unix socket');
   return binding === 'disable' || mode === 'disable' ? undefined : binding;
 }
 
 function parseDatabaseName(url: URL): string {
-  const database = decodedPart(url.pathname.slice(1), 'the database');
+  const database = percentDecodePart(url.pathname.slice(1), 'the database');
   if (database === '' || database.includes('/')) {
     throw new Error('the URL has no database: postgres://USER@HOST/DATABASE');
   }
@@ -135,7 +135,7 @@ function choosePassword(
   const passwordFile = parameters.get('password_file');
   if (url.password !== '') {
     if (passwordFile !== undefined) throw new Error('give either a password or a password_file, not both');
-    return { password: decodedPart(url.password, 'the password') };
+    return { password: percentDecodePart(url.password, 'the password') };
   }
   if (passwordFile !== undefined) return { passwordFile };
   return PGPASSWORD === undefined || PGPASSWORD === '' ? {} : { password: PGPASSWORD };
@@ -144,12 +144,16 @@ function choosePassword(
 function parseTlsSettings(parameters: UrlParameters, hosts: readonly PostgresHost[]): PostgresUrl['tls'] {
   const isSocket = (host: string): boolean => host.startsWith('/');
   const usesSystemCas = parameters.get('sslrootcert') === 'system';
-  const hasSsl = parameters.optional('ssl', choice('true')) !== undefined;
+  const hasSsl = parameters.parseOptional('ssl', choice('true')) !== undefined;
   const needsTls =
     hasSsl ||
     parameters.get('channel_binding') === 'require' ||
     hosts.some(({ host }) => !isSocket(host) && !isLoopback(host));
-  const mode = parameters.read('sslmode', TLS_MODE, usesSystemCas ? 'verify-full' : needsTls ? 'require' : 'disable');
+  const mode = parameters.parseOrDefault(
+    'sslmode',
+    TLS_MODE,
+    usesSystemCas ? 'verify-full' : needsTls ? 'require' : 'disable',
+  );
   if (hasSsl && mode === 'disable')
     throw new Error('ssl is true, but sslmode is disable: remove one of the two from the URL');
   // As in libpq: PostgreSQL has no TLS on Unix sockets, where nobody else can eavesdrop.
@@ -157,7 +161,7 @@ function parseTlsSettings(parameters: UrlParameters, hosts: readonly PostgresHos
   // As in libpq, the host name must be verified, because anybody can get a certificate from a public CA for their own name.
   if (usesSystemCas && mode !== 'verify-full')
     throw new Error(`sslrootcert=system needs sslmode=verify-full, found ${mode}`);
-  const { rootCertificate, certificate, key } = parameters.certificates();
+  const { rootCertificate, certificate, key } = parameters.certificateFiles();
   if (mode === 'disable' && (rootCertificate ?? certificate) !== undefined) {
     throw new Error(
       'certificates are given, but sslmode is disable: set sslmode=verify-full, or remove them from the URL',

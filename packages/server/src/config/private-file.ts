@@ -6,7 +6,7 @@ import { SettingError } from './setting-error.ts';
 const { S_IWUSR, S_IRGRP, S_IRWXG, S_IRWXO } = constants;
 
 /** Returns a warning if other users on this machine can read the file. Windows has no such file modes. */
-export function sharedFileWarnings(path: string): readonly string[] {
+export function filePermissionWarnings(path: string): readonly string[] {
   if (process.platform === 'win32') return [];
   const { mode, uid } = statSync(path);
   // Group read access is tolerated if this user does not own the file or cannot write it. The file was then probably

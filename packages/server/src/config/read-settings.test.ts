@@ -12,7 +12,7 @@ beforeEach(() => {
 afterEach(() => rmSync(directory, { recursive: true }));
 
 const read = (names: readonly SettingName[], flags: object = {}, env: Record<string, string> = {}) =>
-  readSettings(names, { flags, env, folder: directory });
+  readSettings(names, { flags, env, workingDirectory: directory });
 const yaml = (text: string) => writeFileSync(join(directory, 'meridian.yaml'), text);
 
 describe('settings', () => {

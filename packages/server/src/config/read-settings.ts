@@ -1,9 +1,17 @@
 import { readFileSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
-import { hint, nearest } from '@meridian/core/base/nearest';
-import { unreadable } from './read-file.ts';
+import { didYouMeanSuffix, findClosestWord } from '@meridian/core/base/nearest';
+import { describeReadError } from './read-file.ts';
 import { SettingError } from './setting-error.ts';
-import { dashed, flagOf, SETTING_NAMES, SETTINGS, type SettingName, type Settings, variableOf } from './settings.ts';
+import {
+  envVariableName,
+  SETTING_NAMES,
+  SETTINGS,
+  type SettingName,
+  type Settings,
+  settingFlagName,
+  toKebabCase,
+} from './settings.ts';
 import { parseYaml } from './yaml-text.ts';
 
 export interface SettingSources {
@@ -11,7 +19,7 @@ export interface SettingSources {
   readonly flags: Readonly<Partial<Record<SettingName, unknown>>>;
   readonly env: Readonly<Record<string, string | undefined>>;
   /** The directory in which to look for `meridian.yaml`. */
-  readonly folder: string;
+  readonly workingDirectory: string;
 }
 
 /** The environment variable that specifies a different settings file. */
@@ -22,7 +30,7 @@ const CONFIG_VARIABLE = 'MERIDIAN_CONFIG';
  */
 export const TOKEN_VARIABLE = 'MERIDIAN_TOKEN';
 /** The `MERIDIAN_` environment variables that are not settings. */
-export const OTHER_VARIABLES: readonly string[] = [CONFIG_VARIABLE, TOKEN_VARIABLE];
+export const NON_SETTING_VARIABLES: readonly string[] = [CONFIG_VARIABLE, TOKEN_VARIABLE];
 const CONFIG_FILE = 'meridian.yaml';
 const PREFIX = 'MERIDIAN_';
 /**
@@ -50,10 +58,10 @@ export function readSettings<Name extends SettingName>(
   const file = readSettingsFile(sources);
   const values = settingNames.map((setting) => {
     const source = [
-      { where: flagOf(setting), given: sources.flags[setting] },
-      { where: variableOf(setting), given: sources.env[variableOf(setting)] || undefined },
-      { where: `${file.path}: ${dashed(setting)}`, given: file.values[dashed(setting)] },
-      { where: 'default', given: (SETTINGS[setting] as { fallback?: string }).fallback },
+      { where: settingFlagName(setting), given: sources.flags[setting] },
+      { where: envVariableName(setting), given: sources.env[envVariableName(setting)] || undefined },
+      { where: `${file.path}: ${toKebabCase(setting)}`, given: file.values[toKebabCase(setting)] },
+      { where: 'default', given: (SETTINGS[setting] as { defaultText?: string }).defaultText },
     ].find(({ given }) => given !== undefined);
     return [setting, source && parse(setting, source)] as const;
   });
@@ -69,13 +77,15 @@ function parse(setting: SettingName, source: Source): unknown {
 }
 
 function checkVariables(env: SettingSources['env']): void {
-  const knownNames = [...SETTING_NAMES.map(variableOf), ...OTHER_VARIABLES].map((name) => name.slice(PREFIX.length));
+  const knownNames = [...SETTING_NAMES.map(envVariableName), ...NON_SETTING_VARIABLES].map((name) =>
+    name.slice(PREFIX.length),
+  );
   for (const [variable, value] of Object.entries(env)) {
     if (!variable.startsWith(PREFIX) || value === undefined) continue;
     const name = variable.slice(PREFIX.length);
     if (knownNames.includes(name)) continue;
     // Other programs can use the prefix too: Kubernetes sets MERIDIAN_PORT for a service with this name.
-    const suggestion = nearest(name, knownNames, Math.ceil(name.length / LETTERS_PER_TYPO));
+    const suggestion = findClosestWord(name, knownNames, Math.ceil(name.length / LETTERS_PER_TYPO));
     if (suggestion === undefined) continue;
     throw new SettingError(variable, `there is no such setting, did you mean '${PREFIX}${suggestion}'?`);
   }
@@ -86,7 +96,7 @@ interface SettingsFile {
   readonly values: Readonly<Record<string, unknown>>;
 }
 
-function readSettingsFile({ env, folder: directory }: SettingSources): SettingsFile {
+function readSettingsFile({ env, workingDirectory: directory }: SettingSources): SettingsFile {
   const configuredPath = env[CONFIG_VARIABLE] || undefined;
   const path = configuredPath ?? CONFIG_FILE;
   const text = readText(isAbsolute(path) ? path : join(directory, path), path, configuredPath !== undefined);
@@ -99,11 +109,11 @@ function readSettingsFile({ env, folder: directory }: SettingSources): SettingsF
 }
 
 function checkKeys(path: string, values: Readonly<Record<string, unknown>>): void {
-  const knownNames = SETTING_NAMES.map(dashed);
+  const knownNames = SETTING_NAMES.map(toKebabCase);
   for (const [key, value] of Object.entries(values)) {
     const where = `${path}: ${key}`;
-    const setting = SETTING_NAMES.find((name) => dashed(name) === key);
-    if (!setting) throw new SettingError(where, `there is no such setting${hint(key, knownNames)}`);
+    const setting = SETTING_NAMES.find((name) => toKebabCase(name) === key);
+    if (!setting) throw new SettingError(where, `there is no such setting${didYouMeanSuffix(key, knownNames)}`);
     const isList = Array.isArray(value) && value.every((item) => typeof item === 'string');
     if (value === null || (typeof value === 'object' && !isList)) {
       throw new SettingError(where, `expected ${SETTINGS[setting].kind.expected}`);
@@ -118,6 +128,6 @@ function readText(path: string, displayPath: string, mustExist: boolean): string
   } catch (error) {
     const code = (error as NodeJS.ErrnoException).code;
     if (code === 'ENOENT' && !mustExist) return undefined;
-    throw new SettingError(displayPath, code === 'ENOENT' ? 'there is no such settings file' : unreadable(code));
+    throw new SettingError(displayPath, code === 'ENOENT' ? 'there is no such settings file' : describeReadError(code));
   }
 }

@@ -1,7 +1,7 @@
 // Parses the URL of a Redis server: the cache in front of a PostgreSQL store, or the source of an import.
 
-import { type DatabaseCertificateFiles, decodedPart, readPart, UrlParameters } from './database-url.ts';
-import { bytes, integer, matching, type SettingKind } from './setting-kinds.ts';
+import { type DatabaseCertificateFiles, parseUrlPart, percentDecodePart, UrlParameters } from './database-url.ts';
+import { bytes, integer, type SettingParser, textMatching } from './setting-kinds.ts';
 
 /** The connection and cache settings of a Redis cache. */
 export interface RedisSettings extends DatabaseCertificateFiles {
@@ -35,8 +35,8 @@ const SCHEMES: Readonly<Record<string, { readonly isTls: boolean; readonly isClu
   'rediss+cluster': { isTls: true, isCluster: true },
 };
 
-const DATABASE = matching(/^\d{0,5}$/, 'a number after the /');
-const PREFIX = matching(/^[A-Za-z0-9_.:/-]{1,64}$/, '1 to 64 of the characters A-Z a-z 0-9 _ . : / -');
+const DATABASE = textMatching(/^\d{0,5}$/, 'a number after the /');
+const PREFIX = textMatching(/^[A-Za-z0-9_.:/-]{1,64}$/, '1 to 64 of the characters A-Z a-z 0-9 _ . : / -');
 
 /**
  * Parses `redis://[user:password@]host[:port][/database]?ttl=60s&value_bytes_max=64KiB&timeout=20ms&prefix=meridian:`,
@@ -54,11 +54,11 @@ export function parseRedisUrl(url: string, fallbackPassword?: string): RedisSett
   const servers = hosts.split(',').map((host) => parseServer(host));
   if (servers.length > 1 && !kind.isCluster)
     throw new Error(`several servers need a cluster URL: write ${scheme}+cluster://`);
-  const database = readPart('the database', DATABASE, path ?? '');
+  const database = parseUrlPart('the database', DATABASE, path ?? '');
   if (kind.isCluster && Number(database) > 0)
     throw new Error('a Redis Cluster only has database 0: remove the database number from the URL');
   const parameters = new UrlParameters(new URLSearchParams(query ?? ''), PARAMETERS);
-  const certificates = parameters.certificates();
+  const certificates = parameters.certificateFiles();
   if (!kind.isTls && (certificates.rootCertificate ?? certificates.certificate) !== undefined)
     throw new Error(
       `certificates are given, but ${scheme}:// is not encrypted: write redis${kind.isCluster ? 's+cluster' : 's'}://`,
@@ -69,10 +69,10 @@ export function parseRedisUrl(url: string, fallbackPassword?: string): RedisSett
     ...certificates,
     ...parseLogin(login, parameters.get('password_file'), fallbackPassword),
     database: Number(database),
-    ttlMs: parameters.read('ttl', duration(1_000, 3_600_000), 60_000),
-    valueBytesMax: parameters.read('value_bytes_max', bytes(1, 1024 * 1024), 64 * 1024),
-    timeoutMs: parameters.read('timeout', duration(1, 1_000), 20),
-    prefix: parameters.read('prefix', PREFIX, 'meridian:'),
+    ttlMs: parameters.parseOrDefault('ttl', duration(1_000, 3_600_000), 60_000),
+    valueBytesMax: parameters.parseOrDefault('value_bytes_max', bytes(1, 1024 * 1024), 64 * 1024),
+    timeoutMs: parameters.parseOrDefault('timeout', duration(1, 1_000), 20),
+    prefix: parameters.parseOrDefault('prefix', PREFIX, 'meridian:'),
   };
 }
 
@@ -81,7 +81,7 @@ function parseServer(text: string): { readonly host: string; readonly port: numb
     /^(?:\[([0-9a-fA-F:.]+)\]|([A-Za-z0-9._-]+))(?::(\d{1,5}))?$/.exec(text) ?? [];
   const host = ipv6Address ?? nameOrIpv4;
   if (!host) throw new Error(`expected ${URL_FORMATS}`);
-  return { host, port: readPart('the port', integer(1, 65_535), port ?? '6379') };
+  return { host, port: parseUrlPart('the port', integer(1, 65_535), port ?? '6379') };
 }
 
 function parseLogin(
@@ -97,14 +97,14 @@ function parseLogin(
   if (password.length === 0 && (passwordFile ?? fallback) === undefined)
     throw new Error('expected user:password before the @, or :password alone');
   return {
-    user: user === '' ? undefined : decodedPart(user, 'the user'),
-    password: password.length > 0 ? decodedPart(password.join(':'), 'the password') : fallback,
+    user: user === '' ? undefined : percentDecodePart(user, 'the user'),
+    password: password.length > 0 ? percentDecodePart(password.join(':'), 'the password') : fallback,
     passwordFile,
   };
 }
 
 /** A time with its unit, such as `500ms` or `60s`. */
-function duration(minMs: number, maxMs: number): SettingKind<number> {
+function duration(minMs: number, maxMs: number): SettingParser<number> {
   return {
     expected: `a time like 500ms or 60s, from ${minMs} to ${maxMs} ms`,
     parse: (text) => {

@@ -1,6 +1,6 @@
 // Turns the schema validation errors of a cluster file into one message for the file's author.
 
-import { hint } from '@meridian/core/base/nearest';
+import { didYouMeanSuffix } from '@meridian/core/base/nearest';
 import { NAMESPACE_PATTERN } from '@meridian/core/cluster/access/grants';
 import type { TObject, TSchema } from 'typebox';
 import Value from 'typebox/value';
@@ -21,7 +21,7 @@ interface SchemaProblem {
 type Failure = ReturnType<typeof Value.Errors>[number];
 
 /** Describes a document's first schema violation for its author. Returns `undefined` if there is none. */
-export function schemaProblem(schema: TSchema, document: unknown): SchemaProblem | undefined {
+export function findSchemaViolation(schema: TSchema, document: unknown): SchemaProblem | undefined {
   // A `boolean` error only repeats the `additionalProperties` error of an unknown field.
   const failures = Value.Errors(schema, document).filter((failure) => failure.keyword !== 'boolean');
   // An unknown field is reported first, because a misspelled field also causes an error about a missing one.
@@ -33,7 +33,7 @@ export function schemaProblem(schema: TSchema, document: unknown): SchemaProblem
     const { properties } = valueAt(schema, failure.schemaPath) as TObject;
     return {
       path: readablePath(`${pointer}/${field}`),
-      problem: `unknown field${hint(field, Object.keys(properties))}`,
+      problem: `unknown field${didYouMeanSuffix(field, Object.keys(properties))}`,
     };
   }
   if (failure.keyword === 'required')

@@ -2,7 +2,7 @@ import { chmodSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { makeSecret, readSecret } from './secret-file.ts';
+import { createSecretFile, readSecret } from './secret-file.ts';
 
 let path: string;
 beforeEach(() => {
@@ -12,17 +12,17 @@ afterEach(() => rmSync(join(path, '..'), { recursive: true }));
 
 describe('a secret file', () => {
   it('is created for its owner only, and never replaces another', () => {
-    makeSecret(path);
+    createSecretFile(path);
     expect(statSync(path).mode & 0o777).toBe(0o600);
     const { bytes, warnings } = readSecret(path);
     expect(bytes.length).toBeGreaterThanOrEqual(32);
     expect(warnings).toEqual([]);
-    expect(() => makeSecret(path)).toThrow('exists already');
+    expect(() => createSecretFile(path)).toThrow('exists already');
     expect(readSecret(path).bytes).toEqual(bytes);
   });
 
   it('causes no warning if it is handed over through its group, as Kubernetes does', () => {
-    makeSecret(path);
+    createSecretFile(path);
     chmodSync(path, 0o440);
     expect(readSecret(path).warnings).toEqual([]);
     chmodSync(path, 0o640);
@@ -32,7 +32,7 @@ describe('a secret file', () => {
   });
 
   it.each(['644', '640', '444', '460'])('causes a warning if others can read it, with mode %s', (mode) => {
-    makeSecret(path);
+    createSecretFile(path);
     chmodSync(path, mode);
     expect(readSecret(path).warnings).toEqual([`${path} can be read by others on this machine: chmod 600 it`]);
   });
@@ -49,7 +49,11 @@ describe('a secret file', () => {
     const wrapped = `${'a'.repeat(64)}\n${'b'.repeat(24)}`;
     for (const text of [wrapped, `${wrapped}\r\naccept: ${'c'.repeat(16)}`, ` sign-width: ${'d'.repeat(16)}`]) {
       writeFileSync(path, `${text}\n`, { mode: 0o600 });
-      expect(readSecret(path)).toEqual({ bytes: new TextEncoder().encode(text.trim()), others: [], warnings: [] });
+      expect(readSecret(path)).toEqual({
+        bytes: new TextEncoder().encode(text.trim()),
+        otherAcceptedSecrets: [],
+        warnings: [],
+      });
     }
   });
 
@@ -57,8 +61,8 @@ describe('a secret file', () => {
     const [old, next] = [`${'a'.repeat(64)}\n${'b'.repeat(24)}`, 'n'.repeat(43)];
     const read = (text: string) => {
       writeFileSync(path, text, { mode: 0o600 });
-      const { bytes, others } = readSecret(path);
-      return [bytes, ...others].map((secret) => Buffer.from(secret).toString());
+      const { bytes, otherAcceptedSecrets } = readSecret(path);
+      return [bytes, ...otherAcceptedSecrets].map((secret) => Buffer.from(secret).toString());
     };
     expect(read(`sign-with: ${old}\naccept: ${next}\n`)).toEqual([old, next]);
     expect(read(`sign-with:${next}\r\n\r\naccept:   ${old}`)).toEqual([next, old]);

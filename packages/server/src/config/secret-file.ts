@@ -1,8 +1,8 @@
 // Reads and creates the file that holds the cluster's shared secret.
 
 import { randomBytes } from 'node:crypto';
-import { sharedFileWarnings, writePrivateFile } from './private-file.ts';
-import { readNamedFile } from './read-file.ts';
+import { filePermissionWarnings, writePrivateFile } from './private-file.ts';
+import { readConfiguredFile } from './read-file.ts';
 import { SettingError } from './setting-error.ts';
 
 /** Shorter secrets can be guessed. */
@@ -13,7 +13,7 @@ export interface Secret {
   /** The secret that this node signs with, without white space around it. */
   readonly bytes: Uint8Array;
   /** Secrets that are also accepted during a rotation. */
-  readonly others: readonly Uint8Array[];
+  readonly otherAcceptedSecrets: readonly Uint8Array[];
   /** A warning if other users on this machine can read the file. */
   readonly warnings: readonly string[];
 }
@@ -27,12 +27,14 @@ const ACCEPT = /^accept:/m;
 
 /** @throws SettingError if the file is missing or unreadable, or a secret is too short. */
 export function readSecret(path: string): Secret {
-  const text = readNamedFile(path, "there is no such secret file; 'meridian secret FILE' makes one").toString().trim();
+  const text = readConfiguredFile(path, "there is no such secret file; 'meridian secret FILE' makes one")
+    .toString()
+    .trim();
   const [first = '', ...others] = SIGN_WITH.test(text) ? text.replace(SIGN_WITH, '').split(ACCEPT) : [text];
   return {
     bytes: encodeSecret(path, first),
-    others: others.map((other) => encodeSecret(path, other)),
-    warnings: sharedFileWarnings(path),
+    otherAcceptedSecrets: others.map((other) => encodeSecret(path, other)),
+    warnings: filePermissionWarnings(path),
   };
 }
 
@@ -50,6 +52,6 @@ function encodeSecret(path: string, secret: string): Uint8Array {
  * Writes a new secret that only this user can read.
  * @throws SettingError if the file exists: nodes may be using it.
  */
-export function makeSecret(path: string): void {
+export function createSecretFile(path: string): void {
   writePrivateFile(path, randomBytes(SECRET_BYTES_NEW).toString('base64url'));
 }

@@ -4,21 +4,21 @@
 import { isIP } from 'node:net';
 
 /** A parser for the text of a setting. `expected` completes the sentence "expected ...". */
-export interface SettingKind<Value> {
+export interface SettingParser<Value> {
   readonly expected: string;
   /** Returns `undefined` if the text is not a valid value. */
   parse(text: string): Value | undefined;
 }
 
-export function text(expected = 'a text'): SettingKind<string> {
+export function text(expected = 'a text'): SettingParser<string> {
   return { expected, parse: (input) => (input === '' ? undefined : input) };
 }
 
-export function matching(pattern: RegExp, expected: string): SettingKind<string> {
+export function textMatching(pattern: RegExp, expected: string): SettingParser<string> {
   return { expected, parse: (input) => (pattern.test(input) ? input : undefined) };
 }
 
-export function integer(min: number, max: number): SettingKind<number> {
+export function integer(min: number, max: number): SettingParser<number> {
   return {
     expected: `a whole number from ${min} to ${max}`,
     parse: (input) => inRange(/^\d{1,15}$/.test(input) ? Number(input) : Number.NaN, min, max),
@@ -28,7 +28,7 @@ export function integer(min: number, max: number): SettingKind<number> {
 const BYTE_UNITS: Readonly<Record<string, number>> = { '': 1, KiB: 1_024, MiB: 1_024 ** 2, GiB: 1_024 ** 3 };
 
 /** A number of bytes, also written as `64KiB`, `8MiB` or `1GiB`. */
-export function bytes(min: number, max: number): SettingKind<number> {
+export function bytes(min: number, max: number): SettingParser<number> {
   return {
     expected: `bytes, KiB, MiB or GiB, from ${bytesText(min)} to ${bytesText(max)}`,
     parse: (input) => {
@@ -43,7 +43,7 @@ export function bytesText(count: number): string {
   return unit ? `${count / unit[1]}${unit[0]}` : String(count);
 }
 
-export function flag(): SettingKind<boolean> {
+export function flag(): SettingParser<boolean> {
   const values = new Map([
     ['true', true],
     ['1', true],
@@ -55,14 +55,14 @@ export function flag(): SettingKind<boolean> {
   return { expected: 'true or false', parse: (input) => values.get(input.toLowerCase()) };
 }
 
-export function choice<const Choice extends string>(...choices: readonly Choice[]): SettingKind<Choice> {
+export function choice<const Choice extends string>(...choices: readonly Choice[]): SettingParser<Choice> {
   return {
     expected: `one of ${choices.join(', ')}`,
     parse: (input) => choices.find((candidate) => candidate === input),
   };
 }
 
-function list(expected: string, isValid: (parts: readonly string[]) => boolean): SettingKind<readonly string[]> {
+function list(expected: string, isValid: (parts: readonly string[]) => boolean): SettingParser<readonly string[]> {
   return {
     expected,
     parse: (input) => {
@@ -73,14 +73,14 @@ function list(expected: string, isValid: (parts: readonly string[]) => boolean):
 }
 
 /** Names separated by commas. */
-export function names(expected: string): SettingKind<readonly string[]> {
+export function names(expected: string): SettingParser<readonly string[]> {
   return list(expected, (parts) => !parts.includes('') && new Set(parts).size === parts.length);
 }
 
 const HOST_AND_PORT = /^(?:[\w.-]+|\[[\da-f:.]+\]):\d{1,5}\/?$/i;
 
 /** Origins as browsers send them, separated by commas, or `*`. */
-export function origins(): SettingKind<readonly string[]> {
+export function origins(): SettingParser<readonly string[]> {
   const isOrigin = (part: string) => part === '*' || (URL.canParse(part) && new URL(part).origin === part);
   return list('origins such as https://app.example, separated by commas, or *', (parts) => parts.every(isOrigin));
 }
@@ -88,14 +88,14 @@ export function origins(): SettingKind<readonly string[]> {
 const HOST_PATTERN = /^(?:\*|(?:\*\.)?[\w-]+(?:\.[\w-]+)*\.?|\[[\da-f:.]+\])$/i;
 
 /** Hosts as in URLs, separated by commas. `*.example` matches all subdomains of `example`, and `*` matches any host. */
-export function hosts(): SettingKind<readonly string[]> {
+export function hosts(): SettingParser<readonly string[]> {
   return list('hosts without a port, such as db.example or *.db.example, separated by commas, or *', (parts) =>
     parts.every((part) => HOST_PATTERN.test(part)),
   );
 }
 
 /** IP addresses and subnets, separated by commas. */
-export function subnets(): SettingKind<readonly string[]> {
+export function subnets(): SettingParser<readonly string[]> {
   return list('IP addresses or subnets such as 10.0.0.0/8, separated by commas', (parts) => parts.every(isSubnet));
 }
 
@@ -107,7 +107,7 @@ function isSubnet(text: string): boolean {
 }
 
 /** `HOST:PORT`, or `off`. */
-export function listenAddress(canBeOff = true): SettingKind<string> {
+export function listenAddress(canBeOff = true): SettingParser<string> {
   return {
     expected: canBeOff ? 'HOST:PORT, such as 127.0.0.1:6379, or off' : 'HOST:PORT, such as 0.0.0.0:8001',
     parse: (input) => {
@@ -117,7 +117,7 @@ export function listenAddress(canBeOff = true): SettingKind<string> {
   };
 }
 
-export function httpUrl(): SettingKind<string> {
+export function httpUrl(): SettingParser<string> {
   return {
     expected: 'an http or https URL, or HOST:PORT',
     parse: (input) => {

@@ -7,21 +7,21 @@ import {
   httpUrl,
   integer,
   listenAddress,
-  matching,
   names,
   origins,
-  type SettingKind,
+  type SettingParser,
   subnets,
   text,
+  textMatching,
 } from './setting-kinds.ts';
 
 /** Who reads a setting: a server node, the client commands, or `meridian demo`. */
 type Scope = 'node' | 'client' | 'demo';
 
 export interface Setting<Value> {
-  readonly kind: SettingKind<Value>;
+  readonly kind: SettingParser<Value>;
   /** The default, in the syntax that a user would write. `undefined` if the setting has no default. */
-  readonly fallback?: string;
+  readonly defaultText?: string;
   readonly unit?: string;
   readonly description: string;
   readonly scope: Scope;
@@ -31,7 +31,7 @@ export interface Setting<Value> {
 
 const KIB = 1_024;
 const MIB = 1_024 * KIB;
-const name = matching(new RegExp(NAME_PATTERN), 'a name of 1 to 63 characters a-z, 0-9 and -');
+const name = textMatching(new RegExp(NAME_PATTERN), 'a name of 1 to 63 characters a-z, 0-9 and -');
 
 /** No node can be configured to accept a larger value. */
 export const LARGEST_VALUE_BYTES = 64 * MIB;
@@ -45,7 +45,7 @@ export const SETTINGS = {
     scope: 'node',
     kind: text('the path of a cluster file'),
     placeholder: 'FILE',
-    fallback: 'cluster.yaml',
+    defaultText: 'cluster.yaml',
     description: 'The cluster file with its regions, nodes and stores',
   },
   node: {
@@ -58,7 +58,7 @@ export const SETTINGS = {
     scope: 'node',
     kind: flag(),
     placeholder: 'BOOLEAN',
-    fallback: 'false',
+    defaultText: 'false',
     description:
       'Simulates the round trips between regions, and enables /admin/wan, which can cut links. Never use it in production',
   },
@@ -66,7 +66,7 @@ export const SETTINGS = {
     scope: 'node',
     kind: bytes(KIB, LARGEST_VALUE_BYTES),
     placeholder: 'BYTES',
-    fallback: '8MiB',
+    defaultText: '8MiB',
     unit: 'bytes',
     description: 'Maximum value size. Larger request bodies are rejected before they are read',
   },
@@ -74,7 +74,7 @@ export const SETTINGS = {
     scope: 'node',
     kind: integer(10, 30_000),
     placeholder: 'MS',
-    fallback: '5000',
+    defaultText: '5000',
     unit: 'ms',
     description: 'Timeout of requests without a Meridian-Timeout header',
   },
@@ -82,7 +82,7 @@ export const SETTINGS = {
     scope: 'node',
     kind: integer(1, 100_000),
     placeholder: 'COUNT',
-    fallback: '4096',
+    defaultText: '4096',
     unit: 'connections',
     description:
       'Maximum client connections, for HTTP and Redis separately. At the limit, a new connection replaces the longest idle one, or is closed if none is idle',
@@ -91,7 +91,7 @@ export const SETTINGS = {
     scope: 'node',
     kind: integer(1, 100_000),
     placeholder: 'COUNT',
-    fallback: '2048',
+    defaultText: '2048',
     unit: 'connections',
     description: 'Maximum connections per client address. Raise it behind a proxy',
   },
@@ -99,7 +99,7 @@ export const SETTINGS = {
     scope: 'node',
     kind: integer(0, 1_000_000),
     placeholder: 'COUNT',
-    fallback: '10000',
+    defaultText: '10000',
     unit: 'connections',
     description: 'Maximum watchers and long polls. They do not count towards the connection limits',
   },
@@ -107,7 +107,7 @@ export const SETTINGS = {
     scope: 'node',
     kind: integer(0, 10_000),
     placeholder: 'MS',
-    fallback: '20',
+    defaultText: '20',
     unit: 'ms',
     description: 'Queueing delay at which the node sheds load to keep latency low. 0 disables load shedding',
   },
@@ -115,7 +115,7 @@ export const SETTINGS = {
     scope: 'node',
     kind: integer(1_000, 86_400_000),
     placeholder: 'MS',
-    fallback: '3620000',
+    defaultText: '3620000',
     unit: 'ms',
     description: 'HTTP keep-alive timeout. It must exceed the idle timeout of any load balancer',
   },
@@ -142,7 +142,7 @@ export const SETTINGS = {
     scope: 'node',
     kind: choice('on', 'off'),
     placeholder: 'MODE',
-    fallback: 'on',
+    defaultText: 'on',
     description:
       'Whether a request may name its method or key in the query (?method=, ?key=). Turn it off if a gateway controls access by method or path',
   },
@@ -150,7 +150,7 @@ export const SETTINGS = {
     scope: 'node',
     kind: choice('on', 'off'),
     placeholder: 'MODE',
-    fallback: 'on',
+    defaultText: 'on',
     description: 'Whether the node serves the web console at /console/',
   },
   httpListen: {
@@ -202,14 +202,14 @@ export const SETTINGS = {
     scope: 'node',
     kind: choice('off', 'accept', 'require'),
     placeholder: 'MODE',
-    fallback: 'off',
+    defaultText: 'off',
     description: 'TLS between nodes: off, accept (with peers that offer it, during a migration), or require',
   },
   diskReserveBytes: {
     scope: 'node',
     kind: bytes(0, 1_024 * 1_024 * MIB),
     placeholder: 'BYTES',
-    fallback: '64MiB',
+    defaultText: '64MiB',
     unit: 'bytes',
     description: 'Free disk space below which a store rejects writes (507 STORE_FULL). Reads still work',
   },
@@ -217,7 +217,7 @@ export const SETTINGS = {
     scope: 'node',
     kind: integer(0, 366 * 24 * 3_600),
     placeholder: 'SECONDS',
-    fallback: '86400',
+    defaultText: '86400',
     unit: 'seconds',
     description:
       'How long a namespace that was dropped through this node can be restored. Its data stays on disk until then; 0 removes it at once',
@@ -226,7 +226,7 @@ export const SETTINGS = {
     scope: 'node',
     kind: integer(0, 600_000),
     placeholder: 'MS',
-    fallback: '5000',
+    defaultText: '5000',
     unit: 'ms',
     description:
       'How long a node keeps serving after SIGTERM, while /health/ready returns 503 so that load balancers drain it. Ctrl-C skips this',
@@ -235,7 +235,7 @@ export const SETTINGS = {
     scope: 'node',
     kind: integer(0, 60_000),
     placeholder: 'MS',
-    fallback: '8000',
+    defaultText: '8000',
     unit: 'ms',
     description: 'How long a stopping node waits for requests in progress',
   },
@@ -243,21 +243,21 @@ export const SETTINGS = {
     scope: 'node',
     kind: choice('fatal', 'error', 'warn', 'info', 'debug', 'trace', 'silent'),
     placeholder: 'LEVEL',
-    fallback: 'info',
+    defaultText: 'info',
     description: 'Minimum severity to log',
   },
   logFormat: {
     scope: 'node',
     kind: choice('json', 'pretty'),
     placeholder: 'FORMAT',
-    fallback: 'json',
+    defaultText: 'json',
     description: 'One JSON object per line, or human-readable text',
   },
   endpoint: {
     scope: 'client',
     kind: httpUrl(),
     placeholder: 'URL',
-    fallback: 'http://127.0.0.1:8001',
+    defaultText: 'http://127.0.0.1:8001',
     description: 'The node that client commands connect to',
   },
   tokenFile: {
@@ -289,7 +289,7 @@ export const SETTINGS = {
     scope: 'client',
     kind: text('the name of a namespace'),
     placeholder: 'NAME',
-    fallback: 'default',
+    defaultText: 'default',
     description: 'The namespace that client commands use',
   },
   consistency: {
@@ -302,7 +302,7 @@ export const SETTINGS = {
     scope: 'client',
     kind: integer(1, 30_000),
     placeholder: 'MS',
-    fallback: '10000',
+    defaultText: '10000',
     unit: 'ms',
     description: 'Timeout of each request of a client command',
   },
@@ -310,27 +310,28 @@ export const SETTINGS = {
     scope: 'demo',
     kind: names('different names of regions, separated by commas'),
     placeholder: 'NAMES',
-    fallback: 'us-east,eu-central,ap-northeast',
+    defaultText: 'us-east,eu-central,ap-northeast',
     description: 'The regions of the demo. They use consecutive ports, starting at the base port',
   },
   basePort: {
     scope: 'demo',
     kind: integer(1, 63_000),
     placeholder: 'PORT',
-    fallback: '8001',
+    defaultText: '8001',
     description: 'HTTP port of the first demo region. Peer ports are 1000 higher, and database ports 2000 higher',
   },
   dataDir: {
     scope: 'demo',
     kind: text('the path of a directory'),
     placeholder: 'FOLDER',
-    fallback: '.meridian/demo',
+    defaultText: '.meridian/demo',
     description: 'The directory for the data, cluster file and logs of the demo',
   },
 } as const satisfies Record<string, Setting<unknown>>;
 
 export type SettingName = keyof typeof SETTINGS;
-type ValueOf<S> = S extends Setting<infer Value> ? Value | (S extends { fallback: string } ? never : undefined) : never;
+type ValueOf<S> =
+  S extends Setting<infer Value> ? Value | (S extends { defaultText: string } ? never : undefined) : never;
 
 /** The values by setting. Only settings without a default can be `undefined`. */
 export type Settings<Name extends SettingName = SettingName> = { readonly [N in Name]: ValueOf<(typeof SETTINGS)[N]> };
@@ -343,16 +344,16 @@ type NodeSettingName = {
 export type NodeSettings = Settings<Exclude<NodeSettingName, 'cluster' | 'node'>>;
 
 /** `valueBytesMax` -> `value-bytes-max`, as in flags and in meridian.yaml. */
-export function dashed(setting: string): string {
+export function toKebabCase(setting: string): string {
   return setting.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
 }
 
-export function variableOf(setting: string): string {
-  return `MERIDIAN_${dashed(setting).replaceAll('-', '_').toUpperCase()}`;
+export function envVariableName(setting: string): string {
+  return `MERIDIAN_${toKebabCase(setting).replaceAll('-', '_').toUpperCase()}`;
 }
 
-export function flagOf(setting: string): string {
-  return `--${dashed(setting)}`;
+export function settingFlagName(setting: string): string {
+  return `--${toKebabCase(setting)}`;
 }
 
 export function settingsOfScope(scope: Scope): readonly SettingName[] {

@@ -16,7 +16,7 @@ const EXPLICIT_PATH = /^\.{0,2}\//;
 const LOOKS_LIKE_DATABASE = /:\/\/|^[\w ]+=|^psql |^\$/;
 
 /** Returns `undefined` if the text matches no storage engine. */
-export function storeLocation(store: string): StoreLocation | undefined {
+export function parseStoreLocation(store: string): StoreLocation | undefined {
   if (!/^postgres(ql)?:/i.test(store))
     return EXPLICIT_PATH.test(store) || !LOOKS_LIKE_DATABASE.test(store) ? { kind: 'folder' } : undefined;
   try {
@@ -39,7 +39,7 @@ function identityOf({ host, port, otherHosts = [], database, schema, user, optio
 }
 
 /** The identity of the store's database, or `undefined` if the store is not in a database. */
-export function databaseOf(store: string): string | undefined {
-  const location = storeLocation(store);
+export function databaseIdentityOf(store: string): string | undefined {
+  const location = parseStoreLocation(store);
   return location?.kind === 'postgres' ? location.database : undefined;
 }

@@ -5,7 +5,7 @@ import { NODE_SETTINGS } from './settings.ts';
 import { tlsSettings } from './tls-settings.ts';
 
 const FILES = { tlsCertificateFile: 'node.pem', tlsKeyFile: 'node.key' };
-const read = (flags: object) => tlsSettings(readSettings(NODE_SETTINGS, { flags, env: {}, folder: '/none' }));
+const read = (flags: object) => tlsSettings(readSettings(NODE_SETTINGS, { flags, env: {}, workingDirectory: '/none' }));
 
 it('without certificate files there is no TLS', () => {
   expect(read({})).toBeUndefined();

@@ -2,8 +2,8 @@
 
 import { createHash, randomBytes } from 'node:crypto';
 import { isBearerToken } from '@meridian/core/base/bearer-token';
-import { sharedFileWarnings } from './private-file.ts';
-import { readNamedFile } from './read-file.ts';
+import { filePermissionWarnings } from './private-file.ts';
+import { readConfiguredFile } from './read-file.ts';
 import { SettingError } from './setting-error.ts';
 
 const TOKEN_BYTES = 32;
@@ -20,7 +20,7 @@ export interface TokenFile {
 export function readTokenFile(path: string): TokenFile {
   const token = readTokenText(path);
   if (!isBearerToken(token)) throw new SettingError(path, 'expected a file with one token, and nothing else');
-  return { token, warnings: path.startsWith(MOUNTED_SECRETS) ? [] : sharedFileWarnings(path) };
+  return { token, warnings: path.startsWith(MOUNTED_SECRETS) ? [] : filePermissionWarnings(path) };
 }
 
 /**
@@ -28,7 +28,7 @@ export function readTokenFile(path: string): TokenFile {
  * ASCII, so nothing else changes.
  */
 function readTokenText(path: string): string {
-  const text = readNamedFile(path, 'there is no such token file').toString('latin1').replaceAll('\0', '');
+  const text = readConfiguredFile(path, 'there is no such token file').toString('latin1').replaceAll('\0', '');
   return text.replace(/^(?:\xef\xbb\xbf|\xff\xfe|\xfe\xff)/, '').trim();
 }
 

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { parseClusterFile } from './cluster-file.ts';
 import { writePrivateFile } from './private-file.ts';
 import { hashOfToken, newToken } from './token-file.ts';
-import { withTokensOfFiles } from './tokens-of-files.ts';
+import { loadTokenFiles } from './tokens-of-files.ts';
 
 let directory: string;
 beforeEach(() => {
@@ -36,7 +36,7 @@ describe('the token files of a cluster file', () => {
   it('add their tokens to the access rules', () => {
     const token = newToken();
     writePrivateFile(join(directory, 'filed.token'), token);
-    const { clusterFile, warnings } = withTokensOfFiles(parse());
+    const { clusterFile, warnings } = loadTokenFiles(parse());
     expect(clusterFile.access?.tokens).toEqual([
       { name: 'known', sha256: hashOfToken(KNOWN), roles: ['reader'] },
       { name: 'filed', sha256: hashOfToken(token), roles: ['admin'] },
@@ -45,8 +45,8 @@ describe('the token files of a cluster file', () => {
   });
 
   it('must exist, and have tokens that differ from all others', () => {
-    expect(() => withTokensOfFiles(parse())).toThrow('filed.token: there is no such token file');
+    expect(() => loadTokenFiles(parse())).toThrow('filed.token: there is no such token file');
     writeFileSync(join(directory, 'filed.token'), KNOWN);
-    expect(() => withTokensOfFiles(parse())).toThrow("filed.token: this is the same token as 'known'");
+    expect(() => loadTokenFiles(parse())).toThrow("filed.token: this is the same token as 'known'");
   });
 });

@@ -6,7 +6,7 @@ import { hashOfToken, readTokenFile } from './token-file.ts';
  * Reads the token files that the cluster file names, and adds the hashes of their tokens to its access rules.
  * @throws SettingError if a file cannot be read, or contains a duplicate token
  */
-export function withTokensOfFiles(file: ClusterFile): {
+export function loadTokenFiles(file: ClusterFile): {
   readonly clusterFile: ClusterFile;
   readonly warnings: readonly string[];
 } {

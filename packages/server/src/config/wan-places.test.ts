@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { distanceKm, estimatedRttMs, measuredRttMs, wanPlace, wanPlaces } from './wan-places.ts';
+import { distanceKm, estimatedRttMs, findMeasuredRegion, measuredRegions, measuredRttMs } from './wan-places.ts';
 
 describe('places and round trips', () => {
   it('are measured for all pairs of the table, in either order', () => {
-    for (const { name: one } of wanPlaces()) {
-      for (const { name: other } of wanPlaces()) {
+    for (const { name: one } of measuredRegions()) {
+      for (const { name: other } of measuredRegions()) {
         if (one === other) continue;
         expect(measuredRttMs(one, other)).toBeGreaterThan(0);
         expect(measuredRttMs(one, other)).toBe(measuredRttMs(other, one));
@@ -14,8 +14,8 @@ describe('places and round trips', () => {
   });
 
   it('are estimated with the median of the measured detours', () => {
-    const ratios = wanPlaces().flatMap((one, at) =>
-      wanPlaces()
+    const ratios = measuredRegions().flatMap((one, at) =>
+      measuredRegions()
         .slice(at + 1)
         .map((other) => (measuredRttMs(one.name, other.name) ?? 0) / estimatedRttMs(one, other)),
     );
@@ -24,7 +24,7 @@ describe('places and round trips', () => {
   });
 
   it('are right for Frankfurt and Sydney', () => {
-    const [frankfurt, sydney] = [wanPlace('eu-central'), wanPlace('ap-southeast')];
+    const [frankfurt, sydney] = [findMeasuredRegion('eu-central'), findMeasuredRegion('ap-southeast')];
     if (!frankfurt || !sydney) throw new Error('both are in the table');
     expect(distanceKm(frankfurt, sydney)).toBeCloseTo(16_490, -2);
     expect(estimatedRttMs(frankfurt, frankfurt)).toBe(1);

@@ -7,18 +7,18 @@ export interface Coordinates {
   readonly longitude: number;
 }
 
-export interface WanPlace extends Coordinates {
+export interface MeasuredRegion extends Coordinates {
   /** The region's name. */
   readonly name: string;
   readonly city: string;
 }
 
 /** Ten locations with measured round-trip times between them. `wan-rtt.json` cites the source. */
-export function wanPlaces(): readonly WanPlace[] {
+export function measuredRegions(): readonly MeasuredRegion[] {
   return table.regions;
 }
 
-export function wanPlace(region: string): WanPlace | undefined {
+export function findMeasuredRegion(region: string): MeasuredRegion | undefined {
   return table.regions.find((place) => place.name === region);
 }
 
@@ -28,11 +28,11 @@ export function linkName(one: string, other: string): string {
 }
 
 /** Re-keys round-trip times by `linkName`. The input keys are `region|region`, in either order. */
-export function byLinkName(rttMs: Readonly<Record<string, number>>): ReadonlyMap<string, number> {
+export function indexByLinkName(rttMs: Readonly<Record<string, number>>): ReadonlyMap<string, number> {
   return new Map(Object.entries(rttMs).map(([link, ms]) => [link.split('|').sort().join('|'), ms]));
 }
 
-const measuredRttMsByLink = byLinkName(table.rttMs);
+const measuredRttMsByLink = indexByLinkName(table.rttMs);
 
 export function measuredRttMs(one: string, other: string): number | undefined {
   return measuredRttMsByLink.get(linkName(one, other));

@@ -3,7 +3,7 @@ import type { Identity } from '../node/service/service.ts';
 import type { HttpContext } from './http-context.ts';
 import { cacheService } from './request/client.ts';
 import { traceIdOf } from './request/trace-parent.ts';
-import { abort, reject } from './response/send.ts';
+import { logAndDestroyConnection, rejectBeforeRouting } from './response/send.ts';
 
 /** Paths that need no credentials: health checks, the API description, the console, and the start page that leads to them. */
 const PUBLIC_PATHS =
@@ -16,7 +16,7 @@ const HEALTH = /^\/health\/?(?:\?|$)/;
  * requests pass through here, whether Node's HTTP parser or Meridian's fast path read them. Each route checks the
  * permissions for its own operation, including the routes of public paths.
  */
-export function authenticated(http: HttpContext, handle: RequestListener): RequestListener {
+export function withAuthentication(http: HttpContext, handle: RequestListener): RequestListener {
   const { access } = http;
   if (access.isOpen) return handle;
   const proceed = (identity: Identity, request: IncomingMessage, response: ServerResponse): void => {
@@ -29,13 +29,13 @@ export function authenticated(http: HttpContext, handle: RequestListener): Reque
       handle(request, response);
       return;
     }
-    const requestId = http.ids.of(request);
-    const error = access.refuse(identity, {
+    const requestId = http.requestIds.idFor(request);
+    const error = access.rejectCredentials(identity, {
       requestId,
       traceId: traceIdOf(request),
-      address: http.addresses.of(request),
+      address: http.clientAddresses.addressOf(request),
     });
-    reject(http, request, response, error, requestId);
+    rejectBeforeRouting(http, request, response, error, requestId);
   };
   return (request, response) => {
     const { authorization } = request.headers;
@@ -49,7 +49,7 @@ export function authenticated(http: HttpContext, handle: RequestListener): Reque
           // Drop the request if the client has disconnected meanwhile: it may have sent the same write to another node.
           if (!request.socket.destroyed) proceed(verifiedIdentity, request, response);
         })
-        .catch((thrown: unknown) => abort(http, request, thrown));
+        .catch((thrown: unknown) => logAndDestroyConnection(http, request, thrown));
   };
 }
 

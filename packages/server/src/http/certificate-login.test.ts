@@ -40,7 +40,12 @@ beforeAll(async () => {
   const node = authority.issue('node', 'IP:127.0.0.1');
   const paths = { ...node, ca: authority.rootCertificate };
   const files = new CertificateFiles({ paths, isForPeers: false, clock: systemClock, log });
-  const limits = { allowsPlain: true, handshakeMs: 5_000, unfinishedMax: 100, clientCertificates: 'optional' } as const;
+  const limits = {
+    allowsPlain: true,
+    handshakeMs: 5_000,
+    pendingHandshakesMax: 100,
+    clientCertificates: 'optional',
+  } as const;
   const tls = new TlsPort({ ...limits, files, protocols: ['http/1.1'], clock: systemClock, log });
   opened = await openHttp({ access: RULES, tls });
   port = (await opened.http.listen('127.0.0.1', 0)).port;

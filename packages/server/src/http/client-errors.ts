@@ -4,13 +4,13 @@
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { ERRORS, MeridianError } from '@meridian/core/base/errors';
-import { closeWithin } from './connection/closing.ts';
+import { drainAndCloseWithin } from './connection/closing.ts';
 import { STATUS_CODES } from './connection/node-http.ts';
 import { currentResponse, incompleteRequest, onBecomingCurrent } from './connection/node-internals.ts';
 import { lastPipelined } from './connection/pipelining.ts';
-import { dateText } from './connection/plain/plain-response.ts';
+import { formatHttpDate } from './connection/plain/plain-response.ts';
 import { BODY_BYTES_PER_SECOND_MIN, HEADER_BYTES_MAX } from './limits.ts';
-import { PROBLEM_TYPE, renderProblem } from './response/problem.ts';
+import { PROBLEM_CONTENT_TYPE, renderProblem } from './response/problem.ts';
 import { commonHeaders } from './response/send.ts';
 
 /** How many times per request timeout the arrival rate of an overdue request is checked. */
@@ -88,7 +88,7 @@ function endWithError(error: NodeJS.ErrnoException, socket: Socket, requestId: s
       ? REPLY_TO_REDIS_CLIENT
       : formatErrorResponse(errorForNodeCode(error.code ?? ''), requestId),
   );
-  closeWithin(socket, requestTimeoutMs);
+  drainAndCloseWithin(socket, requestTimeoutMs);
 }
 
 const REPLY_TO_REDIS_CLIENT =
@@ -111,7 +111,7 @@ export function rejectConnect(socket: Socket, requestId: string, requestTimeoutM
   const error = new MeridianError('METHOD_NOT_ALLOWED', 'This server is not a proxy and does not support CONNECT.');
   // An empty list means that the target supports no method (RFC 9110, 10.2.1).
   socket.end(formatErrorResponse(error, requestId, 'Allow: \r\n'));
-  closeWithin(socket, requestTimeoutMs);
+  drainAndCloseWithin(socket, requestTimeoutMs);
 }
 
 /** Sends an error to a plaintext client on a port that requires TLS, regardless of what it sent, and closes the connection. */
@@ -121,7 +121,7 @@ export function rejectPlaintext(socket: Socket, requestId: string, lingerMs: num
     'This port only accepts HTTPS. Use a URL that begins with https://.',
   );
   socket.end(formatErrorResponse(error, requestId));
-  closeWithin(socket, lingerMs);
+  drainAndCloseWithin(socket, lingerMs);
 }
 
 function errorForNodeCode(code: string): MeridianError {
@@ -171,7 +171,7 @@ function tryCloseAfterResponse(socket: Socket): boolean {
 function formatErrorResponse(error: MeridianError, requestId: string, extraHeaders = ''): string {
   const { status } = ERRORS[error.code];
   const body = renderProblem(error, requestId);
-  const length = `Content-Length: ${Buffer.byteLength(body)}\r\nDate: ${dateText(Date.now())}\r\n`;
-  const headers = `${commonHeaders(requestId, PROBLEM_TYPE)}${length}Connection: close\r\n${extraHeaders}`;
+  const length = `Content-Length: ${Buffer.byteLength(body)}\r\nDate: ${formatHttpDate(Date.now())}\r\n`;
+  const headers = `${commonHeaders(requestId, PROBLEM_CONTENT_TYPE)}${length}Connection: close\r\n${extraHeaders}`;
   return `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n${headers}\r\n${body}`;
 }

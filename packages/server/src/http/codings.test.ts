@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import { gunzipSync, gzipSync, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { codingFor } from './codings.ts';
+import { chooseResponseCoding } from './codings.ts';
 import { openHttp } from './http.testing.ts';
 
 const CODINGS = ['zstd', 'gzip'] as const;
@@ -27,13 +27,15 @@ describe('the coding of a response', () => {
     ['', undefined],
     [undefined, undefined],
   ])('for "%s" is %s', (accept, coding) => {
-    expect(codingFor(CODINGS, accept, 'Content-Type: text/plain\r\n', 100_000)).toBe(coding);
+    expect(chooseResponseCoding(CODINGS, accept, 'Content-Type: text/plain\r\n', 100_000)).toBe(coding);
   });
 
   it('is none for what is short or compressed already', () => {
-    expect(codingFor(CODINGS, 'gzip, zstd', 'Content-Type: text/plain\r\n', 100)).toBeUndefined();
-    expect(codingFor(CODINGS, 'gzip', 'Content-Type: text/plain\r\n', 4_000)).toBeUndefined();
-    expect(codingFor(CODINGS, 'gzip, zstd', 'X-Request-Id: a\r\nContent-Type: image/png\r\n', 100_000)).toBeUndefined();
+    expect(chooseResponseCoding(CODINGS, 'gzip, zstd', 'Content-Type: text/plain\r\n', 100)).toBeUndefined();
+    expect(chooseResponseCoding(CODINGS, 'gzip', 'Content-Type: text/plain\r\n', 4_000)).toBeUndefined();
+    expect(
+      chooseResponseCoding(CODINGS, 'gzip, zstd', 'X-Request-Id: a\r\nContent-Type: image/png\r\n', 100_000),
+    ).toBeUndefined();
   });
 });
 

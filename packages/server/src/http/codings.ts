@@ -24,7 +24,7 @@ interface AcceptedCodings {
 /** Clients send the same header repeatedly, so the last result is cached. */
 let lastParsed: { readonly header: string; readonly wanted: AcceptedCodings } | undefined;
 
-export function wantedCodings(header: string): AcceptedCodings {
+export function parseAcceptedCodings(header: string): AcceptedCodings {
   if (lastParsed?.header !== header) lastParsed = { header, wanted: parseAcceptEncoding(header) };
   return lastParsed.wanted;
 }
@@ -52,7 +52,7 @@ function parseAcceptEncoding(header: string): AcceptedCodings {
  * Chooses one of `codings`, those that this node supports, for a response with these header lines and this size.
  * `accept` is the request's `Accept-Encoding`. Returns `undefined` for no compression.
  */
-export function codingFor(
+export function chooseResponseCoding(
   codings: readonly Coding[],
   accept: string | undefined,
   headers: string,
@@ -60,7 +60,7 @@ export function codingFor(
 ): Coding | undefined {
   // A short response is compressed only if the client insists, with a weight such as `identity;q=0`, hence the `=`.
   if (accept === undefined || (bytes < BYTES_MIN.zstd && !accept.includes('='))) return undefined;
-  const acceptedByClient = wantedCodings(accept);
+  const acceptedByClient = parseAcceptedCodings(accept);
   if (!acceptedByClient.needsCoding && isCompressedType(CONTENT_TYPE_LINE.exec(headers)?.[1] ?? '')) return undefined;
   return acceptedByClient.codings.find(
     (one) => codings.includes(one) && (acceptedByClient.needsCoding || bytes >= BYTES_MIN[one]),
@@ -71,7 +71,7 @@ export function codingFor(
  * The entry of `codings` that a `Content-Encoding` header names, or `undefined` for an uncompressed body.
  * @throws UNSUPPORTED_MEDIA_TYPE
  */
-export function codingOf(codings: readonly Coding[], header: string): Coding | undefined {
+export function parseContentEncoding(codings: readonly Coding[], header: string): Coding | undefined {
   const name = header.trim().toLowerCase();
   if (name === '' || name === 'identity') return undefined;
   const coding = name === 'x-gzip' ? 'gzip' : codings.find((known) => known === name);

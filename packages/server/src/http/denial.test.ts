@@ -321,7 +321,7 @@ function tlsPort(): TlsPort {
   const limits = {
     allowsPlain: true,
     handshakeMs: 10_000,
-    unfinishedMax: 100,
+    pendingHandshakesMax: 100,
     clientCertificates: 'optional',
   } as const;
   return new TlsPort({ ...limits, ...system, files, protocols: ['http/1.1'] });

@@ -1,5 +1,5 @@
 import type { FastifyInstance } from 'fastify';
-import type { Pauses } from '../admission/pauses.ts';
+import type { PauseDetector } from '../admission/pauses.ts';
 import type { TlsHandshakes } from '../admission/tls-connections.ts';
 import type { RequestLimits } from '../node/service/request-limits.ts';
 import type { ServiceAccess } from '../node/service/service.ts';
@@ -8,7 +8,7 @@ import type { Compressor } from '../ports/compressor.ts';
 import type { HistorySource } from '../ports/history.ts';
 import type { Log } from '../ports/log.ts';
 import type { Machine } from '../ports/machine.ts';
-import type { ArrivingBodies, UnsentResponses } from './connection/client-memory.ts';
+import type { RequestBodyBudget, UnsentResponseBudget } from './connection/client-memory.ts';
 import type { HttpLimits } from './limits.ts';
 import type { LongRequests } from './long-requests.ts';
 import type { ClientAddresses, RequestIds } from './request/client.ts';
@@ -54,8 +54,8 @@ export interface HttpContext {
   readonly access: ServiceAccess;
   /** `undefined` if there are no rate limits. */
   readonly requestLimits: RequestLimits | undefined;
-  readonly addresses: ClientAddresses;
-  readonly ids: RequestIds;
+  readonly clientAddresses: ClientAddresses;
+  readonly requestIds: RequestIds;
   /** `undefined` unless a trace collector is configured. */
   readonly spans: RequestSpans | undefined;
   readonly metrics: MetricsSource;
@@ -66,13 +66,13 @@ export interface HttpContext {
   readonly hasConsole: boolean;
   readonly limits: HttpLimits;
   /** The memory budget for large responses that clients have not received yet. */
-  readonly unsent: UnsentResponses;
+  readonly responseBudget: UnsentResponseBudget;
   /** The memory budget for request bodies. */
-  readonly arriving: ArrivingBodies;
+  readonly bodyBudget: RequestBodyBudget;
   /** The open watches and long polls. */
   readonly longRequests: LongRequests;
   /** Detects pauses of this process, during which clients may have timed out and retried at another node. */
-  readonly pauses: Pauses;
+  readonly pauses: PauseDetector;
   readonly compressor: Compressor;
   readonly log: Log;
   /** The regions of the layout. They can change. */

@@ -2,7 +2,7 @@ import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
 import type { RateLimits } from '@meridian/core/cluster/access/rate-limits';
 import type { LightMyRequestResponse } from 'fastify';
 import { ThreadedCompressor } from '../adapters/compression/threaded-compressor.ts';
-import { jwtVerifier } from '../adapters/jwt/jwt-verifier.ts';
+import { startJwtVerifier } from '../adapters/jwt/jwt-verifier.ts';
 import { sha256 } from '../adapters/system/sha256.ts';
 import { systemClock } from '../adapters/system/system-clock.ts';
 import type { TlsPort } from '../adapters/tls/tls-port.ts';
@@ -89,7 +89,7 @@ export async function openHttp(opening: Opening = {}): Promise<Opened> {
   const serviceAccess = access
     ? new ClosedAccess(service, access, {
         ...accessParts,
-        jwtVerifier: access.issuers && jwtVerifier(access.issuers, system),
+        jwtVerifier: access.issuers && startJwtVerifier(access.issuers, system),
       })
     : openAccess(service);
   const http = await createHttpServer({

@@ -19,7 +19,7 @@ export interface HttpLimits {
   /** How long a stopping node keeps idle connections open after it stops listening, for requests already in flight. */
   readonly lingerMs: number;
   /** How long a response may take to start after the client has closed its side, and so has probably given up. */
-  readonly leftTimeoutMs: number;
+  readonly halfClosedTimeoutMs: number;
   /**
    * The shortest freeze of this process, such as a VM suspension, that counts as a pause. During a pause, a client may
    * give up, close its connection, and write a newer value at another node. Its waiting write is then dropped here.
@@ -32,11 +32,11 @@ export interface HttpLimits {
   /** The total size of large responses that clients have not received yet, across all connections. */
   readonly unsentBytesMax: number;
   /** The total decompressed size of the bodies of requests that have no response yet, across all connections. */
-  readonly arrivingBytesMax: number;
+  readonly requestBodiesBytesMax: number;
   /** If requests wait longer than this for the event loop, some are rejected. With 0, none are. */
   readonly queueMsMax: number;
   /** Requests that take longer are logged. */
-  readonly slowMs: number;
+  readonly slowRequestMs: number;
 }
 
 export const HTTP_LIMITS: HttpLimits = {
@@ -51,17 +51,17 @@ export const HTTP_LIMITS: HttpLimits = {
   idleTimeoutMs: 3_620_000,
   stallTimeoutMs: 60_000,
   lingerMs: 150,
-  leftTimeoutMs: 2_000,
+  halfClosedTimeoutMs: 2_000,
   pauseMsMin: 250,
   operationTimeoutMs: 5_000,
   batchTimeoutMs: 30_000,
   // 64 values of the maximum size.
   unsentBytesMax: 512 * 1024 * 1024,
-  arrivingBytesMax: 256 * 1024 * 1024,
+  requestBodiesBytesMax: 256 * 1024 * 1024,
   // WeChat sheds load at the same queueing delay (Zhou et al., "Overload Control for Scaling WeChat Microservices",
   // 2018). Small requests on 256 busy connections wait less than this on an otherwise idle machine.
   queueMsMax: 20,
-  slowMs: 1_000,
+  slowRequestMs: 1_000,
 };
 
 /**
@@ -75,7 +75,7 @@ export const OPERATION_TIMEOUT_MS_MAX = 30_000;
 /** The longest that a read may wait for a change. */
 export const WAIT_MS_MAX = 600_000;
 /** How often a watcher is sent a progress event. Proxies close connections that are idle for a minute. */
-export const PROGRESS_MS = { min: 1_000, usual: 5_000, max: 600_000 } as const;
+export const WATCH_PROGRESS_MS = { min: 1_000, usual: 5_000, max: 600_000 } as const;
 export const LIST_LIMIT_DEFAULT = 100;
 export const LIST_LIMIT_MAX = 1000;
 export const BATCH_OPERATIONS_MAX = 1000;

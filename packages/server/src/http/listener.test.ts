@@ -466,7 +466,7 @@ describe('clients that close their side after the request', () => {
   });
 
   it('lose their connection if the response takes too long, because they may have given up', async () => {
-    await listenAwake({ leftTimeoutMs: 100 });
+    await listenAwake({ halfClosedTimeoutMs: 100 });
     shut();
     const wire = client(true).send(put);
     wire.socket.end();

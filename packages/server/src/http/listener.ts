@@ -1,20 +1,20 @@
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { MeridianError } from '@meridian/core/base/errors';
-import { CLIENT_SOCKETS } from '../admission/listening-sockets.ts';
+import { CLIENT_SOCKET_OPTIONS } from '../admission/listening-sockets.ts';
 import { enableTls } from '../admission/tls-connections.ts';
 import { handleClientError, rejectConnect, rejectPlaintext } from './client-errors.ts';
-import { closeUnlessResponding, closeWhenSent } from './connection/closing.ts';
+import { closeUnlessResponding, deferCloseUntilRequestEnds } from './connection/closing.ts';
 import { allowHalfOpen } from './connection/node-internals.ts';
 import { enqueuePipelined } from './connection/pipelining.ts';
-import { type PlainHandling, plainRequestFilter } from './connection/plain/plain-connection.ts';
+import { type PlainConnectionOptions, plainRequestFilter } from './connection/plain/plain-connection.ts';
 import { PlainFirstServer } from './connection/plain/plain-first-server.ts';
-import { HOST } from './connection/plain/plain-request.ts';
+import { HOST_HEADER_PATTERN } from './connection/plain/plain-request.ts';
 import { markAwaitingContinue } from './connection/read-body.ts';
 import type { HttpContext } from './http-context.ts';
 import { HEADER_BYTES_MAX } from './limits.ts';
 import { handleCors } from './response/cors.ts';
-import { reject } from './response/send.ts';
+import { rejectBeforeRouting } from './response/send.ts';
 import { UnknownHeaders } from './unknown-headers.ts';
 
 /** How often Node checks for requests that take too long to arrive. */
@@ -30,7 +30,7 @@ export function createListener(http: HttpContext, handle: RequestListener): Serv
   const isPlain = plainRequestFilter(http);
   const rejectAndClose = (request: IncomingMessage, response: ServerResponse, error: MeridianError): void => {
     response.shouldKeepAlive = false;
-    reject(http, request, response, error);
+    rejectBeforeRouting(http, request, response, error);
   };
   const beginRequest: RequestListener = (request, response) => {
     const rejection = http.isStopping
@@ -41,7 +41,7 @@ export function createListener(http: HttpContext, handle: RequestListener): Serv
     if (rejection) rejectAndClose(request, response, rejection);
     else handle(request, response);
   };
-  const withTracing = (next: RequestListener): RequestListener => http.spans?.around(next) ?? next;
+  const withTracing = (next: RequestListener): RequestListener => http.spans?.wrapListener(next) ?? next;
   const listener = withTracing((request, response) => {
     // Ignore a request on a connection that has sent its last response and is closing (`closing.ts`).
     if (request.socket.writableEnded) return;
@@ -58,24 +58,24 @@ export function createListener(http: HttpContext, handle: RequestListener): Serv
       connectionsCheckingInterval: CHECK_INTERVAL_MS,
       keepAliveTimeout: limits.idleTimeoutMs,
       requireHostHeader: false,
-      ...CLIENT_SOCKETS,
+      ...CLIENT_SOCKET_OPTIONS,
     },
     listener,
   );
   server.on('connection', (socket: Socket) => {
-    closeWhenSent(socket, limits.requestTimeoutMs);
-    socket.once('end', () => closeUnlessResponding(socket, limits.leftTimeoutMs));
+    deferCloseUntilRequestEnds(socket, limits.requestTimeoutMs);
+    socket.once('end', () => closeUnlessResponding(socket, limits.halfClosedTimeoutMs));
   });
   // Simple, strictly well-formed ("plain") requests take a fast path that bypasses Node's parser and `listener`.
   server.handlePlainRequests({
-    handle: withTracing(handle) as unknown as PlainHandling['handle'],
+    handle: withTracing(handle) as unknown as PlainConnectionOptions['handle'],
     admit: http.longRequests.admit,
     // A request with an unknown header stays off the fast path, so that `beginRequest` can report the header.
-    isPlain: (request) => isPlain(request) && !unknownHeaders.areIn(request.headers),
+    isPlain: (request) => isPlain(request) && !unknownHeaders.hasUnknownHeader(request.headers),
     headersTimeoutMs: limits.headersTimeoutMs,
     idleTimeoutMs: limits.idleTimeoutMs,
     stallTimeoutMs: limits.stallTimeoutMs,
-    leftTimeoutMs: limits.leftTimeoutMs,
+    halfClosedTimeoutMs: limits.halfClosedTimeoutMs,
   });
   allowHalfOpen(server);
   server.on('checkContinue', (request: IncomingMessage, response: ServerResponse) => {
@@ -87,12 +87,13 @@ export function createListener(http: HttpContext, handle: RequestListener): Serv
     rejectAndClose(request, response, error);
   });
   server.on('connect', (_request, socket) => {
-    rejectConnect(socket as Socket, http.ids.of(), limits.requestTimeoutMs);
+    rejectConnect(socket as Socket, http.requestIds.idFor(), limits.requestTimeoutMs);
   });
   server.on('clientError', (error: NodeJS.ErrnoException, socket) => {
-    handleClientError(error, socket as Socket, http.ids.of(), limits.requestTimeoutMs);
+    handleClientError(error, socket as Socket, http.requestIds.idFor(), limits.requestTimeoutMs);
   });
-  if (http.tls) enableTls(server, http.tls, (socket) => rejectPlaintext(socket, http.ids.of(), limits.lingerMs));
+  if (http.tls)
+    enableTls(server, http.tls, (socket) => rejectPlaintext(socket, http.requestIds.idFor(), limits.lingerMs));
   return server;
 }
 
@@ -113,7 +114,7 @@ function findHeaderError({ headers, rawHeaders, httpVersion }: IncomingMessage):
       return new MeridianError('INVALID_REQUEST', 'The header "Host" is missing. HTTP/1.1 requires it.');
   } else if (hasTwoHosts(rawHeaders)) {
     return new MeridianError('INVALID_REQUEST', 'The header "Host" must be sent only once.');
-  } else if (!HOST.test(host)) {
+  } else if (!HOST_HEADER_PATTERN.test(host)) {
     return new MeridianError('INVALID_REQUEST', 'The header "Host" is not a valid host.');
   }
   if (coding !== undefined && coding.toLowerCase() !== 'chunked') {

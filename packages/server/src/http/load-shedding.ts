@@ -1,9 +1,9 @@
 // Load shedding for HTTP: queues requests while the node is busy, and rejects some under overload.
 
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
-import { overloaded, RequestQueue } from '../admission/request-queue.ts';
+import { overloadedError, RequestQueue } from '../admission/request-queue.ts';
 import type { HttpContext } from './http-context.ts';
-import { abort, reject, writeResponses } from './response/send.ts';
+import { flushQueuedResponses, logAndDestroyConnection, rejectBeforeRouting } from './response/send.ts';
 
 /** Paths that bypass the queue: load balancers and operators need them most when a node is overloaded. */
 const URGENT_PATHS = /^\/(?:health|metrics|admin)(?:[/?]|$)/;
@@ -29,13 +29,13 @@ interface QueueingListeners {
  * Queues requests while the node is busy, and rejects some if more arrive than it can serve. Runs before any work is
  * done for a request.
  */
-export function queued(http: HttpContext, next: RequestListener): QueueingListeners {
+export function withLoadShedding(http: HttpContext, next: RequestListener): QueueingListeners {
   const handle: RequestListener = (request, response) => {
-    http.spans?.of(request)?.onDequeued();
+    http.spans?.openSpanOf(request)?.onDequeued();
     try {
       next(request, response);
     } catch (thrown) {
-      abort(http, request, thrown);
+      logAndDestroyConnection(http, request, thrown);
     }
   };
   let waitingBytes = 0;
@@ -50,13 +50,13 @@ export function queued(http: HttpContext, next: RequestListener): QueueingListen
       rejectForLoad(http, request, response);
     },
     // After a round of queued requests has been handled, their buffered responses are written.
-    finishTurn: writeResponses,
+    finishTurn: flushQueuedResponses,
   });
   return {
     onConnection: () => queue.onConnection(),
     onRequest: (request, response) => {
-      // `hasTime` is true while the node is not busy, so that a request need not wait.
-      if (queue.hasTime() || URGENT_PATHS.test(request.url ?? '')) {
+      // `canHandleNow` is true while the node is not busy, so that a request need not wait.
+      if (queue.canHandleNow() || URGENT_PATHS.test(request.url ?? '')) {
         handle(request, response);
         return;
       }
@@ -82,5 +82,5 @@ function contentLengthOf({ headers }: IncomingMessage): number {
 
 function rejectForLoad(http: HttpContext, request: IncomingMessage, response: ServerResponse): void {
   http.rejectedForLoad += 1;
-  reject(http, request, response, overloaded());
+  rejectBeforeRouting(http, request, response, overloadedError());
 }

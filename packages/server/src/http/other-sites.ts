@@ -1,8 +1,8 @@
 import type { IncomingMessage, RequestListener } from 'node:http';
 import { MeridianError } from '@meridian/core/base/errors';
 import type { HttpContext } from './http-context.ts';
-import { isAllowedPage } from './response/cors.ts';
-import { reject } from './response/send.ts';
+import { isFromAllowedOrigin } from './response/cors.ts';
+import { rejectBeforeRouting } from './response/send.ts';
 
 const OTHER_HOST =
   'This node does not accept the name in the header "Host". Add the name to its setting --allowed-hosts.';
@@ -13,16 +13,17 @@ const OTHER_ORIGIN =
  * Rejects requests that a browser sends on behalf of another web site. A browser can reach nodes that the site itself cannot, and
  * presents its user's client certificate. All requests pass through here before any work is done for them.
  */
-export function guardedFromOtherSites(
+export function withCrossSiteGuard(
   http: HttpContext,
   allowedHosts: readonly string[],
   handle: RequestListener,
 ): RequestListener {
   const isForThisNode = createHostCheck(allowedHosts);
   return (request, response) => {
-    if (!isForThisNode(request)) reject(http, request, response, new MeridianError('FORBIDDEN', OTHER_HOST));
-    else if (isUnsafeCrossOrigin(request) && !isAllowedPage(http.corsOrigins, request))
-      reject(http, request, response, new MeridianError('FORBIDDEN', OTHER_ORIGIN));
+    if (!isForThisNode(request))
+      rejectBeforeRouting(http, request, response, new MeridianError('FORBIDDEN', OTHER_HOST));
+    else if (isUnsafeCrossOrigin(request) && !isFromAllowedOrigin(http.corsOrigins, request))
+      rejectBeforeRouting(http, request, response, new MeridianError('FORBIDDEN', OTHER_ORIGIN));
     else handle(request, response);
   };
 }

@@ -5,7 +5,7 @@ import type { LimitReached, RequestLimits } from '../node/service/request-limits
 import type { HttpContext } from './http-context.ts';
 import { cachedService } from './request/client.ts';
 import { traceIdOf } from './request/trace-parent.ts';
-import { reject } from './response/send.ts';
+import { rejectBeforeRouting } from './response/send.ts';
 
 /** Health checks are exempt: a load balancer must not take a node out of service because its own probes were rate-limited. */
 const HEALTH = /^\/health(?:\/(?:live|ready|cluster))?\/?(?:\?|$)/;
@@ -14,18 +14,18 @@ const HEALTH = /^\/health(?:\/(?:live|ready|cluster))?\/?(?:\?|$)/;
  * Rejects requests from an address that exceeds its rate limit. Runs before authentication, to prevent brute-force
  * guessing of tokens.
  */
-export function limitedByAddress(http: HttpContext, handle: RequestListener): RequestListener {
+export function withAddressRateLimit(http: HttpContext, handle: RequestListener): RequestListener {
   return withRateLimit(http, handle, (limits, request) => {
-    const address = http.addresses.of(request);
-    return address === undefined ? undefined : limits.countAddress(address, 1);
+    const address = http.clientAddresses.addressOf(request);
+    return address === undefined ? undefined : limits.chargeAddress(address, 1);
   });
 }
 
 /** Rejects requests from a client that exceeds its rate limit, regardless of their source address. */
-export function limitedByToken(http: HttpContext, handle: RequestListener): RequestListener {
+export function withClientRateLimit(http: HttpContext, handle: RequestListener): RequestListener {
   return withRateLimit(http, handle, (limits, request) => {
     const client = cachedService(request)?.client;
-    return client && limits.countClient(client, 1);
+    return client && limits.chargeClient(client, 1);
   });
 }
 
@@ -40,12 +40,12 @@ function withRateLimit(http: HttpContext, handle: RequestListener, check: Check)
       handle(request, response);
       return;
     }
-    const requestId = http.ids.of(request);
+    const requestId = http.requestIds.idFor(request);
     const error = requestLimits.reject(exceededLimit, {
       requestId,
       traceId: traceIdOf(request),
-      address: http.addresses.of(request),
+      address: http.clientAddresses.addressOf(request),
     });
-    reject(http, request, response, error, requestId);
+    rejectBeforeRouting(http, request, response, error, requestId);
   };
 }

@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type { HttpContext } from './http-context.ts';
 import { HTTP_LIMITS } from './limits.ts';
-import { queued } from './load-shedding.ts';
+import { withLoadShedding } from './load-shedding.ts';
 
 /** A node that needs a whole event loop turn for each request. */
 function busyNode() {
@@ -11,8 +11,13 @@ function busyNode() {
   vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
   onTestFinished(() => void vi.runAllTimers().restoreAllMocks().useRealTimers());
   const handled: (string | undefined)[] = [];
-  const http = { limits: HTTP_LIMITS, rejectedForLoad: 0, ids: { of: () => '' }, arriving: { release: () => {} } };
-  const { onRequest } = queued(http as unknown as HttpContext, ({ url }) => {
+  const http = {
+    limits: HTTP_LIMITS,
+    rejectedForLoad: 0,
+    requestIds: { idFor: () => '' },
+    bodyBudget: { release: () => {} },
+  };
+  const { onRequest } = withLoadShedding(http as unknown as HttpContext, ({ url }) => {
     handled.push(url);
     nowMs += 100;
   });

@@ -13,7 +13,7 @@ const opened = await openHttp({
   spans,
   cluster: { regions: TWO_REGIONS },
   corsOrigins: [ORIGIN],
-  limits: { slowMs: 0 },
+  limits: { slowRequestMs: 0 },
 });
 const { port } = await opened.http.listen('127.0.0.1', 0);
 await opened.put('/namespaces/bank', { mode: 'strong' });

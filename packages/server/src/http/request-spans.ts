@@ -6,7 +6,7 @@ import { UnknownWrite } from '../node/service/key-values.ts';
 import { RequestTrace } from '../node/service/request-trace.ts';
 import type { SpanSink, TracedRequest, TraceParent } from '../ports/spans.ts';
 import { PlainResponse } from './connection/plain/plain-response.ts';
-import { traceParentOf } from './request/trace-parent.ts';
+import { parseTraceParent } from './request/trace-parent.ts';
 
 /** OpenTelemetry's HTTP conventions define only these methods. */
 const KNOWN_METHOD = /^(?:GET|HEAD|PUT|POST|PATCH|DELETE|OPTIONS|QUERY|TRACE)$/;
@@ -24,15 +24,15 @@ export class RequestSpans {
   }
 
   /** Wraps the outermost request listener, so that requests that never reach a route have a span too. */
-  around(next: RequestListener): RequestListener {
+  wrapListener(next: RequestListener): RequestListener {
     return (request, response) => {
-      const parent = traceParentOf(request);
+      const parent = parseTraceParent(request);
       if (parent?.isSampled) this.#begin(parent, request, response);
       next(request, response);
     };
   }
 
-  of(request: IncomingMessage): OpenSpan | undefined {
+  openSpanOf(request: IncomingMessage): OpenSpan | undefined {
     return request.headers.traceparent === undefined ? undefined : this.#openSpans.get(request);
   }
 

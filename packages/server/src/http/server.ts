@@ -7,7 +7,7 @@ import { addressBlock } from '@meridian/core/cluster/access/address-block';
 import fastify from 'fastify';
 import { ConnectionLimits } from '../admission/connection-limits.ts';
 import { ListeningSockets } from '../admission/listening-sockets.ts';
-import { Pauses } from '../admission/pauses.ts';
+import { PauseDetector } from '../admission/pauses.ts';
 import type { TlsHandshakes } from '../admission/tls-connections.ts';
 import type { RequestLimits } from '../node/service/request-limits.ts';
 import type { ServiceAccess } from '../node/service/service.ts';
@@ -17,15 +17,15 @@ import type { HistorySource } from '../ports/history.ts';
 import type { Log } from '../ports/log.ts';
 import type { Machine } from '../ports/machine.ts';
 import type { SpanSink } from '../ports/spans.ts';
-import { authenticated } from './authentication.ts';
-import { ArrivingBodies, UnsentResponses } from './connection/client-memory.ts';
+import { withAuthentication } from './authentication.ts';
+import { RequestBodyBudget, UnsentResponseBudget } from './connection/client-memory.ts';
 import type { App, HttpContext, MetricsSource, WanLab } from './http-context.ts';
 import { HEADER_BYTES_MAX, HTTP_LIMITS, type HttpLimits } from './limits.ts';
 import { createListener } from './listener.ts';
-import { queued } from './load-shedding.ts';
+import { withLoadShedding } from './load-shedding.ts';
 import { LongRequests } from './long-requests.ts';
-import { guardedFromOtherSites } from './other-sites.ts';
-import { limitedByAddress, limitedByToken } from './rate-limiting.ts';
+import { withCrossSiteGuard } from './other-sites.ts';
+import { withAddressRateLimit, withClientRateLimit } from './rate-limiting.ts';
 import { installBodyParsers } from './request/body-parser.ts';
 import { ClientAddresses, RequestIds } from './request/client.ts';
 import { withOptionsAsHealthCheck } from './request/health-options.ts';
@@ -33,7 +33,7 @@ import { fromProxySafeForm } from './request/proxy-safe-form.ts';
 import { compileValidator, parseQuery } from './request/validators.ts';
 import { RequestSpans } from './request-spans.ts';
 import type { CorsOrigins } from './response/cors.ts';
-import { failBeforeRoute, installFailures, PathMethods } from './response/failures.ts';
+import { failBeforeRoute, installErrorHandlers, PathMethods } from './response/failures.ts';
 import { rejectIgnoredConditions } from './routes/ignored-conditions.ts';
 import { installOpenApi } from './routes/openapi.ts';
 import { declareRoutes } from './routes/routes.ts';
@@ -141,7 +141,7 @@ export class HttpServer {
   #stopListening(): void {
     if (!this.app.server.listening) return;
     this.#allConnectionsClosed = this.#sockets.close();
-    this.#http.tls?.closeUnfinished();
+    this.#http.tls?.closePendingHandshakes();
   }
 }
 
@@ -179,14 +179,14 @@ export async function createHttpServer(options: HttpServerOptions): Promise<Http
     tls,
   } = options;
   const limits = { ...HTTP_LIMITS, ...options.limits };
-  const addresses = new ClientAddresses(options.trustedProxies ?? []);
+  const clientAddresses = new ClientAddresses(options.trustedProxies ?? []);
   // The memory budgets below are shared among clients, which are told apart by their IP address or IPv6 subnet.
-  const clientOf = (request: IncomingMessage): string => addressBlock(addresses.of(request) ?? '');
+  const clientOf = (request: IncomingMessage): string => addressBlock(clientAddresses.addressOf(request) ?? '');
   const http: HttpContext = {
     access,
     requestLimits,
-    addresses,
-    ids: new RequestIds(),
+    clientAddresses,
+    requestIds: new RequestIds(),
     spans: options.spans && new RequestSpans(options.spans),
     metrics,
     history: options.history,
@@ -198,10 +198,10 @@ export async function createHttpServer(options: HttpServerOptions): Promise<Http
     corsOrigins,
     tls,
     limits,
-    unsent: new UnsentResponses(limits.unsentBytesMax, clientOf),
-    arriving: new ArrivingBodies(limits.arrivingBytesMax, clientOf),
+    responseBudget: new UnsentResponseBudget(limits.unsentBytesMax, clientOf),
+    bodyBudget: new RequestBodyBudget(limits.requestBodiesBytesMax, clientOf),
     longRequests: new LongRequests(new ConnectionLimits(limits.connectionsMax, limits.connectionsPerAddressMax)),
-    pauses: new Pauses(limits.pauseMsMin),
+    pauses: new PauseDetector(limits.pauseMsMin),
     compressor: options.compressor,
     rejectedForLoad: 0,
     isCutOff: options.isCutOff,
@@ -214,7 +214,7 @@ export async function createHttpServer(options: HttpServerOptions): Promise<Http
   app.addHook('onRoute', rejectIgnoredConditions);
   await installOpenApi(app, version);
   installBodyParsers(app, http);
-  installFailures(app, http, paths);
+  installErrorHandlers(app, http, paths);
   declareRoutes(app, http);
   await app.ready();
   return new HttpServer(app, http);
@@ -226,15 +226,15 @@ function newApp(http: HttpContext, { allowedHosts = ['*'], allowsQueryOverrides 
     // address, authentication, and the rate limit of its token. Then it reaches its route. Before all of these,
     // `fromProxySafeForm` applies the `?method=` and `?key=` overrides.
     serverFactory: (handle) => {
-      const authenticatingHandler = authenticated(http, limitedByToken(http, handle));
-      const { onConnection, onRequest } = queued(http, limitedByAddress(http, authenticatingHandler));
-      const guardedHandler = guardedFromOtherSites(http, allowedHosts, onRequest);
+      const authenticatingHandler = withAuthentication(http, withClientRateLimit(http, handle));
+      const { onConnection, onRequest } = withLoadShedding(http, withAddressRateLimit(http, authenticatingHandler));
+      const guardedHandler = withCrossSiteGuard(http, allowedHosts, onRequest);
       const listener = allowsQueryOverrides ? fromProxySafeForm(guardedHandler) : guardedHandler;
       return createListener(http, withOptionsAsHealthCheck(listener)).on('connection', onConnection);
     },
     // Fastify would create a logger per request. `response/` logs slow and failed requests itself.
     logger: false,
-    genReqId: http.ids.of,
+    genReqId: http.requestIds.idFor,
     requestIdHeader: false,
     return503OnClosing: false,
     // The listener handles these errors (`client-errors.ts`). Fastify's handler would send a second response.

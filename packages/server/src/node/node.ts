@@ -16,7 +16,7 @@ import type { RequestOptions } from './service/request.ts';
 import type { RequestLimits } from './service/request-limits.ts';
 import type { Service, ServiceAccess } from './service/service.ts';
 import { stalenessMs } from './store/freshness/staleness.ts';
-import { slowComponents } from './store/health/slow-components.ts';
+import { findSlowComponents } from './store/health/slow-components.ts';
 import { rejectEmptyDatabase } from './store/identity/empty-database.ts';
 import { shareCommits } from './store/shared-store-nodes.ts';
 import { backgroundTasks } from './wiring/background-tasks.ts';
@@ -59,14 +59,14 @@ export class MeridianNode {
     const { context, layout, purge, peerMessages } = this.#components;
     const { catalog, lifecycle, membership } = context;
     catalog.listen({
-      onLayoutChange: (running) => peerMessages.onPeersChange(layout.follow(running)),
+      onLayoutChange: (running) => peerMessages.onPeersChange(layout.switchToPhase(running)),
       onPlacementChange: (namespace) => this.#onPlacementChange(namespace),
       onDrop: (id) => {
         context.storeChunks.onDrop(id);
-        if (lifecycle.isStarted) purge.add(id);
+        if (lifecycle.isStarted) purge.schedule(id);
       },
       // `closedAccess` is the access control. It is absent if access control is off.
-      onAccessChange: (definition) => this.#components.closedAccess?.learn(definition),
+      onAccessChange: (definition) => this.#components.closedAccess?.setApiTokensAndRoles(definition),
     });
     // Listen before the catalog is read, because another node of this store may commit meanwhile.
     context.storeChunks.start();
@@ -112,17 +112,21 @@ export class MeridianNode {
     // Startup need not wait for this metadata. If the store cannot write it, the store accepts no client writes either,
     // and a background job tries again.
     inBackground(context.log, 'recording that the store is new', this.#components.earlyWrites.recordWriter());
-    inBackground(context.log, 'recording that the repaired store needs a new backup', repair.backUpRepairedStore());
+    inBackground(
+      context.log,
+      'recording that the repaired store needs a new backup',
+      repair.forceFullBackupIfRepaired(),
+    );
     if (lifecycle.isStopping) return;
     lifecycle.startedAtMs = clock.monotonicMs();
-    await context.links.open(peerMessages, (node) => sender.onRoom(node));
+    await context.links.open(peerMessages, (node) => sender.onLinkHasRoom(node));
     lifecycle.isStarted = true;
     for (const task of this.#tasks) task.start?.();
   }
 
   /** When the access tokens expire. Empty if access control is off. */
-  tokenEnds(): readonly TokenExpiry[] {
-    return this.#components.closedAccess?.tokenEnds() ?? [];
+  tokenExpiries(): readonly TokenExpiry[] {
+    return this.#components.closedAccess?.tokenExpiries() ?? [];
   }
 
   operationsByNamespace(): ReturnType<Demand['byNamespace']> {
@@ -141,7 +145,7 @@ export class MeridianNode {
     context.lifecycle.isStopping = true;
     // Reject blocked writes, and ask peers to send new requests elsewhere. Requests in flight still get a response.
     replication.identity.stop();
-    heartbeat.leave();
+    heartbeat.announceShutdown();
     for (const task of this.#tasks.toReversed()) {
       const stopping = task.stop?.();
       // Await only the tasks that stop asynchronously. A needless `await` would let other work run while the node is half stopped.
@@ -158,7 +162,7 @@ export class MeridianNode {
     const { context, replication, strong } = this.#components;
     const { rows } = commit;
     context.catalog.onRows(rows);
-    context.localStore.replaced.onCommit(rows);
+    context.localStore.replacedRows.onCommit(rows);
     replication.sender.onCommit(strong.onCommit(commit));
     context.appliedSequences.onProgress();
     this.#components.watches.onCommit(commit);
@@ -168,7 +172,7 @@ export class MeridianNode {
     const { context, replication } = this.#components;
     if (!context.lifecycle.isStarted) return;
     const bootstrapStart = context.bootstrap
-      .begin(`the placement of ${namespace.name} has changed`)
+      .restart(`the placement of ${namespace.name} has changed`)
       .then(() => replication.receiver.followAllAgain());
     inBackground(context.log, 'bootstrapping', bootstrapStart);
   }
@@ -227,7 +231,7 @@ export class MeridianNode {
     const isMember = service.status.isMember();
     return {
       ...context.metrics,
-      compressedBytes: context.valueCompressor.bytes,
+      compressedBytes: context.valueCompressor.byteTotals,
       sender: replication.sender.metrics(),
       receiver: replication.receiver.metrics(),
       callsPending: context.calls.pendingCount,
@@ -237,16 +241,16 @@ export class MeridianNode {
       peers: isMember ? service.status.peersHealth() : [],
       sequence: this.#options.store.sequence,
       // Paxos values that this store has accepted, and does not know to be chosen.
-      unsettled: strong.unfinished.count,
+      unsettled: strong.unfinishedProposals.count,
       // Rows that still hold a transaction's intent or proof of commit.
       rowsWithMarkers: strong.markerSweep.count,
       jobs: this.#jobs,
-      removal: gc.removal.metrics(),
+      removal: gc.collector.metrics(),
       watch: this.#components.watches.metrics(),
       channels: this.#components.channels.metrics(),
       backups: backups.checks.health(),
-      lateBackups: backups.checks.late(),
-      namespacesWithoutBackup: backups.checks.uncovered(),
+      lateBackups: backups.checks.lateTargets(),
+      namespacesWithoutBackup: backups.checks.uncoveredNamespaces(),
       version: this.#options.version,
       ofStore: () => service.status.storeMetrics(),
       isFilled: this.isBootstrapped,
@@ -255,15 +259,17 @@ export class MeridianNode {
       quotas: context.quotas.usage(),
       leases: context.catalog
         .all()
-        .flatMap(({ id, name, localReads }) => (localReads ? { name, held: strong.heldLeases.in(id).length } : [])),
+        .flatMap(({ id, name, localReads }) =>
+          localReads ? { name, held: strong.heldLeases.unexpiredIn(id).length } : [],
+        ),
       isWritable: context.status.isStoreWorking,
-      slow: slowComponents(context),
+      slow: findSlowComponents(context),
       isCorrupt: context.status.isCorrupt,
       // Whether rows have vanished from this store.
-      isIncomplete: context.incompleteStores.hasOwn,
+      isIncomplete: context.incompleteStores.includesThisStore,
       // Data losses that no operator has accepted yet.
-      openLosses: context.losses.open.length,
-      clockAheadMs: context.clusterClock.ownAheadMs(),
+      openLosses: context.losses.unaccepted.length,
+      clockAheadMs: context.clusterClock.localClockSkewMs(),
       requestsRejected: context.requestLimits?.rejected,
     };
   }

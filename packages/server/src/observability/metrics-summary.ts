@@ -1,12 +1,12 @@
-import { cacheUseOf } from '../node/service/status.ts';
-import { knownLagMs, type WatchedMetrics } from './history/facts.ts';
+import { withHitRate } from '../node/service/status.ts';
+import { knownLagMs, type PolledMetrics } from './history/facts.ts';
 import { cacheReadsIn, type RecentCounters } from './history/history.ts';
 import { bucketsBetween, percentileMs, statsBetween } from './history/period.ts';
 
 /** The body of `GET /admin/metrics?format=summary`. The schema in `http/routes/metrics.ts` describes each field. */
 export function metricsSummary(
   labels: { readonly node: string; readonly region: string; readonly engine: string },
-  { peers, namespaces }: Pick<WatchedMetrics, 'peers' | 'namespaces'>,
+  { peers, namespaces }: Pick<PolledMetrics, 'peers' | 'namespaces'>,
   counters: RecentCounters,
 ) {
   const cache = cacheReadsIn(counters);
@@ -15,7 +15,7 @@ export function metricsSummary(
     uptimeSeconds: Math.floor(process.uptime()),
     operationsTotal: sum(counters.now.buckets),
     lastMinute: activityIn(counters),
-    cache: cache ? cacheUseOf(cache) : null,
+    cache: cache ? withHitRate(cache) : null,
     replicationLagMs: lagByRegion(peers),
     unreachablePeers: peers.filter(({ reachable }) => !reachable).map(({ node }) => node),
     keys: sumIfKnown(namespaces.map(({ keys }) => keys)),
@@ -41,7 +41,7 @@ function activityIn({ before, now, lengthMs }: RecentCounters) {
   };
 }
 
-function lagByRegion(peers: WatchedMetrics['peers']): Record<string, number | null> {
+function lagByRegion(peers: PolledMetrics['peers']): Record<string, number | null> {
   const regions = [...Map.groupBy(peers, ({ region }) => region)].map(([region, members]) => {
     const lags = members.flatMap((peer) => knownLagMs(peer) ?? []);
     return [region, lags.length === 0 ? null : Math.round(Math.max(...lags))];

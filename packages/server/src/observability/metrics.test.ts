@@ -37,14 +37,14 @@ const peers = [
 ];
 const figures = [
   ...peerMetrics(tcpFigures),
-  ...postgresMetrics({ ...newCounters(), doubts: 2 }),
+  ...postgresMetrics({ ...newCounters(), unknownOutcomes: 2 }),
   ...cacheMetrics(() => cacheCounts),
 ];
 const nodeFigures = {
   readsLocal: 0,
   readsQuorum: 0,
   readRepairs: 0,
-  writesPassedOn: 0,
+  writesForwarded: 0,
   conflicts: 0,
   outcomesUnknown: 0,
   storesReplaced: 0,
@@ -94,7 +94,7 @@ const nodeFigures = {
 
 async function textOf(adapterMetrics: readonly AdapterMetric[]): Promise<string> {
   const metrics = new Metrics({ node: 'us-1' });
-  metrics.watch(() => nodeFigures, adapterMetrics, [compressionMetric(tcpFigures, () => peers)]);
+  metrics.registerNodeMetrics(() => nodeFigures, adapterMetrics, [compressionMetric(tcpFigures, () => peers)]);
   return metrics.text();
 }
 
@@ -133,7 +133,10 @@ it('does not let a restart make a backup look fresh that has no copy', async () 
 it('has no free space while the store does not respond', async () => {
   let store: { readonly bytesFree: number } | undefined = { bytesFree: 7 };
   const metrics = new Metrics({});
-  metrics.watch(() => ({ ...nodeFigures, ofStore: async () => store }) as unknown as typeof nodeFigures, []);
+  metrics.registerNodeMetrics(
+    () => ({ ...nodeFigures, ofStore: async () => store }) as unknown as typeof nodeFigures,
+    [],
+  );
   expect(await metrics.text()).toContain('\nmeridian_store_free_bytes 7\n');
   store = undefined;
   expect(await metrics.text()).not.toContain('\nmeridian_store_free_bytes ');
@@ -142,7 +145,7 @@ it('has no free space while the store does not respond', async () => {
 it('returns the total each time', async () => {
   let count = 3;
   const metrics = new Metrics({});
-  metrics.watch(() => nodeFigures, [{ gauge: 'a', counter: 'b_total', help: 'B', read: () => count }]);
+  metrics.registerNodeMetrics(() => nodeFigures, [{ gauge: 'a', counter: 'b_total', help: 'B', read: () => count }]);
   expect(await metrics.text()).toMatch(/^meridian_b_total 3$/m);
   count = 5;
   expect(await metrics.text()).toMatch(/^meridian_b_total 5$/m);
@@ -176,8 +179,8 @@ it('has the metrics that alerts rest on, in their units, and none that is unknow
     ],
   };
   const metrics = new Metrics({});
-  metrics.watch(() => troubled as unknown as typeof nodeFigures, []);
-  metrics.watchRejections(() => ({ nodeLoad: 3 }));
+  metrics.registerNodeMetrics(() => troubled as unknown as typeof nodeFigures, []);
+  metrics.registerRejections(() => ({ nodeLoad: 3 }));
   const families = (await metrics.json()) as { name: string; values: { value: number }[] }[];
   expect(
     Object.fromEntries(

@@ -25,7 +25,7 @@ export class Metrics {
   }
 
   /** Registers the metrics of the node and its adapters. */
-  watch(
+  registerNodeMetrics(
     metrics: () => NodeMetricsSnapshot,
     adapterMetrics: readonly AdapterMetric[],
     labeledMetrics: readonly LabeledMetric[] = [],
@@ -35,7 +35,7 @@ export class Metrics {
     add('reads_local_total', 'Reads served from this store alone', (now) => now.readsLocal);
     add('reads_quorum_total', 'Reads served by a majority of replicas', (now) => now.readsQuorum);
     add('read_repairs_total', 'Replicas repaired after a quorum read found them outdated', (now) => now.readRepairs);
-    add('writes_passed_on_total', 'Writes forwarded to another node that holds the key', (now) => now.writesPassedOn);
+    add('writes_passed_on_total', 'Writes forwarded to another node that holds the key', (now) => now.writesForwarded);
     add(
       'conflicts_total',
       'Conflicts that arose at this node between concurrent values or fields',
@@ -220,7 +220,7 @@ export class Metrics {
   }
 
   /** Registers the count of rejected requests, labeled by the name of the limit. */
-  watchRejections(read: () => Readonly<Record<string, number>>): void {
+  registerRejections(read: () => Readonly<Record<string, number>>): void {
     this.#registerLabeled({
       name: 'requests_refused_total',
       help: 'Requests rejected because a client has sent too many, or because the node had too many (nodeLoad)',

@@ -4,10 +4,10 @@ import { Metrics } from './metrics.ts';
 describe('the times of operations', () => {
   it('are exposed as a histogram and a counter for Prometheus', async () => {
     const metrics = new Metrics({ node: 'us-1' });
-    metrics.meter.operation('get', 'eventual', 'ok', 0.2);
-    metrics.meter.operation('get', 'eventual', 'ok', 3);
-    metrics.meter.operation('get', 'eventual', 'KEY_NOT_FOUND', 99_999);
-    metrics.meter.operation('put', 'quorum', 'ok', 100);
+    metrics.meter.recordOperation('get', 'eventual', 'ok', 0.2);
+    metrics.meter.recordOperation('get', 'eventual', 'ok', 3);
+    metrics.meter.recordOperation('get', 'eventual', 'KEY_NOT_FOUND', 99_999);
+    metrics.meter.recordOperation('put', 'quorum', 'ok', 100);
     const text = await metrics.text();
     expect(text).toContain('# TYPE meridian_operation_seconds histogram');
     expect(text).toContain(
@@ -32,7 +32,7 @@ describe('the times of operations', () => {
 
   it('are in the metrics as JSON too', async () => {
     const metrics = new Metrics({});
-    metrics.meter.operation('get', 'eventual', 'ok', 1);
+    metrics.meter.recordOperation('get', 'eventual', 'ok', 1);
     const families = (await metrics.json()) as { name: string; values: { value: number }[] }[];
     expect(families.find(({ name }) => name === 'meridian_operations_total')?.values).toContainEqual({
       labels: { operation: 'get', level: 'eventual', outcome: 'ok' },

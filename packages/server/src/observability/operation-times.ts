@@ -7,7 +7,7 @@ export const BUCKETS_MS = [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500,
  * Cluster errors, which alerts count. Their counters start at 0, because Prometheus sees no increase
  * in a counter that first appears with its first error.
  */
-export const COUNTED_FROM_START = [
+export const CLUSTER_ERROR_CODES = [
   'INTERNAL',
   'OUTCOME_UNKNOWN',
   'QUORUM_UNAVAILABLE',
@@ -51,7 +51,7 @@ export class OperationTimes implements Meter {
     for (const kind of OPERATIONS) for (const level of LEVELS) this.#timesOf(kind, level);
   }
 
-  operation(kind: string, level: string, outcome: string, tookMs: number, count = 1): void {
+  recordOperation(kind: string, level: string, outcome: string, tookMs: number, count = 1): void {
     const times = this.#timesOf(kind, level);
     let bucket = 0;
     while (bucket < BUCKETS_MS.length && tookMs > (BUCKETS_MS[bucket] as number)) bucket++;
@@ -68,7 +68,7 @@ export class OperationTimes implements Meter {
     }
     let times = byLevel.get(level);
     if (!times) {
-      const outcomes = new Map(COUNTED_FROM_START.map((code) => [code as string, 0]));
+      const outcomes = new Map(CLUSTER_ERROR_CODES.map((code) => [code as string, 0]));
       times = { counts: BUCKETS_MS.map(() => 0).concat(0), sumMs: 0, outcomes };
       byLevel.set(level, times);
     }

@@ -2,7 +2,7 @@ import type { NodeName } from '@meridian/core/base/ids';
 import type { AnnouncedAlerts } from '@meridian/core/protocol/extra-fields';
 
 /** The alert state that nodes exchange in their pings. */
-export interface AlertNews {
+export interface AlertGossip {
   /** Returns the state to send with the next ping, or `undefined` if there is nothing new. */
   announce(): AnnouncedAlerts | undefined;
   onAnnounced(node: NodeName, news: AnnouncedAlerts): void;
@@ -12,4 +12,4 @@ export interface AlertNews {
  * Sends JSON to an alert receiver. A call without a message is a heartbeat. `signal` aborts the call.
  * @throws Error, whose message is logged and so never includes the receiver's URL, which may contain a secret
  */
-export type CallReceiver = (signal: AbortSignal, message?: object) => Promise<void>;
+export type SendToAlertReceiver = (signal: AbortSignal, message?: object) => Promise<void>;

@@ -72,7 +72,7 @@ export interface BackupAddress {
 }
 
 /** Identifies a target, and the public key with which its contents are encrypted. */
-export interface BackupPlace {
+export interface BackupDestination {
   /** `file:///backups`, `s3://bucket/prefix`, or the name of a target in the cluster file. */
   readonly target: string;
   /** In `age` format: `age1...`. If `undefined`, the backup is not encrypted. */
@@ -95,20 +95,20 @@ export interface BackupSchedule {
 export interface BackupWriter {
   readonly store: StoreId;
   /** Whether the store with this id belongs, or once belonged, to the same cluster. */
-  readonly knows: (store: StoreId) => boolean;
+  readonly isOfSameCluster: (store: StoreId) => boolean;
   /**
    * Whether this writer may initialize the backup. `false` if another node has already done so. If this node then finds
    * no backup there, the two nodes are not using the same storage, as when each has its own local `/backups`.
    */
-  readonly mayBegin: boolean;
+  readonly mayInitialize: boolean;
   /**
    * Whether the writer may take over a location that was used by a former cluster of the same name, or by its
    * own cluster under a former name. Only one node at a time may be given this flag.
    */
-  readonly maySucceed?: boolean;
+  readonly mayTakeOver?: boolean;
   /** Whether another disk with the writer's store name has backed up to this target since the writer last did. */
   readonly isBehind?: (target: BackupTarget) => Promise<boolean>;
 }
 
 /** @throws BackupTargetError, also if another cluster has its backups there */
-export type OpenBackupTarget = (destination: BackupPlace, writer: BackupWriter) => Promise<Backup>;
+export type OpenBackupTarget = (destination: BackupDestination, writer: BackupWriter) => Promise<Backup>;

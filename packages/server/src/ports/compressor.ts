@@ -10,12 +10,16 @@ export interface Compressor {
   /** `undefined` if too much work is already queued. */
   compress(bytes: Uint8Array, coding: Coding): Uint8Array | undefined | Promise<Uint8Array | undefined>;
   /** Decompresses a client's bytes, and stops as soon as the output exceeds `bytesMax`. */
-  expand(bytes: Uint8Array, coding: Coding, bytesMax: number): Expanded | Promise<Expanded>;
+  decompressUpload(
+    bytes: Uint8Array,
+    coding: Coding,
+    bytesMax: number,
+  ): DecompressedUpload | Promise<DecompressedUpload>;
   /** Decompresses stored values (zstd *frames*), which a node has compressed itself. */
   decompress(frames: readonly Frame[]): readonly Uint8Array[] | Promise<readonly Uint8Array[]>;
   /** Synchronous variants, for callers that cannot wait. They block the event loop, however large the input is. */
-  readonly atOnce: { readonly zstd: (bytes: Uint8Array) => Uint8Array; readonly decompress: Decompress };
+  readonly synchronous: { readonly zstd: (bytes: Uint8Array) => Uint8Array; readonly decompress: Decompress };
 }
 
 /** The decompressed bytes, or why there are none: they exceed `bytesMax`, or the input is corrupt. */
-export type Expanded = Uint8Array | 'too-large' | 'damaged';
+export type DecompressedUpload = Uint8Array | 'too-large' | 'damaged';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { parseDeadPlace } from './dead-place.ts';
+import { parseDeadRowCursor } from './dead-place.ts';
 
 it.each(['', '5', '-5/7', '5/7/9', '5.5/7', `${'9'.repeat(17)}/7`])('"%s" is no place among dead rows', (place) => {
-  expect(() => parseDeadPlace(place)).toThrow(RangeError);
+  expect(() => parseDeadRowCursor(place)).toThrow(RangeError);
 });

@@ -2,29 +2,29 @@
 // collection and watches page through that index with `Store.deadRows`.
 
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
-import type { DeadPlace } from './store.ts';
+import type { DeadRowCursor } from './store.ts';
 
 /** The sort key of `Store.deadRows`: the time from which a row is dead (deleted or expired), then its sequence. */
-export interface DeadOrder {
+export interface DeadRowPosition {
   readonly deadFromMs: number;
   readonly sequence: Sequence;
 }
 
 /** An entry in the index of dead rows. */
-export interface DeadEntry extends DeadOrder {
+export interface DeadRowEntry extends DeadRowPosition {
   readonly key: RecordKey;
 }
 
 /** Encodes a position in that index as a paging cursor for `Store.deadRows`. */
-export function deadPlaceOf({ deadFromMs, sequence }: DeadOrder): DeadPlace {
+export function encodeDeadRowCursor({ deadFromMs, sequence }: DeadRowPosition): DeadRowCursor {
   return `${deadFromMs}/${sequence}`;
 }
 
 /**
  * Parses a paging cursor of `Store.deadRows`.
- * @throws RangeError if the cursor was not made by `deadPlaceOf`
+ * @throws RangeError if the cursor was not made by `encodeDeadRowCursor`
  */
-export function parseDeadPlace(place: DeadPlace): DeadOrder {
+export function parseDeadRowCursor(place: DeadRowCursor): DeadRowPosition {
   const [, deadFromMs, sequence] = /^(\d{1,16})\/(\d{1,16})$/.exec(place) ?? [];
   if (deadFromMs === undefined)
     throw new RangeError(
@@ -33,6 +33,6 @@ export function parseDeadPlace(place: DeadPlace): DeadOrder {
   return { deadFromMs: Number(deadFromMs), sequence: Number(sequence) as Sequence };
 }
 
-export function compareDeadOrder(left: DeadOrder, right: DeadOrder): number {
+export function compareDeadRowPositions(left: DeadRowPosition, right: DeadRowPosition): number {
   return left.deadFromMs - right.deadFromMs || left.sequence - right.sequence;
 }

@@ -1,11 +1,11 @@
 import type { IssuerRule } from '@meridian/core/cluster/access/access-rules';
-import type { Claims } from '@meridian/core/cluster/access/claimed-roles';
+import type { JwtClaims } from '@meridian/core/cluster/access/claimed-roles';
 
 export interface VerifiedJwt {
   /** The rule that the token satisfies. */
   readonly rule: IssuerRule;
   /** The token's payload: claims in the JWT sense, not replication watermarks. */
-  readonly claims: Claims;
+  readonly claims: JwtClaims;
   /** The time from which the token is rejected, including the rule's tolerance for clock skew. */
   readonly expiresAtMs: number;
 }
@@ -24,7 +24,7 @@ export interface JwtVerifier {
   /** Calls `listener` when the keys of an issuer have changed, so that tokens must be verified again. */
   onKeysChange(listener: () => void): void;
   /** The issuers whose keys failed to load on the last attempt. Cached keys stay in use for a while. */
-  unavailable(): readonly string[];
+  unavailableIssuers(): readonly string[];
   /** Starts reloading all issuers' keys ahead of schedule. */
   reloadKeys(): void;
   stop(): void;

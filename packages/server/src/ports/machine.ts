@@ -5,7 +5,7 @@ export interface TokenExpiry {
 }
 
 /** Security risks that `/health/` reports in addition to the node's status. */
-export interface Precautions {
+export interface SecurityRisks {
   /** Whether traffic to other nodes may go without TLS, although they are on other machines or clients use TLS. */
   readonly hasUnencryptedLinks: boolean;
   /** The tokens that expire within two weeks, earliest first. */
@@ -65,7 +65,7 @@ export interface MachineStats {
 
 /** Information about a node's host environment, for operators. */
 export interface Machine {
-  precautions(): Precautions;
+  securityRisks(): SecurityRisks;
   stats(): Promise<MachineStats>;
   /** Sends a test alert and its resolution to the webhook. Resolves with the reason if that fails. */
   sendTestAlert(): Promise<string | undefined>;

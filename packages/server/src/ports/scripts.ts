@@ -7,7 +7,7 @@ export interface ScriptEngine {
    * Runs a script in a fresh Lua state, so that no state of the interpreter carries over to later scripts. If
    * `host.call` throws, the script cannot catch the exception, and the promise rejects with it.
    */
-  run(script: Script, host: ScriptHost): Promise<ScriptEnd>;
+  run(script: Script, host: ScriptHost): Promise<ScriptRunResult>;
   /** Stops the engine. Scripts that have not finished end with the limit `busy`. */
   close(): Promise<void>;
 }
@@ -47,7 +47,7 @@ export interface ScriptHost {
  */
 export type ScriptLimit = 'time' | 'memory' | 'stack' | 'reply' | 'busy';
 
-export type ScriptEnd =
+export type ScriptRunResult =
   /**
    * An error raised by the script is also a reply. `logged` has the first messages that the script passed to
    * `redis.log`.

@@ -33,7 +33,7 @@ export interface UpdateView {
    * For each store, the sequence up to which this store has merged its writes (its *claim*). For this store itself, its
    * own sequence.
    */
-  readonly applied: VersionVector;
+  readonly claims: VersionVector;
   /** Returns the record of the key at index `at` in the keys that were passed to `update`. */
   record(at: number): Uint8Array | undefined;
   /** How far this store has replicated the writes of the store `origin`. */
@@ -50,7 +50,7 @@ export interface UpdateDecision<Result> {
    */
   readonly positions?: ReadonlyMap<StoreId, StreamPosition>;
   /** Metadata entries to set, by name. They are stored in the same transaction as the records. */
-  readonly notes?: ReadonlyMap<string, string>;
+  readonly metadataEntries?: ReadonlyMap<string, string>;
   /**
    * Set this if the update only sets metadata entries that must be stored before records can be removed.
    * Like a removal, it then succeeds on a full disk.
@@ -85,7 +85,7 @@ export interface StoreCommit {
    * `true` if this commit and the earlier ones together have reported every row that the store holds up to `upTo`. If
    * `false`, keys may have changed that are not in `rows`.
    */
-  readonly isWhole: boolean;
+  readonly listsAllRows: boolean;
 }
 
 /** What a commit did to one key. A removal has no `record`, and a new key no `replaced`. */
@@ -125,12 +125,12 @@ export interface ChangesPage extends RowPage {
 }
 
 /** A paging cursor of `Store.deadRows`, which lists deleted and expired (*dead*) rows. It survives a restart. */
-export type DeadPlace = string;
+export type DeadRowCursor = string;
 
-export interface DeadPage {
+export interface DeadRowPage {
   readonly rows: readonly StoredRow[];
   /** Where the next page starts; `undefined` at the end. A page may be empty although others follow. */
-  readonly next: DeadPlace | undefined;
+  readonly next: DeadRowCursor | undefined;
 }
 
 export interface PageLimits {
@@ -225,7 +225,7 @@ export interface Salvage {
   readonly formerIds?: readonly StoreId[];
 }
 
-export function salvageIn(metadataEntry: string | undefined): Salvage | undefined {
+export function parseSalvage(metadataEntry: string | undefined): Salvage | undefined {
   return metadataEntry === undefined ? undefined : (JSON.parse(metadataEntry) as Salvage);
 }
 
@@ -233,7 +233,7 @@ export function salvageIn(metadataEntry: string | undefined): Salvage | undefine
  * The extra interface of a store that several nodes share, such as one in PostgreSQL. It keeps this process's view of
  * the store current.
  */
-export interface Shared {
+export interface SharedStoreAccess {
   /**
    * Reads what any node committed before this call. When it resolves, `sequence`, positions and metadata
    * entries are up to date, and `onCommit` was called for each commit.
@@ -275,12 +275,12 @@ export interface Shared {
   /** The monotonic time of the last `onWake`. */
   readonly wokeAtMs: number;
   /** Tells the store that at the monotonic time `atMs`, no other node had seen a sequence higher than `sequence`. */
-  othersReached(sequence: Sequence, atMs: number): void;
+  recordOthersSequence(sequence: Sequence, atMs: number): void;
   /**
    * Passes on a commit that another node has reported. This only saves a query, so reports may come late, twice, or
    * never.
    */
-  notice(notice: CommitNotice): void;
+  applyCommitNotice(notice: CommitNotice): void;
   /** Called after each transaction of this process that changed something, so that the other nodes can be notified. */
   onChange(listener: (notice: CommitNotice) => void): void;
   /**
@@ -289,7 +289,7 @@ export interface Shared {
    */
   onRegressed(listener: (seen: Sequence) => void): void;
   /** The latest transaction of any node that this process knows of. */
-  readonly latest: TransactionRef;
+  readonly latestTransaction: TransactionRef;
   /**
    * Registers `ask`, which queries the store's other nodes. After the write connection was lost, the database may lack
    * transactions that only those nodes know of, so the next write waits for `ask`. It never rejects, and resolves with
@@ -312,7 +312,7 @@ export interface Shared {
    */
   readonly unusedTimeline?: UnusedTimeline | undefined;
   /** Drops this process's row cache, which may hold values that the database no longer has. */
-  forgetRows(): void;
+  clearRowCache(): void;
   /** The weaknesses found by the last inspection of the database. */
   readonly warnings: readonly DatabaseWarning[];
 }
@@ -402,9 +402,9 @@ export interface Store {
   /** Whether the disk was empty when the store was opened. */
   readonly isNew: boolean;
   /** A fingerprint of the store's file, which differs on a cloned disk. `undefined` if clones cannot be detected. */
-  readonly birth?: string | undefined;
+  readonly fileCreationTime?: string | undefined;
   /** Set if several nodes share the store. This process's view of the store may then be stale until `refresh`. */
-  readonly shared?: Shared;
+  readonly shared?: SharedStoreAccess;
   readonly queue: UpdateQueue;
   /**
    * Set once the open store has detected corrupt files: their names, where known. From then on all reads
@@ -451,12 +451,13 @@ export interface Store {
   /** Rows above a sequence, in order, from one consistent view. Each key has one row, at its latest sequence. */
   changes(after: Sequence, limits: PageLimits): Promise<ChangesPage>;
   /**
-   * Pages through the rows that are deleted or expired at `atMs`, as `deadFromMs` (`core/replication/stored-record`)
-   * defines it. They are ordered by their time of death and then by sequence, so deleted rows come first. Pages are not
-   * one consistent view: a row that is written during the paging may be missed. So may rows written by an earlier
-   * release, until the store has scanned all of its records. Every other row beyond the cursor `after` is returned.
+   * Pages through the rows that are deleted or expired at `atMs`, as `collectableFromMs`
+   * (`core/replication/stored-record`) defines it. They are ordered by their time of death and then by sequence, so
+   * deleted rows come first. Pages are not one consistent view: a row that is written during the paging may be missed.
+   * So may rows written by an earlier release, until the store has scanned all of its records. Every other row beyond
+   * the cursor `after` is returned.
    */
-  deadRows(atMs: number, after: DeadPlace | undefined, limits: PageLimits): Promise<DeadPage>;
+  deadRows(atMs: number, after: DeadRowCursor | undefined, limits: PageLimits): Promise<DeadRowPage>;
   /**
    * Gives the store a new id before the next update. Sequences continue, and the store records that it has all writes
    * of its old id.
@@ -498,7 +499,7 @@ export interface Store {
    * Whether even the smallest write would have to free space first. It is cheap, and never throws. A
    * store that cannot determine this omits it.
    */
-  isShortOfRoom?(): boolean;
+  isShortOfSpace?(): boolean;
   metrics(): Promise<StoreMetrics>;
   /** Called after each commit that wrote records, in order, when all of it is durable and visible. */
   onCommit(listener: (commit: StoreCommit) => void): void;

@@ -14,12 +14,12 @@ export interface ConnectionRejection {
   /** A few words for operators. */
   readonly reason: string;
   /** Whether this node's name is missing from the other node's layout. */
-  readonly isStranger: boolean;
+  readonly isNotInPeerLayout: boolean;
   /**
    * Whether the cause is a mismatch of the two nodes' settings, such as their secrets. Other causes may be network
    * problems.
    */
-  readonly isOfSettings?: boolean;
+  readonly isSettingsMismatch?: boolean;
 }
 
 /** The protocol versions that a node can use, from the oldest to the newest. */
@@ -87,7 +87,7 @@ export interface Transport {
   send(to: NodeName, message: Message, lane?: Lane): boolean;
   isUp(node: NodeName): boolean;
   /** The third node that relays the connection to `node` while there is no direct link. */
-  detourTo(node: NodeName): NodeName | undefined;
+  relayTo(node: NodeName): NodeName | undefined;
   /**
    * Whether `node` is reachable, but large data does not get through to it or back. Only the end that dials the
    * connections detects this.
@@ -98,7 +98,7 @@ export interface Transport {
    * moving to another address may be listed with both addresses, which are tried in turn. An open connection is kept,
    * whatever its address.
    */
-  follow(nodes: readonly TransportNode[]): void;
+  setNodes(nodes: readonly TransportNode[]): void;
   /** Disconnects and rejects peers that speak only earlier versions of the protocol. */
   requireVersion(version: number): void;
   /**

@@ -20,7 +20,7 @@ async function openStrong(opening: Parameters<typeof openResp>[0]) {
 }
 
 describe('a reply beyond the limit', () => {
-  const limits = { answerBytesMax: 10_000 };
+  const limits = { replyBytesMax: 10_000 };
   const value = 'v'.repeat(1_000);
 
   it('is rejected if a command repeats a field, and the connection goes on', async () => {
@@ -104,13 +104,13 @@ describe('commands on large values', () => {
     const firsts = Promise.all(times(3, (at) => connect().send(commandOn(`k${at}`))));
     await expect.poll(() => begun.length).toBe(3);
     const seconds = connect().pipeline(...times(4, (at) => commandOn(`k${at + 4}`)));
-    await expect.poll(() => server.frontEnd.memory.isAwaited).toBe(true);
+    await expect.poll(() => server.frontEnd.memory.hasWaiters).toBe(true);
     expect([await connect().send('GET small'), begun.length]).toEqual(['1', 3]);
     const releasing = setInterval(release, 1);
     const replies = [...(await firsts), ...(await seconds)];
     clearInterval(releasing);
     expect(replies.filter((reply) => reply !== '+OK' && typeof reply !== 'number')).toEqual([]);
-    expect(server.frontEnd.memory.has(limits.workingBytesMax)).toBe(true);
+    expect(server.frontEnd.memory.canAcquire(limits.workingBytesMax)).toBe(true);
   });
 
   it('count for the memory of their connection while their reply is put together', async () => {
@@ -129,7 +129,7 @@ describe('commands on large values', () => {
     const replies = client.pipeline('MULTI', ...making, 'DBSIZE', 'EXEC');
     for (let count = 1; count <= making.length; count++) {
       await expect.poll(() => begun.length).toBe(count);
-      expect(server.frontEnd.memory.has(limits.workingBytesMax - 2 * LARGE + 1)).toBe(false);
+      expect(server.frontEnd.memory.canAcquire(limits.workingBytesMax - 2 * LARGE + 1)).toBe(false);
       release();
     }
     expect((await replies).at(-1)).toEqual([...times(3, () => LARGE / 2), 3]);

@@ -38,10 +38,10 @@ export class Budget {
   /** Runs the connection's work in time slices. */
   readonly queue: WorkQueue;
   /** The bytes of replies that are being assembled. */
-  gatheredBytes = 0;
+  assemblingReplyBytes = 0;
   /** Whether the connection is closed, so that nobody waits for its replies. */
-  isGone = false;
-  /** Set by the connection, which then recounts `gatheredBytes`, and starts further commands if allowed. */
+  isConnectionClosed = false;
+  /** Set by the connection, which then recounts `assemblingReplyBytes`, and starts further commands if allowed. */
   onChange: (() => void) | undefined;
   readonly #frontEnd: Pick<FrontEnd, 'limits' | 'memory'>;
   readonly #connectionMemory: ByteSemaphore;
@@ -61,13 +61,13 @@ export class Budget {
   }
 
   /** Whether commands are waiting for time or memory. No further commands should start then. */
-  get isSpent(): boolean {
+  get isExhausted(): boolean {
     return this.#attemptsWaitingForMemory > 0 || this.queue.isBusy;
   }
 
-  /** Adds to `gatheredBytes`. A negative number releases bytes. */
-  gather(bytes: number): void {
-    this.gatheredBytes += bytes;
+  /** Adds to `assemblingReplyBytes`. A negative number releases bytes. */
+  addAssemblingBytes(bytes: number): void {
+    this.assemblingReplyBytes += bytes;
     this.onChange?.();
   }
 
@@ -75,7 +75,7 @@ export class Budget {
    * Sets the bytes of replies that the client has yet to read. As backpressure, no large values are read
    * for a client that does not consume them.
    */
-  setUnsent(bytes: number): void {
+  setUnsentBytes(bytes: number): void {
     if (bytes === this.#unsentBytes) return;
     const extraBytes = bytes - this.#unsentBytes;
     this.#unsentBytes = bytes;
@@ -109,7 +109,8 @@ export class Budget {
     const extraBytes = bytes - heldMemory.bytes;
     if (bytes < LARGE_BYTES || extraBytes <= 0) return;
     heldMemory.wantedBytes = bytes;
-    if (!this.#connectionMemory.has(extraBytes) || !this.#frontEnd.memory.has(extraBytes)) throw NO_MEMORY;
+    if (!this.#connectionMemory.canAcquire(extraBytes) || !this.#frontEnd.memory.canAcquire(extraBytes))
+      throw NO_MEMORY;
     this.#add(heldMemory, extraBytes);
   }
 
@@ -133,13 +134,16 @@ export class Budget {
   async #retryWithMemory<Result>(attempt: BudgetedWork<Result>, heldMemory: HeldMemory): Promise<Result> {
     this.#attemptsWaitingForMemory += 1;
     const beganAtMs = performance.now();
-    await this.#connectionMemory.take(heldMemory.wantedBytes);
+    await this.#connectionMemory.acquire(heldMemory.wantedBytes);
     const queuedAtMs = performance.now();
-    await this.#frontEnd.memory.take(heldMemory.wantedBytes);
+    await this.#frontEnd.memory.acquire(heldMemory.wantedBytes);
     heldMemory.bytes = heldMemory.wantedBytes;
     this.#attemptsWaitingForMemory -= 1;
     // The first wait was for the client's own earlier commands. It counts only if the client has disconnected.
-    if (performance.now() - (this.isGone ? beganAtMs : queuedAtMs) > this.#frontEnd.limits.operationTimeoutMs)
+    if (
+      performance.now() - (this.isConnectionClosed ? beganAtMs : queuedAtMs) >
+      this.#frontEnd.limits.operationTimeoutMs
+    )
       throw this.#release(heldMemory, tooManyValues());
     return this.queue.call(() => this.withMemory(attempt, heldMemory));
   }

@@ -11,13 +11,13 @@ export class ByteSemaphore {
     this.#bytesMax = bytesMax;
   }
 
-  get isAwaited(): boolean {
+  get hasWaiters(): boolean {
     return this.#waiting.length > 0;
   }
 
   /** Whether this many bytes can be acquired without waiting. */
-  has(bytes: number): boolean {
-    return !this.isAwaited && this.#fits(bytes);
+  canAcquire(bytes: number): boolean {
+    return !this.hasWaiters && this.#fits(bytes);
   }
 
   /** Counts bytes that are already in use, regardless of the limit. A negative number releases bytes. */
@@ -31,7 +31,7 @@ export class ByteSemaphore {
   }
 
   /** Resolves once the bytes are acquired. */
-  take(bytes: number): Promise<void> {
+  acquire(bytes: number): Promise<void> {
     return new Promise((enter) => {
       this.#waiting.push({ bytes, enter });
       this.add(0);

@@ -3,11 +3,11 @@ import type { RequestOptions } from '../node/service/request.ts';
 import type { Identity, Service } from '../node/service/service.ts';
 import type { ClientCertificate } from '../ports/client-certificates.ts';
 import { Budget } from './budget.ts';
-import type { Outlet } from './channels/pushes.ts';
+import type { PushTarget } from './channels/pushes.ts';
 import type { FrontEnd } from './front-end.ts';
 import { Keyspace } from './keyspace.ts';
-import { type Protocol, type RedisError, Rejection, redisErrorOf, rejection } from './protocol/replies.ts';
-import { copyOf } from './protocol/values.ts';
+import { type Protocol, type RedisError, Rejection, rejection, toRedisError } from './protocol/replies.ts';
+import { detachedCopy } from './protocol/values.ts';
 
 /** The expected reply size, until the connection has had its first reply. */
 const FIRST_REPLY_BYTES = 1024 * 1024;
@@ -26,12 +26,12 @@ export interface MultiTransaction {
 }
 
 /** The keys watched with `WATCH`. */
-export interface Watched {
+export interface WatchState {
   readonly namespace: string;
   /** Each key's version at the time of `WATCH`. */
   readonly versions: Map<string, string>;
   /** The number of `WATCH` commands that have not succeeded. If there are any, `EXEC` is rejected. */
-  unconfirmed: number;
+  unconfirmedWatchCount: number;
 }
 
 /** The state of one Redis connection, as set by its commands: the client's identity, namespace and transaction. */
@@ -46,13 +46,13 @@ export class Client {
   protocol: Protocol = 2;
   name = '';
   transaction: MultiTransaction | undefined;
-  watched: Watched | undefined;
+  watched: WatchState | undefined;
   /** The expected size of each pending reply. */
-  expectedBytes = FIRST_REPLY_BYTES;
+  expectedReplyBytes = FIRST_REPLY_BYTES;
   /** Whether the client has sent `QUIT`. */
-  isLeaving = false;
+  hasSentQuit = false;
   /** Pushes pub/sub messages to the client. Set by the client's connection. */
-  outlet: Outlet | undefined;
+  pushTarget: PushTarget | undefined;
   /** Set by the client's first subscribe command. */
   subscriptions: { readonly count: number; close(): void } | undefined;
   readonly #certificate: ClientCertificate | undefined;
@@ -98,9 +98,9 @@ export class Client {
    */
   logIn(user: string, token: string): void {
     // Both strings are kept for the connection's lifetime, so they are truncated. No name or token is valid at the truncation length.
-    this.#user = copyOf(user.slice(0, USER_LENGTH_MAX));
+    this.#user = detachedCopy(user.slice(0, USER_LENGTH_MAX));
     this.#authorization =
-      token === '' ? undefined : `Bearer ${copyOf(token.slice(0, this.frontEnd.limits.lineBytesMax))}`;
+      token === '' ? undefined : `Bearer ${detachedCopy(token.slice(0, this.frontEnd.limits.lineBytesMax))}`;
     this.#keyspace = undefined;
   }
 
@@ -137,7 +137,7 @@ export class Client {
   }
 
   #serviceOf(identity: Identity): Service {
-    if (!identity.service) throw this.frontEnd.access.refuse(identity, this.options);
+    if (!identity.service) throw this.frontEnd.access.rejectCredentials(identity, this.options);
     return identity.service;
   }
 
@@ -146,7 +146,7 @@ export class Client {
   }
 
   /** In RESP2, a subscriber may send only a few commands. */
-  get isOnlySubscriber(): boolean {
+  get isResp2Subscriber(): boolean {
     return this.protocol === 2 && this.isSubscribed;
   }
 
@@ -161,7 +161,7 @@ export class Client {
   }
 
   get namespace(): string {
-    return namespaceOf(this.#user, this.#database);
+    return namespaceOfDatabase(this.#user, this.#database);
   }
 
   /**
@@ -175,8 +175,8 @@ export class Client {
   }
 
   /** Converts any thrown value to an error reply. Errors that clients must not see are logged. */
-  readonly failed = (thrown: unknown): RedisError => {
-    const error = redisErrorOf(thrown);
+  readonly toErrorReply = (thrown: unknown): RedisError => {
+    const error = toRedisError(thrown);
     if (error instanceof Rejection) this.#logOnce(error);
     if (error) return error;
     const { requestId } = this.options;
@@ -202,9 +202,9 @@ export class Client {
   }
 }
 
-export const DATABASES = 16;
+export const DATABASE_COUNT = 16;
 
 /** Each Redis database is a namespace: database 0 of the user `shop` is `shop`, and database 3 is `shop-3`. */
-export function namespaceOf(user: string, database: number): string {
+export function namespaceOfDatabase(user: string, database: number): string {
   return database === 0 ? user : `${user}-${database}`;
 }

@@ -1,14 +1,14 @@
 import type { Socket } from 'node:net';
 import type { LimitedConnection } from '../admission/connection-limits.ts';
-import { afterNextTurn } from '../admission/pauses.ts';
+import { afterNextLoopIteration } from '../admission/pauses.ts';
 import { TURN_MS, TURN_WRITTEN_BYTES } from '../admission/time-slices.ts';
-import type { Outlet } from './channels/pushes.ts';
+import type { PushTarget } from './channels/pushes.ts';
 import type { Client } from './client.ts';
 import { dispatch } from './dispatch.ts';
 import { type Backlog, Pipeline } from './execution/pipeline.ts';
-import { replying } from './execution/work.ts';
+import { fixedReplyWork } from './execution/work.ts';
 import type { OutputPart } from './protocol/output.ts';
-import { bytesOfCommand, CommandParser, HttpInput, ProtocolError } from './protocol/parser.ts';
+import { bytesOfCommand, CommandParser, HttpInputError, ProtocolError } from './protocol/parser.ts';
 import { RedisError, Rejection } from './protocol/replies.ts';
 
 /** The most commands started before yielding to other connections. The connection yields earlier if the commands are slow. */
@@ -31,19 +31,19 @@ const CLIENT_CLOSED_DURING_PAUSE = new Rejection(
 
 /** The services that the server provides to its connections. */
 export interface ConnectionHost {
-  /** Calls the connection's `work`, immediately or when the node has time. */
+  /** Calls the connection's `startCommands`, immediately or when the node has time. */
   schedule(connection: Connection): void;
   /** Calls the connection's `flush` at the end of this turn of the event loop. */
   flushSoon(connection: Connection): void;
   /** Reports a change, positive or negative, in the bytes that the connection holds. */
-  hold(bytes: number): void;
+  adjustHeldBytes(bytes: number): void;
 }
 
 /**
  * One Redis client's socket. Input is parsed into commands, which run in the `Pipeline`, and its replies are written
  * back. The connection applies backpressure when the node or the client cannot keep up.
  */
-export class Connection implements LimitedConnection, Outlet {
+export class Connection implements LimitedConnection, PushTarget {
   readonly address: string;
   /** The memory that this connection holds for input, commands and replies. */
   heldBytes = 0;
@@ -64,7 +64,7 @@ export class Connection implements LimitedConnection, Outlet {
   #needsInput = true;
   /** Once set, the connection starts no further command, and closes after sending all replies. */
   #isEnding = false;
-  /** The time since the last command, and the time since a byte was last transferred. `watch` advances both. */
+  /** The time since the last command, and the time since a byte was last transferred. `checkForStall` advances both. */
   #quietMs = 0;
   #stalledMs = 0;
 
@@ -80,7 +80,7 @@ export class Connection implements LimitedConnection, Outlet {
     };
     this.#pipeline = new Pipeline(client, onProgress, this.#abort);
     client.budget.onChange = () => this.#flushSoon();
-    client.outlet = this;
+    client.pushTarget = this;
     socket.on('data', (bytes: Buffer) => this.#onData(bytes));
     socket.on('drain', () => {
       this.#stalledMs = 0;
@@ -111,7 +111,7 @@ export class Connection implements LimitedConnection, Outlet {
 
   /** Handles a failure that no reply can report. Only this connection is closed. */
   readonly #abort = (thrown: unknown): void => {
-    this.#client.failed(thrown);
+    this.#client.toErrorReply(thrown);
     this.destroy();
   };
 
@@ -121,7 +121,7 @@ export class Connection implements LimitedConnection, Outlet {
 
   destroy(): void {
     this.#isEnding = true;
-    this.#client.budget.isGone = true;
+    this.#client.budget.isConnectionClosed = true;
     this.#socket.destroy();
     this.#client.subscriptions?.close();
     this.#pipeline.clear();
@@ -141,7 +141,7 @@ export class Connection implements LimitedConnection, Outlet {
       this.#dropSlowReader();
       return false;
     }
-    for (const part of parts) this.#pipeline.ready.add(part);
+    for (const part of parts) this.#pipeline.readyReplies.add(part);
     this.#flushSoon();
     return true;
   }
@@ -163,7 +163,7 @@ export class Connection implements LimitedConnection, Outlet {
   }
 
   /** Closes the connection if a transfer has stalled. Called periodically, with the time since the previous call. */
-  watch(sinceMs: number): void {
+  checkForStall(sinceMs: number): void {
     this.#quietMs += sinceMs;
     const hasPartialCommand = this.#needsInput && this.#parser.hasInput && !this.#isEnding;
     this.#stalledMs = hasPartialCommand || this.#isSocketFull ? this.#stalledMs + sinceMs : 0;
@@ -200,8 +200,9 @@ export class Connection implements LimitedConnection, Outlet {
     if (this.#isScheduled || !this.#canStartCommand) return;
     this.#isScheduled = true;
     // After a pause of this process, first let the event loop report whether the client has closed its side meanwhile.
-    if (!this.#client.frontEnd.pauses.wasPaused()) this.#host.schedule(this);
-    else afterNextTurn(() => (this.#socket.readableEnded ? this.#dropAfterPause() : this.#host.schedule(this)));
+    if (!this.#client.frontEnd.pauses.wasRecentlyPaused()) this.#host.schedule(this);
+    else
+      afterNextLoopIteration(() => (this.#socket.readableEnded ? this.#dropAfterPause() : this.#host.schedule(this)));
   }
 
   /**
@@ -210,14 +211,14 @@ export class Connection implements LimitedConnection, Outlet {
    * still lack their replies, it could mistake the error for one of those, so the socket is only closed.
    */
   #dropAfterPause(): void {
-    const error = this.#client.failed(CLIENT_CLOSED_DURING_PAUSE);
+    const error = this.#client.toErrorReply(CLIENT_CLOSED_DURING_PAUSE);
     this.#isScheduled = false;
     if (this.#isIdle) this.#replyAndClose(error);
     else this.destroy();
   }
 
   /** Starts the next commands. With `isOverloaded`, commands on keys are rejected. */
-  work(isOverloaded: boolean): void {
+  startCommands(isOverloaded: boolean): void {
     try {
       const checking = this.#client.identify();
       if (checking) checking.then(() => this.#startCommands(isOverloaded)).catch(this.#abort);
@@ -238,12 +239,12 @@ export class Connection implements LimitedConnection, Outlet {
         const command = this.#parser.next(this.#client.isLoggedIn);
         if (command instanceof RedisError || command?.length) this.#dispatchCommand(command, isOverloaded);
         this.#needsInput = !command || this.#parser.unreadBytes === 0;
-        this.#isEnding ||= this.#client.isLeaving;
+        this.#isEnding ||= this.#client.hasSentQuit;
       }
     } catch (thrown) {
-      this.#replyAndClose(this.#client.failed(thrown));
+      this.#replyAndClose(this.#client.toErrorReply(thrown));
     }
-    this.#pipeline.begin();
+    this.#pipeline.startWaitingCommands();
     this.#flushSoon();
   }
 
@@ -268,8 +269,8 @@ export class Connection implements LimitedConnection, Outlet {
   }
 
   #replyAndClose(error: RedisError): void {
-    if (error instanceof HttpInput && this.#socket.bytesWritten === 0) this.#part = HTTP_RESPONSE;
-    else this.#pipeline.add(replying(error), 0);
+    if (error instanceof HttpInputError && this.#socket.bytesWritten === 0) this.#part = HTTP_RESPONSE;
+    else this.#pipeline.add(fixedReplyWork(error), 0);
     this.end();
   }
 
@@ -310,7 +311,7 @@ export class Connection implements LimitedConnection, Outlet {
 
   /** An output part stays in memory until all of it is written. */
   get #unsentBytes(): number {
-    return this.#part.length + this.#pipeline.ready.bytes;
+    return this.#part.length + this.#pipeline.readyReplies.bytes;
   }
 
   #write(): number {
@@ -321,7 +322,7 @@ export class Connection implements LimitedConnection, Outlet {
         this.#flushSoon();
         break;
       }
-      if (this.#part.length === 0) this.#part = this.#pipeline.ready.take();
+      if (this.#part.length === 0) this.#part = this.#pipeline.readyReplies.take();
       const [part, at] = [this.#part, this.#partOffset];
       const piece =
         typeof part === 'string' ? part.slice(at, at + WRITE_CHUNK_BYTES) : part.subarray(at, at + WRITE_CHUNK_BYTES);
@@ -347,7 +348,7 @@ export class Connection implements LimitedConnection, Outlet {
     this.heldBytes = this.#socket.destroyed
       ? 0
       : this.#parser.heldBytes + this.#pipeline.heldBytes + this.#part.length + this.#bytesBeingChecked + queued;
-    this.#client.budget.setUnsent(this.#socket.destroyed ? 0 : this.#unsentBytes);
-    if (this.heldBytes !== before) this.#host.hold(this.heldBytes - before);
+    this.#client.budget.setUnsentBytes(this.#socket.destroyed ? 0 : this.#unsentBytes);
+    if (this.heldBytes !== before) this.#host.adjustHeldBytes(this.heldBytes - before);
   }
 }

@@ -26,9 +26,9 @@ const UNLOCK = 'if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("
 
 /** Every command that has keys, with valid arguments, and all others that could tell something. */
 const ASKED: readonly (string | readonly string[])[] = [
-  ...[...COMMANDS].flatMap(([name, { arity, keys }]) => {
+  ...[...COMMANDS].flatMap(([name, { arity, keyPositions }]) => {
     const length = Math.abs(arity) - 1;
-    return keys[0] === 0 ? [] : [[name, 'hidden', ...Array.from({ length: length - 1 }, () => '1')]];
+    return keyPositions[0] === 0 ? [] : [[name, 'hidden', ...Array.from({ length: length - 1 }, () => '1')]];
   }),
   ...[
     'SET hidden 1 XX GET',
@@ -197,10 +197,10 @@ describe('a Redis client with some permissions', () => {
       expiresAtMs: null,
       createdAtMs: 0,
     };
-    (access as ClosedAccess).learn({ ...NO_ACCESS_DEFINITION, tokens: [token] });
+    (access as ClosedAccess).setApiTokensAndRoles({ ...NO_ACCESS_DEFINITION, tokens: [token] });
     const client = connect();
     expect(await client.pipeline('AUTH apps', 'SET a 1', 'MULTI', 'SET a 2')).toEqual(['+OK', '+OK', '+OK', '+QUEUED']);
-    (access as ClosedAccess).learn(NO_ACCESS_DEFINITION);
+    (access as ClosedAccess).setApiTokensAndRoles(NO_ACCESS_DEFINITION);
     const rejected = expect.stringContaining('-NOAUTH');
     expect(await client.pipeline('EXEC', 'GET a', 'AUTH apps')).toEqual([
       rejected,

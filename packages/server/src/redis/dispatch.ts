@@ -1,11 +1,11 @@
 import { isCoroutine } from '@meridian/core/base/coroutine';
-import { overloaded } from '../admission/request-queue.ts';
+import { overloadedError } from '../admission/request-queue.ts';
 import type { Client } from './client.ts';
 import { checkWhileSubscribed } from './commands/channels.ts';
-import { commandOf } from './commands/table.ts';
-import { onRejected, queued } from './commands/transactions.ts';
+import { resolveCommand } from './commands/table.ts';
+import { abortTransactionIfOpen, queueInTransaction } from './commands/transactions.ts';
 import type { Pipeline } from './execution/pipeline.ts';
-import { ALONE, type CommandWork, replying } from './execution/work.ts';
+import { type CommandWork, EXCLUSIVE, fixedReplyWork } from './execution/work.ts';
 import { RedisError } from './protocol/replies.ts';
 
 /**
@@ -23,15 +23,16 @@ export function dispatch(
 ): CommandWork | Promise<CommandWork> {
   try {
     if (command instanceof RedisError) throw command;
-    const nameAndDefinition = commandOf(client, command);
+    const nameAndDefinition = resolveCommand(client, command);
     const { 0: name, 1: definition } = nameAndDefinition;
-    if (client.isOnlySubscriber) checkWhileSubscribed(name, definition, command);
-    const queuedReply = client.transaction && queued(client, client.transaction, nameAndDefinition, command);
+    if (client.isResp2Subscriber) checkWhileSubscribed(name, definition, command);
+    const queuedReply =
+      client.transaction && queueInTransaction(client, client.transaction, nameAndDefinition, command);
     if (queuedReply) return queuedReply;
     // A command that changes the client's namespace or permissions waits, because unfinished commands may read them.
     if (definition.changesKeyspace && earlierCommands?.isIdle === false)
       return earlierCommands.untilIdle().then(() => dispatch(client, command, isOverloaded, earlierCommands));
-    const planning = definition.work(command.slice(1), client);
+    const planning = definition.plan(command.slice(1), client);
     const work = isCoroutine(planning) ? client.budget.queue.run(planning) : planning;
     if (work instanceof Promise)
       return work.then(
@@ -46,20 +47,20 @@ export function dispatch(
 }
 
 function errorReplyFor(client: Client, command: readonly string[] | RedisError, thrown: unknown): CommandWork {
-  onRejected(client, command instanceof RedisError ? '' : (command[0] as string));
-  return admitOrReject(client, replying(client.failed(thrown)), false);
+  abortTransactionIfOpen(client, command instanceof RedisError ? '' : (command[0] as string));
+  return admitOrReject(client, fixedReplyWork(client.toErrorReply(thrown)), false);
 }
 
 /** Returns `work`, or an error reply in its place if the node is overloaded or the client is over its rate limit. */
 function admitOrReject(client: Client, work: CommandWork, isOverloaded: boolean): CommandWork {
-  // `ALONE` marks a command that lists no keys, and that must not overlap with the connection's other commands.
-  const keyCount = work.keys === ALONE ? 0 : work.keys.length;
+  // `EXCLUSIVE` marks a command that lists no keys, and that must not overlap with the connection's other commands.
+  const keyCount = work.keys === EXCLUSIVE ? 0 : work.keys.length;
   if (isOverloaded && keyCount > 0) {
     client.frontEnd.rejectedForLoad += 1;
-    return replying(client.failed(overloaded()));
+    return fixedReplyWork(client.toErrorReply(overloadedError()));
   }
   const rejection = countAgainstRateLimits(client, Math.max(1, keyCount));
-  return rejection ? replying(client.failed(rejection)) : work;
+  return rejection ? fixedReplyWork(client.toErrorReply(rejection)) : work;
 }
 
 /** Counts a command against the rate limits, as one request per key. Returns the error if a limit is exceeded. */
@@ -69,7 +70,7 @@ function countAgainstRateLimits(client: Client, count: number): Error | undefine
   const { address } = client.options;
   const identity = client.isLoggedIn ? client.keyspace().service.client : undefined;
   const exceededLimit =
-    (address === undefined ? undefined : requestLimits.countAddress(address, count)) ??
-    (identity && requestLimits.countClient(identity, count));
+    (address === undefined ? undefined : requestLimits.chargeAddress(address, count)) ??
+    (identity && requestLimits.chargeClient(identity, count));
   return exceededLimit && requestLimits.reject(exceededLimit, client.options);
 }

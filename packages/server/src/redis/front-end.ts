@@ -1,4 +1,4 @@
-import type { Pauses } from '../admission/pauses.ts';
+import type { PauseDetector } from '../admission/pauses.ts';
 import type { RequestLimits } from '../node/service/request-limits.ts';
 import type { ServiceAccess } from '../node/service/service.ts';
 import type { WallClock } from '../ports/clock.ts';
@@ -6,7 +6,7 @@ import type { Log } from '../ports/log.ts';
 import type { Random } from '../ports/random.ts';
 import type { ScriptEngine } from '../ports/scripts.ts';
 import type { ByteSemaphore } from './byte-semaphore.ts';
-import type { KeyOrder } from './execution/key-order.ts';
+import type { PerKeySerializer } from './execution/key-order.ts';
 import type { FairLruCache } from './fair-lru-cache.ts';
 import type { RespLimits } from './limits.ts';
 import type { Statistics } from './statistics.ts';
@@ -24,7 +24,7 @@ export interface FrontEnd {
   readonly version: string;
   readonly limits: RespLimits;
   /** Detects when this process was paused for so long that clients may have timed out. */
-  readonly pauses: Pauses;
+  readonly pauses: PauseDetector;
   /** Limits the memory for the large values of running commands. */
   readonly memory: ByteSemaphore;
   /** The key at which each `SCAN` resumes, by namespace and cursor. */
@@ -33,9 +33,9 @@ export interface FrontEnd {
   readonly scripts: FairLruCache;
   readonly lua: ScriptEngine;
   /** Scripts that use keys outside `KEYS` are rerun until all their keys are known. This serializes them per key. */
-  readonly searches: KeyOrder;
+  readonly keyDiscoverySerializer: PerKeySerializer;
   /** The number of rejections per unsupported command. */
-  readonly refused: Map<string, number>;
+  readonly unsupportedCommandCounts: Map<string, number>;
   readonly statistics: Statistics;
   /** The kinds of rejection that have already been logged. */
   readonly loggedRejections: Set<string>;

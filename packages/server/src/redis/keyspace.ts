@@ -1,4 +1,4 @@
-import { type Coroutine, stepsOf } from '@meridian/core/base/coroutine';
+import { type Coroutine, toCoroutine } from '@meridian/core/base/coroutine';
 import type { MeridianError } from '@meridian/core/base/errors';
 import type { Verb } from '@meridian/core/cluster/access/grants';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
@@ -9,11 +9,11 @@ import type {
   KeyWriteResult,
   PutValue,
   ResultHead,
-  Updated,
   Updater,
+  UpdaterDecision,
 } from '../node/service/key-values.ts';
-import type { NonAtomic } from '../node/service/namespaces.ts';
-import { type Outcome, resultOf } from '../node/service/outcome.ts';
+import type { NonAtomicCount } from '../node/service/namespaces.ts';
+import { type Outcome, unwrapOutcome } from '../node/service/outcome.ts';
 import type { RequestOptions } from '../node/service/request.ts';
 import type { Service } from '../node/service/service.ts';
 import type { StepOperation } from '../node/service/several-keys.ts';
@@ -74,11 +74,11 @@ export class Keyspace {
 
   /** @throws RedisError if the client has disconnected */
   ensureConnected(): void {
-    if (this.budget.isGone) throw DISCONNECTED_ERROR;
+    if (this.budget.isConnectionClosed) throw DISCONNECTED_ERROR;
   }
 
   /** The name under which this client's `SCAN` cursors are counted in the node's cache. */
-  get owner(): string {
+  get cacheOwner(): string {
     return `${this.name} ${this.service.client?.name ?? ''}`;
   }
 
@@ -95,7 +95,7 @@ export class Keyspace {
    * @throws `obstacle` if the namespace does not allow non-atomic commands
    */
   runNonAtomic<Result>(
-    command: NonAtomic['command'],
+    command: NonAtomicCount['command'],
     obstacle: unknown,
     run: () => Result | Promise<Result>,
   ): Result | Promise<Result> {
@@ -120,10 +120,10 @@ export class Keyspace {
   }
 
   /**
-   * The options are listed one by one, because a spread would cost a tenth of the time of a read. `isTentative` keeps a
-   * rejection out of the metrics, because the caller retries in smaller parts.
+   * The options are listed one by one, because a spread would cost a tenth of the time of a read. `isRetriedInParts`
+   * keeps a rejection out of the metrics, because the caller retries in smaller parts.
    */
-  #readOptions(onDecompress: Reserve, isTentative = false): RequestOptions {
+  #readOptions(onDecompress: Reserve, isRetriedInParts = false): RequestOptions {
     const { requestId, address, level, isDefaultLevel, timeoutMs, isOrderedWithUpdates, lastWrites } = this.options;
     const scheduleDecode = this.#inWorkQueue;
     return {
@@ -134,10 +134,10 @@ export class Keyspace {
       timeoutMs,
       isOrderedWithUpdates,
       lastWrites,
-      takesFields: true,
+      acceptsFields: true,
       onDecompress,
       scheduleDecode,
-      isTentative,
+      isRetriedInParts,
     };
   }
 
@@ -153,12 +153,12 @@ export class Keyspace {
   }
 
   #reserveMemoryFor(readResult: KeyReadResult, reserve: Reserve): KeyReadResult {
-    reserve(this.memoryOf(readResult));
+    reserve(this.estimateMemoryBytes(readResult));
     return readResult;
   }
 
   /** The approximate memory needed to work on a value that was read. */
-  memoryOf({ values }: KeyReadResult): number {
+  estimateMemoryBytes({ values }: KeyReadResult): number {
     const winner = values[0];
     if (typeof winner?.fields !== 'object') return winner?.body.length ?? 0;
     const bytes = winner.fields.storedBytes;
@@ -167,7 +167,7 @@ export class Keyspace {
   }
 
   /** Creates a working copy of a key. A read-only copy needs no `namespace`, which only supplies the default TTL. */
-  copyOf(found: KeyReadResult | undefined, namespace?: Namespace, nowMs = this.nowMs()): WorkingCopy {
+  createWorkingCopy(found: KeyReadResult | undefined, namespace?: Namespace, nowMs = this.nowMs()): WorkingCopy {
     const seconds = namespace?.defaultTtlSeconds;
     return new WorkingCopy(found?.values[0], nowMs, seconds ? seconds * 1_000 : null, this.frontEnd.limits);
   }
@@ -178,7 +178,7 @@ export class Keyspace {
 
   /** Returns `false` if the key has a value. */
   create(key: string, value: PutValue): Promise<boolean> {
-    return unless(this.service.keyValues.create(this.name, key, value, undefined, this.options), 'KEY_EXISTS');
+    return succeedsUnless(this.service.keyValues.create(this.name, key, value, undefined, this.options), 'KEY_EXISTS');
   }
 
   /** Returns whether the key had a value. With a `context`, later writes by other clients are kept. */
@@ -189,7 +189,7 @@ export class Keyspace {
   /** Writes distinct keys atomically, and returns for each whether it had a value. */
   async writeAll(operations: readonly StepOperation[]): Promise<readonly boolean[]> {
     const outcomes = await this.service.severalKeys.commit(this.name, operations, this.options);
-    return outcomes.map((outcome) => resultOf(outcome).existed);
+    return outcomes.map((outcome) => unwrapOutcome(outcome).existed);
   }
 
   /** Reads a consistent snapshot of several keys. `use` must not retain more of their values than it returns. */
@@ -200,7 +200,7 @@ export class Keyspace {
     return this.budget.withMemory((reserve) => {
       this.ensureConnected();
       const reserveAndUse = (readResults: readonly KeyReadResult[]): Result => {
-        reserve(readResults.reduce((sum, readResult) => sum + this.memoryOf(readResult), 0));
+        reserve(readResults.reduce((sum, readResult) => sum + this.estimateMemoryBytes(readResult), 0));
         return use(readResults);
       };
       const readResults = this.service.severalKeys.get(this.name, keys, this.#readOptions(reserve, true));
@@ -236,26 +236,28 @@ export class Keyspace {
 
   /** Returns whether the key has a value. */
   touch(key: string, edit: Edit): Promise<boolean> {
-    return unless(this.edit(key, edit), 'KEY_NOT_FOUND');
+    return succeedsUnless(this.edit(key, edit), 'KEY_NOT_FOUND');
   }
 
   /** Reads a key, for read-only commands. */
-  inspect<Result>(key: string, onCopy: OnCopy<Result>): Result | Promise<Result> {
+  readWorkingCopy<Result>(key: string, onCopy: OnCopy<Result>): Result | Promise<Result> {
     return this.budget.withMemory((reserve) => {
       this.ensureConnected();
-      return this.load(key, reserve, onCopy);
+      return this.readWithinReservation(key, reserve, onCopy);
     });
   }
 
-  /** Like `inspect`, for a caller that already has a `reserve`. The read waits for the client's earlier work. */
-  load<Result>(key: string, reserve: Reserve, onCopy: OnCopy<Result>): Result | Promise<Result> {
+  /**
+   * Like `readWorkingCopy`, for a caller that already has a `reserve`. The read waits for the client's earlier work.
+   */
+  readWithinReservation<Result>(key: string, reserve: Reserve, onCopy: OnCopy<Result>): Result | Promise<Result> {
     const { queue } = this.budget;
     const { statistics } = this.frontEnd;
     const read = (): KeyReadResult | Promise<KeyReadResult> => this.#read(key, reserve);
-    const copyOf = (readResult: KeyReadResult): WorkingCopy => this.copyOf(readResult);
+    const copyOf = (readResult: KeyReadResult): WorkingCopy => this.createWorkingCopy(readResult);
     function* use(readResult: KeyReadResult): Coroutine<Result> {
       statistics.countRead(readResult.values.length > 0);
-      return yield* stepsOf(onCopy(copyOf(readResult), readResult.head));
+      return yield* toCoroutine(onCopy(copyOf(readResult), readResult.head));
     }
     function* readAndUse(): Coroutine<Result | Promise<Result>> {
       const readResult = read();
@@ -274,24 +276,25 @@ export class Keyspace {
    */
   async update<Result>(key: string, onCopy: OnCopy<Result>): Promise<Result> {
     const { queue } = this.budget;
-    function* runCommand(copy: WorkingCopy, head: ResultHead, reserve: Reserve): Coroutine<Updated<Result>> {
-      const result = yield* stepsOf(onCopy(copy, head));
-      reserve(COPIES_PER_BUILT_STRING * copy.madeBytes);
-      const { mutation, edits } = yield* copy.writes();
+    function* runCommand(copy: WorkingCopy, head: ResultHead, reserve: Reserve): Coroutine<UpdaterDecision<Result>> {
+      const result = yield* toCoroutine(onCopy(copy, head));
+      reserve(COPIES_PER_BUILT_STRING * copy.builtStringBytes);
+      const { mutation, edits } = yield* copy.computeWrites();
       reserve(writtenBytesOf({ mutation, edits }));
       return { result, mutation, edits };
     }
     return this.budget.withMemory((reserve) => {
       const updater: Updater<Result> = {
         schedule: (read) => queue.call(() => this.#reserveMemoryAfterRead(read(), reserve)),
-        decide: (found, namespace) => queue.run(runCommand(this.copyOf(found, namespace), found.head, reserve)),
+        decide: (found, namespace) =>
+          queue.run(runCommand(this.createWorkingCopy(found, namespace), found.head, reserve)),
       };
       return this.service.keyValues.update(this.name, key, updater, { ...this.options, onDecompress: reserve });
     });
   }
 }
 
-export function writtenBytesOf({ mutation, edits = [] }: Omit<Updated<unknown>, 'result'>): number {
+export function writtenBytesOf({ mutation, edits = [] }: Omit<UpdaterDecision<unknown>, 'result'>): number {
   return edits.reduce(
     (sum, edit) => sum + addedBytesMax(edit),
     mutation?.kind === 'put' ? mutation.value.body.length : 0,
@@ -299,7 +302,10 @@ export function writtenBytesOf({ mutation, edits = [] }: Omit<Updated<unknown>, 
 }
 
 /** Resolves with `false` if the write was rejected with one of these codes. */
-export function unless(writing: Promise<unknown>, ...codes: readonly MeridianError['code'][]): Promise<boolean> {
+export function succeedsUnless(
+  writing: Promise<unknown>,
+  ...codes: readonly MeridianError['code'][]
+): Promise<boolean> {
   return writing.then(
     () => true,
     (thrown: unknown) => {

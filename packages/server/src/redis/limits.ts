@@ -27,7 +27,7 @@ export const RESP_LIMITS = {
   /** The size of an inline (plain text) command. Also limits any command before login, so a JWT must fit. */
   lineBytesMax: 64 * 1024,
   /** The size of the reply to one command or transaction. */
-  answerBytesMax: 64 * MIB,
+  replyBytesMax: 64 * MIB,
   /** The commands per connection that have started, and whose reply has not been sent. */
   pipelinedMax: 256,
   /** The buffered input of a client that is not reading its replies. Some clients send a whole pipeline before they read. */
@@ -66,7 +66,7 @@ export const RESP_LIMITS = {
    * The size of a script's reply. A script has 56 MiB of memory, and holds several copies of its reply
    * there. This leaves room for a value of the usual maximum size.
    */
-  scriptAnswerBytesMax: 9 * MIB,
+  scriptReplyBytesMax: 9 * MIB,
 };
 
 /** Shorter values are simply copied, and do not count toward `workingBytesMax`. */

@@ -8,18 +8,18 @@ it('rejects only those commands of a pipeline that have waited too long and have
   const { frontEnd } = (await openResp()).server;
   const replies: unknown[] = [];
   const order = new CommandOrder(new Client(frontEnd, 1, { requestId: '' }), {
-    answer: ({ work }, reply) => replies.push([work.keys, reply]),
+    deliverReply: ({ work }, reply) => replies.push([work.keys, reply]),
     onReplied: () => {},
   });
   const enqueue = (key: string) =>
     order.enqueue({ work: { keys: [key], run: () => new Promise(() => {}) }, beginsRun: false, waitedMs: 0 });
   enqueue('running');
   enqueue('late');
-  order.begin();
-  expect(order.watch(OVERDUE.ms - 1)).toBe(false);
+  order.startWaitingCommands();
+  expect(order.advanceWaitTimes(OVERDUE.ms - 1)).toBe(false);
   enqueue('new');
-  expect(order.watch(1)).toBe(true);
+  expect(order.advanceWaitTimes(1)).toBe(true);
   order.rejectOverdue();
   expect(replies).toMatchObject([[['late'], { kind: 'RATE_LIMITED' }]]);
-  expect([frontEnd.rejectedForLoad, order.watch(0)]).toEqual([1, false]);
+  expect([frontEnd.rejectedForLoad, order.advanceWaitTimes(0)]).toEqual([1, false]);
 });

@@ -75,7 +75,7 @@ describe('a pipeline', () => {
 
   it('is not run if its client has left while this process was paused', async () => {
     const { port, connect: client, server } = await openResp();
-    vi.spyOn(server.frontEnd.pauses, 'wasPaused').mockReturnValue(true);
+    vi.spyOn(server.frontEnd.pauses, 'wasRecentlyPaused').mockReturnValue(true);
     const socket = connect(port, '127.0.0.1');
     await once(socket, 'connect');
     expect(await text(socket.end('set a 1\r\nset a 2\r\n'))).toMatch(/^-TRYAGAIN The node was stalled.*\r\n$/);
@@ -167,7 +167,7 @@ describe('a client that misbehaves', () => {
   it('can go on after a value, a reply or a transaction that is too large', async () => {
     const client = (
       await openResp({
-        limits: { valueBytesMax: 1_024, answerBytesMax: 2_000, commandBytesMax: 200_000, fieldsMax: 2 },
+        limits: { valueBytesMax: 1_024, replyBytesMax: 2_000, commandBytesMax: 200_000, fieldsMax: 2 },
       })
     ).connect();
     const tooLarge = expect.stringContaining('-VALUE_TOO_LARGE');
@@ -213,7 +213,12 @@ describe('the Redis port', () => {
       expect.stringContaining('has no Redis functions'),
       expect.stringContaining('not UTF-8'),
     ]);
-    expect(Object.fromEntries(server.frontEnd.refused)).toEqual({ lpush: 1, other: 1, config: 1, fcall: 1 });
+    expect(Object.fromEntries(server.frontEnd.unsupportedCommandCounts)).toEqual({
+      lpush: 1,
+      other: 1,
+      config: 1,
+      fcall: 1,
+    });
   });
 
   it('counts each key against the limit on requests', async () => {
@@ -248,7 +253,7 @@ describe('the Redis port', () => {
 
   it('rejects commands on keys, and no others, while the node has too many', async () => {
     const { connect, server } = await openResp();
-    vi.spyOn(server, 'schedule').mockImplementation((connection) => connection.work(true));
+    vi.spyOn(server, 'schedule').mockImplementation((connection) => connection.startCommands(true));
     expect(await connect().pipeline('SET a 1', 'PING')).toEqual([
       expect.stringContaining('This node is overloaded'),
       '+PONG',

@@ -2,7 +2,7 @@
 // a reply only has to succeed.
 import { expect } from 'vitest';
 import type { RespClient, RespReply } from '../../../../test/support/redis/resp-client.ts';
-import { lineArguments } from './protocol/inline.ts';
+import { parseInlineCommand } from './protocol/inline.ts';
 import { type Opening, openResp } from './resp.testing.ts';
 
 /** The node's time can pass between two commands, so a TTL may be this much shorter than the transcript says. */
@@ -45,7 +45,7 @@ function linesOf(transcript: string): readonly Line[] {
 }
 
 function wordsOf({ command }: Line): readonly string[] {
-  return lineArguments(command) ?? expect.unreachable(`A quote is not closed: ${command}`);
+  return parseInlineCommand(command) ?? expect.unreachable(`A quote is not closed: ${command}`);
 }
 
 function compare(lines: readonly Line[], replies: readonly RespReply[], how: string): void {

@@ -1,5 +1,5 @@
 import { recordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
-import { definitionOf, LAYOUT_NAME } from '@meridian/core/cluster/definitions/layout-definition';
+import { buildLayoutDefinition, LAYOUT_DEFINITION_NAME } from '@meridian/core/cluster/definitions/layout-definition';
 import {
   DEFAULT_DEFINITION,
   type Definition,
@@ -33,7 +33,7 @@ export async function writeSegment(
     segment.add({ key: recordKey(namespaceIdFor('default', 1), key), record: encodeRecord(record) });
   for (const row of rows) segment.add(row);
   const name = segmentName({ store: STORE, copy: given.atMs, epoch: 0, ...RANGE, ...given });
-  await backup.target.write(name, await backup.encode(segment.take()));
+  await backup.target.write(name, await backup.encode(segment.finish()));
   return name;
 }
 
@@ -57,7 +57,7 @@ export function namespaceRow(name: string, settings: Partial<Definition> = {}): 
 }
 
 export function layoutRow(regions: Regions): BackupRow {
-  return catalogRow(LAYOUT_NAME, definitionOf(layoutOf(regions), undefined));
+  return catalogRow(LAYOUT_DEFINITION_NAME, buildLayoutDefinition(layoutOf(regions), undefined));
 }
 
 /** An observer that adds its warnings to a list, and shows no progress. */

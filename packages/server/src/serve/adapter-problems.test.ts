@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { ProcessClock, VirtualTime } from '../../../../test/simulation/ports/virtual-time.ts';
 import type { CertificateFiles } from '../adapters/tls/certificate-files.ts';
 import type { JwtVerifier } from '../ports/jwt-verifier.ts';
-import { adapterProblems } from './adapter-problems.ts';
+import { createAdapterProblemLister } from './adapter-problems.ts';
 
 const DAY_MS = 24 * 3_600_000;
 
@@ -13,9 +13,9 @@ it('names certificates that expire soon, keys that cannot be loaded, and request
   const certificates = { current: { expiries }, isUpToDate: true };
   const failing: string[] = [];
   let rejected = 0;
-  const problems = adapterProblems({
+  const problems = createAdapterProblemLister({
     certificates: certificates as unknown as CertificateFiles,
-    jwtVerifier: { unavailable: () => failing } as unknown as JwtVerifier,
+    jwtVerifier: { unavailableIssuers: () => failing } as unknown as JwtVerifier,
     rejectedForLoad: () => rejected,
     clock,
   });

@@ -23,7 +23,7 @@ interface MonitoredAdapters {
  * Returns a function that lists the current problems of these adapters, for operators. The node calls it for each ping
  * to a peer. In the texts, "it" is the node.
  */
-export function adapterProblems({
+export function createAdapterProblemLister({
   certificates,
   jwtVerifier,
   rejectedForLoad,
@@ -43,7 +43,8 @@ export function adapterProblems({
       ...(certificates?.isUpToDate === false
         ? ['its changed certificate files cannot be used, and its log says why']
         : []),
-      ...(jwtVerifier?.unavailable().map((issuer) => `it cannot load the keys of the token issuer ${issuer}`) ?? []),
+      ...(jwtVerifier?.unavailableIssuers().map((issuer) => `it cannot load the keys of the token issuer ${issuer}`) ??
+        []),
       ...(alerts?.problems() ?? []),
       ...(nowMs - rejectedAtMs < REJECTIONS_SHOWN_MS ? ['it rejects requests, because it is overloaded'] : []),
     ];

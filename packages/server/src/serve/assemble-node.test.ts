@@ -18,13 +18,13 @@ const ORIGIN = 'https://shop.example';
 async function start(sections: object, flags: object) {
   const port = await freeBasePort(3);
   const [address, peer, redisListen] = [0, 1, 2].map((at) => `127.0.0.1:${port + at}`);
-  const { clusterFile, place } = clusterWith(sections, [{ http: address, peer }]);
-  await withStore(place.store, allChanges);
+  const { clusterFile, nodeEntry } = clusterWith(sections, [{ http: address, peer }]);
+  await withStore(nodeEntry.store, allChanges);
   const { meridian, http, redis } = await assembleNode({
     clusterFile,
-    place,
-    inFile: clusterFile.regions[0]!,
-    nodeName: place.name,
+    nodeEntry,
+    regionEntry: clusterFile.regions[0]!,
+    nodeName: nodeEntry.name,
     secrets: [new Uint8Array(32)],
     settings: settingsWith({ redisListen, queueMsMax: '0', ...flags }),
     version: '1.0.0',

@@ -7,7 +7,7 @@ import { ThreadedCompressor } from '../adapters/compression/threaded-compressor.
 import { replaceLookup } from '../adapters/dns/replace-lookup.ts';
 import { CpuLoad } from '../adapters/system/cpu-load.ts';
 import { deriveKey } from '../adapters/system/derive-key.ts';
-import { sealOfSecrets } from '../adapters/system/seal-of-secrets.ts';
+import { createSealFromSecrets } from '../adapters/system/seal-of-secrets.ts';
 import { sha256 } from '../adapters/system/sha256.ts';
 import { systemClock } from '../adapters/system/system-clock.ts';
 import { systemRandom } from '../adapters/system/system-random.ts';
@@ -19,7 +19,7 @@ import { type TcpTransport, tcpTransport } from '../adapters/tcp/tcp-transport.t
 import { WanTransport } from '../adapters/wan/wan-transport.ts';
 import type { RunningNode, ServeOptions } from '../cli/dependencies.ts';
 import { type ClusterFile, type ClusterNode, findNode, linkRttMs } from '../config/cluster-file.ts';
-import { layoutOf, nodesWithDifferentCache } from '../config/cluster-layout.ts';
+import { layoutFromClusterFile, nodesWithDifferentCache } from '../config/cluster-layout.ts';
 import type { NodeSettings } from '../config/settings.ts';
 import { linkName } from '../config/wan-places.ts';
 import type { MetricsSummary } from '../http/routes/metrics.ts';
@@ -34,19 +34,19 @@ import { metricsSummary } from '../observability/metrics-summary.ts';
 import type { Log } from '../ports/log.ts';
 import type { ProcessLoad } from '../ports/machine.ts';
 import type { SpanSink } from '../ports/spans.ts';
-import { adapterProblems } from './adapter-problems.ts';
-import { databaseUser } from './database-user.ts';
+import { createAdapterProblemLister } from './adapter-problems.ts';
+import { buildDatabaseUser } from './database-user.ts';
 import { endsWithin } from './ends-within.ts';
-import { inOwnFamily } from './listening-family.ts';
+import { withIpv6ListenIfNeeded } from './listening-family.ts';
 import { openAlerts } from './open-alerts.ts';
-import { backupTargetsOf } from './open-backup-target.ts';
+import { createBackupTargetOpener } from './open-backup-target.ts';
 import { openJwtVerifier } from './open-jwt-verifier.ts';
 import { openMachine } from './open-machine.ts';
 import { openRedisPort } from './open-redis-port.ts';
 import { openSpans } from './open-spans.ts';
 import { openStore } from './open-store.ts';
 import { type OpenedTls, openTls } from './open-tls.ts';
-import { restartingNode, type StartedNode } from './restarting-node.ts';
+import { type StartedNode, startRestartableNode } from './restarting-node.ts';
 import { shrinkHeap } from './shrink-heap.ts';
 import { tuneHeap } from './tune-heap.ts';
 
@@ -62,7 +62,7 @@ export interface StartOptions extends ServeOptions {
   /** Called if the store does not close in time when the node stops. */
   readonly onStoreLeftOpen: () => void;
   /** Called if the OpenTelemetry collector has not received the last spans in time. */
-  readonly onSpansLeft?: () => void;
+  readonly onSpansUnsent?: () => void;
 }
 
 /**
@@ -75,11 +75,11 @@ export async function startNode(options: StartOptions): Promise<RunningNode> {
   if (!found)
     throw new Error(`the cluster file has no node ${nodeName}; correct the node's name, or add the node to the file`);
   replaceLookup(systemClock);
-  // `inOwnFamily` makes the node listen on IPv6 too, if its host name has only IPv6 addresses.
+  // `withIpv6ListenIfNeeded` makes the node listen on IPv6 too, if its host name has only IPv6 addresses.
   const nodeConfig = {
-    place: found.node,
-    inFile: found.region,
-    settings: await inOwnFamily(settings, found.node.http),
+    nodeEntry: found.node,
+    regionEntry: found.region,
+    settings: await withIpv6ListenIfNeeded(settings, found.node.http),
   };
   const log = openLog({
     level: settings.logLevel,
@@ -101,7 +101,7 @@ export async function startNode(options: StartOptions): Promise<RunningNode> {
     );
     process.exit(1);
   };
-  const running = await restartingNode({
+  const running = await startRestartableNode({
     start: (onStoreCorrupt) =>
       startOnce({ ...options, ...nodeConfig, log, spans: spans?.sink, onStoreCorrupt, onReplaced }),
     waitFor: (starting) => closesInTime(starting, log, options),
@@ -117,16 +117,16 @@ export async function startNode(options: StartOptions): Promise<RunningNode> {
     await running.stop();
     if (!spans || (await spans.close())) return;
     log.warn({ event: 'tracing.final_spans_dropped' }, 'the last spans did not reach the collector');
-    options.onSpansLeft?.();
+    options.onSpansUnsent?.();
   };
   return { ...running, stop };
 }
 
 interface NodeStart extends StartOptions {
   /** The node's entry in the cluster file. */
-  readonly place: ClusterNode;
+  readonly nodeEntry: ClusterNode;
   /** The entry of the node's region in the cluster file. */
-  readonly inFile: ClusterFile['regions'][number];
+  readonly regionEntry: ClusterFile['regions'][number];
   readonly log: ReturnType<typeof openLog>;
   readonly spans: SpanSink | undefined;
   readonly onStoreCorrupt: () => void;
@@ -163,17 +163,7 @@ async function startOnce(options: NodeStart): Promise<StartedNode> {
  * `node/wiring/connect-components.ts` builds the node's internals.
  */
 export async function assembleNode(options: NodeStart) {
-  const {
-    clusterFile,
-    secrets,
-    nodeName,
-    settings,
-    version,
-    place: nodeEntry,
-    inFile: regionEntry,
-    log,
-    onStoreCorrupt,
-  } = options;
+  const { clusterFile, secrets, nodeName, settings, version, nodeEntry, regionEntry, log, onStoreCorrupt } = options;
   const node = nodeName as NodeName;
   const region = regionEntry.name as RegionName;
   const nodes = nodesWithDifferentCache(regionEntry, nodeEntry);
@@ -186,10 +176,10 @@ export async function assembleNode(options: NodeStart) {
   const storeDependencies = {
     ...system,
     onReplaced: options.onReplaced,
-    databaseUser: databaseUser(clusterFile, nodeEntry, secrets),
+    databaseUser: buildDatabaseUser(clusterFile, nodeEntry, secrets),
   };
   const tls = await openTls(settings, system, clusterFile.access?.certificates !== undefined);
-  const placement = new PlacementTable(layoutOf(clusterFile), xxh3Hashes.text);
+  const placement = new PlacementTable(layoutFromClusterFile(clusterFile), xxh3Hashes.text);
   const tcp = openTcp(
     { ...nodeEntry, peer: settings.peerListen ?? nodeEntry.peer },
     placement,
@@ -211,7 +201,7 @@ export async function assembleNode(options: NodeStart) {
   const jwtVerifier = await openJwtVerifier(clusterFile.access?.issuers, system);
   const compressor = new ThreadedCompressor();
   // Load shedding. The node counts in `refused` the requests that it rejects for overload.
-  const shedding = { isOn: settings.queueMsMax > 0, refused: 0 };
+  const shedding = { isOn: settings.queueMsMax > 0, rejectedCount: 0 };
   const meridian = new MeridianNode({
     ...system,
     node,
@@ -224,19 +214,19 @@ export async function assembleNode(options: NodeStart) {
     transport: wan ?? tcp,
     messageCodec,
     linkLimits: { bulkBytesPerSecondMax: (clusterFile.bulkMbitMax ?? Number.POSITIVE_INFINITY) * BYTES_IN_MBIT },
-    seal: sealOfSecrets(secrets),
+    seal: createSealFromSecrets(secrets),
     hashes: xxh3Hashes,
     sha256,
-    openBackupTarget: backupTargetsOf(clusterFile),
+    openBackupTarget: createBackupTargetOpener(clusterFile),
     backupSchedules: clusterFile.backupTargets,
     accessRules: clusterFile.access,
     emptyNodesWaitFromMs: clusterFile.emptyNodesWaitFromMs,
     rateLimits: clusterFile.limits,
     shedding,
     jwtVerifier,
-    alertNews: alerts,
+    alertGossip: alerts,
     onStoreCorrupt,
-    adapterProblems: adapterProblems({
+    adapterProblems: createAdapterProblemLister({
       certificates: tls?.files,
       jwtVerifier,
       rejectedForLoad: () => rejectedForLoad(),
@@ -256,8 +246,8 @@ export async function assembleNode(options: NodeStart) {
   });
   const limits = frontEndLimits(settings);
   const redis = await openRedisPort(settings.redisListen, limits, { meridian, tls, log, version });
-  const rejectedForLoad = (): number => shedding.refused + http.rejectedForLoad + (redis?.rejectedForLoad() ?? 0);
-  metrics.watch(
+  const rejectedForLoad = (): number => shedding.rejectedCount + http.rejectedForLoad + (redis?.rejectedForLoad() ?? 0);
+  metrics.registerNodeMetrics(
     () => meridian.metrics(),
     [...peerMetrics(() => tcp.metrics()), ...storeMetrics, ...(tls?.metrics ?? [])],
     [
@@ -265,7 +255,7 @@ export async function assembleNode(options: NodeStart) {
         () => tcp.metrics(),
         () => meridian.metrics().peers,
       ),
-      ...(tls?.metricsOfEach ?? []),
+      ...(tls?.labeledMetrics ?? []),
       ...(redis?.metrics ?? []),
       {
         name: 'token_expiry_seconds',
@@ -273,7 +263,7 @@ export async function assembleNode(options: NodeStart) {
         labels: ['token', 'id'],
         read: () =>
           meridian
-            .tokenEnds()
+            .tokenExpiries()
             .map(({ id, name, expiresAtMs }) => ({ labels: { token: name, id }, value: expiresAtMs / 1_000 })),
       },
       {
@@ -308,13 +298,13 @@ export async function assembleNode(options: NodeStart) {
   const machine = openMachine({
     clusterFile,
     secrets,
-    place: nodeEntry,
+    nodeEntry,
     settings,
     tls,
-    tokenEnds: () => meridian.tokenEnds(),
+    tokenExpiries: () => meridian.tokenExpiries(),
     cpu: () => cpuLoad.stats(),
   });
-  if (machine.precautions().hasUnencryptedLinks)
+  if (machine.securityRisks().hasUnencryptedLinks)
     log.warn(
       { event: 'tls.peers_unencrypted' },
       'traffic between nodes may be unencrypted; use --peer-tls require, unless the network encrypts it',
@@ -344,7 +334,7 @@ export async function assembleNode(options: NodeStart) {
     hasConsole: settings.console === 'on',
     tls: tls?.httpPort,
   });
-  metrics.watchRejections(rejections);
+  metrics.registerRejections(rejections);
   if (!clusterFile.access)
     log.info(
       { event: 'access.disabled' },
@@ -353,7 +343,7 @@ export async function assembleNode(options: NodeStart) {
   const alertMetrics = (): AlertMetrics => ({
     node: meridian.metrics(),
     outcomes: metrics.meter.outcomes(),
-    tokenEnds: meridian.tokenEnds(),
+    tokenExpiries: meridian.tokenExpiries(),
     secretsRejected: tcp.metrics().rejected.secret,
     certificateExpiresAtMs: Math.min(...(tls?.files.current.expiries ?? []).map(({ expiresAtMs }) => expiresAtMs)),
   });
@@ -396,7 +386,7 @@ function createNodeControls(
     log,
     reloadCertificates: () => tls?.files.reload(),
     // The first stage of a shutdown: clients get time to move to other nodes, unless `hurry` cuts it short.
-    leave: async (hurry) => {
+    drain: async (hurry) => {
       meridian.drain();
       await http.drainClients(settings.stopDelayMs, hurry);
     },
@@ -405,7 +395,7 @@ function createNodeControls(
       if (await closesInTime(stopNode(), log, options)) log.info({ event: 'node.stopped' }, 'stopped');
     },
     // For a restart: waits until the store is closed, without a time limit.
-    stopWhole: () => closeFrontEnds().then(stopNode),
+    stopWithoutTimeout: () => closeFrontEnds().then(stopNode),
   };
 }
 

@@ -16,7 +16,7 @@ import { BACKUP_FORMAT, BACKUP_MARKER } from '@meridian/core/protocol/backup-nam
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ensureAllowed } from '../adapters/backup/open-target.ts';
 import { parseClusterFile } from '../config/cluster-file.ts';
-import { backupTargetsOf, openBackup } from './open-backup-target.ts';
+import { createBackupTargetOpener, openBackup } from './open-backup-target.ts';
 
 const NOT_LISTED = 'The cluster file does not allow backups in this location.';
 
@@ -39,7 +39,10 @@ const clusterFile = (backup?: object) => {
   return parseClusterFile(join(directory, 'cluster.yaml'), text);
 };
 const open = (target: string, backup?: object) =>
-  backupTargetsOf(clusterFile(backup))({ target }, { store: 'us-1.a' as StoreId, knows: () => true, mayBegin: true });
+  createBackupTargetOpener(clusterFile(backup))(
+    { target },
+    { store: 'us-1.a' as StoreId, isOfSameCluster: () => true, mayInitialize: true },
+  );
 
 describe('the directory of a store', () => {
   it('takes no backup, by whatever path it is named', async () => {

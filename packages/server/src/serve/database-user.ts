@@ -10,7 +10,7 @@ const FINGERPRINT_BYTES = 8;
  * database by mistake. A node's *fingerprint* is a hash of the cluster's secret and the node's peer address. A renamed
  * cluster keeps its fingerprints, while a different cluster has other ones.
  */
-export function databaseUser(
+export function buildDatabaseUser(
   file: ClusterFile,
   node: ClusterNode,
   secrets: readonly [Uint8Array, ...Uint8Array[]],
@@ -23,7 +23,7 @@ export function databaseUser(
     node: node.name,
     fingerprint: fingerprintOf(node, secrets[0]),
     clusterFingerprints: nodesOfSameStore.flatMap((one) => secrets.map((secret) => fingerprintOf(one, secret))),
-    owns: (metadata) => metadata.get(CLUSTER_ENTRY) === file.cluster,
+    isOwnClusterRecorded: (metadata) => metadata.get(CLUSTER_ENTRY) === file.cluster,
   };
 }
 

@@ -17,7 +17,7 @@ afterEach(() => rmSync(directory, { recursive: true }));
 
 const liveButNotReady: RequestListener = ({ url }, response) =>
   response.writeHead(url === '/health/live' ? 200 : 503).end();
-const check = (env: Record<string, string>, probe = 'live') => checkHealth(probe, { env, folder: directory });
+const check = (env: Record<string, string>, probe = 'live') => checkHealth(probe, { env, workingDirectory: directory });
 
 async function portOf(server: http.Server): Promise<number> {
   await once(server.listen(0, '127.0.0.1'), 'listening');

@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
 import type { ClusterDocument } from '../config/cluster-schema.ts';
-import { readNamedFile } from '../config/read-file.ts';
+import { readConfiguredFile } from '../config/read-file.ts';
 import { readSettings, type SettingSources } from '../config/read-settings.ts';
 import { NODE_SETTINGS } from '../config/settings.ts';
 import { tlsSettings } from '../config/tls-settings.ts';
@@ -16,7 +16,7 @@ const RESPONSE_MS_MAX = 4_000;
  */
 export async function checkHealth(probe: string, sources: Omit<SettingSources, 'flags'>): Promise<void> {
   const { cluster, node, ...settings } = readSettings(['cluster', 'node', ...NODE_SETTINGS], { ...sources, flags: {} });
-  const configuredAddress = addressInFile(resolve(sources.folder, cluster), node);
+  const configuredAddress = addressInFile(resolve(sources.workingDirectory, cluster), node);
   const listenAddress = settings.httpListen?.replace(/^0\.0\.0\.0:/, '127.0.0.1:').replace(/^\[::\]:/, '[::1]:');
   const scheme = (tlsSettings(settings)?.http ?? 'off') === 'off' ? 'http' : 'https';
   const url = `${scheme}://${listenAddress ?? configuredAddress}/health/${probe}`;
@@ -27,7 +27,7 @@ export async function checkHealth(probe: string, sources: Omit<SettingSources, '
 
 /** The node has already validated the file. Validating it again with `readClusterFile` would cost more than everything else. */
 function addressInFile(path: string, name: string | undefined): string {
-  const text = readNamedFile(path, 'there is no such cluster file').toString();
+  const text = readConfiguredFile(path, 'there is no such cluster file').toString();
   const document = parseYaml(path, text) as Partial<ClusterDocument> | null;
   const nodes = document?.regions?.flatMap((region) => region.nodes) ?? [];
   const node = name === undefined && nodes.length === 1 ? nodes[0] : nodes.find((one) => one.name === name);

@@ -14,7 +14,7 @@ type Lookup = (host: string) => Promise<readonly { readonly address: string; rea
  * Makes a node that is configured to listen on all interfaces also listen on IPv6, if the host name in its `address`
  * resolves only to IPv6 addresses. Settings that were generated on another machine cannot take that into account.
  */
-export async function inOwnFamily<Settings extends Listening>(
+export async function withIpv6ListenIfNeeded<Settings extends Listening>(
   settings: Settings,
   address: string,
   addressesOf: Lookup = (host) => lookup(host, { all: true }),

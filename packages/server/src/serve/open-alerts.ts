@@ -1,5 +1,5 @@
 import type { NodeName, RegionName } from '@meridian/core/base/ids';
-import { receiverAt } from '../adapters/alerts/call-receiver.ts';
+import { createReceiverCaller } from '../adapters/alerts/call-receiver.ts';
 import { xxh3Hashes } from '../adapters/system/xxh3-hashes.ts';
 import type { ClusterFile } from '../config/cluster-file.ts';
 import { ClusterAlerts } from '../observability/alerts/cluster-alerts.ts';
@@ -18,7 +18,7 @@ export function openAlerts(
     ...system,
     cluster,
     hashes: xxh3Hashes,
-    webhook: webhook === undefined ? undefined : receiverAt(webhook),
-    heartbeat: heartbeat === undefined ? undefined : receiverAt(heartbeat),
+    webhook: webhook === undefined ? undefined : createReceiverCaller(webhook),
+    heartbeat: heartbeat === undefined ? undefined : createReceiverCaller(heartbeat),
   });
 }

@@ -2,8 +2,8 @@ import type { StoreId } from '@meridian/core/base/ids';
 import { BACKUP_MARKER } from '@meridian/core/protocol/backup-names';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import type { ClusterFile } from '../config/cluster-file.ts';
-import { type BackupPlace, type BackupTarget, BackupTargetError } from '../ports/backup-target.ts';
-import { backupTargetsOf } from './open-backup-target.ts';
+import { type BackupDestination, type BackupTarget, BackupTargetError } from '../ports/backup-target.ts';
+import { createBackupTargetOpener } from './open-backup-target.ts';
 
 const objects = new Map<string, Uint8Array>();
 /** Runs before the objects are listed. */
@@ -35,13 +35,13 @@ const PUBLIC_KEY = 'age1nct25jfjt7thkn4qelnt6clf98g6f92egg9keaf0jdjsmngqqu3qkkrw
 const TARGETS = [{ name: 'nightly', url: 's3://backups/shop', publicKey: PUBLIC_KEY, keepMs: 1, everyMs: 1 }];
 /** The nodes of a cluster, which knows these stores. The first one writes. */
 const of = (cluster: string, ...stores: readonly string[]) => {
-  const open = backupTargetsOf({ cluster, regions: [], backupTargets: TARGETS } as unknown as ClusterFile);
-  return (wanted: BackupPlace, mayBegin = true, maySucceed = false, isBehind = false) =>
+  const open = createBackupTargetOpener({ cluster, regions: [], backupTargets: TARGETS } as unknown as ClusterFile);
+  return (wanted: BackupDestination, mayInitialize = true, mayTakeOver = false, isBehind = false) =>
     open(wanted, {
       store: stores[0] as StoreId,
-      knows: (store) => stores.includes(store),
-      mayBegin,
-      maySucceed,
+      isOfSameCluster: (store) => stores.includes(store),
+      mayInitialize,
+      mayTakeOver,
       isBehind: async () => isBehind,
     });
 };

@@ -6,8 +6,8 @@ import {
   parseSegmentName,
 } from '@meridian/core/protocol/backup-names';
 import type { ClusterFile } from '../config/cluster-file.ts';
-import { databaseOf } from '../config/store-location.ts';
-import { clusterNumberOf, clusterNumbersIn, targetOfCluster } from '../node/backup/cluster-directories.ts';
+import { databaseIdentityOf } from '../config/store-location.ts';
+import { listClusterNumbers, parseClusterNumber, targetOfCluster } from '../node/backup/cluster-directories.ts';
 import { isWriterEntry } from '../node/backup/writer-log.ts';
 import {
   type Backup,
@@ -40,8 +40,15 @@ interface Marker {
 }
 
 /** Opens a cluster's backup targets, for its nodes. */
-export function backupTargetsOf({ cluster, regions, backupTargets, backupPlaces }: ClusterFile): OpenBackupTarget {
-  const stores = regions.flatMap(({ nodes }) => nodes.map(({ store }) => store)).filter((store) => !databaseOf(store));
+export function createBackupTargetOpener({
+  cluster,
+  regions,
+  backupTargets,
+  backupPlaces,
+}: ClusterFile): OpenBackupTarget {
+  const stores = regions
+    .flatMap(({ nodes }) => nodes.map(({ store }) => store))
+    .filter((store) => !databaseIdentityOf(store));
   /** This cluster's number in each backup location that it has used. */
   const numbers = new Map<string, number>();
   return async ({ target, ...wanted }, writer) => {
@@ -79,7 +86,7 @@ async function resolveClusterNumber(
   writer: BackupWriter,
   cachedNumber: number | undefined,
 ): Promise<number> {
-  const numbers = cachedNumber === undefined ? await clusterNumbersIn(location) : [cachedNumber];
+  const numbers = cachedNumber === undefined ? await listClusterNumbers(location) : [cachedNumber];
   let latest: Marker | undefined;
   for (const number of numbers) {
     const clusterDirectory = targetOfCluster(location, number);
@@ -93,8 +100,8 @@ async function resolveClusterNumber(
     latest ??= marker;
   }
   if (cachedNumber !== undefined) return resolveClusterNumber(location, target, wanted, writer, undefined);
-  // The location belongs to another cluster. `maySucceed` means that this cluster may take over from that one.
-  if (!writer.maySucceed) throw usedByAnotherClusterError(target, wanted.cluster);
+  // The location belongs to another cluster. `mayTakeOver` means that this cluster may take over from that one.
+  if (!writer.mayTakeOver) throw usedByAnotherClusterError(target, wanted.cluster);
   ensureEncrypted(target, latest, wanted);
   return Math.max(...numbers) + 1;
 }
@@ -120,7 +127,7 @@ async function recordClusterRename(
   wanted: Marker,
   writer: BackupWriter,
 ): Promise<void> {
-  if (!writer.maySucceed)
+  if (!writer.mayTakeOver)
     throw new BackupTargetError(
       'INVALID',
       `This backup belongs to the cluster "${found.cluster}". If you have renamed that cluster, run "meridian backup create ${target} --take-over". If this cluster is a clone of it, back up to another location.`,
@@ -155,7 +162,7 @@ export async function openBackup(
   if (
     !(await readMarker(location, url)) &&
     !(await hasSegments(location)) &&
-    (await clusterNumbersIn(location)).length === 1
+    (await listClusterNumbers(location)).length === 1
   )
     throw new BackupTargetError('NOT_FOUND', `There is no backup in ${url}. Check the path or URL.`);
   return new CodedBackup(location, { identities });
@@ -174,8 +181,8 @@ async function ensureMarker(
   writer: BackupWriter,
 ): Promise<Marker> {
   const found = await readMarker(location, target);
-  // Only the node that starts a backup may create the marker (`mayBegin`). The other nodes must find it.
-  if (!found && !writer.mayBegin)
+  // Only the node that starts a backup may create the marker (`mayInitialize`). The other nodes must find it.
+  if (!found && !writer.mayInitialize)
     throw new BackupTargetError(
       'INVALID',
       `This node cannot find the backup that another node has just started in ${target}. All nodes must share this location.`,
@@ -213,14 +220,14 @@ function usedByAnotherClusterError(target: string, cluster: string): BackupTarge
 async function belongsToWritersCluster(
   location: BackupTarget,
   markerStore: StoreId | undefined,
-  { knows }: BackupWriter,
+  { isOfSameCluster }: BackupWriter,
   acceptsUnused = true,
 ): Promise<boolean> {
-  if (markerStore && knows(markerStore)) return true;
+  if (markerStore && isOfSameCluster(markerStore)) return true;
   let isUsed = markerStore !== undefined;
   for await (const { name } of location.list('stores/')) {
     const store = parseSegmentName(name)?.store;
-    if (store && knows(store)) return true;
+    if (store && isOfSameCluster(store)) return true;
     isUsed ||= store !== undefined;
   }
   return acceptsUnused && !isUsed;
@@ -232,7 +239,7 @@ async function belongsToWritersCluster(
  */
 async function writeMarker(location: BackupTarget, target: string, marker: Marker): Promise<Marker> {
   for await (const { name } of location.list('')) {
-    if (clusterNumberOf(name) !== undefined || isWriterEntry(name)) continue;
+    if (parseClusterNumber(name) !== undefined || isWriterEntry(name)) continue;
     // Another node has marked the target since, or the marker was lost.
     if (name === BACKUP_MARKER || (name.startsWith('stores/') && (await hasSegments(location)))) break;
     // The client may name any directory on this machine, so the error must not reveal its contents.

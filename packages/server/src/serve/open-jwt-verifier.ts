@@ -17,6 +17,6 @@ export async function openJwtVerifier(
         { event: 'jwt.keys_unencrypted', issuer, jwksUrl: keys.url },
         'the signing keys of a JWT issuer are fetched without TLS, so anyone who can alter that traffic can forge tokens; use an https URL',
       );
-  const { jwtVerifier } = await import('../adapters/jwt/jwt-verifier.ts');
-  return jwtVerifier(issuers, system);
+  const { startJwtVerifier } = await import('../adapters/jwt/jwt-verifier.ts');
+  return startJwtVerifier(issuers, system);
 }

@@ -12,7 +12,7 @@ const DAY_MS = 24 * 3_600_000;
 const TLS = { files: { current: { expiries: [{ expiresAtMs: 9 }, { expiresAtMs: 5 }] } } } as unknown as OpenedTls;
 
 function open(cluster = clusterWith(), more: Partial<Parameters<typeof openMachine>[0]> = {}) {
-  const usual = { secrets: [Uint8Array.of(1)], settings: settingsWith(), tls: undefined, tokenEnds: () => [] };
+  const usual = { secrets: [Uint8Array.of(1)], settings: settingsWith(), tls: undefined, tokenExpiries: () => [] };
   return openMachine({ ...cluster, ...usual, cpu: () => null, ...more });
 }
 
@@ -28,13 +28,13 @@ describe('a node tells its operator', () => {
     ['a peer on its machine and TLS for clients', true, [{}, {}], 'off', TLS],
   ])('whether links are unencrypted, with %s: %s', (_what, isUnencrypted, nodes, peerTls, tls) => {
     const machine = open(clusterWith({}, nodes), { settings: settingsWith({ peerTls }), tls });
-    expect(machine.precautions().hasUnencryptedLinks).toBe(isUnencrypted);
+    expect(machine.securityRisks().hasUnencryptedLinks).toBe(isUnencrypted);
   });
 
   it('of up to 20 tokens that end within two weeks', () => {
     const shownOf = (days: readonly number[]) => {
-      const tokenEnds = () => days.map((left) => ({ id: '', name: '', expiresAtMs: Date.now() + left * DAY_MS }));
-      return open(clusterWith(), { tokenEnds }).precautions().endingTokens.length;
+      const tokenExpiries = () => days.map((left) => ({ id: '', name: '', expiresAtMs: Date.now() + left * DAY_MS }));
+      return open(clusterWith(), { tokenExpiries }).securityRisks().endingTokens.length;
     };
     expect([shownOf([1, 13.9, 14.1]), shownOf(Array(21).fill(1))]).toEqual([2, 20]);
   });
@@ -45,10 +45,10 @@ describe('a node tells its operator', () => {
     const cluster = clusterWith();
     const machine = open(cluster);
     expect((await machine.stats()).syncMs).toBeNull();
-    mkdirSync(cluster.place.store);
+    mkdirSync(cluster.nodeEntry.store);
     expect((await machine.stats()).syncMs).toBeNull();
     vi.advanceTimersByTime(5_001);
-    expect([(await machine.stats()).syncMs, readdirSync(cluster.place.store)]).toEqual([0, []]);
+    expect([(await machine.stats()).syncMs, readdirSync(cluster.nodeEntry.store)]).toEqual([0, []]);
   });
 
   it('the first end of a certificate, and the layout that its file has now', async () => {

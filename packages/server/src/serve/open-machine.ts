@@ -2,8 +2,8 @@
 // (warnings about unencrypted links between nodes, and about access tokens that expire soon).
 
 import { orUndefined } from '@meridian/core/base/or-undefined';
-import { receiverAt } from '../adapters/alerts/call-receiver.ts';
-import { openFileStats, syncMsIn } from '../adapters/system/machine-stats.ts';
+import { createReceiverCaller } from '../adapters/alerts/call-receiver.ts';
+import { measureDiskSyncMs, openFileStats } from '../adapters/system/machine-stats.ts';
 import { systemClock } from '../adapters/system/system-clock.ts';
 import { xxh3Hashes } from '../adapters/system/xxh3-hashes.ts';
 import { splitAddress } from '../adapters/tcp/address.ts';
@@ -24,21 +24,21 @@ interface Dependencies {
   readonly clusterFile: ClusterFile;
   readonly secrets: readonly Uint8Array[];
   /** This node's entry in the cluster file. */
-  readonly place: ClusterNode;
+  readonly nodeEntry: ClusterNode;
   readonly settings: NodeSettings;
   readonly tls: OpenedTls | undefined;
   /** When each access token expires. */
-  readonly tokenEnds: () => readonly TokenExpiry[];
+  readonly tokenExpiries: () => readonly TokenExpiry[];
   readonly cpu: () => CpuStats | null;
 }
 
 export function openMachine({
   clusterFile,
   secrets,
-  place: nodeEntry,
+  nodeEntry,
   settings,
   tls,
-  tokenEnds,
+  tokenExpiries,
   cpu,
 }: Dependencies): Machine {
   const others = clusterFile.regions.flatMap(({ nodes }) => nodes).filter(({ name }) => name !== nodeEntry.name);
@@ -48,16 +48,16 @@ export function openMachine({
   const { webhook } = clusterFile.alerts;
   let lastSyncMeasurement: { readonly atMs: number; readonly ms: Promise<number | null> } | undefined;
   return {
-    precautions: () => ({
+    securityRisks: () => ({
       hasUnencryptedLinks,
-      endingTokens: tokenEnds()
+      endingTokens: tokenExpiries()
         .filter(({ expiresAtMs }) => expiresAtMs - systemClock.wallMs() < EXPIRES_SOON_MS)
         .slice(0, TOKENS_SHOWN),
     }),
     stats: async () => {
       const atMs = systemClock.monotonicMs();
       if (!nodeEntry.store.includes('://') && (!lastSyncMeasurement || atMs - lastSyncMeasurement.atMs > SYNC_EVERY_MS))
-        lastSyncMeasurement = { atMs, ms: syncMsIn(nodeEntry.store) };
+        lastSyncMeasurement = { atMs, ms: measureDiskSyncMs(nodeEntry.store) };
       const certificateExpiries = tls?.files.current.expiries.map(({ expiresAtMs }) => expiresAtMs);
       return {
         syncMs: (await lastSyncMeasurement?.ms) ?? null,
@@ -80,16 +80,16 @@ export function openMachine({
       try {
         // Fire the alert, and then resolve it.
         for (const changes of [
-          { begun: alert, ended: [] },
-          { begun: [], ended: alert },
+          { newlyFiring: alert, newlyResolved: [] },
+          { newlyFiring: [], newlyResolved: alert },
         ]) {
           const message = alertMessage(
             clusterFile.cluster,
-            { ...changes, still: [] },
+            { ...changes, stillFiring: [] },
             systemClock.wallMs(),
             xxh3Hashes,
           );
-          await receiverAt(webhook)(new AbortController().signal, message);
+          await createReceiverCaller(webhook)(new AbortController().signal, message);
         }
         return undefined;
       } catch (error) {

@@ -40,7 +40,7 @@ export async function openRedisPort(
     log,
     version,
     limits,
-    tls: tls?.redisPort(),
+    tls: tls?.createRedisPort(),
   });
   const { host, port } = splitAddress(address);
   const nonAtomic = () => meridian.service.namespaces.nonAtomic();
@@ -53,7 +53,8 @@ export async function openRedisPort(
         name: 'redis_refused_total',
         help: 'Commands of Redis clients that were rejected because they are not supported',
         labels: ['command'],
-        read: () => [...server.frontEnd.refused].map(([command, value]) => ({ labels: { command }, value })),
+        read: () =>
+          [...server.frontEnd.unsupportedCommandCounts].map(([command, value]) => ({ labels: { command }, value })),
       },
       {
         name: 'redis_pipelined_transactions_total',

@@ -15,25 +15,28 @@ const SYSTEM = { clock: systemClock, random: systemRandom, log: new KeptLog() };
 
 describe('the store of a node', () => {
   it('keeps the reserve that the settings name', async () => {
-    const { place } = clusterWith();
-    await withStore(place.store, allChanges);
-    const { store } = await openStore(place, false, { ...settingsWith(), diskReserveBytes: 2 ** 60 }, SYSTEM);
+    const { nodeEntry } = clusterWith();
+    await withStore(nodeEntry.store, allChanges);
+    const { store } = await openStore(nodeEntry, false, { ...settingsWith(), diskReserveBytes: 2 ** 60 }, SYSTEM);
     onTestFinished(() => store.close());
     await expect(put(store, 'a', 'value')).rejects.toThrow(StoreFullError);
   });
 
   it('gives up corrupt files only if other stores have the data', async () => {
-    const { place } = clusterWith();
-    await withStore(place.store, allChanges);
-    rmSync(join(place.store, 'leveldb', 'commits-0.log'));
-    await expect(openStore(place, false, settingsWith(), SYSTEM)).rejects.toThrow('No other store has its data');
-    await (await openStore(place, true, settingsWith(), SYSTEM)).store.close();
+    const { nodeEntry } = clusterWith();
+    await withStore(nodeEntry.store, allChanges);
+    rmSync(join(nodeEntry.store, 'leveldb', 'commits-0.log'));
+    await expect(openStore(nodeEntry, false, settingsWith(), SYSTEM)).rejects.toThrow('No other store has its data');
+    await (await openStore(nodeEntry, true, settingsWith(), SYSTEM)).store.close();
     expect(SYSTEM.log.warnings().join()).toContain('store.salvaged');
   });
 
   it.each(['password_file', 'sslrootcert'])('is not opened if the %s of its cache is missing', async (parameter) => {
-    const [{ place }, address] = [clusterWith(), `127.0.0.1:${await freeBasePort(1)}`];
-    const urls = { store: `postgres://app@${address}/shop`, cache: `rediss://${address}?${parameter}=${place.store}` };
-    await expect(openStore({ ...place, ...urls }, false, settingsWith(), SYSTEM)).rejects.toThrow(/cache.*ENOENT/);
+    const [{ nodeEntry }, address] = [clusterWith(), `127.0.0.1:${await freeBasePort(1)}`];
+    const urls = {
+      store: `postgres://app@${address}/shop`,
+      cache: `rediss://${address}?${parameter}=${nodeEntry.store}`,
+    };
+    await expect(openStore({ ...nodeEntry, ...urls }, false, settingsWith(), SYSTEM)).rejects.toThrow(/cache.*ENOENT/);
   });
 });

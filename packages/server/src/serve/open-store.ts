@@ -6,7 +6,7 @@ import type { ClusterNode } from '../config/cluster-file.ts';
 import type { RedisSettings } from '../config/redis-url.ts';
 import { SettingError } from '../config/setting-error.ts';
 import type { NodeSettings } from '../config/settings.ts';
-import { storeLocation } from '../config/store-location.ts';
+import { parseStoreLocation } from '../config/store-location.ts';
 import type { AdapterMetric } from '../ports/adapter-metric.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Log } from '../ports/log.ts';
@@ -51,7 +51,7 @@ export async function openStore(
       { event: 'store.failed', reason: (error as Error).message },
       "the storage engine reported an error; check the store's disk or database",
     );
-  if (storeLocation(node.store)?.kind !== 'postgres')
+  if (parseStoreLocation(node.store)?.kind !== 'postgres')
     return openEmbedded(node, hasOtherStores, settings, system, onError);
   // Read the cache's settings first, so that nothing is open yet if they are invalid.
   const cache = node.cache === undefined ? undefined : await readCacheSettings(node.cache);

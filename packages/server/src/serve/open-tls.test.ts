@@ -28,7 +28,7 @@ async function takenAs(port: TlsPort | undefined, authority: Authority, name?: s
     onSecure: (socket) => socket.end(port.certificateOf(socket)?.names.join() ?? 'anybody'),
     onPlain() {},
   });
-  const server = createServer((socket) => port?.take(socket)).listen(0, '127.0.0.1');
+  const server = createServer((socket) => port?.accept(socket)).listen(0, '127.0.0.1');
   onTestFinished(() => void server.close());
   await once(server, 'listening');
   const own = name === undefined ? undefined : authority.issue(name);
@@ -44,7 +44,7 @@ describe('a node with a certificate', () => {
     ['off', undefined],
   ])('treats clients of HTTP and of Redis as --http-tls %s says', async (httpTls, allowsPlain) => {
     const { tls } = await open({ httpTls });
-    expect([tls.httpPort?.allowsPlain, tls.redisPort()?.allowsPlain]).toEqual([allowsPlain, allowsPlain]);
+    expect([tls.httpPort?.allowsPlain, tls.createRedisPort()?.allowsPlain]).toEqual([allowsPlain, allowsPlain]);
     expect(tls.peers).toBeUndefined();
   });
 
@@ -75,7 +75,7 @@ describe('a node with a certificate', () => {
     const { tls, authority, key } = await open({});
     const reload = () => {
       tls.files.reload();
-      const leftSeconds = (tls.metricsOfEach[0]?.read()[0]?.value ?? 0) - Date.now() / 1_000;
+      const leftSeconds = (tls.labeledMetrics[0]?.read()[0]?.value ?? 0) - Date.now() / 1_000;
       return { used: tls.metrics[0]?.read(), days: Math.round(leftSeconds / 86_400) };
     };
     rmSync(key);

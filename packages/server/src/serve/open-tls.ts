@@ -19,12 +19,12 @@ export interface OpenedTls {
   /** `undefined` if HTTP clients connect without TLS. */
   readonly httpPort: TlsPort | undefined;
   /** Creates the TLS port for Redis clients, which have the same TLS settings as HTTP clients. */
-  readonly redisPort: () => TlsPort | undefined;
+  readonly createRedisPort: () => TlsPort | undefined;
   /** `undefined` if nodes connect to each other without TLS. */
   readonly peers: PeerTls | undefined;
   readonly metrics: readonly AdapterMetric[];
   /** The metrics that have one series per certificate. */
-  readonly metricsOfEach: readonly LabeledMetric[];
+  readonly labeledMetrics: readonly LabeledMetric[];
   /** The certificate files. `watch` and `stop` start and stop monitoring them for changes. */
   readonly files: CertificateFiles;
 }
@@ -54,7 +54,7 @@ export async function openTls(
     import('../adapters/tls/tls-port.ts'),
   ]);
   const files = openFiles(CertificateFiles, tls, system);
-  const { metrics, metricsOfEach } = certificateMetrics(files);
+  const { metrics, labeledMetrics } = certificateMetrics(files);
   const clientPort = (protocols: readonly string[]): TlsPort | undefined =>
     tls.http === 'off'
       ? undefined
@@ -64,7 +64,7 @@ export async function openTls(
           allowsPlain: tls.http === 'accept',
           clientCertificates: clientsMayLogIn && canCheckClients ? 'optional' : 'ignored',
           handshakeMs: HTTP_LIMITS.headersTimeoutMs,
-          unfinishedMax: settings.connectionsMax,
+          pendingHandshakesMax: settings.connectionsMax,
           protocols,
         });
   const httpPort = clientPort(['http/1.1']);
@@ -78,20 +78,20 @@ export async function openTls(
           allowsPlain: true,
           clientCertificates: 'required',
           handshakeMs: TCP_LIMITS.handshakeMs,
-          unfinishedMax: TCP_LIMITS.unprovedMax,
+          pendingHandshakesMax: TCP_LIMITS.unauthenticatedMax,
           protocols: [],
         });
   return {
     files,
     httpPort,
-    redisPort: () => clientPort([]),
+    createRedisPort: () => clientPort([]),
     peers: peerPort && tls.peers !== 'off' ? peerTls(tls.peers, peerPort, files) : undefined,
     metrics: [
       ...metrics,
       ...(httpPort ? [tlsPortMetrics('http', httpPort)] : []),
       ...(peerPort ? [tlsPortMetrics('peer', peerPort)] : []),
     ],
-    metricsOfEach,
+    labeledMetrics,
   };
 }
 

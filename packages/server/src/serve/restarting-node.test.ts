@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest';
-import { restartingNode } from './restarting-node.ts';
+import { startRestartableNode } from './restarting-node.ts';
 
 /** Nodes that tell what happens to them. Each start after the first waits for `next`. */
 async function watched() {
@@ -8,14 +8,14 @@ async function watched() {
   const onFailed = vi.fn();
   const asked = { startAgain: () => {} };
   let count = 0;
-  const node = await restartingNode({
+  const node = await startRestartableNode({
     start: async (startAgain) => {
       const name = ++count;
       const tell = (what: string) => async () => void events.push(`${what} ${name}`);
       asked.startAgain = startAgain;
       await tell('start')();
       if (name > 1) await next.promise;
-      return { log: console, leave: tell('leave'), stop: tell('stop'), stopWhole: tell('stop whole') };
+      return { log: console, drain: tell('drain'), stop: tell('stop'), stopWithoutTimeout: tell('stop whole') };
     },
     waitFor: (starting) => starting.then(() => true),
     onFailed,
@@ -27,7 +27,7 @@ async function watched() {
 
 it('stops the new node if it is asked to stop while that one starts', async () => {
   const { node, events, next } = await watched();
-  await node.leave(AbortSignal.abort());
+  await node.drain(AbortSignal.abort());
   const stopped = node.stop();
   next.resolve();
   await stopped;
@@ -41,14 +41,20 @@ it('reports a new start that fails', async () => {
   await expect.poll(() => onFailed.mock.calls).toEqual([[error]]);
 });
 
-it.each(['leave', 'stop'] as const)('starts no new node after a call of %s', async (call) => {
-  const started = { log: console, leave: vi.fn(), stop: vi.fn(), stopWhole: vi.fn(), reloadCertificates: vi.fn() };
+it.each(['drain', 'stop'] as const)('starts no new node after a call of %s', async (call) => {
+  const started = {
+    log: console,
+    drain: vi.fn(),
+    stop: vi.fn(),
+    stopWithoutTimeout: vi.fn(),
+    reloadCertificates: vi.fn(),
+  };
   const start = vi.fn(async (_startAgain: () => void) => started);
-  const node = await restartingNode({ start, waitFor: async () => true, onFailed: vi.fn() });
+  const node = await startRestartableNode({ start, waitFor: async () => true, onFailed: vi.fn() });
   node.reloadCertificates?.();
   await node[call](AbortSignal.abort());
   start.mock.lastCall?.[0]();
   await new Promise(setImmediate);
   for (const called of [start, started[call], started.reloadCertificates]) expect(called).toHaveBeenCalledOnce();
-  expect(started.stopWhole).not.toHaveBeenCalled();
+  expect(started.stopWithoutTimeout).not.toHaveBeenCalled();
 });

@@ -3,10 +3,10 @@ import type { RunningNode } from '../cli/dependencies.ts';
 /** A node that can be stopped for a restart. */
 export interface StartedNode extends RunningNode {
   /** Like `stop`, but waits until the store is closed, however long that takes. */
-  stopWhole(): Promise<void>;
+  stopWithoutTimeout(): Promise<void>;
 }
 
-export interface Restarts {
+export interface RestartHooks {
   /** Starts the node, which calls `restart` if it needs a restart. */
   readonly start: (restart: () => void) => Promise<StartedNode>;
   /** Waits for a restart that is in progress when the node must stop. Resolves with whether the restart finished in time. */
@@ -16,7 +16,7 @@ export interface Restarts {
 }
 
 /** Runs a node that restarts within its process on request, so that nothing read from a corrupt store stays in memory. */
-export async function restartingNode({ start, waitFor, onFailed }: Restarts): Promise<RunningNode> {
+export async function startRestartableNode({ start, waitFor, onFailed }: RestartHooks): Promise<RunningNode> {
   let starting: Promise<void> | undefined;
   let isStopping = false;
   const restart = (): void => {
@@ -24,7 +24,7 @@ export async function restartingNode({ start, waitFor, onFailed }: Restarts): Pr
     // The node that requests the restart may not have finished starting yet.
     const thisRestart: Promise<void> = (starting ?? initialStart)
       .then(async () => {
-        await node.stopWhole();
+        await node.stopWithoutTimeout();
         if (!isStopping) node = await start(restart);
       })
       .catch(onFailed)
@@ -43,9 +43,9 @@ export async function restartingNode({ start, waitFor, onFailed }: Restarts): Pr
       return node.log;
     },
     reloadCertificates: () => node.reloadCertificates?.(),
-    leave: async (hurry) => {
+    drain: async (hurry) => {
       isStopping = true;
-      if (!starting) await node.leave(hurry);
+      if (!starting) await node.drain(hurry);
     },
     stop: async () => {
       isStopping = true;

@@ -6,7 +6,7 @@ import { readSettings } from '../config/read-settings.ts';
 import { NODE_SETTINGS, type NodeSettings } from '../config/settings.ts';
 
 export function settingsWith(flags: object = {}): NodeSettings {
-  return readSettings(NODE_SETTINGS, { flags, env: {}, folder: import.meta.dirname });
+  return readSettings(NODE_SETTINGS, { flags, env: {}, workingDirectory: import.meta.dirname });
 }
 
 /** Writes a cluster file with these sections, and with a node `us-1`, `us-2` and so on for each of the changes. */
@@ -20,5 +20,5 @@ export function clusterWith(sections: object = {}, changes: readonly object[] = 
   const path = join(temporaryDirectory(), 'cluster.yaml');
   writeFileSync(path, text);
   const clusterFile = parseClusterFile(path, text);
-  return { clusterFile, place: clusterFile.regions[0]?.nodes[0] as ClusterNode };
+  return { clusterFile, nodeEntry: clusterFile.regions[0]?.nodes[0] as ClusterNode };
 }

@@ -1,4 +1,4 @@
-import { writeIdIn } from '@meridian/core/base/write-id';
+import { parseWriteId } from '@meridian/core/base/write-id';
 import type { SimulatedCluster } from '../../cluster/simulated-cluster.ts';
 import { badGateway, type Exchange } from '../../http/client-network.ts';
 import { fetchFailure } from '../../http/messages.ts';
@@ -84,7 +84,7 @@ export class Troubles {
       .json()
       .catch(() => ({}))) as { results?: { status: number }[] };
     if (!response.ok || results.some(({ status }) => status >= 400)) return response;
-    const hasTicket = writeIdIn(request.headers.accept ?? '', '')?.ticket && response.headers.has('meridian-ticket');
+    const hasTicket = parseWriteId(request.headers.accept ?? '', '')?.ticket && response.headers.has('meridian-ticket');
     if (hasTicket && request.url.searchParams.get('method') !== 'DELETE')
       this.#later(() => deliver(this.#random.pick(this.#cluster.inUse)));
     else this.#later(async () => member.process === process && deliver());

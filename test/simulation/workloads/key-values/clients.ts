@@ -1,5 +1,5 @@
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
-import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
+import { majoritySize } from '@meridian/core/cluster/placement/by-distance';
 import { partitionOf } from '@meridian/core/cluster/placement/partition';
 import { dotText } from '@meridian/core/record/causality/dot';
 import { covers, type VersionVector } from '@meridian/core/record/causality/version-vector';
@@ -98,15 +98,15 @@ export class Clients {
 
   /** Returns the name of the write. */
   #onAcknowledged(namespace: SimulatedNamespace, key: RecordKey, level: Level, response: KeyWriteResult): string {
-    const { vector, own } = contextIn(key, response.head.context);
+    const { vector, extraDot } = contextIn(key, response.head.context);
     const store: StoreId = response.head.receipt.store;
-    const name = dotText(own ?? { store, sequence: vector.get(store) as Sequence });
+    const name = dotText(extraDot ?? { store, sequence: vector.get(store) as Sequence });
     this.counts.acknowledged += 1;
     this.#trace.add(`${this.#cluster.time.nowMs} acknowledged ${name} ${level}`);
     this.#oracle.acknowledge(name);
     const holders = this.holders(namespace, key);
     const byLayout = this.#cluster.holdersByLayout(namespace.placement, partitionOf(xxh3Hashes.text, key, 'tag'));
-    const least = Math.min(...byLayout.map(({ length }) => quorumOf(length)));
+    const least = Math.min(...byLayout.map(({ length }) => majoritySize(length)));
     this.#oracle.checkDurable(name, holders, level === 'quorum' ? least : 1);
     return name;
   }
@@ -300,13 +300,13 @@ export class Clients {
     const writer = this.#member();
     if (!writer) return;
     const body = this.#newBody();
-    const { vector, own } = contextIn(this.#cluster.keyIn(namespace, key), response.head.context);
+    const { vector, extraDot } = contextIn(this.#cluster.keyIn(namespace, key), response.head.context);
     // Where the last writer wins, the context covers only writes that the replica knew.
     const told = this.#oracle
       .writesOf(this.#cluster.keyIn(namespace, key))
       .filter((write) => covers(vector, write.dot));
     const kept = seen.filter((one) => told.some((write) => write.name === one));
-    this.#oracle.announce(this.#cluster.keyIn(namespace, key), body, own ? kept : [...kept, name], own);
+    this.#oracle.announce(this.#cluster.keyIn(namespace, key), body, extraDot ? kept : [...kept, name], extraDot);
     await this.#put(writer, namespace, key, body, level, { context: response.head.context });
   }
 

@@ -11,7 +11,7 @@ import {
   type VersionVector,
 } from '@meridian/core/record/causality/version-vector';
 import { isLive, type Sibling, type VersionedRecord } from '@meridian/core/record/entries/record';
-import { renewedIn } from '@meridian/core/record/legacy/sibling-kinds';
+import { decodeLifetimeTargets } from '@meridian/core/record/legacy/sibling-kinds';
 import type { Store } from '@meridian/server/ports/store';
 import { deadFrom, decodedRecord, remembered } from '../../cluster/decoded.ts';
 import { InvariantBroken } from '../../cluster/invariant-broken.ts';
@@ -133,7 +133,7 @@ export class Oracle implements StoreWatcher {
         dot: sibling.dot,
         name,
         isDelete: sibling.body === null,
-        renewed: isTouch(sibling) ? renewedIn(sibling).map(dotText) : undefined,
+        renewed: isTouch(sibling) ? decodeLifetimeTargets(sibling).map(dotText) : undefined,
         expiresAtMs: sibling.expiresAtMs,
         body,
         past,

@@ -1,7 +1,7 @@
 import { type NodeName, namespaceIdOf, type RecordKey, type StoreName } from '@meridian/core/base/ids';
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
-import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
-import { decodeRegister, isRegisterBytes, registerDeadFromMs } from '@meridian/core/consensus/codec/register-codec';
+import { majoritySize } from '@meridian/core/cluster/placement/by-distance';
+import { decodeRegister, isRegisterBytes, registerAbsentFromMs } from '@meridian/core/consensus/codec/register-codec';
 import { decodeQuestions } from '@meridian/core/consensus/codec/register-question-codec';
 import { decodeReplies } from '@meridian/core/consensus/codec/register-reply-codec';
 import { CHANGES_PER_PROPOSAL_MAX } from '@meridian/core/consensus/paxos/applied-requests';
@@ -22,11 +22,11 @@ import {
   type RegisterValue,
 } from '@meridian/core/consensus/paxos/register';
 import { REGISTER, type RegisterCall, type RegisterResult, registerResult } from '@meridian/core/protocol/calls';
-import { EXTRA, extraOf, knownValues } from '@meridian/core/protocol/extra-fields';
+import { EXTRA, knownValues, readExtraField } from '@meridian/core/protocol/extra-fields';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { type Message, REQUEST_FIELD, RESPONSE, RESPONSE_FIELD } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
-import { floorOf } from '@meridian/server/node/store/metadata/register-floors';
+import { readFloorForKey } from '@meridian/server/node/store/metadata/register-floors';
 import { InvariantBroken } from '../../cluster/invariant-broken.ts';
 import { isWhole, type Member } from '../../cluster/member.ts';
 import { isFollowed } from '../../cluster/targets.ts';
@@ -90,7 +90,7 @@ export class RegisterOracle {
   /** Whether these stores are a majority by every layout in force, or by one of them. */
   #isMajority(key: RecordKey, stores: ReadonlySet<StoreName>, by: 'every' | 'some'): boolean {
     return this.holdersByLayout(key)[by](
-      (holders) => holders.filter(({ storeName }) => stores.has(storeName)).length >= quorumOf(holders.length),
+      (holders) => holders.filter(({ storeName }) => stores.has(storeName)).length >= majoritySize(holders.length),
     );
   }
 
@@ -155,7 +155,7 @@ export class RegisterOracle {
         if (!bytes || !isRegisterBytes(bytes)) return [];
         const { accepted } = decodeRegister(bytes);
         const isKept = accepted?.value?.requests.some(({ hasIdempotencyKey }) => hasIdempotencyKey);
-        const isDead = (registerDeadFromMs(bytes) ?? Number.POSITIVE_INFINITY) <= wallMs;
+        const isDead = (registerAbsentFromMs(bytes) ?? Number.POSITIVE_INFINITY) <= wallMs;
         return isDead && !isKept ? [`${key} at ${name}: ${proposalText(accepted)}`] : [];
       });
     });
@@ -305,7 +305,7 @@ export class RegisterOracle {
     });
     // A lost store that is being bootstrapped again may lack it.
     const lost = holders.filter((holder) => !durable.includes(holder) && !isWhole(holder)).length;
-    const least = Math.min(...this.holdersByLayout(key).map(({ length }) => quorumOf(length)));
+    const least = Math.min(...this.holdersByLayout(key).map(({ length }) => majoritySize(length)));
     if (durable.length + lost < least)
       throw new InvariantBroken(
         8,
@@ -331,7 +331,7 @@ export class RegisterOracle {
   inspect(from: Member, to: NodeName, message: Message): void {
     if (carries(message, REGISTER)) {
       // An accept that travels as a delta cannot be read without its base.
-      if (extraOf(message, EXTRA.known, knownValues)?.some(([, isDelta]) => isDelta)) return;
+      if (readExtraField(message, EXTRA.knownValues, knownValues)?.some(([, isDelta]) => isDelta)) return;
       this.#asked.set(`${from.name} ${message[REQUEST_FIELD.id]}`, message[REQUEST_FIELD.call]);
       return;
     }
@@ -398,7 +398,7 @@ export class RegisterOracle {
 }
 
 function floorAt({ disk }: Member, key: RecordKey): Floor {
-  return floorOf({ metadataEntry: (name) => disk.durableNote(name) }, key);
+  return readFloorForKey({ metadataEntry: (name) => disk.durableNote(name) }, key);
 }
 
 function proposalText(proposal: Proposal | undefined): string {

@@ -1,6 +1,6 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import type { NodeName, RecordKey } from '@meridian/core/base/ids';
-import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
+import { majoritySize } from '@meridian/core/cluster/placement/by-distance';
 import { MERGE, REGISTER } from '@meridian/core/protocol/calls';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { type Message, REQUEST } from '@meridian/core/protocol/messages';
@@ -59,7 +59,9 @@ export async function checkReturnedStore(
   network.heal();
   await time.sleep(CONNECTED_MS);
   // With the retired store, these would be a majority.
-  const answering = [reader, lost, ...others.slice(0, quorumOf(holders.length) - 2)].map(({ storeName }) => storeName);
+  const answering = [reader, lost, ...others.slice(0, majoritySize(holders.length) - 2)].map(
+    ({ storeName }) => storeName,
+  );
   const silent = members.filter(({ storeName }) => !answering.includes(storeName)).map(({ name }) => name);
   network.isLost = (from, to, message) =>
     isNews(from, to, message) || (silent.includes(to) && carries(message, REGISTER));

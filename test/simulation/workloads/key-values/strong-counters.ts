@@ -1,4 +1,4 @@
-import type { KeyReadResult, Updated } from '@meridian/server/node/service/key-values';
+import type { KeyReadResult, UpdaterDecision } from '@meridian/server/node/service/key-values';
 import { checkCounters } from '../../../histories/counters.ts';
 import { operationsOf } from '../../../histories/operation.ts';
 import { Recorder } from '../../../histories/recorder.ts';
@@ -65,7 +65,7 @@ export class StrongCounters {
   /** Adds one by reading the number and writing the next, as commands of Redis do that the node cannot apply in place. */
   async #update(member: Member, namespace: string): Promise<void> {
     const complete = this.#recorder.invoke(this.#recorder.newProcess(), { f: 'increment', key: namespace, value: 1 });
-    const decide = ({ values }: KeyReadResult): Updated<number> => {
+    const decide = ({ values }: KeyReadResult): UpdaterDecision<number> => {
       const next = numberIn(values) + 1;
       const value = { body: Buffer.from(String(next)), contentType: 'application/json' };
       return { result: next, mutation: { kind: 'put', value } };

@@ -2,10 +2,10 @@ import type { RecordKey } from '@meridian/core/base/ids';
 import { type Dot, dotText } from '@meridian/core/record/causality/dot';
 import { covers } from '@meridian/core/record/causality/version-vector';
 import { decodeRecord } from '@meridian/core/record/codec/record-codec';
-import { expiryOfEnd } from '@meridian/core/record/entries/crdt-entry';
+import { neverToNull } from '@meridian/core/record/entries/crdt-entry';
 import type { Sibling, VersionedRecord } from '@meridian/core/record/entries/record';
 import { lifetimeBody } from '@meridian/core/record/legacy/counter.testing';
-import { LIFETIME, renewedIn } from '@meridian/core/record/legacy/sibling-kinds';
+import { decodeLifetimeTargets, LIFETIME } from '@meridian/core/record/legacy/sibling-kinds';
 import { InvariantBroken } from '../../cluster/invariant-broken.ts';
 import type { Member } from '../../cluster/member.ts';
 
@@ -33,7 +33,7 @@ export class TouchOracle {
 
   /** `touch` is a new write of this member. */
   onTouch(member: Member, key: RecordKey, touch: Sibling): void {
-    for (const name of renewedIn(touch).map(dotText)) {
+    for (const name of decodeLifetimeTargets(touch).map(dotText)) {
       this.#ends.set(name, [...this.endsOf(name), touch.expiresAtMs]);
       const remover = this.#removedBy.get(name);
       if (remover && !this.mayRemoveProlonged())
@@ -49,7 +49,7 @@ export class TouchOracle {
       const bytes = holder.disk.durableRecord(key);
       const touches = (bytes ? withTouches(decodeRecord(bytes)).siblings : []).filter(isTouch);
       const unseen = touches.find(
-        (touch) => !covers(vector, touch.dot) && renewedIn(touch).map(dotText).includes(name),
+        (touch) => !covers(vector, touch.dot) && decodeLifetimeTargets(touch).map(dotText).includes(name),
       );
       if (unseen && !this.mayRemoveProlonged())
         throw new InvariantBroken(1, `${member.name} removes ${name} of ${key}, which is prolonged at ${holder.name}`);
@@ -63,10 +63,17 @@ export function isTouch({ contentType }: Sibling): boolean {
 
 /** The record with its TTLs among the siblings, as release 0.3.0 stores them. So the oracle judges touches alike in both forms. */
 export function withTouches(record: VersionedRecord): VersionedRecord {
-  const touches = (record.changes?.ofKey ?? []).flatMap((change) => {
+  const touches = (record.changes?.keyLevelChanges ?? []).flatMap((change) => {
     if (change.kind !== 'ttl') return [];
-    const { dot, timeMs, over, endMs, session } = change;
-    return { dot, timeMs, body: lifetimeBody(over), contentType: LIFETIME, expiresAtMs: expiryOfEnd(endMs), session };
+    const { dot, timeMs, seenValueDots, endMs, session } = change;
+    return {
+      dot,
+      timeMs,
+      body: lifetimeBody(seenValueDots),
+      contentType: LIFETIME,
+      expiresAtMs: neverToNull(endMs),
+      session,
+    };
   });
   return touches.length === 0 ? record : { ...record, siblings: [...touches, ...record.siblings] };
 }

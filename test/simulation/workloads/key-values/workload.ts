@@ -1,7 +1,7 @@
 import type { NodeName, RecordKey } from '@meridian/core/base/ids';
 import { partitionOf } from '@meridian/core/cluster/placement/partition';
-import { deltaRows, EXTRA, extraOf } from '@meridian/core/protocol/extra-fields';
-import { KIND, type RowEntries } from '@meridian/core/protocol/message-fields';
+import { deltaRows, EXTRA, readExtraField } from '@meridian/core/protocol/extra-fields';
+import { KIND, type WireRows } from '@meridian/core/protocol/message-fields';
 import { type Message, REPLICATION_BATCH, type ReplicationBatch, rowsOf } from '@meridian/core/protocol/messages';
 import { EMPTY_VECTOR, join, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
@@ -266,7 +266,7 @@ export class KeyValueWorkload implements Workload {
 }
 
 /** A delta cannot be read without its base. */
-function wholeRowsOf(batch: ReplicationBatch): RowEntries {
-  const deltas = extraOf(batch, EXTRA.deltas, deltaRows) ?? [];
+function wholeRowsOf(batch: ReplicationBatch): WireRows {
+  const deltas = readExtraField(batch, EXTRA.deltas, deltaRows) ?? [];
   return rowsOf(batch).filter((_row, at) => !deltas.some(([index]) => index === at));
 }

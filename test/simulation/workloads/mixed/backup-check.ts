@@ -4,7 +4,7 @@ import { EMPTY_VECTOR, join } from '@meridian/core/record/causality/version-vect
 import { decodeVector } from '@meridian/core/record/codec/record-codec';
 import { listBackup } from '@meridian/server/node/backup/listing';
 import { MergedRows } from '@meridian/server/restore/merge/merged-rows';
-import { pointAt } from '@meridian/server/restore/points/restore-point';
+import { findRestorePointAt } from '@meridian/server/restore/points/restore-point';
 import { InvariantBroken } from '../../cluster/invariant-broken.ts';
 import type { Member } from '../../cluster/member.ts';
 import type { EventualJudge } from './eventual-judge.ts';
@@ -33,9 +33,9 @@ export async function takeBackup(front: Front): Promise<void> {
 
 /** A restore must find each key as its history says. This uses a real directory, so it runs after virtual time has stopped. */
 export async function checkBackup({ cluster }: Front, judge: EventualJudge): Promise<void> {
-  const point = pointAt((await listBackup(cluster.backups)).segments, NEVER);
+  const point = findRestorePointAt((await listBackup(cluster.backups)).segments, NEVER);
   const merged = await MergedRows.open(tmpdir(), () => true);
-  await merged.add(cluster.backups, point);
+  await merged.readCopies(cluster.backups, point);
   try {
     const found = new Map<string, string>();
     for (const namespace of await merged.namespaces())

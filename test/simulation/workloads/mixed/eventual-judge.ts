@@ -9,7 +9,7 @@ import {
   type VersionVector,
 } from '@meridian/core/record/causality/version-vector';
 import { decodeRecord, decodeVector } from '@meridian/core/record/codec/record-codec';
-import { deadFromMs } from '@meridian/core/replication/stored-record';
+import { collectableFromMs } from '@meridian/core/replication/stored-record';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
 import type { RecordWrite, UpdateView } from '@meridian/server/ports/store';
 import type { Member } from '../../cluster/member.ts';
@@ -206,7 +206,7 @@ export class EventualJudge {
       placement,
       partitionOf(xxh3Hashes.text, history.key, 'key'),
     );
-    if (isMoved && (deadFromMs(held) ?? Number.POSITIVE_INFINITY) > nowMs) return false;
+    if (isMoved && (collectableFromMs(held) ?? Number.POSITIVE_INFINITY) > nowMs) return false;
     const vector = join(history.removed, decodeVector(held));
     history.tell(nowMs, `${member.name} removes the record ${describeVector(decodeVector(held))}`);
     const shown = history.shownIn(vector, nowMs);

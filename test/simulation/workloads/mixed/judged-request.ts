@@ -9,7 +9,7 @@ import {
 } from '@meridian/core/record/causality/version-vector';
 import type { VersionedRecord } from '@meridian/core/record/entries/record';
 import { digestOfText, UNKNOWN_DIGEST } from '@meridian/core/record/values/digests';
-import { pathOf } from '@meridian/core/record/values/paths';
+import { buildFieldPath } from '@meridian/core/record/values/paths';
 import type { KeyReadResult, KeyWriteResult, ListResult } from '@meridian/server/node/service/key-values';
 import { contextIn } from '../../cluster/requests.ts';
 import { type Route, UNKNOWN } from './front.ts';
@@ -143,7 +143,7 @@ export class JudgedRequest implements Listener {
     const context = contextIn(history.key, head.context);
     const allowed = new Set([...last.write.replaces, ...last.write.facts.slice(-1)]);
     const covered = new Set(history.writes.flatMap(({ dot, facts }) => (hasSeen(context, dot) ? facts : [])));
-    const own = context.own ? last.write.facts.slice(-1) : [];
+    const own = context.extraDot ? last.write.facts.slice(-1) : [];
     const facts = new Set(
       [...allowed].filter((fact) => fact.kind === 'count' || covered.has(fact) || own.includes(fact)),
     );
@@ -212,9 +212,9 @@ export class JudgedRequest implements Listener {
       knows: (fact) => known.has(fact),
       exempt: (name, applies) => history.exempt(name, applies),
       joinedMs: after.siblings[0]?.causal?.incarnation.firstMs,
-      lacksWins: after.siblings[0]?.causal?.wins.includes(UNKNOWN_DIGEST) ?? false,
+      lacksWins: after.siblings[0]?.causal?.winDigests.includes(UNKNOWN_DIGEST) ?? false,
       disputes: ({ type, path }) =>
-        after.siblings[0]?.causal?.disputed.includes(digestOfText(pathOf(type, path))) ?? false,
+        after.siblings[0]?.causal?.disputedPathDigests.includes(digestOfText(buildFieldPath(type, path))) ?? false,
       past: seenIn(history, before ? before.vector : after.vector).facts,
     });
     const replaces = [...effect.replaces, ...removed];

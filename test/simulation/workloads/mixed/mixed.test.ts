@@ -1,7 +1,7 @@
 // @module-tag ci
 
 import { guardedService } from '@meridian/server/node/access/guarded-service';
-import { GROUPS } from '@meridian/server/redis/commands/table';
+import { COMMAND_GROUPS } from '@meridian/server/redis/commands/table';
 import { describe, expect, it } from 'vitest';
 import { replayCommand } from '../../kinds.ts';
 import { runSeed } from '../../runner/run.ts';
@@ -50,7 +50,7 @@ function callsOfService(): readonly (readonly [part: string, call: string])[] {
 }
 
 function commandsOfRedis(): readonly (readonly [group: string, command: string])[] {
-  return Object.entries(GROUPS).flatMap(([group, commands]) =>
+  return Object.entries(COMMAND_GROUPS).flatMap(([group, commands]) =>
     Object.keys(commands).map((name) => [group, name] as const),
   );
 }

@@ -1,6 +1,6 @@
 import { covers, EMPTY_VECTOR, join } from '@meridian/core/record/causality/version-vector';
 import { decodeVector } from '@meridian/core/record/codec/record-codec';
-import { deadFromMs } from '@meridian/core/replication/stored-record';
+import { collectableFromMs } from '@meridian/core/replication/stored-record';
 import type { EventualJudge } from './eventual-judge.ts';
 import type { Front } from './front.ts';
 import { describeShown, type KeyHistory } from './key-history.ts';
@@ -12,7 +12,7 @@ import { get, list } from './service-operations.ts';
 function liveRecords(judge: EventualJudge, history: KeyHistory, nowMs: number): readonly (Uint8Array | undefined)[] {
   return judge.holdersOf(history).map(({ disk }) => {
     const bytes = disk.durableRecord(history.key);
-    return bytes && (deadFromMs(bytes) ?? Number.POSITIVE_INFINITY) > nowMs ? bytes : undefined;
+    return bytes && (collectableFromMs(bytes) ?? Number.POSITIVE_INFINITY) > nowMs ? bytes : undefined;
   });
 }
 

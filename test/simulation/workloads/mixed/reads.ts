@@ -1,8 +1,8 @@
-import { BY_DOT, type Context } from '@meridian/core/record/causality/context';
+import { type Context, SELECT_BY_DOT } from '@meridian/core/record/causality/context';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import { digestOfText } from '@meridian/core/record/values/digests';
-import { pathOf } from '@meridian/core/record/values/paths';
-import type { SeenValue } from '@meridian/server/node/service/key-values';
+import { buildFieldPath } from '@meridian/core/record/values/paths';
+import type { ReturnedValue } from '@meridian/server/node/service/key-values';
 import { contextIn } from '../../cluster/requests.ts';
 import { describeShown, describeVector, type KeyHistory, SHOWN } from './key-history.ts';
 import type { KeptContext } from './operation.ts';
@@ -21,10 +21,10 @@ export interface Moment {
   readonly spellings?: readonly string[];
 }
 
-export function shownOf(value: SeenValue): Shown {
+export function shownOf(value: ReturnedValue): Shown {
   const conflicts = value.conflicts?.map((path) => path.join('.')).sort();
   return {
-    value: fromBody(typeof value.fields === 'object' && 'whole' in value.fields ? value.fields.whole() : value),
+    value: fromBody(typeof value.fields === 'object' && 'toValue' in value.fields ? value.fields.toValue() : value),
     endMs: value.expiresAtMs ?? NEVER,
     conflicts,
     spelling: Buffer.from(value.body).toString(),
@@ -34,7 +34,7 @@ export function shownOf(value: SeenValue): Shown {
 /** The values of a result must be those that the writes in its context make, at some time during the read. */
 export function checkRead(
   history: KeyHistory,
-  { context, values }: { readonly context: string; readonly values: readonly SeenValue[] },
+  { context, values }: { readonly context: string; readonly values: readonly ReturnedValue[] },
   extent: Extent,
   { startedAtMs, nowMs }: { readonly startedAtMs: number; readonly nowMs: number },
   node: string,
@@ -74,7 +74,7 @@ function markedCounts({ writes }: KeyHistory, seen: Seen, { totals, fieldTotals 
   return writes.flatMap(({ dot, facts }) =>
     facts.filter((fact) => {
       if (fact.kind !== 'count' || !replaced.has(fact)) return false;
-      const ofPath = fact.type ? fieldTotals?.get(digestOfText(pathOf(fact.type, fact.path))) : totals;
+      const ofPath = fact.type ? fieldTotals?.get(digestOfText(buildFieldPath(fact.type, fact.path))) : totals;
       return dot.sequence <= (ofPath?.get(dot.store)?.sequence ?? 0);
     }),
   );
@@ -99,11 +99,11 @@ export function keepContext(history: KeyHistory, { token, seen, ...rest }: KeptC
   const { contexts, key } = history;
   if (contexts.at(-1)?.token === token) return;
   const context = contextIn(key, token);
-  const { totals, fieldTotals, vector, shownAs, incarnation } = context;
-  const [past, isOfOne] = [seenIn(history, vector).facts, shownAs === BY_DOT];
+  const { totals, fieldTotals, vector, valueSelector, incarnation } = context;
+  const [past, isOfOne] = [seenIn(history, vector).facts, valueSelector === SELECT_BY_DOT];
   const facts = new Set([...(isOfOne ? past : seen.facts), ...markedCounts(history, seen, context)]);
   const hasTotals = Boolean(totals?.size || fieldTotals);
-  const namesOnlyOwn = shownAs === undefined && vector.size === 0 && !totals?.size;
+  const namesOnlyOwn = valueSelector === undefined && vector.size === 0 && !totals?.size;
   const inherited = context.inherited && seenIn(history, context.inherited).facts;
   contexts.push({
     ...rest,
@@ -118,22 +118,22 @@ export function keepContextsOf(
   history: KeyHistory,
   { vector, nowMs }: Moment,
   token: string,
-  values: readonly SeenValue[],
+  values: readonly ReturnedValue[],
 ): void {
   const where = describeVector(vector);
   for (const [at, whole] of history.shownIn(vector, nowMs).entries()) {
     const { value, base, changes, version } = whole;
     const own = values[at]?.context;
     if (!own) continue;
-    const { shownAs } = contextIn(history.key, own);
-    const isNamed = shownAs !== undefined && shownAs !== BY_DOT;
+    const { valueSelector } = contextIn(history.key, own);
+    const isNamed = valueSelector !== undefined && valueSelector !== SELECT_BY_DOT;
     const type = value.type === 'text' ? undefined : value.type;
     const mayCount = type !== undefined || numberIn(value) !== undefined;
     const counts = ofKind([...seenIn(history, vector).facts], 'count').filter((one) => mayCount && one.type === type);
     const seen = isNamed
       ? { facts: new Set(counts), named: value, spelling: Buffer.from(values[at]!.body).toString() }
       : {
-          facts: shownAs ? seenIn(history, vector).facts : new Set([...(base ? [base] : []), ...changes]),
+          facts: valueSelector ? seenIn(history, vector).facts : new Set([...(base ? [base] : []), ...changes]),
           own: base,
           version,
           type,

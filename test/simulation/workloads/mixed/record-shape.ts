@@ -1,6 +1,6 @@
 import { dotText } from '@meridian/core/record/causality/dot';
 import { decodeRecord } from '@meridian/core/record/codec/record-codec';
-import { changesIn } from '@meridian/core/record/entries/crdt-table';
+import { decodePageChanges } from '@meridian/core/record/entries/crdt-table';
 import type { VersionedRecord } from '@meridian/core/record/entries/record';
 import { describeVector } from './key-history.ts';
 
@@ -10,8 +10,8 @@ import { describeVector } from './key-history.ts';
  */
 export function surplusIn({ changes }: VersionedRecord): string | undefined {
   const names = new Set<string>();
-  for (const change of changesIn(changes?.pages ?? [])) {
-    const detail = 'of' in change ? ` on ${change.of}` : 'type' in change ? ` for ${change.type}` : '';
+  for (const change of decodePageChanges(changes?.pages ?? [])) {
+    const detail = 'countStore' in change ? ` on ${change.countStore}` : 'type' in change ? ` for ${change.type}` : '';
     const name = `${change.kind}${detail} of ${change.dot.store} at ${JSON.stringify(change.path)}`;
     if (names.has(name)) return name;
     names.add(name);
@@ -23,7 +23,7 @@ export function describeRecord(bytes: Uint8Array): string {
   const { vector, siblings, ledger, changes } = decodeRecord(bytes);
   const parts = [
     ...siblings.map(({ dot, body }) => `${body ? 'value' : 'tombstone'} ${dotText(dot)}`),
-    ...changesIn(changes?.pages ?? []).map(({ kind, path, dot }) => `${kind}${path} ${dotText(dot)}`),
+    ...decodePageChanges(changes?.pages ?? []).map(({ kind, path, dot }) => `${kind}${path} ${dotText(dot)}`),
     ...ledger.map(({ sibling }) => `ledger ${dotText(sibling.dot)}`),
   ];
   return `${bytes.length} bytes with ${parts.join(', ')} under ${describeVector(vector)}`;

@@ -1,7 +1,7 @@
 import type { Coroutine } from '@meridian/core/base/coroutine';
 import { isErrorCode } from '@meridian/core/base/errors';
 import { inThreadLua } from '@meridian/server/adapters/lua/in-thread-lua.testing';
-import { Pauses } from '@meridian/server/admission/pauses';
+import { PauseDetector } from '@meridian/server/admission/pauses';
 import type { MeridianNode } from '@meridian/server/node/node';
 import type { RequestOptions } from '@meridian/server/node/service/request';
 import type { Log } from '@meridian/server/ports/log';
@@ -9,9 +9,9 @@ import type { Random } from '@meridian/server/ports/random';
 import { ByteSemaphore } from '@meridian/server/redis/byte-semaphore';
 import { Client } from '@meridian/server/redis/client';
 import { dispatch } from '@meridian/server/redis/dispatch';
-import { KeyOrder } from '@meridian/server/redis/execution/key-order';
+import { PerKeySerializer } from '@meridian/server/redis/execution/key-order';
 import { Pipeline } from '@meridian/server/redis/execution/pipeline';
-import { attempt } from '@meridian/server/redis/execution/work';
+import { runAndEncodeReply } from '@meridian/server/redis/execution/work';
 import { FairLruCache } from '@meridian/server/redis/fair-lru-cache';
 import { RESP_LIMITS } from '@meridian/server/redis/limits';
 import { ReplyOutput } from '@meridian/server/redis/protocol/output';
@@ -22,7 +22,7 @@ import type { FrontEnds, Reply } from './operation.ts';
 const SETTINGS = { valueBytesMax: 1024 * 1024, connectionsMax: 1, connectionsPerAddressMax: 1, queueMsMax: 0 };
 
 /** Only connections look at it, and there are none here. */
-const NO_PAUSES = new Pauses(0);
+const NO_PAUSES = new PauseDetector(0);
 NO_PAUSES.close();
 
 /** Takes the place of a client's `WorkQueue`, which shares the CPU by the real clock. */
@@ -68,8 +68,8 @@ export function connectToRedis(
     memory: new ByteSemaphore(limits.workingBytesMax),
     cursors: new FairLruCache(limits.cursorsMax),
     scripts: new FairLruCache(limits.scriptsMax),
-    searches: new KeyOrder(),
-    refused: new Map(),
+    keyDiscoverySerializer: new PerKeySerializer(),
+    unsupportedCommandCounts: new Map(),
     statistics: new Statistics(),
     loggedRejections: new Set<string>(),
     rejectedForLoad: 0,
@@ -83,13 +83,13 @@ export function connectToRedis(
       const { promise: failed, reject } = Promise.withResolvers<never>();
       const pipeline = new Pipeline(client, () => undefined, reject);
       for (const command of commands) pipeline.add(await dispatch(client, command, false), 0, true);
-      pipeline.begin();
+      pipeline.startWaitingCommands();
       if (!pipeline.isIdle) await Promise.race([pipeline.untilIdle(), failed]);
-      const lines = linesOf(pipeline.ready);
+      const lines = linesOf(pipeline.readyReplies);
       return commands.map(() => parse(lines));
     }
     let reply: SingleReply = null;
-    for (const command of commands) reply = await attempt(client, await dispatch(client, command, false));
+    for (const command of commands) reply = await runAndEncodeReply(client, await dispatch(client, command, false));
     return parse(linesOf(reply));
   };
 }

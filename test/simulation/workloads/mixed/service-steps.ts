@@ -2,7 +2,7 @@
 
 import { DELETE } from '@meridian/core/record/mutation';
 import type { KeyOperation, KeyReadResult, UpdateMutation } from '@meridian/server/node/service/key-values';
-import { resultOf } from '@meridian/server/node/service/outcome';
+import { unwrapOutcome } from '@meridian/server/node/service/outcome';
 import type { KeysUpdater } from '@meridian/server/node/service/several-keys';
 import { TransactionFailed } from '@meridian/server/node/service/transactions';
 import {
@@ -170,7 +170,7 @@ function writeSeveral(choice: Choice): Operation {
     isOneStep: true,
     send: async ({ service, options }) =>
       (await service.severalKeys.commit(namespace.name, operations, options))
-        .map(resultOf)
+        .map(unwrapOutcome)
         .map((response, at) => (parts[at]?.action === 'get' ? told(winnerOf(response)) : response.existed)),
     play: (draftOf) =>
       parts.map(({ key, action, play }) => {
@@ -191,7 +191,7 @@ function writeEach(choice: Choice): Operation {
     keys,
     send: async ({ service, options }) =>
       (await service.keyValues.writeEach(choice.namespace.name, mutations, options)).map(
-        (outcome) => resultOf(outcome).existed,
+        (outcome) => unwrapOutcome(outcome).existed,
       ),
     play: (draftOf) =>
       parts.map(({ key, play }) => {

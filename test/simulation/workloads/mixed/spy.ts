@@ -1,6 +1,6 @@
 import type { MeridianNode } from '@meridian/server/node/node';
 import type { KeyReadResult, KeyWriteResult, ListResult } from '@meridian/server/node/service/key-values';
-import { resultOf } from '@meridian/server/node/service/outcome';
+import { unwrapOutcome } from '@meridian/server/node/service/outcome';
 import type { RequestOptions } from '@meridian/server/node/service/request';
 import type { SeveralKeysService } from '@meridian/server/node/service/several-keys';
 
@@ -43,7 +43,7 @@ export class Spy {
     keyValues.get = (namespace, key, options) => {
       const startedAtMs = node.clusterClock.wallMs();
       const heard = (response: KeyReadResult): KeyReadResult => {
-        listener(options)?.onRead(key, response, options.takesFields ? 'winner' : 'all', startedAtMs);
+        listener(options)?.onRead(key, response, options.acceptsFields ? 'winner' : 'all', startedAtMs);
         return response;
       };
       const response = get(namespace, key, options);
@@ -88,7 +88,7 @@ function listenToSteps(
     const startedAtMs = nowMs();
     const responses = await get(namespace, keys, options);
     for (const [at, response] of responses.entries())
-      listener(options)?.onRead(keys[at] as string, response, options.takesFields ? 'winner' : 'all', startedAtMs);
+      listener(options)?.onRead(keys[at] as string, response, options.acceptsFields ? 'winner' : 'all', startedAtMs);
     return responses;
   };
   steps.commit = async (namespace, operations, options) => {
@@ -96,7 +96,12 @@ function listenToSteps(
     const outcomes = await commit(namespace, operations, options);
     for (const [at, { key, action }] of operations.entries())
       if (action === 'get')
-        listener(options)?.onRead(key, resultOf(outcomes[at]), options.takesFields ? 'winner' : 'all', startedAtMs);
+        listener(options)?.onRead(
+          key,
+          unwrapOutcome(outcomes[at]),
+          options.acceptsFields ? 'winner' : 'all',
+          startedAtMs,
+        );
     return outcomes;
   };
   steps.update = (namespace, keys, updater, options) => {

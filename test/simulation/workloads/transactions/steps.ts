@@ -4,7 +4,7 @@ import { isErrorCode, MeridianError } from '@meridian/core/base/errors';
 import { DELETE } from '@meridian/core/record/mutation';
 import type { KeyReadResult } from '@meridian/server/node/service/key-values';
 import type { RequestOptions } from '@meridian/server/node/service/request';
-import type { KeysUpdater, KeyUpdated, SeveralKeysService } from '@meridian/server/node/service/several-keys';
+import type { KeysUpdater, KeyUpdateWrite, SeveralKeysService } from '@meridian/server/node/service/several-keys';
 import type { FrontEnds, Reply } from '../mixed/operation.ts';
 import type { Answer, Step } from './serializability.ts';
 
@@ -98,7 +98,7 @@ function numberAfter(step: Step, { values: [winner] }: KeyReadResult): number | 
   return step.op === 'get' ? present : null;
 }
 
-function writesOf(step: Step): readonly KeyUpdated[] {
+function writesOf(step: Step): readonly KeyUpdateWrite[] {
   const { key, op } = step;
   if (op === 'add') return [{ key, edits: [{ kind: 'increment', by: String(step.amount) }] }];
   if (op !== 'put') return op === 'delete' ? [{ key, mutation: DELETE }] : [];

@@ -144,7 +144,7 @@ export class MovingWatcher {
     if (breaks) connection.isOpen = false;
     else if (cursor !== undefined) {
       this.#cursor = cursor;
-      this.#checkpoint = CURSORS.open(cursor, CURSORS.tagOf(this.#namespace, this.#scope))!;
+      this.#checkpoint = CURSORS.decodeCursor(cursor, CURSORS.computeScopeTag(this.#namespace, this.#scope))!;
       if (
         events[0]?.type === 'ready' &&
         (this.#checkpoint.watermark?.sequences.size ?? 0) < this.#checkpoint.ids.length

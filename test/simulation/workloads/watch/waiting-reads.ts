@@ -19,7 +19,7 @@ export async function checkWaitingRead(
   const { watches } = random.pick(members).process!.node.service;
   const waiting = {
     waitMs: WAIT_MS,
-    isNews: ({ values }: { readonly values: readonly unknown[] }) => values.length > 0,
+    isNewToClient: ({ values }: { readonly values: readonly unknown[] }) => values.length > 0,
     reidentify: () => ({ checkAhead: () => undefined }),
     ended: new Promise<void>(() => undefined),
   };
@@ -28,6 +28,6 @@ export async function checkWaitingRead(
   await write(random.pick(members), key);
   const writtenAtMs = time.nowMs;
   const response = await reading;
-  if (!waiting.isNews(response) || time.nowMs - writtenAtMs > WAKES_WITHIN_MS)
+  if (!waiting.isNewToClient(response) || time.nowMs - writtenAtMs > WAKES_WITHIN_MS)
     throw watchBroken(`a read that waited for ${key} was not woken by its write`);
 }

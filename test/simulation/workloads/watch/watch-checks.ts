@@ -8,7 +8,7 @@ import type { Checkpoint } from '@meridian/core/replication/watch/checkpoint';
 import type { SourceOffset } from '@meridian/core/replication/watch/offset';
 import { isInScope, type WatchScope } from '@meridian/core/replication/watch/scope';
 import { decompress } from '@meridian/server/adapters/compression/codings';
-import type { SeenValue } from '@meridian/server/node/service/key-values';
+import type { ReturnedValue } from '@meridian/server/node/service/key-values';
 import type { KeyEvent } from '@meridian/server/node/service/watch';
 import { decodedRow, unseenFrom } from '../../cluster/decoded.ts';
 import { isWhole, type Member } from '../../cluster/member.ts';
@@ -72,7 +72,7 @@ export function checkWatermark(
   const timeMs = Math.min(...[...checkpoint.offsets.values()].map((offset) => offset.timeMs));
   const moved = { plain: copy.plain, unnamed: copy.unnamed, hasMovedSinceReset: true };
   for (const [id, sequence] of checkpoint.watermark?.sequences ?? []) {
-    const offset = { sequence, timeMs, expiredUpTo: NO_SEQUENCE, untraced: null, walkFrom: null };
+    const offset = { sequence, timeMs, expiredUpTo: NO_SEQUENCE, untracedRemovalTimeSum: null, initialScanFrom: null };
     checkCursor(cluster, { ...checkpoint, offsets: new Map([[id, offset]]) }, scope, moved, () => []);
   }
 }
@@ -90,7 +90,7 @@ function whatIsMissed(
   copy: Held,
 ) {
   const record = decodedRow(bytes);
-  if (!record || (offset.walkFrom !== null && compareKeys(key, offset.walkFrom) >= 0)) return undefined;
+  if (!record || (offset.initialScanFrom !== null && compareKeys(key, offset.initialScanFrom) >= 0)) return undefined;
   const version = isRegisterBytes(bytes) ? vectorOfVersion(record.siblings[0]!.dot.sequence) : record.vector;
   const held = copy.unnamed?.has(key) ? undefined : copy.plain.get(key);
   // Without the version of a deleted key, the client could not know an older value that comes after a move.
@@ -128,11 +128,11 @@ export function isRemovedByWrongClock({ time }: SimulatedCluster, rows: readonly
 export function differenceOf(
   cluster: SimulatedCluster,
   held: KeyEvent | undefined,
-  read: readonly SeenValue[],
+  read: readonly ReturnedValue[],
   rows: readonly Uint8Array[],
 ) {
   const values = held?.type === 'put' ? held.values : [];
-  const textOf = (of: readonly SeenValue[]) =>
+  const textOf = (of: readonly ReturnedValue[]) =>
     of.map(({ body }) => Buffer.from(body).toString('latin1', 0, 40)).join(' | ');
   if (textOf(values) === textOf(read) && values.length === read.length) return undefined;
   // No event is promised if a wrong clock has let a value expire for a while.

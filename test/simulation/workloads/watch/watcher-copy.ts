@@ -4,7 +4,7 @@ import { ByteReader } from '@meridian/core/base/bytes';
 import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import { readVector } from '@meridian/core/record/causality/vector-codec';
 import { descends, type VersionVector } from '@meridian/core/record/causality/version-vector';
-import { eventText } from '@meridian/server/http/response/event-text';
+import { renderWatchEvent } from '@meridian/server/http/response/event-text';
 import type { KeyEvent, WatchEvent } from '@meridian/server/node/service/watch';
 import { payloadOf } from '../../../../packages/client/src/session.ts';
 import { remembered } from '../../cluster/decoded.ts';
@@ -72,7 +72,9 @@ export class WatcherCopy {
   }
 
   #passToClient(event: WatchEvent): void {
-    const [sent] = new SentEvents().take(`${Buffer.from(eventText(event, true) as string, 'latin1').toString()}\n`);
+    const [sent] = new SentEvents().take(
+      `${Buffer.from(renderWatchEvent(event, true) as string, 'latin1').toString()}\n`,
+    );
     for (const { key, type } of this.#order.take(sent!)) {
       if (key === undefined) continue;
       if (type === 'delete') this.ofClient.delete(key);

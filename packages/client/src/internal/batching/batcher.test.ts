@@ -4,17 +4,17 @@ import type { HttpAnswer } from '../../connection.ts';
 import { MeridianUnreachableError } from '../../errors.ts';
 import type { Json } from '../../json-text.ts';
 import { keyPath } from '../../paths.ts';
-import { Batcher, type Candidate, copyOf } from './batcher.ts';
+import { type BatchableCall, Batcher, copyErrorForCaller } from './batcher.ts';
 
 const REGION = { 'meridian-region': 'us' };
 const ALONE = { leftMs: expect.any(Number) };
 const unreachable = (wasSent: boolean) => new MeridianUnreachableError('a', 'lost', { isTimeout: false, wasSent });
 
 /** Adds calls in one turn. Unless they differ, they write different keys and fit together. */
-function adding(calls: Partial<Candidate>[], reply?: HttpAnswer | Error) {
+function adding(calls: Partial<BatchableCall>[], reply?: HttpAnswer | Error) {
   const batcher = new Batcher('http://a');
   const batches: unknown[][] = [];
-  const send: Candidate['send'] = async ({ body }) => {
+  const send: BatchableCall['send'] = async ({ body }) => {
     const { operations } = JSON.parse(body);
     batches.push(operations);
     if (reply instanceof Error) throw reply;
@@ -24,24 +24,29 @@ function adding(calls: Partial<Candidate>[], reply?: HttpAnswer | Error) {
     namespace: 'shop',
     timeoutMs: 60_000,
     authorization: undefined,
-    holder: undefined,
+    replicaEndpoint: undefined,
     isRead: false,
     send,
   };
   const outcomes = calls.map((call, at) =>
-    batcher.add({ ...shared, keyPath: keyPath('shop', String(at)), operation: () => String(at) as Json, ...call }),
+    batcher.add({
+      ...shared,
+      keyPath: keyPath('shop', String(at)),
+      serializeOperation: () => String(at) as Json,
+      ...call,
+    }),
   );
   return { batcher, batches, outcomes: Promise.all(outcomes) };
 }
 
 describe('the calls of one turn', () => {
-  it.each<Partial<Candidate>>([
+  it.each<Partial<BatchableCall>>([
     { isRead: true },
     { send: vi.fn() },
     { namespace: 'other' },
     { timeoutMs: 1 },
     { authorization: 'Bearer other' },
-    { holder: 'http://b' },
+    { replicaEndpoint: 'http://b' },
   ])('share no batch with one that has %o', async (other) => {
     const { batches, outcomes } = adding([{}, other, {}]);
     expect([(await outcomes)[1], batches]).toEqual([ALONE, [[0, 2]]]);
@@ -94,7 +99,7 @@ describe('a batch of writes that fails as a whole', () => {
     'is resent singly only if that is safe, and pauses batching if it may be the cause: %s',
     async (_what, reply, outcome, pauses) => {
       const { batcher, outcomes } = adding([{}, {}], reply);
-      const pause = vi.spyOn(batcher.offers, 'pause');
+      const pause = vi.spyOn(batcher.batchingSupport, 'pause');
       expect(await outcomes).toMatchObject([outcome, outcome]);
       expect(pause).toHaveBeenCalledTimes(Number(pauses));
     },
@@ -110,9 +115,9 @@ describe('a batch of writes that fails as a whole', () => {
 
   it('gives each call its own copy of a network error, and other errors as they are', () => {
     const [lost, other] = [unreachable(true), new RangeError('odd')];
-    expect(copyOf(lost)).not.toBe(lost);
-    expect(copyOf(lost)).toEqual(lost);
-    expect(copyOf(other)).toBe(other);
+    expect(copyErrorForCaller(lost)).not.toBe(lost);
+    expect(copyErrorForCaller(lost)).toEqual(lost);
+    expect(copyErrorForCaller(other)).toBe(other);
   });
 });
 

@@ -6,9 +6,9 @@ import { MeridianUnreachableError, problemOf } from '../../errors.ts';
 import { type Json, jsonArray, jsonObject } from '../../json-text.ts';
 import { keysPath, type Path, path } from '../../paths.ts';
 import { Slots } from '../../slots.ts';
-import { endingOfError, endingOfResponse, endingOfStatus, isOverload } from '../endings.ts';
-import { afterBatch, afterBatchedCall, SLOW_MS } from '../retry-policy.ts';
-import { atTurnEnd } from '../turn-end.ts';
+import { classifyErrorStatus, classifyResponse, classifySendError, isOverload } from '../endings.ts';
+import { decideAfterFailedBatch, decideAfterFailedBatchCall, SLOW_MS } from '../retry-policy.ts';
+import { atEndOfEventLoopTurn } from '../turn-end.ts';
 import { BatchingSupport } from './batching-support.ts';
 import { type BatchedResponse, splitBatchResponse } from './results.ts';
 
@@ -31,17 +31,17 @@ interface BatchProperties {
   /**
    * The endpoint whose store holds the key. `undefined` if the call goes to the client's preferred (fastest) endpoint.
    */
-  readonly holder: string | undefined;
+  readonly replicaEndpoint: string | undefined;
   /** Sends a batch within the session of its calls. */
   readonly send: (request: BatchRequest, timeoutMs: number) => Promise<HttpAnswer>;
 }
 
 /** A call that may join a batch. */
-export interface Candidate extends BatchProperties {
+export interface BatchableCall extends BatchProperties {
   readonly isRead: boolean;
   readonly keyPath: Path;
   /** Only called if the call joins a batch. */
-  readonly operation: () => Json;
+  readonly serializeOperation: () => Json;
 }
 
 /** The call has had no effect and must be sent individually. Its caller sends it, so that traces have the caller's context. */
@@ -53,14 +53,14 @@ interface SendIndividually {
 export type CallOutcome = HttpAnswer | SendIndividually | { readonly error: unknown };
 
 interface WaitingCall {
-  readonly call: Candidate;
+  readonly call: BatchableCall;
   readonly resolve: (outcome: CallOutcome) => void;
 }
 
 /** Collects the calls of one event loop iteration, and sends compatible calls together. */
 export class Batcher {
   /** Which namespaces accept automatic batches. */
-  readonly offers = new BatchingSupport();
+  readonly batchingSupport = new BatchingSupport();
   readonly #fullBatches: Slots;
   #waiting: WaitingCall[] = [];
   #hasWrites = false;
@@ -76,8 +76,8 @@ export class Batcher {
     );
   }
 
-  add(call: Candidate): Promise<CallOutcome> {
-    if (this.#waiting.length === 0) atTurnEnd(this.#flush);
+  add(call: BatchableCall): Promise<CallOutcome> {
+    if (this.#waiting.length === 0) atEndOfEventLoopTurn(this.#flush);
     this.#hasWrites ||= !call.isRead;
     return new Promise((resolve) => this.#waiting.push({ call, resolve }));
   }
@@ -114,7 +114,7 @@ export class Batcher {
   /** Sends compatible calls, in several batches if their text exceeds `BATCH_LENGTH_MAX`. */
   #sendGroup(group: readonly WaitingCall[]): void {
     let [startIndex, length] = [0, 0];
-    const texts = group.length > 1 ? group.map(({ call }) => call.operation()) : [];
+    const texts = group.length > 1 ? group.map(({ call }) => call.serializeOperation()) : [];
     for (const [at, text] of texts.entries()) {
       length += text.length;
       if (length <= BATCH_LENGTH_MAX || at === startIndex) continue;
@@ -141,18 +141,18 @@ export class Batcher {
     // resend (`plain`). An overloaded node has done nothing, which the ending `declined` expresses. The retry policy
     // then decides whether the calls are resent individually, and whether batching pauses in this namespace.
     const ending =
-      'status' in batchOutcome ? endingOfResponse(batchOutcome) : endingOfError(batchOutcome.error, 'plain');
-    const { goesAlone, pauses } = afterBatch(
+      'status' in batchOutcome ? classifyResponse(batchOutcome) : classifySendError(batchOutcome.error, 'plain');
+    const { resendsIndividually, pausesBatching } = decideAfterFailedBatch(
       isRead,
       'status' in batchOutcome && isOverload(batchOutcome) ? 'declined' : ending,
       leftMs,
     );
-    if (pauses && !('status' in batchOutcome && isRejectedForInvalidCall(batchOutcome)))
-      this.offers.pause(call.namespace);
-    for (const waiter of group) waiter.resolve(goesAlone ? { leftMs } : outcomeOfFailedBatch(batchOutcome));
+    if (pausesBatching && !('status' in batchOutcome && isRejectedForInvalidCall(batchOutcome)))
+      this.batchingSupport.pause(call.namespace);
+    for (const waiter of group) waiter.resolve(resendsIndividually ? { leftMs } : outcomeOfFailedBatch(batchOutcome));
   }
 
-  async #sendWithinLimit(call: Candidate, texts: readonly Json[]): Promise<HttpAnswer> {
+  async #sendWithinLimit(call: BatchableCall, texts: readonly Json[]): Promise<HttpAnswer> {
     const { timeoutMs } = call;
     if (texts.length < CALLS_MAX) return call.send(buildBatchRequest(call, texts), timeoutMs);
     // A slot is a permit for one full batch in flight.
@@ -177,14 +177,14 @@ function isRejectedForInvalidCall(response: HttpAnswer): boolean {
   return code === 'INVALID_BODY' && !detail.includes('automatic');
 }
 
-function canShareBatch(one: Candidate, other: Candidate): boolean {
+function canShareBatch(one: BatchableCall, other: BatchableCall): boolean {
   return (
     one.isRead === other.isRead &&
     one.send === other.send &&
     one.namespace === other.namespace &&
     one.timeoutMs === other.timeoutMs &&
     one.authorization === other.authorization &&
-    one.holder === other.holder
+    one.replicaEndpoint === other.replicaEndpoint
   );
 }
 
@@ -205,7 +205,7 @@ function findContendedKeys(waiting: readonly WaitingCall[]): ReadonlySet<string>
  * field cannot be silently dropped by a gateway.
  */
 function buildBatchRequest(
-  { namespace, isRead, keyPath, authorization }: Candidate,
+  { namespace, isRead, keyPath, authorization }: BatchableCall,
   texts: readonly Json[],
 ): BatchRequest {
   return {
@@ -223,7 +223,7 @@ function buildBatchRequest(
 function decideCallOutcome(response: BatchedResponse, isRead: boolean, leftMs: number): CallOutcome {
   if (response.status < 300) return response;
   const { status, code } = response;
-  const step = afterBatchedCall(isRead, endingOfStatus(status, code), code, leftMs);
+  const step = decideAfterFailedBatchCall(isRead, classifyErrorStatus(status, code), code, leftMs);
   if (step === 'alone') return { leftMs };
   // `doubt` marks a failed write that may nevertheless have been applied.
   return step === 'in-doubt' ? Object.assign(response, { doubt: {} }) : response;
@@ -239,7 +239,7 @@ function outcomeOfFailedBatch(batchOutcome: HttpAnswer | { readonly error: unkno
 }
 
 /** Copies an error, so that each call gets its own, with a stack trace that shows its caller. */
-export function copyOf(error: unknown): unknown {
+export function copyErrorForCaller(error: unknown): unknown {
   if (!(error instanceof MeridianUnreachableError)) return error;
   const { endpoint, reason, isTimeout, wasSent, cause, message } = error;
   return new MeridianUnreachableError(endpoint, reason, { isTimeout, wasSent, cause, message });

@@ -32,7 +32,7 @@ export class BatchingSupport {
   readonly #firstBursts = new BoundedMap<string, FirstBurst>(NAMESPACES_MAX);
 
   /** Whether the namespace's calls may be batched now. */
-  has(namespace: string): boolean {
+  canBatchNow(namespace: string): boolean {
     const batchFromMs = this.#batchFromMs.get(namespace);
     return batchFromMs === 0 || (batchFromMs !== undefined && performance.now() >= batchFromMs);
   }
@@ -45,7 +45,7 @@ export class BatchingSupport {
    * Counts a call in a namespace whose batching support is not yet known. The first `FIRST_CALLS_MAX` calls proceed
    * immediately. Later ones get a promise, and wait briefly for the first response, so that they can be batched.
    */
-  waitFor(namespace: string): Promise<number> | undefined {
+  waitIfBurstIsLarge(namespace: string): Promise<number> | undefined {
     const burst = this.#firstBursts.get(namespace) ?? { calls: 0 };
     if (burst.calls++ === 0) this.#firstBursts.set(namespace, burst);
     if (burst.calls <= FIRST_CALLS_MAX) return undefined;
@@ -74,8 +74,10 @@ export class BatchingSupport {
       this.#batchFromMs.set(namespace, Number.POSITIVE_INFINITY);
   }
 
-  /** Releases the waiting calls. Use it when a call that `waitFor` has counted ends, whatever its outcome. */
-  onEnded(namespace: string): void {
+  /**
+   * Releases the waiting calls. Use it when a call that `waitIfBurstIsLarge` has counted ends, whatever its outcome.
+   */
+  releaseWaitingCalls(namespace: string): void {
     this.#firstBursts.get(namespace)?.end?.();
     this.#firstBursts.delete(namespace);
   }

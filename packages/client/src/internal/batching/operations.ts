@@ -33,7 +33,7 @@ export function fitsInBatch(
 }
 
 /** The batch operation for a request. The body of an unbatched request has the same fields as its operation. */
-export function operationOf({ op, key }: Operation, { headers, body }: HttpRequest): Json {
+export function toBatchOperationJson({ op, key }: Operation, { headers, body }: HttpRequest): Json {
   const context = headers?.['meridian-context'];
   const head = jsonObject({
     op: jsonString(op),

@@ -6,7 +6,7 @@ import { digitsIn, parseExact } from '../../exact-json.ts';
 import { jsonText } from '../../json-text.ts';
 import { parseJson } from '../../parse-json.ts';
 import { TextEncoder } from '../../platform.ts';
-import { textOf } from '../utf8.ts';
+import { decodeBodyText } from '../utf8.ts';
 
 interface Result {
   readonly status: number;
@@ -20,7 +20,7 @@ interface Result {
 interface Batch {
   readonly region: string | null;
   /** The results with numbers at full precision. */
-  readonly exact: () => readonly Result[];
+  readonly getExactResults: () => readonly Result[];
 }
 
 /**
@@ -29,11 +29,11 @@ interface Batch {
  */
 export function splitBatchResponse(batchResponse: HttpAnswer, count: number): readonly BatchedResponse[] | undefined {
   const region = batchResponse.headers.get('meridian-region');
-  const text = textOf(batchResponse);
+  const text = decodeBodyText(batchResponse);
   const results = batchResponse.status === 200 && region !== null ? parseResults(text) : undefined;
   if (results?.length !== count) return undefined;
   let exact: readonly Result[] | undefined;
-  const batch = { region, exact: () => (exact ??= (parseExact(text) as { results: Result[] }).results) };
+  const batch = { region, getExactResults: () => (exact ??= (parseExact(text) as { results: Result[] }).results) };
   // `digitsIn` finds the integers that are too large for JavaScript to parse exactly.
   const isRounded = digitsIn(text) !== undefined;
   return results.map((result, at) => new BatchedResponse(batch, at, result, isRounded));
@@ -75,7 +75,7 @@ export class BatchedResponse implements HttpAnswer {
   }
 
   get bytes(): Uint8Array {
-    return new TextEncoder().encode(jsonText(bodyOf(this.#batch.exact()[this.#indexInBatch] as Result)));
+    return new TextEncoder().encode(jsonText(bodyOf(this.#batch.getExactResults()[this.#indexInBatch] as Result)));
   }
 
   get(name: string): string | null {

@@ -13,7 +13,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vites
 import { Authority } from '../../../../../test/support/certificates.ts';
 import { fetchOverTls } from '../../fetch-over-tls.ts';
 import { fetchNetwork, networkFor } from './network.ts';
-import type { Network, NoResponse, Outgoing, Transport } from './transport.ts';
+import type { Network, NoResponse, OutgoingRequest, Transport } from './transport.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'meridian-transport-'));
 const authority = new Authority(directory);
@@ -46,7 +46,7 @@ describe.each(TRANSPORTS)('the transport %s', (_name, scheme, isDirect, create) 
     await once(created.on('request', (...both) => void handle(...both)).listen(0, '127.0.0.1'), 'listening');
     return [created, `${scheme}://127.0.0.1:${(created.address() as AddressInfo).port}/base`];
   }
-  const send = (request: Partial<Outgoing> = {}, via = transport) =>
+  const send = (request: Partial<OutgoingRequest> = {}, via = transport) =>
     via.send({
       method: 'POST',
       target: '/kv/a',
@@ -62,7 +62,7 @@ describe.each(TRANSPORTS)('the transport %s', (_name, scheme, isDirect, create) 
     const [created, endpoint] = await listening();
     const network = create();
     [server, transport] = [created, network.transportTo(endpoint)];
-    expect(network.isDirect).toBe(isDirect);
+    expect(network.bypassesFetch).toBe(isDirect);
   });
   afterAll(() => server.close().closeAllConnections());
   beforeEach(() => {

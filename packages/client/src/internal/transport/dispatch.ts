@@ -2,8 +2,8 @@
 
 import type { HttpAnswer } from '../../connection.ts';
 import { failureOf } from '../../fetch-failures.ts';
-import { readsZstd } from './fetch-transport.ts';
-import { type Exchange, NoResponse, type Outgoing } from './transport.ts';
+import { shouldRequestZstd } from './fetch-transport.ts';
+import { type Exchange, NoResponse, type OutgoingRequest } from './transport.ts';
 import type { Dispatcher } from './undici.ts';
 
 type HeaderFields = Record<string, string | readonly string[] | undefined>;
@@ -15,9 +15,9 @@ const SYNC_BYTES_MAX = 64 * 1024;
 let acceptEncoding: string | undefined;
 
 /** Sends a non-streaming request through undici's `dispatch`. `prefix` is the endpoint's path. */
-export function dispatch(dispatcher: Dispatcher, origin: string, prefix: string, request: Outgoing): Exchange {
+export function dispatch(dispatcher: Dispatcher, origin: string, prefix: string, request: OutgoingRequest): Exchange {
   const { method, target, headers, body = null } = request;
-  acceptEncoding ??= readsZstd() ? 'zstd, gzip' : 'gzip';
+  acceptEncoding ??= shouldRequestZstd() ? 'zstd, gzip' : 'gzip';
   headers['accept-encoding'] = acceptEncoding;
   // The same header that `fetch` sends. Some firewalls reject a request without it.
   headers['user-agent'] = 'node';
@@ -46,7 +46,7 @@ class ResponseHeaders {
 /** Implements the handler interfaces of both undici 6 and later versions. Each version uses one of them. */
 class Handler implements Exchange {
   readonly response: Promise<HttpAnswer>;
-  readonly #onHead: Outgoing['onHead'];
+  readonly #onHead: OutgoingRequest['onHead'];
   readonly #chunks: Uint8Array[] = [];
   #resolve: (httpResponse: HttpAnswer) => void = () => {};
   #reject: (failure: NoResponse) => void = () => {};
@@ -56,7 +56,7 @@ class Handler implements Exchange {
   #status = 0;
   #headers: ResponseHeaders | undefined;
 
-  constructor(onHead: Outgoing['onHead']) {
+  constructor(onHead: OutgoingRequest['onHead']) {
     this.#onHead = onHead;
     this.response = new Promise((resolve, reject) => {
       this.#resolve = resolve;

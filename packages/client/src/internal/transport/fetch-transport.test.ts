@@ -1,5 +1,5 @@
 import { afterEach, expect, it, vi } from 'vitest';
-import { FetchTransport, readsZstd } from './fetch-transport.ts';
+import { FetchTransport, shouldRequestZstd } from './fetch-transport.ts';
 
 afterEach(() => void vi.unstubAllGlobals());
 
@@ -22,7 +22,7 @@ it.each([
   [{ undici: '8.0.0' }, false],
 ])('whether a runtime with %j asks for zstd is %s', (versions, expected) => {
   vi.stubGlobal('process', { versions });
-  const asks = readsZstd();
+  const asks = shouldRequestZstd();
   vi.unstubAllGlobals();
   expect(asks).toBe(expected);
 });

@@ -5,7 +5,7 @@ import { failureOf } from '../../fetch-failures.ts';
 import { uncachedRequests } from '../../runtimes.ts';
 import { recordConnectErrorsOfFetch } from '../connect-errors.ts';
 import { resendGuardFor } from '../resends.ts';
-import { type Exchange, NoResponse, type Outgoing, type Transport } from './transport.ts';
+import { type Exchange, NoResponse, type OutgoingRequest, type Transport } from './transport.ts';
 
 /** The transport based on `fetch`, which works in every runtime. */
 export class FetchTransport implements Transport {
@@ -23,12 +23,12 @@ export class FetchTransport implements Transport {
     this.#isGlobal = isGlobal;
   }
 
-  send(request: Outgoing): Exchange {
+  send(request: OutgoingRequest): Exchange {
     const abortController = new AbortController();
     return { response: this.#exchange(request, abortController.signal), abort: () => abortController.abort() };
   }
 
-  async #exchange(request: Outgoing, signal: AbortSignal): Promise<HttpAnswer> {
+  async #exchange(request: OutgoingRequest, signal: AbortSignal): Promise<HttpAnswer> {
     const { method, target, body } = request;
     const cacheBypass = this.#cacheBypassSettings();
     // Some runtimes resend a request on their own. The guard's options prevent that, or else it reports `mayResend`.
@@ -38,7 +38,11 @@ export class FetchTransport implements Transport {
       const response = await this.#fetch(this.#endpoint + target, {
         ...cacheBypass.options,
         method,
-        headers: { ...(this.#isGlobal && readsZstd() && ACCEPT_ZSTD), ...cacheBypass.headers, ...request.headers },
+        headers: {
+          ...(this.#isGlobal && shouldRequestZstd() && ACCEPT_ZSTD),
+          ...cacheBypass.headers,
+          ...request.headers,
+        },
         signal,
         redirect: 'manual',
         ...(body === undefined ? {} : { body: body as string | Uint8Array<ArrayBuffer> }),
@@ -64,7 +68,7 @@ const ACCEPT_ZSTD = { 'accept-encoding': 'zstd, gzip' };
  * Whether to request zstd explicitly. Node's `fetch` decodes zstd since undici 7.11, but does not
  * always request it. Browsers request whatever they can decode.
  */
-export function readsZstd(): boolean {
+export function shouldRequestZstd(): boolean {
   const { undici = '', zstd } = globalThis.process?.versions ?? {};
   const [major = 0, minor = 0] = undici.split('.').map(Number);
   return zstd !== undefined && (major > 7 || (major === 7 && minor >= 11));

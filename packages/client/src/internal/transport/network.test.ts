@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { networkFor } from './network.ts';
-import type { Network, Outgoing } from './transport.ts';
+import type { Network, OutgoingRequest } from './transport.ts';
 import { fakeAgents } from './undici.testing.ts';
 
 let agents: ReturnType<typeof fakeAgents>;
@@ -9,7 +9,7 @@ beforeEach(() => {
 });
 afterEach(() => void vi.unstubAllGlobals());
 
-const request = (): Outgoing => ({
+const request = (): OutgoingRequest => ({
   method: 'GET',
   target: '/',
   headers: {},
@@ -42,13 +42,13 @@ it.each([
 ])('whether `fetch` is bypassed %s', (_when, options, endpoint, isDirect) => {
   const network = networkFor(options);
   transportOf(network, endpoint);
-  expect(network.isDirect).toBe(isDirect);
+  expect(network.bypassesFetch).toBe(isDirect);
 });
 
 it('keeps the connections to a node open until its last client is closed', async () => {
   const [one, other] = [networkFor({}), networkFor({})];
   for (const network of [one, other]) transportOf(network, 'http://shared.test');
-  expect([one.isDirect, other.isDirect]).toEqual([true, true]);
+  expect([one.bypassesFetch, other.bypassesFetch]).toEqual([true, true]);
   await one.close();
   expect(agents).toMatchObject([{ isClosed: false }]);
   await other.close();

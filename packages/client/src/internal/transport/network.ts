@@ -3,7 +3,7 @@
 import { fetchOverTls } from '../../fetch-over-tls.ts';
 import type { ClientOptions } from '../../options.ts';
 import { platformFetch } from '../../platform.ts';
-import { certificatesOf } from '../certificates.ts';
+import { getOrCreateCertificates } from '../certificates.ts';
 import { FetchTransport } from './fetch-transport.ts';
 import { type FetchChoice, nodeNetwork } from './node-network.ts';
 import type { Network } from './transport.ts';
@@ -20,7 +20,7 @@ export function networkFor(options: Options): Network {
 export function fetchNetwork(fetchFunction: typeof fetch, isGlobal = fetchFunction === globalThis.fetch): Network {
   return {
     transportTo: (endpoint) => new FetchTransport(endpoint, fetchFunction, isGlobal),
-    isDirect: false,
+    bypassesFetch: false,
     close: () => Promise.resolve(),
   };
 }
@@ -28,18 +28,26 @@ export function fetchNetwork(fetchFunction: typeof fetch, isGlobal = fetchFuncti
 /** Resolves the global `fetch` per request, because frameworks and mocks replace it after the client is created. */
 const globalFetch: typeof fetch = (input, init) => platformFetch()(input, init);
 
-/** Picks the `fetch` to use. `isOption`: the application supplied it. `isGlobal`: it is or calls the global `fetch`. */
+/**
+ * Picks the `fetch` to use. `isFromApplication`: the application supplied it. `isGlobal`: it is or calls the global
+ * `fetch`.
+ */
 function chooseFetch({ fetch: customFetch, ca, clientCertificate }: Options): FetchChoice {
   if (ca === undefined && clientCertificate === undefined)
     return {
       fetch: customFetch ?? globalFetch,
       isGlobal: customFetch === undefined || customFetch === globalThis.fetch,
-      isOption: customFetch !== undefined,
+      isFromApplication: customFetch !== undefined,
     };
   if (customFetch)
     throw new TypeError(
       `Pass either \`${ca === undefined ? 'clientCertificate' : 'ca'}\` or \`fetch\`, not both. With a custom \`fetch\`, configure the certificates in that \`fetch\`.`,
     );
   const tls = { ca, clientCertificate };
-  return { fetch: fetchOverTls(tls), isGlobal: false, isOption: false, certificates: certificatesOf(tls) };
+  return {
+    fetch: fetchOverTls(tls),
+    isGlobal: false,
+    isFromApplication: false,
+    certificates: getOrCreateCertificates(tls),
+  };
 }

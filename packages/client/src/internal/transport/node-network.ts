@@ -9,7 +9,7 @@ import { SLOW_MS } from '../retry-policy.ts';
 import { dispatch } from './dispatch.ts';
 import { FetchTransport } from './fetch-transport.ts';
 import { Pool } from './pool.ts';
-import type { Exchange, Network, NoResponse, Outgoing, Transport } from './transport.ts';
+import type { Exchange, Network, NoResponse, OutgoingRequest, Transport } from './transport.ts';
 import {
   type Dispatcher,
   dispatcherForOtherVersion,
@@ -24,7 +24,7 @@ export interface FetchChoice {
   /** Whether `fetch` is or calls the global function. */
   readonly isGlobal: boolean;
   /** Whether `fetch` was supplied by the application, in which case it receives all requests. */
-  readonly isOption: boolean;
+  readonly isFromApplication: boolean;
   readonly certificates?: Certificates | undefined;
 }
 
@@ -50,7 +50,7 @@ class NodeNetwork implements Network {
     return transport;
   }
 
-  get isDirect(): boolean {
+  get bypassesFetch(): boolean {
     return this.#transports.every((transport) => transport.isDirect);
   }
 
@@ -68,18 +68,18 @@ class NodeTransport implements Transport {
   readonly #mayBypassFetch: boolean;
   readonly #hasCertificates: boolean;
 
-  constructor(endpoint: string, { fetch: send, isGlobal, isOption, certificates }: FetchChoice) {
+  constructor(endpoint: string, { fetch: send, isGlobal, isFromApplication, certificates }: FetchChoice) {
     const { origin, protocol } = new URL(endpoint);
     const tlsCertificates = protocol === 'https:' ? certificates : undefined;
     const name = `${tlsCertificates?.id ?? ''} ${origin}`;
     this.#pool = pools.get(name) ?? new Pool(tlsCertificates?.secureContext);
     pools.set(name, this.#pool);
-    this.#pool.users += 1;
+    this.#pool.clientCount += 1;
     this.#origin = origin;
     this.#pathPrefix = endpoint.slice(origin.length);
     this.#hasCertificates = tlsCertificates !== undefined;
     // A URL with credentials does not begin with its origin, and `fetch` rejects it.
-    this.#mayBypassFetch = !isOption && endpoint.startsWith(origin);
+    this.#mayBypassFetch = !isFromApplication && endpoint.startsWith(origin);
     this.#fetchTransport = new FetchTransport(
       endpoint,
       isGlobal || (certificates && !tlsCertificates) ? this.#withPool(send) : send,
@@ -93,22 +93,24 @@ class NodeTransport implements Transport {
     return (this.#hasCertificates || (isFetchUntouched() && isDispatcherUntouched())) && this.#pool.open();
   }
 
-  send(request: Outgoing): Exchange {
+  send(request: OutgoingRequest): Exchange {
     const pool = this.#pool;
     const exchange =
       !request.isStream && this.isDirect
         ? dispatch(pool, this.#origin, this.#pathPrefix, request)
         : this.#fetchTransport.send(request);
-    // `mark` is a counter that rises with each response in the pool. If this request's connection breaks or hangs and
-    // the counter has not moved, `onLost` assumes that the pool's other connections are dead too, and replaces them.
-    const [{ mark }, sentAtMs] = [pool, performance.now()];
+    // `activityCounter` is a counter that rises with each response in the pool. If this request's connection breaks or
+    // hangs and the counter has not moved, `onConnectionFailed` assumes that the pool's other connections are dead too,
+    // and replaces them.
+    const [{ activityCounter }, sentAtMs] = [pool, performance.now()];
     let isAborted = false;
     const onResponse = (response: HttpAnswer): HttpAnswer => {
       pool.onResponse();
       return response;
     };
     const onFailure = (error: NoResponse): never => {
-      if (isAborted ? performance.now() - sentAtMs >= SLOW_MS : error.failure.wasSent) pool.onLost(mark);
+      if (isAborted ? performance.now() - sentAtMs >= SLOW_MS : error.failure.wasSent)
+        pool.onConnectionFailed(activityCounter);
       throw error;
     };
     const abort = (): void => {
@@ -142,7 +144,7 @@ class NodeTransport implements Transport {
   }
 
   async close(): Promise<void> {
-    this.#pool.users -= 1;
-    if (this.#pool.users === 0) await this.#pool.close();
+    this.#pool.clientCount -= 1;
+    if (this.#pool.clientCount === 0) await this.#pool.close();
   }
 }

@@ -16,24 +16,24 @@ it.each([
   ['keeps its connections if another has responded since', true, [false]],
 ])('a pool that loses a request %s', (_what, hasResponded, closed) => {
   const { agents, pool } = opened();
-  const { mark } = pool;
+  const { activityCounter } = pool;
   if (hasResponded) pool.onResponse();
-  pool.onLost(mark);
-  pool.onLost(mark);
+  pool.onConnectionFailed(activityCounter);
+  pool.onConnectionFailed(activityCounter);
   expect(agents.map(({ isClosed }) => isClosed)).toEqual(closed);
 });
 
 it('a closed pool stays closed when it loses a request', async () => {
   const { agents, pool } = opened();
   await pool.close();
-  pool.onLost(pool.mark);
+  pool.onConnectionFailed(pool.activityCounter);
   expect(agents).toHaveLength(1);
 });
 
 it('a pool keeps its connections if it cannot make new ones', () => {
   const { agents, pool } = opened();
   Reflect.set(globalThis, Symbol.for('undici.globalDispatcher.2'), {});
-  pool.onLost(pool.mark);
+  pool.onConnectionFailed(pool.activityCounter);
   expect([pool.open(), agents[0]?.isClosed]).toEqual([true, false]);
 });
 

@@ -1,7 +1,7 @@
 // The client's HTTP connection pool in Node.js. It wraps an `Agent` of undici, the library behind Node's `fetch`, and
 // replaces that agent when its connections are probably dead.
 
-import { atTurnEnd } from '../turn-end.ts';
+import { atEndOfEventLoopTurn } from '../turn-end.ts';
 import { IDLE_MS_MAX } from './transport.ts';
 import { type Agent, type Dispatcher, dispatchTo, hasFakeTimers, newAgent } from './undici.ts';
 
@@ -19,7 +19,7 @@ const MAY_BE_FROZEN_AFTER_MS = 1_000;
  */
 export class Pool implements Dispatcher {
   /** The number of clients that have used the pool and are not closed. */
-  users = 0;
+  clientCount = 0;
   readonly #secureContext: object | undefined;
   #agent: Agent | undefined;
   #activityCounter = 0;
@@ -73,11 +73,11 @@ export class Pool implements Dispatcher {
       this.#delayedSends = undefined;
       for (const send of delayedSends) send();
     };
-    atTurnEnd(() => atTurnEnd(release));
+    atEndOfEventLoopTurn(() => atEndOfEventLoopTurn(release));
   }
 
   /** A counter that changes with each response, and whenever the connections are replaced. */
-  get mark(): number {
+  get activityCounter(): number {
     return this.#activityCounter;
   }
 
@@ -88,9 +88,9 @@ export class Pool implements Dispatcher {
   /**
    * Handles a connection that broke or stopped responding. If no connection has delivered a response since the failed
    * request was sent, the others are probably dead too, and are replaced.
-   * @param counterAtSend the value of `mark` when the failed request was sent
+   * @param counterAtSend the value of `activityCounter` when the failed request was sent
    */
-  onLost(counterAtSend: number): void {
+  onConnectionFailed(counterAtSend: number): void {
     if (counterAtSend === this.#activityCounter) this.#replaceConnections();
   }
 

@@ -4,7 +4,7 @@ import type { HttpAnswer } from '../../connection.ts';
 import type { FetchFailure } from '../../fetch-failures.ts';
 import type { Target } from '../../proxy-safe-form.ts';
 
-export interface Outgoing {
+export interface OutgoingRequest {
   readonly method: Target['method'];
   /** The URL-encoded path and query, appended to the endpoint's path. */
   readonly target: string;
@@ -26,7 +26,7 @@ export interface Exchange {
 
 /** A transport never sends a request twice, and does not follow redirects. */
 export interface Transport {
-  send(request: Outgoing): Exchange;
+  send(request: OutgoingRequest): Exchange;
 }
 
 /** The transports of a client. */
@@ -34,7 +34,7 @@ export interface Network {
   /** @param endpoint a URL without a trailing slash */
   transportTo(endpoint: string): Transport;
   /** Whether requests currently bypass `fetch`. */
-  readonly isDirect: boolean;
+  readonly bypassesFetch: boolean;
   /** Closes the connections that no other client uses. */
   close(): Promise<void>;
 }
@@ -42,12 +42,12 @@ export interface Network {
 export class NoResponse extends Error {
   readonly failure: FetchFailure;
   /** The original error thrown by the runtime. */
-  readonly thrown: unknown;
+  readonly originalError: unknown;
 
   constructor(failure: FetchFailure, thrown: unknown) {
     super(failure.reason);
     this.failure = failure;
-    this.thrown = thrown;
+    this.originalError = thrown;
   }
 }
 

@@ -35,7 +35,7 @@ const IS_HEX = byteLookupTable(asciiOf('0123456789abcdefABCDEF'));
 
 /**
  * The stack of open arrays and objects: 1 for an object, 0 for an array. All scanners share it, because each needs it only while
- * `skip` runs, and allocating one for each scanner would slow down small values.
+ * `skipValue` runs, and allocating one for each scanner would slow down small values.
  */
 const isObject = new Uint8Array(JSON_DEPTH_MAX);
 
@@ -49,7 +49,9 @@ export class JsonScanner<Bytes extends Uint8Array = Uint8Array> {
   hasEscapes = false;
   #at: number;
   #pauseAt: number;
-  /** Where a paused `skip` resumes: whether it was inside a string, and its copy of the shared stack `isObject`. */
+  /**
+   * Where a paused `skipValue` resumes: whether it was inside a string, and its copy of the shared stack `isObject`.
+   */
   #paused: { readonly isInText: boolean; readonly open: Uint8Array } | undefined;
 
   /** Starts at the offset `at`. */
@@ -59,12 +61,12 @@ export class JsonScanner<Bytes extends Uint8Array = Uint8Array> {
     this.#pauseAt = at + PAUSE_BYTES;
   }
 
-  get at(): number {
+  get offset(): number {
     return this.#at;
   }
 
   /** Whether `PAUSE_BYTES` were read since the last pause. The caller must pause then. */
-  isDue(): boolean {
+  isPauseDue(): boolean {
     if (this.#at < this.#pauseAt) return false;
     this.#pauseAt = this.#at + PAUSE_BYTES;
     return true;
@@ -90,7 +92,7 @@ export class JsonScanner<Bytes extends Uint8Array = Uint8Array> {
   }
 
   /** Checks that nothing but white space is left. */
-  end(): void {
+  expectEnd(): void {
     if (this.peek() !== -1) this.#fail('something follows the end of the value');
   }
 
@@ -99,7 +101,7 @@ export class JsonScanner<Bytes extends Uint8Array = Uint8Array> {
    *
    * This is one long function with local variables, because that takes half the time of several functions that share fields.
    */
-  skip(): boolean {
+  skipValue(): boolean {
     const { bytes } = this;
     const pauseAt = this.#pauseAt;
     let at = this.#at;

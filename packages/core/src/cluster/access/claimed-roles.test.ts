@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import type { IssuerRule } from './access-rules.ts';
-import { claimedRoles } from './claimed-roles.ts';
+import { rolesFromJwtClaims } from './claimed-roles.ts';
 
 const rolesOf = (rolesClaim: string, claims: Record<string, unknown>) =>
-  claimedRoles(
+  rolesFromJwtClaims(
     {
       rolesClaim,
       roles: new Map([

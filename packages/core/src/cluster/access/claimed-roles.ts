@@ -2,13 +2,13 @@
 
 import type { IssuerRule } from './access-rules.ts';
 
-export type Claims = Readonly<Record<string, unknown>>;
+export type JwtClaims = Readonly<Record<string, unknown>>;
 
 /** The JWT claims whose value is a space-separated list in one string (RFC 8693, 4.2). */
 const SPACE_SEPARATED_CLAIMS = ['scope', 'scp'];
 
 /** The roles of a JWT with these claims. Values of the roles claim that the issuer's rule does not list grant no role. */
-export function claimedRoles({ rolesClaim, roles }: IssuerRule, claims: Claims): readonly string[] {
+export function rolesFromJwtClaims({ rolesClaim, roles }: IssuerRule, claims: JwtClaims): readonly string[] {
   const claimed = claimAt(claims, rolesClaim);
   const values =
     typeof claimed === 'string' && SPACE_SEPARATED_CLAIMS.includes(rolesClaim) ? claimed.split(' ') : [claimed];
@@ -20,13 +20,13 @@ export function claimedRoles({ rolesClaim, roles }: IssuerRule, claims: Claims):
  * Looks up a JWT claim by its dotted path. Names can contain dots too, as in `https://shop.example/roles`, so each dot is tried both as
  * part of a name and as a separator.
  */
-function claimAt(claims: Claims, path: string): unknown {
+function claimAt(claims: JwtClaims, path: string): unknown {
   if (Object.hasOwn(claims, path)) return claims[path];
   for (let dot = path.indexOf('.'); dot >= 0; dot = path.indexOf('.', dot + 1)) {
     const name = path.slice(0, dot);
     const inner = Object.hasOwn(claims, name) ? claims[name] : undefined;
     if (typeof inner !== 'object' || inner === null) continue;
-    const found = claimAt(inner as Claims, path.slice(dot + 1));
+    const found = claimAt(inner as JwtClaims, path.slice(dot + 1));
     if (found !== undefined) return found;
   }
   return undefined;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { RateBuckets } from './rate-buckets.ts';
-import { type Rate, rateOf } from './rate-limits.ts';
+import { type Rate, rateForRoles } from './rate-limits.ts';
 
 const RATE: Rate = { perSecond: 10, burst: 20 };
 
@@ -42,7 +42,7 @@ describe('a bucket', () => {
     expect(batch(100, 0)).toBe(0);
     expect(batch(100, 8_100)).toBeCloseTo(2_000);
     expect(batch(100, 10_100)).toBe(0);
-    expect(buckets.report(0, 1)).toEqual([['a', 20_100]]);
+    expect(buckets.takeUnreportedUsage(0, 1)).toEqual([['a', 20_100]]);
     expect(batch(1, 30_000)).toBe(0);
     expect(allowed(buckets, 50, 30_000)).toBe(19);
   });
@@ -52,7 +52,7 @@ describe('a bucket', () => {
     for (let at = 0; at < 100; at++) buckets.take(`client ${at}`, RATE, 1, 0);
     buckets.removeFull(100, 1_000);
     expect(buckets.size).toBe(100);
-    buckets.report(0, 100);
+    buckets.takeUnreportedUsage(0, 100);
     buckets.removeFull(10, 99);
     expect(buckets.size).toBe(100);
     buckets.removeFull(90, 100);
@@ -65,12 +65,12 @@ describe('a flood of clients', () => {
     const buckets = new RateBuckets(1_000);
     for (let at = 0; at < 50_000; at++) {
       buckets.take(`client ${at}`, RATE, 1, at * 10);
-      if (at % 50 === 0) buckets.report(0, 100);
+      if (at % 50 === 0) buckets.takeUnreportedUsage(0, 100);
     }
     expect(buckets.size).toBeLessThan(150);
     for (let at = 0; at < 5_000; at++) buckets.take(`other ${at}`, RATE, 1, 500_000);
     expect(buckets.size).toBe(1_000);
-    expect(buckets.report(0, Number.POSITIVE_INFINITY)).toHaveLength(1_000);
+    expect(buckets.takeUnreportedUsage(0, Number.POSITIVE_INFINITY)).toHaveLength(1_000);
   });
 });
 
@@ -82,9 +82,9 @@ describe('the nodes of a region', () => {
     for (let nowMs = 0; nowMs < seconds * 1_000; nowMs += 10) {
       for (const buckets of all) total += allowed(buckets, perNodeEachTick, nowMs);
       if (nowMs % 500 !== 0) continue;
-      const reports = all.map((buckets) => buckets.report(25, 10));
+      const reports = all.map((buckets) => buckets.takeUnreportedUsage(25, 10));
       all.forEach((buckets, at) => {
-        for (const report of reports.toSpliced(at, 1)) buckets.takeUsed(report, nowMs);
+        for (const report of reports.toSpliced(at, 1)) buckets.chargeReportedUsage(report, nowMs);
       });
     }
     return total;
@@ -99,7 +99,7 @@ describe('the nodes of a region', () => {
   it('give all of it to a client that uses one node', () => {
     const [used, other] = [new RateBuckets(10), new RateBuckets(10)];
     expect(allowed(used, 50, 0)).toBe(20);
-    other.takeUsed(used.report(25, 10), 0);
+    other.chargeReportedUsage(used.takeUnreportedUsage(25, 10), 0);
     expect(allowed(other, 50, 0)).toBe(0);
     expect(allowed(used, 50, 1_000)).toBe(10);
   });
@@ -107,14 +107,14 @@ describe('the nodes of a region', () => {
   it('report each request once, small amounts later, and the rest of a long report with the next one', () => {
     const buckets = new RateBuckets(10);
     buckets.take('small', { perSecond: 100, burst: 10 }, 1, 0);
-    expect(buckets.report(25, 10)).toEqual([]);
+    expect(buckets.takeUnreportedUsage(25, 10)).toEqual([]);
     for (const client of ['small', 'small', 'a', 'b']) buckets.take(client, { perSecond: 100, burst: 10 }, 3, 0);
-    expect(buckets.report(25, 2)).toEqual([
+    expect(buckets.takeUnreportedUsage(25, 2)).toEqual([
       ['small', 70],
       ['a', 30],
     ]);
-    expect(buckets.report(25, 2)).toEqual([['b', 30]]);
-    expect(buckets.report(0, 2)).toEqual([]);
+    expect(buckets.takeUnreportedUsage(25, 2)).toEqual([['b', 30]]);
+    expect(buckets.takeUnreportedUsage(0, 2)).toEqual([]);
   });
 });
 
@@ -130,9 +130,9 @@ describe('the rate of a client', () => {
   };
 
   it('is the highest of its roles, and else that of all tokens', () => {
-    expect(rateOf(limits, ['reader'])).toBe(normal);
-    expect(rateOf(limits, ['reader', 'slow'])).toBe(slow);
-    expect(rateOf(limits, ['slow', 'fast'])).toBe(fast);
-    expect(rateOf({ ...limits, perToken: undefined }, ['reader'])).toBeUndefined();
+    expect(rateForRoles(limits, ['reader'])).toBe(normal);
+    expect(rateForRoles(limits, ['reader', 'slow'])).toBe(slow);
+    expect(rateForRoles(limits, ['slow', 'fast'])).toBe(fast);
+    expect(rateForRoles({ ...limits, perToken: undefined }, ['reader'])).toBeUndefined();
   });
 });

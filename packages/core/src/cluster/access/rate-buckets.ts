@@ -64,7 +64,7 @@ export class RateBuckets {
   }
 
   /** Charges the usage that other nodes have reported. A client that used up its limit at several nodes concurrently then waits longer. */
-  takeUsed(usage: RateUsage, nowMs: number): void {
+  chargeReportedUsage(usage: RateUsage, nowMs: number): void {
     for (const [client, ms] of usage) {
       const bucket = this.#buckets.get(client) ?? this.#add(client, nowMs);
       bucket.fullAtMs = Math.max(bucket.fullAtMs, nowMs) + ms;
@@ -75,7 +75,7 @@ export class RateBuckets {
    * Returns the usage that has not been reported yet, to be sent to other nodes. Clients beyond the first `clientsMax` are left for the
    * next call. A client that has used less than `msMin` is skipped, and is considered again after its next request.
    */
-  report(msMin: number, clientsMax: number): RateUsage {
+  takeUnreportedUsage(msMin: number, clientsMax: number): RateUsage {
     const usage: [string, number][] = [];
     for (const bucket of this.#unreported) {
       if (usage.length >= clientsMax) break;

@@ -15,7 +15,7 @@ export interface RateLimits {
 }
 
 /** The rate of a client with these roles: the highest rate among its roles, or else `perToken`. */
-export function rateOf({ perToken, byRole }: RateLimits, roles: readonly string[]): Rate | undefined {
+export function rateForRoles({ perToken, byRole }: RateLimits, roles: readonly string[]): Rate | undefined {
   let highest: Rate | undefined;
   for (const role of roles) {
     const rate = byRole.get(role);

@@ -6,10 +6,10 @@ import type { Grant } from '../access/grants.ts';
  * The key of the `AccessDefinition` in the catalog (the internal namespace for metadata). No namespace name
  * starts with "_", so the key cannot collide with the key of a namespace definition.
  */
-export const ACCESS_NAME = '_access';
+export const ACCESS_DEFINITION_NAME = '_access';
 
 /** The format of tokens that are created at runtime. Tokens in the cluster file may have any other format. */
-export const CREATED_TOKEN = /^mrd_[\w-]{43}$/;
+export const CREATED_TOKEN_PATTERN = /^mrd_[\w-]{43}$/;
 
 /**
  * The access tokens and roles that were created at runtime. They are all stored under one key of the

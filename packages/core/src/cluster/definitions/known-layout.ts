@@ -1,6 +1,6 @@
 import type { StoreId, StoreName } from '../../base/ids.ts';
 import { layoutFingerprint } from '../placement/layout.ts';
-import { type LayoutDefinition, type RetiredStore, type RunningLayout, retirementOf } from './layout-definition.ts';
+import { findRetirement, type LayoutDefinition, type RetiredStore, type RunningLayout } from './layout-definition.ts';
 
 /**
  * The cluster's layout as this node knows it, in two versions: the latest that it has received, and the latest on its own disk.
@@ -17,7 +17,7 @@ export class KnownLayout {
   clusterId: string | undefined;
   #latest: LayoutDefinition | undefined;
   #saved: LayoutDefinition | undefined;
-  /** The cached result of `isOtherThan`, which every request needs. */
+  /** The cached result of `differsFromClusterFile`, which every request needs. */
   #lastComparison: { readonly latest: LayoutDefinition; readonly file: string; readonly isOther: boolean } | undefined;
 
   get latest(): LayoutDefinition | undefined {
@@ -25,7 +25,7 @@ export class KnownLayout {
   }
 
   /** How many rows of this node's store hold the layout: 1 once it is saved, otherwise 0. Counts of user keys subtract this number. */
-  get rows(): number {
+  get storedRowCount(): number {
     return this.#saved ? 1 : 0;
   }
 
@@ -41,7 +41,7 @@ export class KnownLayout {
    * Whether the agreed layout differs from this node's cluster file, whose layout fingerprint is `file`. Always false
    * after the first online layout change, because nodes then no longer place keys by their cluster files.
    */
-  isOtherThan(file: string): boolean {
+  differsFromClusterFile(file: string): boolean {
     const latest = this.#latest;
     if (!latest || latest.running) return false;
     if (this.#lastComparison?.latest !== latest || this.#lastComparison.file !== file)
@@ -55,7 +55,7 @@ export class KnownLayout {
   }
 
   /** The layout and phase of the latest online change, as saved on this node's disk. `undefined` if no such change was saved. */
-  get savedRunning(): RunningLayout | undefined {
+  get savedRunningLayout(): RunningLayout | undefined {
     return this.#saved?.running;
   }
 
@@ -66,13 +66,13 @@ export class KnownLayout {
   }
 
   /** Records that this definition has been saved to this node's disk. */
-  saved(definition: LayoutDefinition | undefined): void {
+  recordSaved(definition: LayoutDefinition | undefined): void {
     this.learn(definition);
     if (definition && definition.version > (this.#saved?.version ?? 0)) this.#saved = definition;
   }
 
   /** Whether any store was ever retired. */
-  get hasRetired(): boolean {
+  get hasRetiredStores(): boolean {
     return (this.#latest?.retired.length ?? 0) > 0 || (this.#saved?.retired.length ?? 0) > 0;
   }
 
@@ -82,7 +82,7 @@ export class KnownLayout {
    * merging the others' changes, it would also wrongly report that it has seen those deletes.
    */
   isRetired(id: StoreId): boolean {
-    return retirementOf(this.#latest, id) !== undefined || retirementOf(this.#saved, id) !== undefined;
+    return findRetirement(this.#latest, id) !== undefined || findRetirement(this.#saved, id) !== undefined;
   }
 
   /** Whether the store is retired and has not returned, so that tombstones are removed without waiting for it to see them. */
@@ -96,7 +96,7 @@ export class KnownLayout {
   }
 
   /** The retired stores that have not come back. */
-  away(): readonly RetiredStore[] {
+  absentRetiredStores(): readonly RetiredStore[] {
     return this.#latest?.retired.filter(({ returnedAs }) => returnedAs === undefined) ?? [];
   }
 }

@@ -3,11 +3,11 @@ import type { NamespaceId } from '../../base/ids.ts';
 import type { LayoutPhase } from '../placement/layout-phases.ts';
 import { regionOf } from '../placement/plan/layout.testing.ts';
 import {
-  definitionOf,
+  buildLayoutDefinition,
+  effectivePlacement,
   type LayoutDefinition,
-  placedIn,
-  withCancel,
-  withChange,
+  withChangeCancelled,
+  withChangeStarted,
   withNextPhase,
   withPause,
   withStableLayout,
@@ -20,19 +20,22 @@ const FILE = { version: 1, cluster: 'test', regions: OLD };
 
 /** A change that adds a region, and confines the namespace to eu. */
 function changeIn(phase: LayoutPhase): LayoutDefinition {
-  let definition = withChange(definitionOf(FILE, undefined), OLD, NEW, { moved: { [SHOP]: { eu: 1 } } });
+  let definition = withChangeStarted(buildLayoutDefinition(FILE, undefined), OLD, NEW, {
+    moved: { [SHOP]: { eu: 1 } },
+  });
   for (let epoch = 1; definition.running?.phase !== phase; epoch++)
     definition = withNextPhase(definition, epoch) as LayoutDefinition;
   return definition;
 }
 
-const shopIn = (definition?: LayoutDefinition) => definition?.running && placedIn(definition.running, SHOP, 'all');
+const shopIn = (definition?: LayoutDefinition) =>
+  definition?.running && effectivePlacement(definition.running, SHOP, 'all');
 
 it('keeps a moved namespace in its new regions through later changes, until it is removed', () => {
   const done = changeIn('stable');
-  for (const later of [done, withChange(done, NEW, OLD), withStableLayout(changeIn('copying'), OLD)])
+  for (const later of [done, withChangeStarted(done, NEW, OLD), withStableLayout(changeIn('copying'), OLD)])
     expect(shopIn(later)).toEqual({ placement: { eu: 1 } });
-  expect(withChange(done, NEW, OLD, { isRemoved: () => true }).running?.placements).toBeUndefined();
+  expect(withChangeStarted(done, NEW, OLD, { isRemoved: () => true }).running?.placements).toBeUndefined();
 });
 
 it('takes each step once, even if two nodes propose it', () => {
@@ -45,14 +48,14 @@ it.each([
   ['rewriting', 'switched'],
   ['switched', 'both'],
 ] as const)('turns a change back from %s to %s, but only once', (from, phase) => {
-  const back = withCancel(changeIn(from), 'why') as LayoutDefinition;
+  const back = withChangeCancelled(changeIn(from), 'why') as LayoutDefinition;
   expect(back.running).toMatchObject({ phase, before: NEW, after: OLD, reason: 'why' });
   expect(shopIn(back)).toEqual({ placement: 'all', movingFrom: { eu: 1 } });
-  expect(withCancel(back)).toBeUndefined();
+  expect(withChangeCancelled(back)).toBeUndefined();
 });
 
 it.each(['cleaning', 'stable'] as const)('cancels nothing in phase %s, when the old copies may be gone', (phase) => {
-  expect(withCancel(changeIn(phase))).toBeUndefined();
+  expect(withChangeCancelled(changeIn(phase))).toBeUndefined();
 });
 
 it('pauses only a change that is under way', () => {
@@ -63,5 +66,8 @@ it('pauses only a change that is under way', () => {
 });
 
 it('remembers accepted losses when the cluster file changes', () => {
-  expect(definitionOf(FILE, { ...definitionOf(FILE, undefined), lossesAcceptedBelow: 9 }).lossesAcceptedBelow).toBe(9);
+  expect(
+    buildLayoutDefinition(FILE, { ...buildLayoutDefinition(FILE, undefined), lossesAcceptedBelow: 9 })
+      .lossesAcceptedBelow,
+  ).toBe(9);
 });

@@ -10,14 +10,14 @@ import {
   type Placement,
 } from '../placement/layout.ts';
 import { type LayoutPhase, phaseAfter, phaseAfterCancel } from '../placement/layout-phases.ts';
-import type { Placed } from '../placement/namespace.ts';
-import type { Size } from '../placement/plan/placement-groups.ts';
+import type { NamespacePlacement } from '../placement/namespace.ts';
+import type { DataSize } from '../placement/plan/placement-groups.ts';
 
 /**
  * The key of the `LayoutDefinition` in the catalog (the internal namespace for metadata). No namespace name
  * starts with "_", so the key cannot collide with the key of a namespace definition.
  */
-export const LAYOUT_NAME = '_layout';
+export const LAYOUT_DEFINITION_NAME = '_layout';
 
 /**
  * The layout (regions and stores) that the nodes agreed on, and the stores that were retired (declared lost). Both are stored
@@ -61,7 +61,7 @@ export interface RunningLayout {
   /** The `epoch` (phase number) in which the latest layout change started. It also serves as the id of that change. */
   readonly since: number;
   /** How many keys and bytes the change is planned to move. Missing if there was no plan, and after the change was cancelled. */
-  readonly planned?: Size | undefined;
+  readonly planned?: DataSize | undefined;
   /** Whether the change is paused: the next phase does not start until an operator resumes the change. */
   readonly isPaused?: boolean;
   /** Whether the change was cancelled and is being rolled back. The layouts are then swapped: `after` is the original one. */
@@ -89,7 +89,10 @@ export interface RetiredStore {
  * Builds the `LayoutDefinition` for the layout of a cluster file. The result has a higher version than the previous definition, `before`,
  * and keeps that definition's list of retired stores.
  */
-export function definitionOf({ version, regions }: Layout, before: LayoutDefinition | undefined): LayoutDefinition {
+export function buildLayoutDefinition(
+  { version, regions }: Layout,
+  before: LayoutDefinition | undefined,
+): LayoutDefinition {
   return {
     version: Math.max(version, (before?.version ?? 0) + 1),
     phase: 'stable',
@@ -106,7 +109,7 @@ export function isSameLayout(one: Pick<Layout, 'regions'>, { regions }: LayoutDe
 }
 
 /** Records that a store is retired. `ids` are its known store ids. Those from an earlier retirement stay listed. */
-export function withRetired(
+export function withStoreRetired(
   definition: LayoutDefinition,
   store: StoreName,
   ids: Iterable<StoreId>,
@@ -119,7 +122,7 @@ export function withRetired(
 }
 
 /** Records that a retired store has come back under `id`. Returns `undefined` if that is recorded already, or it was not retired. */
-export function withReturned(definition: LayoutDefinition, id: StoreId): LayoutDefinition | undefined {
+export function withStoreReturned(definition: LayoutDefinition, id: StoreId): LayoutDefinition | undefined {
   const entry = definition.retired.find(({ store }) => store === storeNameOf(id));
   if (!entry || entry.returnedAs === id) return undefined;
   const returned = { ...entry, ids: knownStoreIds(entry), returnedAs: id };
@@ -138,7 +141,7 @@ function knownStoreIds(entry: RetiredStore | undefined): readonly StoreId[] {
  * Until the retired store `us-1` comes back, every id `us-1.*` is barred, because the store may have taken an id that
  * no other node has seen. Afterwards, only the ids in its entry's `ids` are barred.
  */
-export function retirementOf(definition: LayoutDefinition | undefined, id: StoreId): RetiredStore | undefined {
+export function findRetirement(definition: LayoutDefinition | undefined, id: StoreId): RetiredStore | undefined {
   if (!definition || definition.retired.length === 0) return undefined;
   const name = storeNameOf(id);
   const entry = definition.retired.find(({ store }) => store === name);
@@ -151,11 +154,11 @@ interface ChangeDetails {
   /** Whether the data of a namespace was removed, so that its placement can be forgotten. */
   readonly isRemoved?: (id: NamespaceId) => boolean;
   /** How many keys and bytes the change is planned to move. */
-  readonly planned?: Size | undefined;
+  readonly planned?: DataSize | undefined;
 }
 
 /** Starts a change from the layout `before` to `after`: returns the definition for its first phase, `announced`. */
-export function withChange(
+export function withChangeStarted(
   definition: LayoutDefinition,
   before: readonly LayoutRegion[],
   after: readonly LayoutRegion[],
@@ -186,7 +189,11 @@ export function withChange(
  * The placement of a namespace in the running layout, and its old placement too while it is being moved. `defined` is the
  * placement in the namespace's definition, which applies unless the layout overrides it.
  */
-export function placedIn({ placements, phase }: RunningLayout, id: NamespaceId, defined: Placement): Placed {
+export function effectivePlacement(
+  { placements, phase }: RunningLayout,
+  id: NamespaceId,
+  defined: Placement,
+): NamespacePlacement {
   const placement = placements?.after[id] ?? defined;
   const movingFrom = placements?.before[id] ?? defined;
   return phase === 'stable' || isSamePlacement(movingFrom, placement) ? { placement } : { placement, movingFrom };
@@ -223,7 +230,7 @@ export function withPause(definition: LayoutDefinition, isPaused: boolean): Layo
 }
 
 /** Cancels a change by swapping its two layouts. Returns `undefined` if it is too late for that, or the change is already cancelled. */
-export function withCancel(definition: LayoutDefinition, reason?: string): LayoutDefinition | undefined {
+export function withChangeCancelled(definition: LayoutDefinition, reason?: string): LayoutDefinition | undefined {
   const { running } = definition;
   const phase = running && !running.isCancelled ? phaseAfterCancel(running.phase) : undefined;
   if (!running || !phase) return undefined;

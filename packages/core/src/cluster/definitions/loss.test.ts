@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { Replica } from '../placement/by-distance.ts';
-import { areMajorityOf, type Loss, withLosses } from './loss.ts';
+import { areMajorityOf, type Loss, mergeLosses } from './loss.ts';
 
 const lossOf = (changes = {}) =>
   ({ stores: ['us-1', 'eu-1'], namespaces: ['shop.1'], mark: 5, placedBy: 1, ...changes }) as unknown as Loss;
@@ -13,16 +13,16 @@ it.each([
   { shutOut: ['us-1.a'] },
 ])('keeps only the greater of two losses, whichever comes first: %j', (more) => {
   const greater = [lossOf(more)];
-  expect(withLosses([lossOf()], greater)).toEqual(greater);
-  expect(withLosses(greater, [lossOf(), lossOf(more)])).toBe(greater);
+  expect(mergeLosses([lossOf()], greater)).toEqual(greater);
+  expect(mergeLosses(greater, [lossOf(), lossOf(more)])).toBe(greater);
 });
 
 it.each([4, 6])('keeps a rollback with the mark %i apart from a loss of disks', (mark) => {
-  expect(withLosses([lossOf()], [lossOf({ mark, isRollback: true })])).toHaveLength(2);
+  expect(mergeLosses([lossOf()], [lossOf({ mark, isRollback: true })])).toHaveLength(2);
 });
 
 it('keeps losses under different placements apart', () => {
-  expect(withLosses([lossOf()], [lossOf({ placedBy: 2 })])).toHaveLength(2);
+  expect(mergeLosses([lossOf()], [lossOf({ placedBy: 2 })])).toHaveLength(2);
 });
 
 it.each([

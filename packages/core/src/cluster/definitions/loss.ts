@@ -1,7 +1,7 @@
 // Describes data losses that affect a majority of a key's replicas, and merges the nodes' reports of them.
 
 import type { NamespaceId, StoreId, StoreName } from '../../base/ids.ts';
-import { quorumOf, type Replica } from '../placement/by-distance.ts';
+import { majoritySize, type Replica } from '../placement/by-distance.ts';
 
 /**
  * Records that acknowledged writes may be gone, because a majority of their replicas lost their data at the same time.
@@ -35,7 +35,7 @@ export interface Loss {
 }
 
 export function areMajorityOf(stores: readonly StoreName[], replicas: readonly Replica[]): boolean {
-  return replicas.filter(({ store }) => stores.includes(store)).length >= quorumOf(replicas.length);
+  return replicas.filter(({ store }) => stores.includes(store)).length >= majoritySize(replicas.length);
 }
 
 /** The `mark` of each loss that was caused by rolling disks back to a snapshot. */
@@ -44,7 +44,7 @@ export function rollbackMarks(losses: readonly Loss[]): readonly number[] {
 }
 
 /** Adds the `reported` losses to the `known` ones, and drops redundant ones. Returns `known` itself if none is new. */
-export function withLosses(known: readonly Loss[], reported: readonly Loss[]): readonly Loss[] {
+export function mergeLosses(known: readonly Loss[], reported: readonly Loss[]): readonly Loss[] {
   let merged = known;
   for (const loss of reported)
     if (!merged.some((other) => covers(other, loss)))

@@ -2,16 +2,16 @@ import { describe, expect, it } from 'vitest';
 import type { NamespaceId } from '../../base/ids.ts';
 import {
   type BackedUpNamespace,
-  dropped,
-  recreated,
-  restored,
+  definitionAfterDrop,
+  definitionAfterRecreate,
+  definitionAfterRestore,
   versionByClock,
-  withoutExpired,
+  withoutExpiredDrops,
   withRestoreTarget,
   withSettings,
   withVersionsAbove,
 } from './namespace-changes.ts';
-import { DEFAULT_DEFINITION, type Definition, type KeptDrop } from './namespace-definition.ts';
+import { DEFAULT_DEFINITION, type Definition, type HiddenNamespace } from './namespace-definition.ts';
 
 const SETTINGS = {
   mode: 'strong',
@@ -28,7 +28,7 @@ const SETTINGS = {
 const SHOP: Definition = { ...DEFAULT_DEFINITION, ...SETTINGS, versionBase: 7, formerIds: ['old.1' as NamespaceId] };
 /** A version from a clock that was ahead. */
 const AHEAD = versionByClock(1e12);
-const oldestIn = ({ kept = [] }: Definition) => kept[0] as KeptDrop;
+const oldestIn = ({ kept = [] }: Definition) => kept[0] as HiddenNamespace;
 
 it('stores the fields of a definition in the order of earlier releases', () => {
   const fieldsOf = (stored: object) => Object.keys(JSON.parse(JSON.stringify(stored))).join(' ');
@@ -37,7 +37,7 @@ it('stores the fields of a definition in the order of earlier releases', () => {
     `generation isDropped mode conflict placement ${seconds} partitionBy keepDeletedSeconds atomicOnly quotaBytes localReads`,
   );
   const hidden = `generation mode conflict partitionBy placement ${seconds} quotaBytes`;
-  expect(fieldsOf(oldestIn(dropped(SHOP, 100, 50)))).toBe(
+  expect(fieldsOf(oldestIn(definitionAfterDrop(SHOP, 100, 50)))).toBe(
     `${hidden} localReads keepDeletedSeconds atomicOnly versionBase formerIds droppedAtMs keptUntilMs`,
   );
   expect(fieldsOf(oldestIn(withRestoreTarget(SHOP, {}, { generation: 1 }, 100, 50)))).toBe(
@@ -62,33 +62,34 @@ it('changes only the settings that are named and can be replaced', () => {
 });
 
 describe('a dropped namespace', () => {
-  const gone = dropped(SHOP, 100, 50);
+  const gone = definitionAfterDrop(SHOP, 100, 50);
 
   it('comes back with its placement and all other settings', () => {
-    expect(restored(gone, oldestIn(gone), 120)).toEqual({ ...SHOP, kept: [], lastGeneration: 1 });
+    expect(definitionAfterRestore(gone, oldestIn(gone), 120)).toEqual({ ...SHOP, kept: [], lastGeneration: 1 });
   });
 
   it('is kept exactly until its retention ends', () => {
-    expect(withoutExpired(gone, 149)).toBeUndefined();
-    expect(withoutExpired(gone, 150)?.kept).toEqual([]);
+    expect(withoutExpiredDrops(gone, 149)).toBeUndefined();
+    expect(withoutExpiredDrops(gone, 150)?.kept).toEqual([]);
   });
 
   it('makes way after 50 later ones of its name', () => {
     let definition = gone;
-    for (let drops = 0; drops < 50; drops++) definition = dropped(recreated(definition), 100, 50);
+    for (let drops = 0; drops < 50; drops++)
+      definition = definitionAfterDrop(definitionAfterRecreate(definition), 100, 50);
     expect(oldestIn(definition).generation).toBe(2);
   });
 
   it('comes back above the versions of its successor, whose id is not given out again', () => {
-    const both = dropped({ ...recreated(gone), versionBase: AHEAD }, 110, 50);
-    const back = restored(both, oldestIn(both), 120);
+    const both = definitionAfterDrop({ ...definitionAfterRecreate(gone), versionBase: AHEAD }, 110, 50);
+    const back = definitionAfterRestore(both, oldestIn(both), 120);
     expect(back.versionBase).toBeGreaterThan(AHEAD);
-    expect(recreated(dropped(back, 130, 0)).generation).toBe(3);
+    expect(definitionAfterRecreate(definitionAfterDrop(back, 130, 0)).generation).toBe(3);
   });
 
   it('comes back above the versions that were lost meanwhile', () => {
     const accepted = withVersionsAbove(gone, AHEAD, 110);
-    expect(restored(accepted, oldestIn(accepted), 120).versionBase).toBeGreaterThan(AHEAD);
+    expect(definitionAfterRestore(accepted, oldestIn(accepted), 120).versionBase).toBeGreaterThan(AHEAD);
   });
 });
 

@@ -14,16 +14,16 @@ import {
   type NamespaceChange,
   settingsOf,
   settingsStartingWith,
-  storedValues,
+  toStoredSettings,
 } from '../placement/namespace-settings.ts';
 import {
   DEFAULT_DEFINITION,
   type Definition,
   type DroppedNamespace,
-  definedIn,
-  type KeptDrop,
+  type HiddenNamespace,
   lastGenerationOf,
   namespaceIdFor,
+  pickNamespaceFields,
 } from './namespace-definition.ts';
 
 /**
@@ -97,15 +97,22 @@ export function withSettings(oldDefinition: Definition | undefined, change: Name
       '"localReads" is for namespaces of mode strong. Eventual namespaces are always read locally.',
       { field: 'localReads' },
     );
-  const baseDefinition = oldDefinition?.isDropped ? recreated(oldDefinition) : (oldDefinition ?? DEFAULT_DEFINITION);
-  return { ...baseDefinition, ...storedValues(change, isNew ? SETTINGS_IN_ORDER : REPLACEABLE) };
+  const baseDefinition = oldDefinition?.isDropped
+    ? definitionAfterRecreate(oldDefinition)
+    : (oldDefinition ?? DEFAULT_DEFINITION);
+  return { ...baseDefinition, ...toStoredSettings(change, isNew ? SETTINGS_IN_ORDER : REPLACEABLE) };
 }
 
 /** The definition after its namespace is dropped. The data can be restored for `keepMs`; with 0 it is removed immediately. */
-export function dropped(definition: Definition, nowMs: number, keepMs: number): Definition {
+export function definitionAfterDrop(definition: Definition, nowMs: number, keepMs: number): Definition {
   if (keepMs <= 0) return { ...definition, isDropped: true };
   const { generation } = definition;
-  const drop: KeptDrop = { generation, ...definedIn(definition), droppedAtMs: nowMs, keptUntilMs: nowMs + keepMs };
+  const drop: HiddenNamespace = {
+    generation,
+    ...pickNamespaceFields(definition),
+    droppedAtMs: nowMs,
+    keptUntilMs: nowMs + keepMs,
+  };
   return { ...definition, isDropped: true, kept: [...(definition.kept ?? []), drop].slice(-KEPT_MAX) };
 }
 
@@ -123,10 +130,10 @@ export function withRestoreTarget(
   keepMs: number,
 ): Definition {
   const oldDefinition = definition ?? { ...DEFAULT_DEFINITION, generation: 0, isDropped: true };
-  const { localReads, ...settings } = { ...settingsOf(oldDefinition), ...storedValues(change) };
+  const { localReads, ...settings } = { ...settingsOf(oldDefinition), ...toStoredSettings(change) };
   const isStrong = settings.mode === 'strong';
   const generation = Math.max(lastGenerationOf(oldDefinition), inBackup.generation) + 1;
-  const restoreTarget: KeptDrop = {
+  const restoreTarget: HiddenNamespace = {
     generation,
     ...settings,
     droppedAtMs: nowMs,
@@ -141,7 +148,7 @@ export function withRestoreTarget(
 }
 
 /** The definition after a dropped namespace becomes live again. `drop` must be an element of `definition.kept`. */
-export function restored(definition: Definition, drop: KeptDrop, nowMs: number): Definition {
+export function definitionAfterRestore(definition: Definition, drop: HiddenNamespace, nowMs: number): Definition {
   const { droppedAtMs: _, keptUntilMs: __, isFilling: ___, ...live } = drop;
   const kept = definition.kept?.filter((other) => other !== drop) ?? [];
   // If another namespace has had the name meanwhile, the version base must rise above the versions that it issued.
@@ -153,17 +160,17 @@ export function restored(definition: Definition, drop: KeptDrop, nowMs: number):
 }
 
 /** The definition of a new namespace with the name of a dropped one. */
-export function recreated(oldDefinition: Definition): Definition {
+export function definitionAfterRecreate(oldDefinition: Definition): Definition {
   return { ...DEFAULT_DEFINITION, generation: lastGenerationOf(oldDefinition) + 1, kept: oldDefinition.kept ?? [] };
 }
 
 /** Removes the dropped namespaces whose retention has ended from a definition. Returns `undefined` if there are none. */
-export function withoutExpired(definition: Definition, nowMs: number): Definition | undefined {
+export function withoutExpiredDrops(definition: Definition, nowMs: number): Definition | undefined {
   const kept = definition.kept?.filter(({ keptUntilMs }) => keptUntilMs > nowMs) ?? [];
   return kept.length === (definition.kept?.length ?? 0) ? undefined : { ...definition, kept };
 }
 
-export function droppedIn(name: string, { kept = [] }: Definition): readonly DroppedNamespace[] {
+export function listDroppedNamespaces(name: string, { kept = [] }: Definition): readonly DroppedNamespace[] {
   return kept.map(({ generation, droppedAtMs, keptUntilMs, isFilling }) => ({
     id: namespaceIdFor(name, generation),
     name,

@@ -28,7 +28,7 @@ export interface Definition extends NamespaceFields {
    * The hidden namespaces of this name, oldest first: dropped namespaces that can be restored, and
    * namespaces that a restore is writing into.
    */
-  readonly kept?: readonly KeptDrop[];
+  readonly kept?: readonly HiddenNamespace[];
   /**
    * The highest generation number ever given to a namespace of this name. It is above `generation` if, for example, an earlier namespace of
    * the name was restored.
@@ -37,7 +37,7 @@ export interface Definition extends NamespaceFields {
 }
 
 /** An element of `Definition.kept`: a hidden namespace, whose data the stores keep until `keptUntilMs`. */
-export interface KeptDrop extends NamespaceFields {
+export interface HiddenNamespace extends NamespaceFields {
   readonly generation: number;
   /** When the namespace was dropped. Like `keptUntilMs`, it is by the cluster's clock. */
   readonly droppedAtMs: number;
@@ -53,7 +53,7 @@ export function isInCatalog(key: RecordKey): boolean {
 }
 
 /** Whether the key holds a namespace's definition. The catalog's other keys, for access control and the layout, start with "_". */
-export function isNamespaceKey(key: RecordKey): boolean {
+export function isNamespaceDefinitionKey(key: RecordKey): boolean {
   return isInCatalog(key) && !plainKeyOf(key).startsWith('_');
 }
 
@@ -71,12 +71,12 @@ export function namespaceNameOf(id: NamespaceId): string {
 }
 
 /** Builds the `Namespace` object from the stored settings of a live namespace, or of a dropped one that can still be restored. */
-export function namespaceOf(name: string, definition: Definition | KeptDrop): Namespace {
-  return { id: namespaceIdFor(name, definition.generation), name, ...definedIn(definition) };
+export function namespaceFromDefinition(name: string, definition: Definition | HiddenNamespace): Namespace {
+  return { id: namespaceIdFor(name, definition.generation), name, ...pickNamespaceFields(definition) };
 }
 
 /** Extracts the namespace's own fields, omitting the bookkeeping fields of the catalog entry. */
-export function definedIn(entry: NamespaceFields): NamespaceFields {
+export function pickNamespaceFields(entry: NamespaceFields): NamespaceFields {
   return { ...settingsOf(entry), versionBase: entry.versionBase, formerIds: entry.formerIds };
 }
 

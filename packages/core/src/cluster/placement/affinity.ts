@@ -21,7 +21,7 @@ const AFFINITY_UNIT = 2 ** 30;
  * expected order statistics of an exponential distribution (Rényi: sums of 1 / (n - i)). Compared with independent draws, this halves the
  * variance of the stores' shares. It also needs no logarithm, whose last bit may differ between JavaScript engines.
  */
-export function* drawAffinities(stores: readonly LayoutStore[], hash: Hash64): Coroutine<Float64Array[]> {
+export function* computeAffinities(stores: readonly LayoutStore[], hash: Hash64): Coroutine<Float64Array[]> {
   const waits = new Float64Array(PARTITIONS);
   for (let at = 0, wait = 0; at < PARTITIONS; at++) waits[at] = wait += 1 / (PARTITIONS - at);
   const shares = capacityShares(stores);

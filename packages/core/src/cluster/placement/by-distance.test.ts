@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { RegionName, StoreName } from '../../base/ids.ts';
-import { preferenceList, quorumOf, type Replica } from './by-distance.ts';
+import { majoritySize, preferenceList, type Replica } from './by-distance.ts';
 
 function replica(region: string, store: string): Replica {
   return { region: region as RegionName, store: store as StoreName };
@@ -58,11 +58,11 @@ describe('preferenceList', () => {
   });
 });
 
-describe('quorumOf', () => {
+describe('majoritySize', () => {
   it('is the smallest majority', () => {
     for (let count = 1; count <= 64; count++) {
-      expect(2 * quorumOf(count)).toBeGreaterThan(count);
-      expect(2 * (quorumOf(count) - 1)).toBeLessThanOrEqual(count);
+      expect(2 * majoritySize(count)).toBeGreaterThan(count);
+      expect(2 * (majoritySize(count) - 1)).toBeLessThanOrEqual(count);
     }
   });
 });

@@ -38,12 +38,12 @@ function compareDistances(left: number, right: number): number {
 }
 
 /** The smallest majority of `count` replicas. Any two majorities have a replica in common. */
-export function quorumOf(count: number): number {
+export function majoritySize(count: number): number {
   return Math.floor(count / 2) + 1;
 }
 
 /** Whether any two of these replicas are in the same region. */
-export function shareRegion(replicas: readonly Replica[]): boolean {
+export function anyTwoShareRegion(replicas: readonly Replica[]): boolean {
   return replicas.some(({ region }, at) => replicas.findIndex((other) => other.region === region) < at);
 }
 

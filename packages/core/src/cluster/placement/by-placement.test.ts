@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import { withSomePartition } from './by-placement.ts';
+import { filterByAnyPartition } from './by-placement.ts';
 import type { Namespace } from './namespace.ts';
 import { PARTITIONS } from './partition.ts';
 
@@ -14,7 +14,7 @@ describe('the namespaces with some partition that passes a test', () => {
       { mode: 'eventual', placement: { us: 1 }, movingFrom: 'all' },
     ];
     for (const wanted of kinds) {
-      const found = withSomePartition(kinds, (one, partition) => one === wanted && partition === PARTITIONS - 1);
+      const found = filterByAnyPartition(kinds, (one, partition) => one === wanted && partition === PARTITIONS - 1);
       expect(found).toEqual([wanted]);
     }
   });
@@ -25,7 +25,7 @@ describe('the namespaces with some partition that passes a test', () => {
       (_none, at): Kind => ({ mode: 'strong', placement: { us: 1 + (at % 2) } }),
     );
     const test = vi.fn(() => false);
-    expect(withSomePartition(tenants, test)).toEqual([]);
+    expect(filterByAnyPartition(tenants, test)).toEqual([]);
     expect(test).toHaveBeenCalledTimes(2 * PARTITIONS);
   });
 });

@@ -9,7 +9,7 @@ type ModeAndPlacement = Pick<Namespace, 'mode' | 'placement' | 'movingFrom'>;
  * placements. It runs for only one namespace per distinct combination, so that a thousand similar namespaces cost as
  * much as one.
  */
-export function withSomePartition<Candidate extends ModeAndPlacement>(
+export function filterByAnyPartition<Candidate extends ModeAndPlacement>(
   namespaces: readonly Candidate[],
   test: (namespace: Candidate, partition: Partition) => boolean,
 ): readonly Candidate[] {

@@ -6,13 +6,13 @@ import type { Replica } from './by-distance.ts';
 import { ChangingPlacement } from './changing-placement.ts';
 import type { Layout, LayoutRegion, Placement } from './layout.ts';
 import { type LayoutPhase, PHASE_RULES, phaseAfter, phaseAfterCancel } from './layout-phases.ts';
-import type { Placed } from './namespace.ts';
+import type { NamespacePlacement } from './namespace.ts';
 import { PARTITIONS, type Partition } from './partition.ts';
 import { PlacementTable } from './placement-table.ts';
 import { subsetsOf } from './quorum.testing.ts';
-import { isEnough } from './quorum.ts';
+import { satisfiesQuorum } from './quorum.ts';
 
-const EVERYWHERE: Placed = { placement: 'all' };
+const EVERYWHERE: NamespacePlacement = { placement: 'all' };
 const PHASES = Object.keys(PHASE_RULES) as readonly LayoutPhase[];
 const SAMPLED = [0, 17, 333, 500, 801, 1023].map((partition) => partition as Partition);
 
@@ -34,9 +34,9 @@ const region = fc.subarray([1, 2, 3, 4], { minLength: 0 });
 const layout = fc.tuple(fc.subarray([1, 2, 3, 4], { minLength: 1 }), region, region);
 const placement = fc.constantFrom<Placement>('all', { r0: 3 }, { r0: 1, r1: 2 }, { r0: 2, r1: 2, r2: 1 });
 /** Some namespaces move at the same time. */
-const placed = fc.record<Placed>({ placement, movingFrom: fc.option(placement, { nil: undefined }) });
+const placed = fc.record<NamespacePlacement>({ placement, movingFrom: fc.option(placement, { nil: undefined }) });
 
-function goingBack({ placement: to, movingFrom = to }: Placed): Placed {
+function goingBack({ placement: to, movingFrom = to }: NamespacePlacement): NamespacePlacement {
   return { placement: movingFrom, movingFrom: to };
 }
 
@@ -50,7 +50,7 @@ function canBeApart(
   const [first, second] = [now.quorum(one), then.quorum(other)];
   return subsetsOf(one.map(({ store }) => store)).some((stores) => {
     const rest = new Set(other.map(({ store }) => store).filter((store) => !stores.has(store)));
-    return isEnough(first, stores) && isEnough(second, rest);
+    return satisfiesQuorum(first, stores) && satisfiesQuorum(second, rest);
   });
 }
 
@@ -70,7 +70,7 @@ describe('two layouts in force', () => {
             if (one.length === 0 || other.length === 0) continue;
             expect(canBeApart(now, one, then, other)).toBe(false);
           }
-          const [all, allThen] = [now.everyStore('deciding'), then.everyStore('deciding')];
+          const [all, allThen] = [now.catalogReplicas('deciding'), then.catalogReplicas('deciding')];
           expect(canBeApart(now, all, then, allThen)).toBe(false);
         }
       }),
@@ -129,10 +129,10 @@ describe('what moves', () => {
     const change = new ChangingPlacement(before, after, 'announced');
     const gained = (store: string) =>
       Array.from({ length: PARTITIONS }, (_, at) => at as Partition).filter((partition) =>
-        change.isGained(store as StoreName, EVERYWHERE, partition),
+        change.gainsPartition(store as StoreName, EVERYWHERE, partition),
       );
     const moved = Array.from({ length: PARTITIONS }, (_, at) => at as Partition).filter((at) =>
-      change.isMoved(EVERYWHERE, at),
+      change.isPartitionMoved(EVERYWHERE, at),
     );
     expect(gained('r0-3').length).toBeGreaterThan(300);
     expect(gained('r1-1')).toEqual([]);
@@ -145,9 +145,9 @@ describe('what moves', () => {
     const change = new ChangingPlacement(before, after, 'announced');
     const back = new ChangingPlacement(after, before, 'switched', true);
     for (const store of ['r0-1', 'r0-2', 'r0-3'] as StoreName[]) {
-      expect([store, back.isNew(store)]).toEqual([store, store === 'r0-3']);
+      expect([store, back.isAddedStore(store)]).toEqual([store, store === 'r0-3']);
       for (let at = 0 as Partition; at < PARTITIONS; at++)
-        expect(back.isGained(store, EVERYWHERE, at)).toBe(change.isGained(store, EVERYWHERE, at));
+        expect(back.gainsPartition(store, EVERYWHERE, at)).toBe(change.gainsPartition(store, EVERYWHERE, at));
     }
     expect(back.originalStores()).toEqual(change.originalStores());
   });

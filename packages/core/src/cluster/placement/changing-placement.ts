@@ -1,11 +1,11 @@
 import type { StoreName } from '../../base/ids.ts';
 import type { Replica } from './by-distance.ts';
 import type { Layout } from './layout.ts';
-import { type LayoutPhase, PHASE_RULES, type Side } from './layout-phases.ts';
-import type { Placed } from './namespace.ts';
+import { type LayoutPhase, type LayoutSide, PHASE_RULES } from './layout-phases.ts';
+import type { NamespacePlacement } from './namespace.ts';
 import type { Partition } from './partition.ts';
 import type { PlacementTable } from './placement-table.ts';
-import { haveSameStores, majorityOf, majorityOfBoth, type Quorum } from './quorum.ts';
+import { haveSameStores, jointQuorum, majorityQuorum, type Quorum } from './quorum.ts';
 
 /**
  * Finds the replicas of partitions while the cluster moves from one layout to another, or a namespace to another placement. The
@@ -36,20 +36,24 @@ export class ChangingPlacement {
     this.#requestedSide = isCancelled ? 'before' : 'after';
     this.#oldTable = before;
     this.#newTable = after;
-    this.#everyStore = { before: storesOf(before), after: storesOf(after) };
+    this.#everyStore = { before: allStoresAsReplicas(before), after: allStoresAsReplicas(after) };
   }
 
   /** The replicas that serve the partition in this phase, and form its quorums. Pass `side` to get those of one particular layout. */
-  replicas(placed: Placed, partition: Partition, side = PHASE_RULES[this.phase].deciding): readonly Replica[] {
+  replicas(
+    placed: NamespacePlacement,
+    partition: Partition,
+    side = PHASE_RULES[this.phase].deciding,
+  ): readonly Replica[] {
     return this.#replicasOn(side, placed, partition);
   }
 
   /** The replicas that get every write of the partition in this phase, whether or not they serve it. */
-  holders(placed: Placed, partition: Partition): readonly Replica[] {
+  holders(placed: NamespacePlacement, partition: Partition): readonly Replica[] {
     return this.#replicasOn(PHASE_RULES[this.phase].stored, placed, partition);
   }
 
-  hosts(store: StoreName, placed: Placed, partition: Partition): boolean {
+  hosts(store: StoreName, placed: NamespacePlacement, partition: Partition): boolean {
     return this.holders(placed, partition).some((replica) => replica.store === store);
   }
 
@@ -57,7 +61,7 @@ export class ChangingPlacement {
    * The replicas of the catalog (the cluster's metadata, which every store holds) in this phase. `deciding` selects the stores that form
    * its quorums, and `stored` the stores that get its writes.
    */
-  everyStore(of: 'deciding' | 'stored'): readonly Replica[] {
+  catalogReplicas(of: 'deciding' | 'stored'): readonly Replica[] {
     return this.#select(PHASE_RULES[this.phase][of], this.#everyStore.before, this.#everyStore.after);
   }
 
@@ -65,7 +69,7 @@ export class ChangingPlacement {
    * The replicas that serve the partition, all from one layout. In a phase in which both layouts serve it, the old layout is chosen if
    * `store` is one of the old replicas, and otherwise the new layout.
    */
-  replicasBeside(store: StoreName, placed: Placed, partition: Partition): readonly Replica[] {
+  replicasInLayoutOf(store: StoreName, placed: NamespacePlacement, partition: Partition): readonly Replica[] {
     const { deciding } = PHASE_RULES[this.phase];
     const side =
       deciding === 'both' ? (this.#hosts('before', store, placed, partition) ? 'before' : 'after') : deciding;
@@ -83,12 +87,12 @@ export class ChangingPlacement {
   }
 
   /** Whether the store was added by this change. That stays true if the change is cancelled. */
-  isNew(store: StoreName): boolean {
+  isAddedStore(store: StoreName): boolean {
     return !includesStore(this.#everyStore[this.#originalSide], store);
   }
 
   /** Whether the change gives the store a partition that it did not hold before. It may lack some of those rows until the change ends. */
-  isGained(store: StoreName, placed: Placed, partition: Partition): boolean {
+  gainsPartition(store: StoreName, placed: NamespacePlacement, partition: Partition): boolean {
     return (
       !this.#hosts(this.#originalSide, store, placed, partition) &&
       this.#hosts(this.#requestedSide, store, placed, partition)
@@ -96,7 +100,7 @@ export class ChangingPlacement {
   }
 
   /** Whether the two layouts have different replicas for this partition. */
-  isMoved(placed: Placed, partition: Partition): boolean {
+  isPartitionMoved(placed: NamespacePlacement, partition: Partition): boolean {
     return !haveSameStores(this.#replicasOn('before', placed, partition), this.#replicasOn('after', placed, partition));
   }
 
@@ -110,20 +114,24 @@ export class ChangingPlacement {
    * the old ones and a majority of the new ones (a joint quorum). It therefore overlaps every quorum of the previous and of the next phase.
    */
   quorum(replicas: readonly Replica[]): Quorum {
-    return this.#quorums.get(replicas) ?? majorityOf(replicas.length);
+    return this.#quorums.get(replicas) ?? majorityQuorum(replicas.length);
   }
 
-  #hosts(side: Side, store: StoreName, placed: Placed, partition: Partition): boolean {
+  #hosts(side: LayoutSide, store: StoreName, placed: NamespacePlacement, partition: Partition): boolean {
     return includesStore(this.#replicasOn(side, placed, partition), store);
   }
 
-  #replicasOn(side: Side, { placement, movingFrom = placement }: Placed, partition: Partition): readonly Replica[] {
+  #replicasOn(
+    side: LayoutSide,
+    { placement, movingFrom = placement }: NamespacePlacement,
+    partition: Partition,
+  ): readonly Replica[] {
     if (side === 'after') return this.#newTable.replicas(placement, partition);
     const before = this.#oldTable.replicas(movingFrom, partition);
     return side === 'before' ? before : this.#unionOf(before, this.#newTable.replicas(placement, partition));
   }
 
-  #select(side: Side, before: readonly Replica[], after: readonly Replica[]): readonly Replica[] {
+  #select(side: LayoutSide, before: readonly Replica[], after: readonly Replica[]): readonly Replica[] {
     if (side === 'both') return this.#unionOf(before, after);
     return side === 'before' ? before : after;
   }
@@ -139,7 +147,7 @@ export class ChangingPlacement {
       union = haveSameStores(before, after)
         ? after
         : [...before, ...after.filter(({ store }) => !includesStore(before, store))];
-      if (union !== after) this.#quorums.set(union, majorityOfBoth(before, after));
+      if (union !== after) this.#quorums.set(union, jointQuorum(before, after));
       unions.set(after, union);
     }
     return union;
@@ -147,7 +155,7 @@ export class ChangingPlacement {
 }
 
 /** All stores of a layout as a list of replicas, for data that every store holds. */
-export function storesOf(table: PlacementTable): readonly Replica[] {
+export function allStoresAsReplicas(table: PlacementTable): readonly Replica[] {
   return table.allStores().map(({ name, region }) => ({ store: name, region }));
 }
 

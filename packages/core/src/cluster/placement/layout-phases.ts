@@ -11,13 +11,13 @@
 export type LayoutPhase = 'stable' | 'announced' | 'copying' | 'both' | 'rewriting' | 'switched' | 'cleaning';
 
 /** Selects the replicas of the old layout, of the new one, or of both. */
-export type Side = 'before' | 'after' | 'both';
+export type LayoutSide = 'before' | 'after' | 'both';
 
 interface PhaseRules {
   /** Which layout's replicas get every write in this phase. */
-  readonly stored: Side;
+  readonly stored: LayoutSide;
   /** Which layout's replicas serve requests and form quorums in this phase. */
-  readonly deciding: Side;
+  readonly deciding: LayoutSide;
 }
 
 export const PHASE_RULES: Readonly<Record<LayoutPhase, PhaseRules>> = {

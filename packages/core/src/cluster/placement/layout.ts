@@ -137,7 +137,7 @@ export function checkPlacement(placement: unknown, layout: Layout): PlacementChe
 export function layoutFingerprint(layout: Layout | { readonly regions: readonly PlacedRegion[] }): string {
   const regions = layout.regions.map((region) => {
     const zones = region.stores.toSorted(compareStores).map(({ zone }) => zone ?? null);
-    return [region.name, historyOf(region), ...(zones.some((zone) => zone !== null) ? [zones] : [])];
+    return [region.name, storeHistoryOf(region), ...(zones.some((zone) => zone !== null) ? [zones] : [])];
   });
   return JSON.stringify(regions);
 }
@@ -146,7 +146,7 @@ export function layoutFingerprint(layout: Layout | { readonly regions: readonly 
  * The store history from which a region's ring is computed. Zones are not part of it, so a store can
  * be assigned a zone without a new version.
  */
-export function historyOf({ stores, formerStores = [] }: PlacedRegion): readonly unknown[] {
+export function storeHistoryOf({ stores, formerStores = [] }: PlacedRegion): readonly unknown[] {
   return [...stores, ...formerStores].sort(compareStores).map(storeFingerprint);
 }
 

@@ -1,13 +1,13 @@
 import { expect, it } from 'vitest';
 import type { StoredSettings } from './namespace.ts';
 import {
-  changeLike,
+  changeCopyingSettings,
   checkSettings,
   DEFAULT_SETTINGS,
   fromApi,
   type NamespaceChange,
+  settingsForResponse,
   settingsOf,
-  shownSettings,
   toApi,
 } from './namespace-settings.ts';
 
@@ -34,7 +34,7 @@ it.each([
     '{"mode":"strong","conflict":"lww","placement":{"eu":3},"partitionBy":"tag","defaultTtl":1,"ledger":{"keepSeconds":2},"quotaBytes":3,"localReads":["eu"],"keepDeletedSeconds":0,"atomicOnly":false}',
   ],
 ])('shows settings with their names and order in the API (%#)', (settings, json) => {
-  expect(JSON.stringify(shownSettings(settings))).toBe(json);
+  expect(JSON.stringify(settingsForResponse(settings))).toBe(json);
 });
 
 it('translates a change to the API and back, and adds nothing to it', () => {
@@ -44,8 +44,8 @@ it('translates a change to the API and back, and adds nothing to it', () => {
 
 it('copies all settings, and nothing else', () => {
   const namespace = { ...CHOSEN, name: 'shop', versionBase: 7 };
-  expect([settingsOf(namespace), changeLike(namespace)]).toEqual([CHOSEN, CHOSEN]);
-  expect(changeLike(DEFAULT_SETTINGS).partitionBy).toBe('key');
+  expect([settingsOf(namespace), changeCopyingSettings(namespace)]).toEqual([CHOSEN, CHOSEN]);
+  expect(changeCopyingSettings(DEFAULT_SETTINGS).partitionBy).toBe('key');
 });
 
 it.each<[NamespaceChange, string]>([

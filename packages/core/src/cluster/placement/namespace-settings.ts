@@ -6,22 +6,22 @@
 
 import { MeridianError } from '../../base/errors.ts';
 import {
-  type GivenValue,
   type NamespaceSetting,
   type NamespaceSettingName,
   SETTINGS,
+  type SettingValue,
   type StoredSettings,
 } from './namespace.ts';
 
 /** The settings to give a namespace. Omitted settings keep their values. */
-export type NamespaceChange = { readonly [Name in NamespaceSettingName]?: GivenValue<Name> | undefined };
+export type NamespaceChange = { readonly [Name in NamespaceSettingName]?: SettingValue<Name> | undefined };
 
 type ApiNameOf<Name extends NamespaceSettingName> = (typeof SETTINGS)[Name]['apiName'];
 type ApiValue<Name extends NamespaceSettingName> = (typeof SETTINGS)[Name] extends {
   apiField: infer Field extends string;
 }
-  ? Readonly<Record<Field, GivenValue<Name>>>
-  : GivenValue<Name>;
+  ? Readonly<Record<Field, SettingValue<Name>>>
+  : SettingValue<Name>;
 
 /**
  * The settings' names in the API. Code that must handle every setting uses a `Record` keyed by these names, so that the
@@ -53,11 +53,13 @@ function valuesByName(settings: readonly NamedSetting[], value: (setting: NamedS
 /** The settings of a definition in which none was set explicitly. */
 export const DEFAULT_SETTINGS = valuesByName(
   ALL_SETTINGS.filter(({ presence }) => presence === 'always'),
-  ({ byDefault }) => byDefault,
+  ({ defaultValue }) => defaultValue,
 ) as StoredSettings;
 
 /** The value of each setting if an API response omits it. */
-export const API_DEFAULTS = toApi(valuesByName(ALL_SETTINGS, ({ byDefault }) => byDefault)) as Required<ApiSettings>;
+export const API_DEFAULTS = toApi(
+  valuesByName(ALL_SETTINGS, ({ defaultValue }) => defaultValue),
+) as Required<ApiSettings>;
 
 /** Extracts the settings from an object that has other fields too. */
 export function settingsOf(from: StoredSettings): StoredSettings {
@@ -65,7 +67,7 @@ export function settingsOf(from: StoredSettings): StoredSettings {
 }
 
 /** The change that creates a namespace with the same settings as `model`. */
-export function changeLike(model: StoredSettings): NamespaceChange {
+export function changeCopyingSettings(model: StoredSettings): NamespaceChange {
   // A stored definition without `partitionBy` means `key`, but a new namespace would default to `tag`, so state it.
   return { ...settingsOf(model), partitionBy: model.partitionBy ?? 'key' };
 }
@@ -74,7 +76,7 @@ export function changeLike(model: StoredSettings): NamespaceChange {
  * The stored form of each of `settings` that the change specifies. A setting's `unsetBy` value, such as `null` for a
  * quota, removes the setting. The result then has it as `undefined`.
  */
-export function storedValues(change: NamespaceChange, settings = ALL_SETTINGS): Partial<StoredSettings> {
+export function toStoredSettings(change: NamespaceChange, settings = ALL_SETTINGS): Partial<StoredSettings> {
   const specified = settings.filter(({ name }) => change[name] !== undefined);
   return valuesByName(specified, ({ name, unsetBy }) => (change[name] === unsetBy ? undefined : change[name]));
 }
@@ -118,8 +120,8 @@ type AlwaysShown = {
 type ShownSettings = ApiSettings & Required<Pick<ApiSettings, AlwaysShown>>;
 
 /** The settings of a namespace as the API shows them. */
-export function shownSettings(settings: StoredSettings): ShownSettings {
-  const shownValue = ({ name, presence, byDefault }: NamedSetting): unknown =>
-    presence === 'in-answers' ? (settings[name] ?? byDefault) : settings[name];
+export function settingsForResponse(settings: StoredSettings): ShownSettings {
+  const shownValue = ({ name, presence, defaultValue }: NamedSetting): unknown =>
+    presence === 'in-answers' ? (settings[name] ?? defaultValue) : settings[name];
   return toApi(valuesByName(ALL_SETTINGS, shownValue)) as ShownSettings;
 }

@@ -1,7 +1,7 @@
 // Maps keys to partitions. A namespace's `partitionBy` selects what is hashed: the whole `key`, only its hash `tag`
 // (the `7` in `cart:{7}:items`), or only the `namespace`. `undefined` means `key`.
 
-import { decidingPrefixOf, hashedPartOf, type PartitionBy } from '../../base/hash-tag.ts';
+import { hashedPartOf, type PartitionBy, partitioningPrefixOf } from '../../base/hash-tag.ts';
 import { compareKeys, namespaceIdOf, plainKeyOf, type RecordKey, recordKey } from '../../base/ids.ts';
 import { endOfPrefix } from './key-range.ts';
 
@@ -34,7 +34,7 @@ export function partitionOf(hash: Hash64, key: RecordKey, partitionBy: Partition
 /** Whether all keys of a namespace from `from` up to, but not including, `to` have the same partition as `from`. */
 export function isInOnePartition(from: RecordKey, to: RecordKey, partitionBy: PartitionBy | undefined): boolean {
   // The prefix that alone determines the partition, such as `cart:{7}` if keys are partitioned by hash tag.
-  const prefix = decidingPrefixOf(plainKeyOf(from), partitionBy);
+  const prefix = partitioningPrefixOf(plainKeyOf(from), partitionBy);
   if (prefix === undefined) return false;
   const end = endOfPrefix(prefix);
   return end === undefined || compareKeys(to, recordKey(namespaceIdOf(from), end)) <= 0;

@@ -1,6 +1,6 @@
 // Estimates the latency of a strong namespace's placement from each region, and suggests a faster placement in three regions.
 
-import { quorumOf } from './by-distance.ts';
+import { majoritySize } from './by-distance.ts';
 import type { Placement } from './layout.ts';
 
 /** The largest number of regions in which a replica and its nearest neighbour form a majority. */
@@ -17,7 +17,7 @@ export interface Region {
 export type RoundTrips = (one: string, other: string) => number | undefined;
 
 /** The network latency of a request to a strong namespace, without failures or contention on its key. */
-export interface Wait {
+export interface NetworkLatency {
   /** The latency of a read, or of a write to a key that this region wrote last. */
   readonly readMs: number;
   /** The latency of a write to a new key, or to a key that another region wrote last. */
@@ -27,9 +27,9 @@ export interface Wait {
 export interface RegionCost {
   readonly region: string;
   /** `null` if it depends on an unknown round-trip time. */
-  readonly wait: Wait | null;
+  readonly wait: NetworkLatency | null;
   /** A lower bound: the latency if all unknown round-trip times are 0. */
-  readonly waitMin: Wait;
+  readonly waitMin: NetworkLatency;
 }
 
 export interface PlacementCost {
@@ -40,12 +40,16 @@ export interface PlacementCost {
 }
 
 /** Whether the replicas span so many regions that fewer could be faster. */
-export function isWide(placement: Placement, regions: readonly Region[]): boolean {
+export function spansOverThreeRegions(placement: Placement, regions: readonly Region[]): boolean {
   return replicaCountsOf(placement, regions).size > FAST_REGION_COUNT;
 }
 
 /** The latency of a strong namespace without local reads, from each region of the cluster. */
-export function costOf(placement: Placement, regions: readonly Region[], rttMs: RoundTrips): PlacementCost {
+export function estimatePlacementCost(
+  placement: Placement,
+  regions: readonly Region[],
+  rttMs: RoundTrips,
+): PlacementCost {
   const replicaCounts = replicaCountsOf(placement, regions);
   const costs = regions.map(({ name }) => costFrom(name, replicaCounts, rttMs));
   return { placement, lossesSurvived: lossesSurvivedBy([...replicaCounts.values()]), costs };
@@ -60,15 +64,15 @@ export function costOf(placement: Placement, regions: readonly Region[], rttMs: 
  *
  * Returns `undefined` if too few round-trip times are known, or if `placement` is known to be about as fast.
  */
-export function quickestOfThree(
+export function fastestThreeRegionPlacement(
   placement: Placement,
   regions: readonly Region[],
   rttMs: RoundTrips,
 ): PlacementCost | undefined {
-  const currentRank = rankOf(costOf(placement, regions, rttMs));
+  const currentRank = rankOf(estimatePlacementCost(placement, regions, rttMs));
   const ranked = combinations([...replicaCountsOf(placement, regions).keys()], FAST_REGION_COUNT)
     .filter((names) => combinations(names, 2).every(([one = '', other = '']) => rttMs(one, other) !== undefined))
-    .map((names) => costOf(Object.fromEntries(names.map((name) => [name, 1])), regions, rttMs))
+    .map((names) => estimatePlacementCost(Object.fromEntries(names.map((name) => [name, 1])), regions, rttMs))
     .map((cost) => ({ cost, ...rankOf(cost) }))
     .sort((one, other) => one.unknown - other.unknown || one.totalMs - other.totalMs);
   const [first] = ranked;
@@ -104,7 +108,7 @@ function replicaCountsOf(placement: Placement, regions: readonly Region[]): Repl
 /** A region without a replica forwards its requests to the nearest region that has one. */
 function costFrom(region: string, replicaCounts: ReplicaCounts, rttMs: RoundTrips): RegionCost {
   const hopMs = (to: string): number | undefined => (to === region ? 0 : rttMs(region, to));
-  const latencyThrough = (proposer: string, unknownMs: number): Wait => {
+  const latencyThrough = (proposer: string, unknownMs: number): NetworkLatency => {
     const { readMs, firstWriteMs } = latencyAt(proposer, replicaCounts, (other) => rttMs(proposer, other) ?? unknownMs);
     const ms = hopMs(proposer) ?? unknownMs;
     return { readMs: Math.round(ms + readMs), firstWriteMs: Math.round(ms + firstWriteMs) };
@@ -132,11 +136,11 @@ function costFrom(region: string, replicaCounts: ReplicaCounts, rttMs: RoundTrip
  * The latency of requests that the region `proposer` coordinates. A read takes one round trip to a majority. A first
  * write takes one if that region's own replicas are at most one vote short of a majority, and otherwise two.
  */
-function latencyAt(proposer: string, replicaCounts: ReplicaCounts, rttMs: (to: string) => number): Wait {
+function latencyAt(proposer: string, replicaCounts: ReplicaCounts, rttMs: (to: string) => number): NetworkLatency {
   const replyTimesMs = [...replicaCounts]
     .flatMap(([region, count]) => Array<number>(count).fill(region === proposer ? 0 : rttMs(region)))
     .sort((one, other) => one - other);
-  const required = quorumOf(replyTimesMs.length);
+  const required = majoritySize(replyTimesMs.length);
   const readMs = replyTimesMs[required - 1] as number;
   return { readMs, firstWriteMs: (replicaCounts.get(proposer) ?? 0) >= required - 1 ? readMs : 2 * readMs };
 }
@@ -144,7 +148,7 @@ function latencyAt(proposer: string, replicaCounts: ReplicaCounts, rttMs: (to: s
 /** How many regions can be lost, the largest first, while a majority remains. `counts` are replicas per region. */
 function lossesSurvivedBy(counts: readonly number[]): number {
   const largestFirst = [...counts].sort((one, other) => other - one);
-  return largestFirst.findIndex((_count, at) => sum(largestFirst.slice(at + 1)) < quorumOf(sum(counts)));
+  return largestFirst.findIndex((_count, at) => sum(largestFirst.slice(at + 1)) < majoritySize(sum(counts)));
 }
 
 /** All ways to choose `count` of the names, each in the given order. */

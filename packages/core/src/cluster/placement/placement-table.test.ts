@@ -5,7 +5,7 @@ import type { Layout, LayoutRegion } from './layout.ts';
 import { PARTITIONS, type Partition } from './partition.ts';
 import { PlacementTable } from './placement-table.ts';
 import { buildRing } from './ring.testing.ts';
-import { replicasOn } from './ring.ts';
+import { chooseReplicas } from './ring.ts';
 
 /** A region with this many stores, each with two nodes. */
 function region(name: string, stores: number): LayoutRegion {
@@ -71,8 +71,8 @@ describe('replicas', () => {
     const [usEast, euCentral] = layout.regions.map((each) => buildRing(each.stores, testHash));
     for (const partition of partitions) {
       expect(shared.replicas(placement, partition).map((replica) => replica.store)).toEqual([
-        ...replicasOn(usEast!, partition, 2),
-        ...replicasOn(euCentral!, partition, 1),
+        ...chooseReplicas(usEast!, partition, 2),
+        ...chooseReplicas(euCentral!, partition, 1),
       ]);
     }
   });

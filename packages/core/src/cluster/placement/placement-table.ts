@@ -3,8 +3,8 @@ import type { NodeName, RegionName, StoreName } from '../../base/ids.ts';
 import type { Replica } from './by-distance.ts';
 import type { Layout, LayoutNode, LayoutRegion, LayoutStore, Placement } from './layout.ts';
 import { type Hash64, PARTITIONS, type Partition } from './partition.ts';
-import { type Ring, replicasInZones, replicasOn } from './ring.ts';
-import { continueRing, replayRing } from './ring-history.ts';
+import { chooseReplicas, chooseReplicasAcrossZones, type Ring } from './ring.ts';
+import { deriveNextRing, replayRing } from './ring-history.ts';
 
 type ReplicasByPartition = (readonly Replica[] | undefined)[];
 
@@ -62,11 +62,11 @@ export class PlacementTable {
    * Builds the table for `layout`, which must be this table's layout or one change of stores later. It derives the new hash
    * rings from the current rings, which is much faster than replaying every past change of the stores.
    */
-  *continuedBy(layout: Layout, hash: Hash64): Coroutine<PlacementTable> {
+  *deriveTableFor(layout: Layout, hash: Hash64): Coroutine<PlacementTable> {
     const rings = new Map<RegionName, Ring>();
     for (const region of layout.regions) {
       const [oldRegion, ring] = [this.#regions.get(region.name), this.#rings.get(region.name)];
-      const next = oldRegion && ring ? continueRing(ring, oldRegion, region, hash) : replayRing(region, hash);
+      const next = oldRegion && ring ? deriveNextRing(ring, oldRegion, region, hash) : replayRing(region, hash);
       rings.set(region.name, yield* next);
     }
     return new PlacementTable(layout, hash, ({ name }) => rings.get(name)!);
@@ -126,7 +126,7 @@ export class PlacementTable {
     if (placement === 'all') return this.#replicasForPlacementAll;
     let cached = this.#replicasByPlacement.get(placement);
     if (!cached) {
-      const counts = [...this.#rings.keys()].map((region) => replicasIn(placement, region)).join();
+      const counts = [...this.#rings.keys()].map((region) => replicaCountIn(placement, region)).join();
       cached = this.#replicasByCounts.get(counts) ?? emptyReplicaCache();
       this.#replicasByCounts.set(counts, cached);
       this.#replicasByPlacement.set(placement, cached);
@@ -135,10 +135,10 @@ export class PlacementTable {
   }
 
   #findReplicas(placement: Placement, partition: Partition): readonly Replica[] {
-    const chooseStores = this.#zones.size === 0 ? replicasOn : replicasInZones;
+    const chooseStores = this.#zones.size === 0 ? chooseReplicas : chooseReplicasAcrossZones;
     const zoneOf = (store: StoreName) => this.zoneOf(store);
     const replicas = [...this.#rings].flatMap(([region, ring]) =>
-      chooseStores(ring, partition, replicasIn(placement, region), zoneOf).map((store) => ({ store, region })),
+      chooseStores(ring, partition, replicaCountIn(placement, region), zoneOf).map((store) => ({ store, region })),
     );
     const name = replicas.map(({ store }) => store).join(' ');
     const cached = this.#internedLists.get(name) ?? replicas;
@@ -151,7 +151,7 @@ function emptyReplicaCache(): ReplicasByPartition {
   return new Array<readonly Replica[] | undefined>(PARTITIONS).fill(undefined);
 }
 
-export function replicasIn(placement: Placement, region: RegionName): number {
+export function replicaCountIn(placement: Placement, region: RegionName): number {
   if (placement === 'all') return 1;
   return Object.hasOwn(placement, region) ? (placement[region] ?? 0) : 0;
 }

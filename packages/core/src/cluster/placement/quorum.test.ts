@@ -20,7 +20,7 @@ import {
 } from '../../replication/quorums/write.ts';
 import type { Replica } from './by-distance.ts';
 import { subsetsOf } from './quorum.testing.ts';
-import { isAsStrict, isEnough, majorityOf, majorityOfBoth } from './quorum.ts';
+import { isQuorumAtLeastAsStrict, jointQuorum, majorityQuorum, satisfiesQuorum } from './quorum.ts';
 
 /** The replicas of a key by the old layout and by the new one. */
 const REPLICATION_BATCH = [
@@ -41,7 +41,7 @@ const isMajority = (text: string, stores: ReadonlySet<StoreName>): boolean =>
   text === '' || namesIn(text).filter((store) => stores.has(store)).length * 2 > namesIn(text).length;
 
 describe.each(REPLICATION_BATCH)('while two layouts decide, and $what', ({ before, after }) => {
-  const quorum = majorityOfBoth(replicasIn(before), replicasIn(after));
+  const quorum = jointQuorum(replicasIn(before), replicasIn(after));
   const all = [...new Set([...namesIn(before), ...namesIn(after)])];
   const responses = subsetsOf(all).map((stores) => ({
     stores,
@@ -51,7 +51,7 @@ describe.each(REPLICATION_BATCH)('while two layouts decide, and $what', ({ befor
 
   it('those sets of replicas are enough that have a majority of each', () => {
     for (const { stores, suffices } of responses)
-      expect([...stores, isEnough(quorum, stores)]).toEqual([...stores, suffices]);
+      expect([...stores, satisfiesQuorum(quorum, stores)]).toEqual([...stores, suffices]);
     const sizes = responses.filter(({ suffices }) => suffices).map(({ stores }) => stores.size);
     expect(quorum.required).toBe(Math.min(...sizes));
   });
@@ -86,25 +86,28 @@ describe.each(REPLICATION_BATCH)('while two layouts decide, and $what', ({ befor
 describe('what was decided before the layout changed', () => {
   const all = namesIn('a b c d e');
   const quorums = [
-    majorityOf(all.length),
-    majorityOfBoth(replicasIn('a b c'), replicasIn('a b c d e')),
-    majorityOfBoth(replicasIn('a b c d e'), replicasIn('a b c')),
-    majorityOfBoth(replicasIn('a b c d e'), replicasIn('c d e')),
+    majorityQuorum(all.length),
+    jointQuorum(replicasIn('a b c'), replicasIn('a b c d e')),
+    jointQuorum(replicasIn('a b c d e'), replicasIn('a b c')),
+    jointQuorum(replicasIn('a b c d e'), replicasIn('c d e')),
   ];
 
   it.each(quorums)('counts afterwards only if that was enough then and now (%#)', (before) => {
     for (const now of quorums) {
-      const counts = subsetsOf(all).every((stores) => !isEnough(before, stores) || isEnough(now, stores));
+      const counts = subsetsOf(all).every((stores) => !satisfiesQuorum(before, stores) || satisfiesQuorum(now, stores));
       // It may be confirmed once more than it must.
-      if (isAsStrict(before, now)) expect(counts).toBe(true);
+      if (isQuorumAtLeastAsStrict(before, now)) expect(counts).toBe(true);
     }
-    expect([isAsStrict(before, before), isAsStrict(before, majorityOf(all.length))]).toEqual([true, true]);
-    expect(isAsStrict(majorityOf(all.length), before)).toBe(before.layouts === undefined);
+    expect([
+      isQuorumAtLeastAsStrict(before, before),
+      isQuorumAtLeastAsStrict(before, majorityQuorum(all.length)),
+    ]).toEqual([true, true]);
+    expect(isQuorumAtLeastAsStrict(majorityQuorum(all.length), before)).toBe(before.layouts === undefined);
   });
 });
 
 describe('one layout', () => {
   it('needs a majority', () => {
-    expect([1, 2, 3, 4, 5].map((count) => majorityOf(count).required)).toEqual([1, 2, 2, 3, 3]);
+    expect([1, 2, 3, 4, 5].map((count) => majorityQuorum(count).required)).toEqual([1, 2, 2, 3, 3]);
   });
 });

@@ -1,5 +1,5 @@
 import type { StoreName } from '../../base/ids.ts';
-import { quorumOf, type Replica } from './by-distance.ts';
+import { majoritySize, type Replica } from './by-distance.ts';
 
 /**
  * Defines which sets of a key's replicas form a quorum: normally any majority, and in some phases of a
@@ -16,7 +16,7 @@ export interface Quorum {
 }
 
 /** A set of distinct replicas: a `Set` of their store names, or a `Map` keyed by them. */
-export interface Stores {
+export interface StoreNameSet {
   readonly size: number;
   has(store: StoreName): boolean;
 }
@@ -24,8 +24,8 @@ export interface Stores {
 const MAJORITIES: Quorum[] = [];
 
 /** The quorum that is a simple majority of `count` replicas. */
-export function majorityOf(count: number): Quorum {
-  MAJORITIES[count] ??= { required: quorumOf(count) };
+export function majorityQuorum(count: number): Quorum {
+  MAJORITIES[count] ??= { required: majoritySize(count) };
   return MAJORITIES[count];
 }
 
@@ -33,16 +33,16 @@ export function majorityOf(count: number): Quorum {
  * The joint quorum that needs a majority of the old replicas and a majority of the new ones. If one of the two lists is empty, a majority
  * of the other is enough.
  */
-export function majorityOfBoth(before: readonly Replica[], after: readonly Replica[]): Quorum {
-  if (before.length === 0 || after.length === 0) return majorityOf(before.length + after.length);
+export function jointQuorum(before: readonly Replica[], after: readonly Replica[]): Quorum {
+  if (before.length === 0 || after.length === 0) return majorityQuorum(before.length + after.length);
   const shared = before.filter(({ store }) => after.some((replica) => replica.store === store)).length;
-  const [first, second] = [quorumOf(before.length), quorumOf(after.length)];
+  const [first, second] = [majoritySize(before.length), majoritySize(after.length)];
   // Replicas in both layouts count for both majorities.
   return { required: first + second - Math.min(shared, first, second), layouts: [before, after] };
 }
 
 /** Whether every set of replicas that satisfies the first quorum also satisfies the second. Both must be quorums of the same replicas. */
-export function isAsStrict({ layouts: one }: Quorum, { layouts: other }: Quorum): boolean {
+export function isQuorumAtLeastAsStrict({ layouts: one }: Quorum, { layouts: other }: Quorum): boolean {
   return !other || (one?.every((replicas, at) => haveSameStores(replicas, other[at] ?? [])) ?? false);
 }
 
@@ -52,10 +52,10 @@ export function haveSameStores(one: readonly Replica[], other: readonly Replica[
 }
 
 /** Whether these stores, which must be replicas of the key, form a quorum. */
-export function isEnough({ required, layouts }: Quorum, stores: Stores): boolean {
+export function satisfiesQuorum({ required, layouts }: Quorum, stores: StoreNameSet): boolean {
   if (!layouts) return stores.size >= required;
   return layouts.every(
-    (replicas) => replicas.filter(({ store }) => stores.has(store)).length >= quorumOf(replicas.length),
+    (replicas) => replicas.filter(({ store }) => stores.has(store)).length >= majoritySize(replicas.length),
   );
 }
 
@@ -67,6 +67,6 @@ export function hasQuorum(
 ): boolean {
   const counted = replicas.filter(counts);
   return quorum.layouts
-    ? isEnough(quorum, new Set(counted.map(({ store }) => store)))
+    ? satisfiesQuorum(quorum, new Set(counted.map(({ store }) => store)))
     : counted.length >= quorum.required;
 }

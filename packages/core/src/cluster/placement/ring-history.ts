@@ -3,7 +3,7 @@
 // `left` are layout versions, and `joined` defaults to 1.
 
 import type { Coroutine } from '../../base/coroutine.ts';
-import { historyOf, type LayoutRegion, type LayoutStore } from './layout.ts';
+import { type LayoutRegion, type LayoutStore, storeHistoryOf } from './layout.ts';
 import type { Hash64 } from './partition.ts';
 import { buildRing, changeRing, type Ring } from './ring.ts';
 
@@ -29,7 +29,7 @@ export function* replayRing({ stores, formerStores = [] }: LayoutRegion, hash: H
  * Derives a region's next hash ring from its current `ring`, which belongs to `before`. `after` may be at most one layout
  * version later. The result equals `replayRing(after, hash)`, without the cost of replaying the store history.
  */
-export function* continueRing(ring: Ring, before: LayoutRegion, after: LayoutRegion, hash: Hash64): Coroutine<Ring> {
-  const isSame = JSON.stringify(historyOf(before)) === JSON.stringify(historyOf(after));
+export function* deriveNextRing(ring: Ring, before: LayoutRegion, after: LayoutRegion, hash: Hash64): Coroutine<Ring> {
+  const isSame = JSON.stringify(storeHistoryOf(before)) === JSON.stringify(storeHistoryOf(after));
   return isSame ? ring : yield* changeRing(ring, after.stores, hash);
 }

@@ -14,7 +14,7 @@ import {
   stores,
   unevenCapacity,
 } from './ring.testing.ts';
-import { replicasOn } from './ring.ts';
+import { chooseReplicas } from './ring.ts';
 
 /**
  * docs/internals/placement.md explains why this is not always 1.1 x the share. The maximum in 30,000 rings was 2.8%.
@@ -56,11 +56,11 @@ describe('the ring', () => {
     fc.assert(
       fc.property(stores(1), fc.integer({ min: 0, max: PARTITIONS - 1 }), (all, at) => {
         const ring = buildRing(all, testHash);
-        const whole = replicasOn(ring, at as Partition, all.length + 1);
+        const whole = chooseReplicas(ring, at as Partition, all.length + 1);
         expect(whole[0]).toBe(ring.tokens[at]);
         expect([...whole].sort()).toEqual(all.map(({ name }) => name).sort());
         for (let count = 0; count <= all.length; count++) {
-          expect(replicasOn(ring, at as Partition, count)).toEqual(whole.slice(0, count));
+          expect(chooseReplicas(ring, at as Partition, count)).toEqual(whole.slice(0, count));
         }
       }),
       { numRuns: runs(30) },

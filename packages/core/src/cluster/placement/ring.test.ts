@@ -4,7 +4,7 @@ import { testHash } from './hash.testing.ts';
 import type { LayoutStore } from './layout.ts';
 import { PARTITIONS, type Partition } from './partition.ts';
 import { buildRing } from './ring.testing.ts';
-import { type Ring, replicasOn } from './ring.ts';
+import { chooseReplicas, type Ring } from './ring.ts';
 
 function store(name: string, capacity = 1): LayoutStore {
   return { name: name as StoreName, region: 'us-east' as RegionName, capacity };
@@ -20,7 +20,7 @@ describe('buildRing', () => {
   });
 
   it('has no replicas without stores', () => {
-    expect(replicasOn(buildRing([], testHash), at(5), 3)).toEqual([]);
+    expect(chooseReplicas(buildRing([], testHash), at(5), 3)).toEqual([]);
   });
 
   it('never changes for a given set of stores, because a change would move the data of every cluster', () => {
@@ -48,7 +48,7 @@ describe('buildRing', () => {
   });
 });
 
-describe('replicasOn', () => {
+describe('chooseReplicas', () => {
   const a = 'a' as StoreName;
   const b = 'b' as StoreName;
   const c = 'c' as StoreName;
@@ -58,26 +58,26 @@ describe('replicasOn', () => {
   const ring: Ring = { stores: [a, b, c], tokens };
 
   it('walks clockwise over distinct stores', () => {
-    expect(replicasOn(ring, at(2), 1)).toEqual(['b']);
-    expect(replicasOn(ring, at(2), 2)).toEqual(['b', 'a']);
-    expect(replicasOn(ring, at(3), 3)).toEqual(['a', 'c', 'b']);
+    expect(chooseReplicas(ring, at(2), 1)).toEqual(['b']);
+    expect(chooseReplicas(ring, at(2), 2)).toEqual(['b', 'a']);
+    expect(chooseReplicas(ring, at(3), 3)).toEqual(['a', 'c', 'b']);
   });
 
   it('continues from the last partition to the first', () => {
-    expect(replicasOn(ring, at(1023), 3)).toEqual(['c', 'a', 'b']);
+    expect(chooseReplicas(ring, at(1023), 3)).toEqual(['c', 'a', 'b']);
   });
 
   it('returns all stores if more are wanted, and none for 0', () => {
-    expect(replicasOn(ring, at(0), 16)).toEqual(['a', 'b', 'c']);
-    expect(replicasOn(ring, at(0), 0)).toEqual([]);
+    expect(chooseReplicas(ring, at(0), 16)).toEqual(['a', 'b', 'c']);
+    expect(chooseReplicas(ring, at(0), 0)).toEqual([]);
   });
 
   it('puts a store that is too small for a token after all others', () => {
     const stores = [store('tiny', 1), store('large', 1e6), store('other', 1e6)];
     const uneven = buildRing(stores, testHash);
     expect(uneven.tokens).not.toContain('tiny');
-    expect(replicasOn(uneven, at(0), 3)).toHaveLength(3);
-    expect(replicasOn(uneven, at(0), 3)[2]).toBe('tiny');
-    expect(replicasOn(uneven, at(0), 2)).not.toContain('tiny');
+    expect(chooseReplicas(uneven, at(0), 3)).toHaveLength(3);
+    expect(chooseReplicas(uneven, at(0), 3)[2]).toBe('tiny');
+    expect(chooseReplicas(uneven, at(0), 2)).not.toContain('tiny');
   });
 });

@@ -5,7 +5,7 @@ import type { RegionName, StoreName } from '../../base/ids.ts';
 import type { LayoutStore } from './layout.ts';
 import { PARTITIONS, type Partition } from './partition.ts';
 import * as ring from './ring.ts';
-import { type Ring, replicasOn } from './ring.ts';
+import { chooseReplicas, type Ring } from './ring.ts';
 import { BALANCE_TOLERANCE } from './token-counts.ts';
 
 export const buildRing = (...args: Parameters<typeof ring.buildRing>): Ring => runToCompletion(ring.buildRing(...args));
@@ -56,7 +56,7 @@ export function expectBalance(ring: Ring, all: readonly LayoutStore[]): void {
 
 /** For stores of equal capacity: expects that each is in equally many replica lists, within 20%. */
 export function expectBalancedLists(ring: Ring, replicas: number): void {
-  const lists = partitions.flatMap((partition) => replicasOn(ring, partition, replicas));
+  const lists = partitions.flatMap((partition) => chooseReplicas(ring, partition, replicas));
   for (const name of ring.stores) {
     const load = lists.filter((holder) => holder === name).length / ((PARTITIONS * replicas) / ring.stores.length);
     expect(Math.abs(load - 1)).toBeLessThanOrEqual(0.2);

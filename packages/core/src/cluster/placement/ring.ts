@@ -51,7 +51,7 @@ function* ringFromAllocation(
 }
 
 /** The first `count` distinct stores clockwise from the partition, or all stores if there are fewer. */
-export function replicasOn(ring: Ring, partition: Partition, count: number): readonly StoreName[] {
+export function chooseReplicas(ring: Ring, partition: Partition, count: number): readonly StoreName[] {
   const wantedCount = Math.min(count, ring.stores.length);
   const chosenStores = new Set<StoreName>();
   for (let step = 0; step < PARTITIONS && chosenStores.size < wantedCount; step++) {
@@ -63,18 +63,18 @@ export function replicasOn(ring: Ring, partition: Partition, count: number): rea
 }
 
 /**
- * Like `replicasOn`, but takes the first store of each zone before the second store of any. If the clockwise order is
- * a1, a2, b1 in the zones a and b, two replicas go to a1 and b1. A store without a zone counts as a zone of its own.
+ * Like `chooseReplicas`, but takes the first store of each zone before the second store of any. If the clockwise order
+ * is a1, a2, b1 in the zones a and b, two replicas go to a1 and b1. A store without a zone counts as a zone of its own.
  */
-export function replicasInZones(
+export function chooseReplicasAcrossZones(
   ring: Ring,
   partition: Partition,
   count: number,
   zoneOf: (store: StoreName) => string | undefined,
 ): readonly StoreName[] {
-  if (count <= 1) return replicasOn(ring, partition, count);
+  if (count <= 1) return chooseReplicas(ring, partition, count);
   const counts = new Map<string | undefined, number>();
-  const ranked = replicasOn(ring, partition, ring.stores.length).map((store) => {
+  const ranked = chooseReplicas(ring, partition, ring.stores.length).map((store) => {
     const zone = zoneOf(store);
     const rank = zone === undefined ? 0 : (counts.get(zone) ?? 0);
     counts.set(zone, rank + 1);

@@ -3,7 +3,7 @@
 
 import type { Coroutine } from '../../base/coroutine.ts';
 import type { StoreName } from '../../base/ids.ts';
-import { drawAffinities } from './affinity.ts';
+import { computeAffinities } from './affinity.ts';
 import { CheapestMoves } from './cheapest-moves.ts';
 import type { LayoutStore } from './layout.ts';
 import { type Hash64, PARTITIONS } from './partition.ts';
@@ -20,7 +20,7 @@ import { nextTokenCounts, tokenBounds } from './token-counts.ts';
  *    shortest paths.
  */
 export function* allocateTokens(stores: readonly LayoutStore[], hash: Hash64): Coroutine<Uint16Array> {
-  const allocation = new Allocation(yield* drawAffinities(stores, hash));
+  const allocation = new Allocation(yield* computeAffinities(stores, hash));
   const bounds = tokenBounds(stores);
   yield* allocation.shiftTowards(bounds.map(({ most }) => most));
   yield* allocation.shiftTowards(bounds.map(({ least }) => least));
@@ -44,7 +44,7 @@ export function* reallocateTokens(
   oldTokensByStore: ReadonlyMap<StoreName, readonly number[]>,
   hash: Hash64,
 ): Coroutine<Uint16Array> {
-  const affinities = yield* drawAffinities(stores, hash);
+  const affinities = yield* computeAffinities(stores, hash);
   const oldTokens = stores.map(({ name }) => oldTokensByStore.get(name));
   oldTokens.forEach((tokens, store) => {
     for (const token of tokens ?? []) affinities[store]![token]! += KEEP_BONUS;

@@ -58,7 +58,7 @@ function writeKey(writer: ByteWriter, key: string): void {
 
 /** @throws MalformedBytes */
 export function readAttempt(reader: ByteReader): TransactionAttempt {
-  const from = reader.at;
+  const from = reader.offset;
   const idHash = reader.hashText();
   reader.rewind(from);
   const cachedAttempt = decodedCache.get(idHash);
@@ -91,7 +91,7 @@ function readKey(reader: ByteReader): string {
 
 /** Checks and skips what `readAttempt` would read. @throws MalformedBytes */
 export function skipAttempt(reader: ByteReader): void {
-  const from = reader.at;
+  const from = reader.offset;
   reader.skipText(); // id
   reader.skipText(); // proposer
   const count = reader.count();
@@ -108,7 +108,7 @@ export function skipAttempt(reader: ByteReader): void {
 
 /** Skips a key, and checks that it is valid UTF-8. An ASCII key is always valid, so only other keys are decoded. */
 function skipKey(reader: ByteReader): void {
-  const from = reader.at;
+  const from = reader.offset;
   let bits = 0;
   for (let left = reader.count(); left > 0; left--) bits |= reader.uint8();
   if (bits < 0x80) return;

@@ -4,8 +4,8 @@ import type { StoreId } from '../../base/ids.ts';
 import { applied, ballot, P, state, value } from '../paxos/register.testing.ts';
 import type { Markers, RegisterValue } from '../paxos/register.ts';
 import {
-  decodeEncodedValue,
   decodeRegisterValue,
+  decodeValueLazily,
   encodeRegister,
   encodeRegisterValue,
   hasIntentInRegister,
@@ -42,14 +42,14 @@ describe('markers and requests that are not decoded', () => {
   it('are rejected exactly if decoding would reject them', () => {
     for (const one of [WRITING, READING, NOTED, LISTING]) {
       const bytes = encodeRegisterValue(one);
-      expect(decodeEncodedValue(bytes)?.markers).toEqual(one.markers);
-      expect(decodeEncodedValue(bytes)?.body).toEqual(one.body);
+      expect(decodeValueLazily(bytes)?.markers).toEqual(one.markers);
+      expect(decodeValueLazily(bytes)?.body).toEqual(one.body);
       const corrupt = [...bytes.keys()].flatMap((at) => [
         bytes.subarray(0, at),
         ...[0, 1, 2, 3, 0x10, 0x30, 0x41, 0x42, 0x81, 0xc1, 0xff].map((byte) => bytes.with(at, byte)),
       ]);
       const differing = corrupt.filter(
-        (some) => isRejected(decodeEncodedValue, some) !== isRejected(decodeRegisterValue, some),
+        (some) => isRejected(decodeValueLazily, some) !== isRejected(decodeRegisterValue, some),
       );
       expect(differing).toEqual([]);
     }

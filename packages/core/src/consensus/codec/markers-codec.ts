@@ -67,7 +67,7 @@ export function beginsWithIntent(reader: ByteReader): boolean {
  * Returns `false` if there is no such value.
  * @throws MalformedBytes
  */
-export function skipToIntended(reader: ByteReader): boolean {
+export function advanceToIntentValue(reader: ByteReader): boolean {
   if (readKind(reader) !== WRITING_INTENT) return false;
   skipAttempt(reader);
   return true;

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { applied, value } from '../paxos/register.testing.ts';
 import type { RegisterValue } from '../paxos/register.ts';
 import { NO_MARKERS } from '../transactions/markers.ts';
-import { decodePast, VERSION_BASE_MAX } from './past-codec.ts';
+import { decodeRestoredMetadata, VERSION_BASE_MAX } from './past-codec.ts';
 import { encodeRegisterValue } from './register-codec.ts';
 import { encodeResults } from './transaction-codec.ts';
 
@@ -15,7 +15,7 @@ const answering = (...reply: number[]) => ({
 const [, FLAGS = 0, ...REST] = encodeResults([{ value: null, existed: true, counter: undefined }]);
 
 it('reads the past of a restored key, up to the highest version', () => {
-  expect(decodePast(pastWith({ version: VERSION_BASE_MAX, ...answering(1, FLAGS, ...REST) })).version).toBe(
+  expect(decodeRestoredMetadata(pastWith({ version: VERSION_BASE_MAX, ...answering(1, FLAGS, ...REST) })).version).toBe(
     VERSION_BASE_MAX,
   );
 });
@@ -26,5 +26,5 @@ it.each([
   ['a reply of an unknown kind', answering(1, 4, ...REST), 'unknown kind'],
   ['bytes after a reply', answering(1, FLAGS, ...REST, 0), 'bytes after'],
 ])('rejects a past with %s', (_what, changes, reason) => {
-  expect(() => decodePast(pastWith(changes))).toThrow(reason);
+  expect(() => decodeRestoredMetadata(pastWith(changes))).toThrow(reason);
 });

@@ -3,7 +3,7 @@
 // body. This file decodes it.
 
 import { MalformedBytes } from '../../base/bytes.ts';
-import type { RegisterPast } from '../paxos/restored-requests.ts';
+import type { RestoredMetadata } from '../paxos/restored-requests.ts';
 import { decodeRegisterValue } from './register-codec.ts';
 import { decodeResults } from './transaction-codec.ts';
 
@@ -14,7 +14,7 @@ export const VERSION_BASE_MAX = 8e15;
  * Decodes and validates the past of a restored key, as encoded by `encodeRegisterValue`.
  * @throws MalformedBytes
  */
-export function decodePast(bytes: Uint8Array): RegisterPast {
+export function decodeRestoredMetadata(bytes: Uint8Array): RestoredMetadata {
   const metadata = decodeRegisterValue(bytes);
   if (!metadata || metadata.body || metadata.version > VERSION_BASE_MAX)
     throw new MalformedBytes('the metadata of a restored key is missing, includes a value, or has too high a version');

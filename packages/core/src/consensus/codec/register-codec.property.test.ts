@@ -7,7 +7,7 @@ import { TIME_MS_MAX } from '../../record/causality/hybrid-clock.ts';
 import { EMPTY_VECTOR, join } from '../../record/causality/version-vector.ts';
 import { anyVector } from '../../record/entries/record.testing.ts';
 import { commit } from '../paxos/acceptor.ts';
-import { rememberedUntilMs } from '../paxos/applied-requests.ts';
+import { retainForRetriesUntilMs } from '../paxos/applied-requests.ts';
 import { type Ballot, compareBallots, type ProposerId, ROUND_MAX, ZERO_BALLOT } from '../paxos/ballot.ts';
 import {
   type AppliedRequest,
@@ -18,17 +18,17 @@ import {
 } from '../paxos/register.ts';
 import { opened } from './register-codec.testing.ts';
 import {
-  addRegisterSession,
   decodeBallots,
-  decodeEncodedValue,
   decodeRegister,
+  decodeValueLazily,
   encodeRegister,
   encodeRegisterValue,
+  estimateRowBytesAfterCommit,
   isAbsentInRegister,
   markChosenInBytes,
-  registerDeadFromMs,
+  mergeRegisterSessionInto,
+  registerAbsentFromMs,
   registerNeededUntilMs,
-  resolvedRegisterLength,
 } from './register-codec.ts';
 
 /** Takes a few seconds. */
@@ -113,7 +113,7 @@ describe('any register', () => {
   it('has a value with the same fields, whichever is read first', () => {
     fc.assert(
       fc.property(anyValue, fc.boolean(), (value, isWholeFirst) => {
-        const read = decodeEncodedValue(encodeRegisterValue(value));
+        const read = decodeValueLazily(encodeRegisterValue(value));
         if (isWholeFirst) expect(read?.requests).toEqual(value.requests);
         const fields = Object.keys(value) as (keyof RegisterValue)[];
         for (const field of fields) expect(read?.[field]).toEqual(value[field]);
@@ -141,7 +141,7 @@ describe('any register', () => {
         expect(isAbsentInRegister(bytes)).toBe(accepted !== undefined && isAbsent(accepted.value));
         const seen = new Map([['a.1' as StoreId, 2 as Sequence]]);
         const expected = join(seen, accepted?.value?.session ?? EMPTY_VECTOR);
-        addRegisterSession(seen, bytes);
+        mergeRegisterSessionInto(seen, bytes);
         expect(seen).toEqual(expected);
       }),
       { numRuns: runs(1000) },
@@ -154,9 +154,9 @@ describe('any register', () => {
         const { accepted, committed, missed } = state;
         const ends = [accepted, committed].map((one) => (one?.value?.body ? (one.value.expiresAtMs ?? Infinity) : 0));
         const deadMs = missed ? Infinity : Math.max(...ends);
-        const rememberedMs = accepted?.value ? rememberedUntilMs(accepted.value) : 0;
+        const rememberedMs = accepted?.value ? retainForRetriesUntilMs(accepted.value) : 0;
         const bytes = encodeRegister(state);
-        expect(registerDeadFromMs(bytes)).toBe(deadMs === Infinity ? undefined : deadMs);
+        expect(registerAbsentFromMs(bytes)).toBe(deadMs === Infinity ? undefined : deadMs);
         expect(registerNeededUntilMs(bytes) ?? Infinity).toBe(deadMs || rememberedMs);
       }),
       { numRuns: runs(300) },
@@ -179,7 +179,7 @@ describe('any register', () => {
             commitMarkers: isMarked ? [attempt] : [],
           };
           const lengthOf = (value: RegisterValue) =>
-            resolvedRegisterLength(
+            estimateRowBytesAfterCommit(
               encodeRegister({ promised: ballot, accepted: { ballot, value }, committed: undefined, isHearsay: false }),
             );
           const { body, requests } = markers.intent?.next ?? plain;

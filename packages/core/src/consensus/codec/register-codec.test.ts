@@ -4,20 +4,20 @@ import type { StoreId } from '../../base/ids.ts';
 import { TIME_MS_MAX } from '../../record/causality/hybrid-clock.ts';
 import { encodeRecord } from '../../record/codec/record-codec.ts';
 import { vector } from '../../record/entries/record.testing.ts';
-import { OWN_REQUEST_VERSIONS, REQUEST_ID_LENGTH_MAX, REQUESTS_MAX } from '../paxos/applied-requests.ts';
+import { PROPOSAL_ID_KEEP_VERSIONS, REQUEST_ID_LENGTH_MAX, REQUESTS_MAX } from '../paxos/applied-requests.ts';
 import { type ProposerId, ROUND_MAX, ZERO_BALLOT } from '../paxos/ballot.ts';
 import { applied, ballot, P, proposal, Q, state, value } from '../paxos/register.testing.ts';
 import { EMPTY_REGISTER, type Proposal, type RegisterState, type RegisterValue } from '../paxos/register.ts';
 import { opened } from './register-codec.testing.ts';
 import {
-  decodeEncodedValue,
   decodeRegister,
   decodeRegisterValue,
+  decodeValueLazily,
   encodeRegister,
   encodeRegisterValue,
+  isLastAcceptedChosen,
   isRegisterBytes,
-  isSettledRegister,
-  withBytes,
+  toEncodedValue,
 } from './register-codec.ts';
 import { EncodedValue } from './register-value-codec.ts';
 
@@ -86,10 +86,10 @@ function decodeValue(...parts: string[]): RegisterValue | null {
   try {
     read = decodeRegisterValue(bytes);
   } catch (error) {
-    expect(() => decodeEncodedValue(bytes)).toThrow(MalformedBytes);
+    expect(() => decodeValueLazily(bytes)).toThrow(MalformedBytes);
     throw error;
   }
-  expect(opened(decodeEncodedValue(bytes))).toEqual(read);
+  expect(opened(decodeValueLazily(bytes))).toEqual(read);
   return read;
 }
 
@@ -116,7 +116,7 @@ describe('the register format', () => {
     const written = value(6, { requests });
     const bytes = encodeRegisterValue(written);
     expect(decodeRegisterValue(bytes)).toEqual(written);
-    expect(opened(decodeEncodedValue(bytes))).toEqual(written);
+    expect(opened(decodeValueLazily(bytes))).toEqual(written);
     expect(bytes.toHex()).toContain(
       [
         '06', // requests
@@ -137,7 +137,7 @@ describe('the register format', () => {
     const written = value(6, { requests });
     const bytes = encodeRegisterValue(written);
     expect(decodeRegisterValue(bytes)).toEqual(written);
-    expect(opened(decodeEncodedValue(bytes))).toEqual(written);
+    expect(opened(decodeValueLazily(bytes))).toEqual(written);
     expect(bytes.toHex()).toContain(`02${'33026b31032d3132053200'}${'27026b320137'}`);
   });
 
@@ -205,11 +205,11 @@ describe('a value that is not decoded', () => {
 
   it('is encoded once by its proposer, and null if the register is empty', () => {
     const value = golden.accepted?.value as RegisterValue;
-    expect(withBytes(value).decoded).toBe(value);
-    expect(withBytes(withBytes(value)).bytes).toEqual(encodeRegisterValue(value));
-    expect(opened(decodeEncodedValue(encodeRegisterValue(value)))).toEqual(value);
-    expect(decodeEncodedValue(encodeRegisterValue(null))).toBeNull();
-    expect(() => decodeEncodedValue(Uint8Array.of(0, 0))).toThrow(MalformedBytes);
+    expect(toEncodedValue(value).decoded).toBe(value);
+    expect(toEncodedValue(toEncodedValue(value)).bytes).toEqual(encodeRegisterValue(value));
+    expect(opened(decodeValueLazily(encodeRegisterValue(value)))).toEqual(value);
+    expect(decodeValueLazily(encodeRegisterValue(null))).toBeNull();
+    expect(() => decodeValueLazily(Uint8Array.of(0, 0))).toThrow(MalformedBytes);
   });
 });
 
@@ -319,7 +319,9 @@ describe('writing rejects everything that reading would reject', () => {
     rejectedValue({ requests: [applied('k', 2)] });
     rejectedValue({ requests: [applied('k', 1, { counter: '' })] });
     rejectedValue({ requests: [applied('k', 1, { hasIdempotencyKey: false, counter: '1' })] });
-    const many = Array.from({ length: REQUESTS_MAX + OWN_REQUEST_VERSIONS + 1 }, (_, at) => applied(`k${at}`, at + 1));
+    const many = Array.from({ length: REQUESTS_MAX + PROPOSAL_ID_KEEP_VERSIONS + 1 }, (_, at) =>
+      applied(`k${at}`, at + 1),
+    );
     expect(() => encodeRegisterValue(value(5000, { requests: many.slice(1) }))).not.toThrow();
     expect(() => encodeRegisterValue(value(5000, { requests: many }))).toThrow(RangeError);
   });
@@ -339,5 +341,5 @@ it('knows from the bytes whether the last accepted value is chosen', () => {
     state(ballot(3), last, last),
     state(ballot(3), last, before),
   ];
-  expect(settled.map((one) => isSettledRegister(encodeRegister(one)))).toEqual([false, false, true, false]);
+  expect(settled.map((one) => isLastAcceptedChosen(encodeRegister(one)))).toEqual([false, false, true, false]);
 });

@@ -6,30 +6,30 @@
 
 import { ByteReader, ByteWriter, MalformedBytes } from '../../base/bytes.ts';
 import type { Sequence, StoreId } from '../../base/ids.ts';
-import { plainBytesOf } from '../../record/values/compressed-value.ts';
-import { extendedForRetries } from '../paxos/applied-requests.ts';
+import { uncompressedSizeOf } from '../../record/values/compressed-value.ts';
+import { extendRetentionForRetries } from '../paxos/applied-requests.ts';
 import { type Ballot, compareBallots, sameBallot } from '../paxos/ballot.ts';
-import { keptUntilMs } from '../paxos/client-writes.ts';
+import { clientWritesKeptUntilMs } from '../paxos/client-writes.ts';
 import type { Proposal, RegisterState, RegisterValue } from '../paxos/register.ts';
 import { readBallot, writeBallot } from './register-ballot-codec.ts';
 import {
-  addSessionOfValue,
-  clientWritesNext,
   EncodedValue,
   foldRequests,
-  hasBodyNext,
-  hasIntentNext,
-  hasMarkersNext,
-  isAbsentNext,
-  isCompressedNext,
-  isNonExpiringNext,
-  isTransactedNext,
-  passToIntended,
+  mergeValueSessionInto,
+  peekClientWrites,
+  peekHasBody,
+  peekHasMarkers,
+  peekIsAbsent,
+  peekIsCompressed,
+  peekNeverExpires,
+  peekWasInTransaction,
   type RequestFold,
   readEncodedValue,
   readExpiry,
-  readReadableValue,
+  readHasIntent,
   readValue,
+  readValueWithoutRequests,
+  skipToIntentValueIfAny,
   skipValue,
   writeValue,
 } from './register-value-codec.ts';
@@ -69,7 +69,7 @@ export function isRegisterBytes(bytes: Uint8Array): boolean {
 }
 
 /** Whether the last accepted value of a register is known to be chosen. Does not decode the register. */
-export function isSettledRegister(bytes: Uint8Array): boolean {
+export function isLastAcceptedChosen(bytes: Uint8Array): boolean {
   return bytes[1] === ACCEPTED_AND_COMMITTED;
 }
 
@@ -80,7 +80,7 @@ export function isSettledRegister(bytes: Uint8Array): boolean {
  */
 export function isAbsentInRegister(bytes: Uint8Array): boolean {
   const reader = readerAtAcceptedValue(bytes);
-  return reader !== undefined && isAbsentNext(reader);
+  return reader !== undefined && peekIsAbsent(reader);
 }
 
 /**
@@ -89,13 +89,13 @@ export function isAbsentInRegister(bytes: Uint8Array): boolean {
  */
 export function hasMarkersInRegister(bytes: Uint8Array): boolean {
   const reader = readerAtAcceptedValue(bytes);
-  return reader !== undefined && hasMarkersNext(reader);
+  return reader !== undefined && peekHasMarkers(reader);
 }
 
 /** Whether the last accepted value has an intent. @throws MalformedBytes */
 export function hasIntentInRegister(bytes: Uint8Array): boolean {
   const reader = readerAtAcceptedValue(bytes);
-  return reader !== undefined && hasIntentNext(reader);
+  return reader !== undefined && readHasIntent(reader);
 }
 
 /** The approximate size of a register's row, excluding its value. */
@@ -108,14 +108,14 @@ const addResultSize: RequestFold = (sum, _hasIdempotencyKey, _timeMs, resultByte
  * For a key that has been in a transaction, the approximate length of its row if its intent commits. `undefined` for other keys.
  * @throws MalformedBytes
  */
-export function resolvedRegisterLength(bytes: Uint8Array): number | undefined {
+export function estimateRowBytesAfterCommit(bytes: Uint8Array): number | undefined {
   const reader = readerAtAcceptedValue(bytes);
-  if (!reader || !isTransactedNext(reader)) return undefined;
+  if (!reader || !peekWasInTransaction(reader)) return undefined;
   // If an intent writes the key, skip to the value that it would commit.
-  passToIntended(reader);
+  skipToIntentValueIfAny(reader);
   // An idempotency record has no body, but stores the result of its transaction.
-  return hasBodyNext(reader)
-    ? REGISTER_BYTES + plainBytesOf(readReadableValue(reader))
+  return peekHasBody(reader)
+    ? REGISTER_BYTES + uncompressedSizeOf(readValueWithoutRequests(reader))
     : foldRequests(reader, addResultSize);
 }
 
@@ -125,24 +125,24 @@ export function resolvedRegisterLength(bytes: Uint8Array): number | undefined {
  */
 export function wasInTransaction(bytes: Uint8Array): boolean {
   const reader = readerAtAcceptedValue(bytes);
-  return reader !== undefined && isTransactedNext(reader);
+  return reader !== undefined && peekWasInTransaction(reader);
 }
 
 /** Whether the last accepted or the last chosen value is compressed. Decodes neither. @throws MalformedBytes */
-export function hasCompressedInRegister(bytes: Uint8Array): boolean {
+export function registerHasCompressedValue(bytes: Uint8Array): boolean {
   const reader = readerAtAcceptedValue(bytes);
   if (!reader) return false;
-  if (isCompressedNext(reader)) return true;
+  if (peekIsCompressed(reader)) return true;
   if (bytes[1] !== ACCEPTED_ABOVE_COMMITTED && bytes[1] !== HEARSAY_ABOVE_COMMITTED) return false;
   skipValue(reader);
   skipBallot(reader);
-  return isCompressedNext(reader);
+  return peekIsCompressed(reader);
 }
 
 /** Merges the token stored with the register's last accepted value into `sessionToken`. @throws MalformedBytes */
-export function addRegisterSession(sessionToken: Map<StoreId, Sequence>, bytes: Uint8Array): void {
+export function mergeRegisterSessionInto(sessionToken: Map<StoreId, Sequence>, bytes: Uint8Array): void {
   const reader = readerAtAcceptedValue(bytes);
-  if (reader) addSessionOfValue(sessionToken, reader);
+  if (reader) mergeValueSessionInto(sessionToken, reader);
 }
 
 /** A reader that is positioned at the register's last accepted value. `undefined` if nothing was accepted. */
@@ -216,7 +216,7 @@ export function encodeRegisterValue(value: RegisterValue | null): Uint8Array {
  * Encodes a value once, so that all messages and rows can reuse the bytes.
  * @throws RangeError if `decodeRegisterValue` would reject the value
  */
-export function withBytes(value: RegisterValue): EncodedValue {
+export function toEncodedValue(value: RegisterValue): EncodedValue {
   return value instanceof EncodedValue ? value : new EncodedValue(encodeRegisterValue(value), value);
 }
 
@@ -306,7 +306,7 @@ export function markChosenInBytes(bytes: Uint8Array, ballot: Ballot): Uint8Array
   skipValue(reader);
   writer.uint8(REGISTER_FORMAT);
   writer.uint8(ACCEPTED_AND_COMMITTED);
-  writer.raw(bytes.subarray(2, reader.at));
+  writer.raw(bytes.subarray(2, reader.offset));
   return writer.take();
 }
 
@@ -317,7 +317,7 @@ export function decodeRegisterValue(bytes: Uint8Array): RegisterValue | null {
 }
 
 /** Checks a value, and decodes it when one of its fields is first read. @throws MalformedBytes */
-export function decodeEncodedValue(bytes: Uint8Array): EncodedValue | null {
+export function decodeValueLazily(bytes: Uint8Array): EncodedValue | null {
   const reader = new ByteReader(bytes);
   return requireEnd(reader, readEncodedValue(reader));
 }
@@ -351,28 +351,34 @@ function readProposal<Value>(
  * that another replica has reported, because the key must not be removed until that is resolved.
  * @throws MalformedBytes
  */
-export function registerDeadFromMs(bytes: Uint8Array): number | undefined {
+export function registerAbsentFromMs(bytes: Uint8Array): number | undefined {
   return computeAbsentFromMs(bytes, readerAtAcceptedValue(bytes));
 }
 
-/** Like `registerDeadFromMs`, but a register without a value is needed for as long as clients may retry its requests. @throws MalformedBytes */
+/**
+ * Like `registerAbsentFromMs`, but a register without a value is needed for as long as clients may retry its
+ * requests. @throws MalformedBytes
+ */
 export function registerNeededUntilMs(bytes: Uint8Array): number | undefined {
   const atAccepted = readerAtAcceptedValue(bytes);
   const fromMs = computeAbsentFromMs(bytes, atAccepted);
   if (fromMs !== 0 || !atAccepted) return fromMs;
   // There is no value (`fromMs` is 0). The row still stores the results of recent writes and their idempotency keys.
-  return Math.max(keptUntilMs(clientWritesNext(atAccepted)), foldRequests(atAccepted, extendedForRetries));
+  return Math.max(
+    clientWritesKeptUntilMs(peekClientWrites(atAccepted)),
+    foldRequests(atAccepted, extendRetentionForRetries),
+  );
 }
 
-/** See `registerDeadFromMs`. `atAccepted` is a reader at the last accepted value, if there is one. */
+/** See `registerAbsentFromMs`. `atAccepted` is a reader at the last accepted value, if there is one. */
 function computeAbsentFromMs(bytes: Uint8Array, atAccepted: ByteReader | undefined): number | undefined {
   // Stores call this for every row that they write, so the common case, a value that never expires, is
   // decided from the value's first byte.
-  if (atAccepted && isNonExpiringNext(atAccepted)) return undefined;
+  if (atAccepted && peekNeverExpires(atAccepted)) return undefined;
   const { accepted, committed, missed } = decodeWith(bytes, readExpiry);
   const deadFromMs = Math.max(accepted?.value ?? 0, committed?.value ?? 0);
   if (missed || deadFromMs === Number.POSITIVE_INFINITY) return undefined;
   // A tombstone with transaction markers is still needed. An expiring value reports its expiry time even
   // if it has markers, for the sake of watchers.
-  return deadFromMs === 0 && atAccepted && hasMarkersNext(atAccepted) ? undefined : deadFromMs;
+  return deadFromMs === 0 && atAccepted && peekHasMarkers(atAccepted) ? undefined : deadFromMs;
 }

@@ -1,7 +1,7 @@
 import { ByteReader, ByteWriter, MalformedBytes } from '../../base/bytes.ts';
 import type { StoreId, StoreName } from '../../base/ids.ts';
 import { type Ballot, sameBallot, ZERO_BALLOT } from '../paxos/ballot.ts';
-import type { Holding, PaxosReply, Question } from '../paxos/messages.ts';
+import type { PaxosReply, Question, ReportedState } from '../paxos/messages.ts';
 import { readBallot, writeBallot } from './register-ballot-codec.ts';
 import { readEncodedValue, writeValue } from './register-value-codec.ts';
 
@@ -49,7 +49,7 @@ export function encodeReplies(
     writeBallot(writer, ballot, proposer);
     if (ballot.round > 0) proposer = ballot.proposer;
   };
-  const appendState = ({ accepted, isHearsay, committed, wallMs: clockMs }: Holding, promised: Ballot): void => {
+  const appendState = ({ accepted, isHearsay, committed, wallMs: clockMs }: ReportedState, promised: Ballot): void => {
     const clock = Math.max(0, Math.floor(clockMs));
     const isAcceptedChosen = committed !== null && sameBallot(accepted?.ballot, committed);
     writer.uint8(

@@ -4,10 +4,10 @@ import { vector } from '../../record/entries/record.testing.ts';
 import { applied, value } from '../paxos/register.testing.ts';
 import type { RegisterValue } from '../paxos/register.ts';
 import {
-  clientWritesNext,
   foldRequests,
-  readReadableValue,
+  peekClientWrites,
   readValue,
+  readValueWithoutRequests,
   skipValue,
   writeValue,
 } from './register-value-codec.ts';
@@ -31,12 +31,12 @@ describe.each<[string, Partial<RegisterValue>]>([
 
   it('is read as it was written', () => {
     expect(readValue(reader())).toEqual(written);
-    expect(readReadableValue(reader()).body).toEqual(written.body);
+    expect(readValueWithoutRequests(reader()).body).toEqual(written.body);
   });
 
   it('shows the results of client writes, and can then be skipped', () => {
     const bytes = reader();
-    expect(clientWritesNext(bytes)).toEqual(written.clientWrites);
+    expect(peekClientWrites(bytes)).toEqual(written.clientWrites);
     skipValue(bytes);
     expect(bytes.isAtEnd).toBe(true);
   });

@@ -2,12 +2,12 @@ import { ByteReader, type ByteWriter, MalformedBytes } from '../../base/bytes.ts
 import type { Sequence, StoreId } from '../../base/ids.ts';
 import { readTime, readVector, writeTime, writeVector } from '../../record/causality/vector-codec.ts';
 import { EMPTY_VECTOR, type VersionVector } from '../../record/causality/version-vector.ts';
-import { addVector } from '../../record/codec/record-codec.ts';
+import { readAndJoinVector } from '../../record/codec/record-codec.ts';
 import { COMPRESSED, checkCompressed } from '../../record/values/compressed-value.ts';
-import { OWN_REQUEST_VERSIONS, REQUEST_ID_LENGTH_MAX, REQUESTS_MAX } from '../paxos/applied-requests.ts';
+import { PROPOSAL_ID_KEEP_VERSIONS, REQUEST_ID_LENGTH_MAX, REQUESTS_MAX } from '../paxos/applied-requests.ts';
 import type { AppliedRequest, Markers, RegisterValue } from '../paxos/register.ts';
 import { hasMarkers, NO_MARKERS, withMarkers } from '../transactions/markers.ts';
-import { beginsWithIntent, readMarkers, skipMarkers, skipToIntended, writeMarkers } from './markers-codec.ts';
+import { advanceToIntentValue, beginsWithIntent, readMarkers, skipMarkers, writeMarkers } from './markers-codec.ts';
 
 /**
  * Encodes the value of a register, alone or as part of the register's state. The format number in register-codec.ts covers values too.
@@ -76,7 +76,7 @@ const REQUEST_FLAGS =
 /** Up to this many requests are checked for duplicate ids by comparing every pair. */
 const FEW_REQUESTS = 4;
 /** The maximum length of a value's request list, counting requests with and without an idempotency key. */
-const REQUEST_LIST_MAX = REQUESTS_MAX + OWN_REQUEST_VERSIONS;
+const REQUEST_LIST_MAX = REQUESTS_MAX + PROPOSAL_ID_KEEP_VERSIONS;
 /** Scratch space for `skipRequests`: a hash table of the ids skipped so far, with two slots per request. */
 const skippedIds = new Int32Array(2 * REQUEST_LIST_MAX);
 
@@ -105,7 +105,7 @@ export class EncodedValue implements RegisterValue {
   }
 
   get #fields(): ValueWithoutRequests {
-    this.#withoutRequests ??= this.#decoded ?? readReadableValue(new ByteReader(this.bytes));
+    this.#withoutRequests ??= this.#decoded ?? readValueWithoutRequests(new ByteReader(this.bytes));
     return this.#withoutRequests;
   }
 
@@ -321,7 +321,7 @@ export function readValue(reader: ByteReader): RegisterValue | null {
 }
 
 /** Reads a value without its list of recently applied requests. The bytes must have been validated before. */
-export function readReadableValue(reader: ByteReader): ValueWithoutRequests {
+export function readValueWithoutRequests(reader: ByteReader): ValueWithoutRequests {
   const flags = reader.uint8();
   const { version, writer, timeMs, contentType, expiresAtMs, session } = readHead(reader, flags);
   if (flags & FLAG_REQUESTS) skipRequestsUnchecked(reader);
@@ -370,7 +370,7 @@ function readBody(reader: ByteReader, flags: number): Uint8Array | null {
 
 /** Reads and checks a value without decoding it. @throws MalformedBytes */
 export function readEncodedValue(reader: ByteReader): EncodedValue | null {
-  const from = reader.at;
+  const from = reader.offset;
   if (reader.uint8() === VALUE_NONE) return null;
   reader.rewind(from);
   const decoded = skipOrReadValue(reader);
@@ -378,19 +378,19 @@ export function readEncodedValue(reader: ByteReader): EncodedValue | null {
 }
 
 /** Whether the next value is `null`, or a tombstone without markers. Does not move the reader. @throws MalformedBytes */
-export function isAbsentNext(reader: ByteReader): boolean {
+export function peekIsAbsent(reader: ByteReader): boolean {
   const flags = reader.peek();
   return flags === VALUE_NONE || (flags & (FLAG_TOMBSTONE | FLAG_MARKERS)) === FLAG_TOMBSTONE;
 }
 
 /** Whether the next value has an intent or a commit marker. Does not move the reader. @throws MalformedBytes */
-export function hasMarkersNext(reader: ByteReader): boolean {
+export function peekHasMarkers(reader: ByteReader): boolean {
   return (reader.peek() & FLAG_MARKERS) !== 0;
 }
 
 /** Whether the next value has an intent. May move the reader. Does not decode the markers. @throws MalformedBytes */
-export function hasIntentNext(reader: ByteReader): boolean {
-  if (!hasMarkersNext(reader)) return false;
+export function readHasIntent(reader: ByteReader): boolean {
+  if (!peekHasMarkers(reader)) return false;
   advanceToMarkers(reader);
   return beginsWithIntent(reader);
 }
@@ -399,15 +399,15 @@ export function hasIntentNext(reader: ByteReader): boolean {
  * If the next value has a writing intent, advances to the value that replaces it on commit. Otherwise does not move the reader.
  * @throws MalformedBytes
  */
-export function passToIntended(reader: ByteReader): void {
-  if (!hasMarkersNext(reader)) return;
-  const from = reader.at;
+export function skipToIntentValueIfAny(reader: ByteReader): void {
+  if (!peekHasMarkers(reader)) return;
+  const from = reader.offset;
   advanceToMarkers(reader);
-  if (!skipToIntended(reader)) reader.rewind(from);
+  if (!advanceToIntentValue(reader)) reader.rewind(from);
 }
 
 /** Whether the next value is neither `null` nor a tombstone. Does not move the reader. @throws MalformedBytes */
-export function hasBodyNext(reader: ByteReader): boolean {
+export function peekHasBody(reader: ByteReader): boolean {
   return (reader.peek() & (VALUE | FLAG_TOMBSTONE)) === VALUE;
 }
 
@@ -416,7 +416,7 @@ export function hasBodyNext(reader: ByteReader): boolean {
  * @throws MalformedBytes
  */
 export function readExpiry(reader: ByteReader): number {
-  if (hasBodyNext(reader)) return readEncodedValue(reader)?.expiresAtMs ?? Number.POSITIVE_INFINITY;
+  if (peekHasBody(reader)) return readEncodedValue(reader)?.expiresAtMs ?? Number.POSITIVE_INFINITY;
   skipValue(reader);
   return 0;
 }
@@ -425,12 +425,12 @@ export function readExpiry(reader: ByteReader): number {
  * Whether the next value belongs to a key that has been in a transaction. Does not move the reader.
  * @throws MalformedBytes
  */
-export function isTransactedNext(reader: ByteReader): boolean {
+export function peekWasInTransaction(reader: ByteReader): boolean {
   return (reader.peek() & FLAG_TRANSACTED) !== 0;
 }
 
 /** Whether the next value is compressed. Does not move the reader. @throws MalformedBytes */
-export function isCompressedNext(reader: ByteReader): boolean {
+export function peekIsCompressed(reader: ByteReader): boolean {
   return (reader.peek() & FLAG_COMPRESSED) !== 0;
 }
 
@@ -438,21 +438,21 @@ export function isCompressedNext(reader: ByteReader): boolean {
  * Whether the next value has a body that never expires. Does not move the reader.
  * @throws MalformedBytes
  */
-export function isNonExpiringNext(reader: ByteReader): boolean {
+export function peekNeverExpires(reader: ByteReader): boolean {
   return (reader.peek() & (VALUE | FLAG_TOMBSTONE | FLAG_EXPIRES)) === VALUE;
 }
 
 /** Merges the token that is stored with the next value into `sessionToken`. @throws MalformedBytes */
-export function addSessionOfValue(sessionToken: Map<StoreId, Sequence>, reader: ByteReader): void {
+export function mergeValueSessionInto(sessionToken: Map<StoreId, Sequence>, reader: ByteReader): void {
   const flags = reader.uint8();
   if (!(flags & FLAG_SESSION)) return;
   advanceToSession(reader, flags);
-  addVector(sessionToken, reader);
+  readAndJoinVector(sessionToken, reader);
 }
 
 /** Checks and skips a value. @throws MalformedBytes */
 export function skipValue(reader: ByteReader): void {
-  const from = reader.at;
+  const from = reader.offset;
   if (reader.uint8() === VALUE_NONE) return;
   reader.rewind(from);
   skipOrReadValue(reader);
@@ -460,7 +460,7 @@ export function skipValue(reader: ByteReader): void {
 
 /** Checks and skips a value. Returns it if the check had to decode it. */
 function skipOrReadValue(reader: ByteReader): RegisterValue | undefined {
-  const from = reader.at;
+  const from = reader.offset;
   const flags = reader.uint8();
   if (!isKnownKind(flags)) throw new MalformedBytes('a Paxos value has an unknown type');
   const version = reader.varint();
@@ -515,9 +515,9 @@ function skipRequests(reader: ByteReader, valuesVersion: number, writerHash: num
 
 /** Skips a request id. Returns whether the id is valid and definitely differs from all ids in the first `slots` slots of `skippedIds`. */
 function skipId(reader: ByteReader, slots: number): boolean {
-  const from = reader.at + 1;
+  const from = reader.offset + 1;
   const hash = reader.hashText();
-  if (hash === 0 || reader.at - from > REQUEST_ID_LENGTH_MAX) return false;
+  if (hash === 0 || reader.offset - from > REQUEST_ID_LENGTH_MAX) return false;
   let slot = (hash >>> 1) % slots;
   for (; skippedIds[slot] !== 0; slot = (slot + 1) % slots) if (skippedIds[slot] === hash) return false;
   skippedIds[slot] = hash;
@@ -542,9 +542,9 @@ export function foldRequests(reader: ByteReader, fold: RequestFold): number {
 }
 
 /** The `clientWrites` of the next value. Does not move the reader. @throws MalformedBytes */
-export function clientWritesNext(reader: ByteReader): Uint8Array | undefined {
+export function peekClientWrites(reader: ByteReader): Uint8Array | undefined {
   if (!(reader.peek() & FLAG_REQUESTS)) return undefined;
-  const from = reader.at;
+  const from = reader.offset;
   const flags = reader.uint8();
   advanceToSession(reader, flags);
   if (flags & FLAG_SESSION) readVector(reader);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { StoreId } from '../../base/ids.ts';
-import { accept, commit, prepare, query, recover, replay } from './acceptor.ts';
+import { accept, commit, mergeForRecovery, mergeRespectingPromises, prepare, query } from './acceptor.ts';
 import type { Ballot } from './ballot.ts';
 import type { Accept, Prepare } from './messages.ts';
 import { ballot, MEMBERS, P, proposal, Q, state } from './register.testing.ts';
@@ -30,7 +30,10 @@ describe('prepare', () => {
   });
 
   it('promises a ballot again that it has from the stream of another replica, and changes nothing', () => {
-    const { state: before } = replay(state(ballot(2), proposal(2)), state(ballot(4), proposal(3), proposal(3)));
+    const { state: before } = mergeRespectingPromises(
+      state(ballot(2), proposal(2)),
+      state(ballot(4), proposal(3), proposal(3)),
+    );
     const { state: after, reply, changed } = prepare(before, prepareOf(ballot(4)), known, NOW);
     expect(reply).toMatchObject({ kind: 'promised', ballot: ballot(4), accepted: proposal(3), committed: ballot(3) });
     expect(after).toBe(before);
@@ -122,22 +125,22 @@ describe('commit', () => {
 describe('merging the register of another replica', () => {
   it('takes its accepted proposal if no higher ballot is promised here', () => {
     const other = state(ballot(6), proposal(5));
-    expect(replay(undefined, other).state).toEqual(other);
-    expect(replay(state(ballot(5), proposal(4)), other).state).toEqual(other);
+    expect(mergeRespectingPromises(undefined, other).state).toEqual(other);
+    expect(mergeRespectingPromises(state(ballot(5), proposal(4)), other).state).toEqual(other);
   });
 
   it('takes a chosen value even if a higher ballot is promised here', () => {
     const mine = state(ballot(7, Q), proposal(3));
-    expect(replay(mine, state(ballot(6), proposal(5))).changed).toBe(false);
-    const { state: after } = replay(mine, state(ballot(6), proposal(5), proposal(4)));
+    expect(mergeRespectingPromises(mine, state(ballot(6), proposal(5))).changed).toBe(false);
+    const { state: after } = mergeRespectingPromises(mine, state(ballot(6), proposal(5), proposal(4)));
     expect(after).toEqual(state(ballot(7, Q), proposal(4), proposal(4)));
     expect(after.committed).toBe(after.accepted);
   });
 
   it('changes nothing if this replica has accepted the same proposal', () => {
     const mine = state(ballot(5), proposal(5), proposal(4));
-    expect(replay(mine, state(ballot(5), proposal(5)))).toMatchObject({ state: mine, changed: false });
-    expect(replay({ ...mine, isHearsay: true }, state(ballot(5), proposal(5)))).toMatchObject({
+    expect(mergeRespectingPromises(mine, state(ballot(5), proposal(5)))).toMatchObject({ state: mine, changed: false });
+    expect(mergeRespectingPromises({ ...mine, isHearsay: true }, state(ballot(5), proposal(5)))).toMatchObject({
       state: mine,
       changed: true,
     });
@@ -146,13 +149,16 @@ describe('merging the register of another replica', () => {
   it('ignores lower ballots', () => {
     const six = proposal(6);
     const mine = state(ballot(7), six, six);
-    expect(replay(mine, state(ballot(5), proposal(5), proposal(4)))).toMatchObject({ state: mine, changed: false });
+    expect(mergeRespectingPromises(mine, state(ballot(5), proposal(5), proposal(4)))).toMatchObject({
+      state: mine,
+      changed: false,
+    });
   });
 });
 
 describe('bootstrapping a store that replaces a lost one', () => {
   const gather = (...others: RegisterState[]): RegisterState =>
-    others.reduce<RegisterState>((before, other) => recover(before, other).state, state(ballot(0)));
+    others.reduce<RegisterState>((before, other) => mergeForRecovery(before, other).state, state(ballot(0)));
 
   it('takes the highest ballots of all replicas, in any order', () => {
     const one = state(ballot(9, Q), proposal(3));
@@ -175,9 +181,9 @@ describe('bootstrapping a store that replaces a lost one', () => {
 
   it('keeps a proposal that this store has accepted itself', () => {
     const mine = state(ballot(6), proposal(5));
-    expect(recover(mine, state(ballot(5), proposal(5)))).toMatchObject({ state: mine, changed: false });
-    expect(recover(mine, state(ballot(7), proposal(4))).state).toEqual(state(ballot(7), proposal(5)));
-    expect(recover(mine, state(ballot(6), proposal(6))).state.isHearsay).toBe(true);
+    expect(mergeForRecovery(mine, state(ballot(5), proposal(5)))).toMatchObject({ state: mine, changed: false });
+    expect(mergeForRecovery(mine, state(ballot(7), proposal(4))).state).toEqual(state(ballot(7), proposal(5)));
+    expect(mergeForRecovery(mine, state(ballot(6), proposal(6))).state.isHearsay).toBe(true);
   });
 
   it('accepts a hearsay proposal if no higher ballot is promised', () => {

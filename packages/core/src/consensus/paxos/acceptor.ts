@@ -3,7 +3,7 @@
 //
 // A state of `undefined` means that this store has no row for the register. The key may have been deleted and its row removed. So the
 // acceptor then acts as if it had promised `floor`, an upper bound on the ballots of all removed rows (floor.ts).
-// `stateAbove` returns that assumed state, or the stored state if there is a row.
+// `storedOrFloorState` returns that assumed state, or the stored state if there is a row.
 //
 // An accepted proposal is *hearsay* if the store only copied it from other replicas after losing its disk. It is
 // reported to proposers, but does not count as this store's vote.
@@ -13,7 +13,7 @@
 
 import type { StoreId, StoreName } from '../../base/ids.ts';
 import { type Ballot, compareBallots, higherBallot, sameBallot } from './ballot.ts';
-import { type Floor, floorBallot, NO_FLOOR, stateAbove } from './floor.ts';
+import { type Floor, floorBallot, NO_FLOOR, storedOrFloorState } from './floor.ts';
 import type {
   Accept,
   AcceptReply,
@@ -36,17 +36,17 @@ export interface AcceptorStep<Reply> {
 }
 
 /** Looks up a replica's current store id by its name, as known to this store. `undefined` if no id is known. */
-export type KnownId = (name: StoreName) => StoreId | undefined;
+export type StoreIdLookup = (name: StoreName) => StoreId | undefined;
 
 /** Phase 1 of Paxos: promises the ballot unless a higher one is promised, and reports the proposal that was accepted last. */
 export function prepare(
   storedState: RegisterState | undefined,
   { ballot, members }: Prepare,
-  knownId: KnownId,
+  knownId: StoreIdLookup,
   wallMs: number,
   floor = NO_FLOOR,
 ): AcceptorStep<PrepareReply> {
-  const state = stateAbove(floor, storedState);
+  const state = storedOrFloorState(floor, storedState);
   const stale = findStaleMember(members, knownId);
   if (stale) return unchanged(state, { kind: 'stale-member', member: stale });
   // A ballot equal to the promised one is not rejected, because replication may have copied the promise
@@ -63,10 +63,10 @@ export function prepare(
 export function accept(
   storedState: RegisterState | undefined,
   { ballot, value, next, members, chosen }: Accept,
-  knownId: KnownId,
+  knownId: StoreIdLookup,
   floor = NO_FLOOR,
 ): AcceptorStep<AcceptReply> {
-  const state = stateAbove(floor, storedState);
+  const state = storedOrFloorState(floor, storedState);
   const stale = findStaleMember(members, knownId);
   if (stale) return unchanged(state, { kind: 'stale-member', member: stale });
   const isRepeat = sameBallot(state.accepted?.ballot, ballot) && !state.isHearsay;
@@ -95,11 +95,11 @@ export function accept(
 export function acceptOffer(
   storedState: RegisterState | undefined,
   offer: Accept,
-  knownId: KnownId,
+  knownId: StoreIdLookup,
   wallMs: number,
   floor = NO_FLOOR,
 ): AcceptorStep<AcceptReply> {
-  const state = stateAbove(floor, storedState);
+  const state = storedOrFloorState(floor, storedState);
   const [{ ballot }, base, acceptedBallot] = [offer, offer.base as OfferBase, state.accepted?.ballot];
   // A read may have propagated the proposal to this replica before the offer arrived.
   if (sameBallot(acceptedBallot, ballot)) return accept(storedState, offer, knownId, floor);
@@ -119,11 +119,11 @@ export function acceptOffer(
 export function query(
   storedState: RegisterState | undefined,
   { members }: Query,
-  knownId: KnownId,
+  knownId: StoreIdLookup,
   wallMs: number,
   floor = NO_FLOOR,
 ): AcceptorStep<QueryReply> {
-  const state = stateAbove(floor, storedState);
+  const state = storedOrFloorState(floor, storedState);
   const stale = findStaleMember(members, knownId);
   if (stale) return unchanged(state, { kind: 'stale-member', member: stale });
   const { accepted, promised, isHearsay } = state;
@@ -143,7 +143,10 @@ export function commit(storedState: RegisterState | undefined, { ballot }: Paxos
  * proposal is taken only if no higher ballot is promised here, exactly as if the accept message had arrived late. A proposal that the
  * other replica knows to be chosen (`committed`) is taken regardless of promises, because it is already decided.
  */
-export function replay(storedState: RegisterState | undefined, other: RegisterState): AcceptorStep<undefined> {
+export function mergeRespectingPromises(
+  storedState: RegisterState | undefined,
+  other: RegisterState,
+): AcceptorStep<undefined> {
   const state = storedState ?? EMPTY_REGISTER;
   const { accepted } = other;
   const isRepeat = sameBallot(accepted?.ballot, state.accepted?.ballot) && !state.isHearsay;
@@ -159,7 +162,10 @@ export function replay(storedState: RegisterState | undefined, other: RegisterSt
  * The new store replies to no proposer until it has merged from enough replicas to overlap every majority: n + 1 -
  * majority, of n replicas. Each of those replicas persists the new store's id before it sends anything.
  */
-export function recover(storedState: RegisterState | undefined, other: RegisterState): AcceptorStep<undefined> {
+export function mergeForRecovery(
+  storedState: RegisterState | undefined,
+  other: RegisterState,
+): AcceptorStep<undefined> {
   const state = storedState ?? EMPTY_REGISTER;
   const candidate = laterProposal(state.accepted, other.accepted);
   return mergeStates(state, other, candidate, candidate !== state.accepted || state.isHearsay);
@@ -206,7 +212,7 @@ function flaggedAsChosen(state: RegisterState, ballot: Ballot): RegisterState {
 }
 
 /** The first replica that the message lists under a different store id than this store knows, with the known id. */
-function findStaleMember(members: Members, knownId: KnownId): Member | undefined {
+function findStaleMember(members: Members, knownId: StoreIdLookup): Member | undefined {
   for (const { name, id } of members) {
     const currentId = knownId(name);
     if (currentId !== undefined && currentId !== id) return { name, id: currentId };

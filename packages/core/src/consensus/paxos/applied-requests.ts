@@ -3,9 +3,9 @@
 // for its own retries, and stay until the register has had a fixed number of further changes. If a proposer cannot determine
 // whether its request was dropped from the list, it reports the outcome as unknown and does not apply the request again.
 
-import { unitAt } from '../../base/key-map.ts';
+import { codeUnitAt } from '../../base/key-map.ts';
 import { type ProposerId, splitProposerId } from './ballot.ts';
-import { keptUntilMs } from './client-writes.ts';
+import { clientWritesKeptUntilMs } from './client-writes.ts';
 import type { Floor } from './floor.ts';
 import type { AppliedRequest, RegisterValue } from './register.ts';
 
@@ -31,10 +31,13 @@ export const CHANGES_PER_PROPOSAL_MAX = 64;
  * key. A proposer that retries later than that cannot determine whether its proposal was applied (`mayBeForgotten`). Each
  * proposer has at most one such entry in a register, because its next proposal drops the previous entry.
  */
-export const OWN_REQUEST_VERSIONS = 2_048;
+export const PROPOSAL_ID_KEEP_VERSIONS = 2_048;
 
 /** Finds the request in the current value's list that has the same idempotency key as one of the request `ids`. */
-export function appliedUnderKey(current: RegisterValue | null, ids: readonly string[]): AppliedRequest | undefined {
+export function findByIdempotencyKey(
+  current: RegisterValue | null,
+  ids: readonly string[],
+): AppliedRequest | undefined {
   if (ids.length === 0) return undefined;
   const keys = ids.map((id) => id.slice(0, IDEMPOTENCY_KEY_LENGTH));
   return current?.requests.find(
@@ -44,19 +47,19 @@ export function appliedUnderKey(current: RegisterValue | null, ids: readonly str
 
 /** Comparing the first character rules out most ids without allocating a string. */
 function startsWithKeyHash(id: string, key: string): boolean {
-  return unitAt(id, 0) === unitAt(key, 0) && id.slice(0, IDEMPOTENCY_KEY_LENGTH) === key;
+  return codeUnitAt(id, 0) === codeUnitAt(key, 0) && id.slice(0, IDEMPOTENCY_KEY_LENGTH) === key;
 }
 
 /**
  * Whether two request ids with the same idempotency key can belong to the same request. A short id, stored by an earlier release, has
  * no hash of the request's content, and so matches any request.
  */
-export function mayBeSame(left: string, right: string): boolean {
+export function mayBeSameRequest(left: string, right: string): boolean {
   return left === right || left.length < REQUEST_ID_LENGTH_MAX || right.length < REQUEST_ID_LENGTH_MAX;
 }
 
-/** Whether the register has applied the proposal `proposalId` (see `ownRequestId`), and still remembers it. */
-export function isRemembered(current: RegisterValue | null, proposalId: string): boolean {
+/** Whether the register has applied the proposal `proposalId` (see `proposalRequestId`), and still remembers it. */
+export function hasAppliedProposal(current: RegisterValue | null, proposalId: string): boolean {
   return current?.requests.some(({ id, hasIdempotencyKey }) => !hasIdempotencyKey && id === proposalId) ?? false;
 }
 
@@ -65,7 +68,7 @@ export function isRemembered(current: RegisterValue | null, proposalId: string):
  * proposer's earlier proposals. `proposalId` is the id of the proposal being built. Idempotency keys age by `agreedMs`,
  * the median of the replicas' clocks, and are all kept if it is `null`.
  */
-export function keptRequests(
+export function pruneAppliedRequests(
   current: RegisterValue | null,
   proposer: ProposerId,
   proposalId: string,
@@ -76,8 +79,8 @@ export function keptRequests(
   const proposerPrefix = `${splitProposerId(proposer).incarnation}/`;
   return requests.filter((request) =>
     request.hasIdempotencyKey
-      ? !isOutdated(request, agreedMs)
-      : version + 1 - request.version < OWN_REQUEST_VERSIONS &&
+      ? !isIdempotencyKeyExpired(request, agreedMs)
+      : version + 1 - request.version < PROPOSAL_ID_KEEP_VERSIONS &&
         (request.id === proposalId || !request.id.startsWith(proposerPrefix)),
   );
 }
@@ -88,19 +91,20 @@ export function keptRequests(
  * The proposer's next operation on the register may drop the id, because a proposer runs one operation at a time,
  * including its retries.
  */
-export function ownRequestId(proposer: ProposerId, round: number): string {
+export function proposalRequestId(proposer: ProposerId, round: number): string {
   return `${splitProposerId(proposer).incarnation}/${round}`;
 }
 
 /** Whether an idempotency key is old enough to be forgotten. */
-export function isOutdated({ timeMs }: AppliedRequest, agreedMs: number | null): boolean {
+export function isIdempotencyKeyExpired({ timeMs }: AppliedRequest, agreedMs: number | null): boolean {
   return agreedMs !== null && timeMs + REQUEST_KEEP_MS + REQUEST_CLOCK_MARGIN_MS < agreedMs;
 }
 
 /** Counts the idempotency keys in a value that are old enough at `wallMs` to be forgotten. */
-export function outdatedRequests(value: RegisterValue, wallMs: number): number {
+export function countExpiredIdempotencyKeys(value: RegisterValue, wallMs: number): number {
   let count = 0;
-  for (const request of value.requests) if (request.hasIdempotencyKey && isOutdated(request, wallMs)) count += 1;
+  for (const request of value.requests)
+    if (request.hasIdempotencyKey && isIdempotencyKeyExpired(request, wallMs)) count += 1;
   return count;
 }
 
@@ -109,32 +113,32 @@ export function outdatedRequests(value: RegisterValue, wallMs: number): number {
  *
  * A register without a value may have been deleted and removed, together with its list of applied requests.
  * `floor.version` is the highest version of any removed register, or 0 if none was removed. If it is 100, the next
- * change builds on 100 + `OWN_REQUEST_VERSIONS`. A proposer's retry from before the removal therefore looks too old to
- * be still listed, and is not applied twice (`mayBeForgotten`).
+ * change builds on 100 + `PROPOSAL_ID_KEEP_VERSIONS`. A proposer's retry from before the removal therefore looks too
+ * old to be still listed, and is not applied twice (`mayBeForgotten`).
  */
-export function versionBefore(current: RegisterValue | null, floor: Floor): number {
+export function baseVersionForNextChange(current: RegisterValue | null, floor: Floor): number {
   if (current) return current.version;
-  return floor.version === 0 ? 0 : floor.version + OWN_REQUEST_VERSIONS;
+  return floor.version === 0 ? 0 : floor.version + PROPOSAL_ID_KEEP_VERSIONS;
 }
 
 /**
  * Whether a request is so old that the register may have forgotten applying it. `version` is the version that the request would have
- * created, and the register remembers a request for `OWN_REQUEST_VERSIONS` further changes. A retry of such a request must not be applied, even
- * if the register does not list it.
+ * created, and the register remembers a request for `PROPOSAL_ID_KEEP_VERSIONS` further changes. A retry of such a
+ * request must not be applied, even if the register does not list it.
  */
 export function mayBeForgotten(current: RegisterValue | null, version: number, floor: Floor): boolean {
-  return versionBefore(current, floor) - version >= OWN_REQUEST_VERSIONS;
+  return baseVersionForNextChange(current, floor) - version >= PROPOSAL_ID_KEEP_VERSIONS;
 }
 
 /** The time until which the value must be kept because clients may still retry its requests; 0 if there are none. */
-export function rememberedUntilMs({ requests, clientWrites }: RegisterValue): number {
-  let untilMs = keptUntilMs(clientWrites);
+export function retainForRetriesUntilMs({ requests, clientWrites }: RegisterValue): number {
+  let untilMs = clientWritesKeptUntilMs(clientWrites);
   for (const { hasIdempotencyKey, timeMs } of requests)
-    untilMs = extendedForRetries(untilMs, hasIdempotencyKey, timeMs);
+    untilMs = extendRetentionForRetries(untilMs, hasIdempotencyKey, timeMs);
   return untilMs;
 }
 
 /** Extends the time until which a value is kept, if a client may retry one of its requests later than that. */
-export function extendedForRetries(untilMs: number, hasIdempotencyKey: boolean, timeMs: number): number {
+export function extendRetentionForRetries(untilMs: number, hasIdempotencyKey: boolean, timeMs: number): number {
   return hasIdempotencyKey ? Math.max(untilMs, timeMs + REQUEST_KEEP_MS + REQUEST_CLOCK_MARGIN_MS) : untilMs;
 }

@@ -27,7 +27,7 @@ describe('ballots', () => {
 describe('rounds', () => {
   it('are given out two at a time, each once, above what was asked for', () => {
     const rounds = new RoundNumbers();
-    const given = [0, 0, 10, 3, 12].map((floor) => rounds.above(floor));
+    const given = [0, 0, 10, 3, 12].map((floor) => rounds.allocateAbove(floor));
     expect(given).toEqual([1, 3, 11, 13, 15]);
   });
 });

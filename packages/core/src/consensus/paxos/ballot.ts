@@ -70,7 +70,7 @@ export class RoundNumbers {
   #last = 0;
 
   /** Returns a round above `floor` and above all rounds issued so far. The caller may also use the round after it. */
-  above(floor: number): number {
+  allocateAbove(floor: number): number {
     const round = Math.max(this.#last, floor) + 1;
     this.#last = round + 1;
     return round;

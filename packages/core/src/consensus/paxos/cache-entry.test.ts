@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { type BallotCacheEntry, cannotBeRemoved, isUsable } from './cache-entry.ts';
+import { type BallotCacheEntry, canSkipPrepare, isKeyKnownNotRemoved } from './cache-entry.ts';
 import { applied, B, ballot, MEMBERS, P, Q, value } from './register.testing.ts';
 import type { RegisterValue } from './register.ts';
 
@@ -19,10 +19,10 @@ it.each<[string, boolean, BallotCacheEntry]>([
   ['a ballot that is not below the next', false, { ...entryOf(), ballot: ballot(3) }],
   ['the promises of other disks', false, { ...entryOf(), members: MEMBERS.map(({ name }) => ({ name, id: B })) }],
 ])('with %s, a change may skip the prepare phase: %s', (_what, maySkip, entry) => {
-  expect(isUsable(entry, P, MEMBERS, 3, 1e12)).toBe(maySkip);
+  expect(canSkipPrepare(entry, P, MEMBERS, 3, 1e12)).toBe(maySkip);
 });
 
 it('is sure of the row only while the value lives and no higher ballot was promised', () => {
-  expect([2, 3].map((round) => cannotBeRemoved(entryOf(), round))).toEqual([true, false]);
-  expect(cannotBeRemoved(entryOf({ body: null }), 2)).toBe(false);
+  expect([2, 3].map((round) => isKeyKnownNotRemoved(entryOf(), round))).toEqual([true, false]);
+  expect(isKeyKnownNotRemoved(entryOf({ body: null }), 2)).toBe(false);
 });

@@ -2,7 +2,7 @@
 // promises the proposer's next ballot. The proposer caches that ballot, so its next change of the key needs only the
 // accept phase of Paxos. A transaction likewise *reserves* a ballot for each key before it proposes anything.
 
-import { outdatedRequests } from './applied-requests.ts';
+import { countExpiredIdempotencyKeys } from './applied-requests.ts';
 import { type Ballot, type ProposerId, sameBallot } from './ballot.ts';
 import type { Floor } from './floor.ts';
 import type { AcceptReply, Members, Promised } from './messages.ts';
@@ -36,7 +36,7 @@ const OUTDATED_REQUESTS_MAX = 64;
  * must still have the same store ids. A value with an expiry time, or with many expired idempotency keys, always needs the prepare phase.
  * Expiry is decided by the replicas' clocks, which the proposer learns from the replies to a prepare.
  */
-export function isUsable(
+export function canSkipPrepare(
   { ballot, proposal, members }: BallotCacheEntry,
   proposer: ProposerId,
   currentMembers: Members,
@@ -51,7 +51,7 @@ export function isUsable(
   // An intent is a transaction's provisional write. Its `next` value replaces the stored value on commit.
   const value = stored.markers?.intent?.next ?? stored;
   if (stored.expiresAtMs !== null) return false;
-  return value.expiresAtMs === null && outdatedRequests(value, wallMs) <= OUTDATED_REQUESTS_MAX;
+  return value.expiresAtMs === null && countExpiredIdempotencyKeys(value, wallMs) <= OUTDATED_REQUESTS_MAX;
 }
 
 /**
@@ -63,12 +63,12 @@ export function isUsable(
  * Otherwise a replica that has removed the row would reject the ballot, and the outcome would be unknown: a rejected
  * change looks the same as one that was applied, deleted and removed in the meantime.
  */
-export function cannotBeRemoved({ ballot, proposal }: BallotCacheEntry, promisedRound: number): boolean {
+export function isKeyKnownNotRemoved({ ballot, proposal }: BallotCacheEntry, promisedRound: number): boolean {
   return promisedRound === ballot.round && proposal !== undefined && !isAbsent(proposal.value);
 }
 
 /** The cache entry for the next change, if a majority promised the ballot `next` when it accepted `proposal`. */
-export function entryAfter(
+export function cacheEntryAfterAccept(
   accepts: Tally<AcceptReply>,
   proposal: Proposal,
   next: Ballot,

@@ -3,10 +3,10 @@ import type { StoreId } from '../../base/ids.ts';
 import { TIME_MS_MAX } from '../../record/causality/hybrid-clock.ts';
 import { NO_COMPRESSION } from '../../record/values/compressed-value.testing.ts';
 import {
+  countExpiredIdempotencyKeys,
   IDEMPOTENCY_KEY_LENGTH,
   mayBeForgotten,
-  outdatedRequests,
-  ownRequestId,
+  proposalRequestId,
   REQUEST_ID_LENGTH_MAX,
   REQUEST_KEEP_MS,
   REQUESTS_MAX,
@@ -17,7 +17,7 @@ import {
   type ChangeContext,
   type ChangeOutcome,
   type Condition,
-  rejectionBy,
+  checkConditionAgainstRead,
 } from './change.ts';
 import { type ClientWrite, RESULT_KEEP_MS } from './client-writes.ts';
 import { NO_FLOOR } from './floor.ts';
@@ -27,7 +27,7 @@ import type { RegisterValue } from './register.ts';
 const NOW = 1_000_000_000;
 const SETTING: ChangeContext = {
   proposer: P,
-  ownId: ownRequestId(P, 7),
+  proposalId: proposalRequestId(P, 7),
   wallMs: NOW,
   isExpired: false,
   agreedMs: null,
@@ -273,7 +273,7 @@ describe('an idempotency key that is used for another request', () => {
   it('is never confused with the id of a request without a key', () => {
     const own = value(9, { requests: [applied(idOf('a'), 4, { hasIdempotencyKey: false })] });
     expect(apply(own, { idempotencyId: idOf('b') }).verdict.kind).toBe('changed');
-    expect(apply(own, { idempotencyId: null }, { ownId: idOf('b') }).verdict.kind).toBe('changed');
+    expect(apply(own, { idempotencyId: null }, { proposalId: idOf('b') }).verdict.kind).toBe('changed');
   });
 });
 
@@ -300,8 +300,8 @@ describe('a register forgets', () => {
     expect(keys(null)).toBe(2);
     expect(keys(NOW + 2 * REQUEST_KEEP_MS)).toBe(2);
     expect(keys(NOW + 2 * REQUEST_KEEP_MS + 1)).toBe(1);
-    expect(outdatedRequests(current, NOW + 2 * REQUEST_KEEP_MS + 1)).toBe(1);
-    expect(outdatedRequests(current, NOW)).toBe(0);
+    expect(countExpiredIdempotencyKeys(current, NOW + 2 * REQUEST_KEEP_MS + 1)).toBe(1);
+    expect(countExpiredIdempotencyKeys(current, NOW)).toBe(0);
   });
 
   it('no idempotency key because there are too many: it rejects new ones instead', () => {
@@ -350,7 +350,7 @@ describe('a write that its client has numbered', () => {
   it('is not rejected by a read that shows its own effect', () => {
     const stored = write(null, first).value;
     const isRejected = (clientWrite: ClientWrite | undefined) =>
-      rejectionBy(stored, request({ clientWrite, condition: { kind: 'absent' } })) !== undefined;
+      checkConditionAgainstRead(stored, request({ clientWrite, condition: { kind: 'absent' } })) !== undefined;
     expect([retry, { ...retry, lane: 1 }, undefined].map(isRejected)).toEqual([false, true, true]);
   });
 

@@ -10,18 +10,23 @@
 import { TIME_MS_MAX } from '../../record/causality/hybrid-clock.ts';
 import { EMPTY_VECTOR, type VersionVector } from '../../record/causality/version-vector.ts';
 import type { EditRejection } from '../../record/edits/edit-rejections.ts';
-import { editValue, endOf, type PlainValue } from '../../record/edits/edit-value.ts';
+import { editValue, expiryFromTtl, type PlainValue } from '../../record/edits/edit-value.ts';
 import type { Mutation } from '../../record/mutation.ts';
-import { amountIn, amountText } from '../../record/values/amount.ts';
+import { formatAmount, parseAmountBytes } from '../../record/values/amount.ts';
 import type { Compression } from '../../record/values/compressed-value.ts';
-import { unlessBlank, withMarkers } from '../transactions/markers.ts';
-import { appliedUnderKey, keptRequests, mayBeSame, versionBefore } from './applied-requests.ts';
+import { nullIfPlaceholder, withMarkers } from '../transactions/markers.ts';
+import {
+  baseVersionForNextChange,
+  findByIdempotencyKey,
+  mayBeSameRequest,
+  pruneAppliedRequests,
+} from './applied-requests.ts';
 import { type ProposerId, proposerStoreOf } from './ballot.ts';
-import { type ClientWrite, ClientWrites, keptUntilMs } from './client-writes.ts';
+import { type ClientWrite, ClientWrites, clientWritesKeptUntilMs } from './client-writes.ts';
 import type { Floor } from './floor.ts';
-import { hasOverflowed, isFull } from './overflowed-requests.ts';
+import { hasOverflowRecords, isIdempotencyKeyListFull } from './overflowed-requests.ts';
 import { type AppliedRequest, isAbsent, type RegisterValue } from './register.ts';
-import { type RegisterPast, restoredBase, withRestored } from './restored-requests.ts';
+import { type RestoredMetadata, restoredVersionBase, withRestoredRequests } from './restored-requests.ts';
 import type { Verdict, VerdictKind } from './verdict.ts';
 
 export type Condition =
@@ -46,7 +51,7 @@ export type Condition =
  * never be applied as a new write. If the request was applied earlier, it gets its original result,
  * because retries are recognized before the condition is checked.
  */
-export const ONLY_AS_REPEAT: Condition = { kind: 'versions', versions: [] };
+export const RETRY_ONLY_CONDITION: Condition = { kind: 'versions', versions: [] };
 
 /** A proposed change to a register, with its condition and the ids that identify its retries. */
 export interface ChangeRequest {
@@ -73,13 +78,13 @@ export interface ChangeRequest {
    * Set by a restore: the key's version and applied requests in the backup. If there are idempotency keys to restore,
    * even deleting an absent key leaves a tombstone, which holds them.
    */
-  readonly past?: RegisterPast | undefined;
+  readonly past?: RestoredMetadata | undefined;
 }
 
 export interface ChangeContext {
   readonly proposer: ProposerId;
-  /** The id under which the register remembers the request if it has no idempotency key: see `ownRequestId`. */
-  readonly ownId: string;
+  /** The id under which the register remembers the request if it has no idempotency key: see `proposalRequestId`. */
+  readonly proposalId: string;
   /** The proposer's wall-clock time. */
   readonly wallMs: number;
   /** Whether the current value has expired according to the clocks of most replicas that replied. */
@@ -143,7 +148,7 @@ function applyUnlessDuplicate(
   write: ClientWrite,
 ): ChangeOutcome {
   // The stored result of a duplicate, or a string that says why the write must not be applied.
-  const earlierResult = writes.resultOf(write);
+  const earlierResult = writes.findEarlierResult(write);
   if (typeof earlierResult === 'string')
     return { verdict: verdictWithoutWrite(earlierResult, current, false), value: current };
   if (earlierResult) return { verdict: { ...earlierResult, seen: current?.session ?? EMPTY_VECTOR }, value: current };
@@ -151,8 +156,9 @@ function applyUnlessDuplicate(
   // Rule 2 of docs/internals/retries.md: the rejection of a retry is stored too, or a delayed duplicate
   // could still be applied afterwards.
   if (outcome.verdict.kind !== 'changed' && !write.isRetry) return outcome;
-  // `unlessBlank` returns `null` for a key that was never written, even if a transaction has left a placeholder in it.
-  const stored = unlessBlank(outcome.value) ? outcome : withNewTombstone(outcome, request, context);
+  // `nullIfPlaceholder` returns `null` for a key that was never written, even if a transaction has left a placeholder
+  // in it.
+  const stored = nullIfPlaceholder(outcome.value) ? outcome : withNewTombstone(outcome, request, context);
   writes.add(write, stored.verdict);
   return stored;
 }
@@ -178,28 +184,32 @@ export function applyChange(
   const { idempotencyId, otherIds = [] } = request;
   const ids = idempotencyId === null ? [] : [idempotencyId, ...otherIds];
   // `before` is the request that the register applied earlier under the same idempotency key, if any.
-  const before = appliedUnderKey(current, ids);
-  if (before && !ids.some((id) => mayBeSame(before.id, id)))
+  const before = findByIdempotencyKey(current, ids);
+  if (before && !ids.some((id) => mayBeSameRequest(before.id, id)))
     return { verdict: verdictWithoutWrite('key-reused', current, !isAbsent(current)), value: current };
   if (before && current) return { verdict: repeatedVerdict(before, current), value: current };
   const live = isAbsent(current) || context.isExpired ? null : current;
   // A register whose list of idempotency keys was full stores further keys in separate records. Only a transaction can
   // check those, so the verdict `too-many-requests` makes the caller run this request as a transaction.
-  if (idempotencyId !== null && hasOverflowed(current, context.agreedMs))
+  if (idempotencyId !== null && hasOverflowRecords(current, context.agreedMs))
     return withoutChange('too-many-requests', current, live, context);
   const rejectionKind = rejection(current, live, request);
   if (rejectionKind) return withoutChange(rejectionKind, current, live, context);
   // A string is the reason why an edit (a partial update, such as an increment) is rejected.
   const next = nextValue(live, request, context);
   if (typeof next === 'string') return withoutChange(next, current, live, context);
-  const keptEntries = keptRequests(current, context.proposer, context.ownId, context.agreedMs);
-  if (idempotencyId !== null && isFull(keptEntries)) return withoutChange('too-many-requests', current, live, context);
+  const keptEntries = pruneAppliedRequests(current, context.proposer, context.proposalId, context.agreedMs);
+  if (idempotencyId !== null && isIdempotencyKeyListFull(keptEntries))
+    return withoutChange('too-many-requests', current, live, context);
   const { past, versionBase = 0 } = request;
   if (!past) return buildNextVersion(current, request, next, context, keptEntries, live !== null);
   // A restore also adds the backup's applied requests. The new version must exceed theirs, and the backup's version.
-  const requestsWithRestored = withRestored(keptEntries, past, context.wallMs);
-  const reachedVersion = Math.max(versionBase, versionBefore(current, context.floor));
-  const base = Math.max(restoredBase(reachedVersion, past, context.wallMs), requestsWithRestored.at(-1)?.version ?? 0);
+  const requestsWithRestored = withRestoredRequests(keptEntries, past, context.wallMs);
+  const reachedVersion = Math.max(versionBase, baseVersionForNextChange(current, context.floor));
+  const base = Math.max(
+    restoredVersionBase(reachedVersion, past, context.wallMs),
+    requestsWithRestored.at(-1)?.version ?? 0,
+  );
   return buildNextVersion(
     current,
     { ...request, versionBase: base },
@@ -235,7 +245,7 @@ export function conditionRejection(
   live: RegisterValue | null,
   condition: Condition,
 ): 'exists' | 'condition-failed' | undefined {
-  const current = unlessBlank(stored);
+  const current = nullIfPlaceholder(stored);
   if (condition.kind === 'absent' && live) return 'exists';
   const expectedVersion =
     condition.kind === 'seen' ? condition.version : condition.kind === 'absent' ? condition.seen : undefined;
@@ -248,12 +258,12 @@ export function conditionRejection(
 }
 
 /** The verdict if the request's condition fails on the value that a linearizable read has returned. */
-export function rejectionBy(
+export function checkConditionAgainstRead(
   read: RegisterValue | null,
   { condition, clientWrite }: ChangeRequest,
 ): Verdict | undefined {
   // A duplicate of this write may be the reason why the condition fails.
-  if (clientWrite && new ClientWrites(read?.clientWrites, 0).resultOf(clientWrite)) return undefined;
+  if (clientWrite && new ClientWrites(read?.clientWrites, 0).findEarlierResult(clientWrite)) return undefined;
   const live = isAbsent(read) ? null : read;
   const kind = conditionRejection(read, live, condition);
   return kind && verdictWithoutWrite(kind, read, live !== null);
@@ -279,13 +289,13 @@ function nextValue(
   return {
     body,
     contentType,
-    expiresAtMs: expiresAtMs === undefined ? endOf(ttlMs, wallMs) : Math.min(expiresAtMs, TIME_MS_MAX),
+    expiresAtMs: expiresAtMs === undefined ? expiryFromTtl(ttlMs, wallMs) : Math.min(expiresAtMs, TIME_MS_MAX),
   };
 }
 
 /** The number in a body, in decimal digits. A missing body, or one that is not a number, counts as 0. */
 function numberTextOrZero(body: Uint8Array | null | undefined): string {
-  return amountText((body && amountIn(body)) ?? 0n);
+  return formatAmount((body && parseAmountBytes(body)) ?? 0n);
 }
 
 /** The outcome of a request that writes nothing. An expired value is still replaced by a tombstone. */
@@ -302,7 +312,7 @@ function withoutChange(
 
 /** The verdict of a request that writes nothing. It describes `value`, which the request found in the register. */
 function verdictWithoutWrite(kind: VerdictKind, value: RegisterValue | null, existed: boolean): Verdict {
-  const { version, timeMs, expiresAtMs, writer } = unlessBlank(value) ?? {
+  const { version, timeMs, expiresAtMs, writer } = nullIfPlaceholder(value) ?? {
     version: 0,
     timeMs: 0,
     expiresAtMs: null,
@@ -319,17 +329,17 @@ function buildNextVersion(
   current: RegisterValue | null,
   { idempotencyId, session, versionBase = 0 }: ChangeRequest,
   { body, contentType, expiresAtMs, counter }: NextValue,
-  { proposer, ownId, wallMs, floor }: ChangeContext,
+  { proposer, proposalId, wallMs, floor }: ChangeContext,
   keptEntries: readonly AppliedRequest[],
   existed: boolean,
 ): ChangeOutcome {
   const writer = proposerStoreOf(proposer);
-  const version = Math.max(versionBefore(current, floor), versionBase) + 1;
+  const version = Math.max(baseVersionForNextChange(current, floor), versionBase) + 1;
   const timeMs = timeAfter(current, wallMs);
   const storedCounter = counter && counter.length <= COUNTER_LENGTH_MAX ? counter : undefined;
   const appliedRequest: AppliedRequest =
     idempotencyId === null
-      ? { id: ownId, hasIdempotencyKey: false, version, timeMs, expiresAtMs, existed, writer: null }
+      ? { id: proposalId, hasIdempotencyKey: false, version, timeMs, expiresAtMs, existed, writer: null }
       : {
           id: idempotencyId,
           hasIdempotencyKey: true,
@@ -353,7 +363,7 @@ function buildNextVersion(
       expiresAtMs,
       session,
       requests: [...otherRequests, appliedRequest],
-      clientWrites: keptUntilMs(current?.clientWrites) < wallMs ? undefined : current?.clientWrites,
+      clientWrites: clientWritesKeptUntilMs(current?.clientWrites) < wallMs ? undefined : current?.clientWrites,
       markers: current?.markers,
     },
   };
@@ -382,7 +392,7 @@ function timeAfter(current: RegisterValue | null, wallMs: number): number {
 }
 
 /** Lists the register versions that a condition refers to. */
-export function versionsIn(condition: Condition): readonly number[] {
+export function versionsInCondition(condition: Condition): readonly number[] {
   if (condition.kind === 'versions') return condition.versions;
   if (condition.kind === 'seen') return [condition.version];
   return condition.kind === 'absent' && condition.seen !== undefined ? [condition.seen] : [];

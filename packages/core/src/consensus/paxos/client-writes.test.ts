@@ -3,7 +3,7 @@ import type { StoreId } from '../../base/ids.ts';
 import {
   type ClientWrite,
   ClientWrites,
-  keptUntilMs,
+  clientWritesKeptUntilMs,
   RESULT_KEEP_MS,
   RESULTS_MAX,
   RESULTS_WITHOUT_TICKET_MAX,
@@ -36,27 +36,27 @@ const countIn = (stored: ClientWrites) => decodeClientWrites(stored.encode()).wr
 it('gives a copy the stored result, but not a cloned process or an earlier call', () => {
   const stored = storing([{ ...FIRST, sequence: 4 }, FIRST]);
   const results = [{}, { nonce: 8 }, { sequence: 4 }, { sequence: 6 }].map((other) =>
-    stored.resultOf({ ...RETRY, ...other }),
+    stored.findEarlierResult({ ...RETRY, ...other }),
   );
   expect([countIn(stored), ...results]).toEqual([1, RESULT, 'superseded', 'superseded', undefined]);
 });
 
 it('does not apply a retry whose result may have been dropped, while new writes go on', () => {
   const stored = storing([FIRST, ...others(FIRST)]);
-  expect([countIn(stored), stored.resultOf(RETRY)]).toEqual([RESULTS_MAX, 'forgotten']);
-  expect(stored.resultOf({ ...FIRST, lane: 9_999 })).toBeUndefined();
-  expect(stored.resultOf({ ...RETRY, sentAtMs: NOW + 1 })).toBeUndefined();
+  expect([countIn(stored), stored.findEarlierResult(RETRY)]).toEqual([RESULTS_MAX, 'forgotten']);
+  expect(stored.findEarlierResult({ ...FIRST, lane: 9_999 })).toBeUndefined();
+  expect(stored.findEarlierResult({ ...RETRY, sentAtMs: NOW + 1 })).toBeUndefined();
 });
 
 it('keeps a delayed first copy out, however many clients have written since its retry', () => {
-  expect(storing([RETRY, ...others(FIRST)]).resultOf(FIRST)).toEqual(RESULT);
-  expect(storing([RETRY, { ...FIRST, sequence: 6 }, ...others(FIRST)]).resultOf(FIRST)).toBe('superseded');
-  expect(storing([RETRY, ...others(RETRY)]).resultOf(FIRST)).toBe('forgotten');
+  expect(storing([RETRY, ...others(FIRST)]).findEarlierResult(FIRST)).toEqual(RESULT);
+  expect(storing([RETRY, { ...FIRST, sequence: 6 }, ...others(FIRST)]).findEarlierResult(FIRST)).toBe('superseded');
+  expect(storing([RETRY, ...others(RETRY)]).findEarlierResult(FIRST)).toBe('forgotten');
 });
 
 it('keeps few results of one-shot clients, which displace no others', () => {
   const stored = storing([FIRST, ...others({ ...FIRST, hasTicket: false })]);
-  expect([countIn(stored), stored.resultOf(RETRY)]).toEqual([RESULTS_WITHOUT_TICKET_MAX + 1, RESULT]);
+  expect([countIn(stored), stored.findEarlierResult(RETRY)]).toEqual([RESULTS_WITHOUT_TICKET_MAX + 1, RESULT]);
 });
 
 it('a later write leaves the bytes of earlier results as they are, so that a delta is small', () => {
@@ -69,12 +69,12 @@ it('a later write leaves the bytes of earlier results as they are, so that a del
 it('keeps exact times, and a tombstone at least as long as its results', () => {
   const encoded = storing([{ ...FIRST, sentAtMs: NOW + 1 }]).encode();
   expect(decodeClientWrites(encoded).writes[0]?.sentAtMs).toBe(NOW + 1);
-  expect(keptUntilMs(encoded)).toBeGreaterThanOrEqual(NOW + 1 + RESULT_KEEP_MS);
+  expect(clientWritesKeptUntilMs(encoded)).toBeGreaterThanOrEqual(NOW + 1 + RESULT_KEEP_MS);
 });
 
 it('drops old results, and applies no write that old', () => {
   expect(countIn(storing([FIRST], NOW + RESULT_KEEP_MS + 1))).toBe(0);
-  expect(storing([], NOW + WRITE_AGE_MS_MAX + 1).resultOf(FIRST)).toBe('forgotten');
+  expect(storing([], NOW + WRITE_AGE_MS_MAX + 1).findEarlierResult(FIRST)).toBe('forgotten');
 });
 
 it('keeps the sums of many fields, and those of the newest writes if there is no room for all', () => {
@@ -89,13 +89,13 @@ it('keeps the sums of many fields, and those of the newest writes if there is no
 
 it('applies a write without a ticket however old it seems, and forgets no other write for it', () => {
   const oneShot = { ...FIRST, hasTicket: false };
-  expect(storing([], NOW + WRITE_AGE_MS_MAX + 1).resultOf(oneShot)).toBeUndefined();
-  expect(storing(others(oneShot)).resultOf(RETRY)).toBeUndefined();
+  expect(storing([], NOW + WRITE_AGE_MS_MAX + 1).findEarlierResult(oneShot)).toBeUndefined();
+  expect(storing(others(oneShot)).findEarlierResult(RETRY)).toBeUndefined();
 });
 
 it('keeps the ticket of a lane whose later write has none', () => {
   const oneShot = { ...FIRST, hasTicket: false };
-  expect(storing([FIRST, { ...oneShot, sequence: 6 }, ...others(oneShot)]).resultOf(RETRY)).toBe('superseded');
+  expect(storing([FIRST, { ...oneShot, sequence: 6 }, ...others(oneShot)]).findEarlierResult(RETRY)).toBe('superseded');
 });
 
 it('keeps results with and without each optional part', () => {

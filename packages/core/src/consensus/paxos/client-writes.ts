@@ -27,7 +27,7 @@ export interface ClientWrite extends Pick<StoredWrite, 'lane' | 'sequence' | 'no
 }
 
 /** The time until which a tombstone that holds these writes must be retained; 0 if there are none. */
-export function keptUntilMs(encoded: Uint8Array | undefined): number {
+export function clientWritesKeptUntilMs(encoded: Uint8Array | undefined): number {
   return encoded ? newestSentAtMs(encoded) + RESULT_KEEP_MS : 0;
 }
 
@@ -43,7 +43,7 @@ export class ClientWrites {
   }
 
   /** Returns the stored result, or the reason why the write must not be applied, or `undefined` if the write is new. */
-  resultOf(write: ClientWrite): StoredWrite['result'] | 'superseded' | 'forgotten' | undefined {
+  findEarlierResult(write: ClientWrite): StoredWrite['result'] | 'superseded' | 'forgotten' | undefined {
     const { writes, droppedUpToMs, droppedRetriesUpToMs } = this.#stored;
     const last = writes.find(({ lane }) => lane === write.lane);
     if (last?.sequence === write.sequence && last.nonce === write.nonce) return last.result;

@@ -1,5 +1,5 @@
 import { NO_COMPRESSION } from '../../record/values/compressed-value.testing.ts';
-import { accept, commit, prepare, query, replay } from './acceptor.ts';
+import { accept, commit, mergeRespectingPromises, prepare, query } from './acceptor.ts';
 import type { Held } from './messages.ts';
 import { onReplies, startRead } from './proposer.ts';
 import { ballot, MEMBERS, P, value } from './register.testing.ts';
@@ -121,7 +121,7 @@ function* goingOn(moment: Moment, rounds: number): Generator<Moment> {
   }
   for (const at of ACCEPTORS) {
     for (const other of states) {
-      const done = replay(states[at], other);
+      const done = mergeRespectingPromises(states[at], other);
       if (done.changed) yield taken(at, done.state);
     }
   }

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import type { RecordKey } from '../../base/ids.ts';
 import { decodeRegister, encodeRegister } from '../codec/register-codec.ts';
-import { accept, prepare, replay } from './acceptor.ts';
-import { floorBallot, floorIn, highestFloor, NO_FLOOR, promisingFloor, stateAbove } from './floor.ts';
+import { accept, mergeRespectingPromises, prepare } from './acceptor.ts';
+import { decodeFloor, floorBallot, highestFloor, NO_FLOOR, raisePromiseToFloor, storedOrFloorState } from './floor.ts';
 import { mergeRegister } from './merge-register.ts';
 import { ballot, proposal, Q, state, value } from './register.testing.ts';
 import type { Proposal, RegisterState } from './register.ts';
@@ -19,8 +19,8 @@ describe('a floor', () => {
       kind: 'promised',
       committed: floorBallot(floor),
     });
-    expect(floorIn(floorBallot(floor))).toEqual(floor);
-    expect([floorIn(ballot(7)), floorIn(null)]).toEqual([NO_FLOOR, NO_FLOOR]);
+    expect(decodeFloor(floorBallot(floor))).toEqual(floor);
+    expect([decodeFloor(ballot(7)), decodeFloor(null)]).toEqual([NO_FLOOR, NO_FLOOR]);
     expect(highestFloor([floor, { round: 7, version: 2 }])).toEqual({ round: 7, version: 9 });
   });
 
@@ -29,14 +29,14 @@ describe('a floor', () => {
     expect(accept(undefined, { ...asked, ballot: ballot(5) }, known, floor).reply.kind).toBe('refused');
     for (const held of [state(ballot(4)), state(ballot(4), proposal(3))]) {
       expect(accept(held, { ...asked, ballot: ballot(5) }, known, floor).reply.kind).toBe('accepted');
-      expect(stateAbove(floor, held)).toBe(held);
+      expect(storedOrFloorState(floor, held)).toBe(held);
     }
   });
 
   it('is promised by a row without a value before its register is removed', () => {
-    expect(promisingFloor(state(ballot(4)), floor)).toEqual(state(floorBallot(floor)));
+    expect(raisePromiseToFloor(state(ballot(4)), floor)).toEqual(state(floorBallot(floor)));
     for (const held of [undefined, state(ballot(6)), state(ballot(4), proposal(3))])
-      expect(promisingFloor(held, floor)).toBeUndefined();
+      expect(raisePromiseToFloor(held, floor)).toBeUndefined();
   });
 });
 
@@ -69,7 +69,7 @@ describe('a row that may be older than the removal of its key', () => {
     const noted = { ...state(floorBallot(floor)), missed: ballot(4) };
     const promising = { kind: 'prepare', ballot: ballot(7), members: [] } as const;
     expect(prepare(noted, promising, known, 0, floor).state.missed).toEqual(ballot(4));
-    expect(replay(noted, state(ballot(8))).state.missed).toEqual(ballot(4));
+    expect(mergeRespectingPromises(noted, state(ballot(8))).state.missed).toEqual(ballot(4));
     const asked = {
       kind: 'accept',
       ballot: ballot(7),

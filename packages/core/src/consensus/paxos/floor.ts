@@ -30,7 +30,7 @@ export function floorBallot({ round, version }: Floor): Ballot {
 }
 
 /** Decodes a ballot made by `floorBallot`. Returns `NO_FLOOR` for any other ballot. */
-export function floorIn(ballot: Ballot | null): Floor {
+export function decodeFloor(ballot: Ballot | null): Floor {
   if (!ballot?.proposer.startsWith(FLOOR_PROPOSER)) return NO_FLOOR;
   return { round: ballot.round, version: Number(ballot.proposer.slice(FLOOR_PROPOSER.length)) };
 }
@@ -48,7 +48,7 @@ export function highestFloor(floors: readonly Floor[]): Floor {
  * An existing row is returned unchanged, because it passed the floor when it was created. The removal of other keys may have raised the
  * floor since, and must not make a running proposal for this key fail.
  */
-export function stateAbove(floor: Floor, localState: RegisterState | undefined): RegisterState {
+export function storedOrFloorState(floor: Floor, localState: RegisterState | undefined): RegisterState {
   if (localState || floor.round === 0) return localState ?? EMPTY_REGISTER;
   return { ...EMPTY_REGISTER, promised: floorBallot(floor) };
 }
@@ -59,7 +59,7 @@ export function stateAbove(floor: Floor, localState: RegisterState | undefined):
  * the key. So a replica must store the result before it agrees to the removal.
  * Returns `undefined` if there is no row, if the row has accepted a value, or if its promise is high enough.
  */
-export function promisingFloor(state: RegisterState | undefined, floor: Floor): RegisterState | undefined {
+export function raisePromiseToFloor(state: RegisterState | undefined, floor: Floor): RegisterState | undefined {
   if (!state || state.accepted || compareBallots(state.promised, floorBallot(floor)) >= 0) return undefined;
   return { ...state, promised: floorBallot(floor) };
 }
@@ -68,7 +68,7 @@ export function promisingFloor(state: RegisterState | undefined, floor: Floor): 
  * Whether merging a row from another replica could resurrect a deleted value. This is possible if this store has
  * accepted nothing for the key, and the row's ballot is at or below `floor`, an upper bound on the ballots of registers
  * removed here. The row may equally hold a current value that this store missed. So the caller only records the row's
- * ballot (`withMissed`), and a later quorum read determines which case applies.
+ * ballot (`withMissedBallot`), and a later quorum read determines which case applies.
  */
 export function isBelowFloor(floor: Floor, localState: RegisterState | undefined, incoming: RegisterState): boolean {
   if (floor.round === 0 || localState?.accepted || !incoming.accepted) return false;
@@ -81,7 +81,7 @@ export function isBelowFloor(floor: Floor, localState: RegisterState | undefined
  * is above the floor, so the row is merged. But until round 12 is known to be chosen, eventual reads and watchers would
  * see the value of round 5. The same applies if the pending proposal is in the local row.
  */
-export function mayBeRemoved(
+export function mayReviveRemovedValue(
   floor: Floor,
   localState: RegisterState | undefined,
   { committed }: RegisterState,
@@ -97,7 +97,7 @@ export function mayBeRemoved(
  * (`RegisterState.missed`). Returns `undefined` if the other replica has no chosen value or only a
  * tombstone, or if that ballot or a later one is already recorded.
  */
-export function withMissed(state: RegisterState, { committed }: RegisterState): RegisterState | undefined {
+export function withMissedBallot(state: RegisterState, { committed }: RegisterState): RegisterState | undefined {
   // A missed tombstone need not be recorded, because a key without a value is absent anyway. The exception is a
   // tombstone with markers: a transaction's provisional write, or the proof of its commit.
   if (!committed || (isAbsent(committed.value) && !hasMarkers(committed.value))) return undefined;
@@ -106,6 +106,6 @@ export function withMissed(state: RegisterState, { committed }: RegisterState): 
 }
 
 /** The round and version that a store's `Floor` must reach before the store may remove this register's row. */
-export function floorFor({ promised, accepted }: RegisterState): Floor {
+export function floorNeededToRemove({ promised, accepted }: RegisterState): Floor {
   return { round: promised.round, version: accepted?.value?.version ?? 0 };
 }

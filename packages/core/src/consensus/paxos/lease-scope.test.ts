@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { StoreName } from '../../base/ids.ts';
-import { blank } from '../transactions/markers.ts';
-import { awaitedReaders, homeOf, isSameScope, type LeaseScope } from './lease-scope.ts';
+import { placeholderTombstone } from '../transactions/markers.ts';
+import { awaitedReaders, homeStoreOf, isSameScope, type LeaseScope } from './lease-scope.ts';
 import { baseHomeOf } from './proposal-rounds.ts';
 import { A, B, C, proposal, value } from './register.testing.ts';
 import type { RegisterValue } from './register.ts';
@@ -18,11 +18,11 @@ it.each([
   ['a missing row is nowhere', undefined, null],
   ['a tombstone is nowhere', { ...OF_A, body: null }, null],
   ['a value with an intent to write is the writer of that', withIntent(OF_A, value(2, { writer: B })), 'b'],
-  ['a new key with an intent is the writer of that', withIntent(blank(0), value(2, { writer: B })), 'b'],
+  ['a new key with an intent is the writer of that', withIntent(placeholderTombstone(0), value(2, { writer: B })), 'b'],
   ['a value with an intent to delete is nowhere', withIntent(OF_A, value(2, { body: null })), null],
   ['a value that a transaction only reads stays', withIntent(OF_A, undefined), 'a'],
 ])('the home of %s', (_what, stored, home) => {
-  expect(homeOf(stored)).toBe(home);
+  expect(homeStoreOf(stored)).toBe(home);
 });
 
 describe('a proposal', () => {
@@ -43,8 +43,8 @@ describe('a proposal', () => {
   });
 
   it('tells the home of its base only if that is known to be chosen, and the namespace needs it', () => {
-    const told = (tellsHomes: boolean, isSettled: boolean) =>
-      baseHomeOf({ tellsHomes } as never, proposal(1), isSettled);
+    const told = (sendsBaseHome: boolean, isSettled: boolean) =>
+      baseHomeOf({ sendsBaseHome } as never, proposal(1), isSettled);
     expect([told(true, true), told(true, false), told(false, true)]).toEqual(['p', undefined, undefined]);
   });
 });

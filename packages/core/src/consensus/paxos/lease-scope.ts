@@ -16,7 +16,7 @@ export type LeaseScope = 'all' | readonly StoreName[];
 /** The store that wrote a value. `null` for a value that has no home. */
 export type Home = StoreName | null;
 
-export interface Reader {
+export interface LeaseReader {
   readonly id: StoreId;
   readonly scope: LeaseScope;
 }
@@ -27,12 +27,12 @@ export interface Reader {
  * A tombstone has no home, because a majority may remove its row and create the key again while one replica still has
  * the tombstone (rule 3).
  */
-export function homeOf(stored: RegisterValue | null | undefined): Home {
+export function homeStoreOf(stored: RegisterValue | null | undefined): Home {
   const value = stored?.markers?.intent?.next ?? stored;
   return value?.body ? storeNameOf(value.writer) : null;
 }
 
-export function covers(scope: LeaseScope, home: Home): boolean {
+export function scopeCovers(scope: LeaseScope, home: Home): boolean {
   return scope === 'all' || (home !== null && scope.includes(home));
 }
 
@@ -47,7 +47,10 @@ export function isSameScope(one: LeaseScope, other: LeaseScope): boolean {
  * scope covers us-1 can serve it, so only they are awaited. This is safe only if that value is known to be chosen,
  * because then no reader still serves an older one. Otherwise `baseHome` is `undefined`, and all readers are awaited.
  */
-export function awaitedReaders(readers: readonly Reader[], baseHome: Home | undefined): readonly StoreId[] | undefined {
-  const awaited = readers.filter(({ scope }) => baseHome === undefined || covers(scope, baseHome));
+export function awaitedReaders(
+  readers: readonly LeaseReader[],
+  baseHome: Home | undefined,
+): readonly StoreId[] | undefined {
+  const awaited = readers.filter(({ scope }) => baseHome === undefined || scopeCovers(scope, baseHome));
   return awaited.length > 0 ? awaited.map(({ id }) => id) : undefined;
 }

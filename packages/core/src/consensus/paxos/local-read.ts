@@ -16,7 +16,7 @@ import { replyAt, type Tally } from './tally.ts';
  * replicas that had accepted no ballot above `readBallot`, the ballot that the read returned. When one of them accepts a
  * newer value, it reports the lease holder to the proposer, so the holder gets that value too.
  */
-export function witnessesOf(queries: Tally<QueryReply>, readBallot: Ballot | undefined): readonly Member[] {
+export function witnessesOfRead(queries: Tally<QueryReply>, readBallot: Ballot | undefined): readonly Member[] {
   return queries.members.filter((_member, at) => {
     const reply = replyAt(queries, at);
     // `held` is the successful reply to a query.
@@ -25,7 +25,10 @@ export function witnessesOf(queries: Tally<QueryReply>, readBallot: Ballot | und
   });
 }
 
-/** Like `witnessesOf`, but after a write: a replica that accepts a proposal holds no higher ballot at that moment (rule 5). */
+/**
+ * Like `witnessesOfRead`, but after a write: a replica that accepts a proposal holds no higher ballot at that moment
+ * (rule 5).
+ */
 export function witnessesOfWrite(accepts: Tally<AcceptReply>): readonly Member[] {
   return accepts.members.filter((_member, at) => replyAt(accepts, at)?.kind === 'accepted');
 }

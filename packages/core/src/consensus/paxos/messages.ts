@@ -90,7 +90,7 @@ export interface PaxosCommit {
 
 export type Question = Prepare | Accept | Query;
 
-export interface ListsReaders {
+export interface ReplyWithLeaseHolders {
   /**
    * The stores that may serve an earlier value under a read lease granted by the replying replica. The reply
    * counts toward a quorum only once those stores have accepted the value too (`readers.ts`).
@@ -99,7 +99,7 @@ export interface ListsReaders {
 }
 
 /** One acceptor's state of a register, as reported to a proposer. */
-export interface Holding extends ListsReaders {
+export interface ReportedState extends ReplyWithLeaseHolders {
   readonly accepted: Proposal | undefined;
   /**
    * Whether the replica only copied `accepted` from other replicas after losing its disk. Such a copy is not a vote, so it does not
@@ -115,12 +115,12 @@ export interface Holding extends ListsReaders {
   readonly wallMs: number;
 }
 
-export interface Promised extends Holding {
+export interface Promised extends ReportedState {
   readonly kind: 'promised';
   readonly ballot: Ballot;
 }
 
-export interface Accepted extends ListsReaders {
+export interface Accepted extends ReplyWithLeaseHolders {
   readonly kind: 'accepted';
   readonly ballot: Ballot;
   /** The ballot that the replica has promised after accepting. At least `next`, if the accept message requested that promise. */
@@ -138,7 +138,7 @@ export interface Rejected {
 }
 
 /** The reply to a query: the replica's state of the register. */
-export interface Held extends Holding {
+export interface Held extends ReportedState {
   readonly kind: 'held';
   readonly promised: Ballot;
 }

@@ -1,8 +1,16 @@
 import type { StoreId, StoreName } from '../../base/ids.ts';
 import { decodeRegister, encodeRegister } from '../codec/register-codec.ts';
-import { accept, type KnownId, prepare, query, recover, replay } from './acceptor.ts';
+import { accept, mergeForRecovery, mergeRespectingPromises, prepare, query, type StoreIdLookup } from './acceptor.ts';
 import { type Ballot, ballotText, compareBallots, sameBallot, ZERO_BALLOT } from './ballot.ts';
-import { type Floor, floorFor, highestFloor, isBelowFloor, NO_FLOOR, promisingFloor, stateAbove } from './floor.ts';
+import {
+  type Floor,
+  floorNeededToRemove,
+  highestFloor,
+  isBelowFloor,
+  NO_FLOOR,
+  raisePromiseToFloor,
+  storedOrFloorState,
+} from './floor.ts';
 import type { Member, Members, PaxosReply, Question } from './messages.ts';
 import type { RegisterState } from './register.ts';
 import { agreesToRemove, removableProposal } from './removal.ts';
@@ -77,9 +85,9 @@ export class ModelAcceptor {
   #save(state: RegisterState): void {
     // A store that is being bootstrapped has promised nothing yet.
     const floor = this.isRecovering ? NO_FLOOR : this.#floor;
-    const before = stateAbove(floor, this.state);
+    const before = storedOrFloorState(floor, this.state);
     const accepted = state.accepted?.ballot ?? ZERO_BALLOT;
-    if (compareBallots(stateAbove(floor, state).promised, before.promised) < 0) this.#onFault('fell: promised');
+    if (compareBallots(storedOrFloorState(floor, state).promised, before.promised) < 0) this.#onFault('fell: promised');
     if (compareBallots(accepted, before.accepted?.ballot ?? ZERO_BALLOT) < 0) this.#onFault('fell: accepted');
     this.#write(encodeRegister(state));
   }
@@ -90,7 +98,7 @@ export class ModelAcceptor {
     if (!known || incarnationsOf(known) < incarnationsOf(id)) this.#known.set(name, id);
   }
 
-  #knownId(question: Question['kind']): KnownId {
+  #knownId(question: Question['kind']): StoreIdLookup {
     if (this.#without.has('members-checked')) return () => undefined;
     if (this.#without.has('members-checked-early') && question !== 'accept') return () => undefined;
     return (name) => (name === this.name ? this.#id : this.#known.get(name));
@@ -119,7 +127,7 @@ export class ModelAcceptor {
   /** Takes the row of another replica that comes by a stream or a comparison. */
   merge(row: RegisterState): void {
     if (!this.#without.has('floor-for-rows') && isBelowFloor(this.#floor, this.state, row)) return;
-    this.take((state) => replay(stateAbove(this.#floor, state), row));
+    this.take((state) => mergeRespectingPromises(storedOrFloorState(this.#floor, state), row));
   }
 
   /** What this store would remove, and the replicas that must agree, as it knows them. */
@@ -134,7 +142,7 @@ export class ModelAcceptor {
       return id ? [{ name, id }] : [];
     });
     if (members.length < names.length) return undefined;
-    return { by: this.#id, tombstone: tombstone.ballot, floor: floorFor(state), members };
+    return { by: this.#id, tombstone: tombstone.ballot, floor: floorNeededToRemove(state), members };
   }
 
   agrees({ tombstone, floor, members }: GarbageCollector): boolean {
@@ -145,7 +153,7 @@ export class ModelAcceptor {
     if (!agreesToRemove(this.state, tombstone)) return false;
     if (this.#without.has('floor-raised-first')) return true;
     this.#floor = highestFloor([this.#floor, floor]);
-    const promising = promisingFloor(this.state, floor);
+    const promising = raisePromiseToFloor(this.state, floor);
     if (promising) this.#save(promising);
     return true;
   }
@@ -165,7 +173,7 @@ export class ModelAcceptor {
   }
 
   #removeRow(state: RegisterState): void {
-    if (!this.#without.has('floor-kept')) this.#floor = highestFloor([this.#floor, floorFor(state)]);
+    if (!this.#without.has('floor-kept')) this.#floor = highestFloor([this.#floor, floorNeededToRemove(state)]);
     this.#write(undefined);
   }
 
@@ -193,14 +201,16 @@ export class ModelAcceptor {
     const { state } = other;
     if (!this.#without.has('floor-taken-over')) this.#floor = highestFloor([this.#floor, other.#floor]);
     if (state) {
-      const taken = this.#without.has('recovered-whole') ? replay(this.state, state) : recover(this.state, state);
+      const taken = this.#without.has('recovered-whole')
+        ? mergeRespectingPromises(this.state, state)
+        : mergeForRecovery(this.state, state);
       this.#save(this.#without.has('hearsay-told-apart') ? { ...taken.state, isHearsay: false } : taken.state);
     }
     this.#heard.add(other.name);
     if (this.#heard.size < (this.#without.has('recovered-from-enough') ? 1 : required)) return;
     this.#heard = undefined;
     // A promise without a value may be older than what the others have removed.
-    const promising = promisingFloor(this.state, this.#floor);
+    const promising = raisePromiseToFloor(this.state, this.#floor);
     if (promising) this.#save(promising);
   }
 

@@ -8,9 +8,9 @@
 // registers that it has removed.
 
 import { type Ballot, sameBallot } from './ballot.ts';
-import { type Floor, floorIn } from './floor.ts';
+import { decodeFloor, type Floor } from './floor.ts';
 import type { AcceptReply, Members, OfferBase, Promised } from './messages.ts';
-import { isOpen, repliesOf, type Tally } from './tally.ts';
+import { isReplyPending, repliesOf, type Tally } from './tally.ts';
 
 /**
  * An offer names a time that the proposer treats as past (`pastMs`), for example to drop old idempotency keys. It is
@@ -33,7 +33,7 @@ export interface Offer {
 }
 
 /** Whether the near replicas hold the same proposal, and at least one knows that it is chosen. Otherwise a change is in progress. */
-export function areQuiescent(promises: readonly Promised[]): boolean {
+export function agreeOnChosenProposal(promises: readonly Promised[]): boolean {
   const ballot = promises[0]?.accepted?.ballot;
   if (!ballot) return promises.every(({ accepted }) => !accepted);
   return (
@@ -43,7 +43,7 @@ export function areQuiescent(promises: readonly Promised[]): boolean {
 }
 
 /** Builds the offer for a value computed from these promises. `nowMs` is the time according to the promising replicas' clocks. */
-export function offerAfter(near: Members, promises: readonly Promised[], floor: Floor, nowMs: number): Offer {
+export function buildOffer(near: Members, promises: readonly Promised[], floor: Floor, nowMs: number): Offer {
   const baseProposal = promises[0]?.accepted;
   // If the value has expired by `nowMs`, `pastMs` is raised to its expiry time. The same goes for a transaction's
   // provisional value (`intent.next`). A replica whose clock is before `pastMs` rejects the offer.
@@ -54,18 +54,18 @@ export function offerAfter(near: Members, promises: readonly Promised[], floor: 
 }
 
 /** Whether any replica that was sent the offer has yet to reply. */
-export function isOfferOpen(accepts: Tally<AcceptReply>, { near }: Offer): boolean {
-  return accepts.members.some((member, at) => isOpen(accepts, at) && !near.includes(member));
+export function isOfferAwaitingReply(accepts: Tally<AcceptReply>, { near }: Offer): boolean {
+  return accepts.members.some((member, at) => isReplyPending(accepts, at) && !near.includes(member));
 }
 
 /** Whether all recipients of the offer have rejected it. In that case no replica has its value, and none ever will. */
-export function isDeclined(accepts: Tally<AcceptReply>, { near }: Offer): boolean {
+export function isOfferRejectedByAll(accepts: Tally<AcceptReply>, { near }: Offer): boolean {
   return promisesOfRejections(accepts).length === accepts.members.length - near.length;
 }
 
 /** Whether a replica has rejected the proposal because of its floor, which is not a conflict with another proposer. */
 export function isRejectedByFloor(accepts: Tally<AcceptReply>): boolean {
-  return promisesOfRejections(accepts).some((promised) => floorIn(promised).round > 0);
+  return promisesOfRejections(accepts).some((promised) => decodeFloor(promised).round > 0);
 }
 
 /** For each replica that rejected the offer, the ballot that it has promised. A floor is reported as such a ballot. */

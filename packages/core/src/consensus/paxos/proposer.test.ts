@@ -8,11 +8,11 @@ import type { Attempt, Operation, OperationResult, ProposerConfig, Transition } 
 import {
   outcomeIfStopped,
   retry,
-  settleNow,
   startChanges,
-  startIdentity,
   startIntentOperation,
   startRead,
+  startReproposal,
+  writeBackNow,
 } from './proposer.ts';
 import {
   A,
@@ -82,7 +82,7 @@ describe('a read', () => {
     expect(asked).toMatchObject({ kind: 'wait', send: { to: MEMBERS, message: { kind: 'query', members: MEMBERS } } });
     const done = feed(asked, [A, held(proposal(4))], [C, held(proposal(4))]);
     expect(resultOf(done)).toEqual({ kind: 'read', value: value(4), rounds: 1, ballot: ballot(4) });
-    expect(done).toMatchObject({ chosen: ballot(4), behind: ['b'] });
+    expect(done).toMatchObject({ chosen: ballot(4), laggingStores: ['b'] });
   });
 
   it('reports which ballot is chosen, if not all replicas know it, and which ones may lack it', () => {
@@ -91,7 +91,7 @@ describe('a read', () => {
     expect(feed(read(), [A, known], [B, held(proposal(3))])).toMatchObject({
       kind: 'done',
       chosen: ballot(4),
-      behind: ['b', 'c'],
+      laggingStores: ['b', 'c'],
     });
   });
 
@@ -113,7 +113,7 @@ describe('a read', () => {
     const torn = feed(read(), [A, held(proposal(5))], [B, held(proposal(4))]);
     expect(torn).toMatchObject({ kind: 'wait', canSettle: true });
     expect(resultOf(feed(torn, [C, held(proposal(4))]))).toMatchObject({ value: value(4) });
-    const settling = settleNow(torn.operation);
+    const settling = writeBackNow(torn.operation);
     expect(settling).toMatchObject({
       send: { to: [MEMBERS[1], MEMBERS[2]], message: { kind: 'accept', ...proposal(5), next: null } },
     });
@@ -374,7 +374,7 @@ describe('an operation', () => {
     const done = feed(read(), [A, held()], [B, held()]);
     expect(onReply(done.operation, C, held(proposal(9)))).toMatchObject({ kind: 'wait', send: undefined });
     expect(onFailure(done.operation, c).kind).toBe('wait');
-    expect(settleNow(done.operation).kind).toBe('wait');
+    expect(writeBackNow(done.operation).kind).toBe('wait');
   });
 
   it('does not change its earlier states', () => {
@@ -386,7 +386,7 @@ describe('an operation', () => {
 });
 
 describe('an identity', () => {
-  const identity = () => startIdentity(PROPOSER, attempt(9));
+  const identity = () => startReproposal(PROPOSER, attempt(9));
 
   it('proposes the chosen value again under its own ballot, and ends like a read', () => {
     const proposing = feed(identity(), [A, promised(9, proposal(4))], [B, promised(9, proposal(4))]);
@@ -412,7 +412,7 @@ describe('an operation that needs no accept phase', () => {
   it('reports the replicas that may lack the chosen value, also those that could not promise', () => {
     const resolving = startIntentOperation(PROPOSER, attempt(6), 'resolve');
     const done = feed(resolving, [B, promised(6, proposal(4))], [C, promised(6, proposal(4))]);
-    expect(done).toMatchObject({ kind: 'done', chosen: ballot(4), behind: [a] });
+    expect(done).toMatchObject({ kind: 'done', chosen: ballot(4), laggingStores: [a] });
   });
 });
 

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { storeIdFor } from '../../base/ids.ts';
 import type { AcceptReply, Member } from './messages.ts';
 import type { Phase } from './operation.ts';
-import { haveReadersAccepted, openLeases, withLeaseOver } from './readers.ts';
+import { findBlockingLeases, haveReadersAccepted, withLeaseExpired } from './readers.ts';
 import { A, ballot, C, MEMBERS, proposal } from './register.testing.ts';
 import { addFailure, addReply, startTally, type Tally } from './tally.ts';
 
@@ -18,8 +18,8 @@ describe('a proposer asks for the end of a lease', () => {
   it('if the call to its reader has failed, and until the grantor has said that it is over', () => {
     const phase = phaseOf(addFailure(NAMED, READER.name));
     const lease = { grantor: GRANTOR, reader: C };
-    expect(openLeases(phase)).toEqual([lease]);
-    expect(openLeases(withLeaseOver(phase, lease))).toEqual([]);
+    expect(findBlockingLeases(phase)).toEqual([lease]);
+    expect(findBlockingLeases(withLeaseExpired(phase, lease))).toEqual([]);
   });
 
   it.each([
@@ -27,7 +27,7 @@ describe('a proposer asks for the end of a lease', () => {
     ['has accepted', addReply(NAMED, C, ACCEPTED)],
     ['has rejected, because a higher ballot reaches it', addReply(NAMED, C, { kind: 'refused' } as AcceptReply)],
   ])('not if its reader %s', (_what, accepts) => {
-    expect(openLeases(phaseOf(accepts))).toEqual([]);
+    expect(findBlockingLeases(phaseOf(accepts))).toEqual([]);
   });
 });
 

@@ -7,20 +7,37 @@ import { hasMarkers } from '../transactions/markers.ts';
 import { sameBallot } from './ballot.ts';
 import type { AcceptReply, Held, Member, QueryReply } from './messages.ts';
 import { isRejectedByFloor } from './offer.ts';
-import { ended, type Operation, type Phase, retrying, sending, type Transition, waiting } from './operation.ts';
-import { isAcceptance, startPrepare, whileUndecided } from './proposal-rounds.ts';
+import {
+  doneTransition,
+  type Operation,
+  type Phase,
+  retryTransition,
+  sendTransition,
+  type Transition,
+  waitTransition,
+} from './operation.ts';
+import { isAcceptance, startPrepare, waitOrRetryAccept } from './proposal-rounds.ts';
 import { haveReadersAccepted } from './readers.ts';
 import { isAbsent, type Proposal, type RegisterValue } from './register.ts';
 import {
-  chosenBy,
-  hasReached,
-  heldOf,
+  findChosenProposal,
+  hasAcceptedAtLeast,
   highestAccepted,
-  isExpiredBy,
-  isHolding,
+  isExpiredByMostClocks,
+  reportsState,
   storesBehind,
+  successfulQueryReplies,
 } from './register-read.ts';
-import { addReply, isImpossible, isQuorum, openCount, repliesOf, replyAt, startTally, type Tally } from './tally.ts';
+import {
+  addReply,
+  isQuorum,
+  isQuorumOutOfReach,
+  pendingReplyCount,
+  repliesOf,
+  replyAt,
+  startTally,
+  type Tally,
+} from './tally.ts';
 
 /** An empty list of replicas, shared so that reads need not allocate one. */
 const NO_REPLICAS: readonly StoreName[] = [];
@@ -28,19 +45,27 @@ const NO_REPLICAS: readonly StoreName[] = [];
 export function startQuery(operation: Operation): Transition {
   const { members } = operation.attempt;
   const queries = startTally<QueryReply>(members, operation.proposer.quorum);
-  if (isImpossible(queries, isHolding)) return retrying(operation, []);
-  return sending(operation, { kind: 'query', queries }, members, { kind: 'query', members }, queries.quorum.required);
+  if (isQuorumOutOfReach(queries, reportsState)) return retryTransition(operation, []);
+  return sendTransition(
+    operation,
+    { kind: 'query', queries },
+    members,
+    { kind: 'query', members },
+    queries.quorum.required,
+  );
 }
 
 export function afterQuery(operation: Operation, phase: Phase & { kind: 'query' }): Transition {
   const { queries } = phase;
-  const chosen = chosenBy(queries);
+  const chosen = findChosenProposal(queries);
   if (chosen) return endRead(operation, queries, chosen.proposal);
-  if (!isQuorum(queries, isHolding)) {
-    return isImpossible(queries, isHolding) ? retrying(operation, repliesOf(queries)) : waiting(operation);
+  if (!isQuorum(queries, reportsState)) {
+    return isQuorumOutOfReach(queries, reportsState)
+      ? retryTransition(operation, repliesOf(queries))
+      : waitTransition(operation);
   }
   // A majority has replied, but disagrees. While replies are outstanding, the caller may wait for them or settle now.
-  return openCount(queries) > 0 ? waiting(operation, true) : startSettle(operation, queries);
+  return pendingReplyCount(queries) > 0 ? waitTransition(operation, true) : startWriteBack(operation, queries);
 }
 
 /**
@@ -48,10 +73,10 @@ export function afterQuery(operation: Operation, phase: Phase & { kind: 'query' 
  * accept it. Once that proposal is chosen, it is the read's result. No higher proposal can have been chosen before
  * the read began, because a majority has replied and none of them reported one.
  */
-export function startSettle(operation: Operation, queries: Tally<QueryReply>): Transition {
-  const proposal = highestAccepted(heldOf(queries));
+export function startWriteBack(operation: Operation, queries: Tally<QueryReply>): Transition {
+  const proposal = highestAccepted(successfulQueryReplies(queries));
   // Cannot happen: if no replica had accepted anything, the read would be decided.
-  if (!proposal) return retrying(operation, repliesOf(queries));
+  if (!proposal) return retryTransition(operation, repliesOf(queries));
   const { members } = operation.attempt;
   let accepts = startTally<AcceptReply>(members, queries.quorum);
   const replicasToAsk: Member[] = [];
@@ -70,20 +95,20 @@ export function startSettle(operation: Operation, queries: Tally<QueryReply>): T
     else replicasToAsk.push(member);
   }
   const message = { kind: 'accept', ...proposal, next: null, members, chosen: null } as const;
-  return sending(operation, { kind: 'settle', queries, proposal, accepts }, replicasToAsk, message, 1);
+  return sendTransition(operation, { kind: 'settle', queries, proposal, accepts }, replicasToAsk, message, 1);
 }
 
-export function afterSettle(operation: Operation, phase: Phase & { kind: 'settle' }): Transition {
+export function afterWriteBack(operation: Operation, phase: Phase & { kind: 'settle' }): Transition {
   const { queries, proposal, accepts } = phase;
   // An acceptance counts only once the stores that hold a read lease from that acceptor have the value too.
   const countsAsVote = (reply: AcceptReply): boolean =>
     isAcceptance(reply) && haveReadersAccepted(reply, proposal.ballot, accepts, queries);
   if (isQuorum(accepts, countsAsVote)) return endRead(operation, queries, proposal);
-  const chosen = chosenBy(queries);
+  const chosen = findChosenProposal(queries);
   if (chosen) return endRead(operation, queries, chosen.proposal);
   // A replica without a row rejects all ballots up to its floor, a bound on the ballots of the deleted registers that
   // it has removed. It would reject this proposal again, so the retry must prepare a new ballot.
-  return whileUndecided(isRejectedByFloor(accepts) ? { ...operation, mustPrepare: true } : operation, accepts);
+  return waitOrRetryAccept(isRejectedByFloor(accepts) ? { ...operation, mustPrepare: true } : operation, accepts);
 }
 
 /**
@@ -91,26 +116,29 @@ export function afterSettle(operation: Operation, phase: Phase & { kind: 'settle
  * instead, because a key may be reported as absent only once its tombstone is chosen.
  */
 function endRead(operation: Operation, queries: Tally<QueryReply>, proposal: Proposal | undefined): Transition {
-  const replicaStates = heldOf(queries);
+  const replicaStates = successfulQueryReplies(queries);
   const value = proposal?.value ?? null;
   if (value !== null && hasExpired(replicaStates, value)) {
-    const seenRound = Math.max(operation.seenRound, ...replicaStates.map(({ promised }) => promised.round));
-    const proposingOperation = { ...operation, seenRound, mustPrepare: true };
+    const highestSeenRound = Math.max(
+      operation.highestSeenRound,
+      ...replicaStates.map(({ promised }) => promised.round),
+    );
+    const proposingOperation = { ...operation, highestSeenRound, mustPrepare: true };
     // If a replica has promised this attempt's round or a higher one, the proposal needs a new attempt.
-    return seenRound < proposingOperation.attempt.round
+    return highestSeenRound < proposingOperation.attempt.round
       ? startPrepare(proposingOperation)
-      : retrying(proposingOperation, []);
+      : retryTransition(proposingOperation, []);
   }
   const chosen = proposal && needsCommitNotice(replicaStates, proposal) ? proposal.ballot : null;
-  return ended(
+  return doneTransition(
     operation,
     { kind: 'read', value, rounds: operation.rounds, ballot: proposal?.ballot },
     {
       chosen,
-      found: { queries, ballot: proposal?.ballot },
-      behind: chosen ? storesBehind(queries, chosen) : NO_REPLICAS,
+      readEvidence: { queries, ballot: proposal?.ballot },
+      laggingStores: chosen ? storesBehind(queries, chosen) : NO_REPLICAS,
       // Whether a quorum has accepted the value that was read, or a later one.
-      isSpread: !proposal || isQuorum(queries, (reply) => hasReached(reply, proposal.ballot)),
+      isAcceptedByQuorum: !proposal || isQuorum(queries, (reply) => hasAcceptedAtLeast(reply, proposal.ballot)),
     },
   );
 }
@@ -120,7 +148,7 @@ function endRead(operation: Operation, queries: Tally<QueryReply>, proposal: Pro
  * not expire, because the intent blocks all changes, including the tombstone.
  */
 function hasExpired(replicaStates: readonly Held[], { body, expiresAtMs, markers }: RegisterValue): boolean {
-  return body !== null && isExpiredBy(replicaStates, expiresAtMs) && !markers?.intent;
+  return body !== null && isExpiredByMostClocks(replicaStates, expiresAtMs) && !markers?.intent;
 }
 
 /**

@@ -3,7 +3,7 @@ import { compareBallots, ZERO_BALLOT } from './ballot.ts';
 import { EMPTY_REGISTER, type RegisterState } from './register.ts';
 
 /** Validates a register's new state before it is stored. A replica that violated one of these invariants could let two values be chosen. */
-export function assertFollows(stored: RegisterState | undefined, newState: RegisterState): void {
+export function assertValidTransition(stored: RegisterState | undefined, newState: RegisterState): void {
   const oldState = stored ?? EMPTY_REGISTER;
   const accepted = newState.accepted?.ballot ?? ZERO_BALLOT;
   const committed = newState.committed?.ballot ?? ZERO_BALLOT;

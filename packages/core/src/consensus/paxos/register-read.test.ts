@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { Held, Holding } from './messages.ts';
+import type { Held, ReportedState } from './messages.ts';
 import { ballot, holding, MEMBERS, proposal, value } from './register.testing.ts';
-import { chosenBy, highestAccepted, isExpiredBy, medianClockMs } from './register-read.ts';
+import { findChosenProposal, highestAccepted, isExpiredByMostClocks, medianClockMs } from './register-read.ts';
 import { addReply, startTally } from './tally.ts';
 
 const start = startTally<Held>(MEMBERS, { required: 2 });
@@ -10,9 +10,9 @@ const four = proposal(4);
 const five = proposal(5);
 
 /** What these replies of a, b and c show to be chosen. */
-function chosen(...holdings: readonly Holding[]) {
+function chosen(...holdings: readonly ReportedState[]) {
   const replies = holdings.map((one): Held => ({ ...one, kind: 'held', promised: ballot(9) }));
-  return chosenBy(replies.reduce((tally, reply, at) => addReply(tally, MEMBERS[at]!.id, reply), start));
+  return findChosenProposal(replies.reduce((tally, reply, at) => addReply(tally, MEMBERS[at]!.id, reply), start));
 }
 
 describe('what replies show to be chosen', () => {
@@ -53,10 +53,10 @@ describe('the time by most clocks', () => {
 
   it('tells whether a value has expired; a tie keeps it', () => {
     const { expiresAtMs } = value(1, { expiresAtMs: 100 });
-    expect(isExpiredBy(at(100, 100, 5), expiresAtMs)).toBe(true);
-    expect(isExpiredBy(at(99, 99, 5000), expiresAtMs)).toBe(false);
-    expect(isExpiredBy(at(5, 5000), expiresAtMs)).toBe(false);
-    expect(isExpiredBy(at(5000, 5000), null)).toBe(false);
+    expect(isExpiredByMostClocks(at(100, 100, 5), expiresAtMs)).toBe(true);
+    expect(isExpiredByMostClocks(at(99, 99, 5000), expiresAtMs)).toBe(false);
+    expect(isExpiredByMostClocks(at(5, 5000), expiresAtMs)).toBe(false);
+    expect(isExpiredByMostClocks(at(5000, 5000), null)).toBe(false);
   });
 
   it('is the one in the middle, the earlier of two', () => {

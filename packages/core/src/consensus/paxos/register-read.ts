@@ -1,12 +1,12 @@
 // Evaluates the acceptors' replies about a register: which proposal is chosen, whether its value has expired, and the
 // replicas' floors. A *floor* is a replica's upper bound on the rounds and versions of the deleted registers that it
-// has removed (floor.ts). A `Holding` is a reply that reports a replica's state: `Held` for a query, and `Promised` for
-// a prepare.
+// has removed (floor.ts). A `ReportedState` is a reply that reports a replica's state: `Held` for a query, and
+// `Promised` for a prepare.
 
 import type { StoreName } from '../../base/ids.ts';
 import { type Ballot, compareBallots, sameBallot } from './ballot.ts';
-import { type Floor, floorIn, highestFloor } from './floor.ts';
-import type { Held, Holding, PaxosReply, Promised, QueryReply } from './messages.ts';
+import { decodeFloor, type Floor, highestFloor } from './floor.ts';
+import type { Held, PaxosReply, Promised, QueryReply, ReportedState } from './messages.ts';
 import { haveReadersAccepted } from './readers.ts';
 import type { Proposal } from './register.ts';
 import { isQuorum, repliesOf, replyAt, type Tally } from './tally.ts';
@@ -24,9 +24,9 @@ export interface Chosen {
  * Promises do not matter, nor do higher ballots that only a minority has accepted.
  * - One store knows that a ballot is chosen, and a majority has accepted no higher ballot.
  */
-export function chosenBy(queries: Tally<QueryReply>): Chosen | undefined {
-  if (!isQuorum(queries, isHolding)) return undefined;
-  const holdings = heldOf(queries);
+export function findChosenProposal(queries: Tally<QueryReply>): Chosen | undefined {
+  if (!isQuorum(queries, reportsState)) return undefined;
+  const holdings = successfulQueryReplies(queries);
   let best: Proposal | undefined;
   for (const { accepted } of holdings) {
     if (!accepted || (best && compareBallots(accepted.ballot, best.ballot) <= 0)) continue;
@@ -44,13 +44,13 @@ export function isKnownChosen({ ballot }: Proposal, replies: Tally<PaxosReply>):
   // A reply is not a vote if the replica only copied the proposal after losing its disk (`isHearsay`), or while a store
   // that holds a read lease from that replica lacks the proposal.
   const hasVotedForBallot = (reply: PaxosReply): boolean =>
-    isHolding(reply) &&
+    reportsState(reply) &&
     !reply.isHearsay &&
     sameBallot(reply.accepted?.ballot, ballot) &&
     haveReadersAccepted(reply, ballot, replies);
   if (isQuorum(replies, hasVotedForBallot)) return true;
-  const hasNoneAbove = (reply: PaxosReply): boolean => isHolding(reply) && hasAcceptedNoneAbove(ballot, reply);
-  const isCommitted = repliesOf(replies).some((reply) => isHolding(reply) && sameBallot(reply.committed, ballot));
+  const hasNoneAbove = (reply: PaxosReply): boolean => reportsState(reply) && hasAcceptedNoneAbove(ballot, reply);
+  const isCommitted = repliesOf(replies).some((reply) => reportsState(reply) && sameBallot(reply.committed, ballot));
   return isCommitted && isQuorum(replies, hasNoneAbove);
 }
 
@@ -59,21 +59,21 @@ export function isKnownChosen({ ballot }: Proposal, replies: Tally<PaxosReply>):
  * that A replies with the value of round 5. B then accepts a tombstone in round 6, removes the row, and replies with no
  * value. So B's floor, which such a reply carries in `committed`, must be below the ballot's round.
  */
-function hasAcceptedNoneAbove(ballot: Ballot, { accepted, committed }: Holding): boolean {
-  return accepted ? compareBallots(accepted.ballot, ballot) <= 0 : floorIn(committed).round < ballot.round;
+function hasAcceptedNoneAbove(ballot: Ballot, { accepted, committed }: ReportedState): boolean {
+  return accepted ? compareBallots(accepted.ballot, ballot) <= 0 : decodeFloor(committed).round < ballot.round;
 }
 
-export function isHolding(reply: PaxosReply): reply is Held | Promised {
+export function reportsState(reply: PaxosReply): reply is Held | Promised {
   return reply.kind === 'held' || reply.kind === 'promised';
 }
 
 function hasNothing(reply: PaxosReply): boolean {
-  return isHolding(reply) && reply.accepted === undefined;
+  return reportsState(reply) && reply.accepted === undefined;
 }
 
 /** Whether a reply shows that the replica has accepted this ballot or a later one. */
-export function hasReached(reply: PaxosReply | null | undefined, ballot: Ballot): boolean {
-  const accepted = reply && isHolding(reply) ? reply.accepted : undefined;
+export function hasAcceptedAtLeast(reply: PaxosReply | null | undefined, ballot: Ballot): boolean {
+  const accepted = reply && reportsState(reply) ? reply.accepted : undefined;
   return accepted !== undefined && compareBallots(accepted.ballot, ballot) >= 0;
 }
 
@@ -82,10 +82,12 @@ export function hasReached(reply: PaxosReply | null | undefined, ballot: Ballot)
  * is full or their database is unavailable.
  */
 export function storesBehind(replies: Tally<PaxosReply>, ballot: Ballot): readonly StoreName[] {
-  return replies.members.filter((_member, at) => !hasReached(replyAt(replies, at), ballot)).map(({ name }) => name);
+  return replies.members
+    .filter((_member, at) => !hasAcceptedAtLeast(replyAt(replies, at), ballot))
+    .map(({ name }) => name);
 }
 
-export function highestAccepted(holdings: readonly Holding[]): Proposal | undefined {
+export function highestAccepted(holdings: readonly ReportedState[]): Proposal | undefined {
   let highest: Proposal | undefined;
   for (const { accepted } of holdings) {
     if (accepted && (!highest || compareBallots(accepted.ballot, highest.ballot) > 0)) highest = accepted;
@@ -94,8 +96,8 @@ export function highestAccepted(holdings: readonly Holding[]): Proposal | undefi
 }
 
 /** The highest floor among the replies. A replica reports its floor only if it has accepted nothing for the key. */
-export function floorAmong(holdings: readonly Holding[]): Floor {
-  return highestFloor(holdings.map(({ committed }) => floorIn(committed)));
+export function highestFloorAmong(holdings: readonly ReportedState[]): Floor {
+  return highestFloor(holdings.map(({ committed }) => decodeFloor(committed)));
 }
 
 /**
@@ -104,13 +106,13 @@ export function floorAmong(holdings: readonly Holding[]): Floor {
  * - All replicas raise their floors before any of them removes a key.
  * - A replica that has removed the key rejects the ballots that other replicas had promised before the removal.
  */
-export function lowestFloorAmong(holdings: readonly Holding[]): Floor {
+export function lowestFloorAmong(holdings: readonly ReportedState[]): Floor {
   return holdings
-    .map(({ committed }) => floorIn(committed))
+    .map(({ committed }) => decodeFloor(committed))
     .reduce((one, other) => (other.version < one.version ? other : one));
 }
 
-export function heldOf(round: Tally<QueryReply>): readonly Held[] {
+export function successfulQueryReplies(round: Tally<QueryReply>): readonly Held[] {
   return repliesOf(round).filter((reply) => reply.kind === 'held');
 }
 
@@ -118,14 +120,14 @@ export function heldOf(round: Tally<QueryReply>): readonly Held[] {
  * Whether the value has expired according to the clocks of most of these replicas, so that one wrong clock
  * decides nothing. A tombstone must then be chosen before any client sees the value as absent.
  */
-export function isExpiredBy(holdings: readonly Holding[], expiresAtMs: number | null): boolean {
+export function isExpiredByMostClocks(holdings: readonly ReportedState[], expiresAtMs: number | null): boolean {
   if (expiresAtMs === null) return false;
   const expiredCount = holdings.filter(({ wallMs }) => wallMs >= expiresAtMs).length;
   return expiredCount * 2 > holdings.length;
 }
 
 /** The median of the clocks in the replies. With an even number of replies, it is the earlier of the two in the middle. */
-export function medianClockMs(holdings: readonly Holding[]): number {
+export function medianClockMs(holdings: readonly ReportedState[]): number {
   const clocks = holdings.map(({ wallMs }) => wallMs).sort((left, right) => left - right);
   return clocks[(clocks.length - 1) >> 1] ?? 0;
 }

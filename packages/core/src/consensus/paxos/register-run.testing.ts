@@ -10,7 +10,7 @@ import { type GarbageCollector, incarnationsOf, ModelAcceptor, type Rule } from 
 import { type Envelope, ModelNetwork } from './model-network.testing.ts';
 import type { Attempt, Transition } from './operation.ts';
 import { requestOf, toReadResult, valueText } from './plain-calls.testing.ts';
-import { outcomeIfStopped, retry, settleNow, startChanges, startRead } from './proposer.ts';
+import { outcomeIfStopped, retry, startChanges, startRead, writeBackNow } from './proposer.ts';
 import { onFailure, onReply } from './register.testing.ts';
 import { RegisterOracle } from './register-oracle.testing.ts';
 
@@ -209,7 +209,7 @@ class Run {
 
   #attempt(slot: Slot, aboveRound: number): Attempt {
     const members: Member[] = [...slot.known].map(([name, id]) => ({ name, id }));
-    return { round: slot.rounds.above(aboveRound), wallMs: this.#nowMs + slot.skewMs, members };
+    return { round: slot.rounds.allocateAbove(aboveRound), wallMs: this.#nowMs + slot.skewMs, members };
   }
 
   #begin(): void {
@@ -336,7 +336,7 @@ class Run {
     if (step.kind === 'retry') {
       this.#retries += 1;
       this.#take(slot, retry(step.operation, this.#attempt(slot, step.aboveRound)));
-    } else if (step.kind === 'wait' && this.#random() < 0.5) this.#take(slot, settleNow(step.operation));
+    } else if (step.kind === 'wait' && this.#random() < 0.5) this.#take(slot, writeBackNow(step.operation));
   }
 
   #fail(slot: Slot): void {

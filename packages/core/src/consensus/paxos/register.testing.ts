@@ -4,7 +4,7 @@ import type { Edit } from '../../record/edits/edit.ts';
 import { DELETE, type Mutation, type ValueToStore } from '../../record/mutation.ts';
 import type { Ballot, ProposerId } from './ballot.ts';
 import type { ChangeRequest } from './change.ts';
-import type { Holding, Members, PaxosReply } from './messages.ts';
+import type { Members, PaxosReply, ReportedState } from './messages.ts';
 import type { Operation, Transition } from './operation.ts';
 import { onReplies } from './proposer.ts';
 import type { AppliedRequest, Proposal, RegisterState, RegisterValue } from './register.ts';
@@ -56,7 +56,7 @@ export function state(promised: Ballot, accepted?: Proposal, committed?: Proposa
   return { promised, accepted, committed, isHearsay: false };
 }
 
-export function holding(accepted?: Proposal, changes: Partial<Holding> = {}): Holding {
+export function holding(accepted?: Proposal, changes: Partial<ReportedState> = {}): ReportedState {
   return { accepted, isHearsay: false, committed: null, wallMs: 0, ...changes };
 }
 

@@ -34,8 +34,8 @@ export interface AppliedRequest {
 /** The value of a register. Immutable: each change makes a new one with the next version. */
 export interface RegisterValue {
   /**
-   * Counts the changes of the register, from 1. It jumps ahead if the key may have been deleted and removed (`versionBefore`). No two
-   * values of a register ever have the same version, so it serves as the `ETag`.
+   * Counts the changes of the register, from 1. It jumps ahead if the key may have been deleted and removed
+   * (`baseVersionForNextChange`). No two values of a register ever have the same version, so it serves as the `ETag`.
    */
   readonly version: number;
   /** The store whose node proposed this value. */
@@ -110,9 +110,9 @@ export function isAbsent(value: RegisterValue | null): value is null | (Register
 }
 
 /** Presents a chosen value as a record with one sibling, for listings, exports and eventual reads. Its dot is `(writer, version)`. */
-export function registerRecord(committed: Proposal | undefined): VersionedRecord | undefined {
+export function proposalAsRecord(committed: Proposal | undefined): VersionedRecord | undefined {
   const value = committed?.value;
-  if (!value || isBlank(value)) return undefined;
+  if (!value || isPlaceholder(value)) return undefined;
   const { writer, timeMs, body, contentType, expiresAtMs, session } = value;
   const sequence = value.version as Sequence;
   const sibling = { dot: { store: writer, sequence }, timeMs, body, contentType, expiresAtMs, session };
@@ -121,7 +121,7 @@ export function registerRecord(committed: Proposal | undefined): VersionedRecord
 
 /** One attempt to commit a transaction. It is committed once the intents of all its keys are chosen. */
 export interface TransactionAttempt {
-  /** Also the id under which the written keys remember the request (`ownRequestId`). */
+  /** Also the id under which the written keys remember the request (`proposalRequestId`). */
   readonly id: string;
   readonly proposer: ProposerId;
   /** The transaction's keys, without their namespace id. */
@@ -148,6 +148,6 @@ export interface Markers {
  * Whether this is a placeholder tombstone, which a transaction stores for a key without a value so that the key can
  * carry markers. To clients, the key looks as if it had never been written.
  */
-export function isBlank(value: RegisterValue | null): boolean {
+export function isPlaceholder(value: RegisterValue | null): boolean {
   return value?.markers !== undefined && value.writer === '';
 }

@@ -1,6 +1,6 @@
 import { hasMarkers } from '../transactions/markers.ts';
 import { type Ballot, sameBallot } from './ballot.ts';
-import { type Floor, floorFor, highestFloor, stateAbove } from './floor.ts';
+import { type Floor, floorNeededToRemove, highestFloor, storedOrFloorState } from './floor.ts';
 import { isAbsent, type Proposal, type RegisterState } from './register.ts';
 
 /**
@@ -34,7 +34,7 @@ export function agreesToRemove(state: RegisterState | undefined, tombstone: Ball
 
 /** What a replica reports when it agrees: the highest round that it may have promised for the key. */
 export function promisedRoundOf(state: RegisterState | undefined, floor: Floor): number {
-  return stateAbove(floor, state).promised.round;
+  return storedOrFloorState(floor, state).promised.round;
 }
 
 /**
@@ -44,5 +44,5 @@ export function promisedRoundOf(state: RegisterState | undefined, floor: Floor):
  * removed its row and then promised round 9 too, the proposer would see only the deleted value, and build on it.
  */
 export function floorAfterRemoval(state: RegisterState, promisedElsewhere: number): Floor {
-  return highestFloor([floorFor(state), { round: promisedElsewhere, version: 0 }]);
+  return highestFloor([floorNeededToRemove(state), { round: promisedElsewhere, version: 0 }]);
 }

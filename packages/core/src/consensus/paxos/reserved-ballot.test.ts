@@ -1,10 +1,16 @@
 import { expect, it } from 'vitest';
 import type { ReservedBallot } from './cache-entry.ts';
 import { ballot, holding, MEMBERS, P, value } from './register.testing.ts';
-import { acceptedLastBy, chosenIn, reservationFrom, reservedValue, valueReadBy } from './reserved-ballot.ts';
+import {
+  chosenBaseBallot,
+  readValueFromPromises,
+  reservedBallotFromCache,
+  transactionStartValue,
+  withStoreAcceptingLast,
+} from './reserved-ballot.ts';
 
 const proposal = { ballot: ballot(1), value: value(1, { expiresAtMs: 100 }) };
-const cached = reservationFrom({ ballot: ballot(2), proposal, members: MEMBERS });
+const cached = reservedBallotFromCache({ ballot: ballot(2), proposal, members: MEMBERS });
 const promisedAt = (...clocks: number[]): ReservedBallot => ({
   ...cached,
   promises: clocks.map((wallMs) => ({ ...holding(proposal, { wallMs }), kind: 'promised', ballot: ballot(2) })),
@@ -12,19 +18,21 @@ const promisedAt = (...clocks: number[]): ReservedBallot => ({
 
 it('stands for a read only if promises prove that the value is chosen and alive', () => {
   const unsettled = { ...promisedAt(0, 0), isSettled: false };
-  expect(valueReadBy(promisedAt(99, 100))).toBe(proposal.value);
-  for (const unproven of [cached, unsettled, promisedAt(100, 100)]) expect(valueReadBy(unproven)).toBeUndefined();
-  expect([cached, unsettled].map(chosenIn)).toEqual([ballot(1), null]);
+  expect(readValueFromPromises(promisedAt(99, 100))).toBe(proposal.value);
+  for (const unproven of [cached, unsettled, promisedAt(100, 100)])
+    expect(readValueFromPromises(unproven)).toBeUndefined();
+  expect([cached, unsettled].map(chosenBaseBallot)).toEqual([ballot(1), null]);
 });
 
 it("expires the value by the replicas' clocks, and not by the proposer's", () => {
-  expect(reservedValue(promisedAt(99, 99), undefined, P, 500)).toBe(proposal.value);
-  expect(reservedValue(promisedAt(100, 100), undefined, P, 0).body).toBeNull();
+  expect(transactionStartValue(promisedAt(99, 99), undefined, P, 500)).toBe(proposal.value);
+  expect(transactionStartValue(promisedAt(100, 100), undefined, P, 0).body).toBeNull();
 });
 
 it('a cached ballot is offered to the other replicas first, if the store is one of several', () => {
   const nearOf = (store: string, members = MEMBERS) =>
-    acceptedLastBy(store as never, reservationFrom({ ballot: ballot(2), proposal, members })).offer?.near;
+    withStoreAcceptingLast(store as never, reservedBallotFromCache({ ballot: ballot(2), proposal, members })).offer
+      ?.near;
   expect([nearOf('a'), nearOf('other'), nearOf('a', MEMBERS.slice(0, 1))]).toEqual([
     [MEMBERS[0]],
     undefined,

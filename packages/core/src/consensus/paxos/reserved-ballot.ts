@@ -3,16 +3,16 @@
 // proposes each once, as an *intent* (a provisional write). This file has the helpers for such reserved ballots.
 
 import type { StoreName } from '../../base/ids.ts';
-import { blank, cleanedUp, type StatusOf } from '../transactions/markers.ts';
-import { versionBefore } from './applied-requests.ts';
+import { type AttemptStatusLookup, applyKnownOutcomes, placeholderTombstone } from '../transactions/markers.ts';
+import { baseVersionForNextChange } from './applied-requests.ts';
 import type { Ballot, ProposerId } from './ballot.ts';
 import type { BallotCacheEntry, ReservedBallot } from './cache-entry.ts';
 import { expireValue } from './change.ts';
 import { NO_FLOOR } from './floor.ts';
 import type { RegisterValue } from './register.ts';
-import { isExpiredBy } from './register-read.ts';
+import { isExpiredByMostClocks } from './register-read.ts';
 
-export function reservationFrom({ ballot, proposal, members, floor }: BallotCacheEntry): ReservedBallot {
+export function reservedBallotFromCache({ ballot, proposal, members, floor }: BallotCacheEntry): ReservedBallot {
   return { ballot, proposal, members, floor, isSettled: true, promises: [], offer: undefined };
 }
 
@@ -23,7 +23,7 @@ export function reservationFrom({ ballot, proposal, members, floor }: BallotCach
  * so only the order of the accepts changes. `base` lists conditions for the other replicas to check, and the zeros
  * disable its conditions on removed keys (`floorVersion`) and on clocks (`pastMs`).
  */
-export function acceptedLastBy(store: StoreName, reservation: ReservedBallot): ReservedBallot {
+export function withStoreAcceptingLast(store: StoreName, reservation: ReservedBallot): ReservedBallot {
   const { members, proposal } = reservation;
   const near = members.filter(({ name }) => name === store);
   if (!proposal || near.length === 0 || near.length === members.length) return reservation;
@@ -31,7 +31,7 @@ export function acceptedLastBy(store: StoreName, reservation: ReservedBallot): R
 }
 
 /** The ballot of the proposal that the reservation builds on, if that proposal is known to be chosen. */
-export function chosenIn({ proposal, isSettled }: ReservedBallot): Ballot | null {
+export function chosenBaseBallot({ proposal, isSettled }: ReservedBallot): Ballot | null {
   return isSettled && proposal ? proposal.ballot : null;
 }
 
@@ -43,7 +43,7 @@ export function chosenIn({ proposal, isSettled }: ReservedBallot): Ballot | null
  * - Only the replicas in the proposer's region have promised (`offer`).
  * - The value has expired.
  */
-export function valueReadBy({
+export function readValueFromPromises({
   proposal,
   isSettled,
   promises,
@@ -51,7 +51,7 @@ export function valueReadBy({
 }: ReservedBallot): RegisterValue | null | undefined {
   if (promises.length === 0 || !isSettled || offer) return undefined;
   const value = proposal?.value ?? null;
-  return value && isExpiredBy(promises, value.expiresAtMs) ? undefined : value;
+  return value && isExpiredByMostClocks(promises, value.expiresAtMs) ? undefined : value;
 }
 
 /**
@@ -59,13 +59,15 @@ export function valueReadBy({
  * transactions, or a tombstone if it has expired or there is none. If the result still has an intent, the caller must
  * first get that intent's transaction attempt decided.
  */
-export function reservedValue(
+export function transactionStartValue(
   { proposal, floor = NO_FLOOR, promises }: ReservedBallot,
-  statusOf: StatusOf | undefined,
+  statusOf: AttemptStatusLookup | undefined,
   proposer: ProposerId,
   wallMs: number,
 ): RegisterValue {
-  const value = cleanedUp(proposal?.value ?? null, statusOf) ?? blank(versionBefore(null, floor));
-  const isExpired = value.body !== null && !value.markers?.intent && isExpiredBy(promises, value.expiresAtMs);
+  const value =
+    applyKnownOutcomes(proposal?.value ?? null, statusOf) ??
+    placeholderTombstone(baseVersionForNextChange(null, floor));
+  const isExpired = value.body !== null && !value.markers?.intent && isExpiredByMostClocks(promises, value.expiresAtMs);
   return isExpired ? expireValue(value, proposer, wallMs) : value;
 }

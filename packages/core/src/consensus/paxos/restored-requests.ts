@@ -4,14 +4,14 @@
 
 import { versionByClock } from '../../cluster/definitions/namespace-changes.ts';
 import { EMPTY_VECTOR } from '../../record/causality/version-vector.ts';
-import { IDEMPOTENCY_KEY_LENGTH, isOutdated, REQUEST_KEEP_MS } from './applied-requests.ts';
-import { isMark } from './overflowed-requests.ts';
-import { type AppliedRequest, isBlank, type RegisterValue } from './register.ts';
+import { IDEMPOTENCY_KEY_LENGTH, isIdempotencyKeyExpired, REQUEST_KEEP_MS } from './applied-requests.ts';
+import { isOverflowMark } from './overflowed-requests.ts';
+import { type AppliedRequest, isPlaceholder, type RegisterValue } from './register.ts';
 
 /**
  * The maximum number of idempotency keys in a register after a restore. It exceeds the usual limit, `REQUESTS_MAX`, so
  * that a full list from the backup fits alongside a full current list. The encoding has room for that: it reserves
- * `OWN_REQUEST_VERSIONS` further entries for requests without a key, but each proposer needs only one.
+ * `PROPOSAL_ID_KEEP_VERSIONS` further entries for requests without a key, but each proposer needs only one.
  */
 export const RESTORED_REQUESTS_MAX = 2_000;
 
@@ -19,13 +19,15 @@ export const RESTORED_REQUESTS_MAX = 2_000;
  * A register's version in a backup, and the requests with idempotency keys that the register had stored. It
  * has the form of a tombstone, so that it is encoded and validated like any value.
  */
-export type RegisterPast = RegisterValue;
+export type RestoredMetadata = RegisterValue;
 
 /** The past of a value that was backed up at `atMs`. `undefined` if the key had never been written. */
-export function pastOf(value: RegisterValue | null, atMs: number): RegisterPast | undefined {
-  if (!value || isBlank(value)) return undefined;
+export function extractRestoredMetadata(value: RegisterValue | null, atMs: number): RestoredMetadata | undefined {
+  if (!value || isPlaceholder(value)) return undefined;
   const { version, writer, timeMs, expiresAtMs } = value;
-  const requests = value.requests.filter((request) => request.hasIdempotencyKey && !isOutdated(request, atMs));
+  const requests = value.requests.filter(
+    (request) => request.hasIdempotencyKey && !isIdempotencyKeyExpired(request, atMs),
+  );
   return { version, writer, timeMs, expiresAtMs, requests, body: null, contentType: '', session: EMPTY_VECTOR };
 }
 
@@ -33,7 +35,10 @@ export function pastOf(value: RegisterValue | null, atMs: number): RegisterPast 
  * The requests in `past` that are not in `currentRequests`. Returns none for an idempotency record, a register that
  * stores the result (`answer`) of one transaction, because it must not get a second request.
  */
-function missingRequests(currentRequests: readonly AppliedRequest[], past: RegisterPast): readonly AppliedRequest[] {
+function missingRequests(
+  currentRequests: readonly AppliedRequest[],
+  past: RestoredMetadata,
+): readonly AppliedRequest[] {
   if (currentRequests.some(({ answer }) => answer)) return [];
   const keyOf = ({ id }: AppliedRequest): string => id.slice(0, IDEMPOTENCY_KEY_LENGTH);
   const currentKeys = new Set(currentRequests.map(keyOf));
@@ -45,16 +50,17 @@ function missingRequests(currentRequests: readonly AppliedRequest[], past: Regis
  * backup's age, each is retained for `REQUEST_KEEP_MS` from now, because applications retry their requests after the
  * restore.
  */
-export function withRestored(
+export function withRestoredRequests(
   currentRequests: readonly AppliedRequest[],
-  past: RegisterPast,
+  past: RestoredMetadata,
   wallMs: number,
 ): readonly AppliedRequest[] {
   const missing = missingRequests(currentRequests, past);
   // A register whose list was full stores further idempotency keys in separate records, and lists an overflow *mark* in
   // their place. The mark does not count toward the limit, and is never omitted.
-  const room = RESTORED_REQUESTS_MAX - currentRequests.filter((one) => one.hasIdempotencyKey && !isMark(one)).length;
-  const missingWithoutMark = missing.filter((one) => !isMark(one));
+  const room =
+    RESTORED_REQUESTS_MAX - currentRequests.filter((one) => one.hasIdempotencyKey && !isOverflowMark(one)).length;
+  const missingWithoutMark = missing.filter((one) => !isOverflowMark(one));
   const earliestMs = Math.floor(wallMs) - REQUEST_KEEP_MS;
   const timesInPast = new Map(past.requests.map(({ id, timeMs }) => [id, timeMs]));
   // An idempotency key expires two hours after its `timeMs`: `REQUEST_KEEP_MS` plus an equal margin for clock skew.
@@ -65,7 +71,7 @@ export function withRestored(
   const renewed = currentRequests.map(renew);
   const added = [
     ...missingWithoutMark.slice(Math.max(0, missingWithoutMark.length - room)),
-    ...missing.filter(isMark),
+    ...missing.filter(isOverflowMark),
   ].map(renew);
   let version = 0;
   // Each request needs a distinct version. Versions can collide if the namespace was re-created and has counted from 1 again.
@@ -82,6 +88,6 @@ export function withRestored(
  * namespace was re-created. The former namespace may have issued versions above 50 after the backup, and these must not
  * be reused, so the bound is then derived from the clock.
  */
-export function restoredBase(currentVersion: number, past: RegisterPast, wallMs: number): number {
+export function restoredVersionBase(currentVersion: number, past: RestoredMetadata, wallMs: number): number {
   return currentVersion >= past.version ? currentVersion : Math.max(past.version, versionByClock(wallMs));
 }

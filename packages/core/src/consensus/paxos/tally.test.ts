@@ -1,7 +1,16 @@
 import { describe, expect, it } from 'vitest';
 import type { StoreId, StoreName } from '../../base/ids.ts';
 import { A, B, C, MEMBERS } from './register.testing.ts';
-import { addFailure, addReply, isImpossible, isQuorum, openCount, repliesOf, replyAt, startTally } from './tally.ts';
+import {
+  addFailure,
+  addReply,
+  isQuorum,
+  isQuorumOutOfReach,
+  pendingReplyCount,
+  repliesOf,
+  replyAt,
+  startTally,
+} from './tally.ts';
 
 const start = () => startTally<string>(MEMBERS, { required: 2 });
 const isYes = (reply: string) => reply === 'yes';
@@ -25,11 +34,11 @@ describe('a tally', () => {
 
   it('is impossible when the pending replies cannot make a majority', () => {
     const failed = addFailure(start(), named('a'));
-    expect([openCount(failed), isImpossible(failed, isYes)]).toEqual([2, false]);
-    expect(isImpossible(addFailure(failed, named('b')), isYes)).toBe(true);
-    expect(isImpossible(addFailure(addReply(failed, B, 'yes'), named('c')), isYes)).toBe(true);
-    expect(isImpossible(addReply(failed, B, 'yes'), isYes)).toBe(false);
-    expect(isImpossible(addReply(failed, B, 'no'), isYes)).toBe(true);
+    expect([pendingReplyCount(failed), isQuorumOutOfReach(failed, isYes)]).toEqual([2, false]);
+    expect(isQuorumOutOfReach(addFailure(failed, named('b')), isYes)).toBe(true);
+    expect(isQuorumOutOfReach(addFailure(addReply(failed, B, 'yes'), named('c')), isYes)).toBe(true);
+    expect(isQuorumOutOfReach(addReply(failed, B, 'yes'), isYes)).toBe(false);
+    expect(isQuorumOutOfReach(addReply(failed, B, 'no'), isYes)).toBe(true);
   });
 
   it('is decided by a majority of replies that pass the test', () => {

@@ -1,8 +1,8 @@
 import { invariant } from '../../base/invariant.ts';
 import { type Ballot, compareBallots } from '../paxos/ballot.ts';
 import type { TransactionAttempt } from '../paxos/register.ts';
-import type { Values } from './evaluate.ts';
-import { ballotOf } from './markers.ts';
+import type { ValuesByKey } from './evaluate.ts';
+import { intentBallotAt } from './markers.ts';
 
 /**
  * Validates an attempt (one try to commit a transaction) before its first intent (a provisional write to one key) is
@@ -13,15 +13,15 @@ import { ballotOf } from './markers.ts';
 export function assertProposable(
   attempt: TransactionAttempt,
   ballots: readonly Ballot[],
-  valuesRead: Values,
-  valuesWritten: Values,
+  valuesRead: ValuesByKey,
+  valuesWritten: ValuesByKey,
 ): void {
   invariant(
     ballots.length === attempt.keys.length && valuesRead.size === attempt.keys.length,
     'rule 2 of transactions: an attempt lists every key that it has read, and has a ballot for each',
   );
   invariant(
-    ballots.every((ballot, at) => compareBallots(ballot, ballotOf(attempt, at)) === 0),
+    ballots.every((ballot, at) => compareBallots(ballot, intentBallotAt(attempt, at)) === 0),
     'rule 1 of transactions: an intent is proposed under the ballot that its attempt lists',
   );
   for (const [key, value] of valuesRead) {

@@ -1,17 +1,17 @@
 import { expect, it } from 'vitest';
 import { EMPTY_VECTOR } from '../../record/causality/version-vector.ts';
-import { hasOverflowed } from '../paxos/overflowed-requests.ts';
+import { hasOverflowRecords } from '../paxos/overflowed-requests.ts';
 import { applied, P, request, value } from '../paxos/register.testing.ts';
 import {
   type EvaluationContext,
-  evaluate,
+  evaluateTransactions,
   IDEMPOTENCY_RECORD_BYTES_MAX,
   READ_VALUES_KEPT_BYTES_MAX,
 } from './evaluate.ts';
-import { blank } from './markers.ts';
+import { placeholderTombstone } from './markers.ts';
 import { TRANSACTION_BYTES_MAX, type Transaction, type TransactionStep } from './transaction.ts';
 
-const SETTING = { proposer: P, ownId: 'own', wallMs: 100, versionBase: 0 } as EvaluationContext;
+const SETTING = { proposer: P, proposalId: 'own', wallMs: 100, versionBase: 0 } as EvaluationContext;
 const GET: TransactionStep = { key: 'a', action: 'get', condition: { kind: 'always' } };
 const put = (key: string): TransactionStep => ({ ...GET, key, action: request().mutation });
 
@@ -26,8 +26,12 @@ const transactionOf = (steps: TransactionStep[], more: Partial<Transaction> = {}
 
 /** Runs transactions after the key `a` was given so many bytes. */
 function run(bytes: number, ...transactions: Transaction[]) {
-  const before = { a: value(1, { body: new Uint8Array(bytes) }), b: blank(0), record: blank(0) };
-  return evaluate(transactions, new Map(Object.entries(before)), SETTING);
+  const before = {
+    a: value(1, { body: new Uint8Array(bytes) }),
+    b: placeholderTombstone(0),
+    record: placeholderTombstone(0),
+  };
+  return evaluateTransactions(transactions, new Map(Object.entries(before)), SETTING);
 }
 
 it.each([
@@ -60,11 +64,14 @@ it.each([
 });
 
 it('marks a key whose idempotency keys overflow, and does not repeat a change that the key lists', () => {
-  const before = new Map(Object.entries({ a: value(1, { requests: [applied('known', 1)] }), record: blank(0) }));
-  const under = (id: string) => evaluate([transactionOf([put('a')], { overflowingIds: [id] })], before, SETTING);
+  const before = new Map(
+    Object.entries({ a: value(1, { requests: [applied('known', 1)] }), record: placeholderTombstone(0) }),
+  );
+  const under = (id: string) =>
+    evaluateTransactions([transactionOf([put('a')], { overflowingIds: [id] })], before, SETTING);
   expect(under('known')).toEqual({ outcomes: [{ kind: 'listed' }], written: new Map() });
   const marked = under('new').written.get('a') ?? null;
-  expect(hasOverflowed(marked, 100)).toBe(true);
+  expect(hasOverflowRecords(marked, 100)).toBe(true);
   const versions = marked?.requests.map(({ version }) => version);
   expect([...new Set(versions)]).toEqual(versions);
 });

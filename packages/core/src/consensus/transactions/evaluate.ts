@@ -7,19 +7,19 @@
 
 import { invariant } from '../../base/invariant.ts';
 import { EMPTY_VECTOR } from '../../record/causality/version-vector.ts';
-import { plainBytesOf } from '../../record/values/compressed-value.ts';
+import { uncompressedSizeOf } from '../../record/values/compressed-value.ts';
 import { decodeResults, encodeResults } from '../codec/transaction-codec.ts';
-import { appliedUnderKey } from '../paxos/applied-requests.ts';
+import { findByIdempotencyKey } from '../paxos/applied-requests.ts';
 import { proposerStoreOf } from '../paxos/ballot.ts';
 import { applyChange, type ChangeContext, conditionRejection } from '../paxos/change.ts';
 import { NO_FLOOR } from '../paxos/floor.ts';
-import { versionBaseBesideMark, withMark } from '../paxos/overflowed-requests.ts';
+import { versionBaseWithOverflowMark, withOverflowMark } from '../paxos/overflowed-requests.ts';
 import { isAbsent, type RegisterValue } from '../paxos/register.ts';
-import { unlessBlank, withMarkers } from './markers.ts';
+import { nullIfPlaceholder, withMarkers } from './markers.ts';
 import {
-  type IdempotencyRecordPlace,
+  distinctStepKeys,
+  type IdempotencyRecordRef,
   isReadOnly,
-  namedKeys,
   type StepResult,
   TRANSACTION_BYTES_MAX,
   type Transaction,
@@ -38,25 +38,25 @@ export const READ_VALUES_KEPT_BYTES_MAX = 1024;
  * The values by key. None has an intent (a provisional write of another transaction). A key without a row has a
  * placeholder tombstone, which clients see as never written, and an expired key has a tombstone.
  */
-export type Values = ReadonlyMap<string, RegisterValue>;
+export type ValuesByKey = ReadonlyMap<string, RegisterValue>;
 
-export interface EvaluationContext extends Pick<ChangeContext, 'proposer' | 'ownId' | 'wallMs' | 'compression'> {
+export interface EvaluationContext extends Pick<ChangeContext, 'proposer' | 'proposalId' | 'wallMs' | 'compression'> {
   /** A number that all new versions must exceed. */
   readonly versionBase: number;
 }
 
-export interface Evaluated {
+export interface EvaluationResult {
   readonly outcomes: readonly TransactionOutcome[];
   /** The next value of each key that is written. */
-  readonly written: Values;
+  readonly written: ValuesByKey;
 }
 
 /** Applies the transactions in order. Each is atomic, and sees the writes of the transactions before it. */
-export function evaluate(
+export function evaluateTransactions(
   transactions: readonly Transaction[],
-  valuesRead: Values,
+  valuesRead: ValuesByKey,
   context: EvaluationContext,
-): Evaluated {
+): EvaluationResult {
   const written = new Map<string, RegisterValue>();
   const valueOfKey = (key: string): RegisterValue => {
     const value = written.get(key) ?? valuesRead.get(key);
@@ -95,33 +95,43 @@ function applySteps(
   context: EvaluationContext,
 ): TransactionOutcome {
   const { steps, session, overflowingIds } = transaction;
-  const { proposer, ownId, wallMs, compression } = context;
-  const changeContext = { proposer, ownId, wallMs, compression, isExpired: false, agreedMs: null, floor: NO_FLOOR };
+  const { proposer, proposalId, wallMs, compression } = context;
+  const changeContext = {
+    proposer,
+    proposalId,
+    wallMs,
+    compression,
+    isExpired: false,
+    agreedMs: null,
+    floor: NO_FLOOR,
+  };
   const results: StepResult[] = [];
-  let valueBytes = namedKeys(transaction).reduce((sum, key) => sum + plainBytesOf(valueOfKey(key)), 0);
+  let valueBytes = distinctStepKeys(transaction).reduce((sum, key) => sum + uncompressedSizeOf(valueOfKey(key)), 0);
   let resultBytes = 0;
   for (const [at, { key, action, condition }] of steps.entries()) {
     const current = valueOfKey(key);
     const existed = !isAbsent(current);
     // `overflowingIds` is set for a single-key change that runs as a transaction because the register's list of
     // idempotency keys is full. The register may have applied and listed the request before that.
-    if (overflowingIds && appliedUnderKey(current, overflowingIds)) return { kind: 'listed' };
+    if (overflowingIds && findByIdempotencyKey(current, overflowingIds)) return { kind: 'listed' };
     // A string action is a `get` or a `check`. Any other action is a write.
     if (typeof action === 'string') {
       const reason = conditionRejection(current, existed ? current : null, condition);
       if (reason) return { kind: 'failed', at, reason, result: buildStepResult(current, existed) };
-      if (action === 'get') resultBytes += plainBytesOf(current);
+      if (action === 'get') resultBytes += uncompressedSizeOf(current);
       results.push(buildStepResult(current, existed, undefined, action === 'get'));
     } else {
-      const versionBase = overflowingIds ? versionBaseBesideMark(current, context.versionBase) : context.versionBase;
+      const versionBase = overflowingIds
+        ? versionBaseWithOverflowMark(current, context.versionBase)
+        : context.versionBase;
       const request = { mutation: action, condition, session, idempotencyId: null, versionBase };
       const { verdict, value } = applyChange(current, request, changeContext);
       const result = buildStepResult(value, existed, verdict.counter);
       if (verdict.kind === 'changed') {
         const next = value as RegisterValue;
         // The mark records in the register that some of its idempotency keys are stored in separate records.
-        written.set(key, overflowingIds ? withMark(next, context.wallMs) : next);
-        valueBytes += plainBytesOf(next);
+        written.set(key, overflowingIds ? withOverflowMark(next, context.wallMs) : next);
+        valueBytes += uncompressedSizeOf(next);
       } else if (verdict.kind !== 'unchanged') return { kind: 'failed', at, reason: verdict.kind, result };
       results.push(result);
     }
@@ -137,7 +147,7 @@ function buildStepResult(
   counter?: string,
   withBody = false,
 ): StepResult {
-  const value = unlessBlank(stored);
+  const value = nullIfPlaceholder(stored);
   if (!value) return { value, existed, counter };
   const forClient = { ...withMarkers(value, undefined), requests: [], clientWrites: undefined };
   return { value: withBody ? forClient : withoutBody(forClient), existed, counter };
@@ -148,7 +158,7 @@ function withoutBody(value: RegisterValue): RegisterValue {
 }
 
 /** The outcome for a transaction whose idempotency record already holds results: a retry, or a reused key. */
-function earlierOutcome({ requests }: RegisterValue, { id }: IdempotencyRecordPlace): TransactionOutcome | undefined {
+function earlierOutcome({ requests }: RegisterValue, { id }: IdempotencyRecordRef): TransactionOutcome | undefined {
   // `answer` holds the encoded results, and `id` is a hash of the request.
   const request = requests.find(({ answer }) => answer);
   if (!request?.answer) return undefined;
@@ -159,7 +169,7 @@ function earlierOutcome({ requests }: RegisterValue, { id }: IdempotencyRecordPl
 function resultsToStore(
   { steps }: Transaction,
   results: readonly StepResult[],
-  written: Values,
+  written: ValuesByKey,
 ): readonly StepResult[] {
   const bytesOf = (stepResults: readonly StepResult[]): number =>
     stepResults.reduce((sum, { value }) => sum + (value?.body?.length ?? 0), 0);
@@ -196,7 +206,7 @@ function withUnchangedValues(
 
 function buildIdempotencyRecord(
   currentRecord: RegisterValue,
-  { id }: IdempotencyRecordPlace,
+  { id }: IdempotencyRecordRef,
   results: readonly StepResult[],
   { proposer, wallMs }: EvaluationContext,
 ): RegisterValue {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { type NamespaceId, type RecordKey, recordKey } from '../../base/ids.ts';
-import { beyondIdempotencyRecords, IDEMPOTENCY_RECORD_PREFIX, isIdempotencyRecordKey } from './idempotency-records.ts';
+import { IDEMPOTENCY_RECORD_PREFIX, isIdempotencyRecordKey, keyPastIdempotencyRecords } from './idempotency-records.ts';
 
 const keyOf = (text: string) => recordKey('shop.1' as NamespaceId, text);
 
@@ -13,7 +13,7 @@ it('lets a scan pass over all idempotency records, and no key of a client, in bo
   ].map(keyOf);
   const met = keys[1] as RecordKey;
   const passed = keys.filter(
-    (key) => key >= beyondIdempotencyRecords(met, true) && key < beyondIdempotencyRecords(met, false),
+    (key) => key >= keyPastIdempotencyRecords(met, true) && key < keyPastIdempotencyRecords(met, false),
   );
   expect(passed).toEqual(keys.slice(1, 3));
   expect(keys.filter(isIdempotencyRecordKey)).toEqual(passed);

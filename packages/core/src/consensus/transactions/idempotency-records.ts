@@ -15,7 +15,7 @@ const AFTER_IDEMPOTENCY_RECORDS = '\x7f\0receipt0';
 export const OVERFLOW_RECORD_PREFIX = `${IDEMPOTENCY_RECORD_PREFIX}\0`;
 
 /** The prefix of the idempotency records of the key with this hash. */
-export function overflowRecordsOf(keyHash: bigint): string {
+export function overflowRecordPrefixFor(keyHash: bigint): string {
   return `${OVERFLOW_RECORD_PREFIX}${keyHash.toString(36)}/`;
 }
 
@@ -27,6 +27,6 @@ export function isIdempotencyRecordKey(key: RecordKey): boolean {
  * Returns the key at which a scan resumes after encountering an idempotency record, so that the scan
  * skips all other idempotency records of the namespace.
  */
-export function beyondIdempotencyRecords(key: RecordKey, isReverse: boolean): RecordKey {
+export function keyPastIdempotencyRecords(key: RecordKey, isReverse: boolean): RecordKey {
   return recordKey(namespaceIdOf(key), isReverse ? IDEMPOTENCY_RECORD_PREFIX : AFTER_IDEMPOTENCY_RECORDS);
 }

@@ -8,7 +8,7 @@ import { invariant } from '../../base/invariant.ts';
 import { EMPTY_VECTOR } from '../../record/causality/version-vector.ts';
 import type { Ballot } from '../paxos/ballot.ts';
 import type { RegisterValue } from '../paxos/register.ts';
-import { isBlank, type Markers, type TransactionAttempt } from '../paxos/register.ts';
+import { isPlaceholder, type Markers, type TransactionAttempt } from '../paxos/register.ts';
 import { isIdempotencyRecordKey } from './idempotency-records.ts';
 
 export const NO_MARKERS: Markers = { intent: undefined, commitMarkers: [] };
@@ -20,16 +20,16 @@ export const NO_MARKERS: Markers = { intent: undefined, commitMarkers: [] };
  * - `committed`: all its intents are chosen.
  * - `resolved`: it is committed, and no key has its intent any more.
  */
-export const STATUSES = ['dropped', 'committed', 'resolved'] as const;
-export type AttemptStatus = (typeof STATUSES)[number];
-export type StatusOf = (id: string) => AttemptStatus | undefined;
+export const ATTEMPT_STATUSES = ['dropped', 'committed', 'resolved'] as const;
+export type AttemptStatus = (typeof ATTEMPT_STATUSES)[number];
+export type AttemptStatusLookup = (id: string) => AttemptStatus | undefined;
 
 export function isCommitted(status: AttemptStatus | undefined): boolean {
   return status === 'committed' || status === 'resolved';
 }
 
 /** The ballot under which the attempt proposes its intent for the key at `keyIndex`. */
-export function ballotOf({ proposer, rounds }: TransactionAttempt, keyIndex: number): Ballot {
+export function intentBallotAt({ proposer, rounds }: TransactionAttempt, keyIndex: number): Ballot {
   return { round: rounds[keyIndex] as number, proposer };
 }
 
@@ -57,7 +57,7 @@ export function hasMarkers(value: RegisterValue | null): boolean {
  */
 export function mayResolveIntent(key: RecordKey, value: RegisterValue | null): boolean {
   if (!value?.markers) return false;
-  return value.markers.commitMarkers.length > 0 || (isIdempotencyRecordKey(key) && !isBlank(value));
+  return value.markers.commitMarkers.length > 0 || (isIdempotencyRecordKey(key) && !isPlaceholder(value));
 }
 
 /**
@@ -76,7 +76,7 @@ export function withMarkers(value: RegisterValue, markers: Markers | undefined):
  * The key may have existed before its row was garbage-collected, and versions must not be reused. So `version` must be
  * at least the highest removed version, which replicas no longer report once they hold this placeholder.
  */
-export function blank(version: number): RegisterValue {
+export function placeholderTombstone(version: number): RegisterValue {
   const emptyFields = {
     timeMs: 0,
     body: null,
@@ -88,15 +88,15 @@ export function blank(version: number): RegisterValue {
   return { version, writer: '' as StoreId, ...emptyFields, markers: NO_MARKERS };
 }
 
-export function unlessBlank(value: RegisterValue | null): RegisterValue | null {
-  return isBlank(value) ? null : value;
+export function nullIfPlaceholder(value: RegisterValue | null): RegisterValue | null {
+  return isPlaceholder(value) ? null : value;
 }
 
 /**
  * Applies a committed intent on this one key: the intent's next value, if it has one, replaces the value, and the
  * intent becomes a commit marker. The attempt's status is `resolved` only once this has happened on all its keys.
  */
-export function resolved(value: RegisterValue): RegisterValue {
+export function applyCommittedIntent(value: RegisterValue): RegisterValue {
   const { intent, commitMarkers } = value.markers ?? NO_MARKERS;
   invariant(
     !intent?.next || intent.next.version > value.version,
@@ -111,12 +111,15 @@ export function resolved(value: RegisterValue): RegisterValue {
  * Cleans up a value that is about to be proposed (rule 5): applies a committed intent, discards a dropped one, and removes the commit markers of
  * resolved attempts. Returns the same object if nothing changes.
  */
-export function cleanedUp(stored: RegisterValue | null, statusOf: StatusOf | undefined): RegisterValue | null {
+export function applyKnownOutcomes(
+  stored: RegisterValue | null,
+  statusOf: AttemptStatusLookup | undefined,
+): RegisterValue | null {
   if (!stored?.markers || !statusOf) return stored;
   const { intent, commitMarkers } = stored.markers;
   const status = intent && statusOf(intent.attempt.id);
   let value = stored;
-  if (isCommitted(status)) value = resolved(stored);
+  if (isCommitted(status)) value = applyCommittedIntent(stored);
   else if (status === 'dropped') value = withMarkers(stored, { intent: undefined, commitMarkers });
   const markers = value.markers as Markers;
   const neededMarkers = markers.commitMarkers.filter(({ id }) => statusOf(id) !== 'resolved');

@@ -3,13 +3,19 @@ import { ByteReader, ByteWriter, MalformedBytes } from '../../base/bytes.ts';
 import { vector } from '../entries/record.testing.ts';
 import { readCausalMetadata, writeCausalMetadata } from './causal-metadata-codec.ts';
 
-const PLAIN = { incarnation: { firstMs: 5, lastMs: 5 }, seen: vector({}), disputed: [], wins: [], foldedMs: 0 };
+const PLAIN = {
+  incarnation: { firstMs: 5, lastMs: 5 },
+  seen: vector({}),
+  disputedPathDigests: [],
+  winDigests: [],
+  foldedMs: 0,
+};
 
 it.each([
   { incarnation: { firstMs: 0, lastMs: 5 } },
   { seen: vector({ a: 1 }) },
-  { disputed: [7] },
-  { wins: [0] },
+  { disputedPathDigests: [7] },
+  { winDigests: [0] },
   { foldedMs: 8 },
 ])('causal metadata keeps %o', (given) => {
   const writer = new ByteWriter();

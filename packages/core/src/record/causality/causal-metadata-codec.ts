@@ -6,14 +6,14 @@
 // value, or 0 if never.
 
 import { type ByteReader, type ByteWriter, MalformedBytes } from '../../base/bytes.ts';
-import { type CausalMetadata, type Incarnation, NO_PATHS } from './causal-metadata.ts';
+import { type CausalMetadata, EMPTY_DIGEST_LIST, type Incarnation } from './causal-metadata.ts';
 import { readTime, readVector, writeTime, writeVector } from './vector-codec.ts';
 import { EMPTY_VECTOR } from './version-vector.ts';
 
 /**
- * The metadata has two lists of digests: `disputed`, for fields that count as modified although they look untouched,
- * and `wins`, for field conflicts that earlier puts won. They are stored as one list, `wins` last. This offset is added
- * to each digest in `wins`, which puts it above all plain digests.
+ * The metadata has two lists of digests: `disputedPathDigests`, for fields that count as modified although they look
+ * untouched, and `winDigests`, for field conflicts that earlier puts won. They are stored as one list, `winDigests`
+ * last. This offset is added to each digest in `winDigests`, which puts it above all plain digests.
  */
 const WINS_OFFSET = 2 ** 43;
 
@@ -24,16 +24,16 @@ const WINS_OFFSET = 2 ** 43;
  * @throws RangeError if the incarnation starts after `timeMs`
  */
 export function writeCausalMetadata(target: ByteWriter, causal: CausalMetadata, timeMs: number): void {
-  const { incarnation, seen, disputed, wins, foldedMs } = causal;
+  const { incarnation, seen, disputedPathDigests, winDigests, foldedMs } = causal;
   const isShort = fitsShortForm(causal);
   target.varint(2 * (timeMs - incarnation.lastMs) + (isShort ? 0 : 1));
   if (isShort) return;
   target.varint(incarnation.lastMs - incarnation.firstMs);
   writeTime(target, foldedMs);
   writeVector(target, seen);
-  target.varint(disputed.length + wins.length);
-  for (const digest of disputed) target.varint(digest);
-  for (const digest of wins) target.varint(WINS_OFFSET + digest);
+  target.varint(disputedPathDigests.length + winDigests.length);
+  for (const digest of disputedPathDigests) target.varint(digest);
+  for (const digest of winDigests) target.varint(WINS_OFFSET + digest);
 }
 
 /** @throws MalformedBytes unless `writeCausalMetadata` could have written the bytes */
@@ -43,41 +43,48 @@ export function readCausalMetadata(reader: ByteReader, timeMs: number): CausalMe
   const lastMs = timeMs - Math.floor(head / 2);
   const incarnation = { firstMs: isShort ? lastMs : lastMs - reader.varint(), lastMs };
   if (incarnation.firstMs < 0) throw new MalformedBytes("a key's creation time is before 1970");
-  if (isShort) return { incarnation, seen: EMPTY_VECTOR, disputed: NO_PATHS, wins: NO_PATHS, foldedMs: 0 };
+  if (isShort)
+    return {
+      incarnation,
+      seen: EMPTY_VECTOR,
+      disputedPathDigests: EMPTY_DIGEST_LIST,
+      winDigests: EMPTY_DIGEST_LIST,
+      foldedMs: 0,
+    };
   return readLongCausalMetadata(reader, incarnation);
 }
 
 /** Validates causal metadata as `readCausalMetadata` does, without allocating an object for the common short form. */
 export function skipCausalMetadata(reader: ByteReader, timeMs: number): void {
-  const { at } = reader;
+  const { offset } = reader;
   const head = reader.varint();
   if (head % 2 === 0 && head / 2 <= timeMs) return;
-  reader.rewind(at);
+  reader.rewind(offset);
   readCausalMetadata(reader, timeMs);
 }
 
 function readLongCausalMetadata(reader: ByteReader, incarnation: Incarnation): CausalMetadata {
   const foldedMs = readTime(reader);
   const seen = readVector(reader);
-  const disputed: number[] = [];
-  const wins: number[] = [];
+  const disputedPathDigests: number[] = [];
+  const winDigests: number[] = [];
   for (let remaining = reader.count(); remaining > 0; remaining--) {
     const digest = reader.varint();
-    if (digest >= WINS_OFFSET) wins.push(digest - WINS_OFFSET);
-    else if (wins.length === 0) disputed.push(digest);
+    if (digest >= WINS_OFFSET) winDigests.push(digest - WINS_OFFSET);
+    else if (winDigests.length === 0) disputedPathDigests.push(digest);
     else throw new MalformedBytes("the digests in a value's conflict resolution metadata are out of order");
   }
-  const causal = { incarnation, seen, disputed, wins, foldedMs };
+  const causal = { incarnation, seen, disputedPathDigests, winDigests, foldedMs };
   if (fitsShortForm(causal))
     throw new MalformedBytes("a value's conflict resolution metadata is not in its shortest encoding");
   return causal;
 }
 
-function fitsShortForm({ incarnation, seen, disputed, wins, foldedMs }: CausalMetadata): boolean {
+function fitsShortForm({ incarnation, seen, disputedPathDigests, winDigests, foldedMs }: CausalMetadata): boolean {
   return (
     incarnation.firstMs === incarnation.lastMs &&
     seen.size === 0 &&
-    disputed.length + wins.length === 0 &&
+    disputedPathDigests.length + winDigests.length === 0 &&
     foldedMs === 0
   );
 }

@@ -32,7 +32,7 @@ export interface CausalMetadata {
    * put sets `status` from `new` to `cancelled`, while a concurrent change sets it to `paid`. The next put, which has
    * not seen that change either, sets it back to `new`. Without this list, that put would seem to have left it alone.
    */
-  readonly disputed: readonly number[];
+  readonly disputedPathDigests: readonly number[];
   /**
    * The digests of the last few field conflicts that earlier puts won against a concurrent change. For example, a put
    * of `cancelled` wins against a change to `paid`, and the next put merely carries `cancelled` over. When a change
@@ -40,13 +40,13 @@ export interface CausalMetadata {
    * `UNKNOWN_DIGEST` means that any field may be such a win. It is used if the put's store lacked some of what the
    * client had read, or if the put hides changes that the client had not read.
    */
-  readonly wins: readonly number[];
+  readonly winDigests: readonly number[];
   /** The time of the last write that *folded* changes into this value: stored it with them applied. Otherwise 0. */
   readonly foldedMs: number;
 }
 
-/** An empty list of digests, for `disputed` and `wins`. */
-export const NO_PATHS: readonly number[] = [];
+/** An empty list of digests, for `disputedPathDigests` and `winDigests`. */
+export const EMPTY_DIGEST_LIST: readonly number[] = [];
 
 /** The incarnation of a sibling or a change. */
 export function incarnationOf(entry: {

@@ -9,12 +9,12 @@ import { covers, EMPTY_VECTOR, meet, type VersionVector, withDot } from './versi
  * The causal context of a key: the writes that a client has seen, which its next write replaces.
  *
  * Usually a version vector is enough. But suppose that a client's write became a sibling of values that the client had not read. The client
- * has then seen its own write, but perhaps not earlier writes of the same store. A vector cannot express such a gap, so `own` names that
- * one write.
+ * has then seen its own write, but perhaps not earlier writes of the same store. A vector cannot express such a gap, so
+ * `extraDot` names that one write.
  */
 export interface Context {
   readonly vector: VersionVector;
-  readonly own?: Dot | undefined;
+  readonly extraDot?: Dot | undefined;
   /**
    * For a counter: each store's share of it (its subtotal), as the client saw it. The client's write replaces these amounts, and later
    * increments still count.
@@ -25,20 +25,20 @@ export interface Context {
   /**
    * An object with *changes* (CRDT entries from partial updates) can show several conflicting values. This field is set
    * if the client replaces only one of them, and says which. It is either the digest of that value, in which case
-   * `vector` is empty, or the constant `BY_DOT`, in which case the dot `own` identifies the value.
+   * `vector` is empty, or the constant `SELECT_BY_DOT`, in which case the dot `extraDot` identifies the value.
    */
-  readonly shownAs?: number | undefined;
+  readonly valueSelector?: number | undefined;
   /**
    * If a field has the conflicting contents 1 and 2, the value is shown in two versions, one with each. This is the
-   * digest of the version that the client replaces. Set only with `BY_DOT`.
+   * digest of the version that the client replaces. Set only with `SELECT_BY_DOT`.
    */
-  readonly version?: number | undefined;
+  readonly versionDigest?: number | undefined;
   /**
    * The writes that the client has seen only indirectly, if `vector` lacks some of them. For example, the client read a
    * value whose writer had seen write W, at a replica that has not received W. The client's write records that it has
    * seen W (`CausalMetadata.seen`), but neither waits for W nor replaces it.
-   * With `BY_DOT`, there is a second case: the client replaces sibling X, and the writer of sibling Y had seen more
-   * than the writer of X. X may then lack changes that Y's writer has replaced.
+   * With `SELECT_BY_DOT`, there is a second case: the client replaces sibling X, and the writer of sibling Y had seen
+   * more than the writer of X. X may then lack changes that Y's writer has replaced.
    */
   readonly inherited?: VersionVector | undefined;
   /**
@@ -56,8 +56,11 @@ export interface SeenIncarnation {
   readonly endMs: number;
 }
 
-/** A value of `shownAs`: the context covers the whole read, and `own` identifies the value, unless the value consists only of changes. */
-export const BY_DOT = 1;
+/**
+ * A value of `valueSelector`: the context covers the whole read, and `extraDot` identifies the value, unless the value
+ * consists only of changes.
+ */
+export const SELECT_BY_DOT = 1;
 
 /**
  * Added to a path's digest in `fieldTotals`, to flag a counter that is not part of the value that the client replaces:
@@ -65,12 +68,12 @@ export const BY_DOT = 1;
  * - The client replaces sibling X, and only the put of sibling Y has seen and replaced the increments.
  * A store that has not received the flagged increments must not record them as replaced, or no value would keep them.
  */
-export const OF_OTHER_VALUE = 2 ** 42;
+export const OTHER_VALUE_DIGEST_OFFSET = 2 ** 42;
 
-export const NOTHING_SEEN: Context = { vector: EMPTY_VECTOR };
+export const EMPTY_CONTEXT: Context = { vector: EMPTY_VECTOR };
 
-export function hasSeen({ vector, own }: Context, dot: Dot): boolean {
-  return covers(vector, dot) || (own !== undefined && sameDot(own, dot));
+export function hasSeen({ vector, extraDot }: Context, dot: Dot): boolean {
+  return covers(vector, dot) || (extraDot !== undefined && sameDot(extraDot, dot));
 }
 
 /**
@@ -80,21 +83,21 @@ export function hasSeen({ vector, own }: Context, dot: Dot): boolean {
  * history could cover a write, but miss the older value which that write replaced. The older value would then come
  * back.
  */
-export function contextOfOne({ dot }: { readonly dot: Dot }, totals?: Totals): Context {
-  return totals ? { vector: EMPTY_VECTOR, own: dot, totals } : { vector: EMPTY_VECTOR, own: dot };
+export function contextOfOneSibling({ dot }: { readonly dot: Dot }, totals?: Totals): Context {
+  return totals ? { vector: EMPTY_VECTOR, extraDot: dot, totals } : { vector: EMPTY_VECTOR, extraDot: dot };
 }
 
 /** Restricts a context to the writes that `vector` covers too. */
-export function withinVector(context: Context, vector: VersionVector): Context {
-  const own = context.own && covers(vector, context.own) ? context.own : undefined;
-  const { totals, fieldTotals, shownAs } = context;
-  return { vector: meet(context.vector, vector), own, totals, fieldTotals, shownAs };
+export function restrictContextTo(context: Context, vector: VersionVector): Context {
+  const extraDot = context.extraDot && covers(vector, context.extraDot) ? context.extraDot : undefined;
+  const { totals, fieldTotals, valueSelector } = context;
+  return { vector: meet(context.vector, vector), extraDot, totals, fieldTotals, valueSelector };
 }
 
 /**
  * The smallest vector that covers every write in the context. If a record's vector is at least this high in every entry, the record
  * includes all that the client has seen.
  */
-export function coveringVector({ vector, own }: Context): VersionVector {
-  return own ? withDot(vector, own) : vector;
+export function coveringVector({ vector, extraDot }: Context): VersionVector {
+  return extraDot ? withDot(vector, extraDot) : vector;
 }

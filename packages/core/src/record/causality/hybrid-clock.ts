@@ -2,7 +2,7 @@
 interface RecordTimestamps {
   readonly siblings: readonly { readonly timeMs: number }[];
   readonly ledger: readonly { readonly sibling: { readonly timeMs: number } }[];
-  readonly changes?: { readonly ofKey: readonly { readonly timeMs: number }[] } | undefined;
+  readonly changes?: { readonly keyLevelChanges: readonly { readonly timeMs: number }[] } | undefined;
 }
 
 /**
@@ -21,8 +21,9 @@ export function nextTimeMs(wallMs: number, record: RecordTimestamps | undefined)
   if (record) {
     for (const sibling of record.siblings) timeMs = Math.max(timeMs, sibling.timeMs + 1);
     for (const entry of record.ledger) timeMs = Math.max(timeMs, entry.sibling.timeMs + 1);
-    // Every partial update leaves a CRDT entry for the key as a whole. `changes.ofKey` lists these, latest first.
-    timeMs = Math.max(timeMs, (record.changes?.ofKey[0]?.timeMs ?? -1) + 1);
+    // Every partial update leaves a CRDT entry for the key as a whole. `changes.keyLevelChanges` lists these, latest
+    // first.
+    timeMs = Math.max(timeMs, (record.changes?.keyLevelChanges[0]?.timeMs ?? -1) + 1);
   }
   return Math.min(timeMs, TIME_MS_MAX);
 }

@@ -3,7 +3,7 @@
 
 import { type ByteReader, type ByteWriter, MalformedBytes } from '../../base/bytes.ts';
 import type { Sequence, StoreId } from '../../base/ids.ts';
-import { type Amount, amountOf, amountText } from '../values/amount.ts';
+import { type Amount, formatAmount, parseAmount } from '../values/amount.ts';
 import { TIME_MS_MAX } from './hybrid-clock.ts';
 import { EMPTY_VECTOR, storesIn, type VersionVector } from './version-vector.ts';
 
@@ -58,11 +58,11 @@ export function readTime(reader: ByteReader): number {
 }
 
 export function writeAmount(target: ByteWriter, amount: Amount): void {
-  target.shortText(amountText(amount));
+  target.shortText(formatAmount(amount));
 }
 
 export function readAmount(reader: ByteReader): Amount {
-  const amount = amountOf(reader.shortText());
+  const amount = parseAmount(reader.shortText());
   if (amount === undefined) throw new MalformedBytes('a counter value is not a number');
   return amount;
 }

@@ -9,8 +9,8 @@ import { TIME_MS_MAX } from '../causality/hybrid-clock.ts';
 import { covers, type VersionVector } from '../causality/version-vector.ts';
 import { anyRecord, anyVector } from '../entries/record.testing.ts';
 import { compareSiblings, type Sibling, type VersionedRecord } from '../entries/record.ts';
-import { compareEntries } from '../merge/ledger.ts';
-import { addSeen, decodeRecord, decodeSequence, decodeVector, encodeRecord } from './record-codec.ts';
+import { compareLedgerEntries } from '../merge/ledger.ts';
+import { addRecordToSession, decodeRecord, decodeSequence, decodeVector, encodeRecord } from './record-codec.ts';
 
 /** Takes a few seconds. */
 const FUZZ_RUNS = runs(60_000);
@@ -33,7 +33,7 @@ describe('any record', () => {
     fc.assert(
       fc.property(anyRecord, anyVector, (record, token) => {
         const seen = new Map(token);
-        addSeen(seen, encodeRecord(record));
+        addRecordToSession(seen, encodeRecord(record));
         expect(seen).toEqual(tokenAfterRead(token, record));
       }),
     );
@@ -95,7 +95,7 @@ function isValid({ vector, siblings, ledger }: VersionedRecord): boolean {
     [...vector.values()].every((sequence) => sequence > 0 && Number.isSafeInteger(sequence)) &&
     new Set(all.map(({ dot }) => dotText(dot))).size === all.length &&
     siblings.every((sibling, at) => at === 0 || compareSiblings(siblings[at - 1] as Sibling, sibling) < 0) &&
-    ledger.every((entry, at) => at === 0 || compareEntries(ledger[at - 1] as typeof entry, entry) < 0)
+    ledger.every((entry, at) => at === 0 || compareLedgerEntries(ledger[at - 1] as typeof entry, entry) < 0)
   );
 }
 

@@ -11,9 +11,9 @@ import { readCausalMetadata, skipCausalMetadata, writeCausalMetadata } from '../
 import { dotText } from '../causality/dot.ts';
 import { readTime, readVector, skipVector, writeTime, writeVector } from '../causality/vector-codec.ts';
 import { covers, EMPTY_VECTOR, type VersionVector } from '../causality/version-vector.ts';
-import { type CrdtEntry, expiryOfEnd } from '../entries/crdt-entry.ts';
+import { type CrdtEntry, neverToNull } from '../entries/crdt-entry.ts';
 import { CrdtPage } from '../entries/crdt-page.ts';
-import { CrdtTable, changesIn } from '../entries/crdt-table.ts';
+import { CrdtTable, decodePageChanges } from '../entries/crdt-table.ts';
 import {
   compareSiblings,
   EMPTY_RECORD,
@@ -21,10 +21,10 @@ import {
   type Sibling,
   type VersionedRecord,
 } from '../entries/record.ts';
-import { checkKind, LIFETIME, OVERWRITE, SUBTOTAL } from '../legacy/sibling-kinds.ts';
-import { compareEntries } from '../merge/ledger.ts';
+import { checkInternalSibling, LIFETIME, OVERWRITE, SUBTOTAL } from '../legacy/sibling-kinds.ts';
+import { compareLedgerEntries } from '../merge/ledger.ts';
 import { COMPRESSED } from '../values/compressed-value.ts';
-import { lastEndOf } from '../view/key-parts.ts';
+import { latestExpiryMs } from '../view/key-parts.ts';
 
 /**
  * The first byte of an encoded record. Disk and network use the same bytes, so replication sends records as they are stored. The
@@ -97,7 +97,7 @@ function readChanges(reader: ByteReader, vector: VersionVector): CrdtTable {
   const pages: CrdtPage[] = [];
   for (let remaining = reader.count(); remaining > 0; remaining--) pages.push(new CrdtPage(reader.blob()));
   const changes = new CrdtTable(pages);
-  if (changes.isEmpty || !coversAll(vector, changes.ofKey))
+  if (changes.isEmpty || !coversAll(vector, changes.keyLevelChanges))
     throw new MalformedBytes("a record's version vector does not cover its CRDT entries");
   return changes;
 }
@@ -169,7 +169,7 @@ function readLedger(reader: ByteReader, vector: VersionVector): readonly LedgerE
   while (ledger.length < count) {
     const entry = { sibling: readSibling(reader, vector), hiddenAtMs: readTime(reader), keepUntilMs: readTime(reader) };
     const last = ledger.at(-1);
-    if (last && compareEntries(last, entry) >= 0)
+    if (last && compareLedgerEntries(last, entry) >= 0)
       throw new MalformedBytes("a key's list of values that lost a conflict is not sorted");
     ledger.push(entry);
   }
@@ -180,9 +180,9 @@ function readLedger(reader: ByteReader, vector: VersionVector): readonly LedgerE
  * Like `decodeRecord`, but also decodes all changes, and so detects corruption in any of them.
  * @throws MalformedBytes
  */
-export function decodeInFull(bytes: Uint8Array): VersionedRecord {
+export function decodeRecordEagerly(bytes: Uint8Array): VersionedRecord {
   const record = decodeRecord(bytes);
-  if (record.changes && !coversAll(record.vector, changesIn(record.changes.pages)))
+  if (record.changes && !coversAll(record.vector, decodePageChanges(record.changes.pages)))
     throw new MalformedBytes("a record's version vector does not cover its CRDT entries");
   return record;
 }
@@ -222,7 +222,7 @@ function readSibling(reader: ByteReader, vector: VersionVector): Sibling {
     throw new MalformedBytes('a stored value is flagged as having a session token, but the token is empty');
   const body = flags & FLAG_TOMBSTONE ? null : reader.blob();
   const sibling = { dot: { store, sequence }, timeMs, body, contentType, expiresAtMs, session, causal };
-  if (typeIndexInFlags(flags) >= FIRST_INTERNAL_TYPE) checkKind(sibling);
+  if (typeIndexInFlags(flags) >= FIRST_INTERNAL_TYPE) checkInternalSibling(sibling);
   return sibling;
 }
 
@@ -255,7 +255,7 @@ export function decodeVector(bytes: Uint8Array): VersionVector {
  *
  * @throws MalformedBytes if the bytes end too early
  */
-export function recordDeadFromMs(bytes: Uint8Array): number | undefined {
+export function readRecordDeadAtMs(bytes: Uint8Array): number | undefined {
   const reader = new ByteReader(bytes);
   if (bytes[0] === FORMAT_WITH_CHANGES) return computeDeadAtMs(decodeRecord(bytes));
   if (reader.uint8() !== RECORD_FORMAT) return undefined;
@@ -265,7 +265,7 @@ export function recordDeadFromMs(bytes: Uint8Array): number | undefined {
     // Counter siblings and `LIFETIME` siblings affect other siblings, so a record with one must be decoded in full.
     // A `LIFETIME` can give a TTL to a value that never expired. The early return below for such a value is still safe:
     // siblings are stored newest first, so the loop meets the `LIFETIME` before the value.
-    const type = typeIndexInFlags(bytes[reader.at] as number);
+    const type = typeIndexInFlags(bytes[reader.offset] as number);
     if (type >= FIRST_INTERNAL_TYPE && type <= LAST_COMBINING_TYPE) return computeDeadAtMs(decodeRecord(bytes));
     const untilMs = skipSibling(reader);
     if (untilMs === undefined) return undefined;
@@ -289,17 +289,19 @@ export function mayHaveInternalTypes(bytes: Uint8Array): boolean {
   reader.uint8();
   skipVector(reader);
   for (let remaining = reader.count(); remaining > 0; remaining--) {
-    if (typeIndexInFlags(bytes[reader.at] as number) >= FIRST_INTERNAL_TYPE) return true;
+    if (typeIndexInFlags(bytes[reader.offset] as number) >= FIRST_INTERNAL_TYPE) return true;
     skipSibling(reader);
   }
   // Few records have a ledger, so return `true` for any ledger instead of reading it.
   return reader.count() > 0;
 }
 
-/** Like `recordDeadFromMs`, for a decoded record. It also accounts for changes and internal siblings. */
+/** Like `readRecordDeadAtMs`, for a decoded record. It also accounts for changes and internal siblings. */
 function computeDeadAtMs(record: VersionedRecord): number | undefined {
-  // `lastEndOf` returns infinity if a value never expires, and `expiryOfEnd` turns infinity into `null`.
-  return expiryOfEnd(Math.max(lastEndOf(record), ...record.ledger.map(({ keepUntilMs }) => keepUntilMs))) ?? undefined;
+  // `latestExpiryMs` returns infinity if a value never expires, and `neverToNull` turns infinity into `null`.
+  return (
+    neverToNull(Math.max(latestExpiryMs(record), ...record.ledger.map(({ keepUntilMs }) => keepUntilMs))) ?? undefined
+  );
 }
 
 /**
@@ -308,19 +310,19 @@ function computeDeadAtMs(record: VersionedRecord): number | undefined {
  *
  * @throws MalformedBytes
  */
-export function addSeen(seen: Map<StoreId, Sequence>, bytes: Uint8Array): void {
+export function addRecordToSession(seen: Map<StoreId, Sequence>, bytes: Uint8Array): void {
   const reader = new ByteReader(bytes);
   const hasChanges = readFormat(reader);
-  addVector(seen, reader);
+  readAndJoinVector(seen, reader);
   for (let remaining = reader.count(); remaining > 0; remaining--) skipSibling(reader, seen);
   if (!hasChanges) return;
-  for (const change of decodeRecord(bytes).changes?.ofKey ?? [])
+  for (const change of decodeRecord(bytes).changes?.keyLevelChanges ?? [])
     for (const [store, sequence] of 'session' in change ? change.session : [])
       if (sequence > (seen.get(store) ?? 0)) seen.set(store, sequence);
 }
 
 /** Joins the next vector into `seen`. @throws MalformedBytes */
-export function addVector(seen: Map<StoreId, Sequence>, reader: ByteReader): void {
+export function readAndJoinVector(seen: Map<StoreId, Sequence>, reader: ByteReader): void {
   for (let remaining = reader.count(); remaining > 0; remaining--) {
     const store = reader.shortText() as StoreId;
     const sequence = reader.varint() as Sequence;
@@ -341,7 +343,7 @@ function skipSibling(reader: ByteReader, seen?: Map<StoreId, Sequence>): number 
   if (typeIndexInFlags(flags) === 0) reader.skipTextUnchecked();
   const expiresAtMs = flags & FLAG_EXPIRES ? reader.varint() : undefined;
   if (flags & FLAG_SESSION) {
-    if (seen) addVector(seen, reader);
+    if (seen) readAndJoinVector(seen, reader);
     else skipVector(reader);
   }
   if (flags & FLAG_TOMBSTONE) return 0;

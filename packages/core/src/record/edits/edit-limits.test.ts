@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { changesIn } from '../entries/crdt-table.ts';
+import { decodePageChanges } from '../entries/crdt-table.ts';
 import { NO_COMPRESSION } from '../values/compressed-value.testing.ts';
 import { MERGE_BYTES_MAX, PATCH_FIELDS_MAX } from '../values/merge-json.ts';
-import { mediaOf } from '../values/object-types.ts';
+import { contentTypeFor } from '../values/object-types.ts';
 import { SPARE_REMOVALS_KEPT } from '../write/field-writes.ts';
 import { jsonOf, merge, put, Replicas, sadd, srem } from '../write/replicas.testing.ts';
 import type { Edit } from './edit.ts';
@@ -23,7 +23,7 @@ it.each([
   ['too many fields', 'too-large', 'json', {}, adding(`{${'"a":1,'.repeat(PATCH_FIELDS_MAX)}"a":1}`)],
   ['a result that is too long', 'too-large', 'hash', { a: HALF }, merging({ b: HALF })],
 ] as const)('both modes reject %s as %s', (_name, rejection, type, value, edit) => {
-  const contentType = mediaOf(type);
+  const contentType = contentTypeFor(type);
   expect(editValue({ body: jsonOf(value), contentType, expiresAtMs: null }, edit, 0, NO_COMPRESSION)).toBe(rejection);
   expect(new Replicas().write(0, put(value, undefined, undefined, contentType), (writer) => writer.edit(edit))).toBe(
     rejection,
@@ -42,7 +42,7 @@ it('keeps few removals, but one that hides a member of a concurrent put', () => 
   replicas.write(0, sadd('stays'), sadd('gone'));
   replicas.heal();
   replicas.write(0, srem('gone'));
-  replicas.write(1, put({ stays: true, gone: true }, undefined, undefined, mediaOf('set')));
+  replicas.write(1, put({ stays: true, gone: true }, undefined, undefined, contentTypeFor('set')));
   replicas.heal();
   for (const round of 'abcd')
     for (const value of [true, null])
@@ -51,7 +51,7 @@ it('keeps few removals, but one that hides a member of a concurrent put', () => 
         merge(Object.fromEntries(Array.from({ length: SPARE_REMOVALS_KEPT.set }, (_none, at) => [round + at, value]))),
       );
   expect(replicas.values()).toEqual([{ stays: true }]);
-  expect(changesIn(replicas.record()!.changes!.pagesOfFields()).length).toBeLessThanOrEqual(
+  expect(decodePageChanges(replicas.record()!.changes!.pagesOfFields()).length).toBeLessThanOrEqual(
     1 + 2 * SPARE_REMOVALS_KEPT.set,
   );
 });

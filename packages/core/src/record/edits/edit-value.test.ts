@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { TIME_MS_MAX } from '../causality/hybrid-clock.ts';
 import { NO_COMPRESSION } from '../values/compressed-value.testing.ts';
 import { MERGE_BYTES_MAX } from '../values/merge-json.ts';
-import { mediaOf } from '../values/object-types.ts';
+import { contentTypeFor } from '../values/object-types.ts';
 import type { Edit } from './edit.ts';
 import { editValue, type PlainValue } from './edit-value.ts';
 
@@ -41,7 +41,7 @@ describe('an increment', () => {
   it('adds fractions in decimal, unless it needs a whole number', () => {
     expect(edited(value('0.1'), add(0.2))).toMatchObject({ body: '0.3' });
     expect(edited(value('1e3'), add(-1e-7))).toMatchObject({ body: '999.9999999' });
-    expect(edited(value('1.0'), add(1, { needsWhole: true }))).toBe('no-number');
+    expect(edited(value('1.0'), add(1, { requiresInteger: true }))).toBe('no-number');
   });
 
   it('stays within its bounds', () => {
@@ -76,12 +76,12 @@ describe('a merge', () => {
   });
 
   it('deletes a hash with its last field, but leaves an empty JSON object', () => {
-    expect(edited(value('{"a":"1"}', { contentType: mediaOf('hash') }), merge('{"a":null}'))).toBeUndefined();
+    expect(edited(value('{"a":"1"}', { contentType: contentTypeFor('hash') }), merge('{"a":null}'))).toBeUndefined();
     expect(edited(value('{"a":"1"}'), merge('{"a":null}'))).toMatchObject({ body: '{}' });
   });
 
   it.each(['{"a":', '{"a":"1"}}'])('is rejected for the corrupt hash %s', (text) => {
-    expect(edited(value(text, { contentType: mediaOf('hash') }), merge('{"b":"2"}'))).toBe('no-object');
+    expect(edited(value(text, { contentType: contentTypeFor('hash') }), merge('{"b":"2"}'))).toBe('no-object');
   });
 
   it('needs an object', () => {

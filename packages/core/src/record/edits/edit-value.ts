@@ -7,34 +7,34 @@ import { JSON_MEDIA } from '../../base/media-types.ts';
 import { asciiBytesOf, textOfUtf8 } from '../../base/texts.ts';
 import { TIME_MS_MAX } from '../causality/hybrid-clock.ts';
 import { CrdtTable } from '../entries/crdt-table.ts';
-import { collectionBaseOf } from '../objects/collection-base.ts';
-import { ShownObject } from '../objects/shown-object.ts';
+import { parseCollectionBase } from '../objects/collection-base.ts';
+import { ResolvedObject } from '../objects/shown-object.ts';
 import {
   AMOUNT_LENGTH_MAX,
   type Amount,
-  amountIn,
-  amountOf,
-  amountText,
   bodyOfAmount,
-  isInRange,
-  wholeAmountIn,
+  formatAmount,
+  isAmountInRange,
+  parseAmount,
+  parseAmountBytes,
+  parseIntegerAmountBytes,
 } from '../values/amount.ts';
 import {
   type Compression,
   type Decompress,
   decompressed,
-  plainBytesOf,
-  typeOfValue,
+  originalContentType,
+  uncompressedSizeOf,
 } from '../values/compressed-value.ts';
-import { fieldOfAmount } from '../values/field-amounts.ts';
+import { encodeFieldAmount } from '../values/field-amounts.ts';
 import { EMPTY_OBJECT, isValidObject } from '../values/json-members.ts';
 import { MERGE_BYTES_MAX, mergeJson } from '../values/merge-json.ts';
 import { JsonBase, MembersBase } from '../values/object-base.ts';
-import { collectionOf, mediaOf, type ObjectType } from '../values/object-types.ts';
+import { collectionTypeOf, contentTypeFor, type ObjectType } from '../values/object-types.ts';
 import { createsKey, type Edit, type FieldIncrement, type Increment, type Merge, type Touch } from './edit.ts';
 import type { EditRejection } from './edit-rejections.ts';
-import { readFieldPatch, withLeaves } from './field-patch.ts';
-import { type FieldPlan, planFields, sumsOf } from './field-plan.ts';
+import { buildJsonWithLeaves, readFieldPatch } from './field-patch.ts';
+import { type FieldPlan, incrementResultsOf, planFields } from './field-plan.ts';
 
 /** A value with its content type and expiry time. The body may be compressed. */
 export interface PlainValue {
@@ -43,7 +43,7 @@ export interface PlainValue {
   readonly expiresAtMs: number | null;
 }
 
-export interface Edited {
+export interface EditResult {
   /** The new value. `undefined` if the edit has removed the last entry of a hash or set. */
   readonly value: PlainValue | undefined;
   /** The resulting number of an increment. For a field increment: the resulting numbers in the order of its steps, separated by commas. */
@@ -59,9 +59,9 @@ export function editValue(
   edit: Edit,
   wallMs: number,
   compression: Compression,
-): Edited | EditRejection {
+): EditResult | EditRejection {
   if (!current && !createsKey(edit)) return 'absent';
-  const expiresAtMs = expiryAfter(edit, current, wallMs);
+  const expiresAtMs = expiryAfterEdit(edit, current, wallMs);
   if (edit.kind === 'increment') return increment(current, edit, expiresAtMs);
   if (edit.kind !== 'touch') return editFields(current, edit, expiresAtMs, compression);
   const { body, contentType } = current as PlainValue;
@@ -74,8 +74,8 @@ export function applyEditsInOrder(
   edits: readonly Edit[],
   wallMs: number,
   compression: Compression,
-): Edited | EditRejection {
-  let edited: Edited | EditRejection = { value: current };
+): EditResult | EditRejection {
+  let edited: EditResult | EditRejection = { value: current };
   for (const edit of edits) if (typeof edited !== 'string') edited = editValue(edited.value, edit, wallMs, compression);
   return edited;
 }
@@ -84,22 +84,22 @@ function increment(
   current: PlainValue | undefined,
   edit: Increment,
   expiresAtMs: number | null,
-): Edited | EditRejection {
+): EditResult | EditRejection {
   // Amounts are exact decimal numbers, held as bigints.
-  const oldAmount = current ? (edit.needsWhole ? wholeAmountIn : amountIn)(current.body) : 0n;
+  const oldAmount = current ? (edit.requiresInteger ? parseIntegerAmountBytes : parseAmountBytes)(current.body) : 0n;
   if (oldAmount === undefined) return 'no-number';
-  const by = stepOf(edit, oldAmount);
+  const by = parseIncrementStep(edit, oldAmount);
   if (by === undefined) return 'out-of-range';
-  const [newAmount, min, max] = [oldAmount + by, amountOf(String(edit.min)), amountOf(String(edit.max))];
+  const [newAmount, min, max] = [oldAmount + by, parseAmount(String(edit.min)), parseAmount(String(edit.max))];
   if (newAmount < (min ?? newAmount) || newAmount > (max ?? newAmount)) return 'out-of-bounds';
   const value = { body: bodyOfAmount(newAmount), contentType: current?.contentType ?? JSON_MEDIA, expiresAtMs };
-  return { value, counter: amountText(newAmount) };
+  return { value, counter: formatAmount(newAmount) };
 }
 
 /** The step of an increment. `undefined` if the step or its sum with `oldAmount` has too many digits. */
-export function stepOf({ by }: Increment, oldAmount: Amount): Amount | undefined {
-  const step = amountOf(String(by));
-  return step !== undefined && isInRange(step) && isInRange(oldAmount + step) ? step : undefined;
+export function parseIncrementStep({ by }: Increment, oldAmount: Amount): Amount | undefined {
+  const step = parseAmount(String(by));
+  return step !== undefined && isAmountInRange(step) && isAmountInRange(oldAmount + step) ? step : undefined;
 }
 
 function editFields(
@@ -107,10 +107,10 @@ function editFields(
   edit: Merge | FieldIncrement,
   expiresAtMs: number | null,
   { compress, decompress }: Compression,
-): Edited | EditRejection {
+): EditResult | EditRejection {
   // An edit that specifies a type comes from the Redis front end, which has its own size limits.
-  if (current && !edit.type && plainBytesOf(current) > MERGE_BYTES_MAX) return 'too-large';
-  const type = current ? (collectionOf(typeOfValue(current)) ?? 'json') : (edit.type ?? 'json');
+  if (current && !edit.type && uncompressedSizeOf(current) > MERGE_BYTES_MAX) return 'too-large';
+  const type = current ? (collectionTypeOf(originalContentType(current)) ?? 'json') : (edit.type ?? 'json');
   try {
     const editedObject =
       type === 'json' ? editJson(current, edit, decompress) : editCollection(current, type, edit, decompress);
@@ -118,7 +118,7 @@ function editFields(
     const { body, counter } = editedObject;
     if (type !== 'json' && body === EMPTY_OBJECT) return { value: undefined };
     if (!edit.type && body.length > MERGE_BYTES_MAX) return 'too-large';
-    const contentType = current && type === 'json' ? typeOfValue(current) : mediaOf(type);
+    const contentType = current && type === 'json' ? originalContentType(current) : contentTypeFor(type);
     return { value: { ...compress({ body, contentType }), expiresAtMs }, counter };
   } catch (error) {
     if (error instanceof RangeError) return 'too-large';
@@ -136,10 +136,10 @@ function editJson(current: PlainValue | undefined, edit: Merge | FieldIncrement,
     return body ? { body, counter: undefined } : 'no-object';
   }
   if (!isValidObject(json)) return 'no-object';
-  const plan = planFields(new ShownObject('json', new JsonBase(json), undefined, CrdtTable.EMPTY), edit);
+  const plan = planFields(new ResolvedObject('json', new JsonBase(json), undefined, CrdtTable.EMPTY), edit);
   if (typeof plan === 'string') return plan;
-  const patch = withLeaves(plan.patch, sumsOf(plan).map(bodyOfAmount).values());
-  return { body: mergeJson(json, patch) as Uint8Array, counter: counterOf(plan) };
+  const patch = buildJsonWithLeaves(plan.patch, incrementResultsOf(plan).map(bodyOfAmount).values());
+  return { body: mergeJson(json, patch) as Uint8Array, counter: formatIncrementResults(plan) };
 }
 
 /** A placeholder write id. A single value has no concurrent versions, so the write that created it does not matter. */
@@ -151,19 +151,21 @@ function editCollection(
   edit: Merge | FieldIncrement,
   decompress: Decompress,
 ): EditedObject {
-  const base = current ? collectionBaseOf([{ ...plainCopyOf(current), ...ANY_WRITE }], decompress) : MembersBase.EMPTY;
+  const base = current
+    ? parseCollectionBase([{ ...plainCopyOf(current), ...ANY_WRITE }], decompress)
+    : MembersBase.EMPTY;
   if (typeof base === 'string') return 'no-object';
-  // A `ShownObject` is a stored value (`base`) with CRDT entries applied. A strong key has no such entries.
-  const object = new ShownObject(type, base, undefined, CrdtTable.EMPTY);
+  // A `ResolvedObject` is a stored value (`base`) with CRDT entries applied. A strong key has no such entries.
+  const object = new ResolvedObject(type, base, undefined, CrdtTable.EMPTY);
   const plan = planFields(object, edit);
   if (typeof plan === 'string') return plan;
   // A step of kind `count` increments a field to `sum`. Other steps set or remove a field. The field's name is its path
   // without the object's prefix.
   const changes = plan.steps.map((step) => {
-    const value = step.kind === 'count' ? fieldOfAmount(type, step.sum) : (step.value ?? undefined);
+    const value = step.kind === 'count' ? encodeFieldAmount(type, step.sum) : (step.value ?? undefined);
     return [step.path.slice(object.root.path.length), value] as const;
   });
-  return { body: base.with(new Map(changes)), counter: counterOf(plan) };
+  return { body: base.with(new Map(changes)), counter: formatIncrementResults(plan) };
 }
 
 /** Copies field by field, because the argument may have additional fields, or getters. */
@@ -172,14 +174,19 @@ function plainCopyOf({ body, contentType, expiresAtMs }: PlainValue): PlainValue
 }
 
 /** The new values of the fields that a plan increments, separated by commas. `undefined` if there are none. */
-export function counterOf(plan: FieldPlan): string | undefined {
-  return sumsOf(plan).map(amountText).join() || undefined;
+export function formatIncrementResults(plan: FieldPlan): string | undefined {
+  return incrementResultsOf(plan).map(formatAmount).join() || undefined;
 }
 
-/** Converts `Edited.counter` to the result for the client: the number, or an object with the incremented fields, as ASCII-only JSON. */
-export function countedJsonOf(edit: Edit, counter: string | undefined): string | undefined {
+/**
+ * Converts `EditResult.counter` to the result for the client: the number, or an object with the incremented fields, as
+ * ASCII-only JSON.
+ */
+export function formatCounterJson(edit: Edit, counter: string | undefined): string | undefined {
   if (edit.kind !== 'increment-fields' || counter === undefined) return counter;
-  const json = textOfUtf8(withLeaves(readFieldPatch(edit.steps), counter.split(',').map(asciiBytesOf).values()));
+  const json = textOfUtf8(
+    buildJsonWithLeaves(readFieldPatch(edit.steps), counter.split(',').map(asciiBytesOf).values()),
+  );
   return json.replace(/[^ -~]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
@@ -189,26 +196,28 @@ export function countedJsonOf(edit: Edit, counter: string | undefined): string |
  */
 export function explicitExpiryOf(edit: Edit, isNew: boolean, wallMs: number): number | null | undefined {
   if (edit.kind === 'touch') return expiryOfTouch(edit, wallMs);
-  return edit.ttlMs !== undefined && (isNew || edit.kind === 'merge') ? endOf(edit.ttlMs, wallMs) : undefined;
+  return edit.ttlMs !== undefined && (isNew || edit.kind === 'merge') ? expiryFromTtl(edit.ttlMs, wallMs) : undefined;
 }
 
 /** A key's expiry time after an edit. `current` is its previous value, if any. */
-export function expiryAfter(
+export function expiryAfterEdit(
   edit: Edit,
   current: Pick<PlainValue, 'expiresAtMs'> | undefined,
   wallMs: number,
 ): number | null {
   const explicitExpiry = explicitExpiryOf(edit, !current, wallMs);
   if (explicitExpiry !== undefined) return explicitExpiry;
-  return current ? current.expiresAtMs : endOf(edit.kind === 'touch' ? null : (edit.defaultTtlMs ?? null), wallMs);
+  return current
+    ? current.expiresAtMs
+    : expiryFromTtl(edit.kind === 'touch' ? null : (edit.defaultTtlMs ?? null), wallMs);
 }
 
 function expiryOfTouch({ ttlMs, expiresAtMs }: Touch, wallMs: number): number | null {
-  return expiresAtMs === undefined ? endOf(ttlMs, wallMs) : Math.min(expiresAtMs, TIME_MS_MAX);
+  return expiresAtMs === undefined ? expiryFromTtl(ttlMs, wallMs) : Math.min(expiresAtMs, TIME_MS_MAX);
 }
 
 /** The expiry time of a value with a TTL of `ttlMs` from `wallMs`. `null`, as argument and as result, means no expiry. */
-export function endOf(ttlMs: number | null, wallMs: number): number | null {
+export function expiryFromTtl(ttlMs: number | null, wallMs: number): number | null {
   return ttlMs === null ? null : Math.min(Math.floor(wallMs) + ttlMs, TIME_MS_MAX);
 }
 

@@ -35,7 +35,7 @@ export interface Increment extends CreatingEdit {
   /** The step, which may have a fraction. A string holds it as a JSON number, for more digits than a double has. */
   readonly by: number | string;
   /** Rejects a value that is not an integer, as Redis's `INCR` does. */
-  readonly needsWhole?: boolean | undefined;
+  readonly requiresInteger?: boolean | undefined;
   /**
    * The lowest allowed result: an increment that would go below it is rejected. `max` is the highest.
    * Both apply only to strong namespaces.

@@ -1,7 +1,7 @@
 // Parses the fields that a merge or a field increment addresses into a tree.
 
 import { JSON_DEPTH_MAX, JsonError, JsonScanner } from '../../base/json/scanner.ts';
-import { objectOfMembers, readObject, readQuotedName, readValue } from '../values/json-members.ts';
+import { readObject, readQuotedName, readValue, serializeMembers } from '../values/json-members.ts';
 import { removesField } from '../values/merge-json.ts';
 import type { QuotedName } from '../values/paths.ts';
 
@@ -31,14 +31,15 @@ export function readFieldPatch(
     return patch;
   };
   const patch = readPatch(1);
-  scanner.end();
+  scanner.expectEnd();
   return patch;
 }
 
 /** Builds a JSON object with the structure of `patch`, whose leaves are replaced, in order, by `leaves`. */
-export function withLeaves(patch: FieldPatch, leaves: Iterator<Uint8Array>): Uint8Array {
+export function buildJsonWithLeaves(patch: FieldPatch, leaves: Iterator<Uint8Array>): Uint8Array {
   const members = [...patch].map(
-    ([name, member]) => [name, member instanceof Map ? withLeaves(member, leaves) : leaves.next().value] as const,
+    ([name, member]) =>
+      [name, member instanceof Map ? buildJsonWithLeaves(member, leaves) : leaves.next().value] as const,
   );
-  return objectOfMembers(members);
+  return serializeMembers(members);
 }

@@ -3,10 +3,10 @@
 // and set `a.x` to 1. The caller applies the steps.
 
 import { textOfUtf8 } from '../../base/texts.ts';
-import { hasMoreThan } from '../objects/collection-size.ts';
-import type { FieldValue, ObjectNode, ShownObject } from '../objects/shown-object.ts';
-import { type Amount, amountOf, isInRange } from '../values/amount.ts';
-import { amountInField } from '../values/field-amounts.ts';
+import { hasMoreEntriesThan } from '../objects/collection-size.ts';
+import type { FieldValue, ObjectNode, ResolvedObject } from '../objects/shown-object.ts';
+import { type Amount, isAmountInRange, parseAmount } from '../values/amount.ts';
+import { parseFieldAmount } from '../values/field-amounts.ts';
 import { EMPTY_OBJECT } from '../values/json-members.ts';
 import { MERGE_BYTES_MAX, PATCH_FIELDS_MAX } from '../values/merge-json.ts';
 import type { Path } from '../values/paths.ts';
@@ -43,14 +43,14 @@ const LETTER_T = 0x74;
  * specifies a type comes from the Redis front end, which has its own limits.
  * @throws JsonError if the edit's JSON is not an object
  */
-export function planFields(object: ShownObject, edit: Merge | FieldIncrement): FieldPlan | EditRejection {
+export function planFields(object: ResolvedObject, edit: Merge | FieldIncrement): FieldPlan | EditRejection {
   const [json, removeWith] = edit.kind === 'merge' ? [edit.patch, edit.removeWith] : [edit.steps];
   if (edit.type && edit.type !== object.type) return 'no-object';
   if (!edit.type && json.length > MERGE_BYTES_MAX) return 'too-large';
   try {
     const patch = readFieldPatch(json, edit.type ? undefined : PATCH_FIELDS_MAX, removeWith);
     const planner = new Planner(object, edit.kind === 'increment-fields');
-    const rejection = planner.add(object.root, patch) ?? (edit.type ? undefined : planner.rejectionOfSize());
+    const rejection = planner.add(object.root, patch) ?? (edit.type ? undefined : planner.checkSizeLimits());
     return rejection ?? { patch, steps: planner.steps, depth: depthOf(patch), mayGrow: planner.mayGrow };
   } catch (error) {
     if (error instanceof RangeError) return 'too-large';
@@ -59,7 +59,7 @@ export function planFields(object: ShownObject, edit: Merge | FieldIncrement): F
 }
 
 /** The new values of the fields that a plan increments, in the order of its patch. */
-export function sumsOf({ steps }: FieldPlan): readonly Amount[] {
+export function incrementResultsOf({ steps }: FieldPlan): readonly Amount[] {
   return steps.flatMap((step) => (step.kind === 'count' ? step.sum : []));
 }
 
@@ -72,14 +72,14 @@ function depthOf(patch: FieldPatch): number {
 class Planner {
   readonly steps: FieldStep[] = [];
   mayGrow = false;
-  readonly #object: ShownObject;
+  readonly #object: ResolvedObject;
   /** Whether the edit is a field increment rather than a merge. */
   readonly #isIncrement: boolean;
   #pathsLength = 0;
   /** The net number of fields that the edit adds. Used only for collections (hashes and sets), which are flat. */
   #netFieldsAdded = 0;
 
-  constructor(object: ShownObject, isIncrement: boolean) {
+  constructor(object: ResolvedObject, isIncrement: boolean) {
     this.#object = object;
     this.#isIncrement = isIncrement;
   }
@@ -104,10 +104,12 @@ class Planner {
     return undefined;
   }
 
-  rejectionOfSize(): EditRejection | undefined {
+  checkSizeLimits(): EditRejection | undefined {
     if (this.#pathsLength > PLAN_PATHS_LENGTH_MAX) return 'too-large';
     if (this.#object.type === 'json' || this.#netFieldsAdded <= 0) return undefined;
-    return hasMoreThan(this.#object, COLLECTION_ENTRIES_MAX - this.#netFieldsAdded) ? 'too-many-entries' : undefined;
+    return hasMoreEntriesThan(this.#object, COLLECTION_ENTRIES_MAX - this.#netFieldsAdded)
+      ? 'too-many-entries'
+      : undefined;
   }
 
   #addObject(path: Path, patch: FieldPatch, before: FieldValue): EditRejection | undefined {
@@ -133,11 +135,11 @@ class Planner {
   }
 
   #addIncrement(path: Path, step: Uint8Array | null, before: FieldValue): EditRejection | undefined {
-    const by = step ? amountOf(textOfUtf8(step)) : undefined;
+    const by = step ? parseAmount(textOfUtf8(step)) : undefined;
     // A missing field counts as 0. A nested object is not a number.
-    const start = before instanceof Uint8Array ? amountInField(this.#object.type, before) : before ? undefined : 0n;
+    const start = before instanceof Uint8Array ? parseFieldAmount(this.#object.type, before) : before ? undefined : 0n;
     if (start === undefined) return 'no-number';
-    if (by === undefined || !isInRange(by) || !isInRange(start + by)) return 'out-of-range';
+    if (by === undefined || !isAmountInRange(by) || !isAmountInRange(start + by)) return 'out-of-range';
     this.#push({ kind: 'count', path, by, sum: start + by });
     return undefined;
   }

@@ -4,7 +4,7 @@ import { JSON_DEPTH_MAX } from '../../base/json/scanner.ts';
 import { add, merge, Replicas } from '../write/replicas.testing.ts';
 import { checkChanges } from './check-changes.ts';
 import type { CrdtEntry } from './crdt-entry.ts';
-import { CrdtTable, changesIn } from './crdt-table.ts';
+import { CrdtTable, decodePageChanges } from './crdt-table.ts';
 import { dot } from './record.testing.ts';
 
 /** Checks a record with a field and a count, after its change of this kind was altered. */
@@ -12,7 +12,7 @@ function check(kind: CrdtEntry['kind'], altered: object, copies = 1): void {
   const replicas = new Replicas();
   replicas.write(0, add({ a: 1 }), merge({ b: 2 }));
   const { changes, vector } = replicas.record()!;
-  const all = changesIn(changes!.pages).flatMap((one) =>
+  const all = decodePageChanges(changes!.pages).flatMap((one) =>
     one.kind === kind ? Array(copies).fill({ ...one, ...altered }) : one,
   );
   checkChanges(CrdtTable.of([all]), vector);

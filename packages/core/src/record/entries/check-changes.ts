@@ -3,10 +3,10 @@ import { JSON_DEPTH_MAX } from '../../base/json/scanner.ts';
 import { textOfUtf8 } from '../../base/texts.ts';
 import { covers, type VersionVector } from '../causality/version-vector.ts';
 import { isObject, isValidJson } from '../values/json-members.ts';
-import { isFieldPath, KEY_PATH, namesIn, rootOf } from '../values/paths.ts';
+import { isFieldPath, KEY_PATH, parseFieldPath, rootPathOf } from '../values/paths.ts';
 import { type CrdtEntry, compareChanges } from './crdt-entry.ts';
-import { CrdtTable, changesIn } from './crdt-table.ts';
-import { isEarlyPath } from './early-marks.ts';
+import { CrdtTable, decodePageChanges } from './crdt-table.ts';
+import { isEarlyMarkPath } from './early-marks.ts';
 
 /**
  * Validates every change (CRDT entry) of a record that comes from outside the cluster. Decoding
@@ -14,9 +14,9 @@ import { isEarlyPath } from './early-marks.ts';
  * @throws MalformedBytes unless a node could have written the table
  */
 export function checkChanges(table: CrdtTable, vector: VersionVector): void {
-  const changes = changesIn(table.pages);
+  const changes = decodePageChanges(table.pages);
   // Every edit of an object's fields leaves a key-level change, a *stamp*, that names the object's type.
-  const objectStamps = table.ofKey.filter((change) => 'type' in change);
+  const objectStamps = table.keyLevelChanges.filter((change) => 'type' in change);
   const isValid = (change: CrdtEntry, at: number): boolean => {
     const previousChange = changes[at - 1];
     if (!covers(vector, change.dot) || (previousChange && compareChanges(previousChange, change) >= 0)) return false;
@@ -26,11 +26,11 @@ export function checkChanges(table: CrdtTable, vector: VersionVector): void {
     if (change.incarnation && change.incarnation.lastMs > change.timeMs) return false;
     // A *mark* records how much of a count a write has replaced. If the count had not reached the writing store yet,
     // the mark has an *early path*: only a digest of the field's path.
-    if (isEarlyPath(change.path)) return change.kind === 'mark';
+    if (isEarlyMarkPath(change.path)) return change.kind === 'mark';
     if (change.path === KEY_PATH) return change.kind !== 'field';
-    if (!isFieldPath(change.path) || namesIn(change.path).length > JSON_DEPTH_MAX) return false;
+    if (!isFieldPath(change.path) || parseFieldPath(change.path).length > JSON_DEPTH_MAX) return false;
     if (change.kind === 'mark') return true;
-    const hasObjectStamp = objectStamps.some(({ type }) => change.path.startsWith(rootOf(type)));
+    const hasObjectStamp = objectStamps.some(({ type }) => change.path.startsWith(rootPathOf(type)));
     return hasObjectStamp && (change.kind === 'count' || (change.kind === 'field' && isFieldValue(change.value)));
   };
   if (!changes.every(isValid)) throw new MalformedBytes('a CRDT entry of a record is out of order or invalid');

@@ -11,7 +11,8 @@ import type { Count, CrdtEntry, Mark } from './crdt-entry.ts';
 export function lastMarkOf(store: StoreId, changes: readonly CrdtEntry[]): Mark | undefined {
   let latestMark: Mark | undefined;
   for (const change of changes)
-    if (change.kind === 'mark' && change.of === store && change.upTo > (latestMark?.upTo ?? 0)) latestMark = change;
+    if (change.kind === 'mark' && change.countStore === store && change.upTo > (latestMark?.upTo ?? 0))
+      latestMark = change;
   return latestMark;
 }
 
@@ -24,7 +25,7 @@ export function liveCounts(changes: readonly CrdtEntry[]): readonly Count[] {
 }
 
 /** The sum of the increments in `counts` that no mark among `changes` has replaced. */
-export function sumOf(counts: readonly Count[], changes: readonly CrdtEntry[]): Amount {
+export function sumUnreplacedIncrements(counts: readonly Count[], changes: readonly CrdtEntry[]): Amount {
   let sum = 0n;
   for (const { dot, start, total } of counts) {
     const mark = lastMarkOf(dot.store, changes);
@@ -38,22 +39,22 @@ export function sumOf(counts: readonly Count[], changes: readonly CrdtEntry[]): 
  * Whether a mark is *finished*: it has no count left to subtract from. Even then, only the store whose count it covers
  * may drop the mark, because only that store knows that it has made no further increments.
  */
-export function isFinished(mark: Mark, changes: readonly CrdtEntry[]): boolean {
-  return !liveCounts(changes).some(({ dot, start }) => dot.store === mark.of && start <= mark.upTo);
+export function isMarkFinished(mark: Mark, changes: readonly CrdtEntry[]): boolean {
+  return !liveCounts(changes).some(({ dot, start }) => dot.store === mark.countStore && start <= mark.upTo);
 }
 
 /** The changes of one path that `store` may drop: the finished marks on its counts, and its fully replaced counts. */
-export function finishedBy(store: StoreId, changes: readonly CrdtEntry[]): readonly CrdtEntry[] {
+export function findDroppableChanges(store: StoreId, changes: readonly CrdtEntry[]): readonly CrdtEntry[] {
   if (!lastMarkOf(store, changes)) return [];
   const live = liveCounts(changes);
   return changes.filter((change) =>
     change.kind === 'mark'
-      ? change.of === store && isFinished(change, changes)
+      ? change.countStore === store && isMarkFinished(change, changes)
       : change.kind === 'count' && change.dot.store === store && !live.includes(change),
   );
 }
 
 /** Whether a field's changes alone give it a value. */
-export function givesValue(changes: readonly CrdtEntry[]): boolean {
+export function changesGiveValue(changes: readonly CrdtEntry[]): boolean {
   return changes.some((one) => one.kind === 'field' && one.value !== null) || liveCounts(changes).length > 0;
 }

@@ -38,16 +38,19 @@ export interface FieldEntry extends EntryBase {
    * The digest of the field's content as the writer saw it. A concurrent put that has the same content
    * in this field has left the field unchanged.
    */
-  readonly was: number;
-  /** The field's previous changes, each with its `was`, oldest first. A put may have read the field before any of them. */
-  readonly earlier: readonly { readonly dot: Dot; readonly was: number }[];
-  /** The dots of the stored values (puts) that the writer had seen. This change overrides the field in those values. */
-  readonly over: readonly Dot[];
+  readonly previousDigest: number;
   /**
-   * Whether this removes a field that none of the values in `over` has. Such a removal matters only to a
+   * The field's previous changes, each with its `previousDigest`, oldest first. A put may have read the field before
+   * any of them.
+   */
+  readonly earlier: readonly { readonly dot: Dot; readonly previousDigest: number }[];
+  /** The dots of the stored values (puts) that the writer had seen. This change overrides the field in those values. */
+  readonly seenValueDots: readonly Dot[];
+  /**
+   * Whether this removes a field that none of the values in `seenValueDots` has. Such a removal matters only to a
    * concurrent put, and is not kept for long.
    */
-  readonly isSpare: boolean;
+  readonly removesUnstoredField: boolean;
 }
 
 /** One store's share of a counter. Each increment replaces it with a count that has a new dot. */
@@ -70,13 +73,13 @@ export interface Count extends EntryBase {
 }
 
 /**
- * Records that a write has replaced the count of the store `of`, which was `total` after that store's write `upTo`.
- * Readers subtract `total` from the count, so that later increments still show. If store A has added 5 and a client
- * that saw only 3 overwrites the counter, the mark's `total` is 3, and 2 survive.
+ * Records that a write has replaced the count of the store `countStore`, which was `total` after that store's write
+ * `upTo`. Readers subtract `total` from the count, so that later increments still show. If store A has added 5 and a
+ * client that saw only 3 overwrites the counter, the mark's `total` is 3, and 2 survive.
  */
 export interface Mark extends EntryBase {
   readonly kind: 'mark';
-  readonly of: StoreId;
+  readonly countStore: StoreId;
   readonly upTo: Sequence;
   readonly total: Amount;
   /** Set if the exact total was unknown, so that `total` is a later total. The field then shows the count as a conflict. */
@@ -88,9 +91,9 @@ export interface TtlEntry extends EntryBase {
   readonly kind: 'ttl';
   readonly endMs: number;
   /** Set if the edit that created the key specified no TTL, so that this is the default. Any other TTL overrides it. */
-  readonly isImplied: boolean;
+  readonly isDefaultTtl: boolean;
   /** The dots of the values that the writer had seen. They expire with this TTL even if their own TTL was longer. */
-  readonly over: readonly Dot[];
+  readonly seenValueDots: readonly Dot[];
   readonly session: VersionVector;
 }
 
@@ -109,11 +112,11 @@ export interface Stamp extends EntryBase {
 
 export const NEVER = Number.POSITIVE_INFINITY;
 
-export function endOfExpiry(expiresAtMs: number | null): number {
+export function nullToNever(expiresAtMs: number | null): number {
   return expiresAtMs ?? NEVER;
 }
 
-export function expiryOfEnd(endMs: number): number | null {
+export function neverToNull(endMs: number): number | null {
   return endMs === NEVER ? null : endMs;
 }
 
@@ -128,7 +131,7 @@ export function compareChanges(left: CrdtEntry, right: CrdtEntry): number {
 }
 
 function tieBreakerOf(change: CrdtEntry): string {
-  return change.kind === 'mark' ? `mark ${change.of}` : change.kind;
+  return change.kind === 'mark' ? `mark ${change.countStore}` : change.kind;
 }
 
 function compareTexts(left: string, right: string): number {
@@ -136,7 +139,7 @@ function compareTexts(left: string, right: string): number {
 }
 
 /** Groups sorted changes by path. */
-export function* byPath(changes: Iterable<CrdtEntry>): Generator<readonly CrdtEntry[]> {
+export function* groupByPath(changes: Iterable<CrdtEntry>): Generator<readonly CrdtEntry[]> {
   let group: CrdtEntry[] = [];
   for (const change of changes) {
     if (group.length > 0 && change.path !== group[0]?.path) {

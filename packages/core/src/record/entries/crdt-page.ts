@@ -10,23 +10,23 @@ import type { Dot } from '../causality/dot.ts';
 import { readAmount, readTime, readVector, writeAmount, writeTime, writeVector } from '../causality/vector-codec.ts';
 import { EMPTY_VECTOR, type VersionVector } from '../causality/version-vector.ts';
 import { KEY_PATH, OBJECT_TYPES, type Path } from '../values/paths.ts';
-import { givesValue, isFinished } from './counts.ts';
-import { byPath, type CrdtEntry, NEVER } from './crdt-entry.ts';
+import { changesGiveValue, isMarkFinished } from './counts.ts';
+import { type CrdtEntry, groupByPath, NEVER } from './crdt-entry.ts';
 
 /** The summary at the start of a page, which lets most queries about a large object avoid decoding the page's changes. */
 export interface PageSummary {
   /** The number of changes in the page. */
   readonly changes: number;
   /** The number of fields that have a value according to these changes, ignoring the record's stored values. */
-  readonly names: number;
+  readonly fieldsWithValue: number;
   /** The highest `place` (a field's position in insertion order) of a change. */
   readonly lastPlace: number;
   /** The number of *spare* removals. These remove a field that is in none of the stored values that the writer saw. */
   readonly spareRemovals: number;
   /** The number of field-level counts and marks. */
-  readonly tallies: number;
+  readonly countsAndMarks: number;
   /** The stores that have a *finished* field-level mark in this page: one with no count left to subtract from. */
-  readonly finished: readonly StoreId[];
+  readonly storesWithFinishedMarks: readonly StoreId[];
 }
 
 /**
@@ -85,8 +85,8 @@ const NO_INCARNATION = 6;
 const REMOVES = 8;
 /**
  * The meaning depends on the change's kind:
- * - field (`isSpare`): it removes a field that no stored value seen by the writer has.
- * - TTL (`isImplied`): it is only the default TTL.
+ * - field (`removesUnstoredField`): it removes a field that no stored value seen by the writer has.
+ * - TTL (`isDefaultTtl`): it is only the default TTL.
  * - mark (`isInexact`): the exact replaced amount was unknown.
  */
 const KIND_SPECIFIC_FLAG = 16;
@@ -165,39 +165,50 @@ function readIncarnation(reader: ByteReader): Incarnation {
 function summaryOf(changes: readonly CrdtEntry[]): PageSummary {
   const summary = {
     changes: changes.length,
-    names: 0,
+    fieldsWithValue: 0,
     lastPlace: 0,
     spareRemovals: 0,
-    tallies: 0,
-    finished: NO_STORES,
+    countsAndMarks: 0,
+    storesWithFinishedMarks: NO_STORES,
   };
   if (changes[0]?.path === KEY_PATH) return summary;
-  for (const group of byPath(changes)) {
-    if (givesValue(group)) summary.names += 1;
+  for (const group of groupByPath(changes)) {
+    if (changesGiveValue(group)) summary.fieldsWithValue += 1;
     for (const change of group) {
       if ('place' in change) summary.lastPlace = Math.max(summary.lastPlace, change.place);
-      if (change.kind !== 'field') summary.tallies += 1;
-      else if (change.isSpare) summary.spareRemovals += 1;
-      if (change.kind === 'mark' && !summary.finished.includes(change.of) && isFinished(change, group))
-        summary.finished = [...summary.finished, change.of];
+      if (change.kind !== 'field') summary.countsAndMarks += 1;
+      else if (change.removesUnstoredField) summary.spareRemovals += 1;
+      if (
+        change.kind === 'mark' &&
+        !summary.storesWithFinishedMarks.includes(change.countStore) &&
+        isMarkFinished(change, group)
+      )
+        summary.storesWithFinishedMarks = [...summary.storesWithFinishedMarks, change.countStore];
     }
   }
   return summary;
 }
 
-function writeSummary({ changes, names, lastPlace, spareRemovals, tallies, finished }: PageSummary): void {
-  for (const number of [changes, names, lastPlace, spareRemovals, tallies]) writer.varint(number);
-  writeStores(finished);
+function writeSummary({
+  changes,
+  fieldsWithValue,
+  lastPlace,
+  spareRemovals,
+  countsAndMarks,
+  storesWithFinishedMarks,
+}: PageSummary): void {
+  for (const number of [changes, fieldsWithValue, lastPlace, spareRemovals, countsAndMarks]) writer.varint(number);
+  writeStores(storesWithFinishedMarks);
 }
 
 function readSummary(reader: ByteReader): PageSummary {
   return {
     changes: reader.count(),
-    names: reader.varint(),
+    fieldsWithValue: reader.varint(),
     lastPlace: reader.varint(),
     spareRemovals: reader.varint(),
-    tallies: reader.varint(),
-    finished: readStores(reader),
+    countsAndMarks: reader.varint(),
+    storesWithFinishedMarks: readStores(reader),
   };
 }
 
@@ -207,8 +218,8 @@ function storesIn(changes: readonly CrdtEntry[]): readonly StoreId[] {
   const add = (store: StoreId): unknown => stores.includes(store) || stores.push(store);
   for (const change of changes) {
     add(change.dot.store);
-    if (change.kind === 'mark') add(change.of);
-    else if ('over' in change) for (const { store } of change.over) add(store);
+    if (change.kind === 'mark') add(change.countStore);
+    else if ('seenValueDots' in change) for (const { store } of change.seenValueDots) add(store);
     if (change.kind === 'field') for (const { dot } of change.earlier) add(dot.store);
   }
   return stores;
@@ -229,7 +240,7 @@ function writeText(text: string): void {
 }
 
 function readText(reader: ByteReader): string {
-  const from = reader.at;
+  const from = reader.offset;
   // Fast path: the paths in the key-level page are empty, and every increment reads that page.
   if (reader.uint8() === 0) return '';
   reader.rewind(from);
@@ -240,8 +251,8 @@ function writeChange(change: CrdtEntry, isNewPath: boolean, stores: readonly Sto
   const endMs = 'endMs' in change ? change.endMs : NEVER;
   const session = 'session' in change ? change.session : EMPTY_VECTOR;
   const kindSpecificFlag =
-    (change.kind === 'field' && change.isSpare) ||
-    (change.kind === 'ttl' && change.isImplied) ||
+    (change.kind === 'field' && change.removesUnstoredField) ||
+    (change.kind === 'ttl' && change.isDefaultTtl) ||
     (change.kind === 'mark' && change.isInexact);
   writer.uint8(
     KINDS.indexOf(change.kind) |
@@ -257,18 +268,18 @@ function writeChange(change: CrdtEntry, isNewPath: boolean, stores: readonly Sto
   if (endMs !== NEVER) writeTime(writer, endMs);
   if (session.size > 0) writeVector(writer, session);
   switch (change.kind) {
-    // `was` is a digest of the field's previous content, and `earlier` lists its previous changes. `over` lists the
-    // stored values (puts) that the writer had seen.
+    // `previousDigest` is a digest of the field's previous content, and `earlier` lists its previous changes.
+    // `seenValueDots` lists the stored values (puts) that the writer had seen.
     case 'field':
       if (change.value) writer.blob(change.value);
       writer.varint(change.place);
-      writer.varint(change.was);
+      writer.varint(change.previousDigest);
       writer.varint(change.earlier.length);
-      for (const { dot, was } of change.earlier) {
+      for (const { dot, previousDigest } of change.earlier) {
         writeDot(dot, stores);
-        writer.varint(was);
+        writer.varint(previousDigest);
       }
-      writeDots(change.over, stores);
+      writeDots(change.seenValueDots, stores);
       break;
     case 'count':
       writer.varint(change.start);
@@ -280,13 +291,13 @@ function writeChange(change: CrdtEntry, isNewPath: boolean, stores: readonly Sto
       }
       writer.varint(change.place);
       break;
-    // A mark covers the increments of the store `of`, up to its sequence `upTo`.
+    // A mark covers the increments of the store `countStore`, up to its sequence `upTo`.
     case 'mark':
-      writeDot({ store: change.of, sequence: change.upTo }, stores);
+      writeDot({ store: change.countStore, sequence: change.upTo }, stores);
       writeAmount(writer, change.total);
       break;
     case 'ttl':
-      writeDots(change.over, stores);
+      writeDots(change.seenValueDots, stores);
       break;
     default:
       writer.uint8(OBJECT_TYPES.indexOf(change.type));
@@ -309,8 +320,8 @@ function readChange(
   switch (kind) {
     case 'field': {
       const value = flags & REMOVES ? null : reader.blob();
-      const [place, was] = [reader.varint(), reader.varint()];
-      const earlier = readList(reader, () => ({ dot: readDot(reader, stores), was: reader.varint() }));
+      const [place, previousDigest] = [reader.varint(), reader.varint()];
+      const earlier = readList(reader, () => ({ dot: readDot(reader, stores), previousDigest: reader.varint() }));
       return {
         kind,
         path,
@@ -319,10 +330,10 @@ function readChange(
         incarnation,
         value,
         place,
-        was,
+        previousDigest,
         earlier,
-        over: readDots(reader, stores),
-        isSpare: kindSpecificFlag,
+        seenValueDots: readDots(reader, stores),
+        removesUnstoredField: kindSpecificFlag,
       };
     }
     case 'count': {
@@ -332,8 +343,17 @@ function readChange(
       return { kind, path, dot, timeMs, incarnation, start, total, earlier, place: reader.varint(), endMs, session };
     }
     case 'mark': {
-      const { store: of, sequence: upTo } = readDot(reader, stores);
-      return { kind, path, dot, timeMs, of, upTo, total: readAmount(reader), isInexact: kindSpecificFlag || undefined };
+      const { store: countStore, sequence: upTo } = readDot(reader, stores);
+      return {
+        kind,
+        path,
+        dot,
+        timeMs,
+        countStore,
+        upTo,
+        total: readAmount(reader),
+        isInexact: kindSpecificFlag || undefined,
+      };
     }
     case 'ttl':
       return {
@@ -343,8 +363,8 @@ function readChange(
         timeMs,
         incarnation,
         endMs,
-        isImplied: kindSpecificFlag,
-        over: readDots(reader, stores),
+        isDefaultTtl: kindSpecificFlag,
+        seenValueDots: readDots(reader, stores),
         session,
       };
     default: {

@@ -9,7 +9,7 @@ import { CrdtPage, type PageSummary } from './crdt-page.ts';
 const PAGE_PATHS = 32;
 
 /** A section of a table under construction: a page that stays unchanged, or sorted changes. */
-export type Piece = CrdtPage | readonly CrdtEntry[];
+export type TableSection = CrdtPage | readonly CrdtEntry[];
 
 const NONE: readonly CrdtEntry[] = [];
 
@@ -28,7 +28,7 @@ export class CrdtTable {
   }
 
   /** Builds a table from consecutive pieces, ordered by path. */
-  static of(allPieces: readonly Piece[]): CrdtTable {
+  static of(allPieces: readonly TableSection[]): CrdtTable {
     const pieces = allPieces.filter((piece) => piece instanceof CrdtPage || piece.length > 0);
     const pages: CrdtPage[] = [];
     let pendingChanges: CrdtEntry[] = [];
@@ -61,14 +61,14 @@ export class CrdtTable {
   }
 
   /** The key-level changes. They make up the first page. */
-  get ofKey(): readonly CrdtEntry[] {
+  get keyLevelChanges(): readonly CrdtEntry[] {
     const [first] = this.pages;
     return first?.firstPath === KEY_PATH ? first.changes : NONE;
   }
 
   /** The pages with the changes of all fields, or of the fields whose paths start with `root`. */
   pagesOfFields(root?: Path): readonly CrdtPage[] {
-    if (root === undefined) return this.ofKey.length > 0 ? this.pages.slice(1) : this.pages;
+    if (root === undefined) return this.keyLevelChanges.length > 0 ? this.pages.slice(1) : this.pages;
     const nextRoot = String.fromCharCode(root.charCodeAt(0) + 1);
     return this.pages.slice(this.#pagesUpTo(root), this.#pagesUpTo(nextRoot));
   }
@@ -102,14 +102,14 @@ export class CrdtTable {
     };
     for (const change of removed) changesInPageOf(change);
     for (const change of added) changesInPageOf(change).push(change);
-    const pieces: Piece[] = [...this.pages];
+    const pieces: TableSection[] = [...this.pages];
     for (const [at, changes] of rewrittenPages) pieces[at] = changes.sort(compareChanges);
     return CrdtTable.of(pieces);
   }
 
   /** Returns a table with the changes that pass `isKept`, or this same table if all pass. */
   filter(isKept: (change: CrdtEntry) => boolean): CrdtTable {
-    return this.with(new Set(changesIn(this.pages).filter((change) => !isKept(change))), NONE);
+    return this.with(new Set(decodePageChanges(this.pages).filter((change) => !isKept(change))), NONE);
   }
 
   /** The number of pages that start at or before `path`. */
@@ -124,21 +124,24 @@ export class CrdtTable {
   }
 }
 
-export function changesIn(pages: readonly CrdtPage[]): readonly CrdtEntry[] {
+export function decodePageChanges(pages: readonly CrdtPage[]): readonly CrdtEntry[] {
   const changes: CrdtEntry[] = [];
   for (const page of pages) for (const change of page.changes) changes.push(change);
   return changes;
 }
 
 /** Sums one statistic over the pages' summaries. */
-export function totalOf(pages: readonly CrdtPage[], stat: Exclude<keyof PageSummary, 'finished'>): number {
+export function sumPageStat(
+  pages: readonly CrdtPage[],
+  stat: Exclude<keyof PageSummary, 'storesWithFinishedMarks'>,
+): number {
   return pages.reduce((sum, { summary }) => sum + summary[stat], 0);
 }
 
 /**
  * Whether a page can be reused unchanged between the changes before it and the next piece. Two pages always have a boundary between them.
  */
-function canReusePage(precedingChanges: readonly CrdtEntry[], page: CrdtPage, next: Piece | undefined): boolean {
+function canReusePage(precedingChanges: readonly CrdtEntry[], page: CrdtPage, next: TableSection | undefined): boolean {
   if (precedingChanges.length > 0 && !startsPage(precedingChanges.at(-1)?.path, page.firstPath)) return false;
   return !next || next instanceof CrdtPage || startsPage(page.firstPath, (next[0] as CrdtEntry).path);
 }

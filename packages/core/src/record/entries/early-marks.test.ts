@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { CONTEXT_TALLIES_MAX, contextOfAll } from '../view/contexts.ts';
+import { CONTEXT_TALLIES_MAX, contextOfWholeRecord } from '../view/contexts.ts';
 import { type Act, add, merge, put, Replicas, remove } from '../write/replicas.testing.ts';
 
 const MANY = Object.fromEntries(Array.from({ length: CONTEXT_TALLIES_MAX }, (_none, at) => [`page${at}`, 1]));
@@ -56,7 +56,7 @@ it('does not take a total for 0 that was hidden from a client without read permi
   const { replicas } = afterRead(0);
   replicas.heal();
   replicas.write(1, put({ credit: 5 }));
-  replicas.write(0, add({ credit: 1 }), put({ credit: 6 }, undefined, contextOfAll(replicas.record(1), false)));
+  replicas.write(0, add({ credit: 1 }), put({ credit: 6 }, undefined, contextOfWholeRecord(replicas.record(1), false)));
   expect(replicas.values()).toEqual([{ credit: 6 }, { credit: 1_101 }]);
 });
 

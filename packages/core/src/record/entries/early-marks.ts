@@ -1,6 +1,6 @@
 // A *count* is one store's share of a counter. A write that replaces a count leaves a *mark* at the count's path, with
 // the amount that readers must subtract. If store A has added 5 and the client saw 3, the mark is 3, so 2 survive.
-// A mark names the count's store (`of`), and the sequence of the last increment that it covers (`upTo`).
+// A mark names the count's store (`countStore`), and the sequence of the last increment that it covers (`upTo`).
 //
 // A client can read counter fields in one region, and write the object back in another region that has not received
 // those counts yet. The store there cannot write ordinary marks, because the client's context has only the digests of
@@ -11,8 +11,8 @@ import { covers } from '../causality/version-vector.ts';
 import { digestOfText, NO_DIGEST } from '../values/digests.ts';
 import type { Path } from '../values/paths.ts';
 import { lastMarkOf, liveCounts } from './counts.ts';
-import { byPath, type Count, type CrdtEntry, type Mark } from './crdt-entry.ts';
-import { type CrdtTable, changesIn } from './crdt-table.ts';
+import { type Count, type CrdtEntry, groupByPath, type Mark } from './crdt-entry.ts';
+import { type CrdtTable, decodePageChanges } from './crdt-table.ts';
 import type { Sibling } from './record.ts';
 
 /** The path prefix of early marks. It sorts before the roots of all objects. */
@@ -25,11 +25,11 @@ const NONE: readonly Mark[] = [];
  */
 export const ALL_FIELDS = NO_DIGEST;
 
-export function earlyPathOf(digest: number): Path {
+export function earlyMarkPathOf(digest: number): Path {
   return EARLY_ROOT + digest;
 }
 
-export function isEarlyPath(path: Path): boolean {
+export function isEarlyMarkPath(path: Path): boolean {
   return /^#(?:0|[1-9]\d{0,14})$/.test(path);
 }
 
@@ -39,12 +39,12 @@ export function digestOfPath(path: Path): number {
 }
 
 /** Resolves a table's early marks to ordinary marks, at the paths of the counts that have arrived since. */
-export function resolvedMarks(table: CrdtTable): readonly Mark[] {
+export function resolveEarlyMarks(table: CrdtTable): readonly Mark[] {
   // The table's changes (CRDT entries) are sorted by path and split into pages. Early marks sort before all fields, so
   // if there are any, they begin the first page after the page of key-level changes.
-  if (!table.pages[table.ofKey.length > 0 ? 1 : 0]?.firstPath.startsWith(EARLY_ROOT)) return NONE;
-  const pages = table.pagesOfFields().filter(({ summary }) => summary.tallies > 0);
-  return [...byPath(changesIn(pages))].flatMap((group) =>
+  if (!table.pages[table.keyLevelChanges.length > 0 ? 1 : 0]?.firstPath.startsWith(EARLY_ROOT)) return NONE;
+  const pages = table.pagesOfFields().filter(({ summary }) => summary.countsAndMarks > 0);
+  return [...groupByPath(decodePageChanges(pages))].flatMap((group) =>
     group.flatMap((change) => (change.kind === 'count' && findEarlyMarkFor(change, group, table)) || []),
   );
 }
@@ -60,17 +60,19 @@ export function impliedMarks(siblings: readonly Sibling[], table: CrdtTable): re
   const findSiblingThatSaw = ({ dot }: CrdtEntry): Sibling | undefined =>
     siblings.find(({ causal }) => causal && covers(causal.seen, dot));
   // Every edit leaves a key-level change, so no field page is decoded unless such a change has arrived late.
-  if (!table.ofKey.some((change) => change.kind !== 'mark' && findSiblingThatSaw(change))) return NONE;
-  const counterChanges = changesIn(table.pagesOfFields().filter(({ summary }) => summary.tallies > 0));
-  return [table.ofKey, ...byPath(counterChanges)].flatMap(liveCounts).flatMap((count): readonly Mark[] => {
-    const {
-      path,
-      total,
-      dot: { store: of, sequence: upTo },
-    } = count;
-    const write = findSiblingThatSaw(count);
-    return write ? [{ kind: 'mark', path, dot: write.dot, timeMs: write.timeMs, of, upTo, total }] : NONE;
-  });
+  if (!table.keyLevelChanges.some((change) => change.kind !== 'mark' && findSiblingThatSaw(change))) return NONE;
+  const counterChanges = decodePageChanges(table.pagesOfFields().filter(({ summary }) => summary.countsAndMarks > 0));
+  return [table.keyLevelChanges, ...groupByPath(counterChanges)]
+    .flatMap(liveCounts)
+    .flatMap((count): readonly Mark[] => {
+      const {
+        path,
+        total,
+        dot: { store: countStore, sequence: upTo },
+      } = count;
+      const write = findSiblingThatSaw(count);
+      return write ? [{ kind: 'mark', path, dot: write.dot, timeMs: write.timeMs, countStore, upTo, total }] : NONE;
+    });
 }
 
 /**
@@ -80,7 +82,7 @@ export function impliedMarks(siblings: readonly Sibling[], table: CrdtTable): re
 function findEarlyMarkFor(count: Count, group: readonly CrdtEntry[], table: CrdtTable): Mark | undefined {
   const { path, dot, start } = count;
   const [withTotal, withoutTotal] = [digestOfPath(path), ALL_FIELDS].map((digest) =>
-    lastMarkOf(dot.store, table.at(earlyPathOf(digest))),
+    lastMarkOf(dot.store, table.at(earlyMarkPathOf(digest))),
   );
   const mark =
     withoutTotal && withoutTotal.upTo > (withTotal?.upTo ?? 0) ? fillInMarkTotal(count, withoutTotal) : withTotal;

@@ -3,7 +3,7 @@ import type { Sequence, StoreId } from '../../base/ids.ts';
 import { type Dot, dotText } from '../causality/dot.ts';
 import { TIME_MS_MAX } from '../causality/hybrid-clock.ts';
 import { EMPTY_VECTOR, join, type VersionVector, withDot } from '../causality/version-vector.ts';
-import { compareEntries } from '../merge/ledger.ts';
+import { compareLedgerEntries } from '../merge/ledger.ts';
 import { compareSiblings, type LedgerEntry, type Sibling, type VersionedRecord } from './record.ts';
 
 export function dot(store: string, sequence: number): Dot {
@@ -30,7 +30,7 @@ export function record(
   return {
     vector: dots.reduce(withDot, seen),
     siblings: [...siblings].sort(compareSiblings),
-    ledger: [...ledger].sort(compareEntries),
+    ledger: [...ledger].sort(compareLedgerEntries),
   };
 }
 

@@ -73,11 +73,14 @@ export function isLive(sibling: Pick<Sibling, 'body' | 'expiresAtMs'>, wallMs: n
 
 /**
  * The highest timestamp among the record's values, tombstones and changes. Every partial update leaves a change for
- * the key as a whole (`ofKey`, latest first), so the changes of fields need not be checked.
+ * the key as a whole (`keyLevelChanges`, latest first), so the changes of fields need not be checked.
  */
-export function lastTimeOf({ siblings, changes }: Pick<VersionedRecord, 'siblings' | 'changes'>): number | undefined {
+export function latestWriteTimeMs({
+  siblings,
+  changes,
+}: Pick<VersionedRecord, 'siblings' | 'changes'>): number | undefined {
   const siblingMs = siblings[0]?.timeMs;
-  const changeMs = changes?.ofKey[0]?.timeMs;
+  const changeMs = changes?.keyLevelChanges[0]?.timeMs;
   return changeMs === undefined ? siblingMs : Math.max(changeMs, siblingMs ?? 0);
 }
 
@@ -94,5 +97,7 @@ export function withChanges(
  * checking key-level changes is enough.
  */
 export function hasCausalMetadata({ siblings, changes }: VersionedRecord): boolean {
-  return siblings.some(({ causal }) => causal) || (changes?.ofKey.some(({ incarnation }) => incarnation) ?? false);
+  return (
+    siblings.some(({ causal }) => causal) || (changes?.keyLevelChanges.some(({ incarnation }) => incarnation) ?? false)
+  );
 }

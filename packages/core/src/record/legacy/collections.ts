@@ -3,7 +3,7 @@
 import { runToCompletion } from '../../base/coroutine.ts';
 import { binaryOfBytes } from '../../base/texts.ts';
 import type { Dot } from '../causality/dot.ts';
-import { jsonOfEntry, quotedOfBinary } from '../values/collection-text.ts';
+import { binaryToJsonString, entryValueToJson } from '../values/collection-text.ts';
 import { type Decompress, decompressed, type TypedBytes } from '../values/compressed-value.ts';
 import type { ObjectMembers } from '../values/object-base.ts';
 import type { Collection } from '../values/object-types.ts';
@@ -13,7 +13,7 @@ import { FieldMap } from './field-map.ts';
  * Merges the concurrent versions of a collection.
  * @throws the same errors as `FieldMap.merged`
  */
-export function fieldMapOf(
+export function mergeLegacyVersions(
   versions: readonly (TypedBytes & { readonly dot: Dot; readonly timeMs: number })[],
   decompress: Decompress,
 ): FieldMap {
@@ -25,5 +25,7 @@ export function fieldMapOf(
 }
 
 export function membersOfFieldMap(type: Collection, map: FieldMap): ObjectMembers {
-  return new Map(map.names().map((name) => [quotedOfBinary(name), jsonOfEntry(type, map.get(name) as string)]));
+  return new Map(
+    map.names().map((name) => [binaryToJsonString(name), entryValueToJson(type, map.get(name) as string)]),
+  );
 }

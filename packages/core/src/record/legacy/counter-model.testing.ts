@@ -8,9 +8,9 @@ import { decodeRecord, encodeRecord } from '../codec/record-codec.ts';
 import type { VersionedRecord } from '../entries/record.ts';
 import { storeOf } from '../merge/history.testing.ts';
 import { mergeRecords } from '../merge/merge.ts';
-import { amountOfWhole, bodyOfAmount } from '../values/amount.ts';
+import { amountFromInteger, bodyOfAmount } from '../values/amount.ts';
 import { NO_COMPRESSION } from '../values/compressed-value.testing.ts';
-import { contextAfter, contextOfAll } from '../view/contexts.ts';
+import { contextAfterWrite, contextOfWholeRecord } from '../view/contexts.ts';
 import { holdsValue } from '../view/key-parts.ts';
 import { shownValues } from '../view/whole-values.ts';
 import { RecordWriter } from '../write/record-writer.ts';
@@ -98,7 +98,7 @@ export function play(history: readonly Step[], isLastWriterWins: boolean, upgrad
   const run = (next: Step, wallMs: number): void => {
     if (next.kind === 'merge') merge(next.from, next.to);
     else if (next.kind === 'read')
-      contexts.push({ context: contextOfAll(records[next.at]), names: new Set(known[next.at]) });
+      contexts.push({ context: contextOfWholeRecord(records[next.at]), names: new Set(known[next.at]) });
     else if (next.kind === 'increment') {
       const dot = nextDot(next.at, next.skip);
       const by = BigInt(next.by);
@@ -109,10 +109,10 @@ export function play(history: readonly Step[], isLastWriterWins: boolean, upgrad
       known[next.at]?.add(dotText(dot));
     } else if (next.kind === 'write') {
       const given = next.read === undefined || isLastWriterWins ? undefined : contexts[next.read % contexts.length];
-      const own = given?.context.own;
+      const own = given?.context.extraDot;
       if (own && !known[next.at]?.has(dotText(own))) return;
       const dot = nextDot(next.at);
-      const body = next.value === null ? null : bodyOfAmount(amountOfWhole(BigInt(next.value)));
+      const body = next.value === null ? null : bodyOfAmount(amountFromInteger(BigInt(next.value)));
       const value = { body, contentType: 'application/json', expiresAtMs: null, session: EMPTY_VECTOR };
       const writer = writerAt(next.at, dot, wallMs);
       writer.overwrite(given?.context, value);
@@ -123,7 +123,10 @@ export function play(history: readonly Step[], isLastWriterWins: boolean, upgrad
       const written = next.value === null ? null : BigInt(next.value);
       operations.set(dotText(dot), { name: dotText(dot), value: written, seen, timeMs });
       for (const name of [...seen, dotText(dot)]) known[next.at]?.add(name);
-      contexts.push({ context: contextAfter(after, given?.context, dot), names: new Set([...seen, dotText(dot)]) });
+      contexts.push({
+        context: contextAfterWrite(after, given?.context, dot),
+        names: new Set([...seen, dotText(dot)]),
+      });
     } else {
       for (const from of [0, 1, 2, 0, 1, 2]) for (const to of [0, 1, 2]) if (from !== to) merge(from, to);
       if (holdsValue(records[0])) return;

@@ -19,20 +19,20 @@ import {
   type VersionedRecord,
 } from '../entries/record.ts';
 import { type LedgerPolicy, mergeLedgers } from '../merge/ledger.ts';
-import { hiddenBy, type NewValue, seenOf, type WriteStamp } from '../merge/update.ts';
+import { effectiveContext, ledgerEntriesForWrite, type NewValue, type WriteStamp } from '../merge/update.ts';
 import type { Amount } from '../values/amount.ts';
-import { totalsIn } from '../view/contexts.ts';
-import { heldValues, marksIn } from './held-values.ts';
+import { keyCounterTotals } from '../view/contexts.ts';
+import { collectLegacyMarks, decodeLegacySiblings } from './held-values.ts';
 import {
-  isValue,
+  decodeLifetimeTargets,
+  decodeSubtotal,
+  encodeOverwrite,
+  isValueOrTombstone,
   LIFETIME,
   OVERWRITE,
-  overwriteBody,
-  plainOf,
-  renewedIn,
   SUBTOTAL,
   type Subtotal,
-  subtotalIn,
+  unwrapOverwrite,
 } from './sibling-kinds.ts';
 
 const writer = new ByteWriter();
@@ -64,7 +64,7 @@ export function incrementRecord(
   { dot, wallMs, session }: Omit<WriteStamp, 'incarnation'>,
 ): VersionedRecord {
   const before = current ?? EMPTY_RECORD;
-  const own = heldValues(before).find(({ subtotal, sibling }) => subtotal && sibling.dot.store === dot.store);
+  const own = decodeLegacySiblings(before).find(({ subtotal, sibling }) => subtotal && sibling.dot.store === dot.store);
   const isCounting = own !== undefined && isLive(own.sibling, wallMs);
   const subtotal = isCounting ? (own.subtotal as Subtotal) : { start: dot.sequence, total: 0n };
   const former = before.siblings.find(
@@ -91,11 +91,11 @@ export function touchRecord(
   expiresAtMs: number | null,
   { dot, wallMs, session }: Omit<WriteStamp, 'incarnation'>,
 ): VersionedRecord {
-  const live = heldValues(before).filter(({ sibling }) => isLive(sibling, wallMs));
+  const live = decodeLegacySiblings(before).filter(({ sibling }) => isLive(sibling, wallMs));
   return written(before, ({ contentType }) => contentType !== LIFETIME, [], {
     dot,
     timeMs: nextTimeMs(wallMs, before),
-    body: lifetimeBody(live.map(({ name }) => name)),
+    body: lifetimeBody(live.map(({ ttlTargetDot }) => ttlTargetDot)),
     contentType: LIFETIME,
     expiresAtMs,
     session,
@@ -115,11 +115,13 @@ export function overwriteCounter(
   { dot: newDot, wallMs }: Omit<WriteStamp, 'incarnation'>,
   ledgerPolicy: LedgerPolicy | undefined,
 ): VersionedRecord {
-  const seen = seenOf(before, context, ledgerPolicy !== undefined);
+  const seen = effectiveContext(before, context, ledgerPolicy !== undefined);
   const value: Sibling = { dot: newDot, timeMs: nextTimeMs(wallMs, before), ...newValue };
-  const plain = { ...before, siblings: before.siblings.filter(isValue).map(plainOf) };
-  const hidden = ledgerPolicy ? hiddenBy(plain, context, seen, { timeMs: value.timeMs, wallMs }, ledgerPolicy) : [];
-  const totals = context ? (context.totals ?? totalsWithin(before, seen.vector)) : totalsIn(before);
+  const plain = { ...before, siblings: before.siblings.filter(isValueOrTombstone).map(unwrapOverwrite) };
+  const hidden = ledgerPolicy
+    ? ledgerEntriesForWrite(plain, context, seen, { timeMs: value.timeMs, wallMs }, ledgerPolicy)
+    : [];
+  const totals = context ? (context.totals ?? totalsWithin(before, seen.vector)) : keyCounterTotals(before);
   const isReplaced = ({ dot }: Sibling): boolean =>
     covers(seen.vector, dot) || (totals.get(dot.store)?.sequence ?? 0) >= dot.sequence;
   const kept = before.siblings.filter((sibling) => {
@@ -127,15 +129,15 @@ export function overwriteCounter(
     if (sibling.contentType === LIFETIME) return !hasSeen(seen, sibling.dot);
     // Tombstones are dropped. The tombstone of a counter records how much of the counter was deleted, but that is not lost: `neededMarks`
     // below carries those amounts over to the new sibling.
-    return plainOf(sibling).body !== null && !hasSeen(seen, sibling.dot);
+    return unwrapOverwrite(sibling).body !== null && !hasSeen(seen, sibling.dot);
   });
-  const marks = neededMarks([marksIn(before), totals], kept, value.dot.store);
+  const marks = neededMarks([collectLegacyMarks(before), totals], kept, value.dot.store);
   const sibling =
     marks.size === 0
       ? value
       : {
           ...value,
-          body: overwriteBody({ marks, body: value.body, contentType: value.contentType }),
+          body: encodeOverwrite({ marks, body: value.body, contentType: value.contentType }),
           contentType: OVERWRITE,
         };
   const vector = join(before.vector, seen.vector);
@@ -148,8 +150,9 @@ export function overwriteCounter(
  */
 function totalsWithin(record: VersionedRecord, vector: VersionVector): Totals {
   const begun = new Set<StoreId>();
-  for (const { subtotal, name } of heldValues(record)) if (subtotal && covers(vector, name)) begun.add(name.store);
-  return new Map([...totalsIn(record)].filter(([store]) => begun.has(store)));
+  for (const { subtotal, ttlTargetDot } of decodeLegacySiblings(record))
+    if (subtotal && covers(vector, ttlTargetDot)) begun.add(ttlTargetDot.store);
+  return new Map([...keyCounterTotals(record)].filter(([store]) => begun.has(store)));
 }
 
 /**
@@ -169,7 +172,7 @@ function neededMarks(all: readonly Totals[], kept: readonly Sibling[], writer: S
   );
   for (const [store, { sequence }] of marks) {
     const subtotal = subtotals.get(store);
-    if (subtotal ? subtotalIn(subtotal).start > sequence : store === writer) marks.delete(store);
+    if (subtotal ? decodeSubtotal(subtotal).start > sequence : store === writer) marks.delete(store);
   }
   return marks;
 }
@@ -185,9 +188,12 @@ function written(
   sibling: Sibling,
 ): VersionedRecord {
   const kept = before.siblings.filter(isKept);
-  const names = heldValues({ ...before, siblings: [sibling, ...kept] }).map(({ name }) => name);
+  const names = decodeLegacySiblings({ ...before, siblings: [sibling, ...kept] }).map(
+    ({ ttlTargetDot }) => ttlTargetDot,
+  );
   const isNeeded = (held: Sibling): boolean =>
-    held.contentType !== LIFETIME || renewedIn(held).some((dot) => names.some((name) => sameDot(name, dot)));
+    held.contentType !== LIFETIME ||
+    decodeLifetimeTargets(held).some((dot) => names.some((name) => sameDot(name, dot)));
   const siblings = [sibling, ...kept.filter(isNeeded)].sort(compareSiblings);
   return {
     vector: withDot(before.vector, sibling.dot),

@@ -1,7 +1,7 @@
 // Parses and merges Redis hashes and sets in the format of release 0.3.0, which stores and backups may still contain.
 // A *version* is one stored copy of the whole map. An *entry* is one value or one increment of a field.
 
-import { type Coroutine, Pace } from '../../base/coroutine.ts';
+import { type Coroutine, PauseBudget } from '../../base/coroutine.ts';
 import type { Sequence, StoreId } from '../../base/ids.ts';
 import { parseLists } from '../../base/json/lists.ts';
 import { compareDots, type Dot, sameDot } from '../causality/dot.ts';
@@ -34,7 +34,7 @@ export class FieldMap {
     const collector = new EntryCollector();
     for (const version of versions) yield* collector.add(version);
     const map = new FieldMap();
-    const pace = new Pace();
+    const pace = new PauseBudget();
     map.#fields = collector.fields;
     // An entry counts as removed only if another concurrent version of the map lacks it, so the check is skipped if there is one version.
     const hasOneVersion = collector.seen.length === 1;
@@ -42,7 +42,7 @@ export class FieldMap {
       const kept = hasOneVersion ? entries : entries.filter((entry) => !collector.isRemoved(entry));
       if (kept.length === 0) map.#fields.delete(name);
       else if (entries.length > 1) map.#fields.set(name, compacted(kept));
-      if (pace.isDue(name.length + ENTRY_LENGTH * entries.length)) yield;
+      if (pace.shouldPauseAfter(name.length + ENTRY_LENGTH * entries.length)) yield;
     }
     return map;
   }
@@ -99,13 +99,19 @@ interface StoredFieldMap {
 /** An entry with the bookkeeping that a merge needs to decide whether it was removed. */
 interface TrackedEntry extends Entry {
   /** How many concurrent versions of the map kept this entry: their writer had seen it, and they still contain it. */
-  keptBy: number;
-  /** Which version of the map (counted from 1) last contained this entry. This prevents a version from counting twice in `keptBy`. */
-  lastIn: number;
+  keepingVersionCount: number;
+  /**
+   * Which version of the map (counted from 1) last contained this entry. This prevents a version from counting twice in
+   * `keepingVersionCount`.
+   */
+  lastVersionNumber: number;
 }
 
 const INTEGER = /^(?:0|-?[1-9]\d{0,29})$/;
-/** When deciding whether to pause for other work (`Pace`), handling one entry counts as much as reading this many characters. */
+/**
+ * When deciding whether to pause for other work (`PauseBudget`), handling one entry counts as much as reading this many
+ * characters.
+ */
 const ENTRY_LENGTH = 32;
 
 /** Collects the distinct entries of all versions during a merge. */
@@ -119,7 +125,7 @@ class EntryCollector {
     const { values, counts, seen } = (yield* parseLists(text, FIELD_ENTRIES_MAX)) as StoredFieldMap;
     if (seen.length > SEEN_STORES_MAX) throw tooManyEntriesError();
     this.seen.push(new Map(seen));
-    const pace = new Pace();
+    const pace = new PauseBudget();
     for (const entries of [values, counts]) {
       const isCount = entries === counts;
       for (const [name, value, indexInSeen, sequence = 0, timeMs = 0] of entries) {
@@ -136,8 +142,14 @@ class EntryCollector {
           throw new TypeError(
             'a JSON field that an earlier release stored is corrupt; overwrite the key, or restore it from a backup',
           );
-        const entryCount = this.#recordEntry(name, { value, isCount, write, keptBy: 0, lastIn: 0 });
-        if (pace.isDue(name.length + ENTRY_LENGTH * entryCount)) yield;
+        const entryCount = this.#recordEntry(name, {
+          value,
+          isCount,
+          write,
+          keepingVersionCount: 0,
+          lastVersionNumber: 0,
+        });
+        if (pace.shouldPauseAfter(name.length + ENTRY_LENGTH * entryCount)) yield;
       }
     }
   }
@@ -151,15 +163,19 @@ class EntryCollector {
     if (!existingEntry && ++this.#count > FIELD_ENTRIES_MAX) throw tooManyEntriesError();
     const trackedEntry = existingEntry ?? entry;
     const version = this.seen.length;
-    if (trackedEntry.lastIn < version && entry.write && covers(this.seen[version - 1] as VersionVector, entry.write))
-      trackedEntry.keptBy += 1;
-    trackedEntry.lastIn = version;
+    if (
+      trackedEntry.lastVersionNumber < version &&
+      entry.write &&
+      covers(this.seen[version - 1] as VersionVector, entry.write)
+    )
+      trackedEntry.keepingVersionCount += 1;
+    trackedEntry.lastVersionNumber = version;
     return entries?.length ?? 1;
   }
 
   /** Whether the entry was removed: some version of the map lacks it, although the writer of that version had seen it. */
-  isRemoved({ write, keptBy }: TrackedEntry): boolean {
-    return !!write && this.seen.reduce((count, seen) => count + Number(covers(seen, write)), 0) > keptBy;
+  isRemoved({ write, keepingVersionCount }: TrackedEntry): boolean {
+    return !!write && this.seen.reduce((count, seen) => count + Number(covers(seen, write)), 0) > keepingVersionCount;
   }
 }
 

@@ -6,18 +6,18 @@ import { type Dot, sameDot } from '../causality/dot.ts';
 import type { Total, Totals } from '../causality/totals.ts';
 import type { Sibling, VersionedRecord } from '../entries/record.ts';
 import {
+  decodeLifetimeTargets,
+  decodeOverwrite,
+  decodeSubtotal,
   LIFETIME,
   OVERWRITE,
-  overwriteIn,
-  plainOf,
-  renewedIn,
   SUBTOTAL,
   type Subtotal,
-  subtotalIn,
+  unwrapOverwrite,
 } from './sibling-kinds.ts';
 
 /** A decoded sibling: a value, a tombstone, or one store's subtotal of a counter. */
-export interface HeldValue {
+export interface DecodedSibling {
   /** The sibling, with the expiry time that applies to it now. An `OVERWRITE` is replaced by the value that it wraps. */
   readonly sibling: Sibling;
   readonly subtotal: Subtotal | undefined;
@@ -25,7 +25,7 @@ export interface HeldValue {
    * The dot by which a `LIFETIME` sibling refers to this one, to give it a new expiry time. Normally it is this sibling's own dot. A
    * counter's subtotal gets a new dot with each increment, so the dot of its first increment is used.
    */
-  readonly name: Dot;
+  readonly ttlTargetDot: Dot;
 }
 
 /**
@@ -33,31 +33,38 @@ export interface HeldValue {
  *
  * A store's share of a counter (its subtotal) can arrive here after the write that overwrote it. Such a subtotal is left out.
  */
-export function heldValues(record: VersionedRecord): readonly HeldValue[] {
+export function decodeLegacySiblings(record: VersionedRecord): readonly DecodedSibling[] {
   const { siblings } = record;
-  const marks = marksIn(record);
+  const marks = collectLegacyMarks(record);
   const ttls = siblings.filter(({ contentType }) => contentType === LIFETIME);
-  const renewals = ttls.map((sibling) => ({ expiresAtMs: sibling.expiresAtMs, renewed: renewedIn(sibling) }));
-  const values: HeldValue[] = [];
+  const renewals = ttls.map((sibling) => ({
+    expiresAtMs: sibling.expiresAtMs,
+    renewed: decodeLifetimeTargets(sibling),
+  }));
+  const values: DecodedSibling[] = [];
   for (const sibling of siblings) {
     if (sibling.contentType === LIFETIME) continue;
-    const subtotal = sibling.contentType === SUBTOTAL ? subtotalIn(sibling) : undefined;
+    const subtotal = sibling.contentType === SUBTOTAL ? decodeSubtotal(sibling) : undefined;
     if (subtotal && (marks.get(sibling.dot.store)?.sequence ?? 0) >= sibling.dot.sequence) continue;
-    const name = subtotal ? { store: sibling.dot.store, sequence: subtotal.start } : sibling.dot;
+    const ttlTargetDot = subtotal ? { store: sibling.dot.store, sequence: subtotal.start } : sibling.dot;
     // `renewed` lists the siblings to which a `LIFETIME` applies.
-    const renewal = renewals.find(({ renewed }) => renewed.some((dot) => sameDot(dot, name)));
-    const unwrapped = plainOf(sibling);
-    values.push({ sibling: renewal ? { ...unwrapped, expiresAtMs: renewal.expiresAtMs } : unwrapped, subtotal, name });
+    const renewal = renewals.find(({ renewed }) => renewed.some((dot) => sameDot(dot, ttlTargetDot)));
+    const unwrapped = unwrapOverwrite(sibling);
+    values.push({
+      sibling: renewal ? { ...unwrapped, expiresAtMs: renewal.expiresAtMs } : unwrapped,
+      subtotal,
+      ttlTargetDot,
+    });
   }
   return values;
 }
 
 /** For each store, how much of its share of the counter has been overwritten. Readers subtract these amounts, called marks. */
-export function marksIn({ siblings }: VersionedRecord): Totals {
+export function collectLegacyMarks({ siblings }: VersionedRecord): Totals {
   const marks = new Map<Dot['store'], Total>();
   for (const sibling of siblings) {
     if (sibling.contentType !== OVERWRITE) continue;
-    for (const [store, mark] of overwriteIn(sibling).marks)
+    for (const [store, mark] of decodeOverwrite(sibling).marks)
       if (mark.sequence > (marks.get(store)?.sequence ?? 0)) marks.set(store, mark);
   }
   return marks;

@@ -42,19 +42,19 @@ export interface Overwrite {
 }
 
 /** Whether the sibling is an ordinary value or tombstone, and not a subtotal, an overwrite of a counter or a TTL. */
-export function isPlain({ contentType }: Pick<Sibling, 'contentType'>): boolean {
+export function isOrdinarySibling({ contentType }: Pick<Sibling, 'contentType'>): boolean {
   return contentType.charCodeAt(0) !== 0;
 }
 
 /** Whether the sibling is a value or a tombstone, including one that overwrote a counter. Subtotals and TTLs are not. */
-export function isValue({ contentType }: Pick<Sibling, 'contentType'>): boolean {
+export function isValueOrTombstone({ contentType }: Pick<Sibling, 'contentType'>): boolean {
   return contentType !== SUBTOTAL && contentType !== LIFETIME;
 }
 
 const writer = new ByteWriter();
 
 /** @throws MalformedBytes */
-export function subtotalIn({ body }: Sibling): Subtotal {
+export function decodeSubtotal({ body }: Sibling): Subtotal {
   const reader = readerOf(body);
   const subtotal = { start: reader.varint() as Sequence, total: readAmount(reader) };
   if (!reader.isAtEnd) throw new MalformedBytes('a per-store subtotal of a counter has unexpected trailing bytes');
@@ -66,7 +66,7 @@ const NO_VALUE = 0;
 const TYPED_VALUE = 1;
 const COMPRESSED_VALUE = 2;
 
-export function overwriteBody({ marks, body, contentType }: Overwrite): Uint8Array {
+export function encodeOverwrite({ marks, body, contentType }: Overwrite): Uint8Array {
   writeTotals(writer, marks);
   const form = body === null ? NO_VALUE : contentType === COMPRESSED ? COMPRESSED_VALUE : TYPED_VALUE;
   writer.uint8(form);
@@ -76,7 +76,7 @@ export function overwriteBody({ marks, body, contentType }: Overwrite): Uint8Arr
 }
 
 /** @throws MalformedBytes */
-export function overwriteIn({ body }: Sibling): Overwrite {
+export function decodeOverwrite({ body }: Sibling): Overwrite {
   const reader = readerOf(body);
   const marks = readTotals(reader);
   const form = reader.uint8();
@@ -84,14 +84,14 @@ export function overwriteIn({ body }: Sibling): Overwrite {
   if (form !== TYPED_VALUE && form !== COMPRESSED_VALUE)
     throw new MalformedBytes('a value that overwrote a counter has an unknown format');
   const contentType = form === COMPRESSED_VALUE ? COMPRESSED : reader.shortText();
-  return { marks, body: (body as Uint8Array).subarray(reader.at), contentType };
+  return { marks, body: (body as Uint8Array).subarray(reader.offset), contentType };
 }
 
 /**
  * Decodes a `LIFETIME` sibling: the dots of the siblings whose expiry time it sets. A store's share of a counter gets a new dot with each
  * increment, so it is listed by the dot of its first increment. @throws MalformedBytes
  */
-export function renewedIn({ body }: Sibling): readonly Dot[] {
+export function decodeLifetimeTargets({ body }: Sibling): readonly Dot[] {
   const reader = readerOf(body);
   const renewed: Dot[] = [];
   for (let left = reader.count(); left > 0; left--)
@@ -101,22 +101,22 @@ export function renewedIn({ body }: Sibling): readonly Dot[] {
 }
 
 /** Unwraps an `OVERWRITE` sibling to the value or tombstone inside it. Other siblings are returned as they are. */
-export function plainOf(sibling: Sibling): Sibling {
+export function unwrapOverwrite(sibling: Sibling): Sibling {
   if (sibling.contentType !== OVERWRITE) return sibling;
-  const { body, contentType } = overwriteIn(sibling);
+  const { body, contentType } = decodeOverwrite(sibling);
   return { ...sibling, body, contentType };
 }
 
 /** Whether a sibling's value is stored compressed (`record/values/compressed-value.ts`). */
 export function isCompressed(sibling: Sibling): boolean {
-  return (sibling.contentType === OVERWRITE ? overwriteIn(sibling) : sibling).contentType === COMPRESSED;
+  return (sibling.contentType === OVERWRITE ? decodeOverwrite(sibling) : sibling).contentType === COMPRESSED;
 }
 
 /** Validates the body of an internal or compressed sibling. A client's plain value is not checked. @throws MalformedBytes */
-export function checkKind(sibling: Sibling): void {
-  if (sibling.contentType === SUBTOTAL) subtotalIn(sibling);
-  else if (sibling.contentType === OVERWRITE) checkCompressed(overwriteIn(sibling));
-  else if (sibling.contentType === LIFETIME) renewedIn(sibling);
+export function checkInternalSibling(sibling: Sibling): void {
+  if (sibling.contentType === SUBTOTAL) decodeSubtotal(sibling);
+  else if (sibling.contentType === OVERWRITE) checkCompressed(decodeOverwrite(sibling));
+  else if (sibling.contentType === LIFETIME) decodeLifetimeTargets(sibling);
   else checkCompressed(sibling);
 }
 

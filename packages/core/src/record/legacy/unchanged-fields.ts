@@ -8,16 +8,16 @@ import { isObject } from '../values/json-members.ts';
 
 /**
  * Estimates what the client of a 0.4.0 put had read in a field, from a concurrent change (CRDT entry) of that field.
- * Returns a digest of that content. Each change records a digest of the field's previous content, in `was`.
+ * Returns a digest of that content. Each change records a digest of the field's previous content.
  * - The change set `status` from `new` to `paid`. The client presumably read the previous content, `new`.
  * - A retry then set `paid` again, so the retry's previous content is `paid`. The estimate must remain `new`, which is
  *   the last different digest among the field's `earlier` changes.
  * A change that 0.4.0 itself wrote is not checked for such repeats. It is recognized by its missing `incarnation`, a
  * field that later releases always set.
  */
-export function estimatedReadDigest({ incarnation, was, value, earlier }: FieldEntry): number {
-  if (!incarnation || !isRepeat(was, value)) return was;
-  return earlier.findLast((one) => one.was !== was)?.was ?? was;
+export function estimatedReadDigest({ incarnation, previousDigest, value, earlier }: FieldEntry): number {
+  if (!incarnation || !isRepeat(previousDigest, value)) return previousDigest;
+  return earlier.findLast((one) => one.previousDigest !== previousDigest)?.previousDigest ?? previousDigest;
 }
 
 /**

@@ -1,9 +1,9 @@
 import type { Context } from '../causality/context.ts';
 import type { Edit } from '../edits/edit.ts';
-import { expiryAfter } from '../edits/edit-value.ts';
+import { expiryAfterEdit } from '../edits/edit-value.ts';
 import { EMPTY_RECORD, type VersionedRecord } from '../entries/record.ts';
 import { type NewValue, updateRecord, type WriteStamp } from '../merge/update.ts';
-import { amountOf } from '../values/amount.ts';
+import { parseAmount } from '../values/amount.ts';
 import { isPlainRecord } from '../view/key-parts.ts';
 import { shownValues } from '../view/whole-values.ts';
 import type { WriteParameters } from '../write/record-writer.ts';
@@ -12,7 +12,7 @@ import { incrementRecord, overwriteCounter, touchRecord } from './counter.testin
 /** Stands in for a `RecordWriter`, and makes one put, delete, increment or touch as release 0.3.0 did. */
 export class ReleasedWriter {
   record: VersionedRecord | undefined;
-  readonly steps = 1;
+  readonly dotsUsed = 1;
   readonly #setting: WriteParameters;
   readonly #writing: Omit<WriteStamp, 'incarnation'>;
 
@@ -38,10 +38,10 @@ export class ReleasedWriter {
       isLww: ledgerPolicy !== undefined,
       decompress: compression.decompress,
     });
-    const expiresAtMs = expiryAfter(edit, shown, wallMs);
+    const expiresAtMs = expiryAfterEdit(edit, shown, wallMs);
     if (edit.kind === 'touch') this.record = touchRecord(this.record ?? EMPTY_RECORD, expiresAtMs, this.#writing);
     else if (edit.kind === 'increment')
-      this.record = incrementRecord(this.record, amountOf(String(edit.by)) ?? 0n, expiresAtMs, this.#writing);
+      this.record = incrementRecord(this.record, parseAmount(String(edit.by)) ?? 0n, expiresAtMs, this.#writing);
     else throw new Error(`Release 0.3.0 kept no record of an edit of kind ${edit.kind}.`);
     return { record: this.record, expiresAtMs };
   }

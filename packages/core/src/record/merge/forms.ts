@@ -4,8 +4,8 @@
 import { ByteWriter, compareBytes } from '../../base/bytes.ts';
 import { writeCausalMetadata } from '../causality/causal-metadata-codec.ts';
 import type { Sibling } from '../entries/record.ts';
-import { isCompressed, plainOf } from '../legacy/sibling-kinds.ts';
-import { plainBytesOf } from '../values/compressed-value.ts';
+import { isCompressed, unwrapOverwrite } from '../legacy/sibling-kinds.ts';
+import { uncompressedSizeOf } from '../values/compressed-value.ts';
 
 const NO_BYTES = new Uint8Array(0);
 
@@ -20,11 +20,11 @@ const NO_BYTES = new Uint8Array(0);
  * - Two stores move a value to the ledger, each with the partial updates and the TTL that it knows. Either variant is
  *   acceptable.
  */
-export function compareForms(one: Sibling, other: Sibling): number {
+export function compareSiblingVariants(one: Sibling, other: Sibling): number {
   if (one === other) return 0;
   return (
     (other.causal?.foldedMs ?? -1) - (one.causal?.foldedMs ?? -1) ||
-    plainBytesOf(plainOf(one)) - plainBytesOf(plainOf(other)) ||
+    uncompressedSizeOf(unwrapOverwrite(one)) - uncompressedSizeOf(unwrapOverwrite(other)) ||
     Number(isCompressed(other)) - Number(isCompressed(one)) ||
     compareBytes(one.body ?? NO_BYTES, other.body ?? NO_BYTES) ||
     other.timeMs - one.timeMs ||

@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import type { Sequence, StoreId } from '../../base/ids.ts';
-import { type Context, contextOfOne } from '../causality/context.ts';
+import { type Context, contextOfOneSibling } from '../causality/context.ts';
 import { type Dot, dotText, sameDot } from '../causality/dot.ts';
 import { covers, EMPTY_VECTOR } from '../causality/version-vector.ts';
 import type { Sibling, VersionedRecord } from '../entries/record.ts';
-import { contextAfter } from '../view/contexts.ts';
+import { contextAfterWrite } from '../view/contexts.ts';
 import type { LedgerPolicy } from './ledger.ts';
 import { mergeRecords } from './merge.ts';
 import { updateRecord } from './update.ts';
@@ -89,7 +89,7 @@ export function play(steps: readonly Step[], ledgerPolicy?: LedgerPolicy): Outco
 
   function write({ at, isDelete, read, wallMs, skip }: Step & { kind: 'write' }): void {
     const given = read === undefined ? undefined : contexts[read % contexts.length];
-    const own = given?.context.own;
+    const own = given?.context.extraDot;
     // Who takes a write sees to it that what its context names is known there.
     if (own && !covers(records[at]?.vector ?? EMPTY_VECTOR, own)) merge(stores.indexOf(own.store), at);
     const sequence = (sequences[at] as number) + 1 + skip;
@@ -111,7 +111,7 @@ export function play(steps: readonly Step[], ledgerPolicy?: LedgerPolicy): Outco
     pasts.set(dotText(dot), past);
     for (const name of past) known.add(name);
     known.add(dotText(dot));
-    contexts.push({ context: contextAfter(after, given?.context, dot), names: new Set([...past, dotText(dot)]) });
+    contexts.push({ context: contextAfterWrite(after, given?.context, dot), names: new Set([...past, dotText(dot)]) });
   }
 
   function read({ at, shown }: Step & { kind: 'read' }): void {
@@ -124,7 +124,7 @@ export function play(steps: readonly Step[], ledgerPolicy?: LedgerPolicy): Outco
     }
     const one = live[shown % live.length] as Sibling;
     const name = dotText(one.dot);
-    contexts.push({ context: contextOfOne(one), names: new Set([name, ...(pasts.get(name) ?? [])]) });
+    contexts.push({ context: contextOfOneSibling(one), names: new Set([name, ...(pasts.get(name) ?? [])]) });
   }
 
   function merge(from: number, to: number): void {

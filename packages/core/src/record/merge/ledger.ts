@@ -5,8 +5,8 @@
 import { compareDots } from '../causality/dot.ts';
 import { TIME_MS_MAX } from '../causality/hybrid-clock.ts';
 import { compareSiblings, type LedgerEntry, type Sibling } from '../entries/record.ts';
-import { plainBytesOf } from '../values/compressed-value.ts';
-import { compareForms } from './forms.ts';
+import { uncompressedSizeOf } from '../values/compressed-value.ts';
+import { compareSiblingVariants } from './forms.ts';
 
 /** The maximum number of hidden values (losers of last-writer-wins conflicts) per key. Beyond that, the oldest are dropped. */
 export const LEDGER_ENTRIES_MAX = 100;
@@ -31,17 +31,17 @@ export function ledgerEntryOf(
   return { sibling, hiddenAtMs: timeMs, keepUntilMs: Math.min(timeMs + Math.min(keepMs, remainingTtlMs), TIME_MS_MAX) };
 }
 
-export function compareEntries(left: LedgerEntry, right: LedgerEntry): number {
+export function compareLedgerEntries(left: LedgerEntry, right: LedgerEntry): number {
   return compareSiblings(left.sibling, right.sibling);
 }
 
-/** `compareForms` compares the stored content, which can differ between replicas even for the same write. */
-export function sameEntry(left: LedgerEntry, right: LedgerEntry): boolean {
+/** `compareSiblingVariants` compares the stored content, which can differ between replicas even for the same write. */
+export function sameLedgerEntry(left: LedgerEntry, right: LedgerEntry): boolean {
   return (
     left.hiddenAtMs === right.hiddenAtMs &&
     left.keepUntilMs === right.keepUntilMs &&
     compareDots(left.sibling.dot, right.sibling.dot) === 0 &&
-    compareForms(left.sibling, right.sibling) === 0
+    compareSiblingVariants(left.sibling, right.sibling) === 0
   );
 }
 
@@ -52,7 +52,7 @@ export function sameEntry(left: LedgerEntry, right: LedgerEntry): boolean {
  * - A value that occurs twice is kept once, with the earlier time at which it was hidden.
  * - If there are too many entries or bytes, the latest entries stay.
  */
-export function ledgerOf(entries: readonly LedgerEntry[], lastTimeMs: number | undefined): readonly LedgerEntry[] {
+export function buildLedger(entries: readonly LedgerEntry[], lastTimeMs: number | undefined): readonly LedgerEntry[] {
   const byDot = new Map<string, LedgerEntry>();
   for (const entry of entries) {
     if (entry.keepUntilMs <= (lastTimeMs ?? 0)) continue;
@@ -62,8 +62,8 @@ export function ledgerOf(entries: readonly LedgerEntry[], lastTimeMs: number | u
   }
   const kept: LedgerEntry[] = [];
   let bytes = 0;
-  for (const entry of [...byDot.values()].sort(compareEntries)) {
-    bytes += plainBytesOf(entry.sibling);
+  for (const entry of [...byDot.values()].sort(compareLedgerEntries)) {
+    bytes += uncompressedSizeOf(entry.sibling);
     if (kept.length === LEDGER_ENTRIES_MAX || bytes > LEDGER_BYTES_MAX) break;
     kept.push(entry);
   }
@@ -78,7 +78,7 @@ function preferredEntry(one: LedgerEntry, other: LedgerEntry): LedgerEntry {
   const order =
     other.hiddenAtMs - one.hiddenAtMs ||
     other.keepUntilMs - one.keepUntilMs ||
-    compareForms(other.sibling, one.sibling);
+    compareSiblingVariants(other.sibling, one.sibling);
   return order < 0 ? other : one;
 }
 
@@ -89,8 +89,8 @@ export function mergeLedgers(
   lastTimeMs: number | undefined,
 ): readonly LedgerEntry[] {
   if (local.length === 0 && incoming.length === 0) return local;
-  const merged = ledgerOf([...local, ...incoming], lastTimeMs);
+  const merged = buildLedger([...local, ...incoming], lastTimeMs);
   const equalsLocal =
-    merged.length === local.length && merged.every((entry, at) => sameEntry(entry, local[at] as LedgerEntry));
+    merged.length === local.length && merged.every((entry, at) => sameLedgerEntry(entry, local[at] as LedgerEntry));
   return equalsLocal ? local : merged;
 }

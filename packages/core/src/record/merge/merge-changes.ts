@@ -6,7 +6,7 @@ import { sameBytes } from '../../base/bytes.ts';
 import { invariant } from '../../base/invariant.ts';
 import { type CrdtEntry, compareChanges } from '../entries/crdt-entry.ts';
 import type { CrdtPage } from '../entries/crdt-page.ts';
-import { CrdtTable, changesIn, type Piece } from '../entries/crdt-table.ts';
+import { CrdtTable, decodePageChanges, type TableSection } from '../entries/crdt-table.ts';
 
 /** One side of a merge. */
 export interface MergeSide {
@@ -18,38 +18,40 @@ export interface MergeSide {
 export interface MergedChanges {
   readonly changes: CrdtTable | undefined;
   /** Whether the result equals the local changes. */
-  readonly isLocal: boolean;
+  readonly equalsLocal: boolean;
   /** Whether the result equals the incoming changes. */
-  readonly isIncoming: boolean;
+  readonly equalsIncoming: boolean;
   /** Whether the merge combined conflicting changes, which set one field to different values. */
-  readonly hasRivals: boolean;
+  readonly hasFieldConflicts: boolean;
 }
 
 /**
  * Merges the changes of two records by the same rule as siblings: a change is kept if the other side has it too, or has not seen its dot.
  */
 export function mergeChanges(local: MergeSide, incoming: MergeSide): MergedChanges {
-  const outcome = { isLocal: true, isIncoming: true, hasRivals: false };
-  const pieces = alignedPages(local.changes?.pages ?? [], incoming.changes?.pages ?? []).map((section): Piece => {
-    if (!('own' in section)) return section;
-    const merged: CrdtEntry[] = [];
-    for (const [own, theirs] of paired(changesIn(section.own), changesIn(section.theirs))) {
-      const change = (own ?? theirs) as CrdtEntry;
-      invariant(
-        (own ? local : incoming).hasSeen(change),
-        'rule 1 of merging: a record has seen every change that it holds',
-      );
-      const isKept = (own && theirs) || !(own ? incoming : local).hasSeen(change);
-      if (Boolean(isKept) !== Boolean(own)) outcome.isLocal = false;
-      if (Boolean(isKept) !== Boolean(theirs)) outcome.isIncoming = false;
-      if (!isKept) continue;
-      if (!(own && theirs) && areConflicting(merged.at(-1), change)) outcome.hasRivals = true;
-      merged.push(change);
-    }
-    return merged;
-  });
-  if (outcome.isLocal) return { ...outcome, changes: local.changes };
-  const changes = outcome.isIncoming ? incoming.changes : CrdtTable.of(pieces);
+  const outcome = { equalsLocal: true, equalsIncoming: true, hasFieldConflicts: false };
+  const pieces = alignedPages(local.changes?.pages ?? [], incoming.changes?.pages ?? []).map(
+    (section): TableSection => {
+      if (!('own' in section)) return section;
+      const merged: CrdtEntry[] = [];
+      for (const [own, theirs] of paired(decodePageChanges(section.own), decodePageChanges(section.theirs))) {
+        const change = (own ?? theirs) as CrdtEntry;
+        invariant(
+          (own ? local : incoming).hasSeen(change),
+          'rule 1 of merging: a record has seen every change that it holds',
+        );
+        const isKept = (own && theirs) || !(own ? incoming : local).hasSeen(change);
+        if (Boolean(isKept) !== Boolean(own)) outcome.equalsLocal = false;
+        if (Boolean(isKept) !== Boolean(theirs)) outcome.equalsIncoming = false;
+        if (!isKept) continue;
+        if (!(own && theirs) && areConflicting(merged.at(-1), change)) outcome.hasFieldConflicts = true;
+        merged.push(change);
+      }
+      return merged;
+    },
+  );
+  if (outcome.equalsLocal) return { ...outcome, changes: local.changes };
+  const changes = outcome.equalsIncoming ? incoming.changes : CrdtTable.of(pieces);
   return { ...outcome, changes: changes?.isEmpty ? undefined : changes };
 }
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Sequence, StoreId } from '../../base/ids.ts';
-import { NOTHING_SEEN } from '../causality/context.ts';
+import { EMPTY_CONTEXT } from '../causality/context.ts';
 import { EMPTY_VECTOR } from '../causality/version-vector.ts';
 import type { VersionedRecord } from '../entries/record.ts';
 import { mergeRecords } from './merge.ts';
@@ -28,7 +28,7 @@ describe('a merge of a record with one value', () => {
   });
 
   it('keeps the local ledger', () => {
-    const conflict = updateRecord(first, NOTHING_SEEN, VALUE, dotOf('eu'), 1);
+    const conflict = updateRecord(first, EMPTY_CONTEXT, VALUE, dotOf('eu'), 1);
     const local = updateRecord(conflict, undefined, VALUE, dotOf('ap'), 1, { keepMs: 1_000 });
     expect(mergeRecords(local, putAt('sa', { ...local, ledger: [] })).record.ledger).toHaveLength(1);
   });

@@ -7,7 +7,7 @@ import { compareSiblings, EMPTY_RECORD, type VersionedRecord } from '../entries/
 import { showingAt } from '../view/showing.testing.ts';
 import { shownValues } from '../view/whole-values.ts';
 import { bodyOf, history, maximal, namesOf, type Outcome, play, REPLICAS } from './history.testing.ts';
-import { compareEntries, LEDGER_ENTRIES_MAX } from './ledger.ts';
+import { compareLedgerEntries, LEDGER_ENTRIES_MAX } from './ledger.ts';
 import { mergeRecords } from './merge.ts';
 
 const KEEP_FOR_EVER = { keepMs: Number.MAX_SAFE_INTEGER };
@@ -62,9 +62,9 @@ describe('the algebra of merge', () => {
   it('says that a record changed exactly where its bytes did', () => {
     fc.assert(
       fc.property(four, ([left, right]) => {
-        const { record, changed, isIncoming } = mergeRecords(left, right);
+        const { record, changed, equalsIncoming } = mergeRecords(left, right);
         expect(changed).toBe(bytesOf(record) !== bytesOf(left));
-        expect(isIncoming).toBe(changed && bytesOf(record) === bytesOf(right));
+        expect(equalsIncoming).toBe(changed && bytesOf(record) === bytesOf(right));
       }),
       RUNS,
     );
@@ -149,7 +149,7 @@ function expectValid(record: VersionedRecord): void {
   expect(new Set(dots.map(dotText)).size).toBe(dots.length);
   for (const dot of dots) expect(covers(record.vector, dot)).toBe(true);
   expect([...record.siblings].sort(compareSiblings)).toEqual(record.siblings);
-  expect([...record.ledger].sort(compareEntries)).toEqual(record.ledger);
+  expect([...record.ledger].sort(compareLedgerEntries)).toEqual(record.ledger);
   expect(record.ledger.length).toBeLessThanOrEqual(LEDGER_ENTRIES_MAX);
   for (const { body, dot } of record.siblings) if (body) expect(body).toEqual(bodyOf(dot));
 }

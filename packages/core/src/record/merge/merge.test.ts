@@ -16,10 +16,10 @@ const entry = (store: string, timeMs: number, hiddenAtMs: number): LedgerEntry =
 
 describe('mergeRecords', () => {
   it('keeps concurrent values side by side, winner first', () => {
-    const { record: merged, changed, isIncoming } = mergeRecords(record([a1]), record([b1]));
+    const { record: merged, changed, equalsIncoming } = mergeRecords(record([a1]), record([b1]));
     expect(names(merged)).toEqual(['b:1', 'a:1']);
     expect(merged.vector).toEqual(vector({ a: 1, b: 1 }));
-    expect({ changed, isIncoming }).toEqual({ changed: true, isIncoming: false });
+    expect({ changed, equalsIncoming: equalsIncoming }).toEqual({ changed: true, equalsIncoming: false });
   });
 
   it('drops what the other side has seen and no longer holds', () => {
@@ -27,14 +27,14 @@ describe('mergeRecords', () => {
     expect(mergeRecords(record([a1]), over)).toEqual({
       record: over,
       changed: true,
-      isIncoming: true,
-      hasRivals: false,
+      equalsIncoming: true,
+      hasFieldConflicts: false,
     });
     expect(mergeRecords(over, record([a1]))).toEqual({
       record: over,
       changed: false,
-      isIncoming: false,
-      hasRivals: false,
+      equalsIncoming: false,
+      hasFieldConflicts: false,
     });
   });
 
@@ -42,8 +42,8 @@ describe('mergeRecords', () => {
     expect(mergeRecords(undefined, record([a1]))).toEqual({
       record: record([a1]),
       changed: true,
-      isIncoming: true,
-      hasRivals: false,
+      equalsIncoming: true,
+      hasFieldConflicts: false,
     });
   });
 

@@ -8,13 +8,13 @@ import {
   compareSiblings,
   EMPTY_RECORD,
   type LedgerEntry,
-  lastTimeOf,
+  latestWriteTimeMs,
   type Sibling,
   type VersionedRecord,
 } from '../entries/record.ts';
 import { isCompressed } from '../legacy/sibling-kinds.ts';
-import { compareForms } from './forms.ts';
-import { mergeLedgers, sameEntry } from './ledger.ts';
+import { compareSiblingVariants } from './forms.ts';
+import { mergeLedgers, sameLedgerEntry } from './ledger.ts';
 import { type MergedChanges, mergeChanges } from './merge-changes.ts';
 
 export interface MergeOutcome {
@@ -22,12 +22,17 @@ export interface MergeOutcome {
   /** Whether the merge changed the local record, so that `record` must be stored. */
   readonly changed: boolean;
   /** Whether `record` equals the incoming record, so that the incoming bytes can be stored unchanged. */
-  readonly isIncoming: boolean;
+  readonly equalsIncoming: boolean;
   /** Whether the merge combined conflicting changes, which set one field to different values. */
-  readonly hasRivals: boolean;
+  readonly hasFieldConflicts: boolean;
 }
 
-const NO_CHANGES: MergedChanges = { changes: undefined, isLocal: true, isIncoming: true, hasRivals: false };
+const NO_CHANGES: MergedChanges = {
+  changes: undefined,
+  equalsLocal: true,
+  equalsIncoming: true,
+  hasFieldConflicts: false,
+};
 
 /**
  * Merges another store's record into the local record. A sibling or a change is kept if the other side has it too, or has not
@@ -43,7 +48,7 @@ export function mergeRecords(
   claims: VectorLookup = EMPTY_VECTOR,
 ): MergeOutcome {
   if (replacesAllOf(local ?? EMPTY_RECORD, incoming, claims))
-    return { record: incoming, changed: true, isIncoming: true, hasRivals: false };
+    return { record: incoming, changed: true, equalsIncoming: true, hasFieldConflicts: false };
   return mergeEntries(local, incoming, claims);
 }
 
@@ -69,7 +74,7 @@ function mergeEntries(
 ): MergeOutcome {
   const localRecord = local ?? EMPTY_RECORD;
   const hasChanges = localRecord.changes !== undefined || incoming.changes !== undefined;
-  const compare = hasChanges ? compareForms : compareCompression;
+  const compare = hasChanges ? compareSiblingVariants : compareCompression;
   const keptLocal: Sibling[] = [];
   let isLocalKept = true;
   for (const sibling of localRecord.siblings) {
@@ -88,10 +93,10 @@ function mergeEntries(
   );
   const siblings = addedSiblings.length === 0 ? keptLocal : [...keptLocal, ...addedSiblings].sort(compareSiblings);
   const mergedChanges = hasChanges ? mergedChangesOf(localRecord, incoming, claims, readmitsCollected) : NO_CHANGES;
-  const { changes, hasRivals } = mergedChanges;
-  const ledger = mergeLedgers(localRecord.ledger, incoming.ledger, lastTimeOf({ siblings, changes }));
+  const { changes, hasFieldConflicts } = mergedChanges;
+  const ledger = mergeLedgers(localRecord.ledger, incoming.ledger, latestWriteTimeMs({ siblings, changes }));
   const vector = join(localRecord.vector, incoming.vector);
-  const isUnchanged = isLocalKept && addedSiblings.length === 0 && mergedChanges.isLocal;
+  const isUnchanged = isLocalKept && addedSiblings.length === 0 && mergedChanges.equalsLocal;
   const changed = local
     ? !isUnchanged || ledger !== localRecord.ledger || vector !== localRecord.vector
     : !isUnchanged || !descends(claims, incoming.vector);
@@ -99,8 +104,8 @@ function mergeEntries(
   return {
     record,
     changed,
-    isIncoming: changed && mergedChanges.isIncoming && isSame(record, incoming, compare),
-    hasRivals,
+    equalsIncoming: changed && mergedChanges.equalsIncoming && isSame(record, incoming, compare),
+    hasFieldConflicts,
   };
 }
 
@@ -129,7 +134,8 @@ type VariantComparator = (one: Sibling, other: Sibling) => number;
  * uncompressed. The compressed variant wins, so that all replicas end up with the same bytes.
  */
 function compareCompression(one: Sibling, other: Sibling): number {
-  if (one.causal?.foldedMs || one.causal?.foldedMs !== other.causal?.foldedMs) return compareForms(one, other);
+  if (one.causal?.foldedMs || one.causal?.foldedMs !== other.causal?.foldedMs)
+    return compareSiblingVariants(one, other);
   return Number(isCompressed(other)) - Number(isCompressed(one));
 }
 
@@ -157,6 +163,6 @@ function isSame(record: VersionedRecord, other: VersionedRecord, compare: Varian
     record.vector.size === other.vector.size &&
     descends(other.vector, record.vector) &&
     record.siblings.every(isSameSibling) &&
-    record.ledger.every((entry, at) => sameEntry(entry, other.ledger[at] as LedgerEntry))
+    record.ledger.every((entry, at) => sameLedgerEntry(entry, other.ledger[at] as LedgerEntry))
   );
 }

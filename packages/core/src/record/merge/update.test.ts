@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { contextOfOne, NOTHING_SEEN } from '../causality/context.ts';
+import { contextOfOneSibling, EMPTY_CONTEXT } from '../causality/context.ts';
 import { dotText } from '../causality/dot.ts';
 import { descends, EMPTY_VECTOR } from '../causality/version-vector.ts';
 import { anyRecord, dot, record, sibling, vector } from '../entries/record.testing.ts';
@@ -53,13 +53,13 @@ describe('a write with a context', () => {
       'c:1',
       'b:1',
     ]);
-    expect(names(updateRecord(concurrent, NOTHING_SEEN, value, dot('c', 1), 0))).toEqual(['c:1', 'b:1', 'a:1']);
+    expect(names(updateRecord(concurrent, EMPTY_CONTEXT, value, dot('c', 1), 0))).toEqual(['c:1', 'b:1', 'a:1']);
   });
 
   it('replaces only the value that the client was shown', () => {
     const twice = record([sibling(dot('a', 1), 10), sibling(dot('a', 3), 20), sibling(dot('b', 1), 30)]);
     for (const shown of twice.siblings) {
-      const context = contextOfOne(shown);
+      const context = contextOfOneSibling(shown);
       const others = names(twice).filter((name) => name !== dotText(shown.dot));
       expect(names(updateRecord(twice, context, value, dot('c', 1), 99))).toEqual(['c:1', ...others]);
     }
@@ -81,7 +81,7 @@ describe('a write with a context', () => {
     fc.assert(
       fc.property(anyRecord, fc.nat(), (held, wallMs) => {
         const isAtEnd = held.siblings.some(({ timeMs }) => timeMs >= 2 ** 48 - 2);
-        const after = updateRecord(held, NOTHING_SEEN, value, dot('zzzzz.1', 1), wallMs);
+        const after = updateRecord(held, EMPTY_CONTEXT, value, dot('zzzzz.1', 1), wallMs);
         if (!isAtEnd) expect(names(after)[0]).toBe('zzzzz.1:1');
       }),
     );
@@ -90,20 +90,20 @@ describe('a write with a context', () => {
 
 describe('a record with as many siblings as a write may leave', () => {
   const full = record(Array.from({ length: SIBLINGS_MAX }, (_none, at) => sibling(dot('a', at + 1), at)));
-  const write = (before: VersionedRecord, context = NOTHING_SEEN, body: Uint8Array | null = value.body) =>
+  const write = (before: VersionedRecord, context = EMPTY_CONTEXT, body: Uint8Array | null = value.body) =>
     addsTooManySiblings(before, updateRecord(before, context, { ...value, body }, dot('c', 1), 0));
 
   it('has no room for a value that replaces none', () => {
     expect(write(record(full.siblings.slice(1)))).toBe(false);
     expect(write(full)).toBe(true);
-    const deleted = updateRecord(full, NOTHING_SEEN, { ...value, body: null }, dot('b', 1), 0);
+    const deleted = updateRecord(full, EMPTY_CONTEXT, { ...value, body: null }, dot('b', 1), 0);
     expect(write(deleted)).toBe(true);
   });
 
   it('takes a delete, and a value that replaces one, also where merges have brought more', () => {
     const merged = mergeRecords(full, record([sibling(dot('b', 1), 0), sibling(dot('b', 2), 0)])).record;
     for (const before of [full, merged]) {
-      expect(write(before, NOTHING_SEEN, null)).toBe(false);
+      expect(write(before, EMPTY_CONTEXT, null)).toBe(false);
       expect(write(before, { vector: vector({ a: 1 }) })).toBe(false);
     }
     expect(write(merged)).toBe(true);
@@ -129,7 +129,7 @@ describe('a write in a last-writer-wins namespace', () => {
   });
 
   it('replaces nothing that has not come here, whatever its context has seen: what is hidden there could not be kept', () => {
-    const seen = { vector: vector({ a: 1, b: 1 }), own: dot('b', 2) };
+    const seen = { vector: vector({ a: 1, b: 1 }), extraDot: dot('b', 2) };
     const after = updateRecord(undefined, seen, value, dot('c', 1), 30, keep);
     expect(after.vector).toEqual(vector({ c: 1 }));
     // What wins here alone was hidden by what the writer has seen elsewhere.
@@ -178,10 +178,10 @@ describe('a write in a last-writer-wins namespace', () => {
   it('moves all concurrent values to the ledger before they are too many, also the winner that the writer had not seen', () => {
     let after: VersionedRecord = EMPTY_RECORD;
     for (let sequence = 1; sequence <= SIBLINGS_MAX; sequence++)
-      after = updateRecord(after, NOTHING_SEEN, value, dot('c', sequence), 30, keep);
+      after = updateRecord(after, EMPTY_CONTEXT, value, dot('c', sequence), 30, keep);
     expect([after.siblings.length, after.ledger.length]).toEqual([SIBLINGS_MAX, 0]);
     const full = after;
-    after = updateRecord(full, NOTHING_SEEN, value, dot('c', SIBLINGS_MAX + 1), 30, keep);
+    after = updateRecord(full, EMPTY_CONTEXT, value, dot('c', SIBLINGS_MAX + 1), 30, keep);
     expect(names(after)).toEqual([`c:${SIBLINGS_MAX + 1}`]);
     expect(ledgerNames(after)).toEqual(names(full));
   });

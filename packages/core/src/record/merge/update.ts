@@ -5,7 +5,7 @@
 import type { StoreId } from '../../base/ids.ts';
 import { invariant } from '../../base/invariant.ts';
 import type { CausalMetadata, Incarnation } from '../causality/causal-metadata.ts';
-import { BY_DOT, type Context, coveringVector, hasSeen, withinVector } from '../causality/context.ts';
+import { type Context, coveringVector, hasSeen, restrictContextTo, SELECT_BY_DOT } from '../causality/context.ts';
 import { type Dot, sameDot } from '../causality/dot.ts';
 import { nextTimeMs, TIME_MS_MAX } from '../causality/hybrid-clock.ts';
 import { covers, descends, join, sequenceIn, type VersionVector, withDot } from '../causality/version-vector.ts';
@@ -17,7 +17,7 @@ import {
   type Sibling,
   type VersionedRecord,
 } from '../entries/record.ts';
-import { isValue } from '../legacy/sibling-kinds.ts';
+import { isValueOrTombstone } from '../legacy/sibling-kinds.ts';
 import { type LedgerPolicy, ledgerEntryOf, mergeLedgers } from './ledger.ts';
 
 /** The parameters of a write: its dot, the wall-clock time, and the writer's session token. */
@@ -52,7 +52,7 @@ export const SIBLINGS_MAX = 100;
  * that the client has seen according to `context`. The record's version vector then includes that of the context.
  *
  * A write without a context replaces all that this replica holds, so only truly concurrent writes become siblings. If the context names a
- * single write (`Context.own`), this replica must already have that write.
+ * single write (`Context.extraDot`), this replica must already have that write.
  */
 export function updateRecord(
   current: VersionedRecord | undefined,
@@ -63,7 +63,7 @@ export function updateRecord(
   ledgerPolicy?: LedgerPolicy,
 ): VersionedRecord {
   const oldRecord = current ?? EMPTY_RECORD;
-  const seen = seenOf(oldRecord, context, ledgerPolicy !== undefined);
+  const seen = effectiveContext(oldRecord, context, ledgerPolicy !== undefined);
   const timeMs = nextTimeMs(wallMs, current);
   const survivingSiblings = context ? keptSiblings(oldRecord, seen, wallMs) : EMPTY_RECORD.siblings;
   const { body, contentType, expiresAtMs, session, causal } = value;
@@ -74,7 +74,7 @@ export function updateRecord(
     'rule 3 of merging: a write is later than the values that it keeps',
   );
   const newLedgerEntries = ledgerPolicy
-    ? hiddenBy(oldRecord, context, seen, { timeMs, wallMs }, ledgerPolicy)
+    ? ledgerEntriesForWrite(oldRecord, context, seen, { timeMs, wallMs }, ledgerPolicy)
     : EMPTY_RECORD.ledger;
   return {
     vector: withDot(join(oldRecord.vector, seen.vector), dot),
@@ -107,7 +107,7 @@ export function addsTooManySiblings(oldRecord: VersionedRecord | undefined, { si
 }
 
 function countValues(siblings: readonly Sibling[]): number {
-  return siblings.filter((sibling) => isValue(sibling) && sibling.body !== null).length;
+  return siblings.filter((sibling) => isValueOrTombstone(sibling) && sibling.body !== null).length;
 }
 
 /**
@@ -119,14 +119,14 @@ function countValues(siblings: readonly Sibling[]): number {
  *
  * If a key in such a namespace has reached `SIBLINGS_MAX`, the write replaces all siblings, since the ledger can keep them.
  */
-export function seenOf(
+export function effectiveContext(
   { vector, siblings }: VersionedRecord,
   context: Context | undefined,
   isLastWriterWins: boolean,
 ): Context {
   if (!context) return { vector };
   if (!isLastWriterWins) return context;
-  return siblings.length < SIBLINGS_MAX ? withinVector(context, vector) : { vector };
+  return siblings.length < SIBLINGS_MAX ? restrictContextTo(context, vector) : { vector };
 }
 
 /**
@@ -135,7 +135,7 @@ export function seenOf(
  * If the write replaces this replica's winner, the winner goes to the ledger too in two cases: the writer had not seen it, or had
  * seen writes that this replica lacks. The writer may then have read a different winner, at another replica.
  */
-export function hiddenBy(
+export function ledgerEntriesForWrite(
   oldRecord: VersionedRecord,
   context: Context | undefined,
   seen: Context,
@@ -161,19 +161,20 @@ export function hiddenBy(
  *   write. Partial updates alone do not count, because a put preserves them.
  */
 export function hasNewerWriteAt(store: StoreId, record: VersionedRecord, context: Context, wallMs: number): boolean {
-  const { vector, own, shownAs } = context;
+  const { vector, extraDot, valueSelector } = context;
   const seen = coveringVector(context);
   if (sequenceIn(record.vector, store) <= sequenceIn(seen, store)) return false;
-  const unseen = record.siblings.filter((one) => isValue(one) && !covers(seen, one.dot));
-  // Say that the client read siblings X and Y, and replaces only X: `shownAs` is `BY_DOT`, and `own` is X's dot. If X
-  // is still here, and was not rewritten with partial updates applied (`foldedMs` is 0), replacing X adds no conflict.
-  // Unseen siblings are then no reason to reject the write: the client's own writes may have created them.
+  const unseen = record.siblings.filter((one) => isValueOrTombstone(one) && !covers(seen, one.dot));
+  // Say that the client read siblings X and Y, and replaces only X: `valueSelector` is `SELECT_BY_DOT`, and `extraDot`
+  // is X's dot. If X is still here, and was not rewritten with partial updates applied (`foldedMs` is 0), replacing X
+  // adds no conflict. Unseen siblings are then no reason to reject the write: the client's own writes may have created
+  // them.
   const isUnchangedTarget = (one: Sibling): boolean =>
-    own !== undefined && sameDot(one.dot, own) && !one.causal?.foldedMs;
-  if (shownAs === BY_DOT && record.siblings.some(isUnchangedTarget)) return false;
+    extraDot !== undefined && sameDot(one.dot, extraDot) && !one.causal?.foldedMs;
+  if (valueSelector === SELECT_BY_DOT && record.siblings.some(isUnchangedTarget)) return false;
   if (vector.size > 0) return unseen.length > 0;
   // A context without a vector names a single value, and does not show which other values its client has read. So
   // unseen values count only if that value has been replaced.
-  if (own) return unseen.length > 0 && !record.siblings.some(({ dot }) => sameDot(dot, own));
-  return shownAs === undefined && unseen.some((one) => isLive(one, wallMs));
+  if (extraDot) return unseen.length > 0 && !record.siblings.some(({ dot }) => sameDot(dot, extraDot));
+  return valueSelector === undefined && unseen.some((one) => isLive(one, wallMs));
 }

@@ -3,8 +3,8 @@ import { expect, it } from 'vitest';
 import type { Sequence, StoreId } from '../../base/ids.ts';
 import { textOfUtf8, utf8BytesOf } from '../../base/texts.ts';
 import { MembersBase } from '../values/object-base.ts';
-import { mediaOf } from '../values/object-types.ts';
-import { collectionBaseOf, membersOfCollection } from './collection-base.ts';
+import { contentTypeFor } from '../values/object-types.ts';
+import { membersOfCollection, parseCollectionBase } from './collection-base.ts';
 
 const quoted = fc.constantFrom('a', 'b', 'é', '"', '\n', '\ud800', 'long').map((name) => JSON.stringify(name));
 /** A client can store any JSON as a hash: with spaces, needless escapes, and names that come twice. */
@@ -17,8 +17,8 @@ it('a large hash is searched and changed as its map would be', () =>
       const entries = [['"long"', `"${'x'.repeat(5_000)}"`], ...held].map((entry) => entry.join(': '));
       const body = utf8BytesOf(`{${entries.join()}}`);
       const dot = { store: 'a' as StoreId, sequence: 1 as Sequence };
-      const base = collectionBaseOf(
-        [{ body, contentType: mediaOf('hash'), dot, timeMs: 0 }],
+      const base = parseCollectionBase(
+        [{ body, contentType: contentTypeFor('hash'), dot, timeMs: 0 }],
         () => body,
       ) as MembersBase;
       const model = new MembersBase(membersOfCollection(body));

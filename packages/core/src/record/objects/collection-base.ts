@@ -5,19 +5,19 @@ import { memoLimits } from '../../base/memo-limits.ts';
 import { JsonError, JsonScanner } from '../../base/json/scanner.ts';
 import { textIfUtf8 } from '../../base/texts.ts';
 import { type Dot, dotText } from '../causality/dot.ts';
-import { fieldMapOf, membersOfFieldMap } from '../legacy/collections.ts';
+import { membersOfFieldMap, mergeLegacyVersions } from '../legacy/collections.ts';
 import { FIELD_ENTRIES_MAX } from '../legacy/field-map.ts';
 import {
   type Decompress,
   decompressed,
-  plainBytesOf,
+  originalContentType,
   type TypedBytes,
-  typeOfValue,
+  uncompressedSizeOf,
 } from '../values/compressed-value.ts';
-import { nameOfQuoted, readName, readObject, readQuotedName, readValue, skipValue } from '../values/json-members.ts';
+import { readName, readObject, readQuotedName, readValue, skipValue, unquoteName } from '../values/json-members.ts';
 import { MemberTable } from '../values/member-table.ts';
 import { JsonBase, type MemberChanges, MembersBase, type ObjectMembers } from '../values/object-base.ts';
-import { legacyCollectionOf } from '../values/object-types.ts';
+import { legacyCollectionTypeOf } from '../values/object-types.ts';
 import type { QuotedName } from '../values/paths.ts';
 import { Memo } from './memo.ts';
 
@@ -27,11 +27,11 @@ export interface StoredCollection extends TypedBytes {
 }
 
 /** Why a value with the content type of a hash or set cannot be read as one. A client can write any bytes under any type. */
-export type Unreadable = 'damaged' | 'too-large';
+export type UnreadableReason = 'damaged' | 'too-large';
 
 /** The approximate memory overhead per entry of a parsed collection, excluding its bytes. */
 const MEMBER_BYTES = 160;
-const parsedCache = new Memo<MembersBase | Unreadable>(32 * 1024 * 1024, (base) => {
+const parsedCache = new Memo<MembersBase | UnreadableReason>(32 * 1024 * 1024, (base) => {
   if (base instanceof IndexedBase) return 2 * (base.size * MEMBER_BYTES + base.json.length);
   let bytes = 0;
   for (const [name, value] of typeof base === 'string' ? [] : base.members)
@@ -43,11 +43,11 @@ const parsedCache = new Memo<MembersBase | Unreadable>(32 * 1024 * 1024, (base) 
  * Parses a collection. `versions` normally has one stored value. Only in the format of release 0.3.0 can it have
  * several concurrently written siblings, which are then merged field by field.
  */
-export function collectionBaseOf(
+export function parseCollectionBase(
   versions: readonly StoredCollection[],
   decompress: Decompress,
-): MembersBase | Unreadable {
-  const plainBytes = versions.reduce((sum, version) => sum + plainBytesOf(version), 0);
+): MembersBase | UnreadableReason {
+  const plainBytes = versions.reduce((sum, version) => sum + uncompressedSizeOf(version), 0);
   if (plainBytes < memoLimits.collectionsFromBytes) return parseCollection(versions, decompress);
   const label = versions.map(({ dot, timeMs, contentType }) => `${dotText(dot)} ${timeMs} ${contentType}`).join();
   const bodies = versions.map(({ body }) => body);
@@ -59,11 +59,14 @@ export function collectionBaseOf(
   );
 }
 
-function parseCollection(versions: readonly StoredCollection[], decompress: Decompress): MembersBase | Unreadable {
+function parseCollection(
+  versions: readonly StoredCollection[],
+  decompress: Decompress,
+): MembersBase | UnreadableReason {
   const first = versions[0] as StoredCollection;
-  const legacyType = legacyCollectionOf(typeOfValue(first));
+  const legacyType = legacyCollectionTypeOf(originalContentType(first));
   try {
-    if (legacyType) return new MembersBase(membersOfFieldMap(legacyType, fieldMapOf(versions, decompress)));
+    if (legacyType) return new MembersBase(membersOfFieldMap(legacyType, mergeLegacyVersions(versions, decompress)));
     const { body } = decompressed(first, decompress);
     const isLarge = body.length >= memoLimits.collectionsFromBytes && textIfUtf8(body) !== undefined;
     return isLarge ? new IndexedBase(body) : new MembersBase(membersOfCollection(body));
@@ -90,7 +93,7 @@ class IndexedBase extends MembersBase {
     super(new Map());
     this.json = json;
     readEntries(json, (scanner) => {
-      this.#offsets.set(readName(scanner), scanner.at);
+      this.#offsets.set(readName(scanner), scanner.offset);
       skipValue(scanner);
     });
   }
@@ -108,7 +111,7 @@ class IndexedBase extends MembersBase {
     if (this.#members) return this.#members;
     const found = new Map<QuotedName, Uint8Array>();
     for (const name of names) {
-      const at = this.#offsets.get(nameOfQuoted(name));
+      const at = this.#offsets.get(unquoteName(name));
       if (at !== undefined) found.set(name, readValue(new JsonScanner(this.json.subarray(at))));
     }
     return found;
@@ -136,5 +139,5 @@ function readEntries(json: Uint8Array, readEntry: (scanner: JsonScanner) => void
       throw new RangeError(`the collection has more than ${FIELD_ENTRIES_MAX} entries; split it across several keys`);
     readEntry(scanner);
   });
-  scanner.end();
+  scanner.expectEnd();
 }

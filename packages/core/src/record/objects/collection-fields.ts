@@ -1,20 +1,20 @@
-import { binaryOfQuoted, entryOfJson, quotedOfBinary } from '../values/collection-text.ts';
-import { plainBytesOf, type TypedBytes } from '../values/compressed-value.ts';
+import { binaryToJsonString, entryValueFromJson, jsonStringToBinary } from '../values/collection-text.ts';
+import { type TypedBytes, uncompressedSizeOf } from '../values/compressed-value.ts';
 import type { MembersBase } from '../values/object-base.ts';
-import { type Collection, mediaOf } from '../values/object-types.ts';
+import { type Collection, contentTypeFor } from '../values/object-types.ts';
 import type { QuotedName } from '../values/paths.ts';
 import type { StoredCollection } from './collection-base.ts';
-import { hasMoreThan, sizeOf } from './collection-size.ts';
-import type { ShownObject } from './shown-object.ts';
+import { hasMoreEntriesThan, sizeOf } from './collection-size.ts';
+import type { ResolvedObject } from './shown-object.ts';
 
 /** A hash or set as Redis's commands see it: names and values are binary strings. Looking up one entry does not read the others. */
 export class CollectionFields {
   readonly type: Collection;
-  readonly #object: ShownObject;
+  readonly #object: ResolvedObject;
   /** The stored values. Empty if the collection consists only of changes (CRDT entries). */
   readonly #versions: readonly StoredCollection[];
 
-  constructor(object: ShownObject, versions: readonly StoredCollection[]) {
+  constructor(object: ResolvedObject, versions: readonly StoredCollection[]) {
     this.type = object.type as Collection;
     this.#object = object;
     this.#versions = versions;
@@ -25,15 +25,15 @@ export class CollectionFields {
   }
 
   hasMoreThan(count: number): boolean {
-    return hasMoreThan(this.#object, count);
+    return hasMoreEntriesThan(this.#object, count);
   }
 
   /**
-   * The uncompressed size of the stored values and changes. It is an upper bound on the length of `whole()`, except
+   * The uncompressed size of the stored values and changes. It is an upper bound on the length of `toValue()`, except
    * for collections in the format of release 0.3.0.
    */
   get storedBytes(): number {
-    return this.#versions.reduce((sum, version) => sum + plainBytesOf(version), this.#object.changes.bytes);
+    return this.#versions.reduce((sum, version) => sum + uncompressedSizeOf(version), this.#object.changes.bytes);
   }
 
   has(name: string): boolean {
@@ -42,22 +42,22 @@ export class CollectionFields {
 
   get(name: string): string | undefined {
     const json = this.#json(name);
-    return json && entryOfJson(this.type, json);
+    return json && entryValueFromJson(this.type, json);
   }
 
   /** All entries, in the order in which they were added. */
   *entries(): Generator<readonly [name: string, value: string]> {
-    for (const [name, json] of this.#members()) yield [binaryOfQuoted(name), entryOfJson(this.type, json)];
+    for (const [name, json] of this.#members()) yield [jsonStringToBinary(name), entryValueFromJson(this.type, json)];
   }
 
   /** The collection as one value. */
-  whole(): TypedBytes {
-    return { body: this.#object.json(), contentType: mediaOf(this.type) };
+  toValue(): TypedBytes {
+    return { body: this.#object.json(), contentType: contentTypeFor(this.type) };
   }
 
   #json(name: string): Uint8Array | undefined {
     const object = this.#object;
-    return object.jsonOf(object.members(object.root, [quotedOfBinary(name)])[0]);
+    return object.jsonOf(object.members(object.root, [binaryToJsonString(name)])[0]);
   }
 
   #members(): Iterable<readonly [QuotedName, Uint8Array]> {

@@ -1,17 +1,18 @@
 // Counts the entries of a hash or set, which consists of a stored value (the *base*) and field changes (CRDT entries).
 // The changes are stored in pages, each with a summary: a page that sets `a` and removes `b` has 2 changes, and 1 field
-// with a value (`names`). Where these numbers suffice, no page is decoded.
-// They can be too high if `mayHaveSeenChanges` is set: the put that wrote the base may then have overwritten changes
-// that are still in the pages.
+// with a value (`fieldsWithValue`). Where these numbers suffice, no page is decoded.
+// They can be too high if `mayHaveSupersededChanges` is set: the put that wrote the base may then have overwritten
+// changes that are still in the pages.
 
-import { totalOf } from '../entries/crdt-table.ts';
+import { sumPageStat } from '../entries/crdt-table.ts';
 import type { MembersBase } from '../values/object-base.ts';
-import type { ShownObject } from './shown-object.ts';
+import type { ResolvedObject } from './shown-object.ts';
 
-export function sizeOf(collection: ShownObject): number {
+export function sizeOf(collection: ResolvedObject): number {
   const { path, base } = collection.root;
   let { size } = base as MembersBase;
-  if (size === 0 && !collection.mayHaveSeenChanges) return totalOf(collection.changes.pagesOfFields(path), 'names');
+  if (size === 0 && !collection.mayHaveSupersededChanges)
+    return sumPageStat(collection.changes.pagesOfFields(path), 'fieldsWithValue');
   const changed = collection.changedMembers(collection.root);
   const baseMembers = base.find(changed.keys());
   for (const [name, value] of changed) size += Number(!!value) - Number(baseMembers.has(name));
@@ -22,14 +23,14 @@ export function sizeOf(collection: ShownObject): number {
  * Whether `sizeOf` exceeds `count`. The page summaries give bounds on the size, and changes are
  * decoded only if `count` is between the bounds.
  */
-export function hasMoreThan(collection: ShownObject, count: number): boolean {
-  if (collection.mayHaveSeenChanges) return sizeOf(collection) > count;
+export function hasMoreEntriesThan(collection: ResolvedObject, count: number): boolean {
+  if (collection.mayHaveSupersededChanges) return sizeOf(collection) > count;
   const { path, base } = collection.root;
   const baseSize = (base as MembersBase).size;
   const pages = collection.changes.pagesOfFields(path);
-  if (count === 0 && pages.some(({ summary }) => summary.names > 0)) return true;
-  const names = totalOf(pages, 'names');
+  if (count === 0 && pages.some(({ summary }) => summary.fieldsWithValue > 0)) return true;
+  const names = sumPageStat(pages, 'fieldsWithValue');
   if (baseSize + names <= count) return false;
-  const removalsMax = totalOf(pages, 'changes') - names;
+  const removalsMax = sumPageStat(pages, 'changes') - names;
   return Math.max(names, baseSize - removalsMax) > count || sizeOf(collection) > count;
 }

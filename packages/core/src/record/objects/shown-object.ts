@@ -3,30 +3,31 @@
 // field, or is a *count* (one store's sum of increments) or a *mark* (how much of a count a later write has replaced).
 //
 // A put does not say which fields its client modified. Suppose that a client reads `status: new` and puts the object
-// back, while a concurrent change sets `status: paid`. The change records a digest of `new` in `was`. The put still has
-// `new`, so it left the field alone, and `paid` shows. Had the put written `cancelled`, the two would conflict.
-// Readers then get several *versions* of the object: one with all winning values, and others with the losing values.
+// back, while a concurrent change sets `status: paid`. The change records a digest of `new` in `previousDigest`. The
+// put still has `new`, so it left the field alone, and `paid` shows. Had the put written `cancelled`, the two would
+// conflict. Readers then get several *versions* of the object: one with all winning values, and others with the losing
+// values.
 //
-// Throughout, `here` holds the changes at a field's own path, and `below` those of its nested fields. A change's
-// `earlier` lists the field's previous changes, and `over` the dots of the puts that it overwrites.
-// The put's `causal.seen` covers the writes that its client had read.
+// Throughout, `ownChanges` or `here` holds the changes at a field's own path, and `nestedChanges` or `below` those of
+// its nested fields. A change's `earlier` lists the field's previous changes, and `seenValueDots` the dots of the puts
+// that it overwrites. The put's `causal.seen` covers the writes that its client had read.
 
 import type { StoreId } from '../../base/ids.ts';
 import { invariant } from '../../base/invariant.ts';
 import { compareDots, type Dot, dotText, sameDot } from '../causality/dot.ts';
 import { covers, EMPTY_VECTOR, type VersionVector } from '../causality/version-vector.ts';
-import { lastMarkOf, liveCounts, sumOf } from '../entries/counts.ts';
-import { byPath, type Count, type CrdtEntry, type FieldEntry } from '../entries/crdt-entry.ts';
+import { lastMarkOf, liveCounts, sumUnreplacedIncrements } from '../entries/counts.ts';
+import { type Count, type CrdtEntry, type FieldEntry, groupByPath } from '../entries/crdt-entry.ts';
 import type { CrdtTable } from '../entries/crdt-table.ts';
 import type { Sibling } from '../entries/record.ts';
 import { estimatedReadDigest } from '../legacy/unchanged-fields.ts';
 import type { Amount } from '../values/amount.ts';
 import { digestOfJson, digestOfText, NO_DIGEST, UNKNOWN_DIGEST } from '../values/digests.ts';
-import { amountInField, fieldOfAmount } from '../values/field-amounts.ts';
+import { encodeFieldAmount, parseFieldAmount } from '../values/field-amounts.ts';
 import { isObject } from '../values/json-members.ts';
 import { JsonBase, type MemberChanges, MembersBase, type ObjectBase } from '../values/object-base.ts';
 import type { ObjectType } from '../values/object-types.ts';
-import { nameBelow, type Path, type QuotedName, rootOf } from '../values/paths.ts';
+import { childNameInPath, type Path, type QuotedName, rootPathOf } from '../values/paths.ts';
 
 /** The put that wrote the base of an object. */
 export type BaseWrite = Pick<Sibling, 'dot' | 'timeMs' | 'causal'>;
@@ -36,7 +37,7 @@ export interface ObjectNode {
   readonly path: Path;
   readonly base: ObjectBase;
   /** The changes below the object's path, in order. They can be iterated more than once. */
-  readonly below: Iterable<CrdtEntry>;
+  readonly nestedChanges: Iterable<CrdtEntry>;
 }
 
 /** A field's visible value: JSON, an object with changes, or nothing. */
@@ -63,12 +64,12 @@ export interface Rival {
 export type Removal = Pick<CrdtEntry, 'path' | 'dot' | 'timeMs'>;
 
 /** Resolves the conflict at a field. `rivals` have different values, and the winner comes first. */
-export type Choose = (path: Path, rivals: readonly Rival[]) => Rival;
+export type ConflictResolver = (path: Path, rivals: readonly Rival[]) => Rival;
 
-const PICK_WINNER: Choose = (_path, rivals) => rivals[0] as Rival;
+const PICK_WINNER: ConflictResolver = (_path, rivals) => rivals[0] as Rival;
 export const PUT_PARTY = '';
 /** Chooses the put's value wherever the put is one of the rivals. */
-export const AS_PUT: Choose = (path, rivals) =>
+export const PREFER_PUT: ConflictResolver = (path, rivals) =>
   rivals.find(({ party }) => party === PUT_PARTY) ?? PICK_WINNER(path, rivals);
 const NO_DOT = { store: '', sequence: 0 } as Dot;
 const NONE: readonly CrdtEntry[] = [];
@@ -77,7 +78,7 @@ const NONE: readonly CrdtEntry[] = [];
  * An object with the changes of its fields applied, by rule 7 of docs/internals/changes.md. A field depends only
  * on the changes above, at and below its path, so looking up one field decodes few changes.
  */
-export class ShownObject {
+export class ResolvedObject {
   readonly type: ObjectType;
   readonly root: ObjectNode;
   readonly changes: CrdtTable;
@@ -85,7 +86,7 @@ export class ShownObject {
    * Whether `changes` may still contain changes that the put supersedes. Those are the changes that the put's client
    * had read, or that the writer of a value which the put replaced had read, even if that value had expired.
    */
-  readonly mayHaveSeenChanges: boolean;
+  readonly mayHaveSupersededChanges: boolean;
   readonly #put: BaseWrite | undefined;
 
   /** `put` is `undefined` if the object consists only of changes. Its base is then empty. */
@@ -93,8 +94,8 @@ export class ShownObject {
     this.type = type;
     this.changes = changes;
     this.#put = put;
-    this.mayHaveSeenChanges = (put?.causal?.seen.size ?? 0) > 0;
-    this.root = { path: rootOf(type), base, below: new ChangesBelow(changes, rootOf(type)) };
+    this.mayHaveSupersededChanges = (put?.causal?.seen.size ?? 0) > 0;
+    this.root = { path: rootPathOf(type), base, nestedChanges: new ChangesBelow(changes, rootPathOf(type)) };
   }
 
   /** The visible values of the named members of an object. */
@@ -115,14 +116,14 @@ export class ShownObject {
   /** The object that a field holds, or `undefined` if its visible value is not an object. */
   objectAt(path: Path, value: FieldValue): ObjectNode | undefined {
     if (!(value instanceof Uint8Array)) return value;
-    return isObject(value) ? { path, base: new JsonBase(value), below: [] } : undefined;
+    return isObject(value) ? { path, base: new JsonBase(value), nestedChanges: [] } : undefined;
   }
 
   /** Whether the visible value of the field at this path is an object. */
   hasObjectAt(path: Path): boolean {
     let object: ObjectNode | undefined = this.root;
     while (object && object.path !== path) {
-      const name = nameBelow(object.path, path);
+      const name = childNameInPath(object.path, path);
       object = this.objectAt(object.path + name, this.members(object, [name])[0]);
     }
     return object !== undefined;
@@ -139,15 +140,19 @@ export class ShownObject {
 
   /** The members in which an object differs from its base, in the order in which they were added. */
   changedMembers(object: ObjectNode, choose = PICK_WINNER, lost?: Removal[]): MemberChanges {
-    const { path, base, below } = object;
+    const { path, base, nestedChanges: below } = object;
     const members = [...groupByMember(path, below)].sort((one, other) => one.place - other.place);
     const changed = new Map<QuotedName, Uint8Array | undefined>();
     if (members.length === 0) return changed;
     const baseMembers = base.find(members.map(({ name }) => name));
     for (const member of members) {
-      const { name, here, deeper } = member;
+      const { name, ownChanges, nestedChanges } = member;
       const baseValue = baseMembers.get(name);
-      const value = this.jsonOf(this.#resolveField(path + name, baseValue, here, deeper ?? NONE, choose), choose, lost);
+      const value = this.jsonOf(
+        this.#resolveField(path + name, baseValue, ownChanges, nestedChanges ?? NONE, choose),
+        choose,
+        lost,
+      );
       if (lost && value) this.#addLostRemovals(lost, object, member, baseValue);
       if (value !== baseValue) changed.set(name, value);
     }
@@ -159,15 +164,15 @@ export class ShownObject {
    * defeat a removal, because the increment is applied on top of the removal.
    */
   #addLostRemovals(lost: Removal[], parent: ObjectNode, member: MemberGroup, baseValue: Uint8Array | undefined): void {
-    const { name, here, deeper = NONE } = member;
+    const { name, ownChanges, nestedChanges = NONE } = member;
     // Set only if there is a put, and it lacks this field.
     const put = baseValue || parent.base === MembersBase.EMPTY ? undefined : this.#put;
     // A put that omits a field which its client had read counts as a removal of that field.
-    const isRemovedByPut = put?.causal && this.#wasThereBeforePut(here, deeper);
-    if (!isRemovedByPut && !here.some(isRemoval)) return;
+    const isRemovedByPut = put?.causal && this.#wasThereBeforePut(ownChanges, nestedChanges);
+    if (!isRemovedByPut && !ownChanges.some(isRemoval)) return;
     const path = parent.path + name;
-    if (this.#resolveWithoutCounts(path, baseValue, here, deeper, PICK_WINNER) === undefined) return;
-    const removals = here.filter((one) => isRemoval(one) && !this.#isSeenByPut(one));
+    if (this.#resolveWithoutCounts(path, baseValue, ownChanges, nestedChanges, PICK_WINNER) === undefined) return;
+    const removals = ownChanges.filter((one) => isRemoval(one) && !this.#isSeenByPut(one));
     for (const { dot, timeMs } of isRemovedByPut ? [...removals, put] : removals) lost.push({ path, dot, timeMs });
   }
 
@@ -198,7 +203,7 @@ export class ShownObject {
     baseValue: Uint8Array | undefined,
     here: readonly CrdtEntry[],
     below: Iterable<CrdtEntry>,
-    choose: Choose,
+    choose: ConflictResolver,
   ): FieldValue {
     const [onlyChange] = here;
     // Most fields have one change and no rival, or no change at all.
@@ -214,14 +219,14 @@ export class ShownObject {
     const counts = liveCounts(here);
     const [latest] = counts;
     if (!latest) return value;
-    const sum = sumOf(counts, here);
+    const sum = sumUnreplacedIncrements(counts, here);
     const start = this.#amountOf(value);
     if (start !== undefined) {
-      const total = fieldOfAmount(this.type, start + sum);
+      const total = encodeFieldAmount(this.type, start + sum);
       // If a write replaced an unknown part of a count, the sum may be wrong. That count is then shown as a conflict.
       const inexactCounts = choose === PICK_WINNER ? [] : counts.filter((count) => hasInexactMark(count, here));
       if (inexactCounts.length === 0) return total;
-      const countRivals = inexactCounts.map((count) => rivalOf(count, fieldOfAmount(this.type, count.total)));
+      const countRivals = inexactCounts.map((count) => rivalOf(count, encodeFieldAmount(this.type, count.total)));
       return this.#chooseValue(path, [{ ...rivalOf(latest, total), party: PUT_PARTY }, ...countRivals], choose);
     }
     // The chosen value is not a number, so the counts compete with it. The exception is a losing version of a field
@@ -231,14 +236,14 @@ export class ShownObject {
       this.#amountOf(this.#resolveWithoutCounts(path, baseValue, here, below, PICK_WINNER)) !== undefined
     )
       return value;
-    const countsRival = rivalOf(latest, fieldOfAmount(this.type, sum));
+    const countsRival = rivalOf(latest, encodeFieldAmount(this.type, sum));
     return choose(path, [{ ...countsRival, party: PUT_PARTY, value }, countsRival]).value;
   }
 
   /** The number that counts are added to, or `undefined` if the field's value is not a number. */
   #amountOf(value: FieldValue): Amount | undefined {
     if (value === undefined) return 0n;
-    return value instanceof Uint8Array ? amountInField(this.type, value) : undefined;
+    return value instanceof Uint8Array ? parseFieldAmount(this.type, value) : undefined;
   }
 
   /** Resolves a field as if it had no counts. */
@@ -247,11 +252,11 @@ export class ShownObject {
     baseValue: Uint8Array | undefined,
     here: readonly CrdtEntry[],
     below: Iterable<CrdtEntry>,
-    choose: Choose,
+    choose: ConflictResolver,
   ): FieldValue {
     const fields = here.filter((change) => change.kind === 'field');
     const rivals = this.#listRivals(path, baseValue, fields, below);
-    if (!this.mayHaveSeenChanges) return this.#chooseValue(path, rivals, choose);
+    if (!this.mayHaveSupersededChanges) return this.#chooseValue(path, rivals, choose);
     return this.#chooseValue(path, [...rivals, ...this.#listSupersededRivals(path, fields, below, rivals)], choose);
   }
 
@@ -271,7 +276,9 @@ export class ShownObject {
     );
     const hasObject = others.some(({ value }) => value && !(value instanceof Uint8Array));
     const objectCreator = !hasObject && latestWithValue(below, true);
-    return objectCreator ? [...rivals, rivalOf(objectCreator, { path, base: MembersBase.EMPTY, below })] : rivals;
+    return objectCreator
+      ? [...rivals, rivalOf(objectCreator, { path, base: MembersBase.EMPTY, nestedChanges: below })]
+      : rivals;
   }
 
   /** Lists the writes that compete for a field, winner first. */
@@ -281,11 +288,14 @@ export class ShownObject {
     changesOfField: readonly FieldEntry[],
     below: Iterable<CrdtEntry>,
   ): readonly Rival[] {
-    const fields = this.mayHaveSeenChanges ? changesOfField.filter((one) => !this.#isSeenByPut(one)) : changesOfField;
-    const baseObject = baseValue && isObject(baseValue) ? { path, base: new JsonBase(baseValue), below } : undefined;
+    const fields = this.mayHaveSupersededChanges
+      ? changesOfField.filter((one) => !this.#isSeenByPut(one))
+      : changesOfField;
+    const baseObject =
+      baseValue && isObject(baseValue) ? { path, base: new JsonBase(baseValue), nestedChanges: below } : undefined;
     if (fields.length === 0 && baseObject) return [unopposedRival(baseObject)];
     const hasRival = fields.length > 0 || baseValue !== undefined;
-    const unseenBelow = this.mayHaveSeenChanges ? [...below].filter((one) => !this.#isSeenByPut(one)) : below;
+    const unseenBelow = this.mayHaveSupersededChanges ? [...below].filter((one) => !this.#isSeenByPut(one)) : below;
     const objectCreator =
       fields.find(({ value }) => value && isObject(value)) ?? latestWithValue(unseenBelow, hasRival);
     const latest = fields[0] ?? objectCreator;
@@ -307,7 +317,9 @@ export class ShownObject {
       field.value && !isObject(field.value) ? rivalOf(field, field.value) : [],
     );
     if (objectCreator)
-      rivals.unshift(rivalOf(objectCreator, isShared ? baseObject : { path, base: MembersBase.EMPTY, below }));
+      rivals.unshift(
+        rivalOf(objectCreator, isShared ? baseObject : { path, base: MembersBase.EMPTY, nestedChanges: below }),
+      );
     if (rivals.length === 0) rivals.push(rivalOf(latest, undefined));
     invariant(
       rivals[0]?.value !== undefined || fields.every(({ value }) => value === null),
@@ -319,15 +331,15 @@ export class ShownObject {
       // A put that has missed several changes of the field does not win, however late its timestamp. Without
       // causal metadata, this is inferred from the put's content.
       const isStale = fields.some(({ earlier }) =>
-        earlier.some((one) => (causal ? !covers(causal.seen, one.dot) : one.was === putDigest)),
+        earlier.some((one) => (causal ? !covers(causal.seen, one.dot) : one.previousDigest === putDigest)),
       );
       const matchesWinAgainst = (changeDot: Dot) => (win: number) =>
         win === UNKNOWN_DIGEST || win === digestOfWin(path, putDigest, changeDot);
       // Say that an earlier put's `cancelled` won against the change `paid`, and this put merely wrote `cancelled`
       // back. When `shipped`, the successor of `paid`, arrives, this put has in effect missed several changes too, and
-      // loses. `causal.wins` has the digests of such earlier wins. With `UNKNOWN_DIGEST`, any field may be one.
+      // loses. `causal.winDigests` has the digests of such earlier wins. With `UNKNOWN_DIGEST`, any field may be one.
       const isInheritedWin = fields.some(({ earlier }) =>
-        earlier.some((one) => causal?.wins.some(matchesWinAgainst(one.dot))),
+        earlier.some((one) => causal?.winDigests.some(matchesWinAgainst(one.dot))),
       );
       const isLater = (timeMs - latest.timeMs || compareDots(dot, latest.dot)) > 0;
       const putWins = !isStale && !isInheritedWin && isLater;
@@ -338,18 +350,20 @@ export class ShownObject {
 
   /**
    * Whether the put has left the field unchanged, or has written the same value as the change. `digest` is the digest
-   * of the put's field. A field in `disputed` only looks unchanged: the client modified it, and then set it back.
+   * of the put's field. A field in `disputedPathDigests` only looks unchanged: the client modified it, and then set it
+   * back.
    */
   #agreesWithPut(change: FieldEntry, digest: number): boolean {
     const isUnchanged =
-      this.#digestReadByPut(change) === digest && !this.#put?.causal?.disputed.includes(digestOfText(change.path));
+      this.#digestReadByPut(change) === digest &&
+      !this.#put?.causal?.disputedPathDigests.includes(digestOfText(change.path));
     return isUnchanged || digestOfJson(change.value ?? undefined) === digest;
   }
 
   /** The digest of the content that the put's client had read in this change's field. */
   #digestReadByPut(change: FieldEntry): number | undefined {
     const seen = this.#put?.causal?.seen;
-    return seen ? firstUnseen(change, seen)?.was : estimatedReadDigest(change);
+    return seen ? firstUnseen(change, seen)?.previousDigest : estimatedReadDigest(change);
   }
 
   #digestOfPut(baseValue: Uint8Array, baseObject: ObjectNode | undefined): number {
@@ -357,23 +371,23 @@ export class ShownObject {
     // placeholder. Only some replicas may have done so. Applying those changes first gives all replicas the same
     // digest.
     const overwrites =
-      baseObject && [...baseObject.below].filter((one) => one.kind === 'field' && this.#overwritesPut(one));
-    return digestOfJson(overwrites ? this.json(PICK_WINNER, { ...baseObject, below: overwrites }) : baseValue);
+      baseObject && [...baseObject.nestedChanges].filter((one) => one.kind === 'field' && this.#overwritesPut(one));
+    return digestOfJson(overwrites ? this.json(PICK_WINNER, { ...baseObject, nestedChanges: overwrites }) : baseValue);
   }
 
   #isSeenByPut({ kind, dot }: CrdtEntry): boolean {
-    return this.mayHaveSeenChanges && kind === 'field' && covers(this.#put?.causal?.seen ?? EMPTY_VECTOR, dot);
+    return this.mayHaveSupersededChanges && kind === 'field' && covers(this.#put?.causal?.seen ?? EMPTY_VECTOR, dot);
   }
 
-  #overwritesPut({ over }: FieldEntry): boolean {
-    return over.some((dot) => this.#put && sameDot(dot, this.#put.dot));
+  #overwritesPut({ seenValueDots }: FieldEntry): boolean {
+    return seenValueDots.some((dot) => this.#put && sameDot(dot, this.#put.dot));
   }
 
   /** The value that `choose` selects. Rivals with equal content count as one, because they do not conflict. */
-  #chooseValue(path: Path, rivals: readonly Rival[], choose: Choose): FieldValue {
+  #chooseValue(path: Path, rivals: readonly Rival[], choose: ConflictResolver): FieldValue {
     if (rivals.length === 1 || choose === PICK_WINNER) return rivals[0]?.value;
     const digests = rivals.map(({ value, party }) =>
-      digestOfJson(this.jsonOf(value, party === PUT_PARTY ? AS_PUT : PICK_WINNER)),
+      digestOfJson(this.jsonOf(value, party === PUT_PARTY ? PREFER_PUT : PICK_WINNER)),
     );
     const distinct = rivals.filter((_rival, at) => digests.indexOf(digests[at] as number) === at);
     return (distinct.length === 1 ? distinct[0] : choose(path, distinct))?.value;
@@ -394,7 +408,10 @@ class ChangesBelow implements Iterable<CrdtEntry> {
   }
 }
 
-/** The first change of a field that a put has not seen. Its `was` is the content that the put's client had read. */
+/**
+ * The first change of a field that a put has not seen. Its `previousDigest` is the content that the put's client had
+ * read.
+ */
 export function firstUnseen(change: FieldEntry, seen: VersionVector): FieldEntry['earlier'][number] | undefined {
   return [...change.earlier, change].find(({ dot }) => !covers(seen, dot));
 }
@@ -429,7 +446,7 @@ function rivalOf({ dot, timeMs }: CrdtEntry, value: FieldValue): Rival {
  */
 function latestWithValue(changes: Iterable<CrdtEntry>, isExact: boolean): CrdtEntry | undefined {
   let latest: CrdtEntry | undefined;
-  for (const group of byPath(changes)) {
+  for (const group of groupByPath(changes)) {
     for (const change of [...group.filter((one) => one.kind === 'field' && one.value), ...liveCounts(group)])
       if (!latest || (change.timeMs - latest.timeMs || compareDots(change.dot, latest.dot)) > 0) latest = change;
     if (latest && !isExact) break;
@@ -439,9 +456,9 @@ function latestWithValue(changes: Iterable<CrdtEntry>, isExact: boolean): CrdtEn
 
 interface MemberGroup {
   readonly name: QuotedName;
-  /** The changes at the member's path. `deeper` has the changes below that path. */
-  readonly here: CrdtEntry[];
-  deeper: CrdtEntry[] | undefined;
+  /** The changes at the member's path. `nestedChanges` has the changes below that path. */
+  readonly ownChanges: CrdtEntry[];
+  nestedChanges: CrdtEntry[] | undefined;
   /** The member's position in insertion order, counted from 1. It is 0 if no change records a position. */
   place: number;
 }
@@ -454,12 +471,12 @@ function* groupByMember(parent: Path, changes: Iterable<CrdtEntry>): Generator<M
     // All paths start with `parent`. Comparing that prefix again at each level would take time quadratic in the depth.
     if (!group || !change.path.startsWith(group.name, parent.length)) {
       if (group) yield group;
-      group = { name: nameBelow(parent, change.path), here: [], deeper: undefined, place: 0 };
+      group = { name: childNameInPath(parent, change.path), ownChanges: [], nestedChanges: undefined, place: 0 };
       path = parent + group.name;
     }
-    if (change.path.length === path.length) group.here.push(change);
-    else if (group.deeper) group.deeper.push(change);
-    else group.deeper = [change];
+    if (change.path.length === path.length) group.ownChanges.push(change);
+    else if (group.nestedChanges) group.nestedChanges.push(change);
+    else group.nestedChanges = [change];
     if ('place' in change && change.place > 0) group.place = Math.min(group.place || change.place, change.place);
   }
   if (group) yield group;

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { amountIn, amountText } from './amount.ts';
+import { formatAmount, parseAmountBytes } from './amount.ts';
 
 it.each([
   ['-1.50E1', '-15'],
@@ -13,6 +13,6 @@ it.each([
   [`1.${'0'.repeat(62)}`, '1'],
   [`1.${'0'.repeat(63)}`, undefined],
 ])('a counter takes %s as %s', (text, expected) => {
-  const amount = amountIn(Buffer.from(text));
-  expect(amount === undefined ? undefined : amountText(amount)).toBe(expected);
+  const amount = parseAmountBytes(Buffer.from(text));
+  expect(amount === undefined ? undefined : formatAmount(amount)).toBe(expected);
 });

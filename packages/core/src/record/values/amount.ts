@@ -18,7 +18,7 @@ const INTEGER = /^-?(?:0|[1-9][0-9]*)$/;
 const JSON_NUMBER = /^(-?)(0|[1-9][0-9]*)(?:\.([0-9]+))?(?:e([-+]?[0-9]{1,3}))?$/i;
 
 /** Parses a JSON number, and rounds it to `AMOUNT_PLACES`. Returns `undefined` for any other text. */
-export function amountOf(text: string): Amount | undefined {
+export function parseAmount(text: string): Amount | undefined {
   if (text.length > AMOUNT_LENGTH_MAX) return undefined;
   if (INTEGER.test(text)) return BigInt(text) * ONE;
   const [isNumber, sign, whole, fraction = '', exponent = '0'] = JSON_NUMBER.exec(text) ?? [];
@@ -32,39 +32,39 @@ export function amountOfDigits(isNegative: boolean, digits: string, exponent: nu
   return isNegative ? -size : size;
 }
 
-export function amountOfWhole(whole: bigint): Amount {
+export function amountFromInteger(whole: bigint): Amount {
   return whole * ONE;
 }
 
 /** The shortest decimal text of an amount, without an exponent. */
-export function amountText(amount: Amount): string {
-  if (isWhole(amount)) return String(amount / ONE);
+export function formatAmount(amount: Amount): string {
+  if (isIntegerAmount(amount)) return String(amount / ONE);
   const digits = String(amount < 0n ? -amount : amount).padStart(AMOUNT_PLACES + 1, '0');
   const fraction = digits.slice(-AMOUNT_PLACES).replace(/0+$/, '');
   return `${amount < 0n ? '-' : ''}${digits.slice(0, -AMOUNT_PLACES)}.${fraction}`;
 }
 
-export function isWhole(amount: Amount): boolean {
+export function isIntegerAmount(amount: Amount): boolean {
   return amount % ONE === 0n;
 }
 
-export function isInRange(amount: Amount): boolean {
+export function isAmountInRange(amount: Amount): boolean {
   return amount < LIMIT && amount > -LIMIT;
 }
 
 /** Parses a value as a number that can be incremented, regardless of its content type. `undefined` for any other value. */
-export function amountIn(body: Uint8Array): Amount | undefined {
-  const amount = body.length > AMOUNT_LENGTH_MAX ? undefined : amountOf(textOf(body));
-  return amount !== undefined && isInRange(amount) ? amount : undefined;
+export function parseAmountBytes(body: Uint8Array): Amount | undefined {
+  const amount = body.length > AMOUNT_LENGTH_MAX ? undefined : parseAmount(textOf(body));
+  return amount !== undefined && isAmountInRange(amount) ? amount : undefined;
 }
 
-/** Like `amountIn`, but only for a number that is written without a point or an exponent. */
-export function wholeAmountIn(body: Uint8Array): Amount | undefined {
-  return body.length <= AMOUNT_DIGITS_MAX && INTEGER.test(textOf(body)) ? amountIn(body) : undefined;
+/** Like `parseAmountBytes`, but only for a number that is written without a point or an exponent. */
+export function parseIntegerAmountBytes(body: Uint8Array): Amount | undefined {
+  return body.length <= AMOUNT_DIGITS_MAX && INTEGER.test(textOf(body)) ? parseAmountBytes(body) : undefined;
 }
 
 export function bodyOfAmount(amount: Amount): Uint8Array {
-  return asciiBytesOf(amountText(amount));
+  return asciiBytesOf(formatAmount(amount));
 }
 
 function textOf(body: Uint8Array): string {

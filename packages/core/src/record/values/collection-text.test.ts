@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { binaryOfQuoted, quotedOfBinary } from './collection-text.ts';
+import { binaryToJsonString, jsonStringToBinary } from './collection-text.ts';
 
 const binary = (text: string) => Buffer.from(text).toString('latin1');
 
@@ -13,6 +13,6 @@ it.each([
   ['data:;base64,YQ==', '"data:;base64,YQ=="'],
   ['data:;base64,no base64!', '"data:;base64,no base64!"'],
 ])('writes %j as %s, and reads it back', (bytes, quoted) => {
-  expect(quotedOfBinary(bytes)).toBe(quoted);
-  expect(binaryOfQuoted(quoted)).toBe(bytes);
+  expect(binaryToJsonString(bytes)).toBe(quoted);
+  expect(jsonStringToBinary(quoted)).toBe(bytes);
 });

@@ -23,29 +23,29 @@ const QUOTE = 0x22;
 export const SET_MEMBER = utf8BytesOf('true');
 
 /** The JSON string that represents a binary string. */
-export function quotedOfBinary(binary: string): QuotedName {
+export function binaryToJsonString(binary: string): QuotedName {
   const isText = !UNREADABLE.test(binary) && decodedUrl(binary) === undefined;
   const text = isText && BEYOND_ASCII.test(binary) ? textIfUtf8(asciiBytesOf(binary)) : binary;
   return isText && text !== undefined ? JSON.stringify(text) : `"${PREFIX}${base64OfBinary(binary)}"`;
 }
 
-export function binaryOfQuoted(quoted: QuotedName): string {
+export function jsonStringToBinary(quoted: QuotedName): string {
   const text = quoted.includes('\\') ? (JSON.parse(quoted) as string) : quoted.slice(1, -1);
   return decodedUrl(text) ?? binaryOfText(text);
 }
 
 /** The JSON of an entry's value. Set members have no value, so their JSON is `true`. */
-export function jsonOfEntry(type: Collection, binary: string): Uint8Array {
-  return type === 'set' ? SET_MEMBER : utf8BytesOf(quotedOfBinary(binary));
+export function entryValueToJson(type: Collection, binary: string): Uint8Array {
+  return type === 'set' ? SET_MEMBER : utf8BytesOf(binaryToJsonString(binary));
 }
 
 /**
  * The value of an entry. A client may have written a whole hash over HTTP with non-string values. Such
  * values are returned as their JSON text.
  */
-export function entryOfJson(type: Collection, json: Uint8Array): string {
+export function entryValueFromJson(type: Collection, json: Uint8Array): string {
   if (type === 'set') return '';
-  return json[0] === QUOTE ? binaryOfQuoted(textOfUtf8(json)) : binaryOfBytes(json);
+  return json[0] === QUOTE ? jsonStringToBinary(textOfUtf8(json)) : binaryOfBytes(json);
 }
 
 function binaryOfText(text: string): string {
@@ -58,5 +58,5 @@ function binaryOfText(text: string): string {
  */
 function decodedUrl(text: string): string | undefined {
   const binary = text.startsWith(PREFIX) ? binaryOfBase64(text.slice(PREFIX.length)) : undefined;
-  return binary !== undefined && quotedOfBinary(binary) === `"${text}"` ? binary : undefined;
+  return binary !== undefined && binaryToJsonString(binary) === `"${text}"` ? binary : undefined;
 }

@@ -8,9 +8,9 @@ import { EMPTY_VECTOR } from '../causality/version-vector.ts';
 import { decodeRecord, encodeRecord } from '../codec/record-codec.ts';
 import { dot, record, sibling } from '../entries/record.testing.ts';
 import type { Sibling, VersionedRecord } from '../entries/record.ts';
-import { OVERWRITE, overwriteBody } from '../legacy/sibling-kinds.ts';
+import { encodeOverwrite, OVERWRITE } from '../legacy/sibling-kinds.ts';
 import { mergeRecords } from '../merge/merge.ts';
-import { plainBytesIn } from '../view/key-parts.ts';
+import { uncompressedRecordSize } from '../view/key-parts.ts';
 import { BACKWARDS } from './compressed-value.testing.ts';
 import { decompressed, type TypedBytes } from './compressed-value.ts';
 
@@ -19,7 +19,7 @@ const COMPRESSED = BACKWARDS.compress(PLAIN);
 const DOT = dot('a.1', 1);
 const written = (value: TypedBytes): Sibling => sibling(DOT, 1, value);
 const overwriting = (value: TypedBytes): Sibling =>
-  written({ body: overwriteBody({ marks: NO_TOTALS, ...value }), contentType: OVERWRITE });
+  written({ body: encodeOverwrite({ marks: NO_TOTALS, ...value }), contentType: OVERWRITE });
 const PLACES: Record<string, (value: TypedBytes) => VersionedRecord> = {
   'as a value': (value) => record([written(value)]),
   'over a counter': (value) => record([overwriting(value)]),
@@ -48,7 +48,7 @@ describe.each(Object.entries(PLACES))('a packed value %s', (_name, holding) => {
 
   it('is read as it was written, and counts with its plain size', () => {
     expect(decodeRecord(encodeRecord(compressed))).toEqual(compressed);
-    expect(plainBytesIn(compressed)).toBe(PLAIN.body.length);
+    expect(uncompressedRecordSize(compressed)).toBe(PLAIN.body.length);
   });
 
   it('makes its record unreadable if any bit has changed', () => {
@@ -60,12 +60,16 @@ describe.each(Object.entries(PLACES))('a packed value %s', (_name, holding) => {
     expect(mergeRecords(plain, compressed)).toEqual({
       record: compressed,
       changed: true,
-      isIncoming: true,
-      hasRivals: false,
+      equalsIncoming: true,
+      hasFieldConflicts: false,
     });
     expect(mergeRecords(compressed, plain)).toMatchObject({ record: compressed, changed: false });
     const later = { ...plain, vector: new Map([...plain.vector, ...record([sibling(dot('c.1', 1), 0)]).vector]) };
-    expect(mergeRecords(compressed, later)).toMatchObject({ changed: true, isIncoming: false, hasRivals: false });
+    expect(mergeRecords(compressed, later)).toMatchObject({
+      changed: true,
+      equalsIncoming: false,
+      hasFieldConflicts: false,
+    });
   });
 });
 

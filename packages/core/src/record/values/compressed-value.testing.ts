@@ -1,4 +1,4 @@
-import { type Compression, compressedValue } from './compressed-value.ts';
+import { type Compression, encodeCompressedValue } from './compressed-value.ts';
 
 /** For values that are all too small to be compressed. */
 export const NO_COMPRESSION: Compression = {
@@ -11,6 +11,6 @@ export const NO_COMPRESSION: Compression = {
 /** Packs every value. Its frame is the value backwards. */
 export const BACKWARDS: Compression = {
   compress: ({ body, contentType }) =>
-    compressedValue({ contentType, plainBytes: body.length, frame: body.toReversed() }),
+    encodeCompressedValue({ contentType, plainBytes: body.length, frame: body.toReversed() }),
   decompress: ({ frame }) => frame.toReversed(),
 };

@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter, MalformedBytes, viewOf } from '../../base/bytes.ts';
+import { ByteReader, ByteWriter, dataViewOf, MalformedBytes } from '../../base/bytes.ts';
 
 /**
  * The internal content type of a compressed value. No client can send it. A large value is compressed once, at the node
@@ -39,45 +39,45 @@ type MaybeValue = { readonly body: Uint8Array | null; readonly contentType: stri
 const CHECKSUM_BYTES = 4;
 const writer = new ByteWriter();
 
-export function compressedValue({ contentType, plainBytes, frame }: Compressed): TypedBytes {
+export function encodeCompressedValue({ contentType, plainBytes, frame }: Compressed): TypedBytes {
   writer.raw(new Uint8Array(CHECKSUM_BYTES));
   writer.shortText(contentType);
   writer.varint(plainBytes);
   writer.raw(frame);
   const body = writer.take();
-  const view = viewOf(body);
+  const view = dataViewOf(body);
   view.setUint32(0, checksumOf(view));
   return { body, contentType: COMPRESSED };
 }
 
 /** Parses the body of a compressed value, without decompressing it. The frame is a view on the body. `undefined` if it is not compressed. */
-export function compressedIn({ body, contentType }: MaybeValue): Compressed | undefined {
+export function parseCompressedValue({ body, contentType }: MaybeValue): Compressed | undefined {
   if (contentType !== COMPRESSED || !body) return undefined;
   const reader = new ByteReader(body);
   reader.rewind(CHECKSUM_BYTES);
-  return { contentType: reader.shortText(), plainBytes: reader.varint(), frame: body.subarray(reader.at) };
+  return { contentType: reader.shortText(), plainBytes: reader.varint(), frame: body.subarray(reader.offset) };
 }
 
 /** The value as its writer sent it: decompressed and with its real content type if it was compressed, and otherwise unchanged. */
 export function decompressed<Value extends MaybeValue>(value: Value, decompress: Decompress): Value {
-  const compressed = compressedIn(value);
+  const compressed = parseCompressedValue(value);
   return compressed ? { ...value, body: decompress(compressed), contentType: compressed.contentType } : value;
 }
 
 /** The content type with which a value was written, even if it is stored compressed. */
-export function typeOfValue(value: MaybeValue): string {
-  return compressedIn(value)?.contentType ?? value.contentType;
+export function originalContentType(value: MaybeValue): string {
+  return parseCompressedValue(value)?.contentType ?? value.contentType;
 }
 
 /** The uncompressed size of a value. Limits count this size, because it is what readers get. */
-export function plainBytesOf(value: MaybeValue): number {
-  return compressedIn(value)?.plainBytes ?? value.body?.length ?? 0;
+export function uncompressedSizeOf(value: MaybeValue): number {
+  return parseCompressedValue(value)?.plainBytes ?? value.body?.length ?? 0;
 }
 
 /** @throws MalformedBytes if the value is compressed and corrupt */
 export function checkCompressed({ body, contentType }: MaybeValue): void {
   if (contentType !== COMPRESSED) return;
-  const view = body && body.length > CHECKSUM_BYTES ? viewOf(body) : undefined;
+  const view = body && body.length > CHECKSUM_BYTES ? dataViewOf(body) : undefined;
   if (!view || view.getUint32(0) !== checksumOf(view)) throw new MalformedBytes('a compressed value is corrupt');
 }
 

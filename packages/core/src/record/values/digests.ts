@@ -40,13 +40,13 @@ class Digest {
    * in two members could cancel out: `{"x":2,"y":0}` would have the same sum as `{"x":3,"y":1}`.
    */
   get mixed(): number {
-    const low = scrambled(this.#low ^ scrambled(this.#high));
-    return (scrambled(this.#high + low) >>> 16) * 2 ** 32 + low;
+    const low = avalancheBits(this.#low ^ avalancheBits(this.#high));
+    return (avalancheBits(this.#high + low) >>> 16) * 2 ** 32 + low;
   }
 }
 
 /** Makes each bit of the result depend on all bits of the number. The shifts and factors are those of MurmurHash3's last step. */
-export function scrambled(number: number): number {
+export function avalancheBits(number: number): number {
   const first = Math.imul(number ^ (number >>> 16), 0x85ebca6b);
   const second = Math.imul(first ^ (first >>> 13), 0xc2b2ae35);
   return (second ^ (second >>> 16)) >>> 0;

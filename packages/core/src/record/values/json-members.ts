@@ -3,7 +3,7 @@
 import { ByteWriter } from '../../base/bytes.ts';
 import { JsonError, JsonScanner } from '../../base/json/scanner.ts';
 import { textIfUtf8, textOfUtf8, utf8BytesOf } from '../../base/texts.ts';
-import { MemberTable, type Name, unescaped } from './member-table.ts';
+import { type MemberName, MemberTable, unescaped } from './member-table.ts';
 import type { QuotedName } from './paths.ts';
 
 const QUOTE = 0x22;
@@ -30,7 +30,7 @@ export function isValidJson(bytes: Uint8Array): boolean {
   try {
     const scanner = new JsonScanner(bytes);
     skipValue(scanner);
-    scanner.end();
+    scanner.expectEnd();
     return textIfUtf8(bytes) !== undefined;
   } catch (error) {
     if (error instanceof JsonError) return false;
@@ -39,23 +39,23 @@ export function isValidJson(bytes: Uint8Array): boolean {
 }
 
 export function skipValue(scanner: JsonScanner): undefined {
-  while (!scanner.skip());
+  while (!scanner.skipValue());
 }
 
 /** Reads the next value, and returns it as a view. */
 export function readValue(scanner: JsonScanner): Uint8Array {
   scanner.peek();
-  const from = scanner.at;
+  const from = scanner.offset;
   skipValue(scanner);
-  return scanner.bytes.subarray(from, scanner.at);
+  return scanner.bytes.subarray(from, scanner.offset);
 }
 
 /** Reads a member's name and the colon after it. */
-export function readName(scanner: JsonScanner): Name {
+export function readName(scanner: JsonScanner): MemberName {
   if (scanner.peek() !== QUOTE) scanner.take(QUOTE, 'a member name');
-  const { bytes, at } = scanner;
+  const { bytes, offset } = scanner;
   skipValue(scanner);
-  const name = { bytes, from: at + 1, to: scanner.at - 1 };
+  const name = { bytes, from: offset + 1, to: scanner.offset - 1 };
   const { hasEscapes } = scanner;
   scanner.take(COLON, 'a colon');
   return hasEscapes ? unescaped(name) : name;
@@ -79,7 +79,7 @@ export function readObject(scanner: JsonScanner, readMember: () => void): void {
   scanner.take(BRACE_CLOSE, 'a comma or the end of the object');
 }
 
-export function nameOfQuoted(quoted: QuotedName): Name {
+export function unquoteName(quoted: QuotedName): MemberName {
   const bytes = utf8BytesOf(quoted);
   const unquotedName = { bytes, from: 1, to: bytes.length - 1 };
   return bytes.includes(BACKSLASH) ? unescaped(unquotedName) : unquotedName;
@@ -89,9 +89,9 @@ export function nameOfQuoted(quoted: QuotedName): Name {
  * Finds the named members of an object in one pass. If a name occurs twice, the last occurrence wins, as in `JSON.parse`.
  * @throws JsonError
  */
-export function membersNamed(object: Uint8Array, names: Iterable<QuotedName>): ReadonlyMap<QuotedName, Uint8Array> {
+export function findMembers(object: Uint8Array, names: Iterable<QuotedName>): ReadonlyMap<QuotedName, Uint8Array> {
   const wantedNames = new MemberTable<QuotedName>();
-  for (const name of names) wantedNames.set(nameOfQuoted(name), name);
+  for (const name of names) wantedNames.set(unquoteName(name), name);
   const membersByName = new Map<QuotedName, Uint8Array>();
   const scanner = new JsonScanner(object);
   readObject(scanner, () => {
@@ -104,7 +104,7 @@ export function membersNamed(object: Uint8Array, names: Iterable<QuotedName>): R
 
 const writer = new ByteWriter();
 
-export function objectOfMembers(members: Iterable<readonly [QuotedName, Uint8Array]>): Uint8Array {
+export function serializeMembers(members: Iterable<readonly [QuotedName, Uint8Array]>): Uint8Array {
   let separator = BRACE_OPEN;
   // The members are collected first, because producing a member may also use the shared writer.
   for (const [name, value] of [...members]) {

@@ -1,12 +1,12 @@
 /** The name of a JSON object's member: the range `from` to `to` of `bytes`, in UTF-8 without escapes. */
-export interface Name {
+export interface MemberName {
   readonly bytes: Uint8Array;
   readonly from: number;
   readonly to: number;
 }
 
 interface Entry<Member> {
-  readonly name: Name;
+  readonly name: MemberName;
   member: Member;
   /** The next entry whose name has the same hash. */
   readonly next: Entry<Member> | undefined;
@@ -24,12 +24,12 @@ export class MemberTable<Member> {
     return this.#entries.length;
   }
 
-  get(name: Name): Member | undefined {
+  get(name: MemberName): Member | undefined {
     return this.#find(name, hashOf(name))?.member;
   }
 
   /** Adds a member, or replaces the one that has the same name. */
-  set(name: Name, member: Member): void {
+  set(name: MemberName, member: Member): void {
     const hash = hashOf(name);
     const existingEntry = this.#find(name, hash);
     if (existingEntry) {
@@ -46,14 +46,14 @@ export class MemberTable<Member> {
     return this.#entries.map(({ member }) => member);
   }
 
-  #find(name: Name, hash: number): Entry<Member> | undefined {
+  #find(name: MemberName, hash: number): Entry<Member> | undefined {
     let entry = this.#byHash.get(hash);
     while (entry && !isSame(entry.name, name)) entry = entry.next;
     return entry;
   }
 }
 
-function isSame(left: Name, right: Name): boolean {
+function isSame(left: MemberName, right: MemberName): boolean {
   const length = left.to - left.from;
   if (right.to - right.from !== length) return false;
   for (let at = 0; at < length; at++) if (left.bytes[left.from + at] !== right.bytes[right.from + at]) return false;
@@ -61,7 +61,7 @@ function isSame(left: Name, right: Name): boolean {
 }
 
 /** FNV-1a, in 30 bits. */
-function hashOf({ bytes, from, to }: Name): number {
+function hashOf({ bytes, from, to }: MemberName): number {
   let hash = 0x811c9dc5;
   for (let at = from; at < to; at++) hash = Math.imul(hash ^ (bytes[at] as number), 0x01000193);
   return hash & 0x3fffffff;
@@ -70,7 +70,7 @@ function hashOf({ bytes, from, to }: Name): number {
 const ESCAPES = /(?:\\u[0-9a-f]{4})+|\\./gi;
 
 /** Replaces the JSON escapes in a member's name with the UTF-8 bytes that they stand for. */
-export function unescaped({ bytes, from, to }: Name): Name {
+export function unescaped({ bytes, from, to }: MemberName): MemberName {
   let binary = '';
   for (let at = from; at < to; at++) binary += String.fromCharCode(bytes[at] as number);
   const unescapedBinary = binary.replace(ESCAPES, (escapes) =>

@@ -34,7 +34,7 @@ interface Member {
    * The number of the last target object that had a member of this name, or 0 if none had. Objects are numbered from 1
    * as they are merged. If the current object lacks the name, this member is appended to it.
    */
-  foundIn: number;
+  lastMatchedObject: number;
 }
 type Members = MemberTable<Member>;
 /** Whether a patch member is a removal, given its JSON and its index among the patch's members. */
@@ -80,7 +80,7 @@ function applyPatch(target: Uint8Array, builder: MergeBuilder, members: Members)
   try {
     const scanner = new JsonScanner(target);
     builder.merge(scanner, members);
-    scanner.end();
+    scanner.expectEnd();
     return builder.result();
   } catch (error) {
     if (error instanceof JsonError) return undefined;
@@ -100,19 +100,19 @@ function readPatch(scanner: JsonScanner, isMerge: boolean, isRemovalMember: IsRe
       if (isMerge && fields > PATCH_FIELDS_MAX)
         throw new RangeError(`the JSON patch has more than ${PATCH_FIELDS_MAX} fields; split it into smaller patches`);
       scanner.peek();
-      const nameFrom = scanner.at;
+      const nameFrom = scanner.offset;
       const name = readName(scanner);
       const isObject = scanner.peek() === BRACE_OPEN && isMerge;
-      const from = scanner.at;
+      const from = scanner.offset;
       const members = isObject ? readObject(depth + 1) : skipValue(scanner);
-      const isRemoval = isRemovalMember(scanner.bytes.subarray(from, scanner.at), at);
-      table.set(name, { nameFrom, from, to: scanner.at, members, isRemoval, foundIn: 0 });
+      const isRemoval = isRemovalMember(scanner.bytes.subarray(from, scanner.offset), at);
+      table.set(name, { nameFrom, from, to: scanner.offset, members, isRemoval, lastMatchedObject: 0 });
     } while (scanner.takeIf(COMMA));
     scanner.take(BRACE_CLOSE, 'a comma or the end of the object');
     return table;
   };
   const members = readObject(1);
-  scanner.end();
+  scanner.expectEnd();
   return members;
 }
 
@@ -153,21 +153,21 @@ class MergeBuilder {
     const { bytes } = scanner;
     const objectNumber = ++this.#objectCount;
     scanner.take(BRACE_OPEN, 'an object');
-    const start = scanner.at;
+    const start = scanner.offset;
     const isEmpty = scanner.peek() === BRACE_CLOSE;
-    const spaceEnd = scanner.at;
+    const spaceEnd = scanner.offset;
     let end = start;
     let count = 0;
     this.#appendRange(bytes, start - 1, start);
-    for (let from = start; !isEmpty; from = scanner.at) {
+    for (let from = start; !isEmpty; from = scanner.offset) {
       const change = patch.get(readName(scanner));
-      if (change) change.foundIn = objectNumber;
+      if (change) change.lastMatchedObject = objectNumber;
       if (this.#mergeMember(scanner, from, change, count === 0)) count++;
-      end = scanner.at;
+      end = scanner.offset;
       if (!scanner.takeIf(COMMA)) break;
     }
     for (const member of patch.members) {
-      if (member.foundIn === objectNumber || member.isRemoval) continue;
+      if (member.lastMatchedObject === objectNumber || member.isRemoval) continue;
       if (count++ > 0) this.#appendRange(COMMA_BYTES, 0, 1);
       // Repeat the white space before the object's first member, so that a new member is indented like the others.
       this.#appendRange(bytes, start, spaceEnd);
@@ -175,7 +175,7 @@ class MergeBuilder {
       this.#appendPatchValue(member);
     }
     scanner.take(BRACE_CLOSE, 'a comma or the end of the object');
-    this.#appendRange(bytes, end, scanner.at);
+    this.#appendRange(bytes, end, scanner.offset);
   }
 
   /**
@@ -185,7 +185,7 @@ class MergeBuilder {
   #mergeMember(scanner: JsonScanner, from: number, change: Member | undefined, isFirst: boolean): boolean {
     const { bytes } = scanner;
     const kind = scanner.peek();
-    const valueFrom = scanner.at;
+    const valueFrom = scanner.offset;
     if (change?.isRemoval) {
       skipValue(scanner);
       return false;
@@ -197,7 +197,7 @@ class MergeBuilder {
     }
     skipValue(scanner);
     if (change) this.#appendPatchValue(change);
-    else this.#appendRange(bytes, valueFrom, scanner.at);
+    else this.#appendRange(bytes, valueFrom, scanner.offset);
     return true;
   }
 

@@ -1,7 +1,7 @@
 // The stored base of an object, to which field changes (CRDT entries) are applied: either raw JSON or a map of members.
 
 import { invariant } from '../../base/invariant.ts';
-import { JSON_NULL, membersNamed, objectOfMembers } from './json-members.ts';
+import { findMembers, JSON_NULL, serializeMembers } from './json-members.ts';
 import { replaceMembers } from './merge-json.ts';
 import type { QuotedName } from './paths.ts';
 
@@ -29,12 +29,12 @@ export class JsonBase implements ObjectBase {
   }
 
   find(names: Iterable<QuotedName>): ObjectMembers {
-    return membersNamed(this.#json, names);
+    return findMembers(this.#json, names);
   }
 
   with(changes: MemberChanges): Uint8Array {
     if (changes.size === 0) return this.#json;
-    const patch = objectOfMembers([...changes].map(([name, value]) => [name, value ?? JSON_NULL]));
+    const patch = serializeMembers([...changes].map(([name, value]) => [name, value ?? JSON_NULL]));
     const removals = Array.from(changes.values(), (value) => value === undefined);
     const json = replaceMembers(this.#json, patch, removals);
     invariant(json !== undefined, 'the base of an object is a JSON object');
@@ -65,7 +65,7 @@ export class MembersBase implements ObjectBase {
   }
 
   with(changes: MemberChanges): Uint8Array {
-    return objectOfMembers(this.entriesWith(changes));
+    return serializeMembers(this.entriesWith(changes));
   }
 
   *entriesWith(changes: MemberChanges): Generator<readonly [QuotedName, Uint8Array]> {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { collectionOf } from './object-types.ts';
+import { collectionTypeOf } from './object-types.ts';
 
 it.each(['hash', 'set'])('knows a %s that release 0.3.0 has stored', (type) => {
-  expect(collectionOf(`application/vnd.meridian.${type}+json`)).toBe(type);
+  expect(collectionTypeOf(`application/vnd.meridian.${type}+json`)).toBe(type);
 });

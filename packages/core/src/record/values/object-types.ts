@@ -17,17 +17,17 @@ export const LEGACY_COLLECTION_MEDIA: Readonly<Record<Collection, string>> = {
   set: 'application/vnd.meridian.set+json',
 };
 
-export function mediaOf(type: ObjectType): string {
+export function contentTypeFor(type: ObjectType): string {
   return type === 'json' ? JSON_MEDIA : COLLECTION_MEDIA[type];
 }
 
 /** The collection type that a content type denotes, in the current format or the format of release 0.3.0. */
-export function collectionOf(contentType: string): Collection | undefined {
+export function collectionTypeOf(contentType: string): Collection | undefined {
   if (contentType === COLLECTION_MEDIA.hash) return 'hash';
-  return contentType === COLLECTION_MEDIA.set ? 'set' : legacyCollectionOf(contentType);
+  return contentType === COLLECTION_MEDIA.set ? 'set' : legacyCollectionTypeOf(contentType);
 }
 
-export function legacyCollectionOf(contentType: string): Collection | undefined {
+export function legacyCollectionTypeOf(contentType: string): Collection | undefined {
   if (contentType === LEGACY_COLLECTION_MEDIA.hash) return 'hash';
   return contentType === LEGACY_COLLECTION_MEDIA.set ? 'set' : undefined;
 }

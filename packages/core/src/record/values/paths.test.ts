@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
-import { isFieldPath, namesIn, pathOf } from './paths.ts';
+import { buildFieldPath, isFieldPath, parseFieldPath } from './paths.ts';
 
 it('keeps any names apart', () => {
   const names = ['a""b', '', '\\', 'ä'];
-  expect(namesIn(pathOf('json', names))).toEqual(names);
+  expect(parseFieldPath(buildFieldPath('json', names))).toEqual(names);
 });
 
 it('takes only the paths that a node would write', () => {

@@ -17,7 +17,7 @@ const ROOTS: Readonly<Record<ObjectType, Path>> = { json: 'j', hash: 'h', set: '
 export const OBJECT_TYPES = Object.keys(ROOTS) as readonly ObjectType[];
 
 /** The prefix shared by all field paths of this object type. */
-export function rootOf(type: ObjectType): Path {
+export function rootPathOf(type: ObjectType): Path {
   return ROOTS[type];
 }
 
@@ -25,7 +25,7 @@ const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
 
 /** The first name in `path` that follows `parent`. */
-export function nameBelow(parent: Path, path: Path): QuotedName {
+export function childNameInPath(parent: Path, path: Path): QuotedName {
   let at = parent.length + 1;
   while (at < path.length && path.charCodeAt(at) !== QUOTE) at += path.charCodeAt(at) === BACKSLASH ? 2 : 1;
   return path.slice(parent.length, at + 1);
@@ -35,17 +35,17 @@ export function nameBelow(parent: Path, path: Path): QuotedName {
  * The names that lead to a field.
  * @throws SyntaxError if the path is corrupt
  */
-export function namesIn(path: Path): readonly string[] {
+export function parseFieldPath(path: Path): readonly string[] {
   const names: string[] = [];
   for (let parent = path.slice(0, 1); parent.length < path.length; ) {
-    const name = nameBelow(parent, path);
+    const name = childNameInPath(parent, path);
     names.push(JSON.parse(name) as string);
     parent += name;
   }
   return names;
 }
 
-export function pathOf(type: ObjectType, names: readonly string[]): Path {
+export function buildFieldPath(type: ObjectType, names: readonly string[]): Path {
   return ROOTS[type] + names.map((name) => JSON.stringify(name)).join('');
 }
 
@@ -53,9 +53,9 @@ export function pathOf(type: ObjectType, names: readonly string[]): Path {
 export function isFieldPath(path: Path): boolean {
   const type = OBJECT_TYPES.find((one) => path.startsWith(ROOTS[one]));
   try {
-    const names = namesIn(path);
+    const names = parseFieldPath(path);
     if (!type || names.length === 0 || (type !== 'json' && names.length > 1)) return false;
-    return path === pathOf(type, names.map(String));
+    return path === buildFieldPath(type, names.map(String));
   } catch {
     return false;
   }

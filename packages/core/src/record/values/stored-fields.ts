@@ -4,7 +4,7 @@
 
 import { isObject } from './json-members.ts';
 import { JsonBase, type ObjectBase } from './object-base.ts';
-import { nameBelow, type Path, type QuotedName } from './paths.ts';
+import { childNameInPath, type Path, type QuotedName } from './paths.ts';
 
 /** The part of an object that these functions need. */
 interface StoredObject {
@@ -18,12 +18,12 @@ interface StoredObject {
 export const BLANK = Uint8Array.of(0x30);
 
 /** The stored JSON of each of `paths` that exists in the stored value. */
-export function storedAt({ root }: StoredObject, paths: readonly Path[]): ReadonlyMap<Path, Uint8Array> {
+export function readStoredFields({ root }: StoredObject, paths: readonly Path[]): ReadonlyMap<Path, Uint8Array> {
   const jsonByPath = new Map<Path, Uint8Array>();
   const search = (base: ObjectBase, parent: Path, wantedPaths: readonly Path[]): void => {
-    for (const { path, held: json, deeper } of membersOnPaths(base, parent, wantedPaths)) {
-      if (deeper.includes(path)) jsonByPath.set(path, json);
-      else if (isObject(json)) search(new JsonBase(json), path, deeper);
+    for (const { path, storedJson: json, pathsThrough } of membersOnPaths(base, parent, wantedPaths)) {
+      if (pathsThrough.includes(path)) jsonByPath.set(path, json);
+      else if (isObject(json)) search(new JsonBase(json), path, pathsThrough);
     }
   };
   if (paths.length > 0) search(root.base, root.path, paths);
@@ -31,10 +31,11 @@ export function storedAt({ root }: StoredObject, paths: readonly Path[]): Readon
 }
 
 /**
- * Returns the stored value with `fields` (from `storedAt`) blanked, or `undefined` if that would not make it shorter. Fields of
- * up to `keptBytes` are kept. The default keeps the members of a set, which are too short to be worth blanking.
+ * Returns the stored value with `fields` (from `readStoredFields`) blanked, or `undefined` if that would not make it
+ * shorter. Fields of up to `keptBytes` are kept. The default keeps the members of a set, which are too short to be
+ * worth blanking.
  */
-export function blanked(
+export function blankFields(
   object: StoredObject,
   fields: ReadonlyMap<Path, Uint8Array>,
   keptBytes = 'true'.length,
@@ -50,8 +51,8 @@ export function blanked(
 function withFieldsReplaced({ root }: StoredObject, fields: ReadonlyMap<Path, Uint8Array | undefined>): Uint8Array {
   const rewriteObject = (base: ObjectBase, parent: Path, paths: readonly Path[]): Uint8Array => {
     const members = membersOnPaths(base, parent, paths).map(
-      ({ name, path, held: json, deeper }) =>
-        [name, fields.has(path) ? fields.get(path) : rewriteObject(new JsonBase(json), path, deeper)] as const,
+      ({ name, path, storedJson: json, pathsThrough }) =>
+        [name, fields.has(path) ? fields.get(path) : rewriteObject(new JsonBase(json), path, pathsThrough)] as const,
     );
     return base.with(new Map(members));
   };
@@ -62,17 +63,17 @@ interface MemberOnPath {
   readonly name: QuotedName;
   readonly path: Path;
   /** The member's stored JSON. */
-  readonly held: Uint8Array;
+  readonly storedJson: Uint8Array;
   /** The paths that lead to or through this member. */
-  readonly deeper: readonly Path[];
+  readonly pathsThrough: readonly Path[];
 }
 
 /** The stored members of the object at `parent` that are on one of `paths`. */
 function membersOnPaths(base: ObjectBase, parent: Path, paths: readonly Path[]): readonly MemberOnPath[] {
-  const byName = Map.groupBy(paths, (path) => nameBelow(parent, path));
+  const byName = Map.groupBy(paths, (path) => childNameInPath(parent, path));
   const members = base.find(byName.keys());
-  return [...byName].flatMap(([name, deeper]) => {
+  return [...byName].flatMap(([name, pathsThrough]) => {
     const json = members.get(name);
-    return json ? { name, path: parent + name, held: json, deeper } : [];
+    return json ? { name, path: parent + name, storedJson: json, pathsThrough } : [];
   });
 }

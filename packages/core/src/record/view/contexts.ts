@@ -7,35 +7,36 @@
 // put stores that as a *mark*, which readers subtract, so 2 survive. Counts and marks together are *tallies*.
 //
 // Besides its vector and totals, a context can have:
-// - `own`: the dot of one more write that the client saw, beyond the vector;
-// - `shownAs`: set if the client replaces only one of several values. It is that value's digest, or `BY_DOT`;
+// - `extraDot`: the dot of one more write that the client saw, beyond the vector;
+// - `valueSelector`: set if the client replaces only one of several values. It is that value's digest, or
+//   `SELECT_BY_DOT`;
 // - `incarnation`: which lifetime of the key, from creation to deletion or expiry, the client read;
 // - `inherited`: the writes that the writers of the values had seen.
 
 import type { StoreId } from '../../base/ids.ts';
 import {
-  BY_DOT,
   type Context,
-  contextOfOne,
-  NOTHING_SEEN,
-  OF_OTHER_VALUE,
+  contextOfOneSibling,
+  EMPTY_CONTEXT,
+  OTHER_VALUE_DIGEST_OFFSET,
+  SELECT_BY_DOT,
   type SeenIncarnation,
 } from '../causality/context.ts';
 import { type Dot, sameDot } from '../causality/dot.ts';
 import type { Total, Totals } from '../causality/totals.ts';
 import { covers, descends, EMPTY_VECTOR, join, meet } from '../causality/version-vector.ts';
 import { lastMarkOf } from '../entries/counts.ts';
-import { type CrdtEntry, endOfExpiry } from '../entries/crdt-entry.ts';
-import { type CrdtTable, changesIn, totalOf } from '../entries/crdt-table.ts';
-import { digestOfPath, isEarlyPath } from '../entries/early-marks.ts';
+import { type CrdtEntry, nullToNever } from '../entries/crdt-entry.ts';
+import { type CrdtTable, decodePageChanges, sumPageStat } from '../entries/crdt-table.ts';
+import { digestOfPath, isEarlyMarkPath } from '../entries/early-marks.ts';
 import { hasCausalMetadata, type VersionedRecord } from '../entries/record.ts';
-import { isPlain } from '../legacy/sibling-kinds.ts';
-import { amountIn } from '../values/amount.ts';
+import { isOrdinarySibling } from '../legacy/sibling-kinds.ts';
+import { parseAmountBytes } from '../values/amount.ts';
 import { type Decompress, decompressed } from '../values/compressed-value.ts';
 import { digestOfBytes } from '../values/digests.ts';
 import { isObject } from '../values/json-members.ts';
-import { collectionOf } from '../values/object-types.ts';
-import { KEY_PATH, type Path, rootOf } from '../values/paths.ts';
+import { collectionTypeOf } from '../values/object-types.ts';
+import { KEY_PATH, type Path, rootPathOf } from '../values/paths.ts';
 import { isPlainRecord, KeyParts } from './key-parts.ts';
 import type { WholeValue } from './whole-values.ts';
 
@@ -46,9 +47,9 @@ export const CONTEXT_TALLIES_MAX = 48;
  * The context of a client that was shown the whole record. Anyone can decode a context, so it includes field totals only for a
  * client that `mayRead` the key. Few clients request the context, so its totals are computed lazily.
  */
-export function contextOfAll(record: VersionedRecord | undefined, mayRead = true): Context {
-  if (!record) return NOTHING_SEEN;
-  if (!isPlainRecord(record) || inheritedIn(record)) return new LazyContext(record, mayRead);
+export function contextOfWholeRecord(record: VersionedRecord | undefined, mayRead = true): Context {
+  if (!record) return EMPTY_CONTEXT;
+  if (!isPlainRecord(record) || indirectlySeenWrites(record)) return new LazyContext(record, mayRead);
   const incarnation = seenIncarnationOf(record);
   return incarnation ? { vector: record.vector, incarnation } : record;
 }
@@ -65,7 +66,7 @@ class LazyContext implements Context {
   }
 
   get totals(): Totals {
-    return totalsIn(this.#record);
+    return keyCounterTotals(this.#record);
   }
 
   get fieldTotals(): Context['fieldTotals'] {
@@ -73,7 +74,7 @@ class LazyContext implements Context {
   }
 
   get inherited(): Context['inherited'] {
-    return inheritedIn(this.#record);
+    return indirectlySeenWrites(this.#record);
   }
 
   get incarnation(): Context['incarnation'] {
@@ -89,16 +90,16 @@ function seenIncarnationOf(record: VersionedRecord): SeenIncarnation | undefined
     return (
       firstSibling.causal && {
         firstMs: firstSibling.causal.incarnation.firstMs,
-        endMs: firstSibling.body ? endOfExpiry(firstSibling.expiresAtMs) : 0,
+        endMs: firstSibling.body ? nullToNever(firstSibling.expiresAtMs) : 0,
       }
     );
   if (!hasCausalMetadata(record)) return undefined;
-  const { incarnation, ends } = new KeyParts(record);
-  return { firstMs: incarnation.firstMs, endMs: Math.max(0, ...ends) };
+  const { incarnation, expiryTimes } = new KeyParts(record);
+  return { firstMs: incarnation.firstMs, endMs: Math.max(0, ...expiryTimes) };
 }
 
 /** Joins the vectors of what the siblings' writers had seen. Skips each vector that `vector` already covers. */
-export function inheritedIn(record: VersionedRecord, vector = record.vector): Context['inherited'] {
+export function indirectlySeenWrites(record: VersionedRecord, vector = record.vector): Context['inherited'] {
   let inherited: Context['inherited'];
   for (const { causal } of record.siblings)
     if (causal?.seen.size && !descends(vector, causal.seen)) inherited = join(inherited ?? EMPTY_VECTOR, causal.seen);
@@ -119,49 +120,53 @@ export function contextOfValue(record: VersionedRecord, value: WholeValue, decom
  * Field edits are recognized by their *stamps*: CRDT entries that each record the last edit of one object type.
  */
 function contextIdentifying(record: VersionedRecord, value: WholeValue, decompress: Decompress): Context {
-  const { dot: own, causal } = record.siblings.find(({ dot }) => sameDot(dot, value.version?.of ?? value.dot)) ?? {};
+  const { dot: extraDot, causal } =
+    record.siblings.find(({ dot }) => sameDot(dot, value.version?.baseDot ?? value.dot)) ?? {};
   // A *folded* object was stored again with its field changes applied. Another store may still have those changes.
   // A context with only the object's dot would not replace them, so they would apply twice.
   const isFolded = Boolean(causal?.foldedMs) && isObject(decompressed(value, decompress).body);
   if (!isFolded && isPlainRecord(record))
-    return { ...contextOfOne(value), inherited: inheritedIn(record, EMPTY_VECTOR) };
+    return { ...contextOfOneSibling(value), inherited: indirectlySeenWrites(record, EMPTY_VECTOR) };
   const parts = new KeyParts(record);
   const [stamp] = parts.stamps;
   if (stamp || isFolded) {
     // An object that consists only of field edits has no stored dot. It is unambiguous if all edits are of one type.
-    const isIdentifiedByDot = own !== undefined || parts.stamps.every(({ type }) => type === stamp?.type);
+    const isIdentifiedByDot = extraDot !== undefined || parts.stamps.every(({ type }) => type === stamp?.type);
     // A value in a format of release 0.3.0 can be identified only by its digest.
-    if (!record.siblings.every(isPlain)) return { vector: EMPTY_VECTOR, shownAs: digestOfValue(value, decompress) };
+    if (!record.siblings.every(isOrdinarySibling))
+      return { vector: EMPTY_VECTOR, valueSelector: digestOfValue(value, decompress) };
     const { body, contentType } = decompressed(value, decompress);
-    const [totals, root] = [totalsIn(record), rootOf(collectionOf(contentType) ?? 'json')];
-    const isOfSibling = (count: Dot): boolean =>
+    const [totals, root] = [keyCounterTotals(record), rootPathOf(collectionTypeOf(contentType) ?? 'json')];
+    const isSeenOnlyByOtherPut = (count: Dot): boolean =>
       isIdentifiedByDot &&
       !(causal && covers(causal.seen, count)) &&
       record.siblings.some((other) => other.causal && covers(other.causal.seen, count));
     const fieldTotals =
-      record.changes && isObject(body) ? collectFieldTotals(record.changes, true, { root, isOfSibling }) : undefined;
+      record.changes && isObject(body)
+        ? collectFieldTotals(record.changes, true, { root, isSeenOnlyByOtherPut })
+        : undefined;
     if (isIdentifiedByDot && isObject(body))
       return {
         vector: record.vector,
-        own,
+        extraDot,
         totals,
         fieldTotals,
-        shownAs: BY_DOT,
-        version: value.version?.digest,
+        valueSelector: SELECT_BY_DOT,
+        versionDigest: value.version?.digest,
         // Lists what other siblings' writers had seen beyond this value's writer. For a folded value, lists what every
         // writer had seen: the value's `causal.seen` also covers changes that it lacks, which a sibling's put replaced.
-        inherited: inheritedIn(record, causal && !isFolded ? meet(record.vector, causal.seen) : EMPTY_VECTOR),
+        inherited: indirectlySeenWrites(record, causal && !isFolded ? meet(record.vector, causal.seen) : EMPTY_VECTOR),
       };
     return {
       vector: EMPTY_VECTOR,
-      totals: amountIn(body) === undefined ? undefined : totals,
+      totals: parseAmountBytes(body) === undefined ? undefined : totals,
       fieldTotals: fieldTotals?.size ? fieldTotals : undefined,
-      shownAs: digestOfValue(value, decompress),
+      valueSelector: digestOfValue(value, decompress),
     };
   }
   // Counts are shown as part of a number, so only the context of a number covers them.
-  const totals = amountIn(value.body) === undefined ? undefined : latestTotalPerStore(parts.changes);
-  return { ...contextOfOne(value, totals), inherited: inheritedIn(record, EMPTY_VECTOR) };
+  const totals = parseAmountBytes(value.body) === undefined ? undefined : latestTotalPerStore(parts.changes);
+  return { ...contextOfOneSibling(value, totals), inherited: indirectlySeenWrites(record, EMPTY_VECTOR) };
 }
 
 export function digestOfValue(value: WholeValue, decompress: Decompress): number {
@@ -173,10 +178,11 @@ export function digestOfValue(value: WholeValue, decompress: Decompress): number
  * Values and changes that the client had not seen are left out, or its next write would replace data that it never saw.
  * Writes that the client saw at another replica, and that this record lacks, appear only in `inherited`.
  */
-export function contextAfter(record: VersionedRecord, sentContext: Context | undefined, dot: Dot): Context {
-  const hasOtherContent = record.siblings.length > 1 || record.changes?.ofKey.some(({ kind }) => kind !== 'mark');
+export function contextAfterWrite(record: VersionedRecord, sentContext: Context | undefined, dot: Dot): Context {
+  const hasOtherContent =
+    record.siblings.length > 1 || record.changes?.keyLevelChanges.some(({ kind }) => kind !== 'mark');
   if (!sentContext || !hasOtherContent) {
-    const all = contextOfAll(record, false);
+    const all = contextOfWholeRecord(record, false);
     // Returning the totals that the client has sent reveals nothing new, and a store that lacks this write needs them.
     if (!sentContext?.fieldTotals?.size || !all.fieldTotals?.size) return all;
     const { vector, totals, inherited, incarnation } = all;
@@ -190,11 +196,11 @@ export function contextAfter(record: VersionedRecord, sentContext: Context | und
   }
   return {
     vector: meet(sentContext.vector, record.vector),
-    own: dot,
+    extraDot: dot,
     totals: sentContext.totals,
     fieldTotals: sentContext.fieldTotals,
-    shownAs: sentContext.shownAs === BY_DOT ? BY_DOT : undefined,
-    inherited: inheritedIn({ ...record, siblings: record.siblings.filter((one) => sameDot(one.dot, dot)) }),
+    valueSelector: sentContext.valueSelector === SELECT_BY_DOT ? SELECT_BY_DOT : undefined,
+    inherited: indirectlySeenWrites({ ...record, siblings: record.siblings.filter((one) => sameDot(one.dot, dot)) }),
     incarnation: seenIncarnationOf(record),
   };
 }
@@ -219,17 +225,18 @@ function restoreSentAmounts(sentTotals: FieldTotals, withoutAmounts: FieldTotals
  * For each store, the latest known amount of its share of the counter, including any part that was overwritten. A client that has read the
  * whole record has seen these amounts, so its next write replaces them.
  */
-export function totalsIn(record: VersionedRecord): Totals {
+export function keyCounterTotals(record: VersionedRecord): Totals {
   // Counts from earlier lifetimes of the key are included.
-  const { changes, former } = new KeyParts(record);
-  return latestTotalPerStore([...changes, ...former.filter(({ path }) => path === KEY_PATH)]);
+  const { changes, pastIncarnationChanges } = new KeyParts(record);
+  return latestTotalPerStore([...changes, ...pastIncarnationChanges.filter(({ path }) => path === KEY_PATH)]);
 }
 
 function latestTotalPerStore(changes: readonly CrdtEntry[]): Totals {
   const totals = new Map<StoreId, Total>();
   for (const change of changes) {
     if (change.kind !== 'count' && change.kind !== 'mark') continue;
-    const { store, sequence } = change.kind === 'count' ? change.dot : { store: change.of, sequence: change.upTo };
+    const { store, sequence } =
+      change.kind === 'count' ? change.dot : { store: change.countStore, sequence: change.upTo };
     if (sequence > (totals.get(store)?.sequence ?? 0)) totals.set(store, { sequence, total: change.total });
   }
   return totals;
@@ -239,7 +246,7 @@ function latestTotalPerStore(changes: readonly CrdtEntry[]): Totals {
 interface OneObject {
   readonly root: Path;
   /** Whether the put of another value has seen this increment, while the put of this object has not. */
-  readonly isOfSibling: (count: Dot) => boolean;
+  readonly isSeenOnlyByOtherPut: (count: Dot) => boolean;
 }
 
 /**
@@ -248,24 +255,25 @@ interface OneObject {
  * Returns `undefined` if no field is a counter, and an empty map if there are too many totals for a context.
  */
 function collectFieldTotals(changes: CrdtTable, withAmounts: boolean, shownObject?: OneObject): Context['fieldTotals'] {
-  const pages = changes.pagesOfFields().filter(({ summary }) => summary.tallies > 0);
+  const pages = changes.pagesOfFields().filter(({ summary }) => summary.countsAndMarks > 0);
   if (pages.length === 0) return undefined;
   const byDigest = new Map<number, Totals>();
-  if (totalOf(pages, 'tallies') > CONTEXT_TALLIES_MAX) return byDigest;
-  const tallies = changesIn(pages).filter(({ kind }) => kind !== 'field');
+  if (sumPageStat(pages, 'countsAndMarks') > CONTEXT_TALLIES_MAX) return byDigest;
+  const tallies = decodePageChanges(pages).filter(({ kind }) => kind !== 'field');
   for (const [digest, group] of Map.groupBy(tallies, ({ path }) => digestOfPath(path))) {
     const totals = latestTotalPerStore(
       withAmounts ? group : group.flatMap((one) => (one.kind === 'mark' ? { ...one, total: 0n } : [])),
     );
     if (!withAmounts && group.some(({ kind }) => kind === 'count')) continue;
     const isOfOtherType =
-      shownObject && group.some(({ path }) => !path.startsWith(shownObject.root) && !isEarlyPath(path));
+      shownObject && group.some(({ path }) => !path.startsWith(shownObject.root) && !isEarlyMarkPath(path));
     const belongsToOtherValue = ([store, { sequence }]: readonly [StoreId, Total]) =>
-      isOfOtherType || (shownObject?.isOfSibling({ store, sequence }) && lastMarkOf(store, group)?.upTo === sequence);
+      isOfOtherType ||
+      (shownObject?.isSeenOnlyByOtherPut({ store, sequence }) && lastMarkOf(store, group)?.upTo === sequence);
     // Totals that belong to another of the key's values get a flagged digest, so that the client's write does not
     // mark them as replaced at a store that lacks their counts.
     for (const [contextDigest, totalsOfValue] of Map.groupBy(totals, (total) =>
-      belongsToOtherValue(total) ? digest + OF_OTHER_VALUE : digest,
+      belongsToOtherValue(total) ? digest + OTHER_VALUE_DIGEST_OFFSET : digest,
     ))
       byDigest.set(contextDigest, new Map(totalsOfValue));
   }

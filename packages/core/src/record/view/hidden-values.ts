@@ -11,30 +11,30 @@ import { sameDot } from '../causality/dot.ts';
 import { nextTimeMs } from '../causality/hybrid-clock.ts';
 import { isLive, type LedgerEntry } from '../entries/record.ts';
 import { digestOfJson, NO_DIGEST } from '../values/digests.ts';
-import { pathOf } from '../values/paths.ts';
-import { storedAt } from '../values/stored-fields.ts';
-import { isOutermostOf } from './losing-party.ts';
-import type { ShownKey, ShownValue, StoredValue } from './shown-key.ts';
-import { ownVersionOf, type WholeValue, wholeValuesOf, winnerOf } from './whole-values.ts';
+import { buildFieldPath } from '../values/paths.ts';
+import { readStoredFields } from '../values/stored-fields.ts';
+import { isMainLosingVersionOf } from './losing-party.ts';
+import type { KeyView, StoredValue, VisibleValue } from './shown-key.ts';
+import { versionPreferringPut, type WholeValue, wholeValuesOf, winningVersionOf } from './whole-values.ts';
 
 /** A list of fields, each as the names that lead to it, such as `['address', 'city']`. */
 type Fields = readonly (readonly string[])[];
 
 /** The live values that readers do not see under last-writer-wins, except those already in the record's ledger. */
-export function hiddenValues(key: ShownKey): readonly WholeValue[] {
-  return [...losersOf(key), ...hiddenSiblings(key), ...lateValues(key)];
+export function hiddenValues(key: KeyView): readonly WholeValue[] {
+  return [...losersOf(key), ...hiddenSiblings(key), ...valuesFromLateChanges(key)];
 }
 
 /**
  * The subset of `hiddenValues` produced by late changes. The store that replaced these changes did not have them yet,
  * so it could not move them to the ledger.
  */
-export function lateValues(key: ShownKey): readonly WholeValue[] {
-  const { late } = key.parts;
-  if (late.length === 0) return [];
-  const allValues = wholeValuesOf(key.withLate());
+export function valuesFromLateChanges(key: KeyView): readonly WholeValue[] {
+  const { lateChanges } = key.parts;
+  if (lateChanges.length === 0) return [];
+  const allValues = wholeValuesOf(key.withLateChanges());
   const values = [...winnerWithLateChanges(key, allValues), ...allValues].filter(({ dot }) =>
-    late.some((change) => sameDot(change.dot, dot)),
+    lateChanges.some((change) => sameDot(change.dot, dot)),
   );
   // The ledger keeps one value per dot. Of values that share a dot, keep the last: the loser, which no client has read.
   return values.filter((value) => value === values.findLast(({ dot }) => sameDot(dot, value.dot)));
@@ -45,12 +45,14 @@ export function lateValues(key: ShownKey): readonly WholeValue[] {
  * no difference. The ledger needs this value because the changes may have lost a conflict before any client read them.
  */
 function winnerWithLateChanges(
-  { values: [winner], parts }: ShownKey,
+  { values: [winner], parts }: KeyView,
   withLate: readonly WholeValue[],
 ): readonly WholeValue[] {
   const winnerWithLate = winner?.sources[0] && withLate.find(({ dot }) => sameDot(dot, winner.dot));
-  const change = parts.late.find((one) => one.kind === 'field' && !withLate.some(({ dot }) => sameDot(dot, one.dot)));
-  if (!winnerWithLate || !change || sameBytes(winnerWithLate.body, winnerOf(winner).body)) return [];
+  const change = parts.lateChanges.find(
+    (one) => one.kind === 'field' && !withLate.some(({ dot }) => sameDot(dot, one.dot)),
+  );
+  if (!winnerWithLate || !change || sameBytes(winnerWithLate.body, winningVersionOf(winner).body)) return [];
   return [{ ...winnerWithLate, dot: change.dot, timeMs: change.timeMs, writer: change.dot.store }];
 }
 
@@ -58,7 +60,7 @@ function winnerWithLateChanges(
  * All values of a key except the winner. A loser that needs a new dot is omitted if the ledger already
  * has it, or each write would add it again.
  */
-export function losersOf(key: ShownKey, allValues = wholeValuesOf(key)): readonly WholeValue[] {
+export function losersOf(key: KeyView, allValues = wholeValuesOf(key)): readonly WholeValue[] {
   return allValues.slice(1).filter((loser) => !needsNewDot(key, loser) || !isInLedger(key, loser, allValues));
 }
 
@@ -70,23 +72,25 @@ export function losersOf(key: ShownKey, allValues = wholeValuesOf(key)): readonl
  * - It contains a losing nested object, whose members can come from several writes.
  * - The ledger has another write under this dot. Releases up to 0.5.0 may have stored a put under the dot of a merge.
  */
-export function needsNewDot({ record }: ShownKey, { version, dot, timeMs }: WholeValue): boolean {
+export function needsNewDot({ record }: KeyView, { version, dot, timeMs }: WholeValue): boolean {
   if (!version) return false;
-  if (!isOutermostOf(dot.store, version.loser) || version.hasLostObject) return true;
+  if (!isMainLosingVersionOf(dot.store, version.loser) || version.hasLostObject) return true;
   return record.ledger.some(({ sibling }) => sameDot(sibling.dot, dot) && sibling.timeMs !== timeMs);
 }
 
-function isInLedger(key: ShownKey, loser: WholeValue, allValues: readonly WholeValue[]): boolean {
-  const winner = allValues.find(({ version }) => version && loser.version && sameDot(version.of, loser.version.of));
+function isInLedger(key: KeyView, loser: WholeValue, allValues: readonly WholeValue[]): boolean {
+  const winner = allValues.find(
+    ({ version }) => version && loser.version && sameDot(version.baseDot, loser.version.baseDot),
+  );
   if (!winner?.conflicts || winner === loser || ledgerEntriesWithSameTime(key, loser).length === 0) return false;
-  return !hasOnlyCopy(key, loser, winner, winner.conflicts);
+  return !hasUnpreservedContent(key, loser, winner, winner.conflicts);
 }
 
 /**
  * Whether `loser` has the only copy of some content in these fields: the content is neither in the winner, nor in a
  * ledger entry that an earlier write made for the same loser.
  */
-export function hasOnlyCopy(key: ShownKey, loser: WholeValue, winner: WholeValue, fields: Fields): boolean {
+export function hasUnpreservedContent(key: KeyView, loser: WholeValue, winner: WholeValue, fields: Fields): boolean {
   const [winnerDigests, loserDigests] = [digestsOfFields(key, winner, fields), digestsOfFields(key, loser, fields)];
   const survivingDigests = [
     winnerDigests,
@@ -100,27 +104,27 @@ export function hasOnlyCopy(key: ShownKey, loser: WholeValue, winner: WholeValue
 
 /** The ledger entries that have the same timestamp as a value, and will survive the next write. */
 function ledgerEntriesWithSameTime(
-  { record, viewOptions: { nowMs } }: ShownKey,
+  { record, viewOptions: { nowMs } }: KeyView,
   { timeMs }: WholeValue,
 ): readonly LedgerEntry[] {
   const unexpiredEntries = record.ledger.filter(({ keepUntilMs }) => keepUntilMs > nextTimeMs(nowMs, record));
   return unexpiredEntries.filter(({ sibling }) => sibling.timeMs === timeMs && isLive(sibling, nowMs));
 }
 
-function digestsOfFields(key: ShownKey, value: StoredValue, fields: Fields): readonly number[] {
+function digestsOfFields(key: KeyView, value: StoredValue, fields: Fields): readonly number[] {
   const object = key.objectOf({ ...value, writer: value.dot.store, sources: [value] });
   if (typeof object !== 'object') return [];
-  const paths = fields.map((names) => pathOf(object.type, names));
-  const jsonByPath = storedAt(object, paths);
+  const paths = fields.map((names) => buildFieldPath(object.type, names));
+  const jsonByPath = readStoredFields(object, paths);
   return paths.map((path) => digestOfJson(jsonByPath.get(path)));
 }
 
 /** The subset of `hiddenValues` stored as siblings of the winner, each with the changes applied and with the timestamp of its put. */
-export function hiddenSiblings(key: ShownKey): readonly WholeValue[] {
+export function hiddenSiblings(key: KeyView): readonly WholeValue[] {
   if (key.parts.siblings.length < 2) return [];
   const visibleSiblings = key.values.flatMap(({ sources }) => sources);
-  const isHidden = ({ sources: [source] }: ShownValue): boolean =>
+  const isHidden = ({ sources: [source] }: VisibleValue): boolean =>
     source !== undefined && !visibleSiblings.some(({ dot }) => sameDot(dot, source.dot));
   const hidden = key.withLosers().values.filter(isHidden);
-  return hidden.map((one) => ({ ...ownVersionOf(one), timeMs: (one.sources[0] as StoredValue).timeMs }));
+  return hidden.map((one) => ({ ...versionPreferringPut(one), timeMs: (one.sources[0] as StoredValue).timeMs }));
 }

@@ -20,26 +20,26 @@ import {
   startTimesOf,
 } from '../causality/causal-metadata.ts';
 import { type Dot, sameDot } from '../causality/dot.ts';
-import { givesValue, liveCounts } from '../entries/counts.ts';
+import { changesGiveValue, liveCounts } from '../entries/counts.ts';
 import {
-  byPath,
   type Count,
   type CrdtEntry,
   compareChanges,
-  endOfExpiry,
+  groupByPath,
   type Mark,
   NEVER,
+  nullToNever,
   type Stamp,
   type TtlEntry,
 } from '../entries/crdt-entry.ts';
 import type { CrdtPage } from '../entries/crdt-page.ts';
-import { CrdtTable, changesIn } from '../entries/crdt-table.ts';
-import { impliedMarks, resolvedMarks } from '../entries/early-marks.ts';
+import { CrdtTable, decodePageChanges } from '../entries/crdt-table.ts';
+import { impliedMarks, resolveEarlyMarks } from '../entries/early-marks.ts';
 import type { Sibling, VersionedRecord } from '../entries/record.ts';
-import { heldValues } from '../legacy/held-values.ts';
-import { isPlain, OVERWRITE, overwriteIn, plainOf } from '../legacy/sibling-kinds.ts';
-import { plainBytesOf } from '../values/compressed-value.ts';
-import { KEY_PATH, rootOf } from '../values/paths.ts';
+import { decodeLegacySiblings } from '../legacy/held-values.ts';
+import { decodeOverwrite, isOrdinarySibling, OVERWRITE, unwrapOverwrite } from '../legacy/sibling-kinds.ts';
+import { uncompressedSizeOf } from '../values/compressed-value.ts';
+import { KEY_PATH, rootPathOf } from '../values/paths.ts';
 import { lateChanges } from './late-changes.ts';
 
 /**
@@ -56,7 +56,7 @@ export function isLegacyChange(change: CrdtEntry): change is LegacyChange {
 export function isPlainRecord({ siblings, changes }: VersionedRecord): boolean {
   if (changes) return false;
   // A fast path for the common single-sibling record, because this runs for every read.
-  return siblings.length === 1 ? isPlain(siblings[0] as Sibling) : siblings.every(isPlain);
+  return siblings.length === 1 ? isOrdinarySibling(siblings[0] as Sibling) : siblings.every(isOrdinarySibling);
 }
 
 /** Selects the incarnations that started within a time range. */
@@ -78,17 +78,17 @@ export class KeyParts {
   /** The current incarnation of the key. */
   readonly incarnation: Incarnation;
   /** The changes of incarnations that have ended. All other members of this class exclude them. */
-  readonly former: readonly CrdtEntry[] = NONE;
+  readonly pastIncarnationChanges: readonly CrdtEntry[] = NONE;
   /**
    * The changes that arrived after the write that replaced them (`late-changes.ts`). All other members
    * of this class except `incarnation` exclude them.
    */
-  readonly late: readonly CrdtEntry[];
+  readonly lateChanges: readonly CrdtEntry[];
   /**
    * The marks in `table` that are derived rather than stored: from a mark written before its count arrived, or, under
    * last-writer-wins, from a put or delete that has seen a count (`early-marks.ts`).
    */
-  readonly resolvedMarks: readonly Mark[];
+  readonly derivedMarks: readonly Mark[];
   /** Values and tombstones of incarnations before this time are not part of the key. */
   readonly #sinceMs: number;
   readonly #beforeMs: number;
@@ -109,9 +109,9 @@ export class KeyParts {
    */
   constructor(record: VersionedRecord, isLww = false, span?: Span, hidesLate = isLww) {
     let table = record.changes ?? CrdtTable.EMPTY;
-    let { siblings, changes } = record.siblings.every(isPlain)
-      ? { siblings: record.siblings, changes: table.ofKey }
-      : withLegacyConverted(record, table.ofKey);
+    let { siblings, changes } = record.siblings.every(isOrdinarySibling)
+      ? { siblings: record.siblings, changes: table.keyLevelChanges }
+      : withLegacyConverted(record, table.keyLevelChanges);
     const incarnations = incarnationsOf(siblings, changes);
     this.incarnation = span
       ? { firstMs: span.fromMs, lastMs: span.beforeMs }
@@ -122,24 +122,24 @@ export class KeyParts {
     if (span)
       [siblings, changes] = [siblings.filter((one) => this.#isInIncarnation(one)), this.#changesInIncarnation(changes)];
     else if (incarnations.some(({ lastMs }) => lastMs < this.#sinceMs)) {
-      this.former = [...changes, ...changesIn(table.pagesOfFields())].filter(
+      this.pastIncarnationChanges = [...changes, ...decodePageChanges(table.pagesOfFields())].filter(
         (one) => one.kind !== 'mark' && !this.#isInIncarnation(one),
       );
-      [table, changes] = [table.with(new Set(this.former), NONE), this.#changesInIncarnation(changes)];
+      [table, changes] = [table.with(new Set(this.pastIncarnationChanges), NONE), this.#changesInIncarnation(changes)];
     }
-    const resolvedEarlyMarks = resolvedMarks(table);
+    const resolvedEarlyMarks = resolveEarlyMarks(table);
     if (resolvedEarlyMarks.length > 0) table = table.with(new Set(), resolvedEarlyMarks);
     const marksImpliedByPuts = isLww ? impliedMarks(siblings, table) : [];
     if (marksImpliedByPuts.length > 0) {
       table = table.with(new Set(), marksImpliedByPuts);
       changes = [...changes, ...marksImpliedByPuts.filter(({ path }) => path === KEY_PATH)];
     }
-    this.late = hidesLate ? lateChanges(siblings, table) : NONE;
-    if (this.late.length > 0) {
-      const late = new Set(this.late);
+    this.lateChanges = hidesLate ? lateChanges(siblings, table) : NONE;
+    if (this.lateChanges.length > 0) {
+      const late = new Set(this.lateChanges);
       [table, changes] = [table.with(late, NONE), changes.filter((change) => !late.has(change))];
     }
-    this.resolvedMarks =
+    this.derivedMarks =
       marksImpliedByPuts.length > 0 ? [...resolvedEarlyMarks, ...marksImpliedByPuts] : resolvedEarlyMarks;
     this.table = table;
     this.siblings = siblings;
@@ -148,7 +148,7 @@ export class KeyParts {
     this.stamps = changes.filter((change) => 'type' in change);
     const ttls = changes.filter((change) => change.kind === 'ttl');
     // `named` has the TTLs that clients set explicitly. Default TTLs apply only if there is no explicit one.
-    const named = ttls.filter(({ isImplied }) => !isImplied);
+    const named = ttls.filter(({ isDefaultTtl }) => !isDefaultTtl);
     this.#explicitTtls = named;
     this.#createdAtMs = named.length > 0 || ttls[0]?.incarnation ? undefined : ttls[0]?.timeMs;
     this.#ttlEndMs = ttls.length > 0 ? lastEnd(named.length > 0 ? named : ttls) : undefined;
@@ -162,18 +162,18 @@ export class KeyParts {
     const isPartOfKey = (one: Sibling): boolean =>
       one.body !== null &&
       this.#isInIncarnation(one) &&
-      (this.#createdAtMs === undefined || endOfExpiry(one.expiresAtMs) > this.#createdAtMs);
+      (this.#createdAtMs === undefined || nullToNever(one.expiresAtMs) > this.#createdAtMs);
     return (isLww ? this.siblings.slice(0, 1) : this.siblings).filter(isPartOfKey);
   }
 
-  endOfValue({ dot, expiresAtMs }: Sibling): number {
-    return this.#applyKeyTtl(dot, endOfExpiry(expiresAtMs));
+  valueExpiryMs({ dot, expiresAtMs }: Sibling): number {
+    return this.#applyKeyTtl(dot, nullToNever(expiresAtMs));
   }
 
   /** A count of release 0.3.0 expires on its own, like a value. All other counts expire together. */
-  endOfCount(count: Count, isLww: boolean): number {
+  countExpiryMs(count: Count, isLww: boolean): number {
     if (isLegacyChange(count)) return this.#applyKeyTtl(firstDotOf(count), count.endMs);
-    return this.endOfChanges(this.counts, isLww);
+    return this.changesExpiryMs(this.counts, isLww);
   }
 
   /**
@@ -181,9 +181,9 @@ export class KeyParts {
    * longest-lived value, the key's TTL, the time at which a deleted key would have expired, or the latest expiry that
    * the changes' own writers saw.
    */
-  endOfChanges(changes: readonly (Count | Stamp)[], isLww: boolean): number {
+  changesExpiryMs(changes: readonly (Count | Stamp)[], isLww: boolean): number {
     const values = this.values(isLww);
-    if (values.length > 0) return Math.max(...values.map((value) => this.endOfValue(value)));
+    if (values.length > 0) return Math.max(...values.map((value) => this.valueExpiryMs(value)));
     if (this.#ttlEndMs !== undefined) return this.#ttlEndMs;
     const tombstoneExpiries = this.siblings.flatMap((one) =>
       one.body || !this.#isInIncarnation(one) ? [] : (one.expiresAtMs ?? []),
@@ -194,21 +194,21 @@ export class KeyParts {
   /** The creations that make an object exist. A hash or set also needs at least one entry. */
   get creations(): readonly Stamp[] {
     const hasEntry = (page: CrdtPage): boolean =>
-      page.summary.names > 0 &&
-      (this.#beforeMs === NEVER || [...byPath(this.#changesInIncarnation(page.changes))].some(givesValue));
+      page.summary.fieldsWithValue > 0 &&
+      (this.#beforeMs === NEVER || [...groupByPath(this.#changesInIncarnation(page.changes))].some(changesGiveValue));
     const hasEntries = ({ type }: Stamp): boolean =>
-      type === 'json' || this.table.pagesOfFields(rootOf(type)).some(hasEntry);
+      type === 'json' || this.table.pagesOfFields(rootPathOf(type)).some(hasEntry);
     return this.stamps.filter((stamp) => stamp.kind === 'creation' && hasEntries(stamp));
   }
 
   /** The expiry times of everything that the record holds, under both conflict policies (siblings and last-writer-wins). */
-  get ends(): readonly number[] {
-    const ends = this.values(false).map((value) => this.endOfValue(value));
+  get expiryTimes(): readonly number[] {
+    const ends = this.values(false).map((value) => this.valueExpiryMs(value));
     const { counts, stamps } = this;
     const byType = stamps.length === 0 ? [] : [...Map.groupBy(this.creations, ({ type }) => type).values()];
     for (const isLww of this.siblings.length > 1 ? [false, true] : [false]) {
-      for (const count of counts) ends.push(this.endOfCount(count, isLww));
-      for (const ofType of byType) ends.push(this.endOfChanges(ofType, isLww));
+      for (const count of counts) ends.push(this.countExpiryMs(count, isLww));
+      for (const ofType of byType) ends.push(this.changesExpiryMs(ofType, isLww));
     }
     return ends;
   }
@@ -223,12 +223,13 @@ export class KeyParts {
   }
 
   /**
-   * When the value or count with `valueDot` expires. If a TTL's writer had seen it (the TTL lists it in `over`), it
-   * expires with the key's TTL. Otherwise it expires with that TTL or at `ownEndMs`, whichever is later.
+   * When the value or count with `valueDot` expires. If a TTL's writer had seen it (the TTL lists it in
+   * `seenValueDots`), it expires with the key's TTL. Otherwise it expires with that TTL or at `ownEndMs`, whichever is
+   * later.
    */
   #applyKeyTtl(valueDot: Dot, ownEndMs: number): number {
     if (this.#ttlEndMs === undefined || this.#explicitTtls.length === 0) return ownEndMs;
-    const isSeen = this.#explicitTtls.some(({ over }) => over.some((dot) => sameDot(dot, valueDot)));
+    const isSeen = this.#explicitTtls.some(({ seenValueDots }) => seenValueDots.some((dot) => sameDot(dot, valueDot)));
     return isSeen ? this.#ttlEndMs : Math.max(ownEndMs, this.#ttlEndMs);
   }
 }
@@ -251,7 +252,9 @@ function findCurrentIncarnation(record: VersionedRecord, incarnations: readonly 
   if (incarnations.length < 2) return incarnations[0] ?? EARLIEST_INCARNATION;
   // Walk the start times in order. Move on to the next start if everything from the current one has expired by then.
   const firstMs = startTimesOf(incarnations).reduce((fromMs, beforeMs) =>
-    new KeyParts(record, false, { fromMs, beforeMs }).ends.every((endMs) => endMs <= beforeMs) ? beforeMs : fromMs,
+    new KeyParts(record, false, { fromMs, beforeMs }).expiryTimes.every((endMs) => endMs <= beforeMs)
+      ? beforeMs
+      : fromMs,
   );
   return { firstMs, lastMs: Math.max(...incarnations.map(({ lastMs }) => lastMs)) };
 }
@@ -272,9 +275,9 @@ function withLegacyConverted(
 ): Pick<KeyParts, 'siblings' | 'changes'> {
   const siblings: Sibling[] = [];
   const changes: (CrdtEntry | LegacyChange)[] = [...ofKey];
-  for (const { sibling, subtotal } of heldValues(record)) {
+  for (const { sibling, subtotal } of decodeLegacySiblings(record)) {
     const { dot, timeMs, session, expiresAtMs } = sibling;
-    const endMs = endOfExpiry(expiresAtMs);
+    const endMs = nullToNever(expiresAtMs);
     if (subtotal)
       changes.push({
         kind: 'count',
@@ -292,31 +295,33 @@ function withLegacyConverted(
   }
   for (const sibling of record.siblings) {
     const { dot, timeMs, contentType } = sibling;
-    for (const [of, { sequence: upTo, total }] of contentType === OVERWRITE ? overwriteIn(sibling).marks : [])
-      changes.push({ kind: 'mark', path: KEY_PATH, dot, timeMs, of, upTo, total, isReleased: true });
+    for (const [countStore, { sequence: upTo, total }] of contentType === OVERWRITE
+      ? decodeOverwrite(sibling).marks
+      : [])
+      changes.push({ kind: 'mark', path: KEY_PATH, dot, timeMs, countStore, upTo, total, isReleased: true });
   }
   return { siblings, changes: changes.sort(compareChanges) };
 }
 
-export function endsIn(record: VersionedRecord): readonly number[] {
-  return new KeyParts(record).ends;
+export function expiryTimesOf(record: VersionedRecord): readonly number[] {
+  return new KeyParts(record).expiryTimes;
 }
 
 /** The time from which the record has nothing visible: 0 if it holds nothing, and `NEVER` if something in it never expires. */
-export function lastEndOf(record: VersionedRecord): number {
-  return Math.max(0, ...endsIn(record));
+export function latestExpiryMs(record: VersionedRecord): number {
+  return Math.max(0, ...expiryTimesOf(record));
 }
 
 /** Whether the record still has a value or a counter, expired or not. */
 export function holdsValue(record: VersionedRecord | undefined): boolean {
   if (!record) return false;
-  return isPlainRecord(record) ? record.siblings.some(({ body }) => body !== null) : endsIn(record).length > 0;
+  return isPlainRecord(record) ? record.siblings.some(({ body }) => body !== null) : expiryTimesOf(record).length > 0;
 }
 
 /** The total uncompressed size of a record's values and changes, including the values in its ledger. */
-export function plainBytesIn({ siblings, ledger, changes }: VersionedRecord): number {
+export function uncompressedRecordSize({ siblings, ledger, changes }: VersionedRecord): number {
   let bytes = changes?.bytes ?? 0;
-  for (const sibling of siblings) bytes += plainBytesOf(plainOf(sibling));
-  for (const { sibling } of ledger) bytes += plainBytesOf(sibling);
+  for (const sibling of siblings) bytes += uncompressedSizeOf(unwrapOverwrite(sibling));
+  for (const { sibling } of ledger) bytes += uncompressedSizeOf(sibling);
   return bytes;
 }

@@ -9,7 +9,7 @@ import { incarnationOf } from '../causality/causal-metadata.ts';
 import { type Dot, sameDot } from '../causality/dot.ts';
 import { covers, descends, EMPTY_VECTOR, join, type VersionVector } from '../causality/version-vector.ts';
 import type { CrdtEntry } from '../entries/crdt-entry.ts';
-import { type CrdtTable, changesIn } from '../entries/crdt-table.ts';
+import { type CrdtTable, decodePageChanges } from '../entries/crdt-table.ts';
 import type { Sibling, VersionedRecord } from '../entries/record.ts';
 import { Memo } from '../objects/memo.ts';
 import { KEY_PATH } from '../values/paths.ts';
@@ -33,7 +33,7 @@ const emptySearches = new WeakMap<CrdtTable, string>();
  * of a field, are handled by `impliedMarks`.
  */
 export function lateChanges(siblings: readonly Sibling[], table: CrdtTable): readonly CrdtEntry[] {
-  const seen = seenByDeletesAndLosers(siblings, table.ofKey);
+  const seen = seenByDeletesAndLosers(siblings, table.keyLevelChanges);
   if (seen.size === 0) return NONE;
   // A key-level entry with a `type` records the last edit of an object's fields. A *mark* records how much of a counter
   // was overwritten, and must stay.
@@ -45,7 +45,7 @@ export function lateChanges(siblings: readonly Sibling[], table: CrdtTable): rea
     pageSearchCache.get(`${label} ${page.firstPath}`, [page.bytes], () => page.changes.some(isLate)),
   );
   if (pages.length === 0) emptySearches.set(table, label);
-  return changesIn(pages).filter(isLate);
+  return decodePageChanges(pages).filter(isLate);
 }
 
 /**

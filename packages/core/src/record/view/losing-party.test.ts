@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
-import { isOutermostOf, outermostFirst, sameLoser } from './losing-party.ts';
+import { isMainLosingVersionOf, mainVersionsFirst, sameLosingVersion } from './losing-party.ts';
 
 const loser = (depth: number, isInLostObject = false, party = 'us.a') => ({ party, isInLostObject, depth });
 
 it('the outermost loser comes first, and inner ones keep their order whatever their depth', () => {
   const inner = [loser(2), loser(0, true), loser(1)];
-  expect([loser(1, true), ...inner, loser(0)].sort(outermostFirst)).toEqual([loser(0), ...inner, loser(1, true)]);
+  expect([loser(1, true), ...inner, loser(0)].sort(mainVersionsFirst)).toEqual([loser(0), ...inner, loser(1, true)]);
 });
 
 it.each([
@@ -15,5 +15,5 @@ it.each([
   [loser(0, false, 'eu.a'), false],
   [undefined, false],
 ])('%j is the outermost loser of us.a: %s', (one, expected) => {
-  expect([isOutermostOf('us.a', one), sameLoser(loser(0), one)]).toEqual([expected, expected]);
+  expect([isMainLosingVersionOf('us.a', one), sameLosingVersion(loser(0), one)]).toEqual([expected, expected]);
 });

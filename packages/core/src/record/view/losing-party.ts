@@ -8,7 +8,7 @@
  * winner is `a = {x: 2}`. One version cannot show both of A's values. So `a = 5` is in A's version of depth 0, and
  * `a.x = 1` in a version of depth 1.
  */
-export interface LosingParty {
+export interface LosingVersionId {
   /** The writer: the id of the store that edited the fields, or the empty string for the put. */
   readonly party: string;
   /**
@@ -21,12 +21,12 @@ export interface LosingParty {
 }
 
 /** `undefined` represents the winner. */
-export function sameLoser(one: LosingParty | undefined, other: LosingParty | undefined): boolean {
+export function sameLosingVersion(one: LosingVersionId | undefined, other: LosingVersionId | undefined): boolean {
   return one?.party === other?.party && one?.isInLostObject === other?.isInLostObject && one?.depth === other?.depth;
 }
 
 /** Whether `loser` is the main losing version of the writer `party`, rather than an extra one for a nested conflict. */
-export function isOutermostOf(party: string, loser: LosingParty | undefined): boolean {
+export function isMainLosingVersionOf(party: string, loser: LosingVersionId | undefined): boolean {
   return loser?.party === party && !loser.isInLostObject && loser.depth === 0;
 }
 
@@ -34,10 +34,10 @@ export function isOutermostOf(party: string, loser: LosingParty | undefined): bo
  * Orders losing versions with the same timestamp: main versions come before those for nested conflicts. All depths
  * above 0 rank equally, and this must not change, because every release has to show the same order.
  */
-export function outermostFirst(one: LosingParty, other: LosingParty): number {
+export function mainVersionsFirst(one: LosingVersionId, other: LosingVersionId): number {
   return rankOf(one) - rankOf(other);
 }
 
-function rankOf({ isInLostObject, depth }: LosingParty): number {
+function rankOf({ isInLostObject, depth }: LosingVersionId): number {
   return Number(isInLostObject) + Number(depth > 0);
 }

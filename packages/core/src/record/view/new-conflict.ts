@@ -16,9 +16,10 @@ export function isNewConflict(
 ): boolean {
   // CRDT entries can form values without any sibling: a counter, and one object per type. Together with the siblings,
   // that bounds the number of values, so most records need no closer inspection.
-  // `ofKey` has the key-level entries: a `count` belongs to a counter, and an entry with a `type` to an edited object.
+  // `keyLevelChanges` has the key-level entries: a `count` belongs to a counter, and an entry with a `type` to an
+  // edited object.
   const crdtValueKinds = new Set<string>();
-  for (const one of resultRecord.changes?.ofKey ?? [])
+  for (const one of resultRecord.changes?.keyLevelChanges ?? [])
     if ('type' in one || one.kind === 'count') crdtValueKinds.add('type' in one ? one.type : 'number');
   if (resultRecord.siblings.length + crdtValueKinds.size < 2) return false;
   // Concurrent edits of one object are very common, and must not cause the object to be serialized.

@@ -9,12 +9,18 @@ import type { StoreId } from '../../base/ids.ts';
 import { memoLimits } from '../../base/memo-limits.ts';
 import { type Dot, dotText } from '../causality/dot.ts';
 import { Memo } from '../objects/memo.ts';
-import { type Choose, PUT_PARTY, type Removal, type Rival, type ShownObject } from '../objects/shown-object.ts';
-import { plainBytesOf } from '../values/compressed-value.ts';
+import {
+  type ConflictResolver,
+  PUT_PARTY,
+  type Removal,
+  type ResolvedObject,
+  type Rival,
+} from '../objects/shown-object.ts';
+import { uncompressedSizeOf } from '../values/compressed-value.ts';
 import { digestOfJson, digestOfText, NO_DIGEST } from '../values/digests.ts';
-import { namesIn, type Path } from '../values/paths.ts';
-import { isOutermostOf, type LosingParty, outermostFirst } from './losing-party.ts';
-import type { ShownValue } from './shown-key.ts';
+import { type Path, parseFieldPath } from '../values/paths.ts';
+import { isMainLosingVersionOf, type LosingVersionId, mainVersionsFirst } from './losing-party.ts';
+import type { VisibleValue } from './shown-key.ts';
 
 /** An object with its changes applied, serialized as JSON. */
 export interface ObjectVersions {
@@ -32,14 +38,14 @@ export interface ObjectVersions {
     readonly dot: Dot;
     readonly timeMs: number;
     readonly writer: StoreId;
-    readonly loser: LosingParty;
+    readonly loser: LosingVersionId;
     readonly hasLostObject: boolean;
     readonly digest: number;
   }[];
 }
 
 /** A response lists at most this many conflicting fields, and as many overruled removals. */
-export const CONFLICTS_NAMED_MAX = 1_000;
+export const CONFLICTS_LISTED_MAX = 1_000;
 
 const versionsCache = new Memo<ObjectVersions>(
   16 * 1024 * 1024,
@@ -47,16 +53,20 @@ const versionsCache = new Memo<ObjectVersions>(
 );
 
 /** Serializes the object of a value. Without `withLosers`, only the winner and `lostRemovals` are set. */
-export function serializedVersions({ sources }: ShownValue, object: ShownObject, withLosers: boolean): ObjectVersions {
+export function serializedVersions(
+  { sources }: VisibleValue,
+  object: ResolvedObject,
+  withLosers: boolean,
+): ObjectVersions {
   const compute = (): ObjectVersions =>
     withLosers ? serializeAllVersions(object, sources[0]?.dot) : serializeWinnerOnly(object);
   const pages = object.changes.pagesOfFields(object.root.path).map(({ bytes }) => bytes);
   const bytes = pages.reduce(
     (sum, { length }) => sum + length,
-    sources.reduce((sum, source) => sum + plainBytesOf(source), 0),
+    sources.reduce((sum, source) => sum + uncompressedSizeOf(source), 0),
   );
   if (bytes < memoLimits.objectsFromBytes) return compute();
-  const writes = [...sources, ...object.changes.ofKey.slice(0, 1)].map(
+  const writes = [...sources, ...object.changes.keyLevelChanges.slice(0, 1)].map(
     ({ dot, timeMs }) => `${dotText(dot)} ${timeMs}`,
   );
   const label = `${withLosers} ${object.type} ${sources.map(({ contentType }) => contentType).join()} ${writes.join()}`;
@@ -66,18 +76,18 @@ export function serializedVersions({ sources }: ShownValue, object: ShownObject,
   });
 }
 
-function serializeWinnerOnly(object: ShownObject): ObjectVersions {
+function serializeWinnerOnly(object: ResolvedObject): ObjectVersions {
   const lostRemovals: Removal[] = [];
   const winner = object.json(undefined, object.root, lostRemovals);
   return { winner, conflicts: [], lostRemovals, digest: NO_DIGEST, losers: [] };
 }
 
-function serializeAllVersions(object: ShownObject, put: Dot | undefined): ObjectVersions {
+function serializeAllVersions(object: ResolvedObject, put: Dot | undefined): ObjectVersions {
   const paths = new Set<Path>();
   const losses = new Losses();
   const lostRemovals: Removal[] = [];
-  const chooseWinner: Choose = (path, [first, ...others]) => {
-    if (paths.size < CONFLICTS_NAMED_MAX) paths.add(path);
+  const chooseWinner: ConflictResolver = (path, [first, ...others]) => {
+    if (paths.size < CONFLICTS_LISTED_MAX) paths.add(path);
     // A store can lose a field twice: if it has set `a` to a number and then set `a.x`, both the number and the object can lose.
     const isSecondLossOfParty = (loser: Rival) =>
       isEditedObject(loser) && others.some((one) => one !== loser && one.party === loser.party);
@@ -94,28 +104,29 @@ function serializeAllVersions(object: ShownObject, put: Dot | undefined): Object
   };
   const { body: winner, digest } = serializeVersion(object, chooseWinner, lostRemovals);
   const losers = losses.all
-    .toSorted((one, other) => other.latest.timeMs - one.latest.timeMs || outermostFirst(one.loser, other.loser))
+    .toSorted((one, other) => other.latest.timeMs - one.latest.timeMs || mainVersionsFirst(one.loser, other.loser))
     .map((loss) => {
       const { loser, hasLostObject } = loss;
       const { dot, timeMs, writer } = loss.latest;
       // The put's version normally borrows the dot of the merge that it lost to. If that merge also lost a field to the
       // put, the merge's version has that dot too. The put's version then uses the put's own dot.
       const isDotTaken =
-        isOutermostOf(PUT_PARTY, loser) && dot.sequence === losses.outermostOf(dot.store)?.latest.dot.sequence;
-      const version = serializeVersion(object, losses.choiceOf(loss));
+        isMainLosingVersionOf(PUT_PARTY, loser) &&
+        dot.sequence === losses.mainVersionOf(dot.store)?.latest.dot.sequence;
+      const version = serializeVersion(object, losses.resolverFor(loss));
       return { ...version, dot: isDotTaken && put ? put : dot, timeMs, writer, loser, hasLostObject };
     });
-  return { winner, conflicts: [...paths].sort().map(namesIn), lostRemovals, digest, losers };
+  return { winner, conflicts: [...paths].sort().map(parseFieldPath), lostRemovals, digest, losers };
 }
 
 /** Describes one losing version: whose it is, and what it has lost. */
 interface Loss {
-  readonly loser: LosingParty;
+  readonly loser: LosingVersionId;
   /** The latest of the rivals that the version shows. It gives the version its dot and its time. */
   latest: Rival;
   hasLostObject: boolean;
   /** The paths of the losing objects inside which this party has lost a field. */
-  within: Set<Path> | undefined;
+  enclosingLostPaths: Set<Path> | undefined;
 }
 
 /** The losing rivals, grouped by the version that shows them. */
@@ -131,28 +142,28 @@ class Losses {
   add(path: Path, rival: Rival, within?: Path): void {
     const isInLostObject = Boolean(within);
     const loss = this.#findOrAddLoss(rival, isInLostObject, this.#recordLossPath(rival.party, path, isInLostObject));
-    if (!isOutermostOf(rival.party, loss.loser) && within !== path)
+    if (!isMainLosingVersionOf(rival.party, loss.loser) && within !== path)
       this.#nestedLosses.set(`${rival.party} ${path}`, loss);
     if (isEditedObject(rival)) loss.hasLostObject = true;
-    if (within) loss.within = (loss.within ?? new Set<Path>()).add(within);
+    if (within) loss.enclosingLostPaths = (loss.enclosingLostPaths ?? new Set<Path>()).add(within);
     if (rival.timeMs >= loss.latest.timeMs) loss.latest = rival;
   }
 
-  outermostOf(party: string): Loss | undefined {
+  mainVersionOf(party: string): Loss | undefined {
     return this.#find(party, false, 0);
   }
 
   /** Chooses the values of one losing version: its own rival, else a lost object that contains one, else the winner. */
-  choiceOf(loss: Loss): Choose {
+  resolverFor(loss: Loss): ConflictResolver {
     return (path, rivals) =>
       rivals.findLast(
-        ({ party }) => (this.#nestedLosses.get(`${party} ${path}`) ?? this.outermostOf(party)) === loss,
+        ({ party }) => (this.#nestedLosses.get(`${party} ${path}`) ?? this.mainVersionOf(party)) === loss,
       ) ??
-      rivals.find((one) => isEditedObject(one) && loss.within?.has(path)) ??
+      rivals.find((one) => isEditedObject(one) && loss.enclosingLostPaths?.has(path)) ??
       (rivals[0] as Rival);
   }
 
-  /** Remembers the path of a loss, and returns its `LosingParty.depth`. */
+  /** Remembers the path of a loss, and returns its `LosingVersionId.depth`. */
   #recordLossPath(party: string, path: Path, isInLostObject: boolean): number {
     if (party === PUT_PARTY && !isInLostObject) return 0;
     const paths = isInLostObject ? this.#lossPathsInLostObjects : this.#lossPaths;
@@ -165,7 +176,12 @@ class Losses {
     const { party } = rival;
     const existingLoss = this.#find(party, isInLostObject, depth);
     if (existingLoss) return existingLoss;
-    const loss = { loser: { party, isInLostObject, depth }, latest: rival, hasLostObject: false, within: undefined };
+    const loss = {
+      loser: { party, isInLostObject, depth },
+      latest: rival,
+      hasLostObject: false,
+      enclosingLostPaths: undefined,
+    };
     this.all.push(loss);
     return loss;
   }
@@ -185,12 +201,12 @@ function isEditedObject(rival: Rival | undefined): boolean {
 }
 
 function serializeVersion(
-  object: ShownObject,
-  choose: Choose,
+  object: ResolvedObject,
+  choose: ConflictResolver,
   lostRemovals?: Removal[],
 ): { readonly body: Uint8Array; readonly digest: number } {
   const choiceTexts: string[] = [];
-  const chooseAndRecord: Choose = (path, rivals) => {
+  const chooseAndRecord: ConflictResolver = (path, rivals) => {
     const rival = choose(path, rivals);
     choiceTexts.push(`${path} ${digestOfJson(object.jsonOf(rival.value))}`);
     return rival;

@@ -6,14 +6,18 @@ import type { CrdtEntry } from '../entries/crdt-entry.ts';
 import type { Sibling, VersionedRecord } from '../entries/record.ts';
 import type { Removal } from '../objects/shown-object.ts';
 import { KEY_PATH } from '../values/paths.ts';
-import { CONFLICTS_NAMED_MAX } from './object-versions.ts';
-import { ShownKey, type ViewOptions } from './shown-key.ts';
+import { CONFLICTS_LISTED_MAX } from './object-versions.ts';
+import { KeyView, type ViewOptions } from './shown-key.ts';
 import type { WholeValue } from './whole-values.ts';
 
 const NONE: readonly never[] = [];
 
 /** Lists the deletes that lost a conflict, then the field removals that did. `winner` is the first visible value. */
-export function overruledIn(record: VersionedRecord, winner: WholeValue, viewOptions: ViewOptions): readonly Removal[] {
+export function findOverruledRemovals(
+  record: VersionedRecord,
+  winner: WholeValue,
+  viewOptions: ViewOptions,
+): readonly Removal[] {
   const { siblings } = record;
   const { lostRemovals = NONE } = winner;
   if (lostRemovals.length === 0 && !siblings.some(isTombstone)) return NONE;
@@ -22,7 +26,7 @@ export function overruledIn(record: VersionedRecord, winner: WholeValue, viewOpt
   const hasRivalValues = siblings.filter((one) => !isTombstone(one)).length > 1;
   const removals = hasRivalValues ? lostRemovals.filter(({ dot }) => !sameDot(dot, winner.dot)) : lostRemovals;
   const deletes = lostDeletes(record, viewOptions).map(({ dot, timeMs }) => ({ path: KEY_PATH, dot, timeMs }));
-  return [...deletes, ...removals].slice(0, CONFLICTS_NAMED_MAX);
+  return [...deletes, ...removals].slice(0, CONFLICTS_LISTED_MAX);
 }
 
 /**
@@ -35,10 +39,13 @@ function lostDeletes(record: VersionedRecord, viewOptions: ViewOptions): readonl
   const tombstonesOverruledBy = (changes: readonly CrdtEntry[] = NONE) =>
     tombstones.filter((tombstone) => changes.some((change) => isOfDeletedKey(change, tombstone)));
   // A fast path for a counter or a hash that was deleted and created again.
-  if (tombstones.length === record.siblings.length && tombstonesOverruledBy(record.changes?.ofKey).length === 0)
+  if (
+    tombstones.length === record.siblings.length &&
+    tombstonesOverruledBy(record.changes?.keyLevelChanges).length === 0
+  )
     return NONE;
   // `sources` are stored values. `counts` are increments, and `creations` are field edits that may create the key.
-  const { values, counts, parts } = new ShownKey(record, viewOptions);
+  const { values, counts, parts } = new KeyView(record, viewOptions);
   return values.some(({ sources }) => sources.length > 0)
     ? tombstones
     : tombstonesOverruledBy([...counts, ...parts.creations]);

@@ -9,18 +9,18 @@ import { JSON_MEDIA } from '../../base/media-types.ts';
 import { type Incarnation, incarnationOf } from '../causality/causal-metadata.ts';
 import { compareDots, type Dot } from '../causality/dot.ts';
 import { EMPTY_VECTOR } from '../causality/version-vector.ts';
-import { sumOf } from '../entries/counts.ts';
-import { type Count, endOfExpiry, expiryOfEnd } from '../entries/crdt-entry.ts';
+import { sumUnreplacedIncrements } from '../entries/counts.ts';
+import { type Count, neverToNull, nullToNever } from '../entries/crdt-entry.ts';
 import type { Sibling, VersionedRecord } from '../entries/record.ts';
-import { collectionBaseOf, type Unreadable } from '../objects/collection-base.ts';
-import { hasMoreThan } from '../objects/collection-size.ts';
-import { ShownObject } from '../objects/shown-object.ts';
-import { type Amount, amountIn, bodyOfAmount, wholeAmountIn } from '../values/amount.ts';
-import { type Decompress, decompressed, typeOfValue } from '../values/compressed-value.ts';
+import { parseCollectionBase, type UnreadableReason } from '../objects/collection-base.ts';
+import { hasMoreEntriesThan } from '../objects/collection-size.ts';
+import { ResolvedObject } from '../objects/shown-object.ts';
+import { type Amount, bodyOfAmount, parseAmountBytes, parseIntegerAmountBytes } from '../values/amount.ts';
+import { type Decompress, decompressed, originalContentType } from '../values/compressed-value.ts';
 import { EMPTY_OBJECT, isObject, isValidObject } from '../values/json-members.ts';
 import { JsonBase, MembersBase } from '../values/object-base.ts';
-import { collectionOf, legacyCollectionOf, mediaOf, type ObjectType } from '../values/object-types.ts';
-import { OBJECT_TYPES, rootOf } from '../values/paths.ts';
+import { collectionTypeOf, contentTypeFor, legacyCollectionTypeOf, type ObjectType } from '../values/object-types.ts';
+import { OBJECT_TYPES, rootPathOf } from '../values/paths.ts';
 import { isLegacyChange, KeyParts } from './key-parts.ts';
 
 /** What readers need to know besides the record. */
@@ -37,7 +37,7 @@ export type StoredValue = Sibling & { readonly body: Uint8Array };
  * One of the live values of a key, with counts added and TTLs applied. If `object` is set, it holds the current fields, and
  * `body` is only the stored base. The dot is the stored value's dot, or a change's dot if there is no stored value.
  */
-export interface ShownValue extends StoredValue {
+export interface VisibleValue extends StoredValue {
   /** The store that last changed the value. */
   readonly writer: StoreId;
   /**
@@ -46,7 +46,7 @@ export interface ShownValue extends StoredValue {
    */
   readonly sources: readonly StoredValue[];
   /** Set for an object with changes, and for a hash or set in the format of 0.3.0. */
-  readonly object?: ShownObject | undefined;
+  readonly object?: ResolvedObject | undefined;
 }
 
 /**
@@ -54,23 +54,23 @@ export interface ShownValue extends StoredValue {
  * every write uses this class, so they agree. docs/internals/changes.md has the rules. Objects are not
  * serialized here, because many readers want only one field: see `whole-values.ts`.
  */
-export class ShownKey {
+export class KeyView {
   readonly record: VersionedRecord;
   readonly viewOptions: ViewOptions;
   readonly parts: KeyParts;
   /** The counts that have not expired. */
   readonly counts: readonly Count[];
   /** The live values, winner first. Under last-writer-wins, readers get only the first. */
-  readonly values: readonly ShownValue[];
+  readonly values: readonly VisibleValue[];
 
   constructor(record: VersionedRecord, viewOptions: ViewOptions, parts = new KeyParts(record, viewOptions.isLww)) {
     const { nowMs, isLww } = viewOptions;
     this.record = record;
     this.viewOptions = viewOptions;
     this.parts = parts;
-    this.counts = this.parts.counts.filter((count) => this.parts.endOfCount(count, isLww) > nowMs);
+    this.counts = this.parts.counts.filter((count) => this.parts.countExpiryMs(count, isLww) > nowMs);
     const storedValues = this.#storedValues();
-    const isLive = ({ expiresAtMs }: ShownValue): boolean => expiresAtMs === null || expiresAtMs > nowMs;
+    const isLive = ({ expiresAtMs }: VisibleValue): boolean => expiresAtMs === null || expiresAtMs > nowMs;
     const liveValues = storedValues.filter((value) => isLive(value) && !this.#isEmptyCollection(value));
     const values = [
       ...this.#withCounts(liveValues),
@@ -80,15 +80,15 @@ export class ShownKey {
   }
 
   /** The same key with all its siblings, including those that lose under last-writer-wins. */
-  withLosers(): ShownKey {
-    return new ShownKey(this.record, { ...this.viewOptions, isLww: false }, this.withLate().parts);
+  withLosers(): KeyView {
+    return new KeyView(this.record, { ...this.viewOptions, isLww: false }, this.withLateChanges().parts);
   }
 
   /** The same key including late changes, which arrived after the write that replaced them. */
-  withLate(): ShownKey {
+  withLateChanges(): KeyView {
     const { record, viewOptions, parts } = this;
-    if (parts.late.length === 0) return this;
-    return new ShownKey(record, viewOptions, new KeyParts(record, viewOptions.isLww, undefined, false));
+    if (parts.lateChanges.length === 0) return this;
+    return new KeyView(record, viewOptions, new KeyParts(record, viewOptions.isLww, undefined, false));
   }
 
   /**
@@ -105,18 +105,18 @@ export class ShownKey {
   }
 
   /** The fields of a value, if it is an object. */
-  objectOf(value: ShownValue): ShownObject | Unreadable | undefined {
+  objectOf(value: VisibleValue): ResolvedObject | UnreadableReason | undefined {
     if (value.object || value.sources.length === 0) return value.object;
-    const type = collectionOf(typeOfValue(value));
+    const type = collectionTypeOf(originalContentType(value));
     if (!type) return this.#jsonObjectOf(value);
-    const base = collectionBaseOf(value.sources, this.viewOptions.decompress);
-    return typeof base === 'string' ? base : new ShownObject(type, base, value.sources[0], this.parts.table);
+    const base = parseCollectionBase(value.sources, this.viewOptions.decompress);
+    return typeof base === 'string' ? base : new ResolvedObject(type, base, value.sources[0], this.parts.table);
   }
 
   /** The numeric value of a value, if it can be incremented. */
-  amountOf({ body, object }: ShownValue, requiresInteger = false): Amount | undefined {
+  amountOf({ body, object }: VisibleValue, requiresInteger = false): Amount | undefined {
     if (object) return undefined;
-    return requiresInteger ? wholeAmountIn(body) : amountIn(body);
+    return requiresInteger ? parseIntegerAmountBytes(body) : parseAmountBytes(body);
   }
 
   /**
@@ -124,7 +124,7 @@ export class ShownKey {
    * by the times of their puts, so that the edit does not change the winner. The exception is numbers whose counts all
    * come from release 0.3.0, which ordered them by their dots.
    */
-  #compare(left: ShownValue, right: ShownValue): number {
+  #compare(left: VisibleValue, right: VisibleValue): number {
     const [one, other] = [left, right].map(({ object, sources }) =>
       object || !this.counts.every(isLegacyChange) ? sources[0] : undefined,
     );
@@ -133,30 +133,30 @@ export class ShownKey {
     );
   }
 
-  #jsonObjectOf(value: ShownValue): ShownObject | undefined {
+  #jsonObjectOf(value: VisibleValue): ResolvedObject | undefined {
     const { body, contentType } = decompressed(value, this.viewOptions.decompress);
     // JSON was validated when it was written. A value of any other content type may hold an object too.
     if (!(contentType === JSON_MEDIA ? isObject(body) : isValidObject(body))) return undefined;
-    return new ShownObject('json', new JsonBase(body), value.sources[0], this.parts.table);
+    return new ResolvedObject('json', new JsonBase(body), value.sources[0], this.parts.table);
   }
 
   /** The stored values that are part of the key, expired or not, with their field changes. */
-  #storedValues(): readonly ShownValue[] {
+  #storedValues(): readonly VisibleValue[] {
     const { parts } = this;
     const usedSiblings = new Set<Sibling>();
     return (parts.values(this.viewOptions.isLww) as readonly StoredValue[]).flatMap((stored) => {
       if (usedSiblings.has(stored)) return [];
-      const contentType = typeOfValue(stored);
-      const isLegacy = legacyCollectionOf(contentType) !== undefined;
+      const contentType = originalContentType(stored);
+      const isLegacy = legacyCollectionTypeOf(contentType) !== undefined;
       const sources = isLegacy ? this.#legacyVersionsOf(stored) : [stored];
       for (const source of sources) usedSiblings.add(source);
       const value = {
         ...stored,
-        expiresAtMs: expiryOfEnd(parts.endOfValue(stored)),
+        expiresAtMs: neverToNull(parts.valueExpiryMs(stored)),
         writer: stored.dot.store,
         sources,
       };
-      const type = collectionOf(contentType) ?? 'json';
+      const type = collectionTypeOf(contentType) ?? 'json';
       const object = isLegacy || this.#hasFieldEdits(type) ? this.objectOf(value) : undefined;
       if (typeof object !== 'object') return value;
       const stamp = parts.stamps.find((one) => one.type === type && one.timeMs > stored.timeMs) ?? stored;
@@ -167,27 +167,27 @@ export class ShownKey {
   /** Release 0.3.0 shows all live versions of a hash or set as one value, even under last-writer-wins. */
   #legacyVersionsOf(version: StoredValue): readonly StoredValue[] {
     const { parts } = this;
-    const isLive = (value: Sibling): boolean => parts.endOfValue(value) > this.viewOptions.nowMs;
+    const isLive = (value: Sibling): boolean => parts.valueExpiryMs(value) > this.viewOptions.nowMs;
     if (!isLive(version)) return [version];
     const values = parts.values(false) as readonly StoredValue[];
-    return values.filter((other) => typeOfValue(other) === typeOfValue(version) && isLive(other));
+    return values.filter((other) => originalContentType(other) === originalContentType(version) && isLive(other));
   }
 
   #hasFieldEdits(type: ObjectType): boolean {
     return this.parts.stamps.some((stamp) => stamp.type === type);
   }
 
-  #isEmptyCollection({ object }: ShownValue): boolean {
-    return object !== undefined && object.type !== 'json' && !hasMoreThan(object, 0);
+  #isEmptyCollection({ object }: VisibleValue): boolean {
+    return object !== undefined && object.type !== 'json' && !hasMoreEntriesThan(object, 0);
   }
 
   /** Adds the counts to every value that is a number. If no value is a number, the sum of the counts becomes a separate value. */
-  #withCounts(values: readonly ShownValue[]): readonly ShownValue[] {
+  #withCounts(values: readonly VisibleValue[]): readonly VisibleValue[] {
     const { counts, parts } = this;
     const [latestCount] = counts;
     if (!latestCount) return values;
-    const sum = sumOf(counts, parts.changes);
-    const endMs = Math.max(...counts.map((count) => parts.endOfCount(count, this.viewOptions.isLww)));
+    const sum = sumUnreplacedIncrements(counts, parts.changes);
+    const endMs = Math.max(...counts.map((count) => parts.countExpiryMs(count, this.viewOptions.isLww)));
     const isLegacy = counts.every(isLegacyChange);
     let isAdded = false;
     const valuesWithCounts = values.map((value) => {
@@ -195,7 +195,7 @@ export class ShownKey {
       if (amount === undefined) return value;
       isAdded = true;
       // A number expires at its own time. Only release 0.3.0 reported the expiry time of the counts instead, if that was later.
-      const expiresAtMs = isLegacy ? expiryOfEnd(Math.max(endOfExpiry(value.expiresAtMs), endMs)) : value.expiresAtMs;
+      const expiresAtMs = isLegacy ? neverToNull(Math.max(nullToNever(value.expiresAtMs), endMs)) : value.expiresAtMs;
       return {
         ...value,
         body: bodyOfAmount(amount + sum),
@@ -212,7 +212,10 @@ export class ShownKey {
    * The objects that consist only of field changes, because no stored value has their type. Such an object is visible
    * only if it has a creation, or if the key has another live value.
    */
-  #objectsWithoutValue(storedValues: readonly ShownValue[], liveValues: readonly ShownValue[]): readonly ShownValue[] {
+  #objectsWithoutValue(
+    storedValues: readonly VisibleValue[],
+    liveValues: readonly VisibleValue[],
+  ): readonly VisibleValue[] {
     const { parts } = this;
     if (parts.stamps.length === 0) return [];
     const { creations, table } = parts;
@@ -220,17 +223,18 @@ export class ShownKey {
       const stamp = parts.stamps.find((one) => one.type === type);
       if (!stamp || storedValues.some(({ object }) => object?.type === type)) return [];
       const creationsOfType = creations.filter((creation) => creation.type === type);
-      const hasFields = (): boolean => table.pagesOfFields(rootOf(type)).some(({ summary }) => summary.names > 0);
+      const hasFields = (): boolean =>
+        table.pagesOfFields(rootPathOf(type)).some(({ summary }) => summary.fieldsWithValue > 0);
       if (creationsOfType.length === 0 && !(liveValues.length > 0 && hasFields())) return [];
       // Without a creation, the object gets the earliest timestamp, so that it never wins over the value that has replaced it.
       const dotAndTime = creationsOfType.length > 0 ? stamp : { dot: stamp.dot, timeMs: 0 };
       const value = valueOfChange(
         dotAndTime,
         EMPTY_OBJECT,
-        mediaOf(type),
-        parts.endOfChanges(creationsOfType, this.viewOptions.isLww),
+        contentTypeFor(type),
+        parts.changesExpiryMs(creationsOfType, this.viewOptions.isLww),
       );
-      return { ...value, object: new ShownObject(type, MembersBase.EMPTY, undefined, table) };
+      return { ...value, object: new ResolvedObject(type, MembersBase.EMPTY, undefined, table) };
     });
   }
 }
@@ -241,13 +245,13 @@ function valueOfChange(
   body: Uint8Array,
   contentType: string,
   endMs: number,
-): ShownValue {
+): VisibleValue {
   return {
     dot,
     timeMs,
     body,
     contentType,
-    expiresAtMs: expiryOfEnd(endMs),
+    expiresAtMs: neverToNull(endMs),
     session: EMPTY_VECTOR,
     writer: dot.store,
     sources: [],

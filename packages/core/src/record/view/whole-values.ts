@@ -6,20 +6,20 @@
 import type { StoreId } from '../../base/ids.ts';
 import type { Dot } from '../causality/dot.ts';
 import { isLive, type Sibling, type VersionedRecord } from '../entries/record.ts';
-import { AS_PUT, type Removal, type ShownObject } from '../objects/shown-object.ts';
-import { typeOfValue } from '../values/compressed-value.ts';
-import { legacyCollectionOf, mediaOf } from '../values/object-types.ts';
+import { PREFER_PUT, type Removal, type ResolvedObject } from '../objects/shown-object.ts';
+import { originalContentType } from '../values/compressed-value.ts';
+import { contentTypeFor, legacyCollectionTypeOf } from '../values/object-types.ts';
 import { isPlainRecord } from './key-parts.ts';
-import type { LosingParty } from './losing-party.ts';
+import type { LosingVersionId } from './losing-party.ts';
 import { type ObjectVersions, serializedVersions } from './object-versions.ts';
-import { ShownKey, type ShownValue, type StoredValue, type ViewOptions } from './shown-key.ts';
+import { KeyView, type StoredValue, type ViewOptions, type VisibleValue } from './shown-key.ts';
 
 /** Identifies one of the versions of an object whose fields are in conflict. */
 export interface Version {
   /** The dot of the value from which all versions are derived. */
-  readonly of: Dot;
+  readonly baseDot: Dot;
   /** The party whose losing fields this version shows. Unset for the winning version. */
-  readonly loser?: LosingParty | undefined;
+  readonly loser?: LosingVersionId | undefined;
   /** Whether one of the losing fields is an object, whose members may come from other writes. */
   readonly hasLostObject?: boolean;
   /** The digest of the conflicting fields and of this version's values in them. Changes to other fields do not affect it. */
@@ -44,20 +44,20 @@ export interface WholeValue extends StoredValue {
 export function shownValues(record: VersionedRecord | undefined, viewOptions: ViewOptions): readonly WholeValue[] {
   if (!record) return [];
   if (isAsStored(record)) return liveSiblings(record, viewOptions);
-  const key = new ShownKey(record, viewOptions);
-  return viewOptions.isLww ? key.values.slice(0, 1).map((value) => winnerOf(value)) : wholeValuesOf(key);
+  const key = new KeyView(record, viewOptions);
+  return viewOptions.isLww ? key.values.slice(0, 1).map((value) => winningVersionOf(value)) : wholeValuesOf(key);
 }
 
 /** Whether a key shows any value. */
 export function isShown(record: VersionedRecord | undefined, viewOptions: ViewOptions): boolean {
   if (!record) return false;
   return (
-    (isPlainRecord(record) ? liveSiblings(record, viewOptions) : new ShownKey(record, viewOptions).values).length > 0
+    (isPlainRecord(record) ? liveSiblings(record, viewOptions) : new KeyView(record, viewOptions).values).length > 0
   );
 }
 
 /** All values of a key. An object whose fields are in conflict appears once more for each losing party. */
-export function wholeValuesOf({ values }: ShownKey): readonly WholeValue[] {
+export function wholeValuesOf({ values }: KeyView): readonly WholeValue[] {
   // `sources` are the stored values behind a value. An object that edits alone have created has none.
   const objects = values.filter(({ object, sources }) => object && sources.length > 0);
   return values.flatMap((value) => {
@@ -69,37 +69,37 @@ export function wholeValuesOf({ values }: ShownKey): readonly WholeValue[] {
 }
 
 /** A value with its field changes applied, except that the put's content wins wherever a change conflicts with it. */
-export function ownVersionOf(value: ShownValue): WholeValue {
-  return withBody(value, value.object?.json(AS_PUT) ?? value.body);
+export function versionPreferringPut(value: VisibleValue): WholeValue {
+  return withBody(value, value.object?.json(PREFER_PUT) ?? value.body);
 }
 
 /** A value with the winner in each of its fields. */
-export function winnerOf(value: ShownValue): WholeValue {
+export function winningVersionOf(value: VisibleValue): WholeValue {
   return value.object ? withWinner(value, serializedVersions(value, value.object, false)) : withBody(value, value.body);
 }
 
 /** The winning version of a value, followed by its losing versions, if any. */
-export function versionsOf(value: ShownValue): readonly WholeValue[] {
-  if (!value.object) return [winnerOf(value)];
+export function versionsOf(value: VisibleValue): readonly WholeValue[] {
+  if (!value.object) return [winningVersionOf(value)];
   const versions = serializedVersions(value, value.object, true);
   const { conflicts, digest, losers } = versions;
   if (losers.length === 0) return [withWinner(value, versions)];
   return [
-    { ...withWinner(value, versions), conflicts, version: { of: value.dot, digest } },
+    { ...withWinner(value, versions), conflicts, version: { baseDot: value.dot, digest } },
     ...losers.map(({ body, loser, digest, hasLostObject, ...write }) => ({
       ...withBody(value, body),
       ...write,
-      version: { of: value.dot, loser, digest, hasLostObject },
+      version: { baseDot: value.dot, loser, digest, hasLostObject },
     })),
   ];
 }
 
-function withWinner(value: ShownValue, { winner, lostRemovals }: ObjectVersions): WholeValue {
+function withWinner(value: VisibleValue, { winner, lostRemovals }: ObjectVersions): WholeValue {
   const whole = withBody(value, winner);
   return lostRemovals.length === 0 ? whole : { ...whole, lostRemovals };
 }
 
-function withBody(value: ShownValue, body: Uint8Array): WholeValue {
+function withBody(value: VisibleValue, body: Uint8Array): WholeValue {
   const { dot, timeMs, expiresAtMs, session, writer, object } = value;
   return {
     dot,
@@ -112,14 +112,14 @@ function withBody(value: ShownValue, body: Uint8Array): WholeValue {
   };
 }
 
-function typeOfObject(value: ShownValue, { type }: ShownObject): string {
-  return type === 'json' ? typeOfValue(value) : mediaOf(type);
+function typeOfObject(value: VisibleValue, { type }: ResolvedObject): string {
+  return type === 'json' ? originalContentType(value) : contentTypeFor(type);
 }
 
 /** Whether a record's siblings can be returned exactly as stored. This runs for every read. */
 function isAsStored(record: VersionedRecord): boolean {
   if (!isPlainRecord(record)) return false;
-  for (const sibling of record.siblings) if (legacyCollectionOf(typeOfValue(sibling))) return false;
+  for (const sibling of record.siblings) if (legacyCollectionTypeOf(originalContentType(sibling))) return false;
   return true;
 }
 

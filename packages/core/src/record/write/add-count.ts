@@ -34,8 +34,10 @@ export function addCount(
   properties: Pick<Count, 'place' | 'endMs' | 'session'>,
   keepsEarlier = false,
 ): void {
-  const { dot, incarnation } = draft.writing;
-  const ownCount = liveCounts(draft.at(path)).find((count) => count.dot.store === dot.store && !isLegacyChange(count));
+  const { dot, incarnation } = draft.writeStamp;
+  const ownCount = liveCounts(draft.changesAt(path)).find(
+    (count) => count.dot.store === dot.store && !isLegacyChange(count),
+  );
   // A write that overwrites a count records the replaced total by its sequence number. So two totals of one count
   // must never share a sequence number.
   invariant(

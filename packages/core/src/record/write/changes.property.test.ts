@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { recordDeadFromMs } from '../codec/record-codec.ts';
+import { readRecordDeadAtMs } from '../codec/record-codec.ts';
 import { checkChanges } from '../entries/check-changes.ts';
 import { BACKWARDS } from '../values/compressed-value.testing.ts';
 import { mergeJson } from '../values/merge-json.ts';
@@ -64,7 +64,7 @@ describe('records with changes', () => {
       expect(new Set(merged).size).toBe(1);
       const record = replicas.record(2);
       if (record?.changes) checkChanges(record.changes, record.vector);
-      replicas.nowMs = (record && recordDeadFromMs(replicas.bytes[2] as Uint8Array)) ?? -1;
+      replicas.nowMs = (record && readRecordDeadAtMs(replicas.bytes[2] as Uint8Array)) ?? -1;
       if (replicas.nowMs >= 0) expect(replicas.values(2)).toEqual([]);
     };
     fc.assert(fc.property(history, fc.boolean(), play), { numRuns: 300 });

@@ -1,8 +1,8 @@
 // What edits do to a key that has several values already, or traces of former ones.
 
 import { describe, expect, it } from 'vitest';
-import { withoutRemoved } from '../../replication/gc.ts';
-import { NOTHING_SEEN } from '../causality/context.ts';
+import { withoutCollectedByPeer } from '../../replication/gc.ts';
+import { EMPTY_CONTEXT } from '../causality/context.ts';
 import { encodeRecord } from '../codec/record-codec.ts';
 import type { VersionedRecord } from '../entries/record.ts';
 import { mergeRecords } from '../merge/merge.ts';
@@ -50,7 +50,7 @@ describe('a conflict in a field', () => {
 
   it('never shows the blank that stands for an overwritten field of another value', () => {
     const replicas = after([put({ n: { x: 3 } }), merge({ n: 'text' }), merge({ n: { x: 1 } })]);
-    replicas.write(0, put({ n: 5 }, undefined, NOTHING_SEEN), merge({ n: {} }));
+    replicas.write(0, put({ n: 5 }, undefined, EMPTY_CONTEXT), merge({ n: {} }));
     expect(replicas.values()).toEqual([{ n: { x: 1 } }, { n: 5 }, { n: { x: 1 } }]);
   });
 
@@ -95,7 +95,7 @@ describe('a write on an expired record that another store has removed', () => {
     const replicas = after([put(1, 200)]);
     const expired = replicas.record(2) as VersionedRecord;
     replicas.nowMs += 200;
-    replicas.write(2, put(2, undefined, NOTHING_SEEN));
+    replicas.write(2, put(2, undefined, EMPTY_CONTEXT));
     const written = replicas.record(2) as VersionedRecord;
     expect(encodeRecord(mergeRecords(undefined, written, expired.vector).record)).toEqual(encodeRecord(written));
   });
@@ -111,7 +111,7 @@ describe('a write on a deleted record that another store has removed', () => {
     replicas.write(2, act);
     const written = replicas.record(2) as VersionedRecord;
     expect(encodeRecord(mergeRecords(undefined, written, deleted.vector).record)).toEqual(encodeRecord(written));
-    expect(withoutRemoved(written, deleted.vector)).toBe(written);
+    expect(withoutCollectedByPeer(written, deleted.vector)).toBe(written);
     expect(mergeRecords(undefined, deleted, deleted.vector).changed).toBe(false);
   });
 });

@@ -11,26 +11,26 @@ import { type Dot, dotAfter, sameDot } from '../causality/dot.ts';
 import { nextTimeMs, TIME_MS_MAX } from '../causality/hybrid-clock.ts';
 import type { Total } from '../causality/totals.ts';
 import { EMPTY_VECTOR, join, type VersionVector, withDot } from '../causality/version-vector.ts';
-import { finishedBy, lastMarkOf } from '../entries/counts.ts';
-import { byPath, type CrdtEntry } from '../entries/crdt-entry.ts';
-import { type CrdtTable, changesIn } from '../entries/crdt-table.ts';
+import { findDroppableChanges, lastMarkOf } from '../entries/counts.ts';
+import { type CrdtEntry, groupByPath } from '../entries/crdt-entry.ts';
+import { type CrdtTable, decodePageChanges } from '../entries/crdt-table.ts';
 import {
   compareSiblings,
   type LedgerEntry,
-  lastTimeOf,
+  latestWriteTimeMs,
   type Sibling,
   type VersionedRecord,
   withChanges,
 } from '../entries/record.ts';
-import { isPlain, LIFETIME } from '../legacy/sibling-kinds.ts';
+import { isOrdinarySibling, LIFETIME } from '../legacy/sibling-kinds.ts';
 import { type LedgerPolicy, ledgerEntryOf, mergeLedgers } from '../merge/ledger.ts';
 import type { WriteStamp } from '../merge/update.ts';
 import { COMPRESSED, type Compression } from '../values/compressed-value.ts';
-import { KEY_PATH, type Path, rootOf } from '../values/paths.ts';
-import { hiddenSiblings, lateValues, needsNewDot } from '../view/hidden-values.ts';
+import { KEY_PATH, type Path, rootPathOf } from '../values/paths.ts';
+import { hiddenSiblings, needsNewDot, valuesFromLateChanges } from '../view/hidden-values.ts';
 import { isLegacyChange } from '../view/key-parts.ts';
 import { awaitsLateChanges } from '../view/late-changes.ts';
-import type { ShownKey } from '../view/shown-key.ts';
+import type { KeyView } from '../view/shown-key.ts';
 import type { WholeValue } from '../view/whole-values.ts';
 
 /** The namespace and node settings that a write needs. */
@@ -52,11 +52,11 @@ export interface WrittenRecord {
  */
 export class Draft {
   /** The view of the key before this write. */
-  readonly key: ShownKey;
+  readonly key: KeyView;
   /**
    * The write's dot, wall-clock time and session token, and the lifetime of the key (incarnation) that it belongs to.
    */
-  readonly writing: WriteStamp;
+  readonly writeStamp: WriteStamp;
   readonly rules: WriteRules;
   readonly timeMs: number;
   /** The stored siblings that are kept: values, tombstones, and the TTLs of release 0.3.0. */
@@ -73,24 +73,24 @@ export class Draft {
    * `losers` are values that lost a conflict, and that this write moves to the ledger. Those that need a new dot there
    * take the first dots, and the write gets the next dot.
    */
-  constructor(key: ShownKey, writing: WriteStamp, rules: WriteRules, losers: readonly WholeValue[] = []) {
+  constructor(key: KeyView, writing: WriteStamp, rules: WriteRules, losers: readonly WholeValue[] = []) {
     let dotsUsed = 0;
     const losersWithDots = losers.map((one) =>
       needsNewDot(key, one) ? { ...one, dot: dotAfter(writing.dot, dotsUsed++) } : one,
     );
     this.key = key;
-    this.writing = dotsUsed === 0 ? writing : { ...writing, dot: dotAfter(writing.dot, dotsUsed) };
+    this.writeStamp = dotsUsed === 0 ? writing : { ...writing, dot: dotAfter(writing.dot, dotsUsed) };
     this.rules = rules;
     this.timeMs = nextTimeMs(writing.wallMs, key.record);
     invariant(
-      this.timeMs > (lastTimeOf(key.record) ?? -1) || this.timeMs === TIME_MS_MAX,
+      this.timeMs > (latestWriteTimeMs(key.record) ?? -1) || this.timeMs === TIME_MS_MAX,
       'rule 3 of merging: the time of a write is above all times in the record',
     );
     this.#keyLevelChanges = key.parts.changes;
     this.siblings = key.record.siblings;
-    // `resolvedMarks` are computed on reading and not yet stored, for example for a count that arrived after the put
+    // `derivedMarks` are computed on reading and not yet stored, for example for a count that arrived after the put
     // that replaced it. They need this write's dot: a replica that has seen their old dot would treat them as replaced.
-    this.renewMarks(key.parts.resolvedMarks);
+    this.renewMarks(key.parts.derivedMarks);
     this.#dropEndedValues();
     this.#dropEndedChanges();
     this.#hide(losersWithDots);
@@ -100,17 +100,17 @@ export class Draft {
     );
   }
 
-  get ofKey(): readonly CrdtEntry[] {
+  get keyLevelChanges(): readonly CrdtEntry[] {
     return this.#keyLevelChanges;
   }
 
   /** The properties shared by every change of this write. */
-  writtenAt(path: Path): Pick<CrdtEntry, 'path' | 'dot' | 'timeMs' | 'incarnation'> {
-    return { path, dot: this.writing.dot, timeMs: this.timeMs, incarnation: this.writing.incarnation };
+  newChangeProperties(path: Path): Pick<CrdtEntry, 'path' | 'dot' | 'timeMs' | 'incarnation'> {
+    return { path, dot: this.writeStamp.dot, timeMs: this.timeMs, incarnation: this.writeStamp.incarnation };
   }
 
   /** The kept changes of a path, excluding the field changes that this write has added. */
-  at(path: Path): readonly CrdtEntry[] {
+  changesAt(path: Path): readonly CrdtEntry[] {
     return path === KEY_PATH
       ? this.#keyLevelChanges
       : this.key.parts.table.at(path).filter((one) => !this.isDropped(one));
@@ -122,13 +122,13 @@ export class Draft {
 
   add(change: CrdtEntry): void {
     // A replica that had seen an older dot would treat the change as replaced.
-    invariant(sameDot(change.dot, this.writing.dot), 'rule 1 of merging: a new change has the dot of its write');
+    invariant(sameDot(change.dot, this.writeStamp.dot), 'rule 1 of merging: a new change has the dot of its write');
     invariant(
       change.kind !== 'ttl' || !this.#keyLevelChanges.some(({ kind }) => kind === 'ttl'),
       'rule 6 of merging: a TTL replaces those that its writer has seen',
     );
     invariant(
-      change.kind !== 'ttl' || !change.isImplied || this.key.values.length === 0,
+      change.kind !== 'ttl' || !change.isDefaultTtl || this.key.values.length === 0,
       'rule 6 of merging: only an absent key gets an implied TTL',
     );
     invariant(
@@ -145,27 +145,27 @@ export class Draft {
       if (change.kind === 'mark') continue;
       this.#remove(change);
       const { store, sequence } = change.dot;
-      if (change.kind === 'count' && store !== this.writing.dot.store)
-        this.mark(change.path, store, { sequence, total: change.total });
+      if (change.kind === 'count' && store !== this.writeStamp.dot.store)
+        this.addMark(change.path, store, { sequence, total: change.total });
     }
   }
 
   /**
-   * Records that this write replaces the count of the store `of` up to the given total, unless an existing mark already
-   * covers it. `isInexact` means that the client may have seen less than that total.
+   * Records that this write replaces the count of the store `countStore` up to the given total, unless an existing mark
+   * already covers it. `isInexact` means that the client may have seen less than that total.
    */
-  mark(path: Path, of: StoreId, { sequence: upTo, total }: Total, isInexact?: boolean): void {
-    const name = `${of} ${path}`;
+  addMark(path: Path, countStore: StoreId, { sequence: upTo, total }: Total, isInexact?: boolean): void {
+    const name = `${countStore} ${path}`;
     const newMark = this.#marks.get(name);
-    const existingMarks = this.at(path).filter((one) => one.kind === 'mark' && one.of === of);
-    if ((lastMarkOf(of, newMark ? [newMark, ...existingMarks] : existingMarks)?.upTo ?? 0) >= upTo) return;
+    const existingMarks = this.changesAt(path).filter((one) => one.kind === 'mark' && one.countStore === countStore);
+    if ((lastMarkOf(countStore, newMark ? [newMark, ...existingMarks] : existingMarks)?.upTo ?? 0) >= upTo) return;
     for (const mark of existingMarks) this.#remove(mark);
     this.#marks.set(name, {
       kind: 'mark',
       path,
-      dot: this.writing.dot,
+      dot: this.writeStamp.dot,
       timeMs: this.timeMs,
-      of,
+      countStore,
       upTo,
       total,
       isInexact,
@@ -177,7 +177,7 @@ export class Draft {
     for (const mark of changes) {
       if (mark.kind !== 'mark' || isLegacyChange(mark)) continue;
       this.#remove(mark);
-      this.mark(mark.path, mark.of, { sequence: mark.upTo, total: mark.total }, mark.isInexact);
+      this.addMark(mark.path, mark.countStore, { sequence: mark.upTo, total: mark.total }, mark.isInexact);
     }
   }
 
@@ -187,14 +187,14 @@ export class Draft {
     if (!ledgerPolicy) return;
     for (const { dot, timeMs, body, contentType, expiresAtMs, session } of values) {
       const sibling = { dot, timeMs, ...storedFormOf({ body, contentType }, compression), expiresAtMs, session };
-      this.#newLedgerEntries.push(ledgerEntryOf(sibling, this.timeMs, this.writing.wallMs, ledgerPolicy));
+      this.#newLedgerEntries.push(ledgerEntryOf(sibling, this.timeMs, this.writeStamp.wallMs, ledgerPolicy));
     }
   }
 
   /** The new record. `seen` is the vector of the client's context. */
-  result(seen: VersionVector = EMPTY_VECTOR): VersionedRecord {
+  buildRecord(seen: VersionVector = EMPTY_VECTOR): VersionedRecord {
     const { record, parts } = this.key;
-    const { dot } = this.writing;
+    const { dot } = this.writeStamp;
     // The next write derives its timestamp only from the latest sibling and the latest key-level change.
     invariant(
       this.siblings[0]?.timeMs === this.timeMs || this.#keyLevelChanges[0]?.timeMs === this.timeMs,
@@ -204,11 +204,11 @@ export class Draft {
     for (const change of this.#keyLevelChanges)
       if (change.kind === 'mark' && isLegacyChange(change) && !this.#keepsSibling(change.dot)) {
         this.#remove(change);
-        this.mark(KEY_PATH, change.of, { sequence: change.upTo, total: change.total });
+        this.addMark(KEY_PATH, change.countStore, { sequence: change.upTo, total: change.total });
       }
     for (const mark of this.#marks.values()) this.add(mark);
     // This store never increments a fully replaced count again, so such counts and their marks can go.
-    for (const change of finishedBy(dot.store, this.#keyLevelChanges)) this.#remove(change);
+    for (const change of findDroppableChanges(dot.store, this.#keyLevelChanges)) this.#remove(change);
 
     // Keep the siblings that store the legacy counts which this write has not dropped.
     const legacyCounts = this.#keyLevelChanges.filter((change) => change.kind === 'count' && isLegacyChange(change));
@@ -217,7 +217,7 @@ export class Draft {
         ? []
         : record.siblings.filter((one) => legacyCounts.some((count) => sameDot(count.dot, one.dot)));
     const siblings = [...this.siblings, ...legacyCountSiblings].sort(compareSiblings);
-    const removed = new Set([...parts.table.ofKey, ...this.#droppedFields]);
+    const removed = new Set([...parts.table.keyLevelChanges, ...this.#droppedFields]);
     const changes = parts.table.with(removed, [
       ...this.#keyLevelChanges.filter((change) => !isLegacyChange(change)),
       ...this.#addedFields,
@@ -234,7 +234,7 @@ export class Draft {
   /** The internal siblings of release 0.3.0 are not values, so they do not count. */
   #hasOnlyTombstonesAndMarks(): boolean {
     return (
-      this.siblings.every((one) => one.body === null || !isPlain(one)) &&
+      this.siblings.every((one) => one.body === null || !isOrdinarySibling(one)) &&
       this.#keyLevelChanges.every(({ kind }) => kind === 'mark')
     );
   }
@@ -265,19 +265,19 @@ export class Draft {
   }
 
   /**
-   * Drops the changes that readers no longer see: those of earlier lifetimes of the key (`former`), those that arrived
-   * after the write that replaced them (`late`), expired counts, and those of a key or object that is gone.
+   * Drops the changes that readers no longer see: those of earlier lifetimes of the key, those that arrived
+   * after the write that replaced them, expired counts, and those of a key or object that is gone.
    */
   #dropEndedChanges(): void {
     const { values, counts, parts } = this.key;
-    this.drop(parts.former);
-    this.#hide(lateValues(this.key));
-    this.drop(parts.late);
+    this.drop(parts.pastIncarnationChanges);
+    this.#hide(valuesFromLateChanges(this.key));
+    this.drop(parts.lateChanges);
     for (const change of parts.changes) {
       if (change.kind === 'count' && !counts.includes(change)) this.drop([change]);
       else if (change.kind === 'ttl' && values.length === 0) this.drop([change]);
       else if ('type' in change && !values.some(({ object }) => object?.type === change.type))
-        this.drop([change, ...changesIn(parts.table.pagesOfFields(rootOf(change.type)))]);
+        this.drop([change, ...decodePageChanges(parts.table.pagesOfFields(rootPathOf(change.type)))]);
     }
   }
 }
@@ -292,7 +292,10 @@ export function storedFormOf(shown: Content, { compress }: Compression): Content
 
 /** Drops the field counts of `store` that are fully replaced, and their marks. `store` never increments them again. */
 function withoutFinished(changes: CrdtTable, store: StoreId): CrdtTable {
-  const pages = changes.pagesOfFields().filter(({ summary }) => summary.finished.includes(store));
+  const pages = changes.pagesOfFields().filter(({ summary }) => summary.storesWithFinishedMarks.includes(store));
   if (pages.length === 0) return changes;
-  return changes.with(new Set([...byPath(changesIn(pages))].flatMap((group) => finishedBy(store, group))), []);
+  return changes.with(
+    new Set([...groupByPath(decodePageChanges(pages))].flatMap((group) => findDroppableChanges(store, group))),
+    [],
+  );
 }

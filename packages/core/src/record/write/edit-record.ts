@@ -4,24 +4,24 @@
 import { EMPTY_VECTOR, join } from '../causality/version-vector.ts';
 import { createsKey, type Edit, type FieldIncrement, type Increment, type Merge } from '../edits/edit.ts';
 import type { EditRejection } from '../edits/edit-rejections.ts';
-import { counterOf, expiryAfter, explicitExpiryOf, stepOf } from '../edits/edit-value.ts';
+import { expiryAfterEdit, explicitExpiryOf, formatIncrementResults, parseIncrementStep } from '../edits/edit-value.ts';
 import { planFields } from '../edits/field-plan.ts';
-import { endOfExpiry, type Stamp } from '../entries/crdt-entry.ts';
-import { CrdtTable, totalOf } from '../entries/crdt-table.ts';
+import { nullToNever, type Stamp } from '../entries/crdt-entry.ts';
+import { CrdtTable, sumPageStat } from '../entries/crdt-table.ts';
 import type { VersionedRecord } from '../entries/record.ts';
 import { LIFETIME } from '../legacy/sibling-kinds.ts';
 import type { WriteStamp } from '../merge/update.ts';
-import { ShownObject } from '../objects/shown-object.ts';
-import { type Amount, amountText } from '../values/amount.ts';
-import { plainBytesOf } from '../values/compressed-value.ts';
+import { ResolvedObject } from '../objects/shown-object.ts';
+import { type Amount, formatAmount } from '../values/amount.ts';
+import { uncompressedSizeOf } from '../values/compressed-value.ts';
 import { MERGE_BYTES_MAX } from '../values/merge-json.ts';
 import { MembersBase } from '../values/object-base.ts';
 import { KEY_PATH } from '../values/paths.ts';
 import { firstDotOf, isLegacyChange } from '../view/key-parts.ts';
-import { ShownKey, type ShownValue } from '../view/shown-key.ts';
+import { KeyView, type VisibleValue } from '../view/shown-key.ts';
 import { addCount } from './add-count.ts';
 import { Draft, type WriteRules, type WrittenRecord } from './draft.ts';
-import { losersEndedBy, writeFields } from './field-writes.ts';
+import { findOverwrittenLosers, writeFields } from './field-writes.ts';
 
 /** The maximum size of an object's changes. Only very long paths reach this limit before `MERGE_BYTES_MAX`. */
 export const CHANGES_BYTES_MAX = 8 * 1024 * 1024;
@@ -42,7 +42,7 @@ export interface EditedRecord extends WrittenRecord {
 
 /** Applies an edit to a key of an eventual namespace, by adding changes to its record. */
 export function editRecord(
-  key: ShownKey,
+  key: KeyView,
   edit: Edit,
   writing: WriteStamp,
   rules: WriteRules,
@@ -53,54 +53,59 @@ export function editRecord(
   const draft = new Draft(key, writing, rules);
   if (edit.kind === 'increment') return increment(draft, edit);
   const expiresAtMs = applyTtl(draft, edit, winner);
-  return { record: draft.result(), dot: draft.writing.dot, expiresAtMs };
+  return { record: draft.buildRecord(), dot: draft.writeStamp.dot, expiresAtMs };
 }
 
 function increment(draft: Draft, edit: Increment): EditedRecord | EditRejection {
   const { key } = draft;
   // Increment the first visible value that is a number. An absent key counts as 0.
-  let numericValue: ShownValue | undefined;
+  let numericValue: VisibleValue | undefined;
   let currentAmount: Amount | undefined = key.values.length === 0 ? 0n : undefined;
   for (const value of key.viewOptions.isLww ? key.values.slice(0, 1) : key.values) {
-    [numericValue, currentAmount] = [value, key.amountOf(value, edit.needsWhole)];
+    [numericValue, currentAmount] = [value, key.amountOf(value, edit.requiresInteger)];
     if (currentAmount !== undefined) break;
   }
   if (currentAmount === undefined) return 'no-number';
-  const step = stepOf(edit, currentAmount);
+  const step = parseIncrementStep(edit, currentAmount);
   if (step === undefined) return 'out-of-range';
   const expiresAtMs = applyTtl(draft, edit, numericValue);
   // `place` is a field's position in its object. The key's own counter has none.
-  addCount(draft, KEY_PATH, step, { place: 0, endMs: endOfExpiry(expiresAtMs), session: draft.writing.session });
-  return { record: draft.result(), dot: draft.writing.dot, expiresAtMs, counter: amountText(currentAmount + step) };
+  addCount(draft, KEY_PATH, step, { place: 0, endMs: nullToNever(expiresAtMs), session: draft.writeStamp.session });
+  return {
+    record: draft.buildRecord(),
+    dot: draft.writeStamp.dot,
+    expiresAtMs,
+    counter: formatAmount(currentAmount + step),
+  };
 }
 
 function editFields(
-  key: ShownKey,
+  key: KeyView,
   edit: Merge | FieldIncrement,
   writing: WriteStamp,
   rules: WriteRules,
 ): EditedRecord | EditRejection {
   const [winner] = key.values;
-  if (winner && !edit.type && plainBytesOf(winner) > MERGE_BYTES_MAX) return 'too-large';
+  if (winner && !edit.type && uncompressedSizeOf(winner) > MERGE_BYTES_MAX) return 'too-large';
   const object = winner
     ? key.objectOf(winner)
-    : new ShownObject(edit.type ?? 'json', MembersBase.EMPTY, undefined, CrdtTable.EMPTY);
+    : new ResolvedObject(edit.type ?? 'json', MembersBase.EMPTY, undefined, CrdtTable.EMPTY);
   if (typeof object !== 'object') return 'no-object';
   const plan = planFields(object, edit);
   if (typeof plan === 'string') return plan;
-  if (winner && plan.depth * plainBytesOf(winner) > SCANNED_BYTES_MAX) return 'too-deep';
-  const draft = new Draft(key, writing, rules, losersEndedBy(key, object.type, plan.steps));
+  if (winner && plan.depth * uncompressedSizeOf(winner) > SCANNED_BYTES_MAX) return 'too-deep';
+  const draft = new Draft(key, writing, rules, findOverwrittenLosers(key, object.type, plan.steps));
   const expiresAtMs = applyTtl(draft, edit, winner);
   writeFields(draft, object, plan.steps);
   addStamp(draft, {
     kind: createsKey(edit) ? 'creation' : 'stamp',
     type: object.type,
-    endMs: endOfExpiry(expiresAtMs),
+    endMs: nullToNever(expiresAtMs),
   });
-  const record = draft.result();
+  const record = draft.buildRecord();
   return !edit.type && plan.mayGrow && exceedsSizeLimits(key, record)
     ? 'too-large'
-    : { record, dot: draft.writing.dot, expiresAtMs, counter: counterOf(plan) };
+    : { record, dot: draft.writeStamp.dot, expiresAtMs, counter: formatIncrementResults(plan) };
 }
 
 /**
@@ -108,13 +113,13 @@ function editFields(
  * tokens are merged into the new stamp.
  */
 function addStamp(draft: Draft, stamp: Pick<Stamp, 'kind' | 'type' | 'endMs'>): void {
-  const replacedStamps = draft.ofKey.filter(
+  const replacedStamps = draft.keyLevelChanges.filter(
     (one): one is Stamp =>
       'type' in one && one.type === stamp.type && (one.kind === 'stamp' || stamp.kind === 'creation'),
   );
   draft.drop(replacedStamps);
-  const session = replacedStamps.reduce((seen, one) => join(seen, one.session), draft.writing.session);
-  draft.add({ ...stamp, ...draft.writtenAt(KEY_PATH), session });
+  const session = replacedStamps.reduce((seen, one) => join(seen, one.session), draft.writeStamp.session);
+  draft.add({ ...stamp, ...draft.newChangeProperties(KEY_PATH), session });
 }
 
 /**
@@ -122,12 +127,12 @@ function addStamp(draft: Draft, stamp: Pick<Stamp, 'kind' | 'type' | 'endMs'>): 
  * which any explicit TTL overrides. Returns the resulting expiry time of `editedValue`, which is `undefined`
  * if the key was absent.
  */
-function applyTtl(draft: Draft, edit: Edit, editedValue: ShownValue | undefined): number | null {
-  const { key, writing } = draft;
-  const isExplicit = explicitExpiryOf(edit, !editedValue, writing.wallMs) !== undefined;
-  const expiresAtMs = expiryAfter(edit, editedValue, writing.wallMs);
+function applyTtl(draft: Draft, edit: Edit, editedValue: VisibleValue | undefined): number | null {
+  const { key, writeStamp } = draft;
+  const isExplicit = explicitExpiryOf(edit, !editedValue, writeStamp.wallMs) !== undefined;
+  const expiresAtMs = expiryAfterEdit(edit, editedValue, writeStamp.wallMs);
   if (editedValue && !isExplicit) return expiresAtMs;
-  draft.drop(draft.ofKey.filter(({ kind }) => kind === 'ttl'));
+  draft.drop(draft.keyLevelChanges.filter(({ kind }) => kind === 'ttl'));
   // Release 0.3.0 stored a TTL as a sibling of this type.
   draft.siblings = draft.siblings.filter(({ contentType }) => contentType !== LIFETIME);
   // The stored values that this edit has seen, including the increments that release 0.3.0 stored as siblings. They
@@ -136,13 +141,13 @@ function applyTtl(draft: Draft, edit: Edit, editedValue: ShownValue | undefined)
     ...key.values.flatMap(({ sources }) => sources.map(({ dot }) => dot)),
     ...key.counts.filter(isLegacyChange).map(firstDotOf),
   ];
-  const session = edit.kind === 'touch' ? writing.session : EMPTY_VECTOR;
+  const session = edit.kind === 'touch' ? writeStamp.session : EMPTY_VECTOR;
   draft.add({
     kind: 'ttl',
-    ...draft.writtenAt(KEY_PATH),
-    endMs: endOfExpiry(expiresAtMs),
-    isImplied: !isExplicit,
-    over: seenDots,
+    ...draft.newChangeProperties(KEY_PATH),
+    endMs: nullToNever(expiresAtMs),
+    isDefaultTtl: !isExplicit,
+    seenValueDots: seenDots,
     session,
   });
   return expiresAtMs;
@@ -152,13 +157,13 @@ function applyTtl(draft: Draft, edit: Edit, editedValue: ShownValue | undefined)
  * Whether an object exceeds the size limit for merges, or its changes take too much space. Upper bounds
  * on the size are checked first, so that few objects have to be serialized.
  */
-function exceedsSizeLimits(key: ShownKey, editedRecord: VersionedRecord): boolean {
+function exceedsSizeLimits(key: KeyView, editedRecord: VersionedRecord): boolean {
   const { siblings, changes = CrdtTable.EMPTY } = editedRecord;
   const changeBytes = changes.bytes;
   if (changeBytes > CHANGES_BYTES_MAX) return true;
-  const storedBytes = Math.max(0, ...siblings.map(plainBytesOf));
+  const storedBytes = Math.max(0, ...siblings.map(uncompressedSizeOf));
   if (storedBytes + changeBytes <= MERGE_BYTES_MAX) return false;
-  if (storedBytes + changeBytes - CHANGE_OVERHEAD_BYTES_MIN * totalOf(changes.pages, 'changes') <= MERGE_BYTES_MAX)
+  if (storedBytes + changeBytes - CHANGE_OVERHEAD_BYTES_MIN * sumPageStat(changes.pages, 'changes') <= MERGE_BYTES_MAX)
     return false;
-  return (new ShownKey(editedRecord, key.viewOptions).values[0]?.object?.json().length ?? 0) > MERGE_BYTES_MAX;
+  return (new KeyView(editedRecord, key.viewOptions).values[0]?.object?.json().length ?? 0) > MERGE_BYTES_MAX;
 }

@@ -2,10 +2,10 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { encodeRecord } from '../codec/record-codec.ts';
 import { NO_COMPRESSION } from '../values/compressed-value.testing.ts';
-import { mediaOf } from '../values/object-types.ts';
+import { contentTypeFor } from '../values/object-types.ts';
 import { contextOfValue } from '../view/contexts.ts';
-import { ShownKey } from '../view/shown-key.ts';
-import { mayHaveHiddenData, withoutReplaced } from './erase-replaced.ts';
+import { KeyView } from '../view/shown-key.ts';
+import { blankReplacedFields, mayHaveHiddenData } from './erase-replaced.ts';
 import { hset, merge, put, Replicas, remove, sadd, srem } from './replicas.testing.ts';
 
 const { decompress } = NO_COMPRESSION;
@@ -13,8 +13,8 @@ const { decompress } = NO_COMPRESSION;
 /** Returns whether the key is reported. */
 function erase(replicas: Replicas, at = 0, isLww = false): boolean {
   if (!replicas.bytes[at]) return false;
-  const key = () => new ShownKey(replicas.record(at)!, { nowMs: replicas.nowMs, isLww, decompress });
-  const erased = withoutReplaced(key(), NO_COMPRESSION);
+  const key = () => new KeyView(replicas.record(at)!, { nowMs: replicas.nowMs, isLww, decompress });
+  const erased = blankReplacedFields(key(), NO_COMPRESSION);
   if (erased) replicas.bytes[at] = encodeRecord(erased);
   return mayHaveHiddenData(key());
 }
@@ -25,7 +25,7 @@ it.each([
   ['a field', put({ a: 'pin 4711' }), merge({ a: 'new' })],
   ['a short removed field', put({ a: 4711 }), merge({ a: null })],
   ['an inner field', put({ a: { b: '4711', c: 1 } }), merge({ a: { b: 2 } })],
-  ['a field of a hash', put({ a: '4711' }, undefined, undefined, mediaOf('hash')), hset({ a: 'new' })],
+  ['a field of a hash', put({ a: '4711' }, undefined, undefined, contentTypeFor('hash')), hset({ a: 'new' })],
 ])('erases the old value of %s, and no replica brings it back', (_what, ...acts) => {
   const replicas = new Replicas();
   replicas.write(0, ...acts);

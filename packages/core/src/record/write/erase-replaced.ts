@@ -4,27 +4,27 @@
 
 import { sameDot } from '../causality/dot.ts';
 import type { FieldEntry } from '../entries/crdt-entry.ts';
-import { changesIn } from '../entries/crdt-table.ts';
+import { decodePageChanges } from '../entries/crdt-table.ts';
 import type { Sibling, VersionedRecord } from '../entries/record.ts';
-import { isPlain } from '../legacy/sibling-kinds.ts';
-import { type Compression, plainBytesOf, typeOfValue } from '../values/compressed-value.ts';
-import { legacyCollectionOf, type ObjectType } from '../values/object-types.ts';
-import { OBJECT_TYPES, rootOf } from '../values/paths.ts';
-import { BLANK, blanked, storedAt } from '../values/stored-fields.ts';
+import { isOrdinarySibling } from '../legacy/sibling-kinds.ts';
+import { type Compression, originalContentType, uncompressedSizeOf } from '../values/compressed-value.ts';
+import { legacyCollectionTypeOf, type ObjectType } from '../values/object-types.ts';
+import { OBJECT_TYPES, rootPathOf } from '../values/paths.ts';
+import { BLANK, blankFields, readStoredFields } from '../values/stored-fields.ts';
 import { hiddenValues } from '../view/hidden-values.ts';
-import type { ShownKey, StoredValue } from '../view/shown-key.ts';
+import type { KeyView, StoredValue } from '../view/shown-key.ts';
 
 /**
  * Returns the record with every field that edits have replaced blanked in its values, or `undefined` if there
  * are no such fields. An edit itself blanks only the winner's removed and large fields. The key's visible
  * content stays the same, and merges keep the blanked form, because it is shorter.
  */
-export function withoutReplaced(key: ShownKey, { compress }: Compression): VersionedRecord | undefined {
+export function blankReplacedFields(key: KeyView, { compress }: Compression): VersionedRecord | undefined {
   const { record } = key;
   const siblings = record.siblings.map((stored) => {
     const body = mayBeBlanked(stored) ? blankedBody(key, stored) : undefined;
-    if (!body || body.length >= plainBytesOf(stored)) return stored;
-    return { ...stored, ...compress({ body, contentType: typeOfValue(stored as StoredValue) }) };
+    if (!body || body.length >= uncompressedSizeOf(stored)) return stored;
+    return { ...stored, ...compress({ body, contentType: originalContentType(stored as StoredValue) }) };
   });
   return siblings.some((one, at) => one !== record.siblings[at]) ? { ...record, siblings } : undefined;
 }
@@ -36,32 +36,32 @@ export function withoutReplaced(key: ShownKey, { compress }: Compression): Versi
  * 3. Their merge keeps A's later fold, regardless of length, but not the change. Readers see the placeholder in `x`.
  */
 function mayBeBlanked(stored: Sibling): boolean {
-  return isPlain(stored) && !stored.causal?.foldedMs && !isLegacyCollection(stored);
+  return isOrdinarySibling(stored) && !stored.causal?.foldedMs && !isLegacyCollection(stored);
 }
 
 function isLegacyCollection(stored: Sibling): boolean {
-  return stored.body !== null && legacyCollectionOf(typeOfValue(stored as StoredValue)) !== undefined;
+  return stored.body !== null && legacyCollectionTypeOf(originalContentType(stored as StoredValue)) !== undefined;
 }
 
-function blankedBody(key: ShownKey, stored: Sibling): Uint8Array | undefined {
+function blankedBody(key: KeyView, stored: Sibling): Uint8Array | undefined {
   if (!stored.body || !key.record.changes) return undefined;
   const value = stored as StoredValue;
   const object = key.objectOf({ ...value, writer: value.dot.store, sources: [value] });
   if (typeof object !== 'object' || object.type === 'set') return undefined;
-  // A change lists in `over` the dots of the stored values whose field it overwrites.
-  const overwritingChanges = fieldChangesOf(key, object.type).filter(({ over }) =>
-    over.some((dot) => sameDot(dot, value.dot)),
+  // A change lists in `seenValueDots` the dots of the stored values whose field it overwrites.
+  const overwritingChanges = fieldChangesOf(key, object.type).filter(({ seenValueDots }) =>
+    seenValueDots.some((dot) => sameDot(dot, value.dot)),
   );
   const paths = overwritingChanges.map(({ path }) => path);
-  return blanked(object, storedAt(object, paths), BLANK.length);
+  return blankFields(object, readStoredFields(object, paths), BLANK.length);
 }
 
-function fieldChangesOf({ parts }: ShownKey, type: ObjectType): readonly FieldEntry[] {
-  return changesIn(parts.table.pagesOfFields(rootOf(type))).filter((change) => change.kind === 'field');
+function fieldChangesOf({ parts }: KeyView, type: ObjectType): readonly FieldEntry[] {
+  return decodePageChanges(parts.table.pagesOfFields(rootPathOf(type))).filter((change) => change.kind === 'field');
 }
 
 /** Whether the record may contain a value, or a set member, that no read of the key returns. Only deleting the key removes such data. */
-export function mayHaveHiddenData(key: ShownKey): boolean {
+export function mayHaveHiddenData(key: KeyView): boolean {
   const { record, parts, values, viewOptions } = key;
   const isShown = ({ dot }: Sibling) => values.some(({ sources }) => sources.some((one) => sameDot(one.dot, dot)));
   const hasHiddenContent = (one: Sibling) =>
@@ -72,7 +72,7 @@ export function mayHaveHiddenData(key: ShownKey): boolean {
     record.ledger.length > 0 ||
     parts.siblings.some((one) => one.body && hasHiddenContent(one)) ||
     // Changes from an earlier lifetime of the key, and those that arrived after the write that replaced them.
-    [...parts.former, ...parts.late].some((change) => change.kind === 'field') ||
+    [...parts.pastIncarnationChanges, ...parts.lateChanges].some((change) => change.kind === 'field') ||
     OBJECT_TYPES.some(hasFieldsWithoutObject) ||
     // The removal of a set member contains the member itself, in its path.
     fieldChangesOf(key, 'set').some(({ value }) => !value) ||

@@ -1,9 +1,9 @@
 // Turns the steps of an edit into field changes (CRDT entries), and keeps their number bounded (docs/internals/changes.md, "Size").
 //
 // A put stores a whole object, say `{"a":1,"b":2}`. A later edit that sets `a` to 3 is stored beside it as a separate
-// change, and readers see `{"a":3,"b":2}`. The change lists in `over` the dots of the puts whose `a` it overrides.
-// If the edit removes the field, or the old content is large, the write also *blanks* that content: replaces it with a
-// placeholder in the stored object, to free its space.
+// change, and readers see `{"a":3,"b":2}`. The change lists in `seenValueDots` the dots of the puts whose `a` it
+// overrides. If the edit removes the field, or the old content is large, the write also *blanks* that content: replaces
+// it with a placeholder in the stored object, to free its space.
 //
 // An increment is stored as a *count*, one store's sum of increments. A *mark* records how much of a count a later
 // write has overwritten. *Tallies* means counts and marks together. A record stores its changes in *pages*.
@@ -12,19 +12,19 @@ import { compareDots, sameDot } from '../causality/dot.ts';
 import { EMPTY_VECTOR } from '../causality/version-vector.ts';
 import type { FieldStep } from '../edits/field-plan.ts';
 import { type CrdtEntry, type FieldEntry, NEVER } from '../entries/crdt-entry.ts';
-import { changesIn, totalOf } from '../entries/crdt-table.ts';
-import { isPlain } from '../legacy/sibling-kinds.ts';
-import type { ShownObject } from '../objects/shown-object.ts';
-import { plainBytesOf, typeOfValue } from '../values/compressed-value.ts';
+import { decodePageChanges, sumPageStat } from '../entries/crdt-table.ts';
+import { isOrdinarySibling } from '../legacy/sibling-kinds.ts';
+import type { ResolvedObject } from '../objects/shown-object.ts';
+import { originalContentType, uncompressedSizeOf } from '../values/compressed-value.ts';
 import { digestOfJson, NO_DIGEST, UNKNOWN_DIGEST } from '../values/digests.ts';
 import { EMPTY_OBJECT } from '../values/json-members.ts';
-import { legacyCollectionOf, type ObjectType } from '../values/object-types.ts';
-import { nameBelow, namesIn, type Path, pathOf, rootOf } from '../values/paths.ts';
-import { blanked, storedAt } from '../values/stored-fields.ts';
+import { legacyCollectionTypeOf, type ObjectType } from '../values/object-types.ts';
+import { buildFieldPath, childNameInPath, type Path, parseFieldPath, rootPathOf } from '../values/paths.ts';
+import { blankFields, readStoredFields } from '../values/stored-fields.ts';
 import { CONTEXT_TALLIES_MAX } from '../view/contexts.ts';
-import { hasOnlyCopy, losersOf } from '../view/hidden-values.ts';
-import { plainBytesIn } from '../view/key-parts.ts';
-import type { ShownKey, StoredValue } from '../view/shown-key.ts';
+import { hasUnpreservedContent, losersOf } from '../view/hidden-values.ts';
+import { uncompressedRecordSize } from '../view/key-parts.ts';
+import type { KeyView, StoredValue } from '../view/shown-key.ts';
 import { type WholeValue, wholeValuesOf } from '../view/whole-values.ts';
 import { addCount } from './add-count.ts';
 import type { Draft } from './draft.ts';
@@ -60,9 +60,9 @@ type SetStep = Extract<FieldStep, { kind: 'set' }>;
  * field if it has no `value`; its `before` is the field's previous content. `object` is the key's winning value, on
  * which the steps were planned. The changes also apply to sibling values of the same type.
  */
-export function writeFields(draft: Draft, object: ShownObject, steps: readonly FieldStep[]): void {
+export function writeFields(draft: Draft, object: ResolvedObject, steps: readonly FieldStep[]): void {
   const { key } = draft;
-  const { dot, incarnation } = draft.writing;
+  const { dot, incarnation } = draft.writeStamp;
   const others = key.values.slice(1).flatMap((value) => {
     const other = key.objectOf(value);
     return typeof other === 'object' && other.type === object.type ? { object: other, dot: value.dot } : [];
@@ -71,11 +71,11 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
   const setSteps = steps.filter((step): step is SetStep => step.kind === 'set');
   const pathsToBlank = setSteps.filter(({ value, before }) => !value || isLarge(before)).map(({ path }) => path);
   // For each object, winner first: the content that its stored value has at those paths.
-  const stored = objects.map((one) => storedAt(one, pathsToBlank));
+  const stored = objects.map((one) => readStoredFields(one, pathsToBlank));
   const storedDots = key.values.flatMap(({ sources }) => sources.map(({ dot }) => dot));
 
   const pages = key.parts.table.pagesOfFields();
-  const hasManyCountsAndMarks = totalOf(pages, 'tallies') > CONTEXT_TALLIES_MAX;
+  const hasManyCountsAndMarks = sumPageStat(pages, 'countsAndMarks') > CONTEXT_TALLIES_MAX;
   const historyLengthMax =
     object.type !== 'json' ? 0 : key.parts.table.bytes < SMALL_TABLE_BYTES ? EARLIER_MAX : EARLIER_MAX_IF_LARGE;
   // A `place` is a field's position in insertion order, counted from 1. A removal has none, and stores 0.
@@ -84,10 +84,10 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
   const writtenPaths = new Set<Path>();
   // The members of a replaced object are gone, whether or not this store has blanked them.
   const isReplaced = (path: Path): boolean =>
-    writtenPaths.has(path) || (storedDots[0] !== undefined && wasReplaced(storedDots[0], draft.at(path)));
+    writtenPaths.has(path) || (storedDots[0] !== undefined && wasReplaced(storedDots[0], draft.changesAt(path)));
   for (const step of steps) {
     const { path } = step;
-    const changesAtPath = draft.at(path);
+    const changesAtPath = draft.changesAt(path);
     const position = step.kind === 'set' && !step.value ? 0 : (positionAmong(changesAtPath) ?? ++lastPosition);
     if (step.kind === 'count') {
       addCount(draft, path, step.by, { place: position, endMs: NEVER, session: EMPTY_VECTOR }, hasManyCountsAndMarks);
@@ -107,7 +107,7 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
     writtenPaths.add(path);
     draft.drop(changesAtPath);
     // To set `a.x`, an edit first sets `a` to `EMPTY_OBJECT` if the winner has no object there. A sibling value that
-    // already has `a: {y: 1}` must keep `y`, so the change does not list that sibling in `over`.
+    // already has `a: {y: 1}` must keep `y`, so the change does not list that sibling in `seenValueDots`.
     const valuesWithObject =
       step.value === EMPTY_OBJECT ? others.filter((other) => other.object.hasObjectAt(path)) : [];
     // If `a` was missing, the new object may merge with the `a` of a concurrent put. An earlier removal of `a.y` must
@@ -119,7 +119,7 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
         ? [...key.parts.table.below(path)].filter((one) => !draft.isDropped(one) && !mustStay(one))
         : [];
     draft.drop(below);
-    const isSpare = !step.value && !stored.some((fields) => fields.has(path));
+    const removesUnstoredField = !step.value && !stored.some((fields) => fields.has(path));
     const change: FieldEntry = {
       kind: 'field',
       path,
@@ -129,17 +129,17 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
       value: step.value,
       place: position,
       // The digest of the field's content before this change. `NO_DIGEST` stands for a missing field.
-      was: valuesWithObject.length > 0 ? NO_DIGEST : digestOfJson(object.jsonOf(step.before)),
+      previousDigest: valuesWithObject.length > 0 ? NO_DIGEST : digestOfJson(object.jsonOf(step.before)),
       earlier: buildFieldHistory(changesAtPath, below, historyLengthMax),
-      over:
+      seenValueDots:
         valuesWithObject.length > 0
           ? storedDots.filter(
               (dot) => wasReplaced(dot, changesAtPath) || !valuesWithObject.some((other) => sameDot(other.dot, dot)),
             )
           : storedDots,
-      isSpare,
+      removesUnstoredField,
     };
-    if (isSpare) spareRemovals.push(change);
+    if (removesUnstoredField) spareRemovals.push(change);
     else draft.add(change);
   }
   const keptRemovals = spareRemovals.slice(-SPARE_REMOVALS_KEPT[object.type]);
@@ -153,13 +153,19 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
  * so it must never become visible again.
  */
 function wasReplaced(value: CrdtEntry['dot'], changesAtPath: readonly CrdtEntry[]): boolean {
-  return changesAtPath.some((change) => change.kind === 'field' && change.over.some((dot) => sameDot(dot, value)));
+  return changesAtPath.some(
+    (change) => change.kind === 'field' && change.seenValueDots.some((dot) => sameDot(dot, value)),
+  );
 }
 
 /** The paths of the objects that enclose a field, excluding the root object. */
 function enclosingPaths(type: ObjectType, path: Path): readonly Path[] {
   const paths: Path[] = [];
-  for (let enclosingPath = rootOf(type); enclosingPath !== path; enclosingPath += nameBelow(enclosingPath, path))
+  for (
+    let enclosingPath = rootPathOf(type);
+    enclosingPath !== path;
+    enclosingPath += childNameInPath(enclosingPath, path)
+  )
     paths.push(enclosingPath);
   return paths.slice(1);
 }
@@ -169,9 +175,9 @@ function isLarge(before: SetStep['before']): boolean {
 }
 
 /**
- * Builds the field's history (`earlier`) for a new change. Each entry has a previous change's dot, and in `was` the
- * digest of the content that this previous change overwrote. So if a field went from 1 to 2 to 3, and a concurrent put
- * has 1 there, the history shows that the put left the field unchanged.
+ * Builds the field's history (`earlier`) for a new change. Each entry has a previous change's dot, and in
+ * `previousDigest` the digest of the content that this previous change overwrote. So if a field went from 1 to 2 to 3,
+ * and a concurrent put has 1 there, the history shows that the put left the field unchanged.
  * At most `countMax` entries keep their digests: the first, which overwrote the stored value's content, and the latest
  * ones. Of all other changes, only the last dot per store is kept, which reveals whether a put has missed any.
  */
@@ -183,7 +189,9 @@ function buildFieldHistory(
   const previousChange = changesAtPath.find((change) => change.kind === 'field');
   const others = [...changesAtPath, ...below].filter((one) => one !== previousChange && one.kind !== 'mark');
   const all = [
-    ...(previousChange ? [...previousChange.earlier, { dot: previousChange.dot, was: previousChange.was }] : []),
+    ...(previousChange
+      ? [...previousChange.earlier, { dot: previousChange.dot, previousDigest: previousChange.previousDigest }]
+      : []),
     ...lastDotPerStore(others),
   ];
   if (all.length <= countMax) return all;
@@ -193,7 +201,7 @@ function buildFieldHistory(
 
 function lastDotPerStore(changes: readonly Pick<CrdtEntry, 'dot'>[]): FieldEntry['earlier'] {
   const dots = changes.map(({ dot }) => dot).sort(compareDots);
-  return [...new Map(dots.map((dot) => [dot.store, { dot, was: UNKNOWN_DIGEST }])).values()];
+  return [...new Map(dots.map((dot) => [dot.store, { dot, previousDigest: UNKNOWN_DIGEST }])).values()];
 }
 
 /** A field keeps its position when it is written again. */
@@ -207,48 +215,55 @@ function positionAmong(changes: readonly CrdtEntry[]): number | undefined {
  * Say that `size` 1 has lost a conflict to `size` 2, and a step now sets `size` to 3. The result has the whole object
  * with `size` 1. The same applies if a step overwrites a member of a nested object that has lost a conflict.
  */
-export function losersEndedBy(key: ShownKey, type: ObjectType, steps: readonly FieldStep[]): readonly WholeValue[] {
+export function findOverwrittenLosers(
+  key: KeyView,
+  type: ObjectType,
+  steps: readonly FieldStep[],
+): readonly WholeValue[] {
   if (!key.viewOptions.isLww || key.parts.stamps.length === 0) return [];
   const setSteps = steps.filter(({ kind }) => kind === 'set');
-  if (setSteps.length === 0 || plainBytesIn({ ...key.record, ledger: [] }) > LEDGER_RECORD_BYTES_MAX) return [];
+  if (setSteps.length === 0 || uncompressedRecordSize({ ...key.record, ledger: [] }) > LEDGER_RECORD_BYTES_MAX)
+    return [];
   const values = wholeValuesOf(key);
-  const paths = (values[0]?.conflicts ?? []).map((names) => pathOf(type, names));
+  const paths = (values[0]?.conflicts ?? []).map((names) => buildFieldPath(type, names));
   if (paths.some((path) => setSteps.some((set) => path.startsWith(set.path)))) return losersOf(key, values);
   const nestedFields = setSteps
     .filter((set) => paths.some((path) => set.path.startsWith(path)))
-    .map(({ path }) => namesIn(path));
+    .map(({ path }) => parseFieldPath(path));
   return values
     .slice(1)
-    .filter((one) => nestedFields.length > 0 && hasOnlyCopy(key, one, values[0] as WholeValue, nestedFields));
+    .filter((one) => nestedFields.length > 0 && hasUnpreservedContent(key, one, values[0] as WholeValue, nestedFields));
 }
 
 /**
  * Drops the oldest spare removals. A value that has the removed field may have arrived after the removal was written.
  * Such a removal is kept, or the field would reappear.
  */
-function dropSpareRemovals(draft: Draft, objects: readonly ShownObject[], addedCount: number): void {
-  const { type, root } = objects[0] as ShownObject;
+function dropSpareRemovals(draft: Draft, objects: readonly ResolvedObject[], addedCount: number): void {
+  const { type, root } = objects[0] as ResolvedObject;
   const pages = draft.key.parts.table.pagesOfFields(root.path).filter(({ summary }) => summary.spareRemovals > 0);
-  if (totalOf(pages, 'spareRemovals') + addedCount <= 2 * SPARE_REMOVALS_KEPT[type]) return;
-  const spareRemovals = changesIn(pages).filter((change) => change.kind === 'field' && change.isSpare);
+  if (sumPageStat(pages, 'spareRemovals') + addedCount <= 2 * SPARE_REMOVALS_KEPT[type]) return;
+  const spareRemovals = decodePageChanges(pages).filter(
+    (change) => change.kind === 'field' && change.removesUnstoredField,
+  );
   const oldest = spareRemovals
     .sort((one, other) => other.timeMs - one.timeMs)
     .slice(SPARE_REMOVALS_KEPT[type] - addedCount);
   const paths = oldest.map(({ path }) => path);
-  const stored = objects.map((object) => storedAt(object, paths));
+  const stored = objects.map((object) => readStoredFields(object, paths));
   draft.drop(oldest.filter(({ path }) => !stored.some((fields) => fields.has(path))));
 }
 
 /** Removes the bytes of removed and overwritten fields from the stored value, so that they are eventually erased from disk. */
-function blankStored(draft: Draft, object: ShownObject, fields: ReadonlyMap<Path, Uint8Array>): void {
+function blankStored(draft: Draft, object: ResolvedObject, fields: ReadonlyMap<Path, Uint8Array>): void {
   const source = draft.key.values[0]?.sources[0];
   const stored = source && (draft.siblings.find(({ dot }) => sameDot(dot, source.dot)) as StoredValue | undefined);
-  if (!stored || !isPlain(stored) || legacyCollectionOf(typeOfValue(stored))) return;
-  const body = blanked(object, fields);
-  if (!body || body.length >= plainBytesOf(stored)) return;
+  if (!stored || !isOrdinarySibling(stored) || legacyCollectionTypeOf(originalContentType(stored))) return;
+  const body = blankFields(object, fields);
+  if (!body || body.length >= uncompressedSizeOf(stored)) return;
   const { body: compressed, contentType } = draft.rules.compression.compress({
     body,
-    contentType: typeOfValue(stored),
+    contentType: originalContentType(stored),
   });
   draft.siblings = draft.siblings.map((sibling) =>
     sibling === stored ? { ...stored, body: compressed, contentType } : sibling,

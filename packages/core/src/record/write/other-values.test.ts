@@ -6,8 +6,8 @@ import type { Context } from '../causality/context.ts';
 import { EMPTY_VECTOR } from '../causality/version-vector.ts';
 import type { Sibling, VersionedRecord } from '../entries/record.ts';
 import { NO_COMPRESSION } from '../values/compressed-value.testing.ts';
-import { mediaOf } from '../values/object-types.ts';
-import { contextAfter, contextOfValue } from '../view/contexts.ts';
+import { contentTypeFor } from '../values/object-types.ts';
+import { contextAfterWrite, contextOfValue } from '../view/contexts.ts';
 import type { WholeValue } from '../view/whole-values.ts';
 import { type Act, add, hset, jsonOf, merge, put, Replicas, remove } from './replicas.testing.ts';
 
@@ -52,7 +52,7 @@ describe('a write of the winner, at a store that has only what lost', () => {
 });
 
 describe('a write of the winning version of a hash, whose other version has no entries', () => {
-  const hash = (fields: object, context?: Context) => put(fields, undefined, context, mediaOf('hash'));
+  const hash = (fields: object, context?: Context) => put(fields, undefined, context, contentTypeFor('hash'));
 
   it.each([
     ['delete', remove, []],
@@ -84,7 +84,7 @@ describe('a write of one value, whose client wants no conflict', () => {
   function save(replicas: Replicas, at: number, json: object, context: Context): Context {
     replicas.write(at, put(json, undefined, context));
     const record = replicas.record(at) as VersionedRecord;
-    return contextAfter(record, context, (record.siblings[0] as Sibling).dot);
+    return contextAfterWrite(record, context, (record.siblings[0] as Sibling).dot);
   }
 
   it('is not rejected for a value that its own earlier write has left', () => {
@@ -172,7 +172,7 @@ describe('a write of the winner, after its field was written again', () => {
 
 describe.each([
   ['a counter', add(5), 5, 'application/json'],
-  ['a hash', add({ n: 5 }, { type: 'hash' }), { n: '5' }, mediaOf('hash')],
+  ['a hash', add({ n: 5 }, { type: 'hash' }), { n: '5' }, contentTypeFor('hash')],
 ])('an object beside %s, at a store that lacks the increments', (_name, count, counted, type) => {
   function withBoth(): Replicas {
     const replicas = new Replicas();
@@ -229,7 +229,7 @@ describe('a field that a store has only from the put of a client, where the last
   });
 
   it('does not keep an emptied hash alive', () => {
-    const replicas = afterPut(hset({ a: '1' }), { a: '1' }, mediaOf('hash'));
+    const replicas = afterPut(hset({ a: '1' }), { a: '1' }, contentTypeFor('hash'));
     replicas.write(0, merge({ a: null }));
     replicas.heal();
     expect(replicas.values()).toEqual([]);

@@ -5,35 +5,35 @@
 // (stores Y with `paid` applied, under Y's dot), or *rewrites* Y under a new dot.
 //
 // Changes set fields, or are *counts* (one store's sum of increments) or *marks* (how much of a count was replaced).
-// A field change lists in `over` the dots of the stored values whose field it overwrites.
+// A field change lists in `seenValueDots` the dots of the stored values whose field it overwrites.
 // If concurrent writes set `size` to 1 and 2, the object is read as two *versions*, one with each of these *rivals*.
 // A *root* is the path prefix shared by all changes that apply to one type of value: JSON object, hash, set or number.
 // A value's `sources` are the stored siblings behind it. A value that edits alone have created has none.
 // The *target* is the value that the client replaces. `RecordWriter` carries out the plans that this file returns.
 
 import { sameBytes } from '../../base/bytes.ts';
-import { BY_DOT, type Context } from '../causality/context.ts';
+import { type Context, SELECT_BY_DOT } from '../causality/context.ts';
 import { type Dot, sameDot } from '../causality/dot.ts';
 import { covers, descends, type VersionVector } from '../causality/version-vector.ts';
 import { lastMarkOf, liveCounts } from '../entries/counts.ts';
-import { byPath, type Count, type CrdtEntry, type FieldEntry } from '../entries/crdt-entry.ts';
-import { changesIn } from '../entries/crdt-table.ts';
+import { type Count, type CrdtEntry, type FieldEntry, groupByPath } from '../entries/crdt-entry.ts';
+import { decodePageChanges } from '../entries/crdt-table.ts';
 import { type Sibling, withChanges } from '../entries/record.ts';
-import { isPlain } from '../legacy/sibling-kinds.ts';
-import { typeOfValue } from '../values/compressed-value.ts';
+import { isOrdinarySibling } from '../legacy/sibling-kinds.ts';
+import { originalContentType } from '../values/compressed-value.ts';
 import { EMPTY_OBJECT, isObject } from '../values/json-members.ts';
-import { collectionOf, legacyCollectionOf } from '../values/object-types.ts';
+import { collectionTypeOf, legacyCollectionTypeOf } from '../values/object-types.ts';
 import { KEY_PATH, type Path } from '../values/paths.ts';
 import { digestOfValue } from '../view/contexts.ts';
-import { sameLoser } from '../view/losing-party.ts';
-import { ShownKey, type ShownValue } from '../view/shown-key.ts';
-import { ownVersionOf, versionsOf, type WholeValue } from '../view/whole-values.ts';
+import { sameLosingVersion } from '../view/losing-party.ts';
+import { KeyView, type VisibleValue } from '../view/shown-key.ts';
+import { versionPreferringPut, versionsOf, type WholeValue } from '../view/whole-values.ts';
 import { seenTotalOf } from './seen-counts.ts';
 
 /** A stored value that keeps its dot, and its new content with the changes folded in. */
-export interface Folded {
+export interface FoldedSibling {
   readonly sibling: Sibling;
-  readonly shown: WholeValue;
+  readonly foldedValue: WholeValue;
   /** If false, no change applies to the value, and only its expiry time may differ from the stored one. */
   readonly hasChanges: boolean;
 }
@@ -43,10 +43,10 @@ export interface OtherValues {
   /** Specifies which changes the write replaces. Without a context, it replaces all. */
   readonly context: Context | undefined;
   /** Whether the target is still visible. */
-  readonly isFound: boolean;
+  readonly isTargetFound: boolean;
   /** Whether the store cannot determine which version of the target the client means, so that all versions are kept. */
-  readonly isInDoubt?: boolean;
-  readonly folded: readonly Folded[];
+  readonly isTargetAmbiguous?: boolean;
+  readonly folded: readonly FoldedSibling[];
   /** The values that get new dots, winner first. */
   readonly rewritten: readonly WholeValue[];
 }
@@ -55,22 +55,25 @@ export interface OtherValues {
  * Whether values can keep their dots. They cannot under last-writer-wins, where they go to the ledger,
  * or in the formats of release 0.3.0, whose siblings hold more than plain values.
  */
-export function canFold({ record, viewOptions }: ShownKey): boolean {
-  return !viewOptions.isLww && record.siblings.every((one) => isPlain(one) && !legacyCollectionOf(typeOfValue(one)));
+export function canFold({ record, viewOptions }: KeyView): boolean {
+  return (
+    !viewOptions.isLww &&
+    record.siblings.every((one) => isOrdinarySibling(one) && !legacyCollectionTypeOf(originalContentType(one)))
+  );
 }
 
 /** Plans a write that replaces all changes. Its target is the value with the digest `shownAs`, if there is one. */
-export function othersByDigest(key: ShownKey, shownAs: number | undefined, mayFold: boolean): OtherValues {
+export function planOtherValuesByDigest(key: KeyView, shownAs: number | undefined, mayFold: boolean): OtherValues {
   const versions = new Map(key.values.map((value) => [value, versionsOf(value)]));
   const hasDigest = (one: WholeValue): boolean => digestOfValue(one, key.viewOptions.decompress) === shownAs;
   const replacedValue =
-    shownAs === undefined || shownAs === BY_DOT ? undefined : [...versions.values()].flat().find(hasDigest);
+    shownAs === undefined || shownAs === SELECT_BY_DOT ? undefined : [...versions.values()].flat().find(hasDigest);
   const replacedSibling = replacedValue && key.values.find((value) => versions.get(value)?.includes(replacedValue));
   const others = key.values.filter((value) => value !== replacedSibling);
   const valuesToFold = mayFold ? selectValuesToFold(key, others, new Set()) : [];
   return {
     context: undefined,
-    isFound: replacedValue !== undefined,
+    isTargetFound: replacedValue !== undefined,
     ...buildValueLists(
       valuesToFold,
       [...versions].flatMap(([value, all]) =>
@@ -81,13 +84,13 @@ export function othersByDigest(key: ShownKey, shownAs: number | undefined, mayFo
 }
 
 /**
- * Plans a write whose context identifies the target by its dot, `context.own` (`BY_DOT`). The write replaces
- * the changes that the client has seen, and the remaining changes still apply to all values.
+ * Plans a write whose context identifies the target by its dot, `context.extraDot` (`SELECT_BY_DOT`). The write
+ * replaces the changes that the client has seen, and the remaining changes still apply to all values.
  */
-export function othersByDot(currentKey: ShownKey, context: Context, isPut: boolean): OtherValues {
+export function planOtherValuesByDot(currentKey: KeyView, context: Context, isPut: boolean): OtherValues {
   const key = withoutUnseenRivals(currentKey, context);
   const matchingValues = key.values.filter(({ dot, object, sources }) =>
-    context.own ? sameDot(dot, context.own) : object && sources.length === 0,
+    context.extraDot ? sameDot(dot, context.extraDot) : object && sources.length === 0,
   );
   const targetValue = matchingValues.length === 1 ? matchingValues[0] : undefined;
   const versions =
@@ -98,10 +101,10 @@ export function othersByDot(currentKey: ShownKey, context: Context, isPut: boole
 
   // `key` has only the increments that the client has seen, so the write replaces all its counts. The context's vector
   // may not cover them: the client may know a count only from a mark that reached its store before the count did.
-  const replacedChanges = changesIn(key.record.changes?.pages ?? []).filter(
+  const replacedChanges = decodePageChanges(key.record.changes?.pages ?? []).filter(
     ({ dot, kind }) => kind === 'count' || (kind === 'field' && covers(context.vector, dot)),
   );
-  const isUntouched = (value: ShownValue): boolean =>
+  const isUntouched = (value: VisibleValue): boolean =>
     !replacedChanges.some(({ path }) => path.slice(0, 1) === rootOfChanges(key, value));
   // The changes under these values' roots need no further preserving: either the write replaces none of them, or it
   // writes a new form of the target, which includes them.
@@ -119,8 +122,8 @@ export function othersByDot(currentKey: ShownKey, context: Context, isPut: boole
   const valuesToFold = selectValuesToFold(key, others, new Set(roots));
   return {
     context,
-    isFound: replacedValue !== undefined,
-    isInDoubt: targetValue !== replacedValue,
+    isTargetFound: replacedValue !== undefined,
+    isTargetAmbiguous: targetValue !== replacedValue,
     ...buildValueLists(valuesToFold, [
       ...(versions ?? []),
       ...others.filter((value) => !valuesToFold.includes(value)).flatMap(versionsOf),
@@ -133,13 +136,13 @@ export function othersByDot(currentKey: ShownKey, context: Context, isPut: boole
  * an empty collection counts as absent, but would be visible if it were stored as a value.
  */
 function buildValueLists(
-  valuesToFold: readonly ShownValue[],
+  valuesToFold: readonly VisibleValue[],
   rewritten: readonly WholeValue[],
 ): Pick<OtherValues, 'folded' | 'rewritten'> {
   const isEmpty = ({ contentType, body }: WholeValue): boolean =>
-    collectionOf(contentType) !== undefined && sameBytes(body, EMPTY_OBJECT);
+    collectionTypeOf(contentType) !== undefined && sameBytes(body, EMPTY_OBJECT);
   return {
-    folded: valuesToFold.map(foldValue).filter(({ shown, hasChanges }) => !(hasChanges && isEmpty(shown))),
+    folded: valuesToFold.map(foldValue).filter(({ foldedValue, hasChanges }) => !(hasChanges && isEmpty(foldedValue))),
     rewritten: rewritten.filter((one) => !(one.version && isEmpty(one))),
   };
 }
@@ -150,10 +153,10 @@ function buildValueLists(
  * changes under a new dot, and only the rest are folded. `preservedRoots` holds the roots that already have one.
  */
 function selectValuesToFold(
-  key: ShownKey,
-  values: readonly ShownValue[],
+  key: KeyView,
+  values: readonly VisibleValue[],
   preservedRoots: Set<Path | undefined>,
-): readonly ShownValue[] {
+): readonly VisibleValue[] {
   return values.filter((value) => {
     const root = rootOfChanges(key, value);
     const isSaved = root === undefined || preservedRoots.has(root);
@@ -166,22 +169,26 @@ function selectValuesToFold(
  * Whether a value reflects all field changes under its root. It may not if the client that put the value had already
  * read one of those changes at another store: the put supersedes that change.
  */
-function showsAllChanges({ parts }: ShownKey, { object, sources: [source] }: ShownValue): boolean {
+function showsAllChanges({ parts }: KeyView, { object, sources: [source] }: VisibleValue): boolean {
   const seen = source?.causal?.seen;
   if (!object || !seen?.size) return true;
-  return !changesIn(parts.table.pagesOfFields(object.root.path)).some(
+  return !decodePageChanges(parts.table.pagesOfFields(object.root.path)).some(
     ({ kind, dot }) => kind === 'field' && covers(seen, dot),
   );
 }
 
 /** The path prefix of the changes that apply to a value. `undefined` if none apply. */
-function rootOfChanges(key: ShownKey, value: ShownValue): Path | undefined {
+function rootOfChanges(key: KeyView, value: VisibleValue): Path | undefined {
   return value.object?.root.path ?? (key.counts.length > 0 && key.amountOf(value) !== undefined ? KEY_PATH : undefined);
 }
 
-function foldValue(value: ShownValue): Folded {
+function foldValue(value: VisibleValue): FoldedSibling {
   const sibling = value.sources[0] as Sibling;
-  return { sibling, shown: ownVersionOf(value), hasChanges: value.object !== undefined || value.body !== sibling.body };
+  return {
+    sibling,
+    foldedValue: versionPreferringPut(value),
+    hasChanges: value.object !== undefined || value.body !== sibling.body,
+  };
 }
 
 /**
@@ -190,8 +197,8 @@ function foldValue(value: ShownValue): Folded {
  * still shows `paid`. Replacing the change along with X would make `paid` invisible until Y arrives.
  */
 function mayShowUnreadChanges(
-  { record, parts }: ShownKey,
-  { object }: ShownValue,
+  { record, parts }: KeyView,
+  { object }: VisibleValue,
   { vector, inherited }: Context,
 ): boolean {
   if (!object || !inherited || descends(record.vector, vector)) return false;
@@ -202,7 +209,7 @@ function mayShowUnreadChanges(
     const seenHere = record.siblings.map(({ causal }) => causal?.seen.get(store) ?? 0);
     return (inherited.get(store) ?? 0) > Math.max(markedUpTo, ...seenHere);
   };
-  return [...byPath(parts.table.below(object.root.path))].some(
+  return [...groupByPath(parts.table.below(object.root.path))].some(
     (group) =>
       group.some(({ kind, dot }) => kind === 'field' && isMovedToSibling(dot)) ||
       liveCounts(group).some((count) => isMovedToSibling(count.dot) || isPartlyMovedToSibling(count, group)),
@@ -216,23 +223,25 @@ function mayShowUnreadChanges(
  * the store where the client read. `key` is `currentKey` after `withoutUnseenRivals`.
  */
 function otherVersions(
-  currentKey: ShownKey,
-  key: ShownKey,
-  value: ShownValue,
-  { vector, version }: Context,
+  currentKey: KeyView,
+  key: KeyView,
+  value: VisibleValue,
+  { vector, versionDigest }: Context,
 ): readonly WholeValue[] | undefined {
-  if (version === undefined) return [];
+  if (versionDigest === undefined) return [];
   const { record, viewOptions } = key;
   const seenChanges = record.changes?.filter(({ dot, kind }) => kind !== 'field' || covers(vector, dot));
-  const readVersions = versionsOfSameDot(new ShownKey(withChanges(record, seenChanges), viewOptions), value).flatMap(
+  const readVersions = versionsOfSameDot(new KeyView(withChanges(record, seenChanges), viewOptions), value).flatMap(
     (one) => one.version ?? [],
   );
-  const clientVersion = readVersions.find(({ digest }) => digest === version);
+  const clientVersion = readVersions.find(({ digest }) => digest === versionDigest);
   const all = versionsOf(value);
   if (clientVersion?.loser !== undefined)
-    return all.filter((one) => !sameLoser(one.version?.loser, clientVersion.loser));
+    return all.filter((one) => !sameLosingVersion(one.version?.loser, clientVersion.loser));
   if (clientVersion) {
-    const losers = all.slice(1).filter((one) => readVersions.some(({ loser }) => sameLoser(loser, one.version?.loser)));
+    const losers = all
+      .slice(1)
+      .filter((one) => readVersions.some(({ loser }) => sameLosingVersion(loser, one.version?.loser)));
     // The client replaces the winner that it read. But an unseen change may have made a losing version the winner.
     const isReversed = losers.length < Math.min(readVersions.length, all.length) - 1;
     return isReversed ? [all[0] as WholeValue, ...losers] : losers;
@@ -246,9 +255,9 @@ function otherVersions(
  * one of the rivals, and the remaining version may then be one that the client did not mean to replace.
  */
 function isConflictResolved(
-  currentKey: ShownKey,
-  key: ShownKey,
-  value: ShownValue,
+  currentKey: KeyView,
+  key: KeyView,
+  value: VisibleValue,
   readVector: VersionVector,
 ): boolean {
   const { vector, siblings } = key.record;
@@ -261,16 +270,17 @@ function isConflictResolved(
   const isSeen = ({ dot }: CrdtEntry): boolean => covers(readVector, dot);
   const isSeenValue = (one: CrdtEntry): boolean =>
     one.kind === 'field' && isSeen(one) && !!one.value && !isObject(one.value);
-  const seen = [...byPath(changesIn(key.parts.table.pagesOfFields()))].flatMap((group) => [
+  const seen = [...groupByPath(decodePageChanges(key.parts.table.pagesOfFields()))].flatMap((group) => [
     ...group.filter(isSeenValue),
     ...liveCounts(group),
   ]);
-  const edits = changesIn(currentKey.parts.table.pagesOfFields()).filter(
+  const edits = decodePageChanges(currentKey.parts.table.pagesOfFields()).filter(
     (one): one is FieldEntry => one.kind === 'field' && !isSeen(one),
   );
   // The stored value may be one of the rivals.
   const [stored] = value.sources;
-  if (stored && !edits.every(({ over }) => over.some((dot) => sameDot(dot, stored.dot)))) return false;
+  if (stored && !edits.every(({ seenValueDots }) => seenValueDots.some((dot) => sameDot(dot, stored.dot))))
+    return false;
   return (
     versionsOfSameDot(currentKey, value).length === 1 && !hasPathWithin(seen, edits) && !hasPathWithin(edits, seen)
   );
@@ -285,7 +295,7 @@ function hasPathWithin(inner: readonly CrdtEntry[], outer: readonly CrdtEntry[])
   });
 }
 
-function versionsOfSameDot(key: ShownKey, value: ShownValue): readonly WholeValue[] {
+function versionsOfSameDot(key: KeyView, value: VisibleValue): readonly WholeValue[] {
   return key.values.filter(({ dot }) => sameDot(dot, value.dot)).flatMap(versionsOf);
 }
 
@@ -295,14 +305,15 @@ function versionsOfSameDot(key: ShownKey, value: ShownValue): readonly WholeValu
  * - one on a field without seen changes, because the content that it replaced is no longer known;
  * - a rival that alone overwrites a stored value's field, because that field may have been erased to a placeholder.
  */
-function withoutUnseenRivals({ record, parts, viewOptions }: ShownKey, context: Context): ShownKey {
+function withoutUnseenRivals({ record, parts, viewOptions }: KeyView, context: Context): KeyView {
   const isSeen = ({ dot }: CrdtEntry): boolean => covers(context.vector, dot);
-  const unseen = [...byPath(changesIn(parts.table.pages))].flatMap((group) => {
+  const unseen = [...groupByPath(decodePageChanges(parts.table.pages))].flatMap((group) => {
     const seen = group.filter((one): one is FieldEntry => one.kind === 'field' && isSeen(one));
     const isHidden = (value: Dot): boolean =>
-      seen.some(({ over }) => over.some((dot) => sameDot(dot, value))) ||
+      seen.some(({ seenValueDots }) => seenValueDots.some((dot) => sameDot(dot, value))) ||
       !record.siblings.some(({ dot }) => sameDot(dot, value));
-    const isRival = (one: CrdtEntry): boolean => one.kind === 'field' && seen.length > 0 && one.over.every(isHidden);
+    const isRival = (one: CrdtEntry): boolean =>
+      one.kind === 'field' && seen.length > 0 && one.seenValueDots.every(isHidden);
     return group.filter((one) => !isSeen(one) && (one.kind === 'count' || isRival(one)));
   });
   const seenPartsOfCounts = unseen.flatMap((count) => {
@@ -311,5 +322,5 @@ function withoutUnseenRivals({ record, parts, viewOptions }: ShownKey, context: 
       ? { ...count, dot: { ...count.dot, sequence: seen.sequence }, total: seen.total }
       : [];
   });
-  return new ShownKey(withChanges(record, parts.table.with(new Set(unseen), seenPartsOfCounts)), viewOptions);
+  return new KeyView(withChanges(record, parts.table.with(new Set(unseen), seenPartsOfCounts)), viewOptions);
 }

@@ -6,92 +6,100 @@
 // Release 0.3.0 stored a TTL as a sibling, with the content type `LIFETIME`.
 
 import { invariant } from '../../base/invariant.ts';
-import { EARLIEST_INCARNATION, NO_PATHS } from '../causality/causal-metadata.ts';
-import { BY_DOT, type Context, coveringVector, hasSeen, withinVector } from '../causality/context.ts';
+import { EARLIEST_INCARNATION, EMPTY_DIGEST_LIST } from '../causality/causal-metadata.ts';
+import { type Context, coveringVector, hasSeen, restrictContextTo, SELECT_BY_DOT } from '../causality/context.ts';
 import { sameDot } from '../causality/dot.ts';
 import { covers, descends, EMPTY_VECTOR, join, type VersionVector } from '../causality/version-vector.ts';
-import { byPath, type CrdtEntry, expiryOfEnd } from '../entries/crdt-entry.ts';
-import { changesIn } from '../entries/crdt-table.ts';
-import { earlyPathOf } from '../entries/early-marks.ts';
+import { type CrdtEntry, groupByPath, neverToNull } from '../entries/crdt-entry.ts';
+import { decodePageChanges } from '../entries/crdt-table.ts';
+import { earlyMarkPathOf } from '../entries/early-marks.ts';
 import type { Sibling } from '../entries/record.ts';
-import { LIFETIME, plainOf } from '../legacy/sibling-kinds.ts';
-import { type NewValue, seenOf, type WriteStamp } from '../merge/update.ts';
+import { LIFETIME, unwrapOverwrite } from '../legacy/sibling-kinds.ts';
+import { effectiveContext, type NewValue, type WriteStamp } from '../merge/update.ts';
 import { PUT_PARTY } from '../objects/shown-object.ts';
 import { KEY_PATH, type Path } from '../values/paths.ts';
 import { losersOf } from '../view/hidden-values.ts';
-import { isOutermostOf } from '../view/losing-party.ts';
-import type { ShownKey } from '../view/shown-key.ts';
+import { isMainLosingVersionOf } from '../view/losing-party.ts';
+import type { KeyView } from '../view/shown-key.ts';
 import { type WholeValue, wholeValuesOf } from '../view/whole-values.ts';
 import { Draft, storedFormOf, type WriteRules, type WrittenRecord } from './draft.ts';
-import type { Folded } from './other-values.ts';
-import { countsBeyond, isFullyReplaced, seenTotalOf, totalsAt } from './seen-counts.ts';
+import type { FoldedSibling } from './other-values.ts';
+import { isFullyReplaced, seenCountsNotYetReceived, seenTotalOf, seenTotalsAt } from './seen-counts.ts';
 
 /**
  * Writes a value or a tombstone that replaces the values and changes that `context` has seen, or all of
  * them if there is no context. If `folded` is given, exactly those values are kept.
  */
 export function overwrite(
-  key: ShownKey,
+  key: KeyView,
   context: Context | undefined,
   value: NewValue,
   writing: WriteStamp,
   rules: WriteRules,
-  folded?: readonly Folded[],
+  folded?: readonly FoldedSibling[],
 ): WrittenRecord {
   // A write that replaces only one sibling must not replace siblings that have yet to arrive here. So its context is
   // limited to the writes that this record has.
   const seen =
-    folded && context ? withinVector(context, key.record.vector) : seenOf(key.record, context, key.viewOptions.isLww);
+    folded && context
+      ? restrictContextTo(context, key.record.vector)
+      : effectiveContext(key.record, context, key.viewOptions.isLww);
   // Under last-writer-wins, say that a put's client had read write W, which this store lacked. When W arrives, the put
   // only hides it. A delete of that put must remove W too, or W would become visible. `causal.seen` covers such writes.
   const seenByDelete = key.viewOptions.isLww && !value.body ? value.causal?.seen : undefined;
   const replaced = seenByDelete ? { ...seen, vector: join(seen.vector, seenByDelete) } : seen;
   const draft = new Draft(key, writing, rules, key.viewOptions.isLww ? replacedLosers(key, context, replaced) : []);
-  const { dot } = draft.writing;
+  const { dot } = draft.writeStamp;
 
-  const fieldChanges = changesIn(key.parts.table.pagesOfFields());
-  const allChanges = [...draft.ofKey, ...fieldChanges];
+  const fieldChanges = decodePageChanges(key.parts.table.pagesOfFields());
+  const allChanges = [...draft.keyLevelChanges, ...fieldChanges];
   // The client may have read a write W that this store lacks, and W may have replaced the marks here with its own.
   // Merging W would then drop both sets: these marks as replaced by W, and W's as replaced by this write. The
   // increments would count twice, so these marks get a new dot.
   if (!descends(key.record.vector, seen.vector)) draft.renewMarks(allChanges);
   if (seenByDelete) draft.drop(allChanges.filter((one) => covers(seenByDelete, one.dot)));
-  replaceAt(draft, KEY_PATH, draft.ofKey, seen);
-  for (const group of byPath(fieldChanges)) replaceAt(draft, (group[0] as CrdtEntry).path, group, seen);
-  for (const [digest, store, total] of context ? countsBeyond(key.record.vector, context) : [])
-    draft.mark(earlyPathOf(digest), store, total);
+  replaceAt(draft, KEY_PATH, draft.keyLevelChanges, seen);
+  for (const group of groupByPath(fieldChanges)) replaceAt(draft, (group[0] as CrdtEntry).path, group, seen);
+  for (const [digest, store, total] of context ? seenCountsNotYetReceived(key.record.vector, context) : [])
+    draft.addMark(earlyMarkPathOf(digest), store, total);
 
   // Tombstones are dropped even if the context has not seen them, as in `updateRecord`.
   const keptSiblings =
     folded?.map((one) => foldedSibling(draft, one, seen.vector)) ??
     draft.siblings.filter(
       (sibling) =>
-        !hasSeen(replaced, sibling.dot) && (sibling.contentType === LIFETIME || plainOf(sibling).body !== null),
+        !hasSeen(replaced, sibling.dot) && (sibling.contentType === LIFETIME || unwrapOverwrite(sibling).body !== null),
     );
   const expiresAtMs = value.body ? value.expiresAtMs : formerExpiryOf(key);
   draft.siblings = [{ dot, timeMs: draft.timeMs, ...value, expiresAtMs }, ...keptSiblings];
-  return { record: draft.result(seen.vector), dot };
+  return { record: draft.buildRecord(seen.vector), dot };
 }
 
 /** The stored form of a folded value. `foldedMs` rises with each fold, so that merges keep the latest form. */
 function foldedSibling(
   { rules, timeMs }: Draft,
-  { sibling, shown, hasChanges }: Folded,
+  { sibling, foldedValue, hasChanges }: FoldedSibling,
   replaced: VersionVector,
 ): Sibling {
-  invariant(sameDot(shown.dot, sibling.dot), 'rule 8 of merging: a value that a write keeps also keeps its dot');
+  invariant(sameDot(foldedValue.dot, sibling.dot), 'rule 8 of merging: a value that a write keeps also keeps its dot');
   invariant(!rules.ledgerPolicy, 'rule 8 of merging: changes are not folded where the last writer wins');
-  const { expiresAtMs } = shown;
+  const { expiresAtMs } = foldedValue;
   if (!hasChanges && expiresAtMs === sibling.expiresAtMs) return sibling;
   const {
     incarnation = EARLIEST_INCARNATION,
     seen = EMPTY_VECTOR,
-    disputed = NO_PATHS,
-    wins = NO_PATHS,
+    disputedPathDigests = EMPTY_DIGEST_LIST,
+    winDigests = EMPTY_DIGEST_LIST,
     foldedMs = 0,
   } = sibling.causal ?? {};
-  const causal = { incarnation, seen: join(seen, replaced), disputed, wins, foldedMs: Math.max(timeMs, foldedMs + 1) };
-  return { ...sibling, ...storedFormOf(shown, rules.compression), expiresAtMs, causal };
+  const causal = {
+    incarnation,
+    seen: join(seen, replaced),
+    disputedPathDigests,
+    winDigests,
+    foldedMs: Math.max(timeMs, foldedMs + 1),
+  };
+  return { ...sibling, ...storedFormOf(foldedValue, rules.compression), expiresAtMs, causal };
 }
 
 /** Drops the changes at one path that the client has seen, and marks the parts of counts that it has seen. */
@@ -100,25 +108,26 @@ function replaceAt(draft: Draft, path: Path, changes: readonly CrdtEntry[], seen
     covers(seen.vector, change.dot) || (change.kind === 'count' && isFullyReplaced(change, seen));
   draft.drop(changes.filter(isReplaced));
   if (path !== KEY_PATH && changes.every(({ kind }) => kind === 'field')) return;
-  for (const [store, total] of totalsAt(path, seen) ?? []) {
+  for (const [store, total] of seenTotalsAt(path, seen) ?? []) {
     // A total that the client has seen is marked even if its count has not arrived here, with two exceptions:
     // - the count of a field, which gets an early mark instead;
-    // - the key's own counter, if the client replaces only one object (`BY_DOT`), of which that counter is no part.
-    const needsCount = path !== KEY_PATH || seen.shownAs === BY_DOT;
-    if (!needsCount || covers(draft.key.record.vector, { store, ...total })) draft.mark(path, store, total);
+    // - the key's own counter, if the client replaces only one object (`SELECT_BY_DOT`), of which that counter is no
+    //   part.
+    const needsCount = path !== KEY_PATH || seen.valueSelector === SELECT_BY_DOT;
+    if (!needsCount || covers(draft.key.record.vector, { store, ...total })) draft.addMark(path, store, total);
   }
   for (const change of changes) {
     const total = change.kind === 'count' && !isReplaced(change) ? seenTotalOf(change, seen) : undefined;
-    if (total) draft.mark(path, change.dot.store, total);
+    if (total) draft.addMark(path, change.dot.store, total);
   }
 }
 
 /**
  * The replaced values that go to the ledger: those that had lost a conflict, and also the winner if the client may
  * never have seen it. If fields of an object conflict, each losing writer has its own `version` of the object. The
- * version of the put (`PUT_PARTY`) counts as replaced along with the stored value, whose dot is `version.of`.
+ * version of the put (`PUT_PARTY`) counts as replaced along with the stored value, whose dot is `version.baseDot`.
  */
-function replacedLosers(key: ShownKey, context: Context | undefined, seen: Context): readonly WholeValue[] {
+function replacedLosers(key: KeyView, context: Context | undefined, seen: Context): readonly WholeValue[] {
   const { record, values, parts } = key;
   const [winner] = values;
   if (!winner) return [];
@@ -127,15 +136,16 @@ function replacedLosers(key: ShownKey, context: Context | undefined, seen: Conte
   const allValues = wholeValuesOf(key);
   return [...allValues.slice(0, isWinnerKnown ? 0 : 1), ...losersOf(key, allValues)].filter(
     ({ dot, version }) =>
-      hasSeen(seen, dot) || (version && isOutermostOf(PUT_PARTY, version.loser) && hasSeen(seen, version.of)),
+      hasSeen(seen, dot) ||
+      (version && isMainLosingVersionOf(PUT_PARTY, version.loser) && hasSeen(seen, version.baseDot)),
   );
 }
 
 /** When the key would have expired without the delete. Increments that the delete has not seen expire at that time too. */
-function formerExpiryOf({ parts, values }: ShownKey): number | null {
+function formerExpiryOf({ parts, values }: KeyView): number | null {
   const [winner] = values;
   if (winner) return winner.expiresAtMs ?? (winner.sources.length === 0 ? impliedExpiryIn(parts.changes) : null);
-  return parts.ends.length > 0 ? expiryOfEnd(Math.max(...parts.ends)) : null;
+  return parts.expiryTimes.length > 0 ? neverToNull(Math.max(...parts.expiryTimes)) : null;
 }
 
 /**
@@ -145,6 +155,6 @@ function formerExpiryOf({ parts, values }: ShownKey): number | null {
  */
 function impliedExpiryIn(changes: readonly CrdtEntry[]): number | null {
   const ttls = changes.filter((change) => change.kind === 'ttl');
-  const ends = ttls.flatMap(({ endMs }) => expiryOfEnd(endMs) ?? []);
-  return ends.length > 0 && ttls.every(({ isImplied }) => isImplied) ? Math.max(...ends) : null;
+  const ends = ttls.flatMap(({ endMs }) => neverToNull(endMs) ?? []);
+  return ends.length > 0 && ttls.every(({ isDefaultTtl }) => isDefaultTtl) ? Math.max(...ends) : null;
 }

@@ -1,16 +1,16 @@
 import { describe, expect, it } from 'vitest';
 import type { Context } from '../causality/context.ts';
-import { recordDeadFromMs } from '../codec/record-codec.ts';
-import { totalOf } from '../entries/crdt-table.ts';
+import { readRecordDeadAtMs } from '../codec/record-codec.ts';
+import { sumPageStat } from '../entries/crdt-table.ts';
 import type { VersionedRecord } from '../entries/record.ts';
 import { BACKWARDS, NO_COMPRESSION } from '../values/compressed-value.testing.ts';
 import { LEGACY_COLLECTION_MEDIA } from '../values/object-types.ts';
-import { CONTEXT_TALLIES_MAX, contextOfAll, contextOfValue } from '../view/contexts.ts';
+import { CONTEXT_TALLIES_MAX, contextOfValue, contextOfWholeRecord } from '../view/contexts.ts';
 import type { WholeValue } from '../view/whole-values.ts';
 import { SPARE_REMOVALS_KEPT } from './field-writes.ts';
 import { type Act, add, hset, merge, put, Replicas, remove, sadd, srem, touch } from './replicas.testing.ts';
 
-const fieldChanges = (replicas: Replicas) => totalOf(replicas.record()?.changes?.pagesOfFields() ?? [], 'changes');
+const fieldChanges = (replicas: Replicas) => sumPageStat(replicas.record()?.changes?.pagesOfFields() ?? [], 'changes');
 const fields = (count: number, value: unknown, prefix = 'f') =>
   Object.fromEntries(Array.from({ length: count }, (_none, at) => [`${prefix}${at}`, value]));
 const nested = (depth: number, leaf: unknown): unknown => (depth === 0 ? leaf : { a: nested(depth - 1, leaf) });
@@ -164,7 +164,7 @@ describe('a context for a client that may not read', () => {
   it('has no amounts of fields', () => {
     const replicas = new Replicas();
     const amounts = () =>
-      [...(contextOfAll(replicas.record(), false).fieldTotals?.values() ?? [])].flatMap((totals) => [
+      [...(contextOfWholeRecord(replicas.record(), false).fieldTotals?.values() ?? [])].flatMap((totals) => [
         ...totals.values(),
       ]);
     replicas.write(1, add({ salary: 5_000 }));
@@ -210,7 +210,7 @@ describe('the changes of a record', () => {
   it('are dead when the last entry of a set has gone', () => {
     const replicas = new Replicas();
     replicas.write(0, sadd('a'), srem('a'));
-    expect(recordDeadFromMs(replicas.bytes[0] as Uint8Array)).toBe(0);
+    expect(readRecordDeadAtMs(replicas.bytes[0] as Uint8Array)).toBe(0);
   });
 });
 

@@ -2,39 +2,57 @@
 // An edit (partial update) adds *changes* (CRDT entries). Among them are *counts*, one store's sum of increments.
 // If A's count is 5 and the client saw a *total* of 3, its put leaves a *mark* of 3. Readers subtract it, so 2 survive.
 // A key that is created, deleted and created again has had two lifetimes, or *incarnations*.
-// A context with `shownAs` replaces only one of the key's values. It names that value by a digest, or, if `shownAs` is
-// `BY_DOT`, by the dot in `own`.
+// A context with `valueSelector` replaces only one of the key's values. It names that value by a digest, or, if
+// `valueSelector` is `SELECT_BY_DOT`, by the dot in `extraDot`.
 
 import { invariant } from '../../base/invariant.ts';
 import {
   type CausalMetadata,
   EARLIEST_INCARNATION,
+  EMPTY_DIGEST_LIST,
   type Incarnation,
   incarnationOf,
-  NO_PATHS,
 } from '../causality/causal-metadata.ts';
-import { BY_DOT, type Context, coveringVector, NOTHING_SEEN, type SeenIncarnation } from '../causality/context.ts';
+import {
+  type Context,
+  coveringVector,
+  EMPTY_CONTEXT,
+  SELECT_BY_DOT,
+  type SeenIncarnation,
+} from '../causality/context.ts';
 import { type Dot, dotAfter } from '../causality/dot.ts';
 import { TIME_MS_MAX } from '../causality/hybrid-clock.ts';
 import type { VersionVector } from '../causality/version-vector.ts';
 import { covers, descends, EMPTY_VECTOR, join, meet } from '../causality/version-vector.ts';
 import type { Edit } from '../edits/edit.ts';
 import type { EditRejection } from '../edits/edit-rejections.ts';
-import { type CrdtEntry, endOfExpiry } from '../entries/crdt-entry.ts';
+import { type CrdtEntry, nullToNever } from '../entries/crdt-entry.ts';
 import { EMPTY_RECORD, type VersionedRecord } from '../entries/record.ts';
 import { hasNewerWriteAt, type NewValue, updateRecord, type WriteStamp } from '../merge/update.ts';
-import { inheritedIn } from '../view/contexts.ts';
+import { indirectlySeenWrites } from '../view/contexts.ts';
 import { isPlainRecord } from '../view/key-parts.ts';
-import { ShownKey, type ViewOptions } from '../view/shown-key.ts';
+import { KeyView, type ViewOptions } from '../view/shown-key.ts';
 import { isShown } from '../view/whole-values.ts';
 import { storedFormOf, type WriteRules, type WrittenRecord } from './draft.ts';
 import { type EditedRecord, editRecord } from './edit-record.ts';
-import { canFold, type Folded, type OtherValues, othersByDigest, othersByDot } from './other-values.ts';
+import {
+  canFold,
+  type FoldedSibling,
+  type OtherValues,
+  planOtherValuesByDigest,
+  planOtherValuesByDot,
+} from './other-values.ts';
 import { overwrite } from './overwrite.ts';
-import { hasSeenUnknownPart, mayHaveSeenCounts, withoutHiddenTotals } from './seen-counts.ts';
+import { hasSeenUnknownPartOfCount, mayHaveSeenCounts, withoutHiddenTotals } from './seen-counts.ts';
 import { touchDeleted } from './touch-deleted.ts';
-import { hasUnseenFieldOf, hasUnseenWrite } from './unseen-writes.ts';
-import { disputedBy, incarnationAfter, incarnationWith, seenBy, winsBefore } from './write-metadata.ts';
+import { hasUnseenFieldChangeBy, hasUnseenWrite } from './unseen-writes.ts';
+import {
+  collectEarlierWins,
+  computeSeenWrites,
+  findDisputedFields,
+  incarnationAfter,
+  joinReadIncarnation,
+} from './write-metadata.ts';
 
 export interface WriteParameters extends WriteRules {
   /** The dot of the first step. Each further step takes the next sequence. */
@@ -56,7 +74,7 @@ export type OverwriteRejection = 'overtaken' | 'unknown-counts';
  */
 export class RecordWriter {
   #record: VersionedRecord | undefined;
-  #cachedView: ShownKey | undefined;
+  #cachedView: KeyView | undefined;
   #dotsUsed = 0;
   readonly #parameters: WriteParameters;
   readonly #viewOptions: ViewOptions;
@@ -76,7 +94,7 @@ export class RecordWriter {
   }
 
   /** How many dots the write has used. */
-  get steps(): number {
+  get dotsUsed(): number {
     return this.#dotsUsed;
   }
 
@@ -104,9 +122,10 @@ export class RecordWriter {
     }
     const table = context && record.changes && this.#view.parts.table;
     // Whether the store cannot determine which increments the client has seen.
-    const isUnknown = table && (hasSeenUnknownPart(table, context) || mayHaveSeenCounts(table, record.vector, context));
+    const isUnknown =
+      table && (hasSeenUnknownPartOfCount(table, context) || mayHaveSeenCounts(table, record.vector, context));
     if (isUnknown && (rejectsOverlap || !value.body)) return 'unknown-counts';
-    if (!context || (!isUnknown && context.shownAs === undefined)) {
+    if (!context || (!isUnknown && context.valueSelector === undefined)) {
       this.#replace(context, value, this.#causalMetadataOf(context, value, context?.incarnation));
       return undefined;
     }
@@ -114,22 +133,22 @@ export class RecordWriter {
     // The write replaces at most one value. The others stay, if possible with the changes folded (applied) into them.
     const mayFold = canFold(this.#view);
     const others =
-      context.shownAs === BY_DOT && mayFold && !isUnknown
-        ? othersByDot(this.#view, context, value.body !== null)
-        : othersByDigest(this.#view, context.shownAs, mayFold);
-    if (others.isInDoubt && (rejectsOverlap || !value.body)) return 'overtaken';
-    if (rejectsOverlap && !others.isFound && !others.context) return 'overtaken';
-    // `othersByDigest` returns no context, so the write would replace exactly the changes that this store has. But the
-    // client may have read, at another store, increments that have not arrived here, and those need marks too. So
-    // build a context that covers the whole record, and also carries the client's totals.
-    const { vector, totals, fieldTotals, shownAs } = context;
-    const isByDigest = shownAs !== undefined && shownAs !== BY_DOT;
+      context.valueSelector === SELECT_BY_DOT && mayFold && !isUnknown
+        ? planOtherValuesByDot(this.#view, context, value.body !== null)
+        : planOtherValuesByDigest(this.#view, context.valueSelector, mayFold);
+    if (others.isTargetAmbiguous && (rejectsOverlap || !value.body)) return 'overtaken';
+    if (rejectsOverlap && !others.isTargetFound && !others.context) return 'overtaken';
+    // `planOtherValuesByDigest` returns no context, so the write would replace exactly the changes that this store has.
+    // But the client may have read, at another store, increments that have not arrived here, and those need marks too.
+    // So build a context that covers the whole record, and also carries the client's totals.
+    const { vector, totals, fieldTotals, valueSelector } = context;
+    const isByDigest = valueSelector !== undefined && valueSelector !== SELECT_BY_DOT;
     const fullContext = (isUnknown || (isByDigest && hasTotals(context))) && {
       vector: join(record.vector, vector),
       totals: isByDigest ? totals : undefined,
       fieldTotals,
     };
-    if (value.body || others.isFound)
+    if (value.body || others.isTargetFound)
       this.#writeKeepingOthers(fullContext ? { ...others, context: fullContext } : others, value, context.incarnation);
     return undefined;
   }
@@ -140,14 +159,14 @@ export class RecordWriter {
    */
   hasInterveningWrite(context: Context, by: 'region' | 'all'): boolean {
     const [record, { firstDot, wallMs }] = [this.#record, this.#parameters];
-    const sawNothing = context.vector.size === 0 && !context.own && context.shownAs === undefined;
+    const sawNothing = context.vector.size === 0 && !context.extraDot && context.valueSelector === undefined;
     // If the read found nothing, a value that has since been created and removed again does not matter.
     if (!record || (!this.hasValue && (sawNothing || record.siblings.length === 0))) return false;
     if (by === 'all' && (sawNothing || hasUnseenWrite(record, context))) return true;
     const { store } = firstDot;
     return (
       hasNewerWriteAt(store, record, context, wallMs) ||
-      hasUnseenFieldOf(store, record, context) ||
+      hasUnseenFieldChangeBy(store, record, context) ||
       this.#isRecreatedSince(context)
     );
   }
@@ -170,8 +189,8 @@ export class RecordWriter {
     return edited;
   }
 
-  get #view(): ShownKey {
-    this.#cachedView ??= new ShownKey(this.#record ?? EMPTY_RECORD, this.#viewOptions);
+  get #view(): KeyView {
+    this.#cachedView ??= new KeyView(this.#record ?? EMPTY_RECORD, this.#viewOptions);
     return this.#cachedView;
   }
 
@@ -191,13 +210,18 @@ export class RecordWriter {
     const isUnseen = ({ dot }: CrdtEntry): boolean =>
       dot.store === this.#parameters.firstDot.store && !covers(vector, dot);
     const isShorter = (change: CrdtEntry): boolean =>
-      change.kind === 'ttl' && !change.isImplied && change.endMs < endOfExpiry(expiresAtMs);
+      change.kind === 'ttl' && !change.isDefaultTtl && change.endMs < nullToNever(expiresAtMs);
     // The context of a single value does not show which TTLs its client has seen.
     if (!body || vector.size === 0) return false;
-    return this.#record?.changes?.ofKey.some((change) => isShorter(change) && isUnseen(change)) ?? false;
+    return this.#record?.changes?.keyLevelChanges.some((change) => isShorter(change) && isUnseen(change)) ?? false;
   }
 
-  #replace(context: Context | undefined, newValue: NewValue, causal: CausalMetadata, folded?: readonly Folded[]): void {
+  #replace(
+    context: Context | undefined,
+    newValue: NewValue,
+    causal: CausalMetadata,
+    folded?: readonly FoldedSibling[],
+  ): void {
     const record = this.#record;
     const rules = this.#parameters;
     const writing = this.#nextWriteStamp(causal.incarnation);
@@ -227,12 +251,12 @@ export class RecordWriter {
       .map((one) => ({ ...storedFormOf(one, compression), expiresAtMs: one.expiresAtMs, session }));
     const [first = value, ...later] = value.body ? [...values, value] : values;
     this.#replace(context, first, first === value ? causal : ofOthers, folded);
-    for (const one of later) this.#replace(NOTHING_SEEN, one, one === value ? causal : ofOthers);
+    for (const one of later) this.#replace(EMPTY_CONTEXT, one, one === value ? causal : ofOthers);
   }
 
   /**
    * What the client knew, for later merges: the writes that it had `seen`, the fields that count as modified although
-   * they look unchanged (`disputed`), and the field conflicts that earlier puts have won (`wins`).
+   * they look unchanged (`disputedPathDigests`), and the field conflicts that earlier puts have won (`winDigests`).
    */
   #causalMetadataOf(
     context: Context | undefined,
@@ -245,15 +269,19 @@ export class RecordWriter {
     const { isLww } = this.#viewOptions;
     // Under last-writer-wins, this write displaces even siblings that its client has not seen. Such a sibling may have
     // replaced a write that has yet to arrive here. Only the sibling's `seen` records that, so this write inherits it.
-    const inherited = isLww ? inheritedIn(record) : undefined;
-    const seen = join(seenBy(record, context, body !== null), inherited ?? EMPTY_VECTOR);
+    const inherited = isLww ? indirectlySeenWrites(record) : undefined;
+    const seen = join(computeSeenWrites(record, context, body !== null), inherited ?? EMPTY_VECTOR);
     return {
       incarnation: lacksClientsRead
-        ? incarnationWith(incarnation, this.#parameters.wallMs, readIncarnation)
+        ? joinReadIncarnation(incarnation, this.#parameters.wallMs, readIncarnation)
         : incarnation,
       seen,
-      disputed: body && context && record.changes ? disputedBy(this.#view, context) : NO_PATHS,
-      wins: body && context ? winsBefore(record, context, isLww ? seen : EMPTY_VECTOR, () => this.#view) : NO_PATHS,
+      disputedPathDigests:
+        body && context && record.changes ? findDisputedFields(this.#view, context) : EMPTY_DIGEST_LIST,
+      winDigests:
+        body && context
+          ? collectEarlierWins(record, context, isLww ? seen : EMPTY_VECTOR, () => this.#view)
+          : EMPTY_DIGEST_LIST,
       foldedMs: 0,
     };
   }

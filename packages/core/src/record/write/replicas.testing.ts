@@ -9,9 +9,9 @@ import { mergeRecords } from '../merge/merge.ts';
 import { NO_COMPRESSION } from '../values/compressed-value.testing.ts';
 import { type Compression, decompressed } from '../values/compressed-value.ts';
 import type { ObjectType } from '../values/object-types.ts';
-import { contextOfAll } from '../view/contexts.ts';
+import { contextOfWholeRecord } from '../view/contexts.ts';
 import { hiddenValues } from '../view/hidden-values.ts';
-import { ShownKey } from '../view/shown-key.ts';
+import { KeyView } from '../view/shown-key.ts';
 import { shownValues, type WholeValue } from '../view/whole-values.ts';
 import { RecordWriter } from './record-writer.ts';
 
@@ -76,7 +76,7 @@ export class Replicas {
   }
 
   context(at = 0): Context {
-    return contextOfAll(this.record(at));
+    return contextOfWholeRecord(this.record(at));
   }
 
   /** Returns what the last act returned. */
@@ -91,7 +91,7 @@ export class Replicas {
         compression: this.#compression,
       });
       outcome = act(writer, this.nowMs);
-      this.#sequences[at] = (this.#sequences[at] as number) + writer.steps;
+      this.#sequences[at] = (this.#sequences[at] as number) + writer.dotsUsed;
       this.bytes[at] = writer.record && encodeRecord(writer.record);
     }
     return outcome;
@@ -100,8 +100,8 @@ export class Replicas {
   send(from: number, to: number): void {
     const incoming = this.record(from);
     if (!incoming) return;
-    const { record, changed, isIncoming } = mergeRecords(this.record(to), incoming);
-    if (changed) this.bytes[to] = isIncoming ? this.bytes[from] : encodeRecord(record);
+    const { record, changed, equalsIncoming } = mergeRecords(this.record(to), incoming);
+    if (changed) this.bytes[to] = equalsIncoming ? this.bytes[from] : encodeRecord(record);
   }
 
   heal(): void {
@@ -132,7 +132,7 @@ export class Replicas {
   hidden(at = 0): unknown[] {
     const record = this.record(at) as VersionedRecord;
     const values = [
-      ...hiddenValues(new ShownKey(record, this.#showing)),
+      ...hiddenValues(new KeyView(record, this.#showing)),
       ...record.ledger.map(({ sibling }) => sibling),
     ];
     return values.map((value) => parsed(decompressed(value, this.#compression.decompress)));

@@ -6,15 +6,15 @@
 //
 // A context has the totals of the key's own counter in `totals`, and those of counter fields in `fieldTotals`, keyed by
 // a digest of the field's path. If there were too many to carry, `fieldTotals` is an empty map.
-// A record stores counts and marks in pages, and a page's `summary.tallies` says how many of both it has.
+// A record stores counts and marks in pages, and a page's `summary.countsAndMarks` says how many of both it has.
 
 import type { StoreId } from '../../base/ids.ts';
-import { type Context, OF_OTHER_VALUE } from '../causality/context.ts';
+import { type Context, OTHER_VALUE_DIGEST_OFFSET } from '../causality/context.ts';
 import type { Total } from '../causality/totals.ts';
 import { covers, descends, type VersionVector } from '../causality/version-vector.ts';
 import { liveCounts } from '../entries/counts.ts';
-import { byPath, type Count } from '../entries/crdt-entry.ts';
-import { type CrdtTable, changesIn } from '../entries/crdt-table.ts';
+import { type Count, groupByPath } from '../entries/crdt-entry.ts';
+import { type CrdtTable, decodePageChanges } from '../entries/crdt-table.ts';
 import { ALL_FIELDS } from '../entries/early-marks.ts';
 import { digestOfText } from '../values/digests.ts';
 import { KEY_PATH, type Path } from '../values/paths.ts';
@@ -22,11 +22,14 @@ import { firstDotOf } from '../view/key-parts.ts';
 
 /**
  * The totals that the client has seen at a path. This includes those of a sibling value that the client does not
- * replace, which `fieldTotals` has under the digest plus `OF_OTHER_VALUE`.
+ * replace, which `fieldTotals` has under the digest plus `OTHER_VALUE_DIGEST_OFFSET`.
  */
-export function totalsAt(path: Path, { totals, fieldTotals }: Context): Context['totals'] {
+export function seenTotalsAt(path: Path, { totals, fieldTotals }: Context): Context['totals'] {
   const ofField = (digest: number) => {
-    const [ofClientValue, ofOtherValues] = [fieldTotals?.get(digest), fieldTotals?.get(digest + OF_OTHER_VALUE)];
+    const [ofClientValue, ofOtherValues] = [
+      fieldTotals?.get(digest),
+      fieldTotals?.get(digest + OTHER_VALUE_DIGEST_OFFSET),
+    ];
     return ofClientValue && ofOtherValues
       ? new Map([...ofClientValue, ...ofOtherValues])
       : (ofClientValue ?? ofOtherValues);
@@ -40,7 +43,7 @@ export function totalsAt(path: Path, { totals, fieldTotals }: Context): Context[
  */
 export function seenTotalOf({ path, dot, earlier }: Count, context: Context): Total | undefined {
   return (
-    totalsAt(path, context)?.get(dot.store) ??
+    seenTotalsAt(path, context)?.get(dot.store) ??
     earlier.findLast(({ sequence }) => covers(context.vector, { store: dot.store, sequence }))
   );
 }
@@ -52,33 +55,37 @@ export function isFullyReplaced(count: Count, context: Context): boolean {
 }
 
 /** Whether the client has seen part of a field's count, with no record of how much. */
-export function hasSeenUnknownPart(table: CrdtTable, context: Context): boolean {
-  const pages = table.pagesOfFields().filter(({ summary }) => summary.tallies > 0);
+export function hasSeenUnknownPartOfCount(table: CrdtTable, context: Context): boolean {
+  const pages = table.pagesOfFields().filter(({ summary }) => summary.countsAndMarks > 0);
   const isUnknown = (count: Count): boolean =>
     !covers(context.vector, count.dot) && covers(context.vector, firstDotOf(count)) && !seenTotalOf(count, context);
-  return changesIn(pages).some((change) => change.kind === 'count' && isUnknown(change));
+  return decodePageChanges(pages).some((change) => change.kind === 'count' && isUnknown(change));
 }
 
 /**
  * Whether the client may have seen increments that its context does not mention. Say that a put at store A replaced a
- * count of 5 with the value 5. The client read only that value, so its context has just the put's dot (`own`). This
- * store lacks the put and still has the count, and cannot tell whether the client's value includes it.
+ * count of 5 with the value 5. The client read only that value, so its context has just the put's dot (`extraDot`).
+ * This store lacks the put and still has the count, and cannot tell whether the client's value includes it.
  */
 export function mayHaveSeenCounts(
   table: CrdtTable,
   recordVector: VersionVector,
-  { vector, own: valueDot, totals }: Context,
+  { vector, extraDot: valueDot, totals }: Context,
 ): boolean {
   if (!valueDot || vector.size > 0 || totals?.size || covers(recordVector, valueDot)) return false;
-  const entriesOfCounterPages = changesIn(table.pagesOfFields().filter(({ summary }) => summary.tallies > 0));
-  return [table.ofKey, ...byPath(entriesOfCounterPages)].some((changes) => liveCounts(changes).length > 0);
+  const entriesOfCounterPages = decodePageChanges(
+    table.pagesOfFields().filter(({ summary }) => summary.countsAndMarks > 0),
+  );
+  return [table.keyLevelChanges, ...groupByPath(entriesOfCounterPages)].some(
+    (changes) => liveCounts(changes).length > 0,
+  );
 }
 
 /**
  * The field counts that a client has seen, but that this store's record lacks, each with the digest of its path. If the
  * total is unknown, `ALL_FIELDS` takes the place of the digest: the client has seen all counts up to that write.
  */
-export function* countsBeyond(
+export function* seenCountsNotYetReceived(
   recordVector: VersionVector,
   { vector, fieldTotals }: Context,
 ): Generator<readonly [number, StoreId, Total]> {
@@ -87,7 +94,7 @@ export function* countsBeyond(
   // A client that may not read the key gets 0 for every total.
   for (const [digest, totals] of fieldTotals ?? [])
     for (const [store, seen] of totals)
-      if (digest < OF_OTHER_VALUE && !covers(recordVector, { store, sequence: seen.sequence }))
+      if (digest < OTHER_VALUE_DIGEST_OFFSET && !covers(recordVector, { store, sequence: seen.sequence }))
         yield [seen.total === 0n ? ALL_FIELDS : digest, store, seen];
 }
 
@@ -95,15 +102,24 @@ export function* countsBeyond(
  * A client that may write the key but not read it gets 0 for every field total. This removes totals of 0 from the
  * context, so that its put does not record a mark of 0 for a count that was really 5. There are two exceptions:
  * - If the store has all writes of the context, nothing is removed, because it already has marks with the true totals.
- * - A total whose increments have not reached this store stays, because `countsBeyond` must report it.
+ * - A total whose increments have not reached this store stays, because `seenCountsNotYetReceived` must report it.
  */
 export function withoutHiddenTotals(context: Context, recordVector: VersionVector): Context {
-  const { vector, own, totals, fieldTotals, shownAs, version, inherited, incarnation } = context;
+  const { vector, extraDot, totals, fieldTotals, valueSelector, versionDigest, inherited, incarnation } = context;
   if (!fieldTotals || descends(recordVector, vector)) return context;
   const isKept = ([store, { sequence, total }]: readonly [StoreId, Total]): boolean =>
     total !== 0n || !covers(recordVector, { store, sequence });
   const keptTotals = [...fieldTotals].map(
     ([digest, ofField]) => [digest, new Map([...ofField].filter(isKept))] as const,
   );
-  return { vector, own, totals, fieldTotals: new Map(keptTotals), shownAs, version, inherited, incarnation };
+  return {
+    vector,
+    extraDot,
+    totals,
+    fieldTotals: new Map(keptTotals),
+    valueSelector,
+    versionDigest,
+    inherited,
+    incarnation,
+  };
 }

@@ -7,7 +7,7 @@ import { explicitExpiryOf } from '../edits/edit-value.ts';
 import type { Sibling } from '../entries/record.ts';
 import type { WriteStamp } from '../merge/update.ts';
 import { KEY_PATH } from '../values/paths.ts';
-import type { ShownKey } from '../view/shown-key.ts';
+import type { KeyView } from '../view/shown-key.ts';
 import { Draft, type WriteRules } from './draft.ts';
 import type { EditedRecord } from './edit-record.ts';
 
@@ -17,7 +17,7 @@ import type { EditedRecord } from './edit-record.ts';
  * *implied*, a mere fallback: it extends no value's life, and any other TTL overrides it.
  */
 export function touchDeleted(
-  key: ShownKey,
+  key: KeyView,
   edit: Edit,
   writing: WriteStamp,
   rules: WriteRules,
@@ -27,14 +27,14 @@ export function touchDeleted(
   const draft = new Draft(key, writing, rules);
   draft.add({
     kind: 'ttl',
-    ...draft.writtenAt(KEY_PATH),
+    ...draft.newChangeProperties(KEY_PATH),
     endMs,
-    isImplied: true,
+    isDefaultTtl: true,
     // The dots of the values that this TTL applies to. The deleted key has none.
-    over: [],
+    seenValueDots: [],
     session: writing.session,
   });
-  return { record: draft.result(), dot: draft.writing.dot, expiresAtMs: endMs };
+  return { record: draft.buildRecord(), dot: draft.writeStamp.dot, expiresAtMs: endMs };
 }
 
 /**
@@ -42,7 +42,7 @@ export function touchDeleted(
  * tombstones without an expiry time. Marks and stamps may remain: they are bookkeeping of earlier edits, and show no
  * value.
  */
-function isDeletedWithoutExpiry({ record, parts }: ShownKey): boolean {
+function isDeletedWithoutExpiry({ record, parts }: KeyView): boolean {
   const isTombstoneWithoutExpiry = ({ body, expiresAtMs }: Sibling): boolean => body === null && expiresAtMs === null;
   return (
     record.siblings.some(({ causal }) => causal?.seen.size) &&

@@ -6,7 +6,7 @@ import { type Context, coveringVector, hasSeen } from '../causality/context.ts';
 import { type Dot, sameDot } from '../causality/dot.ts';
 import { descends } from '../causality/version-vector.ts';
 import type { CrdtEntry } from '../entries/crdt-entry.ts';
-import { changesIn } from '../entries/crdt-table.ts';
+import { decodePageChanges } from '../entries/crdt-table.ts';
 import type { Sibling, VersionedRecord } from '../entries/record.ts';
 
 /**
@@ -19,7 +19,7 @@ export type RejectedOverlap = boolean | 'region' | 'all';
 
 /** Whether the record has anything that the client has not seen. */
 export function hasUnseenWrite(record: VersionedRecord, context: Context): boolean {
-  const { vector, own: valueDot } = context;
+  const { vector, extraDot: valueDot } = context;
   if (vector.size > 0) return !descends(coveringVector(context), record.vector);
   // A context without a vector names a single value, and does not show which other values its client has read.
   const isReplaced =
@@ -30,7 +30,7 @@ export function hasUnseenWrite(record: VersionedRecord, context: Context): boole
 }
 
 /** Whether `store` has set or removed a field since the client's read. */
-export function hasUnseenFieldOf(store: StoreId, record: VersionedRecord, context: Context): boolean {
+export function hasUnseenFieldChangeBy(store: StoreId, record: VersionedRecord, context: Context): boolean {
   return unseenChanges(record, context).some(({ kind, dot }) => kind === 'field' && dot.store === store);
 }
 
@@ -64,7 +64,7 @@ export function keepUnseenChanges(
 function replacesUnseenCount(beforeMerge: VersionedRecord, afterMerge: VersionedRecord, context: Context): boolean {
   const isKept = (entries: readonly CrdtEntry[], dot: Dot): boolean =>
     entries.some((one) => one.kind === 'count' && sameDot(one.dot, dot)) &&
-    !entries.some((one) => one.kind === 'mark' && one.of === dot.store && one.upTo >= dot.sequence);
+    !entries.some((one) => one.kind === 'mark' && one.countStore === dot.store && one.upTo >= dot.sequence);
   const isKeptIn = ({ changes }: VersionedRecord, { path, dot }: CrdtEntry): boolean =>
     isKept(changes?.at(path) ?? [], dot);
   return unseenChanges(beforeMerge, context).some(
@@ -73,8 +73,9 @@ function replacesUnseenCount(beforeMerge: VersionedRecord, afterMerge: Versioned
 }
 
 function unseenChanges({ changes, vector }: VersionedRecord, context: Context): readonly CrdtEntry[] {
-  // A context that names its value by a digest (`shownAs`) has no vector, so it cannot tell which changes were read.
-  const cannotTell = context.vector.size === 0 && context.shownAs !== undefined;
+  // A context that names its value by a digest (`valueSelector`) has no vector, so it cannot tell which changes were
+  // read.
+  const cannotTell = context.vector.size === 0 && context.valueSelector !== undefined;
   if (!changes || cannotTell || descends(context.vector, vector)) return [];
-  return changesIn(changes.pagesOfFields()).filter(({ dot }) => !hasSeen(context, dot));
+  return decodePageChanges(changes.pagesOfFields()).filter(({ dot }) => !hasSeen(context, dot));
 }

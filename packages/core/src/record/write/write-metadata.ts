@@ -1,32 +1,34 @@
 // Computes the causal metadata of a write (causality/causal-metadata.ts): what its client knew, for later merges.
 // - the *incarnation*: the lifetime of the key, from its creation to its deletion or expiry, that the write belongs to;
 // - `seen`: the writes that the client had seen;
-// - `disputed`: fields that only look unchanged. A client puts `status` from `new` to `cancelled`, and then back to
-//   `new`. A concurrent field change (CRDT entry) that also started from `new` must still conflict with the second put;
-// - `wins`: conflicts that earlier puts won. A put's `cancelled` wins against the change `paid`, and the next put
+// - `disputedPathDigests`: fields that only look unchanged. A client puts `status` from `new` to `cancelled`, and then
+//   back to `new`. A concurrent field change (CRDT entry) that also started from `new` must still conflict with the
+//   second put;
+// - `winDigests`: conflicts that earlier puts won. A put's `cancelled` wins against the change `paid`, and the next put
 //   merely writes `cancelled` back. That put must lose to `shipped`, the change that follows `paid`. `UNKNOWN_DIGEST`
 //   in the list means that any field may be such a win.
 //
-// A field change lists in `over` the dots of the values that it overwrote, and has in `was` a digest of the field's
-// previous content. A context's `own` is the dot of the client's previous put, or of the single value that it read.
+// A field change lists in `seenValueDots` the dots of the values that it overwrote, and has in `previousDigest` a
+// digest of the field's previous content. A context's `extraDot` is the dot of the client's previous put, or of the
+// single value that it read.
 
-import { type Incarnation, NO_PATHS } from '../causality/causal-metadata.ts';
+import { EMPTY_DIGEST_LIST, type Incarnation } from '../causality/causal-metadata.ts';
 import { type Context, coveringVector, hasSeen, type SeenIncarnation } from '../causality/context.ts';
 import { sameDot } from '../causality/dot.ts';
 import { TIME_MS_MAX } from '../causality/hybrid-clock.ts';
 import { covers, descends, EMPTY_VECTOR, join, type VersionVector } from '../causality/version-vector.ts';
 import { type CrdtEntry, type FieldEntry, NEVER } from '../entries/crdt-entry.ts';
-import { changesIn } from '../entries/crdt-table.ts';
+import { decodePageChanges } from '../entries/crdt-table.ts';
 import type { VersionedRecord } from '../entries/record.ts';
 import { digestOfWin, firstUnseen, PUT_PARTY, type Rival } from '../objects/shown-object.ts';
 import { digestOfJson, digestOfText, UNKNOWN_DIGEST } from '../values/digests.ts';
 import { JsonBase } from '../values/object-base.ts';
 import type { Path } from '../values/paths.ts';
-import { storedAt } from '../values/stored-fields.ts';
-import type { ShownKey, ShownValue } from '../view/shown-key.ts';
+import { readStoredFields } from '../values/stored-fields.ts';
+import type { KeyView, VisibleValue } from '../view/shown-key.ts';
 
 /**
- * The maximum number of wins (`CausalMetadata.wins`) that a put passes on to the next put, at seven
+ * The maximum number of wins (`CausalMetadata.winDigests`) that a put passes on to the next put, at seven
  * bytes each. The latest wins are the most likely to conflict with another change.
  */
 const WINS_MAX = 8;
@@ -46,7 +48,7 @@ export function incarnationAfter(former: Incarnation, wallMs: number): Incarnati
  * Say that a client reads a key at store A, and puts it at store B, which has not received the key. B would start a
  * new `incarnation`. This extends it back to the one that the client read, unless that has been deleted or has expired.
  */
-export function incarnationWith(
+export function joinReadIncarnation(
   incarnation: Incarnation,
   wallMs: number,
   { firstMs, endMs }: SeenIncarnation = ANY_INCARNATION,
@@ -59,7 +61,11 @@ export function incarnationWith(
  * latter are added because the context of a single value omits them. The result is only ever compared with changes
  * (CRDT entries), so it is left empty if the key has certainly never had any.
  */
-export function seenBy(record: VersionedRecord, context: Context | undefined, isPut: boolean): VersionVector {
+export function computeSeenWrites(
+  record: VersionedRecord,
+  context: Context | undefined,
+  isPut: boolean,
+): VersionVector {
   const clientView = context ?? record;
   let seen = context?.inherited ?? EMPTY_VECTOR;
   for (const { dot, causal } of record.siblings)
@@ -74,22 +80,23 @@ export function seenBy(record: VersionedRecord, context: Context | undefined, is
 }
 
 /**
- * Computes `CausalMetadata.disputed`, as digests of paths. A field is disputed if the value that this put replaces had
- * modified it (`new` to `cancelled`), concurrently with a change that the client has not seen (`new` to `paid`).
+ * Computes `CausalMetadata.disputedPathDigests`, as digests of paths. A field is disputed if the value that this put
+ * replaces had modified it (`new` to `cancelled`), concurrently with a change that the client has not seen (`new` to
+ * `paid`).
  */
-export function disputedBy(key: ShownKey, context: Context): readonly number[] {
+export function findDisputedFields(key: KeyView, context: Context): readonly number[] {
   // Each field edit leaves a stamp. If the client has seen all stamps, it has missed no edit.
-  if (key.parts.stamps.every(({ dot }) => covers(context.vector, dot))) return NO_PATHS;
+  if (key.parts.stamps.every(({ dot }) => covers(context.vector, dot))) return EMPTY_DIGEST_LIST;
   const { object, sources: [replacedValue] = [] } = findValueClientRead(key, context) ?? {};
-  if (!object || !replacedValue) return NO_PATHS;
-  const unseen = changesIn(key.parts.table.pagesOfFields(object.root.path)).filter(
+  if (!object || !replacedValue) return EMPTY_DIGEST_LIST;
+  const unseen = decodePageChanges(key.parts.table.pagesOfFields(object.root.path)).filter(
     (change): change is FieldEntry => change.kind === 'field' && !covers(context.vector, change.dot),
   );
-  const stored = storedAt(
+  const stored = readStoredFields(
     object,
     unseen.map(({ path }) => path),
   );
-  const { seen = EMPTY_VECTOR, disputed = NO_PATHS } = replacedValue.causal ?? {};
+  const { seen = EMPTY_VECTOR, disputedPathDigests = EMPTY_DIGEST_LIST } = replacedValue.causal ?? {};
   const isDisputed = (change: FieldEntry): boolean => {
     // If both the value and the change are in the format of release 0.4.0, there is no record of whether
     // the client has read an earlier change.
@@ -98,48 +105,58 @@ export function disputedBy(key: ShownKey, context: Context): readonly number[] {
     // The client has read the field again since the replaced value was written.
     if (firstUnseenChange !== firstUnseen(change, seen)) return false;
     // The change was made after that value, not concurrently with it.
-    if (change.over.some((dot) => sameDot(dot, replacedValue.dot)) && (firstUnseenChange === change || !context.own))
+    if (
+      change.seenValueDots.some((dot) => sameDot(dot, replacedValue.dot)) &&
+      (firstUnseenChange === change || !context.extraDot)
+    )
       return false;
     return (
-      disputed.includes(digestOfText(change.path)) || firstUnseenChange?.was !== digestOfJson(stored.get(change.path))
+      disputedPathDigests.includes(digestOfText(change.path)) ||
+      firstUnseenChange?.previousDigest !== digestOfJson(stored.get(change.path))
     );
   };
   return [...new Set(unseen.filter(isDisputed).map(({ path }) => digestOfText(path)))];
 }
 
 /**
- * Computes `CausalMetadata.wins`: the result of `knownWins`, plus `UNKNOWN_DIGEST` if that list may be incomplete.
- * It may be if this store lacks some of what the client has read, or if the client has not read all of `hiddenWrites`:
- * the writes that this put supersedes under last-writer-wins.
+ * Computes `CausalMetadata.winDigests`: the result of `knownWins`, plus `UNKNOWN_DIGEST` if that list may be
+ * incomplete. It may be if this store lacks some of what the client has read, or if the client has not read all of
+ * `hiddenWrites`: the writes that this put supersedes under last-writer-wins.
  */
-export function winsBefore(
+export function collectEarlierWins(
   { vector, changes, siblings }: VersionedRecord,
   context: Context,
   hiddenWrites: VersionVector,
-  viewOfKey: () => ShownKey,
+  viewOfKey: () => KeyView,
 ): readonly number[] {
   const identifiedWins =
-    changes || siblings.some(({ causal }) => causal?.wins.length) ? knownWins(viewOfKey(), context) : NO_PATHS;
+    changes || siblings.some(({ causal }) => causal?.winDigests.length)
+      ? knownWins(viewOfKey(), context)
+      : EMPTY_DIGEST_LIST;
   // A client that sends the context of its previous put has not read again. If the wins of that put were unknown, so are this put's wins.
-  const { own, shownAs } = context;
-  const previousPut = own && shownAs === undefined ? siblings.find(({ dot }) => sameDot(dot, own)) : undefined;
-  const isKnown = descends(vector, coveringVector(context)) && !previousPut?.causal?.wins.includes(UNKNOWN_DIGEST);
+  const { extraDot, valueSelector } = context;
+  const previousPut =
+    extraDot && valueSelector === undefined ? siblings.find(({ dot }) => sameDot(dot, extraDot)) : undefined;
+  const isKnown =
+    descends(vector, coveringVector(context)) && !previousPut?.causal?.winDigests.includes(UNKNOWN_DIGEST);
   // The context of a single value does not show what else its client has read.
   const hasReadHidden = descends(context.vector.size > 0 ? coveringVector(context) : vector, hiddenWrites);
   return isKnown && hasReadHidden ? identifiedWins : [...identifiedWins, UNKNOWN_DIGEST];
 }
 
 /**
- * The `wins` of the value that this put replaces, plus one for each field in which that value has itself won against a
- * change that the client has seen.
+ * The `winDigests` of the value that this put replaces, plus one for each field in which that value has itself won
+ * against a change that the client has seen.
  */
-function knownWins(key: ShownKey, context: Context): readonly number[] {
+function knownWins(key: KeyView, context: Context): readonly number[] {
   const { object, sources: [replacedValue] = [] } = findValueClientRead(key, context) ?? {};
-  const inheritedWins = replacedValue?.causal?.wins.filter((win) => win !== UNKNOWN_DIGEST) ?? NO_PATHS;
+  const inheritedWins = replacedValue?.causal?.winDigests.filter((win) => win !== UNKNOWN_DIGEST) ?? EMPTY_DIGEST_LIST;
   if (object?.type !== 'json' || !replacedValue) return inheritedWins;
   const mayHaveLost = (one: CrdtEntry): boolean =>
-    one.kind === 'field' && covers(context.vector, one.dot) && !one.over.some((dot) => sameDot(dot, replacedValue.dot));
-  const rivals = changesIn(key.parts.table.pagesOfFields(object.root.path)).filter(mayHaveLost);
+    one.kind === 'field' &&
+    covers(context.vector, one.dot) &&
+    !one.seenValueDots.some((dot) => sameDot(dot, replacedValue.dot));
+  const rivals = decodePageChanges(key.parts.table.pagesOfFields(object.root.path)).filter(mayHaveLost);
   if (rivals.length === 0) return inheritedWins;
   // Serialize the object as readers see it, and collect the conflicting fields in which the put's content wins.
   const wonPaths: Path[] = [];
@@ -147,18 +164,21 @@ function knownWins(key: ShownKey, context: Context): readonly number[] {
     if (winner?.party === PUT_PARTY) wonPaths.push(path);
     return winner as Rival;
   });
-  const winningContents = storedAt({ root: { path: object.root.path, base: new JsonBase(visibleJson) } }, wonPaths);
+  const winningContents = readStoredFields(
+    { root: { path: object.root.path, base: new JsonBase(visibleJson) } },
+    wonPaths,
+  );
   const wins = rivals.flatMap(({ path, dot }) =>
     winningContents.has(path) ? digestOfWin(path, digestOfJson(winningContents.get(path)), dot) : [],
   );
   return [...inheritedWins, ...wins].slice(-WINS_MAX);
 }
 
-function findValueClientRead(key: ShownKey, context: Context): ShownValue | undefined {
+function findValueClientRead(key: KeyView, context: Context): VisibleValue | undefined {
   const { record, viewOptions } = key;
   const { values } = viewOptions.isLww && record.siblings.length > 1 ? key.withLosers() : key;
   return (
-    values.find(({ dot }) => context.own && sameDot(dot, context.own)) ??
+    values.find(({ dot }) => context.extraDot && sameDot(dot, context.extraDot)) ??
     values.find(({ dot }) => hasSeen(context, dot))
   );
 }

@@ -21,9 +21,9 @@ const staleIn = (list: ChunkList) =>
 describe('the chunks of a namespace', () => {
   it('are scanned one after another', () => {
     const list = new ChunkList(ID);
-    list.put(key(''), chunk('d', 2), false);
+    list.insertScanned(key(''), chunk('d', 2), false);
     expect([list.length, list.keys, list.isScanned]).toEqual([2, 2, false]);
-    list.put(key('d'), chunk('end', 3), false);
+    list.insertScanned(key('d'), chunk('end', 3), false);
     expect([list.length, list.keys, list.bytes, list.isScanned]).toEqual([2, 5, 50, true]);
     expect(staleIn(list)).toEqual([]);
     list.onChange(key('e'));
@@ -32,12 +32,12 @@ describe('the chunks of a namespace', () => {
 
   it('must be scanned again if a new one takes some of their keys', () => {
     const list = new ChunkList(ID);
-    list.put(key(''), chunk('d'), false);
-    list.put(key('d'), chunk('m'), false);
-    list.put(key('m'), chunk('end'), false);
-    list.put(key(''), chunk('g'), false);
+    list.insertScanned(key(''), chunk('d'), false);
+    list.insertScanned(key('d'), chunk('m'), false);
+    list.insertScanned(key('m'), chunk('end'), false);
+    list.insertScanned(key(''), chunk('g'), false);
     expect(staleIn(list)).toEqual([key('m')]);
-    list.put(key('g'), chunk('m'), false);
+    list.insertScanned(key('g'), chunk('m'), false);
     expect(staleIn(list)).toEqual([]);
   });
 
@@ -46,15 +46,15 @@ describe('the chunks of a namespace', () => {
     list.onGrowth(key('a'), 30);
     list.onGrowth(key('z'), 20);
     expect([list.bytes, list.isScanned]).toEqual([50, false]);
-    list.put(key(''), chunk('d', 3), false);
+    list.insertScanned(key(''), chunk('d', 3), false);
     expect(list.bytes).toBe(50);
-    list.put(key('d'), chunk('end', 2), false);
+    list.insertScanned(key('d'), chunk('end', 2), false);
     expect(list.bytes).toBe(50);
     list.onGrowth(key('z'), 100);
     expect([list.bytes, staleIn(list)]).toEqual([150, [endOfNamespace(ID)]]);
-    list.put(key('d'), chunk('m', 4), false);
+    list.insertScanned(key('d'), chunk('m', 4), false);
     expect(list.bytes).toBe(150);
-    list.put(key('m'), chunk('end', 8), false);
+    list.insertScanned(key('m'), chunk('end', 8), false);
     expect(list.bytes).toBe(150);
     list.onGrowth(key('a'), -10);
     expect(list.bytes).toBe(140);
@@ -63,9 +63,9 @@ describe('the chunks of a namespace', () => {
   it('do not miss what was there before, although only a part was scanned after a start', () => {
     const list = new ChunkList(ID);
     list.onGrowth(key('a'), 10);
-    list.put(key(''), chunk('d', 5), false);
+    list.insertScanned(key(''), chunk('d', 5), false);
     expect(list.bytes).toBe(50);
-    list.put(key('d'), chunk('end', 5), false);
+    list.insertScanned(key('d'), chunk('end', 5), false);
     expect(list.bytes).toBe(100);
   });
 });

@@ -2,7 +2,7 @@
 // anti-entropy repair, and with key counts and sizes for usage stats.
 
 import { compareKeys, endOfNamespace, type NamespaceId, type RecordKey, recordKey } from '../../base/ids.ts';
-import type { ChunkReading } from './chunk-reading.ts';
+import type { ChunkScanProgress } from './chunk-reading.ts';
 
 /**
  * A range of adjacent keys of one namespace, with the digests and sizes of this store's rows in it. Anti-entropy repair compares two stores
@@ -39,7 +39,7 @@ export function emptyChunk(upTo: RecordKey, scannedAtMs: number): Chunk {
 }
 
 /** A chunk, with where its range starts and whether it is up to date. */
-export interface PlacedChunk {
+export interface ChunkWithStatus {
   readonly chunk: Chunk;
   /** The last key of the previous chunk. This chunk has the keys above it. */
   readonly after: RecordKey;
@@ -57,7 +57,7 @@ export class ChunkList {
    * The scan that is currently recomputing chunks, if any. It is notified of every changed key, because
    * it may already have read that key's old row.
    */
-  reading: ChunkReading | undefined;
+  activeScan: ChunkScanProgress | undefined;
   readonly #chunks: Chunk[];
   readonly #stale = new Set<Chunk>();
   /** By how many bytes each chunk has grown since it was last scanned, according to the calls of `onGrowth`. */
@@ -105,14 +105,14 @@ export class ChunkList {
     return (this.#chunks[this.#chunks.length - 1] as Chunk).scannedAtMs !== Number.NEGATIVE_INFINITY;
   }
 
-  at(index: number): PlacedChunk | undefined {
+  at(index: number): ChunkWithStatus | undefined {
     const chunk = this.#chunks[index];
     if (!chunk) return undefined;
     return { chunk, after: this.#chunks[index - 1]?.upTo ?? this.#start, isStale: this.#stale.has(chunk) };
   }
 
   /** The index of the chunk whose range contains this key. */
-  placeOf(key: RecordKey): number {
+  chunkIndexOf(key: RecordKey): number {
     let low = 0;
     let high = this.#chunks.length - 1;
     while (low < high) {
@@ -125,8 +125,8 @@ export class ChunkList {
 
   /** Flags the chunk of a key as stale, after the key's record was written or removed. */
   onChange(key: RecordKey): void {
-    if (this.#stale.size < this.#chunks.length) this.#stale.add(this.#chunks[this.placeOf(key)] as Chunk);
-    this.reading?.onChange(key);
+    if (this.#stale.size < this.#chunks.length) this.#stale.add(this.#chunks[this.chunkIndexOf(key)] as Chunk);
+    this.activeScan?.onChange(key);
   }
 
   /**
@@ -134,9 +134,9 @@ export class ChunkList {
    * returns false, this is the same as `onChange`. Returns whether the chunk is up to date.
    */
   adjust(key: RecordKey, adjust: (chunk: Chunk) => boolean): boolean {
-    this.reading?.onChange(key);
+    this.activeScan?.onChange(key);
     if (this.#stale.size === this.#chunks.length) return false;
-    const chunk = this.#chunks[this.placeOf(key)] as Chunk;
+    const chunk = this.#chunks[this.chunkIndexOf(key)] as Chunk;
     if (this.#stale.has(chunk)) return false;
     this.#addStats(chunk, -1);
     const isAdjusted = adjust(chunk);
@@ -153,7 +153,7 @@ export class ChunkList {
 
   /** Records that a key's record has grown by `bytes`, or shrunk if that is negative, and flags its chunk as stale. */
   onGrowth(key: RecordKey, bytes: number): void {
-    const chunk = this.#chunks[this.placeOf(key)] as Chunk;
+    const chunk = this.#chunks[this.chunkIndexOf(key)] as Chunk;
     this.#stale.add(chunk);
     this.#setGrowth(chunk, (this.#growthByChunk.get(chunk) ?? 0) + bytes);
   }
@@ -165,9 +165,9 @@ export class ChunkList {
   }
 
   /** Flags as stale every chunk that has keys above `after` and up to `upTo`. */
-  scanAgain(after: RecordKey, upTo: RecordKey): void {
-    const last = this.placeOf(upTo);
-    for (let index = this.placeOf(`${after}\0` as RecordKey); index <= last; index++)
+  markRangeStale(after: RecordKey, upTo: RecordKey): void {
+    const last = this.chunkIndexOf(upTo);
+    for (let index = this.chunkIndexOf(`${after}\0` as RecordKey); index <= last; index++)
       this.#stale.add(this.#chunks[index] as Chunk);
   }
 
@@ -175,8 +175,8 @@ export class ChunkList {
    * Inserts the new chunk `scanned`, replacing the chunks between the key `after` and the end of `scanned`. `after` must
    * be a boundary between chunks. Set `isStale` if a row of the new chunk changed during the scan.
    */
-  put(after: RecordKey, scanned: Chunk, isStale: boolean): void {
-    const from = after === this.#start ? 0 : this.placeOf(after) + 1;
+  insertScanned(after: RecordKey, scanned: Chunk, isStale: boolean): void {
+    const from = after === this.#start ? 0 : this.chunkIndexOf(after) + 1;
     let to = from;
     while (to < this.#chunks.length && compareKeys((this.#chunks[to] as Chunk).upTo, scanned.upTo) <= 0) to++;
     const replacedChunks = this.#chunks.splice(from, to - from, scanned);

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { RecordKey } from '../../base/ids.ts';
-import { ChunkReading } from './chunk-reading.ts';
+import { ChunkScanProgress } from './chunk-reading.ts';
 
 it.each([
   ['b', false, []],
@@ -9,7 +9,7 @@ it.each([
   ['g', false, []],
   ['g', true, ['h']],
 ])('a change of %s (during a read: %s) makes the chunks stale that end at %j', (key, isReading, stale) => {
-  const reading = new ChunkReading('b' as RecordKey);
+  const reading = new ChunkScanProgress('b' as RecordKey);
   reading.upTo = 'f' as RecordKey;
   reading.isReading = isReading;
   reading.onChange(key as RecordKey);

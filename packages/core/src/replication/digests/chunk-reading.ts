@@ -4,7 +4,7 @@ import { compareKeys, type RecordKey } from '../../base/ids.ts';
  * The progress of a scan that computes the digests of chunks (ranges of adjacent keys) while writes continue. It tracks the
  * keys that changed after the scan may have read them, so that their chunks are flagged as stale.
  */
-export class ChunkReading {
+export class ChunkScanProgress {
   /** The last key of the previous chunk. The chunk that is being scanned has the keys above it. */
   #previousChunkEnd: RecordKey;
   /** The last key that was read. */

@@ -3,10 +3,10 @@
 import { namespaceIdOf, type RecordKey } from '../../base/ids.ts';
 import type { Replica } from '../../cluster/placement/by-distance.ts';
 import { isIdempotencyRecordKey } from '../../consensus/transactions/idempotency-records.ts';
-import { countedUntilMs, plainLengthOf, transactedLengthOf } from '../stored-record.ts';
+import { countsInQuotaUntilMs, lengthAfterIntentsResolve, uncompressedRowLength } from '../stored-record.ts';
 import type { Chunk } from './chunk-list.ts';
 import type { PeerDigests } from './peer-digests.ts';
-import { agreedBytes, type Hashes64, rowDigest } from './row-digest.ts';
+import { comparableBytesOf, type Hashes64, rowDigest } from './row-digest.ts';
 
 /**
  * The average number of keys in a chunk, a range of adjacent keys whose digest stores compare in anti-entropy repair. If the digests
@@ -24,7 +24,9 @@ export function endsChunk(keyHash: bigint, keys: number): boolean {
 
 /** The size of a row for usage stats: the client's key without the namespace id, plus the row with its values uncompressed. */
 export function bytesOfRow(key: RecordKey, stored: Uint8Array): number {
-  return key.length - namespaceIdOf(key).length - 1 + (transactedLengthOf(stored) ?? plainLengthOf(stored));
+  return (
+    key.length - namespaceIdOf(key).length - 1 + (lengthAfterIntentsResolve(stored) ?? uncompressedRowLength(stored))
+  );
 }
 
 export interface ScanRules {
@@ -42,7 +44,7 @@ export interface ScanRules {
  * not count towards the keys and bytes, but it stays in the digest for as long as its row exists.
  * @throws MalformedBytes
  */
-export function countRow(
+export function applyRowToChunk(
   chunk: Chunk,
   { key, keyHash, record }: { readonly key: RecordKey; readonly keyHash: bigint; readonly record: Uint8Array },
   sign: 1 | -1,
@@ -50,7 +52,7 @@ export function countRow(
   wallMs: number,
 ): void {
   // Only the part of a row on which all replicas must agree is digested. A register without a value has no such part.
-  const comparedBytes = agreedBytes(record);
+  const comparedBytes = comparableBytesOf(record);
   if (!comparedBytes) return;
   const digest = rowDigest(keyHash, comparedBytes, hashes);
   digests.add(chunk, replicas(key), sign > 0 ? digest : -digest);
@@ -59,7 +61,7 @@ export function countRow(
   // before `chunk.expiresAtMs`. Say that this is 12:00, and the row expires at 11:00:
   // - Subtracting the row changes no stats, because it cannot have been counted.
   // - Adding the row counts it only if it has not expired yet, and then lowers `chunk.expiresAtMs` to 11:00.
-  const untilMs = countedUntilMs(key, record);
+  const untilMs = countsInQuotaUntilMs(key, record);
   if (untilMs < chunk.expiresAtMs && (sign < 0 || untilMs <= wallMs)) return;
   chunk.expiresAtMs = Math.min(chunk.expiresAtMs, untilMs);
   chunk.bytes += sign * bytesOfRow(key, record);

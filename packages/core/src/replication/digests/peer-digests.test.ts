@@ -15,7 +15,7 @@ it('counts a row for its other replicas, and for none if it has moved away', () 
   add(1n, 'us', 'eu');
   add(2n, 'eu', 'us', 'ap');
   add(4n, 'eu', 'ap');
-  expect(['us', 'eu', 'ap', 'sa'].map((peer) => digests.sharedWith(peer as StoreName, chunk))).toEqual([
+  expect(['us', 'eu', 'ap', 'sa'].map((peer) => digests.digestSharedWith(peer as StoreName, chunk))).toEqual([
     0n,
     3n,
     2n,

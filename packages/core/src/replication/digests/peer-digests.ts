@@ -37,14 +37,14 @@ export class PeerDigests {
   }
 
   /** The digest of the chunk's rows whose keys both this store and `peer` hold. */
-  sharedWith(peer: StoreName, { digests }: Chunk): bigint {
+  digestSharedWith(peer: StoreName, { digests }: Chunk): bigint {
     const slot = this.#slots.get(peer);
     return slot === undefined ? 0n : (digests[slot] ?? 0n);
   }
 
   /** The chunk's non-zero digests, each with the peers that have that digest. */
   peersByDigest(chunk: Chunk): ReadonlyMap<bigint, readonly StoreName[]> {
-    const peers = Map.groupBy(this.#slots.keys(), (peer) => this.sharedWith(peer, chunk));
+    const peers = Map.groupBy(this.#slots.keys(), (peer) => this.digestSharedWith(peer, chunk));
     peers.delete(0n);
     return peers;
   }

@@ -13,9 +13,15 @@ import { testHash } from '../../cluster/placement/hash.testing.ts';
 import { encodeRecord } from '../../record/codec/record-codec.ts';
 import { dot, record, sibling } from '../../record/entries/record.testing.ts';
 import { type Chunk, ChunkList, emptyChunk } from './chunk-list.ts';
-import { countRow, endsChunk, type ScanRules } from './chunk-scan.ts';
+import { applyRowToChunk, endsChunk, type ScanRules } from './chunk-scan.ts';
 import { PeerDigests } from './peer-digests.ts';
-import { decodeRanges, differingRanges, encodeRanges, rangesOf, type StorePair } from './range-digests.ts';
+import {
+  combineIntoRangeDigests,
+  decodeRanges,
+  differingRanges,
+  encodeRanges,
+  type StorePair,
+} from './range-digests.ts';
 
 const ID = 'shop.1' as NamespaceId;
 const START = recordKey(ID, '');
@@ -34,7 +40,7 @@ const rules: Omit<ScanRules, 'digests'> = {
 const isOn = (key: RecordKey, store: StoreName) => rules.replicas(key).some((replica) => replica.store === store);
 const DIGESTS = new Map([LEFT, RIGHT].map((store) => [store, new PeerDigests(store)]));
 const pairAt = (self: StoreName, peer: StoreName): StorePair => ({
-  digestOf: (chunk) => DIGESTS.get(self)!.sharedWith(peer, chunk),
+  digestOf: (chunk) => DIGESTS.get(self)!.digestSharedWith(peer, chunk),
   isShared: (key) => isOn(key, LEFT) && isOn(key, RIGHT),
   hash: testHash,
 });
@@ -51,13 +57,13 @@ function chunksOf(rows: Rows, store: StoreName): readonly Chunk[] {
     // The left store also has rows that it has given away.
     if (!isOn(key, store) && store !== LEFT) continue;
     const keyHash = hashes.text(key);
-    countRow(chunk, { key, keyHash, record: encodeRecord(record([sibling(dot('a.1', version))])) }, 1, own, 0);
+    applyRowToChunk(chunk, { key, keyHash, record: encodeRecord(record([sibling(dot('a.1', version))])) }, 1, own, 0);
     if (!endsChunk(keyHash, rules.chunkKeys)) continue;
-    list.put(after, { ...chunk, upTo: key }, false);
+    list.insertScanned(after, { ...chunk, upTo: key }, false);
     after = key;
     chunk = emptyChunk(START, 0);
   }
-  list.put(after, { ...chunk, upTo: endOfNamespace(ID) }, false);
+  list.insertScanned(after, { ...chunk, upTo: endOfNamespace(ID) }, false);
   return Array.from({ length: list.length }, (_none, at) => list.at(at)?.chunk as Chunk);
 }
 
@@ -77,7 +83,9 @@ describe('digests of ranges', () => {
           else right.set(key, version);
         }
         const whole = { after: START, upTo: endOfNamespace(ID) };
-        const sent = decodeRanges(encodeRanges(rangesOf(chunksOf(right, RIGHT), pairAt(RIGHT, LEFT), keys)));
+        const sent = decodeRanges(
+          encodeRanges(combineIntoRangeDigests(chunksOf(right, RIGHT), pairAt(RIGHT, LEFT), keys)),
+        );
         const found = differingRanges(whole, chunksOf(left, LEFT), sent, pair);
         const different = [...new Set([...left.keys(), ...right.keys()])].filter(
           (key) => pair.isShared(key) && left.get(key) !== right.get(key),

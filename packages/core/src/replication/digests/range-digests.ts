@@ -10,7 +10,7 @@ import type { Chunk } from './chunk-list.ts';
 /** The digest of a range of keys. The range starts after the previous one in the list, and ends with the last key of a chunk. */
 export interface RangeDigest {
   /** The hash of the range's last key. */
-  readonly end: bigint;
+  readonly lastKeyHash: bigint;
   readonly digest: bigint;
 }
 
@@ -27,22 +27,26 @@ export interface StorePair {
  * both stores, so that the other store can find the same boundary. Only the last range may end elsewhere: it ends where `chunks` end, and
  * the next list of ranges must begin there.
  */
-export function rangesOf(chunks: readonly Chunk[], pair: StorePair, keys: number): readonly RangeDigest[] {
+export function combineIntoRangeDigests(
+  chunks: readonly Chunk[],
+  pair: StorePair,
+  keys: number,
+): readonly RangeDigest[] {
   const ranges: RangeDigest[] = [];
   let digest = 0n;
   chunks.forEach((chunk, at) => {
     digest += pair.digestOf(chunk);
-    const end = pair.hash(chunk.upTo);
-    const isEnd = at === chunks.length - 1 || (end % BigInt(keys) === 0n && pair.isShared(chunk.upTo));
+    const lastKeyHash = pair.hash(chunk.upTo);
+    const isEnd = at === chunks.length - 1 || (lastKeyHash % BigInt(keys) === 0n && pair.isShared(chunk.upTo));
     if (!isEnd) return;
-    ranges.push({ end, digest: BigInt.asUintN(64, digest) });
+    ranges.push({ lastKeyHash, digest: BigInt.asUintN(64, digest) });
     digest = 0n;
   });
   return ranges;
 }
 
 /** Keys above `after`, up to `upTo`. */
-export interface DigestRange {
+export interface ComparedKeyRange {
   readonly after: RecordKey;
   readonly upTo: RecordKey;
 }
@@ -55,13 +59,13 @@ export interface DigestRange {
  * `upTo`.
  */
 export function differingRanges(
-  { after, upTo }: DigestRange,
+  { after, upTo }: ComparedKeyRange,
   chunks: readonly Chunk[],
   peerRanges: readonly RangeDigest[],
   pair: StorePair,
-): readonly DigestRange[] {
-  const indexByEnd = new Map(peerRanges.map(({ end }, at) => [end, at]));
-  const differing: DigestRange[] = [];
+): readonly ComparedKeyRange[] {
+  const indexByEnd = new Map(peerRanges.map(({ lastKeyHash }, at) => [lastKeyHash, at]));
+  const differing: ComparedKeyRange[] = [];
   let rangeStart = after;
   let digest = 0n;
   let nextPeerIndex = 0;
@@ -85,8 +89,8 @@ const RANGE_BYTES = 16;
 
 export function encodeRanges(ranges: readonly RangeDigest[]): Uint8Array {
   const view = new DataView(new ArrayBuffer(ranges.length * RANGE_BYTES));
-  ranges.forEach(({ end, digest }, at) => {
-    view.setBigUint64(at * RANGE_BYTES, end);
+  ranges.forEach(({ lastKeyHash, digest }, at) => {
+    view.setBigUint64(at * RANGE_BYTES, lastKeyHash);
     view.setBigUint64(at * RANGE_BYTES + 8, digest);
   });
   return new Uint8Array(view.buffer);
@@ -97,7 +101,7 @@ export function decodeRanges(bytes: Uint8Array): readonly RangeDigest[] {
   if (bytes.length % RANGE_BYTES !== 0) throw new MalformedBytes('the hash of a key range is truncated');
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   return Array.from({ length: bytes.length / RANGE_BYTES }, (_none, at) => ({
-    end: view.getBigUint64(at * RANGE_BYTES),
+    lastKeyHash: view.getBigUint64(at * RANGE_BYTES),
     digest: view.getBigUint64(at * RANGE_BYTES + 8),
   }));
 }

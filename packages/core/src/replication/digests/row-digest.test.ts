@@ -5,16 +5,16 @@ import { encodeRegister } from '../../consensus/codec/register-codec.ts';
 import { ballot, proposal, state } from '../../consensus/paxos/register.testing.ts';
 import { encodeRecord } from '../../record/codec/record-codec.ts';
 import { dot, record, sibling } from '../../record/entries/record.testing.ts';
-import { agreedBytes, rowDigest } from './row-digest.ts';
+import { comparableBytesOf, rowDigest } from './row-digest.ts';
 
 it('compares registers only by the values that they have accepted', () => {
-  const agreed = agreedBytes(encodeRegister(state(ballot(1), proposal(1))));
-  expect(agreedBytes(encodeRegister(state(ballot(3), proposal(2, 1), proposal(1))))).toEqual(agreed);
-  expect(agreedBytes(encodeRegister(state(ballot(3), proposal(2), proposal(1))))).not.toEqual(agreed);
+  const agreed = comparableBytesOf(encodeRegister(state(ballot(1), proposal(1))));
+  expect(comparableBytesOf(encodeRegister(state(ballot(3), proposal(2, 1), proposal(1))))).toEqual(agreed);
+  expect(comparableBytesOf(encodeRegister(state(ballot(3), proposal(2), proposal(1))))).not.toEqual(agreed);
 });
 
 it('notices a corrupt record', () => {
-  expect(() => agreedBytes(encodeRecord(record([sibling(dot('a.1', 1))])).slice(0, -2))).toThrow(MalformedBytes);
+  expect(() => comparableBytesOf(encodeRecord(record([sibling(dot('a.1', 1))])).slice(0, -2))).toThrow(MalformedBytes);
 });
 
 it('gives another digest to another key, and to other bytes', () => {

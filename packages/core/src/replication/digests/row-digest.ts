@@ -1,7 +1,7 @@
 // Computes the digest of a stored row, which anti-entropy repair compares between replicas.
 
 import { decodeRegister, encodeRegisterValue, isRegisterBytes } from '../../consensus/codec/register-codec.ts';
-import { decodeInFull } from '../../record/codec/record-codec.ts';
+import { decodeRecordEagerly } from '../../record/codec/record-codec.ts';
 
 /** Unsigned 64-bit hashes, equal on every node (xxh3-64). */
 export interface Hashes64 {
@@ -15,13 +15,13 @@ export interface Hashes64 {
  * in whether they know the value to be chosen. Returns `undefined` if the register has no value.
  * @throws MalformedBytes if the row is corrupt
  */
-export function agreedBytes(stored: Uint8Array): Uint8Array | undefined {
+export function comparableBytesOf(stored: Uint8Array): Uint8Array | undefined {
   if (isRegisterBytes(stored)) {
     const value = decodeRegister(stored).accepted?.value;
     return value ? encodeRegisterValue(value) : undefined;
   }
   // Decoded only to detect corruption.
-  decodeInFull(stored);
+  decodeRecordEagerly(stored);
   return stored;
 }
 

@@ -6,7 +6,7 @@ import { ballot, proposal, state, value } from '../../consensus/paxos/register.t
 import type { Proposal, RegisterState } from '../../consensus/paxos/register.ts';
 import { encodeRecord } from '../../record/codec/record-codec.ts';
 import type { VersionedRecord } from '../../record/entries/record.ts';
-import { mayBeLeftOut, type Proven, provenBy } from './listing-proof.ts';
+import { findProvenValue, mayOmitFromListing, type ProvenValue } from './listing-proof.ts';
 
 const TWO = { required: 2 };
 const NAMES = ['a', 'b', 'c'] as StoreName[];
@@ -19,11 +19,11 @@ function shown(rows: readonly (Uint8Array | undefined)[]): ReadonlyMap<StoreName
   return new Map(rows.flatMap((bytes, at) => (bytes ? [[NAMES[at] as StoreName, bytes] as const] : [])));
 }
 
-function registers(...states: readonly (RegisterState | undefined)[]): Proven | undefined {
-  return provenBy(shown(states.map((one) => one && encodeRegister(one))), TWO);
+function registers(...states: readonly (RegisterState | undefined)[]): ProvenValue | undefined {
+  return findProvenValue(shown(states.map((one) => one && encodeRegister(one))), TWO);
 }
 
-function versionOf(proven: Proven | undefined): number | undefined {
+function versionOf(proven: ProvenValue | undefined): number | undefined {
   return proven?.record?.siblings[0]?.dot.sequence;
 }
 
@@ -69,8 +69,8 @@ describe('the listing pages of several replicas prove a record', () => {
     const sibling = { dot, timeMs: 1, body: null, contentType: '', expiresAtMs: null, session: new Map() };
     return { vector: new Map([[dot.store, dot.sequence]]), siblings: [sibling], ledger: [] };
   };
-  const records = (...of: readonly (VersionedRecord | undefined)[]): Proven | undefined =>
-    provenBy(shown(of.map((one) => one && encodeRecord(one))), TWO);
+  const records = (...of: readonly (VersionedRecord | undefined)[]): ProvenValue | undefined =>
+    findProvenValue(shown(of.map((one) => one && encodeRecord(one))), TWO);
   const one = written('a.1', 1);
   const two = written('a.1', 2);
   const other = written('b.1', 1);
@@ -115,7 +115,7 @@ describe('deleted keys that replicas leave out', () => {
           const { written } = accepted.at(-1) ?? {};
           return encodeRegister(state(written?.ballot ?? ballot(1), written, known?.written));
         });
-        if (rows.filter(mayBeLeftOut).length < TWO.required) return;
+        if (rows.filter(mayOmitFromListing).length < TWO.required) return;
         leftOut += 1;
         expect(last?.isTombstone).toBe(true);
       }),

@@ -3,15 +3,15 @@
 
 import { sameBytes } from '../../base/bytes.ts';
 import type { StoreName } from '../../base/ids.ts';
-import { isEnough, type Quorum } from '../../cluster/placement/quorum.ts';
+import { type Quorum, satisfiesQuorum } from '../../cluster/placement/quorum.ts';
 import {
   decodeRegister,
   isAbsentInRegister,
+  isLastAcceptedChosen,
   isRegisterBytes,
-  isSettledRegister,
 } from '../../consensus/codec/register-codec.ts';
 import { compareBallots } from '../../consensus/paxos/ballot.ts';
-import { type Proposal, registerRecord } from '../../consensus/paxos/register.ts';
+import { type Proposal, proposalAsRecord } from '../../consensus/paxos/register.ts';
 import { decodeRecord } from '../../record/codec/record-codec.ts';
 import type { VersionedRecord } from '../../record/entries/record.ts';
 import { addReply, staleReplicas, startRead } from './read.ts';
@@ -19,7 +19,7 @@ import { addReply, staleReplicas, startRead } from './read.ts';
 /** The rows that the replicas returned for one key of a listing, by replica. A replica that returned no row for the key has no entry. */
 export type RowsByReplica = ReadonlyMap<StoreName, Uint8Array>;
 
-export interface Proven {
+export interface ProvenValue {
   /** The key's current value, as a record. `undefined` for a register that was never written. */
   readonly record: VersionedRecord | undefined;
 }
@@ -29,8 +29,8 @@ export interface Proven {
  * key is absent. If the result is `undefined`, the caller must read the key from a quorum. The rows must have been read after the
  * client's request began, from stores that may count in a quorum.
  */
-export function provenBy(rowsByReplica: RowsByReplica, quorum: Quorum): Proven | undefined {
-  if (!isEnough(quorum, rowsByReplica)) return undefined;
+export function findProvenValue(rowsByReplica: RowsByReplica, quorum: Quorum): ProvenValue | undefined {
+  if (!satisfiesQuorum(quorum, rowsByReplica)) return undefined;
   const [first] = rowsByReplica.values();
   return isRegisterBytes(first as Uint8Array)
     ? proveFromRegisters(rowsByReplica, quorum)
@@ -46,19 +46,19 @@ export function provenBy(rowsByReplica: RowsByReplica, quorum: Quorum): Proven |
  * key only if a later tombstone is chosen, so the value is deleted.
  * @throws MalformedBytes
  */
-export function mayBeLeftOut(row: Uint8Array): boolean {
-  return isRegisterBytes(row) && isSettledRegister(row) && isAbsentInRegister(row);
+export function mayOmitFromListing(row: Uint8Array): boolean {
+  return isRegisterBytes(row) && isLastAcceptedChosen(row) && isAbsentInRegister(row);
 }
 
 /**
  * Finds a register's current value from the rows that the replicas returned for a listing. A value is proven if one replica knows that
  * it is chosen, and a majority has accepted no higher ballot.
  *
- * A read of a single key (`chosenBy`) also trusts a ballot that a majority has accepted. That would be unsafe here, because the
- * majority could include a disk that has since been lost and replaced. A read detects this by sending the store ids of all replicas
- * with its query, but a listing does not send them.
+ * A read of a single key (`findChosenProposal`) also trusts a ballot that a majority has accepted. That would be unsafe
+ * here, because the majority could include a disk that has since been lost and replaced. A read detects this by sending
+ * the store ids of all replicas with its query, but a listing does not send them.
  */
-function proveFromRegisters(rowsByReplica: RowsByReplica, quorum: Quorum): Proven | undefined {
+function proveFromRegisters(rowsByReplica: RowsByReplica, quorum: Quorum): ProvenValue | undefined {
   const states = [...rowsByReplica].map(([store, row]) => ({ store, ...decodeRegister(row) }));
   let chosen: Proposal | undefined;
   for (const { committed } of states)
@@ -68,21 +68,21 @@ function proveFromRegisters(rowsByReplica: RowsByReplica, quorum: Quorum): Prove
   // A row with only a Paxos promise does not count. Its replica may have accepted a later tombstone, garbage-collected
   // the tombstone's row, and then made a promise in a new, empty row.
   const withoutHigherBallot = states.filter(({ accepted }) => accepted && compareBallots(accepted.ballot, ballot) <= 0);
-  if (!isEnough(quorum, new Set(withoutHigherBallot.map(({ store }) => store)))) return undefined;
+  if (!satisfiesQuorum(quorum, new Set(withoutHigherBallot.map(({ store }) => store)))) return undefined;
   // A value with an expiry time needs a quorum read, because the replicas' clocks decide whether it has
   // expired, and listing responses do not include those clocks.
   if (value && value.body !== null && value.expiresAtMs !== null) return undefined;
   // The value carries an intent, the pending write of a transaction. Only a read can determine whether it has
   // committed.
   if (value?.markers?.intent?.next) return undefined;
-  return { record: registerRecord(chosen) };
+  return { record: proposalAsRecord(chosen) };
 }
 
 /**
  * Finds the current record of a key in an eventual namespace, by merging the rows that the replicas returned for a listing. The result
  * counts only if a majority already holds the merged record, because otherwise read repair is needed first (`readQuorum`).
  */
-function proveFromRecords(rowsByReplica: RowsByReplica, quorum: Quorum): Proven | undefined {
+function proveFromRecords(rowsByReplica: RowsByReplica, quorum: Quorum): ProvenValue | undefined {
   const rows = [...rowsByReplica.values()];
   const first = rows[0] as Uint8Array;
   if (rows.every((row) => sameBytes(row, first))) return { record: decodeRecord(first) };
@@ -90,5 +90,5 @@ function proveFromRecords(rowsByReplica: RowsByReplica, quorum: Quorum): Proven 
   for (const [store, bytes] of rowsByReplica) read = addReply(read, store, decodeRecord(bytes));
   const stale = staleReplicas(read);
   const upToDate = new Set([...rowsByReplica.keys()].filter((store) => !stale.includes(store)));
-  return isEnough(quorum, upToDate) ? { record: read.merged } : undefined;
+  return satisfiesQuorum(quorum, upToDate) ? { record: read.merged } : undefined;
 }

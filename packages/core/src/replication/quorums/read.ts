@@ -1,5 +1,5 @@
 import type { StoreName } from '../../base/ids.ts';
-import { isEnough, type Quorum } from '../../cluster/placement/quorum.ts';
+import { type Quorum, satisfiesQuorum } from '../../cluster/placement/quorum.ts';
 import { descends } from '../../record/causality/version-vector.ts';
 import type { VersionedRecord } from '../../record/entries/record.ts';
 import { mergeRecords } from '../../record/merge/merge.ts';
@@ -39,14 +39,14 @@ export function addReadFailure(read: QuorumRead, store: StoreName): QuorumRead {
 }
 
 export function isReadDecided(read: QuorumRead): boolean {
-  return isEnough(read.quorum, read.replies);
+  return satisfiesQuorum(read.quorum, read.replies);
 }
 
 /** Whether so many replicas have failed that the read can no longer reach its quorum. */
 export function isReadImpossible(read: QuorumRead): boolean {
   const { replicas, failed, quorum } = read;
   const remainingReplicas = { size: replicas.length - failed.size, has: (store: StoreName) => !failed.has(store) };
-  return !isReadDecided(read) && !isEnough(quorum, remainingReplicas);
+  return !isReadDecided(read) && !satisfiesQuorum(quorum, remainingReplicas);
 }
 
 /** The replicas whose reply lacks something that another reply had. They need read repair. */

@@ -51,6 +51,6 @@ export function tokenAfterRead(token: SessionToken, record: VersionedRecord | un
   let joined = join(token, record.vector);
   for (const sibling of record.siblings) joined = join(joined, sibling.session);
   if (record.changes)
-    for (const change of record.changes.ofKey) if ('session' in change) joined = join(joined, change.session);
+    for (const change of record.changes.keyLevelChanges) if ('session' in change) joined = join(joined, change.session);
   return joined;
 }

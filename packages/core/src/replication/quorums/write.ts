@@ -1,5 +1,5 @@
 import type { StoreName } from '../../base/ids.ts';
-import { isEnough, type Quorum } from '../../cluster/placement/quorum.ts';
+import { type Quorum, satisfiesQuorum } from '../../cluster/placement/quorum.ts';
 
 /** The state of a quorum write of one eventual key: which replicas have it on disk, and which have failed. Immutable. */
 export interface QuorumWrite {
@@ -31,12 +31,12 @@ export function addWriteFailure(write: QuorumWrite, store: StoreName): QuorumWri
 }
 
 export function isWriteDecided(write: QuorumWrite): boolean {
-  return isEnough(write.quorum, write.durable);
+  return satisfiesQuorum(write.quorum, write.durable);
 }
 
 /** Whether so many replicas have failed that the write can no longer reach its quorum. */
 export function isWriteImpossible(write: QuorumWrite): boolean {
   const { replicas, failed, quorum } = write;
   const remainingReplicas = { size: replicas.length - failed.size, has: (store: StoreName) => !failed.has(store) };
-  return !isWriteDecided(write) && !isEnough(quorum, remainingReplicas);
+  return !isWriteDecided(write) && !satisfiesQuorum(quorum, remainingReplicas);
 }

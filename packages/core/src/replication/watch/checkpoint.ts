@@ -26,23 +26,23 @@ export interface Watermark {
 }
 
 /** The state on which a node and a cursor must agree for the cursor's offsets to be valid at that node. */
-export interface Basis {
+export interface CursorBasis {
   readonly namespace: NamespaceId;
   readonly isLww: boolean;
   /**
    * The fingerprint of the cluster file. The file determines the layout until the first online layout
    * change, after which `epoch` is above 0.
    */
-  readonly file: number;
+  readonly clusterFileFingerprint: number;
   readonly epoch: number;
   /** A hash of the assignment of partitions to source stores. */
-  readonly assignment: number;
+  readonly assignmentHash: number;
   /** The ids of all stores that hold the namespace. */
   readonly ids: readonly StoreId[];
 }
 
 /** Everything that a watcher needs to resume. A cursor is a checkpoint in signed text form. */
-export interface Checkpoint extends Basis {
+export interface Checkpoint extends CursorBasis {
   /** The offset in each source. */
   readonly offsets: ReadonlyMap<StoreId, SourceOffset>;
   readonly watermark: Watermark | undefined;
@@ -50,33 +50,33 @@ export interface Checkpoint extends Basis {
    * The latest time at which a key that the watcher has received expires in part: one sibling expires, while another
    * remains. Cursors of release 0.4.0 lack this field, which then counts as infinity.
    */
-  readonly partsUntilMs?: number | undefined;
+  readonly lastPartialExpiryMs?: number | undefined;
 }
 
 /** The sources and layout state with which a node currently reads a namespace. */
-export interface View extends Basis {
+export interface WatchView extends CursorBasis {
   /** The stores that the node reads from. Each key has one of them as its source. */
   readonly sources: readonly StoreId[];
   /**
    * The oldest layout epoch whose cursors may stay at their offsets. Since then, the layout has changed at most once.
    * So a source that has the same keys as in that epoch has had them throughout.
    */
-  readonly staysFromEpoch: number;
+  readonly minEpochToKeepOffsets: number;
   /**
    * The oldest layout epoch whose watermarks allow a move. Since then, the stores that currently serve have received
    * all writes of their keys.
    */
-  readonly movesFromEpoch: number;
+  readonly minEpochToMove: number;
   /** Whether the store was declared gone for good, has left the layout and no longer counts, or is still present. */
-  readonly standingOf: (id: StoreId) => 'retired' | 'left' | 'present';
+  readonly membershipStatusOf: (id: StoreId) => 'retired' | 'left' | 'present';
 }
 
 /** A node's information about a watcher whose keys are all in one partition. The watcher's view has only the source of that partition. */
-export interface Focus {
+export interface SinglePartitionInfo {
   /** The replicas of the partition. `undefined` while the layout changes. */
   readonly replicas: readonly StoreName[] | undefined;
   /** The assignment hash of all partitions, of which the view covers a subset. Cursors of release 0.8.0 carry this hash. */
-  readonly wholeAssignment: number | undefined;
+  readonly fullAssignmentHash: number | undefined;
 }
 
 export type CursorAction =
@@ -84,37 +84,38 @@ export type CursorAction =
   | { readonly kind: 'stays' | 'moves'; readonly checkpoint: Checkpoint };
 
 /** Decides whether a watcher resumes at its offsets, moves to other stores, or needs the full state. */
-export function cursorActionFor(checkpoint: Checkpoint, view: View, focus?: Focus): CursorAction {
+export function cursorActionFor(checkpoint: Checkpoint, view: WatchView, focus?: SinglePartitionInfo): CursorAction {
   if (checkpoint.namespace !== view.namespace || checkpoint.isLww !== view.isLww) return reset('namespace');
-  if (checkpoint.epoch === 0 && checkpoint.file !== view.file) return reset('layout');
+  if (checkpoint.epoch === 0 && checkpoint.clusterFileFingerprint !== view.clusterFileFingerprint)
+    return reset('layout');
   // The watcher may hold writes that were lost with a replaced or retired disk, and no event would retract them.
   const replicas = checkpoint.epoch === view.epoch ? focus?.replicas : undefined;
   const heldItsKeys = (id: StoreId): boolean => replicas?.includes(storeNameOf(id)) ?? true;
   if (checkpoint.ids.some((id) => isLost(id, view) && heldItsKeys(id))) return reset('disk');
-  const remainingIds = checkpoint.ids.filter((id) => view.standingOf(id) === 'present' && !isLost(id, view));
+  const remainingIds = checkpoint.ids.filter((id) => view.membershipStatusOf(id) === 'present' && !isLost(id, view));
   const basis = {
-    ...basisOf(view),
+    ...pickCursorBasis(view),
     ids: [...new Set([...view.ids, ...remainingIds])],
-    partsUntilMs: checkpoint.partsUntilMs,
+    lastPartialExpiryMs: checkpoint.lastPartialExpiryMs,
   };
   const { offsets, watermark } = checkpoint;
   const hasSameAssignment =
-    checkpoint.assignment === view.assignment || checkpoint.assignment === focus?.wholeAssignment;
+    checkpoint.assignmentHash === view.assignmentHash || checkpoint.assignmentHash === focus?.fullAssignmentHash;
   const hasSameSources = hasSameAssignment && view.sources.every((id) => offsets.has(id));
-  if (hasSameSources && checkpoint.epoch >= view.staysFromEpoch) {
+  if (hasSameSources && checkpoint.epoch >= view.minEpochToKeepOffsets) {
     const keptOffsets = new Map([...offsets].filter(([id]) => view.sources.includes(id)));
     return { kind: 'stays', checkpoint: { ...basis, epoch: checkpoint.epoch, offsets: keptOffsets, watermark } };
   }
   if (!watermark || !view.sources.every((id) => watermark.sequences.has(id))) return reset('no-cut');
-  if (watermark.epoch < view.movesFromEpoch) return reset('layout');
+  if (watermark.epoch < view.minEpochToMove) return reset('layout');
   const timeMs = Math.min(...[...offsets.values()].map((offset) => offset.timeMs));
   // `null` means that nothing is known yet of the new source's removals, and that no scan of existing keys is needed.
   const offsetIn = (id: StoreId): SourceOffset => ({
     sequence: watermark.sequences.get(id) as Sequence,
     timeMs,
     expiredUpTo: NO_SEQUENCE,
-    untraced: null,
-    walkFrom: null,
+    untracedRemovalTimeSum: null,
+    initialScanFrom: null,
   });
   // The watermark is discarded. The new sources may return older values, so the watcher is no longer
   // guaranteed to have everything up to the watermark.
@@ -129,26 +130,33 @@ function reset(reason: ResetReason): CursorAction {
 }
 
 /** Whether the disk with this id is gone: its store is retired, or now has another id. */
-function isLost(id: StoreId, view: View): boolean {
+function isLost(id: StoreId, view: WatchView): boolean {
   const name = storeNameOf(id);
   return (
-    view.standingOf(id) === 'retired' ||
+    view.membershipStatusOf(id) === 'retired' ||
     view.ids.some((currentId) => currentId !== id && storeNameOf(currentId) === name)
   );
 }
 
-export function basisOf({ namespace, isLww, file, epoch, assignment, ids }: Basis): Basis {
-  return { namespace, isLww, file, epoch, assignment, ids };
+export function pickCursorBasis({
+  namespace,
+  isLww,
+  clusterFileFingerprint,
+  epoch,
+  assignmentHash,
+  ids,
+}: CursorBasis): CursorBasis {
+  return { namespace, isLww, clusterFileFingerprint, epoch, assignmentHash, ids };
 }
 
 /** Whether the watcher is still scanning the existing keys, to get the full state after a reset. */
-export function isWalking({ offsets }: Checkpoint): boolean {
-  return [...offsets.values()].some(({ walkFrom }) => walkFrom !== null);
+export function isInInitialScan({ offsets }: Checkpoint): boolean {
+  return [...offsets.values()].some(({ initialScanFrom }) => initialScanFrom !== null);
 }
 
 /** Whether a key that the watcher holds may partially expire after the time of the watcher's offsets. */
-export function awaitsPartialExpiry({ offsets, partsUntilMs = Number.POSITIVE_INFINITY }: Checkpoint): boolean {
-  return [...offsets.values()].some(({ timeMs }) => timeMs <= partsUntilMs);
+export function awaitsPartialExpiry({ offsets, lastPartialExpiryMs = Number.POSITIVE_INFINITY }: Checkpoint): boolean {
+  return [...offsets.values()].some(({ timeMs }) => timeMs <= lastPartialExpiryMs);
 }
 
 /** Combines per-source watermarks, each valid for the keys of one source, into a watermark that is valid for all keys. */

@@ -16,9 +16,9 @@ export interface SourceOffset {
    * A number that changes whenever the store removes a value without leaving a row that records the removal. A watcher
    * would miss such a removal, so a change of this number resets it. `null` if the store is new to the watcher.
    */
-  readonly untraced: number | null;
+  readonly untracedRemovalTimeSum: number | null;
   /** The key at which the scan of existing rows continues. `null` once the watcher has the whole state. */
-  readonly walkFrom: string | null;
+  readonly initialScanFrom: string | null;
 }
 
 /** The three lists, in their order within a page. */
@@ -34,7 +34,7 @@ export interface RowOffset {
 }
 
 /** Whether a watcher at this offset has not yet seen the row. */
-export function isBeyond({ list, sequence, timeMs }: RowOffset, offset: SourceOffset): boolean {
+export function isRowAfterOffset({ list, sequence, timeMs }: RowOffset, offset: SourceOffset): boolean {
   if (list !== EXPIRED) return list === EXISTING || sequence > offset.sequence;
   return timeMs > offset.timeMs || (timeMs === offset.timeMs && sequence > offset.expiredUpTo);
 }
@@ -43,23 +43,28 @@ export function isBeyond({ list, sequence, timeMs }: RowOffset, offset: SourceOf
 export function offsetBefore(row: RowOffset, from: SourceOffset, to: SourceOffset): SourceOffset {
   const previousSequence = (row.sequence - 1) as Sequence;
   if (row.list === WRITTEN) return { ...from, sequence: previousSequence };
-  if (row.list === EXISTING) return { ...to, walkFrom: plainKeyOf(row.key) };
-  return { ...laterOf(from, to), timeMs: row.timeMs, expiredUpTo: previousSequence, walkFrom: from.walkFrom };
+  if (row.list === EXISTING) return { ...to, initialScanFrom: plainKeyOf(row.key) };
+  return {
+    ...offsetAfterPage(from, to),
+    timeMs: row.timeMs,
+    expiredUpTo: previousSequence,
+    initialScanFrom: from.initialScanFrom,
+  };
 }
 
 /**
  * The offset of a watcher that was at `offset` and has received a whole page that ends at `to`. The
  * page may have started before `offset`.
  */
-export function laterOf(offset: SourceOffset, to: SourceOffset): SourceOffset {
+export function offsetAfterPage(offset: SourceOffset, to: SourceOffset): SourceOffset {
   const { timeMs, expiredUpTo } = compareTimes(offset, to) > 0 ? offset : to;
   return { ...to, sequence: Math.max(offset.sequence, to.sequence) as Sequence, timeMs, expiredUpTo };
 }
 
 /** The offset at which a page must start to serve the watchers at both offsets. Neither watcher may still be scanning existing rows. */
-export function earlierOf(one: SourceOffset, other: SourceOffset): SourceOffset {
+export function sharedPageStart(one: SourceOffset, other: SourceOffset): SourceOffset {
   invariant(
-    one.walkFrom === null && other.walkFrom === null,
+    one.initialScanFrom === null && other.initialScanFrom === null,
     'rule 2 of watch: a watcher shares pages only after it has walked all keys',
   );
   const { timeMs, expiredUpTo } = compareTimes(one, other) < 0 ? one : other;
@@ -68,8 +73,9 @@ export function earlierOf(one: SourceOffset, other: SourceOffset): SourceOffset 
     sequence,
     timeMs,
     expiredUpTo,
-    untraced: one.untraced === other.untraced ? one.untraced : null,
-    walkFrom: null,
+    untracedRemovalTimeSum:
+      one.untracedRemovalTimeSum === other.untracedRemovalTimeSum ? one.untracedRemovalTimeSum : null,
+    initialScanFrom: null,
   };
 }
 

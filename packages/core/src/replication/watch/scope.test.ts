@@ -26,7 +26,7 @@ it('finds the items whose scope has a key, also after some were deleted', () => 
 it('covers all its keys with few scopes, which UTF-8 can encode', () => {
   fc.assert(
     fc.property(scopes, fc.integer({ min: 1, max: 4 }), (all, countMax) => {
-      const covering = indexOf(all).covering(countMax);
+      const covering = indexOf(all).coveringScopes(countMax);
       expect(covering.length).toBeLessThanOrEqual(countMax);
       for (const scope of covering) expect(scope.text.isWellFormed()).toBe(true);
       for (const { text, isPrefix } of all)

@@ -1,4 +1,4 @@
-import { decidingPrefixOf, type PartitionBy } from '../../base/hash-tag.ts';
+import { type PartitionBy, partitioningPrefixOf } from '../../base/hash-tag.ts';
 
 /** The keys that a watcher follows: one key, or all that begin with a prefix. */
 export interface WatchScope {
@@ -12,7 +12,7 @@ export function isInScope(key: string, { text, isPrefix }: WatchScope): boolean 
 
 /** Whether all keys of the scope have the same partition as its text. */
 export function isSinglePartition({ text, isPrefix }: WatchScope, partitionBy: PartitionBy | undefined): boolean {
-  return !isPrefix || decidingPrefixOf(text, partitionBy) !== undefined;
+  return !isPrefix || partitioningPrefixOf(text, partitionBy) !== undefined;
 }
 
 /** Finds the watchers of a key. Lookup time depends on the number of distinct prefix lengths, not on the number of watchers. */
@@ -50,7 +50,7 @@ export class ScopeIndex<Item> {
    * At most `countMax` scopes that together cover all keys of the index. If the index has more scopes,
    * they are shortened to common prefixes.
    */
-  covering(countMax: number): readonly WatchScope[] {
+  coveringScopes(countMax: number): readonly WatchScope[] {
     const prefixes = [...this.#byPrefix.values()].flatMap((byText) => [...byText.keys()]);
     const keys = [...this.#byKey.keys()];
     if (prefixes.length + keys.length <= countMax)

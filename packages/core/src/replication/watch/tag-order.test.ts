@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
 import type { Sequence, StoreId } from '../../base/ids.ts';
-import { lacksWriteOf, showsExpiredOf, writesInTag } from './tag-order.ts';
+import { formatWritesForTag, lacksWriteOf, showsValueExpiredIn } from './tag-order.ts';
 
 it('names the same writes in the same way, in whatever order they were merged', () => {
   const writes = Object.entries({ 'us-1.aaaa': 1, 'eu-1.bbbb': 36 }) as [StoreId, Sequence][];
   for (const order of [writes, writes.toReversed()])
-    expect(writesInTag({ vector: new Map(order) })).toBe('bbbb10~aaaa1~');
+    expect(formatWritesForTag({ vector: new Map(order) })).toBe('bbbb10~aaaa1~');
 });
 
 it.each([
@@ -25,5 +25,5 @@ it.each([
   ['aaaa1~x.1', 1, false],
   ['aaaa2~x', 2, false],
 ])('the result with the tag %s and %i values shows one that has expired for aaaa1~x.1: %s', (tag, values, expected) => {
-  expect(showsExpiredOf(tag, values, 'aaaa1~x.1')).toBe(expected);
+  expect(showsValueExpiredIn(tag, values, 'aaaa1~x.1')).toBe(expected);
 });

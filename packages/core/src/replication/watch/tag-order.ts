@@ -12,7 +12,7 @@ const ID_LENGTH = 4;
 const REGISTER_TAG = /^v(\d+)\.([^~]+)$/;
 
 /** The first part of a record's tag: the last write per store that the client has seen, each followed by `~`. */
-export function writesInTag({ vector, own: extraDot }: Context): string {
+export function formatWritesForTag({ vector, extraDot }: Context): string {
   let text = extraDot ? formatWrite(extraDot.store, extraDot.sequence) : '';
   // A record merged during a read has its stores in arbitrary order, but must get the same tag as when it is stored.
   for (const store of storesIn(vector)) text += formatWrite(store, vector.get(store) as number);
@@ -47,7 +47,7 @@ function parseWrites(tag: string): readonly (readonly [store: string, sequence: 
  * its replica's clock is behind. Once a value has expired, a record's tag ends with the number of live values. So if
  * `other` ends with `.1`, and a response for the same version has a `valueCount` of 2, the result is true.
  */
-export function showsExpiredOf(tag: string, valueCount: number, other: string): boolean {
+export function showsValueExpiredIn(tag: string, valueCount: number, other: string): boolean {
   const [, version, liveValueCount] = /^(.*~[^~.]+)\.(\d+)$/.exec(other) ?? [];
   return (
     version !== undefined && (tag === version || tag.startsWith(`${version}.`)) && valueCount > Number(liveValueCount)

@@ -5,7 +5,7 @@
 // store's data.
 
 import { invariant } from '../../base/invariant.ts';
-import type { Checkpoint, CursorAction, View } from './checkpoint.ts';
+import type { Checkpoint, CursorAction, WatchView } from './checkpoint.ts';
 import { type RowOffset, type SourceOffset, WRITTEN } from './offset.ts';
 
 /** Checks the rows that a source has found after `from`. A cursor within a page covers all rows before it, so their order matters. */
@@ -25,7 +25,7 @@ export function assertInOrder(rows: readonly RowOffset[], from: SourceOffset): v
 export function assertValidContinuation(
   oldCheckpoint: Checkpoint,
   { kind, checkpoint }: Exclude<CursorAction, { kind: 'reset' }>,
-  view: View,
+  view: WatchView,
 ): void {
   invariant(
     oldCheckpoint.namespace === view.namespace && view.sources.every((id) => checkpoint.offsets.has(id)),

@@ -3,7 +3,7 @@ import { createServer, type IncomingMessage, type RequestListener } from 'node:h
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { afterEach, expect, it } from 'vitest';
-import { bodyFor, receiverAt } from './call-receiver.ts';
+import { bodyFor, createReceiverCaller } from './call-receiver.ts';
 
 const never = new AbortController().signal;
 let stop = (): void => {};
@@ -35,7 +35,7 @@ it('posts a message, and gets without one, with the login of the URL', async () 
       response.end('ok');
     });
   });
-  const call = receiverAt(`http://me:p%40ss@${host}/hook?key=secret`);
+  const call = createReceiverCaller(`http://me:p%40ss@${host}/hook?key=secret`);
   await call(never, { text: 'hello' });
   await call(never);
   const login = `Basic ${btoa('me:p@ss')}`;
@@ -57,7 +57,7 @@ it('takes a percent sign in a password that begins no escape for itself', async 
     login = headers.authorization;
     response.end();
   });
-  await receiverAt(`http://me:100%@${host}/`)(never);
+  await createReceiverCaller(`http://me:100%@${host}/`)(never);
   expect(login).toBe(`Basic ${btoa('me:100%')}`);
 });
 
@@ -67,22 +67,22 @@ it.each([
   [301, 'the alert receiver responded with HTTP status 301; check its URL and credentials'],
 ])('fails if the response has the status %i', async (status, expected) => {
   const host = await listen((_request, response) => void response.writeHead(status, { location: '/' }).end());
-  expect(await failureOf(receiverAt(`http://${host}/secret`)(never, {}))).toBe(expected);
+  expect(await failureOf(createReceiverCaller(`http://${host}/secret`)(never, {}))).toBe(expected);
 });
 
 it('names neither the URL nor the host if there is no response', async () => {
   const host = await listen(() => {});
-  expect(await failureOf(receiverAt(`http://${host}/secret`, 50)(never, {}))).toBe(
+  expect(await failureOf(createReceiverCaller(`http://${host}/secret`, 50)(never, {}))).toBe(
     'the alert receiver did not respond in time',
   );
   stop();
-  expect(await failureOf(receiverAt(`http://${host}/secret`)(never, {}))).toBe('ECONNREFUSED');
+  expect(await failureOf(createReceiverCaller(`http://${host}/secret`)(never, {}))).toBe('ECONNREFUSED');
 });
 
 it('ends when the node stops', async () => {
   const stopping = new AbortController();
   const host = await listen(() => stopping.abort());
-  expect(await failureOf(receiverAt(`http://${host}/`)(stopping.signal, {}))).toBe(
+  expect(await failureOf(createReceiverCaller(`http://${host}/`)(stopping.signal, {}))).toBe(
     'the alert receiver cannot be reached',
   );
 });

@@ -1,11 +1,11 @@
 import querystring from 'node:querystring';
-import type { CallReceiver } from '../../ports/alerts.ts';
+import type { SendToAlertReceiver } from '../../ports/alerts.ts';
 import { withTimeout } from '../system/with-timeout.ts';
 
 const RESPONSE_MS_MAX = 10_000;
 
 /** Returns a function that calls an alert receiver's URL: with POST if there is a message, otherwise with GET. */
-export function receiverAt(url: string, responseMsMax = RESPONSE_MS_MAX): CallReceiver {
+export function createReceiverCaller(url: string, responseMsMax = RESPONSE_MS_MAX): SendToAlertReceiver {
   const { href, authorization } = withoutCredentials(url);
   return async (stop, message) => {
     const request: RequestInit = {

@@ -60,22 +60,22 @@ export function encryptAge(bytes: Uint8Array, { header, fileKey }: AgeHeader): U
   return Buffer.concat(chunks);
 }
 
-export function isAge(bytes: Uint8Array): boolean {
+export function isAgeEncrypted(bytes: Uint8Array): boolean {
   return Buffer.from(bytes.subarray(0, 14)).toString('latin1') === 'age-encryption';
 }
 
 /**
- * Prepares secret keys for `openHeader`. This takes as long as decrypting a small file.
+ * Prepares secret keys for `decryptAgeHeader`. This takes as long as decrypting a small file.
  * @throws if an identity is not a valid key
  */
-export function decrypterOf(identities: readonly string[]): Decrypter {
+export function createDecrypter(identities: readonly string[]): Decrypter {
   const decrypter = new Decrypter();
   for (const identity of identities) decrypter.addIdentity(identity);
   return decrypter;
 }
 
 /** @throws if the file was not encrypted for any of the secret keys, or its header is corrupt */
-export async function openHeader(bytes: Uint8Array, decrypter: Decrypter): Promise<AgeHeader> {
+export async function decryptAgeHeader(bytes: Uint8Array, decrypter: Decrypter): Promise<AgeHeader> {
   // Copied, because a view would keep the file's buffer in memory, and that buffer may hold many backup files.
   const header = new Uint8Array(headerOf(bytes));
   return { header, fileKey: await decrypter.decryptHeader(header) };

@@ -4,14 +4,14 @@
 import { type Backup, type BackupTarget, BackupTargetError } from '../../ports/backup-target.ts';
 import {
   type AgeHeader,
+  createDecrypter,
   decryptAge,
-  decrypterOf,
+  decryptAgeHeader,
   encryptAge,
   hasHeader,
-  isAge,
+  isAgeEncrypted,
   isPublicKey,
   newHeader,
-  openHeader,
 } from './age-file.ts';
 import { compressObject, decompressObject } from './object-coding.ts';
 
@@ -34,7 +34,7 @@ export interface BackupKeys {
 export class CodedBackup implements Backup {
   readonly target: BackupTarget;
   readonly #keys: BackupKeys;
-  #decrypter: ReturnType<typeof decrypterOf> | undefined;
+  #decrypter: ReturnType<typeof createDecrypter> | undefined;
   /** The header that new segments share, until `untilMs` or until it has been used `left` more times. */
   #currentHeader: { readonly header: AgeHeader; readonly untilMs: number; left: number } | undefined;
   #lastDecryptedHeader: AgeHeader | undefined;
@@ -66,7 +66,7 @@ export class CodedBackup implements Backup {
   }
 
   async decode(name: string, stored: Uint8Array): Promise<Uint8Array> {
-    const content = decompressObject(isAge(stored) ? await this.#decrypt(name, stored) : stored);
+    const content = decompressObject(isAgeEncrypted(stored) ? await this.#decrypt(name, stored) : stored);
     if (!content)
       throw new BackupTargetError(
         'DAMAGED',
@@ -83,9 +83,9 @@ export class CodedBackup implements Backup {
         'The backup is encrypted. Name the file with its secret key: --key-file FILE.',
       );
     try {
-      this.#decrypter ??= decrypterOf(identities);
+      this.#decrypter ??= createDecrypter(identities);
       if (!this.#lastDecryptedHeader || !hasHeader(bytes, this.#lastDecryptedHeader))
-        this.#lastDecryptedHeader = await openHeader(bytes, this.#decrypter);
+        this.#lastDecryptedHeader = await decryptAgeHeader(bytes, this.#decrypter);
       return decryptAge(bytes, this.#lastDecryptedHeader);
     } catch (cause) {
       const isOtherKey = /identit/i.test((cause as Error).message);

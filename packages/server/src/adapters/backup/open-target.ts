@@ -6,10 +6,10 @@ import { fileURLToPath } from 'node:url';
 import { type BackupTarget, BackupTargetError } from '../../ports/backup-target.ts';
 import { type AwsCredentialSources, awsCredentials } from './aws-credentials.ts';
 import { openDirectoryTarget } from './directory-target.ts';
-import { REGION, type S3Place } from './s3-bucket.ts';
+import { REGION_PATTERN, type S3Location } from './s3-bucket.ts';
 import { S3Target } from './s3-target.ts';
 
-export interface BackupTargetOptions extends AwsCredentialSources, Pick<S3Place, 'addressing'> {
+export interface BackupTargetOptions extends AwsCredentialSources, Pick<S3Location, 'addressing'> {
   /**
    * The endpoint of S3-compatible storage, such as `https://minio.example.com`. Defaults to the endpoint in the environment, or else AWS.
    */
@@ -20,7 +20,7 @@ export interface BackupTargetOptions extends AwsCredentialSources, Pick<S3Place,
 }
 
 /** Where nodes may write backups. */
-export interface PlaceRules {
+export interface BackupLocationRules {
   /** The stores' directories, which must not contain backups. */
   readonly stores: readonly string[];
   /** A backup must be at or below one of these URLs. `undefined` allows all. */
@@ -47,7 +47,7 @@ export async function openBackupTarget(url: string, options: BackupTargetOptions
   const { environment = process.env } = options;
   const endpoint = options.endpoint ?? (environment.AWS_ENDPOINT_URL_S3 || environment.AWS_ENDPOINT_URL);
   const region = environment.AWS_REGION || environment.AWS_DEFAULT_REGION || 'us-east-1';
-  if (!REGION.test(region))
+  if (!REGION_PATTERN.test(region))
     throw new BackupTargetError('INVALID', 'AWS_REGION is not a valid region. Example: eu-west-1.');
   const bucket = new S3Target({
     ...location,
@@ -64,7 +64,7 @@ export async function openBackupTarget(url: string, options: BackupTargetOptions
  * Checks a target's URL before anything is created there. Symbolic links are followed.
  * @throws BackupTargetError INVALID, with the same message whether or not the location exists
  */
-export async function ensureAllowed(url: string, { stores, places }: PlaceRules): Promise<void> {
+export async function ensureAllowed(url: string, { stores, places }: BackupLocationRules): Promise<void> {
   const location = parseLocation(url);
   if (places && !(await isInAny(location, places))) throw new BackupTargetError('INVALID', NOT_LISTED);
   if (await isInAny(location, stores)) throw new BackupTargetError('INVALID', IN_STORE);

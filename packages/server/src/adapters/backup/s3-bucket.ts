@@ -9,7 +9,7 @@ import { systemRandom } from '../system/system-random.ts';
 import type { AwsCredentials } from './aws-credentials.ts';
 
 /** The location of a backup in S3, and how to reach it. */
-export interface S3Place {
+export interface S3Location {
   readonly bucket: string;
   /** Empty, or ends with a slash. */
   readonly prefix: string;
@@ -51,12 +51,12 @@ const TRANSIENT_CODES =
 
 /** Sends requests to a bucket of S3, or of storage with the same API. */
 export class S3Bucket {
-  readonly #location: S3Place;
+  readonly #location: S3Location;
   #region: string;
   /** For error messages. */
   readonly #label: string;
 
-  constructor(location: S3Place) {
+  constructor(location: S3Location) {
     this.#location = location;
     const { bucket, prefix, endpoint, region } = location;
     this.#region = region;
@@ -147,7 +147,7 @@ export class S3Bucket {
   }
 }
 
-function urlOf({ bucket, endpoint, addressing }: S3Place, region: string): string {
+function urlOf({ bucket, endpoint, addressing }: S3Location, region: string): string {
   const aws = `s3.${region}.amazonaws.com`;
   // A bucket name with a dot would not match the TLS certificate as a subdomain.
   if (!endpoint) return bucket.includes('.') ? `https://${aws}/${bucket}` : `https://${bucket}.${aws}`;
@@ -163,12 +163,12 @@ function percentEncode(text: string): string {
 }
 
 /** Regions are validated because they become part of a host name. */
-export const REGION = /^[\w-]{1,64}$/;
+export const REGION_PATTERN = /^[\w-]{1,64}$/;
 
 /** The bucket's region, if an error response names it. */
 function regionIn({ headers, bytes }: S3Response): string | undefined {
   const region = headers['x-amz-bucket-region'] ?? /<Region>([^<]*)</.exec(bytes.toString('latin1', 0, 4_096))?.[1];
-  return typeof region === 'string' && REGION.test(region) ? region : undefined;
+  return typeof region === 'string' && REGION_PATTERN.test(region) ? region : undefined;
 }
 
 function classifyErrorResponse(response: S3Response, name: string | undefined): readonly [BackupTargetProblem, string] {

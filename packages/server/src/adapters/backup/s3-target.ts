@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { setImmediate as yieldToOthers } from 'node:timers/promises';
 import type { BackupObject, BackupTarget, BackupTargetError } from '../../ports/backup-target.ts';
 import { checkObjectName, isObjectName } from './object-name.ts';
-import { S3Bucket, type S3Place } from './s3-bucket.ts';
+import { S3Bucket, type S3Location } from './s3-bucket.ts';
 
 /** Hashing more at once would delay live requests by several milliseconds. */
 const HASHED_AT_ONCE_BYTES = 256 * 1024;
@@ -14,7 +14,7 @@ export class S3Target implements BackupTarget {
   readonly #bucket: S3Bucket;
   #canWriteConditionally = true;
 
-  constructor(location: S3Place) {
+  constructor(location: S3Location) {
     this.#prefix = location.prefix;
     this.#bucket = new S3Bucket(location);
   }

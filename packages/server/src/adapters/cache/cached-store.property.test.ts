@@ -7,9 +7,9 @@ import { SimulatedCache, SimulatedCacheServer } from '../../../../../test/simula
 import { SimulatedDisk } from '../../../../../test/simulation/ports/simulated-store.ts';
 import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
 import { runs } from '../../../../../test/support/runs.ts';
-import type { RecentRecord, Shared, Store, StoreCommit, StoredRow } from '../../ports/store.ts';
+import type { RecentRecord, SharedStoreAccess, Store, StoreCommit, StoredRow } from '../../ports/store.ts';
 import { HeldStore, keyOf } from './cached-store.testing.ts';
-import { BEHIND_MS_MAX, CachedStore } from './cached-store.ts';
+import { CachedStore, COMMIT_LAG_MS_MAX } from './cached-store.ts';
 
 const SEEDS = runs(300);
 const STEPS = 2_500;
@@ -22,7 +22,7 @@ const QUIET = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {}
 
 /** A node's view of the shared store: its knowledge of the store may lag, and the results of its reads may be delayed. */
 class NodeView
-  implements Pick<Store, 'getRow' | 'sequence' | 'positions'>, Pick<Shared, 'caughtUpAsOfMs' | 'onRegressed'>
+  implements Pick<Store, 'getRow' | 'sequence' | 'positions'>, Pick<SharedStoreAccess, 'caughtUpAsOfMs' | 'onRegressed'>
 {
   readonly #shared: HeldStore;
   readonly #time: VirtualTime;
@@ -300,8 +300,8 @@ class Run {
     const oldestMs = Math.min(startedAtMs, this.time.nowMs - read.ageMs) - 1;
     if (!this.history.allows(key, text, token, oldestMs))
       this.problems.push(`${key}: '${text}', reported to be ${read.ageMs} ms old`);
-    if (this.history.isReplaced(key, text, startedAtMs - BEHIND_MS_MAX - 1))
-      this.problems.push(`${key}: '${text}', replaced more than ${BEHIND_MS_MAX} ms before the read`);
+    if (this.history.isReplaced(key, text, startedAtMs - COMMIT_LAG_MS_MAX - 1))
+      this.problems.push(`${key}: '${text}', replaced more than ${COMMIT_LAG_MS_MAX} ms before the read`);
     if (read.ageMs > TTL_MS && startedAtMs > this.time.nowMs - TTL_MS)
       this.problems.push(`${key}: ${read.ageMs} ms old`);
   }
@@ -323,7 +323,7 @@ class Run {
     const hasPosition = this.random.chance(0.3);
     const text = `${this.#writes++}${this.random.chance(0.15) ? '.'.repeat(50) : ''}`;
     const version = await cached.update([key], (view) => {
-      const claims = new Map(view.applied);
+      const claims = new Map(view.claims);
       if (!isRemoval) claims.set(view.store, view.nextSequence);
       const applied = ((claims.get(ORIGIN) ?? 0) + 1) as Sequence;
       if (hasPosition) claims.set(ORIGIN, applied);

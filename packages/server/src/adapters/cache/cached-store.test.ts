@@ -13,7 +13,7 @@ import {
   textOf,
   VALUE_BYTES_MAX,
 } from './cached-store.testing.ts';
-import { BEHIND_MS_MAX, CachedStore } from './cached-store.ts';
+import { CachedStore, COMMIT_LAG_MS_MAX } from './cached-store.ts';
 import { FAILURES_TO_OPEN, PROBE_AFTER_MS } from './circuit-breaker.ts';
 
 const A = keyOf('a');
@@ -422,7 +422,7 @@ describe('a commit that the cache has missed', () => {
       await cached.getRecent(A);
       await time.sleep(1);
       store.shared.caughtUpAsOfMs = time.nowMs;
-      await time.sleep(BEHIND_MS_MAX - 1);
+      await time.sleep(COMMIT_LAG_MS_MAX - 1);
       await cached.getRecent(A);
       expect([store.reads, cached.cacheMetrics.hits]).toEqual([1, 1]);
       await time.sleep(2);

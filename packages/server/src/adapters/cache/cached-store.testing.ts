@@ -6,7 +6,7 @@ import { SimulatedCache, SimulatedCacheServer } from '../../../../../test/simula
 import { SimulatedDisk, SimulatedStore } from '../../../../../test/simulation/ports/simulated-store.ts';
 import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
 import type { Log } from '../../ports/log.ts';
-import type { RecentRecord, Shared, Store, StoredRow } from '../../ports/store.ts';
+import type { RecentRecord, SharedStoreAccess, Store, StoredRow } from '../../ports/store.ts';
 import { CachedStore } from './cached-store.ts';
 
 export const TTL_MS = 60_000;
@@ -20,22 +20,22 @@ export class HeldStore extends SimulatedStore {
   reads = 0;
   #held: (() => void)[] | undefined;
   #onRegressed: (seen: Sequence) => void = () => {};
-  readonly shared: Shared & { caughtUpAsOfMs: number; wokeAtMs: number } = {
+  readonly shared: SharedStoreAccess & { caughtUpAsOfMs: number; wokeAtMs: number } = {
     isResponding: true,
     timeline: undefined,
     followTimeline: () => undefined,
-    forgetRows: () => undefined,
+    clearRowCache: () => undefined,
     warnings: [],
     metadataAsOfMs: 0,
     wokeAtMs: Number.NEGATIVE_INFINITY,
     onWake: () => undefined,
     refreshMetadata: () => undefined,
     caughtUpAsOfMs: Number.POSITIVE_INFINITY,
-    othersReached: () => undefined,
+    recordOthersSequence: () => undefined,
     refresh: () => Promise.resolve(),
-    notice: () => undefined,
+    applyCommitNotice: () => undefined,
     onChange: () => undefined,
-    latest: { id: 'us-1.0123456789abcdef' as StoreId, version: 0, transaction: '' },
+    latestTransaction: { id: 'us-1.0123456789abcdef' as StoreId, version: 0, transaction: '' },
     onReconnected: () => undefined,
     onRegressed: (listener) => {
       this.#onRegressed = listener;

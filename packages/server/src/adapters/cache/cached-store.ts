@@ -5,14 +5,14 @@ import type { CacheEntry, CacheLookup, CacheMetrics } from '../../ports/cache.ts
 import type { Clock } from '../../ports/clock.ts';
 import {
   type ChangesPage,
-  type DeadPage,
-  type DeadPlace,
+  type DeadRowCursor,
+  type DeadRowPage,
   type Decide,
   type PageLimits,
   type RecentRecord,
   type RowPage,
   type ScanLimits,
-  type Shared,
+  type SharedStoreAccess,
   type Store,
   type StoreCommit,
   type StoredRow,
@@ -31,7 +31,7 @@ const CLOCK_AHEAD_MS_MAX = 1_000;
  * A node that lags further than this behind the other nodes' commits bypasses the cache. Normally the store and every other
  * node report commits at least twice per second. docs/operations/redis-cache.md guarantees this bound.
  */
-export const BEHIND_MS_MAX = 2_000;
+export const COMMIT_LAG_MS_MAX = 2_000;
 /**
  * How many of the latest changes a node reads at startup. Cache entries that predate those changes are
  * not trusted. If writes are rare, there are no such entries.
@@ -48,11 +48,11 @@ export interface CachedStoreOptions extends Omit<GuardedCacheOptions, 'counters'
 }
 
 /**
- * A cache lookup in progress. `answer` is cleared on completion, because V8 can keep removed `Map` entries
+ * A cache lookup in progress. `result` is cleared on completion, because V8 can keep removed `Map` entries
  * alive until the next major garbage collection.
  */
 interface Lookup {
-  answer: Promise<CacheLookup | undefined> | undefined;
+  result: Promise<CacheLookup | undefined> | undefined;
 }
 
 /** A read of the store that is in progress. */
@@ -73,7 +73,7 @@ interface StoreRead {
  */
 export class CachedStore implements Store {
   /** Set if several nodes share the store's database. */
-  readonly shared?: Shared;
+  readonly shared?: SharedStoreAccess;
   readonly #store: Store;
   readonly #cache: GuardedCache;
   readonly #clock: Clock;
@@ -122,13 +122,18 @@ export class CachedStore implements Store {
     const limits = { rowsMax: 2 * CHANGES_AT_START, bytesMax: CHANGES_AT_START_BYTES_MAX };
     const { rows, isComplete } = await this.#store.changes(from, limits);
     for (const { key, sequence } of rows) this.#changed.recordChange(key, sequence);
-    if (isComplete) this.#changed.knownFrom(from);
+    if (isComplete) this.#changed.markCompleteFrom(from);
   }
 
   get cacheMetrics(): CacheMetrics {
     const { joinedReads, ...otherCounters } = this.#counters;
-    const { state, opened } = this.#cache.breaker;
-    return { ...otherCounters, savedReads: otherCounters.hits + joinedReads, breaker: state, breakerOpened: opened };
+    const { state, openedCount } = this.#cache.breaker;
+    return {
+      ...otherCounters,
+      savedReads: otherCounters.hits + joinedReads,
+      breaker: state,
+      breakerOpened: openedCount,
+    };
   }
 
   get cacheProblem(): string | undefined {
@@ -145,8 +150,8 @@ export class CachedStore implements Store {
       return this.#readStore(key, isEnough, undefined);
     }
     const lookup = this.#lookUp(id, key);
-    const lookupResult = await lookup.answer;
-    lookup.answer = undefined;
+    const lookupResult = await lookup.result;
+    lookup.result = undefined;
     if (this.#lookups.get(key) === lookup) this.#lookups.delete(key);
     const cachedRecord = lookupResult?.entry && this.#recordIfUsable(id, key, lookupResult.entry, isEnough);
     if (cachedRecord) {
@@ -165,7 +170,8 @@ export class CachedStore implements Store {
   /** Whether a monotonic time is too long ago to rely on, or precedes the last suspension of this process. */
   #isOld(atMs: number): boolean {
     return (
-      this.#clock.monotonicMs() - atMs > BEHIND_MS_MAX || atMs <= (this.shared?.wokeAtMs ?? Number.NEGATIVE_INFINITY)
+      this.#clock.monotonicMs() - atMs > COMMIT_LAG_MS_MAX ||
+      atMs <= (this.shared?.wokeAtMs ?? Number.NEGATIVE_INFINITY)
     );
   }
 
@@ -177,7 +183,7 @@ export class CachedStore implements Store {
     }
     const inProgress = this.#lookups.get(key);
     if (inProgress) return inProgress;
-    const lookup = { answer: this.#cache.lookup(id, this.#store.sequence, key) };
+    const lookup = { result: this.#cache.lookup(id, this.#store.sequence, key) };
     this.#lookups.set(key, lookup);
     return lookup;
   }
@@ -267,7 +273,7 @@ export class CachedStore implements Store {
     const recordingDecide: Decide<Result> = (view) => {
       const decision = decide(view);
       const { writes, positions } = decision;
-      const { store, nextSequence, applied } = view;
+      const { store, nextSequence, claims: applied } = view;
       // `decide` may run several times. The last run is the one that is committed.
       update =
         writes.length === 0
@@ -375,7 +381,7 @@ export class CachedStore implements Store {
     return this.#store.changes(after, limits);
   }
 
-  deadRows(atMs: number, after: DeadPlace | undefined, limits: PageLimits): Promise<DeadPage> {
+  deadRows(atMs: number, after: DeadRowCursor | undefined, limits: PageLimits): Promise<DeadRowPage> {
     return this.#store.deadRows(atMs, after, limits);
   }
 

@@ -37,7 +37,7 @@ describe('changed keys', () => {
     expect(changed.isCurrent(STORE, A, entry(3, 99))).toBe(false);
     expect(changed.isCurrent(STORE, A, entry(3, 100))).toBe(true);
     changed.recordChange(A, at(60));
-    changed.knownFrom(at(50));
+    changed.markCompleteFrom(at(50));
     expect(changed.isCurrent(STORE, A, entry(3, 59))).toBe(false);
     expect(changed.isCurrent(STORE, A, entry(60, 50))).toBe(true);
     expect(changed.isCurrent(STORE, keyOf('b'), entry(3, 50))).toBe(true);

@@ -24,7 +24,7 @@ export class ChangedKeys {
   }
 
   /** Declares that all changes above this sequence have been recorded. */
-  knownFrom(sequence: Sequence): void {
+  markCompleteFrom(sequence: Sequence): void {
     this.#completeFrom = sequence;
   }
 

@@ -36,7 +36,7 @@ function bed(): Bed {
 }
 
 function fail(breaker: CircuitBreaker, times: number): void {
-  for (let count = 0; count < times; count++) breaker.failed();
+  for (let count = 0; count < times; count++) breaker.recordFailure();
 }
 
 describe('a circuit breaker', () => {
@@ -45,7 +45,7 @@ describe('a circuit breaker', () => {
     fail(breaker, FAILURES_TO_OPEN - 1);
     expect(breaker.isClosed).toBe(true);
     fail(breaker, 1);
-    expect([breaker.state, breaker.opened, told]).toEqual(['open', 1, ['open']]);
+    expect([breaker.state, breaker.openedCount, told]).toEqual(['open', 1, ['open']]);
   });
 
   it('does not add up occasional failures', async () => {
@@ -53,7 +53,7 @@ describe('a circuit breaker', () => {
     for (let count = 0; count < 20; count++) {
       fail(breaker, 1);
       await pass(400);
-      breaker.succeeded();
+      breaker.recordSuccess();
     }
     expect(breaker.isClosed).toBe(true);
   });
@@ -71,7 +71,7 @@ describe('a circuit breaker', () => {
   it('stays closed if nearly all calls succeed', () => {
     const { breaker } = bed();
     for (let count = 0; count < 100; count++) {
-      for (let well = 0; well < 9; well++) breaker.succeeded();
+      for (let well = 0; well < 9; well++) breaker.recordSuccess();
       fail(breaker, 1);
     }
     expect(breaker.isClosed).toBe(true);
@@ -102,7 +102,7 @@ describe('a circuit breaker', () => {
 
 it('one short stall in a busy window does not open a breaker', () => {
   const { breaker } = bed();
-  for (let count = 0; count < 100; count++) breaker.succeeded();
+  for (let count = 0; count < 100; count++) breaker.recordSuccess();
   fail(breaker, FAILURES_TO_OPEN);
   expect(breaker.isClosed).toBe(true);
 });
@@ -111,8 +111,8 @@ it('frequent failures between successes open a breaker, but are an outage only w
   const state = bed();
   const { breaker, pass } = state;
   for (let count = 0; count < FAILURES_TO_OPEN; count++) {
-    breaker.succeeded();
-    breaker.failed();
+    breaker.recordSuccess();
+    breaker.recordFailure();
   }
   expect([breaker.isClosed, breaker.isOutage]).toEqual([false, false]);
   await pass(2 * PROBE_AFTER_MS);

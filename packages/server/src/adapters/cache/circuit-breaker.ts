@@ -51,16 +51,16 @@ export class CircuitBreaker {
   }
 
   /** How often the breaker has opened. */
-  get opened(): number {
+  get openedCount(): number {
     return this.#openedCount;
   }
 
-  succeeded(): void {
+  recordSuccess(): void {
     this.#countCall();
     this.#failuresInRow = 0;
   }
 
-  failed(): void {
+  recordFailure(): void {
     this.#countCall();
     this.#failures += 1;
     this.#failuresInRow += 1;

@@ -30,7 +30,7 @@ export interface GuardedCacheOptions {
 
 interface Batchers {
   readonly store: StoreId;
-  readonly looks: Batcher<RecordKey, CacheLookup>;
+  readonly lookups: Batcher<RecordKey, CacheLookup>;
   /** A *fill* caches a record that was read from the store. A *write* updates the cache after a commit. */
   readonly fills: Batcher<CacheFill, unknown>;
   readonly writes: Batcher<CacheWrite, unknown>;
@@ -84,13 +84,13 @@ export class GuardedCache {
   lookup(store: StoreId, storeSequence: Sequence, key: RecordKey): Promise<CacheLookup | undefined> {
     if (!this.breaker.isClosed) return Promise.resolve(undefined);
     this.#storeSequence = storeSequence;
-    return this.#batchersOf(store).looks.ask(key);
+    return this.#batchersOf(store).lookups.submit(key);
   }
 
   /** Populates a cache entry in the background. */
   fill(store: StoreId, fill: CacheFill): void {
     if (!this.breaker.isClosed) return;
-    void this.#batchersOf(store).fills.ask(fill, fill.entry.record?.length ?? 0);
+    void this.#batchersOf(store).fills.submit(fill, fill.entry.record?.length ?? 0);
   }
 
   /** Resolves when the cache has all writes, or after the timeout. */
@@ -100,7 +100,7 @@ export class GuardedCache {
       return Promise.resolve();
     }
     const batcher = this.#batchersOf(store).writes;
-    const written = writes.map((write) => batcher.ask(write, write.entry?.record?.length ?? 0));
+    const written = writes.map((write) => batcher.submit(write, write.entry?.record?.length ?? 0));
     return written.length === 1 ? (written[0] as Promise<unknown>) : Promise.all(written);
   }
 
@@ -123,7 +123,7 @@ export class GuardedCache {
     const limits = { clock: this.#clock, itemsMax: () => BATCH_KEYS_MAX, bytesMax: BATCH_BYTES_MAX };
     this.#batchers = {
       store,
-      looks: new Batcher({ ...limits, send: (keys) => this.#lookup(store, keys) }),
+      lookups: new Batcher({ ...limits, send: (keys) => this.#lookup(store, keys) }),
       fills: new Batcher({ ...limits, send: (fills) => this.#fill(store, fills) }),
       writes: new Batcher({ ...limits, send: (writes) => this.#write(store, writes) }),
     };
@@ -152,8 +152,8 @@ export class GuardedCache {
   #call<Result>(timeoutMs: number, callCache: () => Promise<Result>): Promise<Result | undefined> {
     if (!this.breaker.isClosed) return Promise.resolve(undefined);
     return this.#withTimeout(timeoutMs, callCache, (hasResponded) => {
-      if (hasResponded) this.breaker.succeeded();
-      else this.breaker.failed();
+      if (hasResponded) this.breaker.recordSuccess();
+      else this.breaker.recordFailure();
     });
   }
 

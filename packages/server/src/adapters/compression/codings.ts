@@ -1,7 +1,7 @@
 import * as zlib from 'node:zlib';
 import type { Frame } from '@meridian/core/record/values/compressed-value';
 import { decompress as decompressInJavaScript } from 'fzstd';
-import type { Coding, Expanded } from '../../ports/compressor.ts';
+import type { Coding, DecompressedUpload } from '../../ports/compressor.ts';
 
 /**
  * Wrappers for zstd and gzip. All are synchronous, because the asynchronous functions of `node:zlib`
@@ -57,13 +57,13 @@ export function withoutEmptyFrame(bytes: Uint8Array): Uint8Array {
  * Decompresses the bytes. For zstd, only exactly one complete frame is accepted, because Node before
  * version 26 ignores anything after the first frame.
  */
-export function expand(bytes: Uint8Array, coding: Coding, maxOutputLength: number): Expanded {
+export function expand(bytes: Uint8Array, coding: Coding, maxOutputLength: number): DecompressedUpload {
   const content = expandExactly(bytes, coding, maxOutputLength);
   const frame = content === 'damaged' && coding === 'zstd' ? withoutEmptyFrame(bytes) : bytes;
   return frame === bytes ? content : expandExactly(frame, coding, maxOutputLength);
 }
 
-function expandExactly(bytes: Uint8Array, coding: Coding, maxOutputLength: number): Expanded {
+function expandExactly(bytes: Uint8Array, coding: Coding, maxOutputLength: number): DecompressedUpload {
   try {
     if (coding === 'gzip') return zlib.gunzipSync(bytes, { maxOutputLength });
     const { buffer, engine } = readFrame(Buffer.concat([bytes, SENTINEL]), maxOutputLength);

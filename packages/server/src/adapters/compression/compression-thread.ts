@@ -12,9 +12,9 @@ export type CompressionJob =
   | { readonly kind: 'decompress'; readonly frames: readonly Frame[] };
 
 /** One result per frame of the job, or a single result. A string gives the reason why there are no bytes. */
-export type Results = readonly (Uint8Array | string)[];
+export type CompressionResults = readonly (Uint8Array | string)[];
 
-function resultsOf(job: CompressionJob): Results {
+function resultsOf(job: CompressionJob): CompressionResults {
   if (job.kind === 'compress') return [compress(job.bytes, job.coding)];
   return job.kind === 'expand' ? [expand(job.bytes, job.coding, job.bytesMax)] : job.frames.map(decompress);
 }

@@ -20,7 +20,7 @@ describe('the compressor', () => {
     expect(compressor.decompress([frameOf(small)])).toEqual([small]);
     const large = textOf(MIB);
     const frames = [frameOf(large), frameOf(small)];
-    const jobs = [compressor.decompress(frames), compressor.expand(gzipSync(large), 'gzip', MIB)] as const;
+    const jobs = [compressor.decompress(frames), compressor.decompressUpload(gzipSync(large), 'gzip', MIB)] as const;
     expect(jobs.every((job) => job instanceof Promise)).toBe(true);
     const [[one, two], expanded] = [await jobs[0], await jobs[1]];
     expect([one, expanded].every((bytes) => large.equals(bytes as Uint8Array))).toBe(true);
@@ -30,7 +30,7 @@ describe('the compressor', () => {
   });
 
   it.each([1_000, 100_000])('expands nothing beyond a limit of %i bytes', async (bytesMax) => {
-    expect(await compressor.expand(gzipSync(Buffer.alloc(bytesMax + 1)), 'gzip', bytesMax)).toBe('too-large');
+    expect(await compressor.decompressUpload(gzipSync(Buffer.alloc(bytesMax + 1)), 'gzip', bytesMax)).toBe('too-large');
   });
 
   it('compresses nothing more while its threads have enough to do', async () => {
@@ -72,8 +72,8 @@ describe('on a Node without zstd, the compressor', () => {
     const older = new (await import('./threaded-compressor.ts')).ThreadedCompressor();
     expect(older.codings).toEqual(['gzip']);
     for (const plain of [textOf(1_024), textOf(MIB)]) {
-      const frame = new ThreadedCompressor().atOnce.zstd(plain);
-      expect(plain.equals(older.atOnce.decompress({ frame, plainBytes: plain.length }))).toBe(true);
+      const frame = new ThreadedCompressor().synchronous.zstd(plain);
+      expect(plain.equals(older.synchronous.decompress({ frame, plainBytes: plain.length }))).toBe(true);
     }
   });
 });

@@ -1,9 +1,9 @@
 import { availableParallelism } from 'node:os';
 import { Worker } from 'node:worker_threads';
 import type { Frame } from '@meridian/core/record/values/compressed-value';
-import type { Coding, Compressor, Expanded } from '../../ports/compressor.ts';
+import type { Coding, Compressor, DecompressedUpload } from '../../ports/compressor.ts';
 import { compress, decompress, expand, hasZstd } from './codings.ts';
-import type { CompressionJob, Results } from './compression-thread.ts';
+import type { CompressionJob, CompressionResults } from './compression-thread.ts';
 
 /** Up to this many uncompressed bytes, doing the work inline is faster than passing it to a thread. gzip compresses ten times slower. */
 const INLINE_BYTES_MAX = 32 * 1024;
@@ -15,7 +15,7 @@ const PROGRAM = new URL(`./compression-thread.${import.meta.url.endsWith('.ts') 
 /** Offloads large compression jobs to dedicated worker threads, at most one per four cores. The threads start on first use. */
 export class ThreadedCompressor implements Compressor {
   readonly codings: readonly Coding[] = hasZstd ? ['zstd', 'gzip'] : ['gzip'];
-  readonly atOnce = { zstd: (bytes: Uint8Array): Uint8Array => compress(bytes, 'zstd'), decompress };
+  readonly synchronous = { zstd: (bytes: Uint8Array): Uint8Array => compress(bytes, 'zstd'), decompress };
   readonly #threads = Array.from({ length: Math.max(1, availableParallelism() >> 2) }, () => new Thread());
 
   compress(bytes: Uint8Array, coding: Coding): Uint8Array | undefined | Promise<Uint8Array | undefined> {
@@ -30,7 +30,11 @@ export class ThreadedCompressor implements Compressor {
   }
 
   /** Decompresses untrusted bytes of unknown size. `decompress` is for frames that a node has created. */
-  expand(bytes: Uint8Array, coding: Coding, bytesMax: number): Expanded | Promise<Expanded> {
+  decompressUpload(
+    bytes: Uint8Array,
+    coding: Coding,
+    bytesMax: number,
+  ): DecompressedUpload | Promise<DecompressedUpload> {
     if (bytes.length <= INLINE_BYTES_MAX) {
       const inlineResult = expand(bytes, coding, Math.min(bytesMax, INLINE_BYTES_MAX));
       if (inlineResult !== 'too-large') return inlineResult;
@@ -39,7 +43,7 @@ export class ThreadedCompressor implements Compressor {
     // The uncompressed size is not known yet. JSON is about four times the size of its compressed form.
     return this.#leastBusy()
       .run(job, 4 * bytes.length)
-      .then(([expanded]) => expanded as Expanded);
+      .then(([expanded]) => expanded as DecompressedUpload);
   }
 
   decompress(frames: readonly Frame[]): readonly Uint8Array[] | Promise<readonly Uint8Array[]> {
@@ -56,7 +60,7 @@ export class ThreadedCompressor implements Compressor {
 
 interface QueuedJob {
   readonly weight: number;
-  readonly resolve: (results: Results) => void;
+  readonly resolve: (results: CompressionResults) => void;
   readonly reject: (error: unknown) => void;
 }
 
@@ -71,7 +75,7 @@ class Thread {
   readonly #waiting: QueuedJob[] = [];
 
   /** The job's buffers are transferred to the thread. */
-  run(job: CompressionJob, weight: number): Promise<Results> {
+  run(job: CompressionJob, weight: number): Promise<CompressionResults> {
     this.#worker ??= this.#start();
     const transferredBytes = job.kind === 'decompress' ? job.frames.map(({ frame }) => frame) : [job.bytes];
     this.#worker.postMessage(
@@ -85,7 +89,7 @@ class Thread {
 
   #start(): Worker {
     const worker = new Worker(PROGRAM);
-    worker.on('message', (results: Results) => {
+    worker.on('message', (results: CompressionResults) => {
       if (this.#worker !== worker) return;
       const finishedJob = this.#waiting.shift();
       this.waitingBytes -= finishedJob?.weight ?? 0;

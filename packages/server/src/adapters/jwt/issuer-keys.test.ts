@@ -2,7 +2,7 @@ import { afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { KeptLog } from '../../../../../test/conformance/transport-networks.ts';
 import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
 import { type IssuerKey, newKey } from './issuer.testing.ts';
-import { IssuerKeys, KEYS_KEPT_MS, KeysUnavailableError } from './issuer-keys.ts';
+import { IssuerKeys, KeysUnavailableError, STALE_KEYS_LIFETIME_MS } from './issuer-keys.ts';
 
 const HOUR_MS = 3_600_000;
 const REFRESH_MS = 300_000;
@@ -38,7 +38,7 @@ function open(load: () => Promise<string>) {
     time.at(ms, () => {});
     return time.run(() => time.nowMs >= untilMs);
   };
-  return { time, log, server, find, renew: () => keys.renew(), passes };
+  return { time, log, server, find, renew: () => keys.reloadForUnmatchedToken(), passes };
 }
 
 describe('the keys of an issuer', () => {
@@ -76,7 +76,7 @@ describe('the keys of an issuer', () => {
     server.load = async () => {
       throw new Error('ECONNREFUSED');
     };
-    await passes(KEYS_KEPT_MS - HOUR_MS);
+    await passes(STALE_KEYS_LIFETIME_MS - HOUR_MS);
     expect((await find('first')).type).toBe('public');
     expect(log.lines).toEqual([
       'warn cannot refresh the signing keys of a JWT issuer; using the cached keys until they expire {"event":"jwt.keys_stale","issuer":"https://a","reason":"ECONNREFUSED","keptForHours":24}',

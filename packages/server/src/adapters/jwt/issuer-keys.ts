@@ -15,7 +15,7 @@ export interface IssuerKeysOptions {
 }
 
 /** How long keys stay in use after the last successful load. */
-export const KEYS_KEPT_MS = 24 * 3_600_000;
+export const STALE_KEYS_LIFETIME_MS = 24 * 3_600_000;
 /** How long a request waits for keys. Loading continues after the request gives up. */
 const WAIT_MS = 2_000;
 /**
@@ -31,7 +31,7 @@ export class KeysUnavailableError extends Error {
 
 /**
  * A JWT issuer's public keys, reloaded periodically so that requests rarely wait for them. If loading
- * fails, the cached keys stay in use for `KEYS_KEPT_MS`.
+ * fails, the cached keys stay in use for `STALE_KEYS_LIFETIME_MS`.
  */
 export class IssuerKeys {
   readonly #options: IssuerKeysOptions;
@@ -53,7 +53,7 @@ export class IssuerKeys {
   }
 
   /** Whether the last attempt to load the keys failed. */
-  get hasFailed(): boolean {
+  get hasLastLoadFailed(): boolean {
     return this.#lastLoadError !== undefined;
   }
 
@@ -80,7 +80,7 @@ export class IssuerKeys {
    * old key's id. Returns `false` if such a reload happened very recently.
    * @throws KeysUnavailableError
    */
-  async renew(): Promise<boolean> {
+  async reloadForUnmatchedToken(): Promise<boolean> {
     const nowMs = this.#options.clock.monotonicMs();
     const isLoading = this.#loading !== undefined;
     const isDue = isLoading || nowMs - this.#lastUnmatchedReloadAtMs >= RETRY_INTERVAL_MS;
@@ -137,7 +137,7 @@ export class IssuerKeys {
   #onLoadFailure(reason: string): void {
     const { issuer, log, clock } = this.#options;
     if (reason !== this.#lastLoadError) {
-      const keptForHours = Math.round((this.#loadedAtMs + KEYS_KEPT_MS - clock.monotonicMs()) / 3_600_000);
+      const keptForHours = Math.round((this.#loadedAtMs + STALE_KEYS_LIFETIME_MS - clock.monotonicMs()) / 3_600_000);
       if (this.#find)
         log.warn(
           { event: 'jwt.keys_stale', issuer, reason, keptForHours },
@@ -150,7 +150,7 @@ export class IssuerKeys {
         );
     }
     this.#lastLoadError = reason;
-    if (!this.#find || clock.monotonicMs() - this.#loadedAtMs < KEYS_KEPT_MS) return;
+    if (!this.#find || clock.monotonicMs() - this.#loadedAtMs < STALE_KEYS_LIFETIME_MS) return;
     this.#find = undefined;
     this.#keySetJson = '';
     this.#onChange();

@@ -10,7 +10,7 @@ import { KeptLog } from '../../../../../test/conformance/transport-networks.ts';
 import type { JwtVerifier } from '../../ports/jwt-verifier.ts';
 import { systemClock } from '../system/system-clock.ts';
 import { AUDIENCE, ISSUER, type IssuerKey, KeyServer, newKey, ruleWith, sign } from './issuer.testing.ts';
-import { jwtVerifier } from './jwt-verifier.ts';
+import { startJwtVerifier } from './jwt-verifier.ts';
 
 const HOUR_MS = 3_600_000;
 const UNCHECKED = { problem: 'the keys of its issuer cannot be loaded', isUnchecked: true };
@@ -31,7 +31,7 @@ afterEach(() => {
 
 function open(...rules: readonly IssuerRule[]): { verifier: JwtVerifier; log: KeptLog } {
   const log = new KeptLog();
-  const verifier = jwtVerifier(rules.length > 0 ? rules : [ruleWith({ url })], { clock: systemClock, log });
+  const verifier = startJwtVerifier(rules.length > 0 ? rules : [ruleWith({ url })], { clock: systemClock, log });
   opened.push(verifier);
   return { verifier, log };
 }

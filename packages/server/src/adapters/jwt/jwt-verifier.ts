@@ -20,7 +20,7 @@ interface System {
 }
 
 /** Starts loading these issuers' keys, and verifies their tokens until `stop` is called. */
-export function jwtVerifier(rules: readonly IssuerRule[], { clock, log }: System): JwtVerifier {
+export function startJwtVerifier(rules: readonly IssuerRule[], { clock, log }: System): JwtVerifier {
   const listeners: (() => void)[] = [];
   const onChange = (): void => {
     for (const listener of listeners) listener();
@@ -45,7 +45,9 @@ export function jwtVerifier(rules: readonly IssuerRule[], { clock, log }: System
         return error instanceof KeysUnavailableError ? UNCHECKED : { problem: describeRejection(error) };
       }
     },
-    unavailable: () => [...new Set(issuers.filter(({ keys }) => keys.hasFailed).map(({ rule }) => rule.issuer))],
+    unavailableIssuers: () => [
+      ...new Set(issuers.filter(({ keys }) => keys.hasLastLoadFailed).map(({ rule }) => rule.issuer)),
+    ],
     onKeysChange: (listener) => void listeners.push(listener),
     reloadKeys: () => {
       for (const { keys } of issuers) keys.reload();
@@ -77,7 +79,7 @@ async function verifyWith(
     requiredClaims: ['exp'],
   };
   const claims = await verifiedClaims(token, keys, options).catch(async (error: unknown) => {
-    if (!hasNoMatchingKey(error) || !(await keys.renew())) throw error;
+    if (!hasNoMatchingKey(error) || !(await keys.reloadForUnmatchedToken())) throw error;
     return verifiedClaims(token, keys, options);
   });
   return { rule, claims, expiresAtMs: ((claims.exp as number) + clockToleranceSeconds) * 1_000 };

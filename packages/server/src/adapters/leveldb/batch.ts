@@ -1,18 +1,18 @@
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
-import { deadFromMs } from '@meridian/core/replication/stored-record';
+import { collectableFromMs } from '@meridian/core/replication/stored-record';
 import type { StoreState } from '../commit-batch.ts';
 import type { LevelBatch } from './level-handle.ts';
-import type { PendingRow } from './memtable/pending-rows.ts';
+import type { MemtableRow } from './memtable/pending-rows.ts';
 import {
-  COUNT_KEY,
+  encodeKeyNumber,
   encodeRow,
   HEAD_KEY,
   type Head,
   jsonBytes,
-  KIND,
-  numberText,
+  KEY_PREFIX,
+  type MigrationOrigin,
   ORIGIN_KEY,
-  type Origin,
+  RECORD_COUNT_KEY,
   ROW_OVERHEAD_BYTES,
 } from './stored-form.ts';
 
@@ -66,34 +66,38 @@ export class Batch {
 
   /**
    * Puts a row, or removes it if there is no `record`. Also deletes the index entries of the key's previous row, whose
-   * sequence is `replaces` (0 if there is none).
+   * sequence is `replacedSequence` (0 if there is none).
    */
-  change({ key, sequence, record, replaces, replacesDeadFromMs }: PendingRow): void {
-    if (replaces > 0) {
+  applyRow({ key, sequence, record, replacedSequence, replacedRowDeadFromMs }: MemtableRow): void {
+    if (replacedSequence > 0) {
       this.#replacedRows += 1;
-      this.#batch.del(KIND.index + numberText(replaces));
-      if (replacesDeadFromMs !== undefined)
-        this.#batch.del(KIND.dead + numberText(replacesDeadFromMs) + numberText(replaces));
+      this.#batch.del(KEY_PREFIX.index + encodeKeyNumber(replacedSequence));
+      if (replacedRowDeadFromMs !== undefined)
+        this.#batch.del(KEY_PREFIX.dead + encodeKeyNumber(replacedRowDeadFromMs) + encodeKeyNumber(replacedSequence));
     }
-    if (record && replaces === 0) this.#onNewKey(key);
+    if (record && replacedSequence === 0) this.#onNewKey(key);
     if (record) this.#put(key, sequence, record);
-    else if (replaces > 0) this.#batch.del(KIND.record + key);
-    this.#recordCount += (record ? 1 : 0) - (replaces > 0 ? 1 : 0);
+    else if (replacedSequence > 0) this.#batch.del(KEY_PREFIX.record + key);
+    this.#recordCount += (record ? 1 : 0) - (replacedSequence > 0 ? 1 : 0);
     this.#rows += 1;
   }
 
   #put(key: RecordKey, sequence: Sequence, record: Uint8Array): void {
     const length = ROW_OVERHEAD_BYTES + record.length;
     if (length > this.#rowBuffer.length) this.#rowBuffer = Buffer.alloc(length * 2);
-    this.#batch.put(KIND.record + key, encodeRow(key, { sequence, record }, this.#withChecksums, this.#rowBuffer));
-    this.#batch.put(KIND.index + numberText(sequence), Buffer.from(`${record.length} ${key}`));
-    const fromMs = deadFromMs(record);
-    if (fromMs !== undefined) this.#batch.put(KIND.dead + numberText(fromMs) + numberText(sequence), Buffer.from(key));
+    this.#batch.put(
+      KEY_PREFIX.record + key,
+      encodeRow(key, { sequence, record }, this.#withChecksums, this.#rowBuffer),
+    );
+    this.#batch.put(KEY_PREFIX.index + encodeKeyNumber(sequence), Buffer.from(`${record.length} ${key}`));
+    const fromMs = collectableFromMs(record);
+    if (fromMs !== undefined)
+      this.#batch.put(KEY_PREFIX.dead + encodeKeyNumber(fromMs) + encodeKeyNumber(sequence), Buffer.from(key));
     this.#bytes += length + key.length;
   }
 
   /** Records from which LMDB store of an earlier release this store was migrated. */
-  setOrigin(origin: Origin): void {
+  setMigrationOrigin(origin: MigrationOrigin): void {
     this.#batch.put(ORIGIN_KEY, jsonBytes(origin));
   }
 
@@ -101,18 +105,24 @@ export class Batch {
    * Writes the changes of the store's metadata: its replication `positions` (how far it has received each other store's
    * writes) and its named metadata entries (`notes`). Also records that LevelDB has all log entries up to `logNumber`.
    */
-  changeState(before: StoreState, after: StoreState, log: Pick<Head, 'logNumber' | 'logSalt' | 'logBytes'>): void {
+  writeMetadataChanges(
+    before: StoreState,
+    after: StoreState,
+    log: Pick<Head, 'logNumber' | 'logSalt' | 'logBytes'>,
+  ): void {
     const { id, sequence, positions, notes } = after;
     // Under earlier releases, a LevelDB bug could resurrect old rows. `isSound` lets startup skip the check for that.
     this.#head = { id, sequence, ...log, isSound: true };
     if (positions !== before.positions) {
       for (const [origin, position] of positions)
-        if (before.positions.get(origin) !== position) this.#batch.put(KIND.position + origin, jsonBytes(position));
-      for (const origin of before.positions.keys()) if (!positions.has(origin)) this.#batch.del(KIND.position + origin);
+        if (before.positions.get(origin) !== position)
+          this.#batch.put(KEY_PREFIX.position + origin, jsonBytes(position));
+      for (const origin of before.positions.keys())
+        if (!positions.has(origin)) this.#batch.del(KEY_PREFIX.position + origin);
     }
     if (notes === before.notes) return;
     for (const [name, text] of notes)
-      if (before.notes.get(name) !== text) this.#batch.put(KIND.note + name, Buffer.from(text));
+      if (before.notes.get(name) !== text) this.#batch.put(KEY_PREFIX.metadataEntry + name, Buffer.from(text));
   }
 
   /**
@@ -121,7 +131,7 @@ export class Batch {
    * @throws the error of LevelDB, which then rejects further batches until it is reopened
    */
   async write(): Promise<void> {
-    this.#batch.put(COUNT_KEY, Buffer.from(String(this.#recordCount)));
+    this.#batch.put(RECORD_COUNT_KEY, Buffer.from(String(this.#recordCount)));
     const write = (format: number): Promise<void> => {
       // The format version may have been raised while this batch was being built.
       if (this.#head) this.#batch.put(HEAD_KEY, jsonBytes({ format, ...this.#head }));
@@ -131,7 +141,7 @@ export class Batch {
   }
 
   /** Frees the batch without writing it. */
-  drop(): Promise<void> {
-    return this.#batch.drop();
+  discard(): Promise<void> {
+    return this.#batch.discard();
   }
 }

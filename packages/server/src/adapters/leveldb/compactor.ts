@@ -1,6 +1,6 @@
 import type { LevelKeyRange } from './garbage.ts';
 import type { LevelHandle } from './level-handle.ts';
-import { FIRST_KEY, LAST_KEY, NOTHING } from './stored-form.ts';
+import { EMPTY_VALUE, FIRST_KEY, LAST_KEY } from './stored-form.ts';
 import type { VerifiedTables } from './verified/verified-tables.ts';
 
 /** The largest number of SSTables that one compaction is expected to rewrite. */
@@ -21,11 +21,11 @@ export interface CompactionLimits {
 }
 
 interface CompactedDatabase {
-  records(): number;
+  recordCount(): number;
   /** Runs a write in order with all other writes, unless an earlier write has failed. */
   write(write: () => Promise<void>): Promise<void>;
   /** Forces LevelDB to flush its own memtable to an SSTable. */
-  settle(): Promise<void>;
+  flushToTables(): Promise<void>;
   /** Resolves once the database's background scans have ended. */
   closeOwnCursors(): Promise<void>;
 }
@@ -45,7 +45,7 @@ export class Compactor {
    */
   #mayHaveUncountedGarbage = true;
   /** The disk space that LevelDB may need at any moment: for flushing its own memtables, and for the output of one compaction. */
-  bytesToCompact = 0;
+  compactionReserveBytes = 0;
 
   constructor(level: LevelHandle, tables: VerifiedTables, limits: CompactionLimits, database: CompactedDatabase) {
     this.#level = level;
@@ -57,31 +57,34 @@ export class Compactor {
   /** Updates the estimates after a batch was written that replaced or removed `staleRows` rows. */
   onBatch(staleRows: number): Promise<void> {
     this.#staleRows += staleRows;
-    return this.measure();
+    return this.refreshEstimates();
   }
 
   /** Updates the estimates from the current size of the files. */
-  async measure(): Promise<void> {
-    this.#tableBytes = await this.#level.bytesIn(FIRST_KEY, LAST_KEY);
+  async refreshEstimates(): Promise<void> {
+    this.#tableBytes = await this.#level.approximateBytes(FIRST_KEY, LAST_KEY);
     const { bufferBytes, fileBytes, largeFileBytes = fileBytes } = this.#limits;
-    this.bytesToCompact = 2 * bufferBytes + Math.min(this.#tableBytes, COMPACTED_FILES_MAX * largeFileBytes);
+    this.compactionReserveBytes = 2 * bufferBytes + Math.min(this.#tableBytes, COMPACTED_FILES_MAX * largeFileBytes);
   }
 
   bytesIn({ first, last }: LevelKeyRange): Promise<number> {
-    return this.#level.bytesIn(first, last);
+    return this.#level.approximateBytes(first, last);
   }
 
   /** Splits a range into pieces that `compact` handles in about a second each. */
-  async piecesOf({ first, last }: LevelKeyRange): Promise<readonly LevelKeyRange[]> {
-    const tableStartKeys = await this.#tables.coldReads.run(() => this.#tables.tableStarts(first, last));
+  async splitIntoPieces({ first, last }: LevelKeyRange): Promise<readonly LevelKeyRange[]> {
+    const tableStartKeys = await this.#tables.coldReads.run(() => this.#tables.tableFirstKeys(first, last));
     const starts = [first, ...tableStartKeys.filter((_key, at) => at % PIECE_TABLES === PIECE_TABLES - 1)];
     return starts.map((start, at) => ({ first: start, last: starts[at + 1] ?? last }));
   }
 
-  /** Drops the replaced and removed rows of a range. LevelDB does that a few SSTables at a time, so it needs only `bytesToCompact`. */
+  /**
+   * Drops the replaced and removed rows of a range. LevelDB does that a few SSTables at a time, so it needs only
+   * `compactionReserveBytes`.
+   */
   async compact({ first, last }: LevelKeyRange): Promise<void> {
     await this.#level.compact(first, last);
-    await this.measure();
+    await this.refreshEstimates();
   }
 
   /** Resets the garbage estimate after all keys were compacted. */
@@ -91,14 +94,14 @@ export class Compactor {
   }
 
   /** Estimates the disk space that `eraseRemoved` needs: it may rewrite all live rows before LevelDB deletes any old file. */
-  get bytesToErase(): number {
-    const liveFraction = (this.#database.records() + 1) / (this.#database.records() + this.#staleRows + 1);
+  get fullCompactionBytes(): number {
+    const liveFraction = (this.#database.recordCount() + 1) / (this.#database.recordCount() + this.#staleRows + 1);
     return 2 * this.#limits.bufferBytes + this.#tableBytes * liveFraction;
   }
 
   /** An upper bound on the fraction of rows on disk that are garbage, because they were replaced or removed. */
-  get staleShare(): number {
-    return this.#mayHaveUncountedGarbage ? 1 : this.#staleRows / (this.#database.records() + this.#staleRows + 1);
+  get garbageFraction(): number {
+    return this.#mayHaveUncountedGarbage ? 1 : this.#staleRows / (this.#database.recordCount() + this.#staleRows + 1);
   }
 
   /**
@@ -108,20 +111,20 @@ export class Compactor {
    */
   async eraseRemoved(beforePiece?: () => Promise<void> | undefined): Promise<void> {
     await this.#database.closeOwnCursors();
-    await this.#database.settle();
-    for (const piece of await this.piecesOf({ first: FIRST_KEY, last: LAST_KEY })) {
+    await this.#database.flushToTables();
+    for (const piece of await this.splitIntoPieces({ first: FIRST_KEY, last: LAST_KEY })) {
       await beforePiece?.();
       await this.#rewriteTables(piece);
     }
     // The manifest records the key at which each level's last compaction ended, and could thus retain a removed key.
     // So end with a compaction of the sentinel `LAST_KEY`.
-    const writeLastKey = () => this.#database.write(() => this.#level.put(LAST_KEY, NOTHING, { sync: true }));
+    const writeLastKey = () => this.#database.write(() => this.#level.put(LAST_KEY, EMPTY_VALUE, { sync: true }));
     await writeLastKey();
     await this.#level.compact(LAST_KEY, LAST_KEY);
     // A compaction does not report failures, so make another write, which does.
     await writeLastKey();
     this.onAllCompacted();
-    await this.measure();
+    await this.refreshEstimates();
   }
 
   async #rewriteTables({ first, last }: LevelKeyRange): Promise<void> {
@@ -129,13 +132,13 @@ export class Compactor {
     // overlap without changing any data, write a tombstone for a nonexistent key in each table's range.
     await this.#database.write(async () => {
       // Refreshes the cached list of SSTables.
-      this.#tables.list();
-      const starts = [first, ...(await this.#tables.coldReads.run(() => this.#tables.tableStarts(first, last)))];
+      this.#tables.refreshTableList();
+      const starts = [first, ...(await this.#tables.coldReads.run(() => this.#tables.tableFirstKeys(first, last)))];
       const batch = this.#level.batch();
       for (const start of starts) batch.del(Buffer.concat([Buffer.from(start), JUST_AFTER]));
       return batch.write({ sync: true });
     });
-    await this.#database.settle();
+    await this.#database.flushToTables();
     // The first round misses the deepest level if LevelDB has created that level in the meantime.
     for (let round = 0; round < 2; round++) await this.#level.compact(first, last);
   }

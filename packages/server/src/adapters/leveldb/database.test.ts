@@ -2,7 +2,7 @@ import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import { temporaryDirectory } from '../temporary-directory.testing.ts';
 import { Database } from './database.ts';
-import { KIND, numberText } from './stored-form.ts';
+import { encodeKeyNumber, KEY_PREFIX } from './stored-form.ts';
 import { VerifiedTables } from './verified/verified-tables.ts';
 
 afterEach(() => vi.restoreAllMocks());
@@ -13,10 +13,10 @@ const [LATE, ABSENT] = ['late', 'absent'] as [RecordKey, RecordKey];
 
 async function write(database: Database, keys: readonly RecordKey[], firstSequence: number): Promise<void> {
   const batch = database.batch();
-  const row = { record: Uint8Array.of(1), replaces: 0 as Sequence, replacesDeadFromMs: undefined };
-  for (const [at, key] of keys.entries()) batch.change({ ...row, key, sequence: (firstSequence + at) as Sequence });
+  const row = { record: Uint8Array.of(1), replacedSequence: 0 as Sequence, replacedRowDeadFromMs: undefined };
+  for (const [at, key] of keys.entries()) batch.applyRow({ ...row, key, sequence: (firstSequence + at) as Sequence });
   await batch.write();
-  await database.settle();
+  await database.flushToTables();
 }
 
 /** Returns a database that has `KEYS`, and no filter of them yet. */
@@ -37,12 +37,12 @@ it('filters all keys, also those that are written meanwhile, without reading a r
   await write(database, [LATE], 1_000);
   await expect.poll(() => database.mayHold(ABSENT), { interval: 5 }).toBe(false);
   expect([...KEYS, LATE].filter((key) => !database.mayHold(key))).toEqual([]);
-  expect(new Set(checkScan.mock.calls.map(([first]) => first[0]))).toEqual(new Set([KIND.index]));
+  expect(new Set(checkScan.mock.calls.map(([first]) => first[0]))).toEqual(new Set([KEY_PREFIX.index]));
 });
 
 it('uses no filter if the index lacks a key', async () => {
   const database = await reopened();
-  await database.correct([Buffer.from(KIND.index + numberText(1))], new Map(), []);
+  await database.applyRepairs([Buffer.from(KEY_PREFIX.index + encodeKeyNumber(1))], new Map(), []);
   database.refreshKeyFilter();
   // This waits for the filter.
   await database.compactor.eraseRemoved();

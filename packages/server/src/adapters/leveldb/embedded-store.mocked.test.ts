@@ -117,7 +117,7 @@ describe('an embedded store', () => {
 
   /** Puts keys that fill the memtable, and waits until they are flushed. No other flush happens before. */
   async function putAndFlush(store: Store, names: readonly string[]): Promise<void> {
-    const trimmed = vi.spyOn(CommitLog.prototype, 'trim');
+    const trimmed = vi.spyOn(CommitLog.prototype, 'trimInactiveSegment');
     for (const name of names) await put(store, name);
     await expect.poll(() => trimmed.mock.settledResults.map(({ type }) => type)).toEqual(['fulfilled']);
   }
@@ -154,7 +154,7 @@ describe('an embedded store', () => {
     await before.close();
     const store = await open({ limits });
     await writeAll(store, null);
-    const drain = vi.spyOn(LoggedDatabase.prototype, 'drain');
+    const drain = vi.spyOn(LoggedDatabase.prototype, 'flushMemtables');
     const firstPage = () => store.deadRows(1_000, undefined, { rowsMax: 10, bytesMax: MEBIBYTE });
     for (const page of await Promise.all([firstPage(), firstPage()])) expect(page.next).toBeDefined();
     await expect.poll(firstPage).toEqual({ rows: [], next: undefined });
@@ -173,9 +173,12 @@ describe('an embedded store', () => {
     await before.close();
     const store = await open({ limits });
     await write(store, keys.slice(0, 10));
-    const dead = Reflect.get(Database.prototype, 'dead');
+    const dead = Reflect.get(Database.prototype, 'scanDeadIndex');
     let entriesRead = 0;
-    const spy = vi.spyOn(Database.prototype, 'dead').mockImplementation(async function* (this: Database, ...asked) {
+    const spy = vi.spyOn(Database.prototype, 'scanDeadIndex').mockImplementation(async function* (
+      this: Database,
+      ...asked
+    ) {
       for await (const entries of dead.apply(this, asked)) {
         entriesRead += entries.length;
         yield entries;
@@ -224,7 +227,7 @@ describe('an embedded store', () => {
     const lengths = () => Promise.all(keys.map(async (key) => (await store.get(key))?.length));
     expect(await lengths()).toEqual([20, 20, undefined]);
     const writes = keys.map((key) => ({ key, record: key === 'removed' ? null : new Uint8Array(30) }));
-    const trimmed = vi.spyOn(CommitLog.prototype, 'trim');
+    const trimmed = vi.spyOn(CommitLog.prototype, 'trimInactiveSegment');
     await store.update(keys, () => ({ writes, result: undefined }));
     for (let more = 0; trimmed.mock.settledResults.length < 3; more++) {
       expect(await lengths()).toEqual([30, undefined, 30]);

@@ -5,7 +5,7 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import { allChanges, ORIGIN, position, put, remove } from '../../../../../test/conformance/store/moves.ts';
 import { StoreFullError } from '../../ports/store.ts';
 import { temporaryDirectory } from '../temporary-directory.testing.ts';
-import { DiskSpace, OPEN_BYTES_MIN } from './directory/disk-space.ts';
+import { DiskSpace, FREE_BYTES_TO_OPEN_MIN } from './directory/disk-space.ts';
 import { withStore } from './embedded-store.testing.ts';
 import { HEAD_KEY, NEWEST_FORMAT } from './stored-form.ts';
 
@@ -60,17 +60,17 @@ describe('an embedded store', () => {
   });
 
   it('uses the reserve of its disk only for removals, also if they come together with writes', async () => {
-    const reserveBytes = 64 * OPEN_BYTES_MIN;
+    const reserveBytes = 64 * FREE_BYTES_TO_OPEN_MIN;
     const bytesFree = vi.spyOn(DiskSpace.prototype, 'bytesFree').mockReturnValue(2 * reserveBytes);
     await withStore(
       temporaryDirectory(),
       async (store) => {
         await Promise.all([put(store, 'a', 'old'), put(store, 'b', 'old')]);
-        expect(store.isShortOfRoom?.()).toBe(false);
+        expect(store.isShortOfSpace?.()).toBe(false);
         bytesFree.mockReturnValue(reserveBytes);
-        expect(store.isShortOfRoom?.()).toBe(true);
+        expect(store.isShortOfSpace?.()).toBe(true);
         await Promise.all([expect(put(store, 'c', 'new')).rejects.toThrow(StoreFullError), remove(store, 'a')]);
-        bytesFree.mockReturnValue(OPEN_BYTES_MIN - 1);
+        bytesFree.mockReturnValue(FREE_BYTES_TO_OPEN_MIN - 1);
         await expect(remove(store, 'b')).rejects.toThrow(StoreFullError);
         expect(await allChanges(store)).toEqual(['b=old@2']);
       },
@@ -79,7 +79,7 @@ describe('an embedded store', () => {
   });
 
   it('does not open on a full disk', async () => {
-    vi.spyOn(DiskSpace.prototype, 'bytesFree').mockReturnValue(OPEN_BYTES_MIN - 1);
+    vi.spyOn(DiskSpace.prototype, 'bytesFree').mockReturnValue(FREE_BYTES_TO_OPEN_MIN - 1);
     await expect(withStore(temporaryDirectory(), allChanges)).rejects.toThrow('too few to open a store');
   });
 

@@ -84,7 +84,7 @@ async function expectKept(store: Store): Promise<void> {
 it('leaves nothing of removed records on the disk, and keeps all else', async () => {
   const store = await filledStore();
   expect(await isOnDisk(REMOVED)).toBe(true);
-  const { sequence, birth, id } = store;
+  const { sequence, fileCreationTime, id } = store;
   await erase(store);
   expect(await isOnDisk(REMOVED)).toBe(false);
   await expectKept(store);
@@ -92,7 +92,7 @@ it('leaves nothing of removed records on the disk, and keeps all else', async ()
   await store.close();
   const again = await open();
   await expectKept(again);
-  expect([again.id, again.sequence, again.birth]).toEqual([id, sequence, birth]);
+  expect([again.id, again.sequence, again.fileCreationTime]).toEqual([id, sequence, fileCreationTime]);
   await again.close();
 });
 
@@ -167,7 +167,7 @@ it('opens with every acknowledged write after a crash that follows this beside w
 
 it('leaves nothing of removed records although the disk fails once meanwhile', async () => {
   const failures = [
-    () => vi.spyOn(CommitLog.prototype, 'clear').mockRejectedValueOnce(new Error('EIO')),
+    () => vi.spyOn(CommitLog.prototype, 'zeroInactiveSegment').mockRejectedValueOnce(new Error('EIO')),
     () => vi.spyOn(Batch.prototype, 'write').mockRejectedValueOnce(new Error('EIO')),
   ];
   for (const failOnce of failures) {

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { Database } from './database.ts';
-import { cutCorruptLogs, readFileList } from './file-list.ts';
+import { readManifest, truncateLevelDbLogs } from './file-list.ts';
 
 const LIMITS = { cacheBytes: 1024 * 1024, bufferBytes: 1024 * 1024, fileBytes: 1024 * 1024 };
 const KEY = 'key' as RecordKey;
@@ -20,9 +20,15 @@ beforeEach(async () => {
   const database = await Database.open(path, LIMITS, true);
   const batch = database.batch();
   const record = Buffer.from('value');
-  batch.change({ key: KEY, sequence: 1 as Sequence, record, replaces: 0 as Sequence, replacesDeadFromMs: undefined });
+  batch.applyRow({
+    key: KEY,
+    sequence: 1 as Sequence,
+    record,
+    replacedSequence: 0 as Sequence,
+    replacedRowDeadFromMs: undefined,
+  });
   await batch.write();
-  await database.settle();
+  await database.flushToTables();
   await database.close();
   list = join(path, (await readFile(join(path, 'CURRENT'), 'utf8')).trim());
   const bytes = await readFile(list);
@@ -53,7 +59,7 @@ it('rejects a database with a corrupt change before others', async () => {
 
 it('opens a database whose manifest goes on behind a failed write, if no file was deleted since', async () => {
   await appendFile(list, Buffer.concat([change.subarray(0, 12), change]));
-  expect((await readFileList(path)).tables.size).toBe(1);
+  expect((await readManifest(path)).tables.size).toBe(1);
   const database = await Database.open(path, LIMITS, false);
   expect(database.read(KEY)).toBeDefined();
   await database.close();
@@ -62,13 +68,13 @@ it('opens a database whose manifest goes on behind a failed write, if no file wa
 it('does not cut off a corrupt flush, whose log is gone', async () => {
   const bytes = await readFile(list);
   await writeFile(list, Buffer.concat([bytes.fill(0xff, bytes.length - 3), change]));
-  await expect(readFileList(path)).rejects.toThrow('is damaged or missing');
+  await expect(readManifest(path)).rejects.toThrow('is damaged or missing');
   await expect(Database.open(path, LIMITS, false)).rejects.toThrow('checksum mismatch');
 });
 
 it('leaves LevelDB only one log to replay, so that it cannot skip one and apply the next', async () => {
   const logs = ['000100.log', '000101.log'].map((name) => join(path, name));
   for (const log of logs) await writeFile(log, change);
-  await cutCorruptLogs(path, { ...(await readFileList(path)), logNumber: 100 });
+  await truncateLevelDbLogs(path, { ...(await readManifest(path)), logNumber: 100 });
   expect(await Promise.all(logs.map((log) => readFile(log)))).toEqual([change, Buffer.alloc(0)]);
 });

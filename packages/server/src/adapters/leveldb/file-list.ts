@@ -4,13 +4,13 @@ import { existsSync } from 'node:fs';
 import { readdir, readFile, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { CorruptStoreError } from './corruption/corrupt-file.ts';
-import { hasIntactRecordAfter, intactChanges } from './corruption/log-records.ts';
+import { hasIntactRecordAfter, parseIntactChanges } from './corruption/log-records.ts';
 import type { TableSizes } from './corruption/table-monitor.ts';
 import { LevelByteReader } from './sstable/byte-reader.ts';
-import { isUnreadable, keyOf, type TableSpan, tableName } from './sstable/table-file.ts';
+import { isFileLostError, stripKeySuffix, type TableSpan, tableFileName } from './sstable/table-file.ts';
 
 /** The contents of LevelDB's manifest. The file `CURRENT` names the manifest. */
-export interface FileList {
+export interface Manifest {
   readonly tables: TableSizes;
   /** The key range of each SSTable that the manifest has ever listed, including tables that have since been compacted. */
   readonly spans: ReadonlyMap<number, TableSpan>;
@@ -27,13 +27,13 @@ const FIELD = { comparator: 1, logNumber: 2, compactedUpTo: 5, removed: 6, added
  * Parses LevelDB's manifest. A torn tail is ignored (see `isSafeToTruncate`).
  * @throws CorruptStoreError
  */
-export async function readFileList(path: string): Promise<FileList> {
+export async function readManifest(path: string): Promise<Manifest> {
   const corrupt = (name: string) =>
     new CorruptStoreError([{ name }], `the store cannot be opened: ${join(path, name)} is damaged or missing`);
   const name = /^(MANIFEST-\d+)\n$/.exec(String(await readIfReadable(join(path, 'CURRENT'))))?.[1];
   if (name === undefined) throw corrupt('CURRENT');
   const bytes = (await readIfReadable(join(path, name))) ?? Buffer.alloc(0);
-  const { changes: manifestEdits, end } = intactChanges(bytes);
+  const { changes: manifestEdits, end } = parseIntactChanges(bytes);
   const manifest = applyManifestEdits(manifestEdits);
   if (!manifest || !isSafeToTruncate(path, bytes, end, manifest)) throw corrupt(name);
   // Suppose that the manifest names log 7, but only log 9 exists. LevelDB deletes log 7 only after syncing a manifest
@@ -52,15 +52,15 @@ export async function readFileList(path: string): Promise<FileList> {
  * - Intact records follow, but all files in `manifest` still exist. This happens after a failed record write: LevelDB
  *   may append further records, but deletes no more files.
  */
-function isSafeToTruncate(path: string, bytes: Buffer, end: number, manifest: FileList | undefined): boolean {
+function isSafeToTruncate(path: string, bytes: Buffer, end: number, manifest: Manifest | undefined): boolean {
   if (!hasIntactRecordAfter(bytes, end)) return true;
   if (!manifest) return false;
   const log = `${String(manifest.logNumber).padStart(6, '0')}.log`;
-  return [log, ...[...manifest.tables.keys()].map(tableName)].every((name) => existsSync(join(path, name)));
+  return [log, ...[...manifest.tables.keys()].map(tableFileName)].every((name) => existsSync(join(path, name)));
 }
 
 /** Applies the manifest's records in order. Returns `undefined` if none of them names a log file. */
-function applyManifestEdits(manifestEdits: readonly Buffer[]): FileList | undefined {
+function applyManifestEdits(manifestEdits: readonly Buffer[]): Manifest | undefined {
   const tables = new Map<number, number>();
   const spans = new Map<number, TableSpan>();
   const levels = new Map<number, number>();
@@ -81,7 +81,7 @@ function applyManifestEdits(manifestEdits: readonly Buffer[]): FileList | undefi
         const number = reader.varint();
         tables.set(number, reader.varint());
         levels.set(number, first);
-        spans.set(number, { first: keyOf(reader.bytes()), last: keyOf(reader.bytes()) });
+        spans.set(number, { first: stripKeySuffix(reader.bytes()), last: stripKeySuffix(reader.bytes()) });
       }
     }
   }
@@ -89,16 +89,16 @@ function applyManifestEdits(manifestEdits: readonly Buffer[]): FileList | undefi
 }
 
 /** The key ranges of the live SSTables. The ranges of replaced tables would only waste memory. */
-export function liveSpans({ tables, spans }: FileList): ReadonlyMap<number, TableSpan> {
+export function liveTableSpans({ tables, spans }: Manifest): ReadonlyMap<number, TableSpan> {
   return new Map([...spans].filter(([number]) => tables.has(number)));
 }
 
 /** Truncates LevelDB's manifest if its tail is torn. Returns whether it did. */
-export async function cutTornFileList(path: string): Promise<boolean> {
+export async function truncateTornManifest(path: string): Promise<boolean> {
   const current = await readFile(join(path, 'CURRENT'), 'utf8');
   const file = join(path, current.trimEnd());
   const bytes = await readFile(file);
-  const { changes: manifestEdits, end } = intactChanges(bytes);
+  const { changes: manifestEdits, end } = parseIntactChanges(bytes);
   if (end === bytes.length || !isSafeToTruncate(path, bytes, end, applyManifestEdits(manifestEdits))) return false;
   await truncate(file, end);
   return true;
@@ -112,12 +112,12 @@ export async function cutTornFileList(path: string): Promise<boolean> {
  * third, and the flush would look complete although rows are missing.
  * Truncating loses nothing, because Meridian's own write-ahead log has whatever is not in SSTables yet.
  */
-export async function cutCorruptLogs(path: string, { logNumber }: FileList): Promise<void> {
+export async function truncateLevelDbLogs(path: string, { logNumber }: Manifest): Promise<void> {
   const [oldestLog, ...laterLogs] = (await listLogFiles(path)).filter((name) => Number.parseInt(name, 10) >= logNumber);
   if (oldestLog === undefined) return;
   for (const name of laterLogs) await truncate(join(path, name));
   const bytes = await readIfReadable(join(path, oldestLog));
-  const { end } = intactChanges(bytes ?? Buffer.alloc(0));
+  const { end } = parseIntactChanges(bytes ?? Buffer.alloc(0));
   if (end !== bytes?.length) await truncate(join(path, oldestLog), end);
 }
 
@@ -128,5 +128,5 @@ async function listLogFiles(path: string): Promise<readonly string[]> {
 }
 
 function readIfReadable(file: string): Promise<Buffer | undefined> {
-  return readFile(file).catch((error: unknown) => (isUnreadable(error) ? undefined : Promise.reject(error)));
+  return readFile(file).catch((error: unknown) => (isFileLostError(error) ? undefined : Promise.reject(error)));
 }

@@ -1,7 +1,7 @@
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import { describe, expect, it } from 'vitest';
 import type { CommitChanges } from '../commit-batch.ts';
-import { Garbage } from './garbage.ts';
+import { GarbageTracker } from './garbage.ts';
 import { emptyState } from './migration/migrate-from-lmdb.ts';
 
 const MIB = 1024 * 1024;
@@ -16,20 +16,21 @@ function removal(key: string, bytes: number): CommitChanges {
 
 describe('the room of removed rows', () => {
   it('is due once, from 16 MiB in one namespace on, between the first and the last removed key', async () => {
-    const garbage = new Garbage();
-    for (const key of ['a.1\0m', 'a.1\0x', 'a.1\0c', 'b.1\0m']) expect(garbage.add(removal(key, 4 * MIB))).toBe(true);
-    expect([garbage.isLarge, await garbage.takeDue(async () => 0)]).toEqual([false, []]);
-    garbage.add(removal('a.1\0n', 4 * MIB));
-    expect(garbage.isLarge).toBe(true);
-    expect(await garbage.takeDue(async () => 0)).toMatchObject([{ first: 'ra.1\0c', last: 'ra.1\0x' }]);
-    expect(garbage.isLarge).toBe(false);
+    const garbage = new GarbageTracker();
+    for (const key of ['a.1\0m', 'a.1\0x', 'a.1\0c', 'b.1\0m'])
+      expect(garbage.countCommit(removal(key, 4 * MIB))).toBe(true);
+    expect([garbage.mayNeedCompaction, await garbage.takeRangesToCompact(async () => 0)]).toEqual([false, []]);
+    garbage.countCommit(removal('a.1\0n', 4 * MIB));
+    expect(garbage.mayNeedCompaction).toBe(true);
+    expect(await garbage.takeRangesToCompact(async () => 0)).toMatchObject([{ first: 'ra.1\0c', last: 'ra.1\0x' }]);
+    expect(garbage.mayNeedCompaction).toBe(false);
   });
 
   it('is not worth a compaction while it is less than a quarter of its range', async () => {
-    const garbage = new Garbage();
-    garbage.add(removal('a.1\0k', 16 * MIB));
-    expect(await garbage.takeDue(async () => 64 * MIB + 1)).toHaveLength(0);
-    expect(await garbage.takeDue(async () => 64 * MIB)).toHaveLength(1);
+    const garbage = new GarbageTracker();
+    garbage.countCommit(removal('a.1\0k', 16 * MIB));
+    expect(await garbage.takeRangesToCompact(async () => 64 * MIB + 1)).toHaveLength(0);
+    expect(await garbage.takeRangesToCompact(async () => 64 * MIB)).toHaveLength(1);
   });
 
   it.each([
@@ -37,8 +38,8 @@ describe('the room of removed rows', () => {
     [512, true, false],
     [16 * MIB, true, true],
   ])('includes that of a row which shrinks by %i bytes: %s', (bytes, isCounted, isLarge) => {
-    const garbage = new Garbage();
+    const garbage = new GarbageTracker();
     const rows = [{ key: 'a.1\0k' as RecordKey, ...rowOf(0), replaced: rowOf(bytes) }];
-    expect([garbage.add({ ...NO_CHANGES, rows }), garbage.isLarge]).toEqual([isCounted, isLarge]);
+    expect([garbage.countCommit({ ...NO_CHANGES, rows }), garbage.mayNeedCompaction]).toEqual([isCounted, isLarge]);
   });
 });

@@ -1,6 +1,6 @@
 import { compareKeys, namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import type { CommitChanges } from '../commit-batch.ts';
-import { KIND, rangeOf } from './stored-form.ts';
+import { KEY_PREFIX, rangeOfPrefix } from './stored-form.ts';
 
 /** A range of LevelDB keys, inclusive at both ends. */
 export interface LevelKeyRange {
@@ -25,23 +25,23 @@ const ENTRY_BYTES = 24;
  * Tells the embedded store which key ranges to compact, by counting the bytes that commits have removed, per namespace.
  * LevelDB compacts only where new data arrives, so it might otherwise keep a purged namespace forever.
  */
-export class Garbage {
+export class GarbageTracker {
   readonly #ranges = new Map<string, GarbageRange>();
 
   /** Whether some range may be due for compaction. */
-  get isLarge(): boolean {
+  get mayNeedCompaction(): boolean {
     for (const { bytes } of this.#ranges.values()) if (bytes >= BYTES_MIN) return true;
     return false;
   }
 
   /** Counts a commit's garbage, and returns whether the commit produced any. `replaced` is a key's previous row. */
-  add({ rows, removed }: CommitChanges): boolean {
+  countCommit({ rows, removed }: CommitChanges): boolean {
     let hasGarbage = removed.length > 0;
     for (const { key, replaced } of removed) this.#addRow(key, key.length + (replaced?.record.length ?? 0));
     // A removal also deletes the row's entry in the index by sequence. That index is tracked as one more range.
     if (hasGarbage) {
-      const { gte: first, lt: last } = rangeOf(KIND.index);
-      this.#addRange(KIND.index, {
+      const { gte: first, lt: last } = rangeOfPrefix(KEY_PREFIX.index);
+      this.#addRange(KEY_PREFIX.index, {
         first,
         last,
         bytes: removed.reduce((sum, { key }) => sum + key.length + ENTRY_BYTES, 0),
@@ -57,7 +57,11 @@ export class Garbage {
   }
 
   #addRow(key: RecordKey, bytes: number): void {
-    this.#addRange(KIND.record + namespaceIdOf(key), { first: KIND.record + key, last: KIND.record + key, bytes });
+    this.#addRange(KEY_PREFIX.record + namespaceIdOf(key), {
+      first: KEY_PREFIX.record + key,
+      last: KEY_PREFIX.record + key,
+      bytes,
+    });
   }
 
   #addRange(name: string, addedRange: GarbageRange): void {
@@ -75,7 +79,9 @@ export class Garbage {
    * Returns the ranges that are worth compacting, and stops tracking them. `measureRange` returns a range's size on
    * disk.
    */
-  async takeDue(measureRange: (range: LevelKeyRange) => Promise<number>): Promise<readonly LevelKeyRange[]> {
+  async takeRangesToCompact(
+    measureRange: (range: LevelKeyRange) => Promise<number>,
+  ): Promise<readonly LevelKeyRange[]> {
     const due: LevelKeyRange[] = [];
     for (const [name, range] of [...this.#ranges]) {
       if (range.bytes < BYTES_MIN || range.bytes < SHARE_MIN * (await measureRange(range))) continue;

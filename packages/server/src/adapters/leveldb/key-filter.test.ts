@@ -12,16 +12,16 @@ it.each([
   ['rules out none if its scan has missed a key', 2, true],
 ])('a filter %s', async (_what, records, mayHoldOther) => {
   const filter = new KeyFilter();
-  filter.renewIfNeeded(records, scanOfOneKey());
-  await filter.finishRenewal();
+  filter.rebuildIfNeeded(records, scanOfOneKey());
+  await filter.finishRebuild();
   expect(['stored', 'other'].map((key) => filter.mayHold(key as RecordKey))).toEqual([true, mayHoldOther]);
 });
 
 it('is not built again during a build, or while it has room', async () => {
   const [filter, scan] = [new KeyFilter(), scanOfOneKey()];
-  filter.renewIfNeeded(1, scan);
-  filter.renewIfNeeded(1, scan);
-  await filter.finishRenewal();
-  filter.renewIfNeeded(1, scan);
+  filter.rebuildIfNeeded(1, scan);
+  filter.rebuildIfNeeded(1, scan);
+  await filter.finishRebuild();
+  filter.rebuildIfNeeded(1, scan);
   expect(scan).toHaveBeenCalledOnce();
 });

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { RecordKey } from '@meridian/core/base/ids';
-import { keyStartIn } from './stored-form.ts';
-import { StoredKeys } from './stored-keys.ts';
+import { keyOffsetInIndexValue } from './stored-form.ts';
+import { KeyBloomFilter } from './stored-keys.ts';
 
 /** The scan that builds the filter pauses after each page, which takes about 1 ms to process. This leaves most of the time to requests. */
 const KEY_PAGE = { keys: 512, restMs: 10 };
@@ -15,15 +15,15 @@ type IndexScan = (atOnce: number) => AsyncIterable<readonly string[]>;
  */
 export class KeyFilter {
   /** The complete filter, and the replacement that is being built from LevelDB. */
-  #filter: StoredKeys | undefined;
-  #nextFilter: StoredKeys | undefined;
+  #filter: KeyBloomFilter | undefined;
+  #nextFilter: KeyBloomFilter | undefined;
   #rebuilding: Promise<void> | undefined;
   /** Whether a caller waits for the build, which then runs without pauses. */
   #isFilterAwaited = false;
 
   /** Starts with an empty filter. Only for a database that was never written, which needs no scan. */
   startEmpty(): void {
-    this.#filter = new StoredKeys(0);
+    this.#filter = new KeyBloomFilter(0);
   }
 
   readonly add = (key: RecordKey): void => {
@@ -36,13 +36,13 @@ export class KeyFilter {
     return this.#filter?.mayHold(key) !== false;
   }
 
-  renewIfNeeded(records: number, scanIndex: IndexScan): void {
+  rebuildIfNeeded(records: number, scanIndex: IndexScan): void {
     if (!this.#nextFilter && (this.#filter?.isFull ?? true))
       this.#rebuilding = this.#rebuild(records, scanIndex).catch(() => undefined);
   }
 
   /** Waits for a running build of a new filter, and lets it run without pauses, so that its cursor is closed soon. */
-  async finishRenewal(): Promise<void> {
+  async finishRebuild(): Promise<void> {
     this.#isFilterAwaited = true;
     await this.#rebuilding;
     this.#isFilterAwaited = false;
@@ -55,11 +55,11 @@ export class KeyFilter {
    * The keys come from the index by sequence. A scan of the records would also read and verify all their values.
    */
   async #rebuild(records: number, scanIndex: IndexScan): Promise<void> {
-    const filter = new StoredKeys(2 * records);
+    const filter = new KeyBloomFilter(2 * records);
     this.#nextFilter = filter;
     let keysLeft = records;
     for await (const entries of scanIndex(KEY_PAGE.keys)) {
-      for (const entry of entries) filter.add(entry, keyStartIn(entry));
+      for (const entry of entries) filter.add(entry, keyOffsetInIndexValue(entry));
       keysLeft -= entries.length;
       if (keysLeft > 0 && !this.#isFilterAwaited) await sleep(KEY_PAGE.restMs);
     }

@@ -20,7 +20,7 @@ afterEach(async () => {
 });
 
 it('keeps no old version for a forgotten cursor, which holds up no write and still reads its moment', async () => {
-  const [cursor] = level.cursors({ gte: 'a', lt: 'z' });
+  const [cursor] = level.openCursors({ gte: 'a', lt: 'z' });
   await level.put('key', Buffer.from('new'));
   await level.compact('a', 'z');
   // The first and the last entry of each table, with LevelDB's sequence numbers.
@@ -36,7 +36,7 @@ it('has closed the snapshot of a cursor before any other code runs', async () =>
     release = vi.spyOn(opened as unknown as { _close(): void }, '_close');
     return opened;
   });
-  level.cursors({ gte: 'a', lt: 'z' });
+  level.openCursors({ gte: 'a', lt: 'z' });
   expect(release).toHaveBeenCalledOnce();
 });
 

@@ -18,13 +18,13 @@ export interface Range {
 /** Reads a range as it was when the cursor was opened. A cursor blocks no write, but keeps replaced tables on disk until it is closed. */
 export type Cursor = Pick<Iterator<Level, string, Buffer>, 'nextv' | 'seek' | 'close'>;
 
-/** Changes that are written atomically. Call either `write` or `drop`. */
+/** Changes that are written atomically. Call either `write` or `discard`. */
 export interface LevelBatch {
   put(key: string, value: Uint8Array): void;
   /** A key may be given as bytes, if it is not valid UTF-8. */
   del(key: string | Buffer): void;
   write(options: { readonly sync: boolean }): Promise<void>;
-  drop(): Promise<void>;
+  discard(): Promise<void>;
 }
 
 /** A cursor fetches about this many bytes from LevelDB at a time. Other requests wait while they are converted and verified. */
@@ -83,7 +83,7 @@ export class LevelHandle {
    * and memtables that it reads. But classic-level would open a snapshot for the iterator's whole lifetime.
    * So it is given a snapshot that is closed before this call returns.
    */
-  cursors<const Ranges extends readonly Range[]>(...ranges: Ranges): { readonly [At in keyof Ranges]: Cursor } {
+  openCursors<const Ranges extends readonly Range[]>(...ranges: Ranges): { readonly [At in keyof Ranges]: Cursor } {
     // An iterator registers each read with its snapshot, which would throw once the snapshot is closed.
     const snapshot = Object.assign(this.#level.snapshot(), { ref: () => {}, unref: () => {} });
     try {
@@ -102,7 +102,7 @@ export class LevelHandle {
       put: (key, value) => void batch.put(key, value as Buffer),
       del: (key) => void (typeof key === 'string' ? batch.del(key) : batch.del(key, { keyEncoding: 'buffer' })),
       write: (options) => this.#runAfterSnapshotsClose(() => batch.write(options)),
-      drop: () => batch.close(),
+      discard: () => batch.close(),
     };
   }
 
@@ -129,7 +129,7 @@ export class LevelHandle {
   }
 
   /** About how many bytes the tables use for the keys from `first` to `last`. */
-  bytesIn(first: string, last: string): Promise<number> {
+  approximateBytes(first: string, last: string): Promise<number> {
     return this.#level.approximateSize(first, last);
   }
 

@@ -14,47 +14,47 @@ import { dirname, join, resolve } from 'node:path';
 import { type StoreId, storeIdFor, storeNameOf } from '@meridian/core/base/ids';
 import { type Store, StoreOpenError } from '../../ports/store.ts';
 import type { StoreState } from '../commit-batch.ts';
-import { LegacyLmdbStore, lastWriteOf } from '../lmdb/legacy-lmdb-store.ts';
+import { LegacyLmdbStore, readLogModificationTimes } from '../lmdb/legacy-lmdb-store.ts';
 import type { FileLock } from '../system/file-lock.ts';
 import {
   type CorruptFile,
   CorruptStoreError,
   isCorruption,
-  readReport,
-  removeReport,
-  writeReport,
+  readCorruptionReport,
+  removeCorruptionReport,
+  writeCorruptionReport,
 } from './corruption/corrupt-file.ts';
 import {
-  ACCEPT_FILE,
+  ACCEPT_LOSS_FILE,
   acceptLoss,
-  finishReplacing,
+  finishSalvageSwap,
   isLossAccepted,
   replaceBySalvage,
 } from './corruption/replace-directory.ts';
 import { TableMonitor } from './corruption/table-monitor.ts';
 import { Database, type DatabaseLimits, type StoredMetadata, UnknownFormat } from './database.ts';
-import { DiskSpace, OPEN_BYTES_MIN, RESERVE_BYTES } from './directory/disk-space.ts';
+import { DiskSpace, FREE_BYTES_TO_OPEN_MIN, RESERVE_BYTES } from './directory/disk-space.ts';
 import { PinnedDirectory } from './directory/pinned-directory.ts';
 import {
-  creationTimeOf,
+  findUnusedPath,
   makeDirectory,
+  readCreationTime,
   syncDirectories,
   touchAfterCreation,
-  unusedName,
 } from './directory/store-directory.ts';
 import { lockStore } from './directory/store-lock.ts';
-import { EmbeddedStore, type EmbeddedStoreOptions, FULL_CODES, ID_LENGTH } from './embedded-store.ts';
-import { cutCorruptLogs, liveSpans, readFileList } from './file-list.ts';
+import { DISK_FULL_CODES, EmbeddedStore, type EmbeddedStoreOptions, STORE_ID_RANDOM_LENGTH } from './embedded-store.ts';
+import { liveTableSpans, readManifest, truncateLevelDbLogs } from './file-list.ts';
 import { CommitLog, removeEmptyLog, SEGMENT_FILES } from './log/commit-log.ts';
 import { FLUSH_LIMITS } from './logged-database.ts';
-import { PendingRows } from './memtable/pending-rows.ts';
+import { Memtable } from './memtable/pending-rows.ts';
 import { messageOf } from './message-of.ts';
-import { emptyState, migrateFromLmdb, rowsOf } from './migration/migrate-from-lmdb.ts';
+import { buildMemtableFromLog, emptyState, migrateFromLmdb } from './migration/migrate-from-lmdb.ts';
 import { inspectTables } from './repair/inspect-tables.ts';
-import { needsOnlyRepair, repairStore } from './repair/repair-store.ts';
-import { holdsState, type Origin, ROWS_DIRECTORY } from './stored-form.ts';
+import { isReportFalseAlarm, repairStore } from './repair/repair-store.ts';
+import { LEVELDB_FILES_DIRECTORY, type MigrationOrigin, mayHoldMetadata } from './stored-form.ts';
 import { ensureTestedVersions } from './tested-versions.ts';
-import { type LogCheckpoint, type RoomCheck, writeRows } from './write-rows.ts';
+import { type DiskSpaceCheck, type LogCheckpoint, writeRows } from './write-rows.ts';
 
 const MEBIBYTE = 1024 * 1024;
 
@@ -92,7 +92,7 @@ export async function openEmbeddedStore(options: EmbeddedStoreOptions): Promise<
   const topmostCreated = await makeDirectory(path);
   const space = new DiskSpace(path, options.reserveBytes ?? RESERVE_BYTES);
   const freeBytes = space.bytesFree();
-  if (freeBytes < OPEN_BYTES_MIN) {
+  if (freeBytes < FREE_BYTES_TO_OPEN_MIN) {
     throw new StoreOpenError(
       'NO_SPACE',
       `the disk of ${path} has ${freeBytes} bytes free: too few to open a store on it; free some space, and start the node again`,
@@ -107,7 +107,7 @@ export async function openEmbeddedStore(options: EmbeddedStoreOptions): Promise<
     return await openPinned({ ...withPinnedPaths(directory, options), syncParents }, space, lock);
   } catch (error) {
     await directory.check();
-    lock?.free();
+    lock?.release();
     await directory.close();
     throw directory.errorWithConfiguredPath(error);
   }
@@ -117,7 +117,7 @@ interface OpenOptions extends EmbeddedStoreOptions {
   /** The store's directory, *pinned*: accessed through an open descriptor, whatever is later mounted at its path. */
   readonly directory: PinnedDirectory;
   /** The subdirectory that holds LevelDB and the write-ahead log. */
-  readonly folder: string;
+  readonly dataDirectory: string;
   /** Makes the store's directory durable, if it was created during this startup. */
   readonly syncParents: () => Promise<void>;
 }
@@ -128,7 +128,7 @@ function withPinnedPaths(directory: PinnedDirectory, options: EmbeddedStoreOptio
     ...options,
     directory,
     path: directory.path,
-    folder: join(directory.path, DATA_DIRECTORY_NAME),
+    dataDirectory: join(directory.path, DATA_DIRECTORY_NAME),
     onError: (error) => options.onError?.(directory.errorWithConfiguredPath(error)),
     onMovedAside: (folder) => options.onMovedAside?.(directory.withConfiguredPath(folder)),
     onSalvaging: (reason) => options.onSalvaging?.(directory.withConfiguredPath(reason)),
@@ -138,10 +138,10 @@ function withPinnedPaths(directory: PinnedDirectory, options: EmbeddedStoreOptio
 }
 
 async function openPinned(options: OpenOptions, space: DiskSpace, lock: FileLock): Promise<Store> {
-  const { path, folder, directory } = options;
-  await finishReplacing(folder);
+  const { path, dataDirectory, directory } = options;
+  await finishSalvageSwap(dataDirectory);
   // A recursive `mkdir` would loop forever in a pinned directory that has been deleted.
-  if (!existsSync(folder)) await mkdir(folder, 0o700);
+  if (!existsSync(dataDirectory)) await mkdir(dataDirectory, 0o700);
   const store = await openOrSalvage(options, space, lock);
   // If `acceptLoss` fails, the operator's `accept-loss` file stays, so the next startup retries.
   if (isLossAccepted(path)) await acceptLoss(path, store).catch((error: unknown) => options.onError?.(error));
@@ -165,21 +165,21 @@ async function openOrSalvage(options: OpenOptions, space: DiskSpace, lock: FileL
  * @throws StoreOpenError, which names the corrupt files
  */
 async function salvageCorrupt(corruption: CorruptStoreError, options: OpenOptions, space: DiskSpace): Promise<void> {
-  const { path, folder: directory, storeName, random, hasOtherStores = false, limits = FLUSH_LIMITS } = options;
+  const { path, dataDirectory: directory, storeName, random, hasOtherStores = false, limits = FLUSH_LIMITS } = options;
   if (!hasOtherStores && !isLossAccepted(path)) {
-    const advice = `No other store has its data: restore a backup, or create the file ${join(path, ACCEPT_FILE)} to continue with the undamaged rows`;
+    const advice = `No other store has its data: restore a backup, or create the file ${join(path, ACCEPT_LOSS_FILE)} to continue with the undamaged rows`;
     throw new StoreOpenError('UNREADABLE', `${corruption.message}. ${advice}`, corruption);
   }
   options.onSalvaging?.(corruption.message);
-  const idAfter = (formerId: StoreId | undefined): StoreId => {
+  const createStoreId = (formerId: StoreId | undefined): StoreId => {
     ensureConfiguredStore(formerId, options);
-    return storeIdFor(storeName, random.id(ID_LENGTH));
+    return storeIdFor(storeName, random.id(STORE_ID_RANDOM_LENGTH));
   };
   try {
     const replaced = await replaceBySalvage({
       from: directory,
-      known: corruption.files,
-      idAfter,
+      knownCorruptFiles: corruption.files,
+      createStoreId,
       hasOtherStores,
       logSalt: random.uint32(),
       segmentBytes: limits.segmentBytes,
@@ -197,31 +197,35 @@ async function salvageCorrupt(corruption: CorruptStoreError, options: OpenOption
  * @throws CorruptStoreError, including when an earlier run has left a corruption report
  */
 async function openMonitored(options: OpenOptions, space: DiskSpace, lock: FileLock): Promise<Store> {
-  const { folder: directory } = options;
-  const reportedFiles = await readReport(directory);
+  const { dataDirectory: directory } = options;
+  const reportedFiles = await readCorruptionReport(directory);
   // A report that names no file may be a false alarm, caused by the LevelDB bug that the repair corrects.
-  if (reportedFiles?.length === 0 && (await needsOnlyRepair(directory, options.onInspecting)))
-    await removeReport(directory);
+  if (reportedFiles?.length === 0 && (await isReportFalseAlarm(directory, options.onInspecting)))
+    await removeCorruptionReport(directory);
   else if (reportedFiles) throw corruptStoreError(directory, reportedFiles);
-  const monitor = new TableMonitor(join(directory, ROWS_DIRECTORY), space, options.monitorLimits);
+  const monitor = new TableMonitor(join(directory, LEVELDB_FILES_DIRECTORY), space, options.monitorLimits);
   try {
     return await openLocked(options, space, lock, monitor);
   } catch (error) {
     const cause = error instanceof StoreOpenError ? error.cause : error;
     await monitor.close(isCorruption(cause));
-    if (monitor.found.length === 0 && !isCorruption(cause)) throw error;
+    if (monitor.corruptFiles.length === 0 && !isCorruption(cause)) throw error;
     // If LevelDB has been open, it may have compacted the corrupt files away. Save a report, so that the
     // next startup still detects the corruption.
-    const mayBeCompacted = !(error instanceof CorruptStoreError) && monitor.found.some(({ blocks }) => blocks);
-    if (mayBeCompacted) await writeReport(directory, monitor.found).catch(() => undefined);
-    throw corruptStoreError(directory, monitor.found, cause);
+    const mayBeCompacted = !(error instanceof CorruptStoreError) && monitor.corruptFiles.some(({ blocks }) => blocks);
+    if (mayBeCompacted) await writeCorruptionReport(directory, monitor.corruptFiles).catch(() => undefined);
+    throw corruptStoreError(directory, monitor.corruptFiles, cause);
   }
 }
 
 function corruptStoreError(directory: string, files: readonly CorruptFile[], cause?: unknown): CorruptStoreError {
   const names = files.map(({ name }) => name).join(', ');
   const why = names ? `these files are damaged or missing: ${names}` : 'LevelDB has found damage in its files';
-  return new CorruptStoreError(files, `the store cannot be opened: ${join(directory, ROWS_DIRECTORY)}: ${why}`, cause);
+  return new CorruptStoreError(
+    files,
+    `the store cannot be opened: ${join(directory, LEVELDB_FILES_DIRECTORY)}: ${why}`,
+    cause,
+  );
 }
 
 /** Opens LevelDB, repairs it if necessary, and then recovers, migrates or creates the store. `lock` is already held. */
@@ -231,7 +235,7 @@ async function openLocked(
   lock: FileLock,
   monitor: TableMonitor,
 ): Promise<Store> {
-  const { path, folder: directory } = options;
+  const { path, dataDirectory: directory } = options;
   const limits = options.sizes ?? limitsFor(space);
   let { database, isNew } = await openDatabase(directory, limits, monitor);
   let lmdbStore: LegacyLmdbStore | undefined;
@@ -252,24 +256,24 @@ async function openLocked(
       !lmdbStore || lmdbStore.lastCommit === storedMetadata?.origin?.mark ? storedMetadata : undefined;
     if (!currentMetadata && !isNew) {
       await database.close();
-      await monitor.forget();
+      await monitor.releaseAllTables();
       await emptyDataDirectory(storedMetadata, options);
       ({ database, isNew } = await openDatabase(directory, limits, monitor));
     }
     const opened = currentMetadata
       ? await recover(database, currentMetadata, space, options)
       : await createOrMigrate(database, lmdbStore, space, options);
-    const birth = reportedCreationTime(await creationTimeOf(join(directory, SEGMENT_FILES[0])), opened.origin);
+    const birth = reportedCreationTime(await readCreationTime(join(directory, SEGMENT_FILES[0])), opened.origin);
     if (lmdbStore) {
       await lmdbStore.close();
       lmdbStore = undefined;
-      await LegacyLmdbStore.flagAsCopy(path);
+      await LegacyLmdbStore.markAsOutdatedCopy(path);
     }
     // Salvage and migration replace these files, so they are watched only from here on.
-    const neverReplaced = [ROWS_DIRECTORY, ...SEGMENT_FILES].map((name) => join(DATA_DIRECTORY_NAME, name));
-    await options.directory.watch(neverReplaced, [join(DATA_DIRECTORY_NAME, ROWS_DIRECTORY, 'CURRENT')]);
-    const reopen = () => reopenDatabase(join(directory, ROWS_DIRECTORY), limits, monitor);
-    const removeDiagnosticLog = () => removeOldDiagnosticLog(join(directory, ROWS_DIRECTORY));
+    const neverReplaced = [LEVELDB_FILES_DIRECTORY, ...SEGMENT_FILES].map((name) => join(DATA_DIRECTORY_NAME, name));
+    await options.directory.watch(neverReplaced, [join(DATA_DIRECTORY_NAME, LEVELDB_FILES_DIRECTORY, 'CURRENT')]);
+    const reopen = () => reopenDatabase(join(directory, LEVELDB_FILES_DIRECTORY), limits, monitor);
+    const removeDiagnosticLog = () => removeOldDiagnosticLog(join(directory, LEVELDB_FILES_DIRECTORY));
     return new EmbeddedStore({
       ...options,
       ...opened,
@@ -301,12 +305,12 @@ async function openLocked(
  * @throws StoreOpenError, CorruptStoreError
  */
 async function openRepaired(
-  { path, folder: directory, onInspecting, onRepaired }: OpenOptions,
+  { path, dataDirectory: directory, onInspecting, onRepaired }: OpenOptions,
   limits: DatabaseLimits,
   space: DiskSpace,
   monitor: TableMonitor,
 ): Promise<Database> {
-  const levelDbPath = join(directory, ROWS_DIRECTORY);
+  const levelDbPath = join(directory, LEVELDB_FILES_DIRECTORY);
   let database: Database | undefined;
   try {
     const inspection = await inspectTables(levelDbPath, onInspecting);
@@ -337,14 +341,14 @@ function ensureConfiguredStore(id: StoreId | undefined, { path, storeName }: Ope
 }
 
 /**
- * Returns the file creation time that the store reports (`Store.birth`). If that time changes between startups, the
- * node concludes that it runs on a restored copy. A migration from LMDB creates new files, but must not look like a
- * copy.
+ * Returns the file creation time that the store reports (`Store.fileCreationTime`). If that time changes between
+ * startups, the node concludes that it runs on a restored copy. A migration from LMDB creates new files, but must not
+ * look like a copy.
  * Example: the LMDB file was created in January (`origin.formerBirth`), and the migration created the log in March
  * (`origin.birth`). While the log's creation time (`birth`) is still March, January is reported. Any other time means
  * that the log was copied, and is reported as it is.
  */
-function reportedCreationTime(birth: string | undefined, origin: Origin | undefined): string | undefined {
+function reportedCreationTime(birth: string | undefined, origin: MigrationOrigin | undefined): string | undefined {
   return origin && birth === origin.birth ? origin.formerBirth : birth;
 }
 
@@ -353,12 +357,12 @@ async function openLmdbStoreAt(
   path: string,
   storedMetadata: StoredMetadata | undefined,
 ): Promise<LegacyLmdbStore | undefined> {
-  if (storedMetadata?.isFinal) return undefined;
+  if (storedMetadata?.isMigrationFinal) return undefined;
   try {
     return await LegacyLmdbStore.open(path);
   } catch (error) {
     // The old LMDB store cannot be opened. That is harmless if it was migrated and shows no write since, because LevelDB has all its data.
-    const lastWrite = await lastWriteOf(path);
+    const lastWrite = await readLogModificationTimes(path);
     if (storedMetadata && (lastWrite === undefined || lastWrite === storedMetadata.origin?.lastWrite)) return undefined;
     // Do not propagate `CorruptStoreError`: corruption in the old LMDB store must not trigger a salvage of the LevelDB store.
     throw error instanceof CorruptStoreError ? new StoreOpenError('UNREADABLE', error.message, error) : error;
@@ -372,11 +376,11 @@ async function openLmdbStoreAt(
  */
 async function emptyDataDirectory(
   storedMetadata: StoredMetadata | undefined,
-  { path, folder: directory, onMovedAside }: OpenOptions,
+  { path, dataDirectory: directory, onMovedAside }: OpenOptions,
 ): Promise<void> {
   if (!storedMetadata) return removeLevelDbFiles(directory);
   // The name may be taken, because there may have been two rollbacks at the same sequence.
-  const asideDirectory = unusedName(join(path, OUTDATED_PREFIX + storedMetadata.state.sequence));
+  const asideDirectory = findUnusedPath(join(path, OUTDATED_PREFIX + storedMetadata.state.sequence));
   await rename(directory, asideDirectory);
   await mkdir(directory, 0o700);
   onMovedAside?.(asideDirectory);
@@ -386,7 +390,7 @@ async function emptyDataDirectory(
 async function removeLevelDbFiles(directory: string): Promise<void> {
   const trash = join(directory, 'removed');
   await rm(trash, { recursive: true, force: true });
-  await rename(join(directory, ROWS_DIRECTORY), trash);
+  await rename(join(directory, LEVELDB_FILES_DIRECTORY), trash);
   await rm(trash, { recursive: true });
 }
 
@@ -406,19 +410,24 @@ async function openDatabase(
   monitor: TableMonitor,
 ): Promise<{ readonly database: Database; readonly isNew: boolean }> {
   try {
-    const levelDbPath = join(directory, ROWS_DIRECTORY);
+    const levelDbPath = join(directory, LEVELDB_FILES_DIRECTORY);
     const files = await readdir(levelDbPath).catch((error: NodeJS.ErrnoException) => {
       if (error.code === 'ENOENT') return [];
       throw error;
     });
     const isNew = !files.some((file) => file === 'CURRENT' || /\.(ldb|log)$/.test(file));
     if (isNew) await makeDatabase(levelDbPath, limits);
-    const manifest = await readFileList(levelDbPath);
-    const corrupt = await monitor.checkAtStart(manifest.tables, (number) => holdsState(manifest.spans.get(number)));
+    const manifest = await readManifest(levelDbPath);
+    const corrupt = await monitor.checkAtStart(manifest.tables, (number) =>
+      mayHoldMetadata(manifest.spans.get(number)),
+    );
     if (corrupt.length > 0) throw corruptStoreError(directory, corrupt);
-    await cutCorruptLogs(levelDbPath, manifest);
+    await truncateLevelDbLogs(levelDbPath, manifest);
     return {
-      database: await Database.open(levelDbPath, limits, false, { held: monitor, spans: liveSpans(manifest) }),
+      database: await Database.open(levelDbPath, limits, false, {
+        heldTables: monitor,
+        keyRanges: liveTableSpans(manifest),
+      }),
       isNew,
     };
   } catch (error) {
@@ -436,9 +445,12 @@ async function openDatabase(
  * @throws CorruptStoreError, or the error of LevelDB
  */
 async function reopenDatabase(levelDbPath: string, limits: DatabaseLimits, monitor: TableMonitor): Promise<Database> {
-  const manifest = existsSync(join(levelDbPath, 'CURRENT')) ? await readFileList(levelDbPath) : undefined;
-  if (manifest) await cutCorruptLogs(levelDbPath, manifest);
-  return Database.open(levelDbPath, limits, false, { held: monitor, spans: manifest && liveSpans(manifest) });
+  const manifest = existsSync(join(levelDbPath, 'CURRENT')) ? await readManifest(levelDbPath) : undefined;
+  if (manifest) await truncateLevelDbLogs(levelDbPath, manifest);
+  return Database.open(levelDbPath, limits, false, {
+    heldTables: monitor,
+    keyRanges: manifest && liveTableSpans(manifest),
+  });
 }
 
 /**
@@ -455,7 +467,7 @@ async function makeDatabase(levelDbPath: string, limits: DatabaseLimits): Promis
 /** @throws StoreOpenError UNREADABLE, UNKNOWN_FORMAT */
 async function readState(database: Database, path: string): Promise<StoredMetadata | undefined> {
   try {
-    return await database.state();
+    return await database.readMetadata();
   } catch (error) {
     const [problem, why] =
       error instanceof UnknownFormat
@@ -472,7 +484,7 @@ interface OpenedStore {
   readonly log: CommitLog;
   readonly state: StoreState;
   readonly isNew: boolean;
-  readonly origin: Origin | undefined;
+  readonly origin: MigrationOrigin | undefined;
 }
 
 /** Creates a new store, or migrates the one that an earlier release has written. */
@@ -482,7 +494,7 @@ async function createOrMigrate(
   space: DiskSpace,
   {
     path,
-    folder: directory,
+    dataDirectory: directory,
     storeName,
     random,
     syncParents,
@@ -491,26 +503,26 @@ async function createOrMigrate(
   }: OpenOptions,
 ): Promise<OpenedStore> {
   const log = await CommitLog.create(directory, limits.segmentBytes, random.uint32());
-  const hasRoomFor: RoomCheck = (bytes) => space.hasRoomToOpenAfter(bytes);
+  const hasRoomFor: DiskSpaceCheck = (bytes) => space.hasRoomToOpenAfter(bytes);
   try {
     // The log's files must be durable before LevelDB's metadata refers to them.
     await syncDirectories(directory, directory);
     await syncParents();
     await touchAfterCreation(join(directory, SEGMENT_FILES[0]));
     if (!lmdbStore) {
-      const state = emptyState(storeIdFor(storeName, random.id(ID_LENGTH)));
-      await writeRows(database, new PendingRows(state), checkpointOf(log), hasRoomFor, false);
+      const state = emptyState(storeIdFor(storeName, random.id(STORE_ID_RANDOM_LENGTH)));
+      await writeRows(database, new Memtable(state), checkpointOf(log), hasRoomFor, false);
       return { log, state, isNew: true, origin: undefined };
     }
-    const birth = await creationTimeOf(join(directory, SEGMENT_FILES[0]));
+    const birth = await readCreationTime(join(directory, SEGMENT_FILES[0]));
     // After a migration and a rollback, the LMDB store lacks the writes that were made to LevelDB in between, although
     // peers may have seen them. So the second migration reports the creation time of the new files. The node then
     // behaves as after a restore from a backup, and asks all peers for the missing writes.
     const wasRolledBack = (await readdir(path)).some((name) => name.startsWith(OUTDATED_PREFIX));
-    const formerBirth = wasRolledBack ? birth : lmdbStore.birth;
-    const origin = { mark: lmdbStore.lastCommit, lastWrite: await lastWriteOf(path), formerBirth, birth };
+    const formerBirth = wasRolledBack ? birth : lmdbStore.fileCreationTime;
+    const origin = { mark: lmdbStore.lastCommit, lastWrite: await readLogModificationTimes(path), formerBirth, birth };
     const state = await migrateFromLmdb(database, {
-      released: lmdbStore,
+      lmdbStore,
       log: checkpointOf(log),
       origin,
       hasRoomFor,
@@ -533,14 +545,14 @@ async function recover(
   database: Database,
   { head, state, origin }: StoredMetadata,
   space: DiskSpace,
-  { path, folder: directory }: OpenOptions,
+  { path, dataDirectory: directory }: OpenOptions,
 ): Promise<OpenedStore> {
   const { log, entries } = await CommitLog.open(directory, head.logNumber, head.logSalt, head.logBytes);
   if (entries.length === 0) return { log, state, isNew: false, origin };
-  const rows = rowsOf(entries, state);
+  const rows = buildMemtableFromLog(entries, state);
   try {
     await writeRows(database, rows, checkpointOf(log), (bytes) => space.hasRoomToOpenAfter(bytes), true);
-    return { log, state: rows.after, isNew: false, origin };
+    return { log, state: rows.stateAfter, isNew: false, origin };
   } catch (error) {
     await log.close();
     throw toOpenError(
@@ -550,12 +562,12 @@ async function recover(
   }
 }
 
-function checkpointOf({ number, salt, bytesMin }: CommitLog): LogCheckpoint {
-  return { logNumber: number, logSalt: salt, logBytes: bytesMin };
+function checkpointOf({ lastEntryNumber, salt, bytesMin }: CommitLog): LogCheckpoint {
+  return { logNumber: lastEntryNumber, logSalt: salt, logBytes: bytesMin };
 }
 
 function toOpenError(why: string, error: unknown): StoreOpenError {
   if (error instanceof StoreOpenError && error.problem === 'OTHER_STORE') return error;
-  const problem = FULL_CODES.has((error as { code?: unknown }).code) ? 'NO_SPACE' : 'NOT_WRITABLE';
+  const problem = DISK_FULL_CODES.has((error as { code?: unknown }).code) ? 'NO_SPACE' : 'NOT_WRITABLE';
   return new StoreOpenError(problem, `${why} (${messageOf(error)})`, error);
 }

@@ -32,7 +32,7 @@ export class RowPageBuilder {
     this.#leftOutUpTo = key;
   }
 
-  end(isComplete: boolean): RowPage {
+  build(isComplete: boolean): RowPage {
     return { rows: this.#rows, isComplete, leftOutUpTo: this.#leftOutUpTo };
   }
 }

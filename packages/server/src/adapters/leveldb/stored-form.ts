@@ -4,12 +4,12 @@ import type { StoredRow } from '../../ports/store.ts';
 import type { KeylessRow } from '../commit-batch.ts';
 import { CorruptReadError } from './corruption/corrupt-file.ts';
 import { SEQUENCE_BYTES, writeSequence } from './key-codec.ts';
-import { ALL_KEYS, overlap, type TableSpan } from './sstable/table-file.ts';
+import { ALL_KEYS, spansOverlap, type TableSpan } from './sstable/table-file.ts';
 
 /** The layout of a store in LevelDB: its keys and the encoding of their values. Existing stores depend on all of it. */
 
 /** The name of LevelDB's own directory, which is next to the files of Meridian's write-ahead log. */
-export const ROWS_DIRECTORY = 'rows';
+export const LEVELDB_FILES_DIRECTORY = 'rows';
 
 /**
  * The first character of a LevelDB key says what kind of entry it is:
@@ -17,35 +17,35 @@ export const ROWS_DIRECTORY = 'rows';
  * - `index`: an entry of the index of rows by sequence
  * - `dead`: an entry of the index of deleted and expiring rows by time
  * - `position`: how far the writes of another store have been replicated to this store
- * - `note`: a named metadata entry
+ * - `metadataEntry`: a named metadata entry
  * - `head`: the store's main metadata, see `Head`
  */
-export const KIND = { record: 'r', index: 'i', dead: 'd', position: 'p', note: 'n', head: 'h' } as const;
-type Kind = (typeof KIND)[keyof typeof KIND];
-export const HEAD_KEY = KIND.head;
-/** The key of the store's `Origin`. It exists only if the store was migrated from an earlier release. */
+export const KEY_PREFIX = { record: 'r', index: 'i', dead: 'd', position: 'p', metadataEntry: 'n', head: 'h' } as const;
+type Kind = (typeof KEY_PREFIX)[keyof typeof KEY_PREFIX];
+export const HEAD_KEY = KEY_PREFIX.head;
+/** The key of the store's `MigrationOrigin`. It exists only if the store was migrated from an earlier release. */
 export const ORIGIN_KEY = 'o';
 /** This key exists once the migration from LMDB to LevelDB is final, which means that earlier releases can no longer open the store. */
-export const FINAL_KEY = 'f';
+export const MIGRATION_FINAL_KEY = 'f';
 /** The key of the record count. Every batch updates the count, so that it is correct even after an interrupted flush. */
-export const COUNT_KEY = 'c';
+export const RECORD_COUNT_KEY = 'c';
 
 /** The key ranges of the store's metadata: everything except the records and the two indexes. */
-export const STATE_SPANS: readonly TableSpan[] = [
-  { first: COUNT_KEY, last: COUNT_KEY },
-  { first: FINAL_KEY, last: HEAD_KEY },
-  { first: KIND.note, last: `${KIND.position}\xff` },
+export const METADATA_SPANS: readonly TableSpan[] = [
+  { first: RECORD_COUNT_KEY, last: RECORD_COUNT_KEY },
+  { first: MIGRATION_FINAL_KEY, last: HEAD_KEY },
+  { first: KEY_PREFIX.metadataEntry, last: `${KEY_PREFIX.position}\xff` },
 ];
 
 /** Whether an SSTable with this key range may hold any of the store's metadata. */
-export function holdsState(table = ALL_KEYS): boolean {
-  return STATE_SPANS.some((span) => overlap(span, table));
+export function mayHoldMetadata(table = ALL_KEYS): boolean {
+  return METADATA_SPANS.some((span) => spansOverlap(span, table));
 }
 
 /** Sentinel keys that sort before and after all other keys. */
 export const FIRST_KEY = '\0';
 export const LAST_KEY = '\u{10ffff}';
-export const NOTHING = Buffer.alloc(0);
+export const EMPTY_VALUE = Buffer.alloc(0);
 
 /** The first version of this layout. Versions 1 to 3 were those of earlier releases, which used LMDB. */
 export const FIRST_FORMAT = 4;
@@ -58,7 +58,7 @@ export const CHECKSUM_FORMAT = 6;
  * rejects formats that it does not know, so raising the number prevents rollback: 6 locks out 0.4.0, 7 locks out 0.5.0,
  * 8 locks out 0.6.0, 9 locks out 0.7.0, and 10 locks out 0.8.0. Formats 6 to 10 differ only in their number.
  */
-export function formatFor(version: number): number {
+export function formatForProtocol(version: number): number {
   if (version >= 17) return 10;
   if (version >= 16) return 9;
   return version >= 15 ? 8 : 7;
@@ -69,9 +69,10 @@ export function isKnownFormat(format: number): boolean {
 }
 
 /** Numbers in keys are padded to this many base-32 digits, so that whole numbers up to 2^53 sort correctly as text. */
-export const DIGITS = 11;
-export const numberText = (number: number): string => number.toString(32).padStart(DIGITS, '0');
-export const numberOf = (text: string, at: number): number => Number.parseInt(text.slice(at, at + DIGITS), 32);
+export const KEY_NUMBER_DIGITS = 11;
+export const encodeKeyNumber = (number: number): string => number.toString(32).padStart(KEY_NUMBER_DIGITS, '0');
+export const decodeKeyNumber = (text: string, at: number): number =>
+  Number.parseInt(text.slice(at, at + KEY_NUMBER_DIGITS), 32);
 
 /** The store's main metadata. Each flush writes it last. */
 export interface Head {
@@ -97,7 +98,7 @@ export interface StoredHead extends Head {
 }
 
 /** Describes the LMDB store of an earlier release from which this store was migrated. */
-export interface Origin {
+export interface MigrationOrigin {
   /** Identifies the last commit of the old store, so that later writes to it are noticed. The field's name is stored on disk. */
   readonly mark: string;
   /** The modification times of the old store's log files at the migration. They reveal later writes even if that store cannot be opened. */
@@ -143,7 +144,7 @@ export function hasChecksum(value: Buffer): boolean {
 }
 
 /** Decodes a row. Returns `undefined` if the row is detectably corrupt. */
-export function intactRowOf(key: RecordKey, value: Buffer): StoredRow | undefined {
+export function decodeRowIfIntact(key: RecordKey, value: Buffer): StoredRow | undefined {
   const end = value.length - (hasChecksum(value) ? CHECKSUM_BYTES : 0);
   if (end < SEQUENCE_BYTES) return undefined;
   if (hasChecksum(value) ? value.readUInt32LE(end) !== checksumOf(key, value, end) : value[0] !== 0) return undefined;
@@ -157,8 +158,8 @@ export function intactRowOf(key: RecordKey, value: Buffer): StoredRow | undefine
 }
 
 /** @throws CorruptReadError */
-export function rowOf(key: RecordKey, value: Buffer): StoredRow {
-  const row = intactRowOf(key, value);
+export function decodeRow(key: RecordKey, value: Buffer): StoredRow {
+  const row = decodeRowIfIntact(key, value);
   if (!row) throw new CorruptReadError();
   return row;
 }
@@ -171,21 +172,21 @@ export interface IndexEntry {
 }
 
 /** Where the key begins in the value of an index entry, which has the form `<record length> <key>`. */
-export function keyStartIn(text: string): number {
+export function keyOffsetInIndexValue(text: string): number {
   return text.indexOf(' ') + 1;
 }
 
-export function indexEntryOf([levelKey, value]: readonly [string, Buffer]): IndexEntry {
+export function decodeIndexEntry([levelKey, value]: readonly [string, Buffer]): IndexEntry {
   const text = value.toString('utf8');
-  const start = keyStartIn(text);
+  const start = keyOffsetInIndexValue(text);
   return {
     key: text.slice(start) as RecordKey,
-    sequence: numberOf(levelKey, 1) as Sequence,
+    sequence: decodeKeyNumber(levelKey, 1) as Sequence,
     bytes: Number(text.slice(0, start - 1)),
   };
 }
 
-export function rangeOf(kind: Kind): { readonly gte: string; readonly lt: string } {
+export function rangeOfPrefix(kind: Kind): { readonly gte: string; readonly lt: string } {
   return { gte: kind, lt: String.fromCharCode(kind.charCodeAt(0) + 1) };
 }
 
@@ -193,6 +194,6 @@ export function jsonBytes(value: unknown): Buffer {
   return Buffer.from(JSON.stringify(value));
 }
 
-export function parse(bytes: Buffer): unknown {
+export function parseJsonBytes(bytes: Buffer): unknown {
   return JSON.parse(bytes.toString('utf8'));
 }

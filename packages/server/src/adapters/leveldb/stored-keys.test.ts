@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { StoredKeys } from './stored-keys.ts';
+import { KeyBloomFilter } from './stored-keys.ts';
 
 it('has every key that was added, and few others, until it is full', () => {
-  const filter = new StoredKeys(0);
+  const filter = new KeyBloomFilter(0);
   const keyOf = (at: number) => `default.1\0cart:${at}`;
   let added = 0;
   for (; added < 500_000; added++) filter.add(`r${keyOf(added)}`, 1);

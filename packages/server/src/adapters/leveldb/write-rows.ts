@@ -1,12 +1,12 @@
-// Flushes the store's memtable to LevelDB in batches. The memtable (`PendingRows`) is Meridian's own: it holds the rows
+// Flushes the store's memtable to LevelDB in batches. The memtable (`Memtable`) is Meridian's own: it holds the rows
 // that were committed to the write-ahead log, but are not in LevelDB yet.
 
 import type { RecordKey } from '@meridian/core/base/ids';
-import { deadFromMs } from '@meridian/core/replication/stored-record';
+import { collectableFromMs } from '@meridian/core/replication/stored-record';
 import type { Batch } from './batch.ts';
 import type { Database } from './database.ts';
-import { bytesToWrite } from './directory/disk-space.ts';
-import type { PendingRow, PendingRows } from './memtable/pending-rows.ts';
+import { estimateFlushBytes } from './directory/disk-space.ts';
+import type { Memtable, MemtableRow } from './memtable/pending-rows.ts';
 import type { Head } from './stored-form.ts';
 
 const BATCH = { rows: 16_384, bytes: 4 * 1024 * 1024 };
@@ -22,7 +22,7 @@ const FLUSH_PACE = { times: 3, rowsMax: 4_096 };
  * Checks whether the disk has room for this many bytes. LevelDB must never hit a full disk, because it then rejects
  * writes until it is reopened. `freesSpace` means that the write consists only of removals.
  */
-export type RoomCheck = (bytes: number, freesSpace?: boolean) => boolean;
+export type DiskSpaceCheck = (bytes: number, freesSpace?: boolean) => boolean;
 
 /** Identifies the write-ahead log, and the last of its entries that a flush includes. */
 export type LogCheckpoint = Pick<Head, 'logNumber' | 'logSalt' | 'logBytes'>;
@@ -38,7 +38,7 @@ interface RunningStore {
 /** Writes rows in batches, and yields to the event loop in between so that requests are served. */
 export class RowWriter {
   readonly #database: Database;
-  readonly #hasRoomFor: RoomCheck;
+  readonly #hasRoomFor: DiskSpaceCheck;
   readonly #rowsWaiting: () => number;
   #batch: Batch;
   #rowsUntilPause = ROWS_PER_PAUSE;
@@ -48,7 +48,7 @@ export class RowWriter {
    * `rowsWaiting` returns how many rows wait for the next flush. The more rows wait, the less often the writer yields to the event loop, so
    * that flushes keep up with commits.
    */
-  constructor(database: Database, hasRoomFor: RoomCheck, rowsWaiting = () => 0) {
+  constructor(database: Database, hasRoomFor: DiskSpaceCheck, rowsWaiting = () => 0) {
     this.#database = database;
     this.#hasRoomFor = hasRoomFor;
     this.#rowsWaiting = rowsWaiting;
@@ -65,8 +65,8 @@ export class RowWriter {
    * synchronously if no waiting is needed.
    * @throws NoRoomForRows, or the error of LevelDB
    */
-  add(row: PendingRow): false | Promise<boolean> {
-    this.#batch.change(row);
+  add(row: MemtableRow): false | Promise<boolean> {
+    this.#batch.applyRow(row);
     const isFull = this.#batch.rows >= BATCH.rows || this.#batch.bytes >= BATCH.bytes;
     return (--this.#rowsUntilPause === 0 || isFull) && this.#pause(isFull);
   }
@@ -82,7 +82,7 @@ export class RowWriter {
 
   async write(): Promise<void> {
     const { rows, bytes: recordBytes } = this.#batch;
-    const bytes = bytesToWrite(rows, recordBytes);
+    const bytes = estimateFlushBytes(rows, recordBytes);
     if (!this.#hasRoomFor(bytes, recordBytes === 0)) throw new NoRoomForRows(bytes);
     await this.#batch.write();
     this.#batch = this.#database.batch();
@@ -90,7 +90,7 @@ export class RowWriter {
 
   /** Discards the rows that have not been written yet. */
   close(): Promise<void> {
-    return this.#batch.drop();
+    return this.#batch.discard();
   }
 }
 
@@ -101,14 +101,15 @@ export class RowWriter {
  */
 export async function writeRows(
   database: Database,
-  rows: PendingRows,
+  rows: Memtable,
   log: LogCheckpoint,
-  hasRoomFor: RoomCheck,
+  hasRoomFor: DiskSpaceCheck,
   mayBePartlyFlushed: boolean,
   runningStore?: RunningStore,
 ): Promise<void> {
-  // `settle` moves written batches from LevelDB's own memtable to its SSTables, where `database.read` can see them.
-  if (mayBePartlyFlushed && !database.isSettled) await database.settle();
+  // `flushToTables` moves written batches from LevelDB's own memtable to its SSTables, where `database.read` can see
+  // them.
+  if (mayBePartlyFlushed && !database.isFlushedToTables) await database.flushToTables();
   const writer = new RowWriter(database, hasRoomFor, runningStore?.rowsWaiting);
   try {
     for (const row of rows.all()) {
@@ -118,9 +119,9 @@ export async function writeRows(
       );
       if (waiting) await waiting;
     }
-    writer.batch.changeState(rows.before, rows.after, log);
+    writer.batch.writeMetadataChanges(rows.stateBefore, rows.stateAfter, log);
     await writer.write();
-    await database.settle();
+    await database.flushToTables();
   } finally {
     await writer.close();
   }
@@ -131,13 +132,13 @@ export async function writeRows(
  * returns `row` marked as replacing that row, so that the old row's index entries are deleted. One index is ordered by
  * sequence number (0 means that there is no old row), the other by the time at which a row is deleted or expires.
  */
-function replacingStoredRow(database: Database, row: PendingRow): PendingRow {
+function replacingStoredRow(database: Database, row: MemtableRow): MemtableRow {
   const storedRow = database.read(row.key);
   return {
     ...row,
-    replaces: storedRow?.sequence ?? 0,
-    replacesDeadFromMs: storedRow && deadFromMs(storedRow.record),
-  } as PendingRow;
+    replacedSequence: storedRow?.sequence ?? 0,
+    replacedRowDeadFromMs: storedRow && collectableFromMs(storedRow.record),
+  } as MemtableRow;
 }
 
 export class NoRoomForRows extends Error {

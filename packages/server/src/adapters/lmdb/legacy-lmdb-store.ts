@@ -7,12 +7,12 @@ import type { StreamPosition } from '@meridian/core/replication/change-stream';
 import type * as lmdb from 'lmdb';
 import { type StoredRow, StoreOpenError } from '../../ports/store.ts';
 import type { StoreState } from '../commit-batch.ts';
-import { creationTimeOf, syncDirectories } from '../leveldb/directory/store-directory.ts';
+import { readCreationTime, syncDirectories } from '../leveldb/directory/store-directory.ts';
 import { readSequence, SEQUENCE_BYTES } from '../leveldb/key-codec.ts';
 import { CommitLog, SEGMENT_FILES } from '../leveldb/log/commit-log.ts';
 import type { LogEntry } from '../leveldb/log/log-entry.ts';
 import { messageOf } from '../leveldb/message-of.ts';
-import { parse } from '../leveldb/stored-form.ts';
+import { parseJsonBytes } from '../leveldb/stored-form.ts';
 import { checkDataFile, DATA_FILE, LOCK_FILE } from './data-file.ts';
 
 /**
@@ -48,21 +48,26 @@ export class LegacyLmdbStore {
   readonly entries: readonly LogEntry[];
   /** Changes when an earlier release commits anything. */
   readonly lastCommit: string;
-  readonly birth: string | undefined;
+  readonly fileCreationTime: string | undefined;
   readonly #root: Root;
   readonly #records: Tree;
 
   private constructor(
     root: Root,
     records: Tree,
-    { state, entries, lastCommit, birth }: Pick<LegacyLmdbStore, 'state' | 'entries' | 'lastCommit' | 'birth'>,
+    {
+      state,
+      entries,
+      lastCommit,
+      fileCreationTime,
+    }: Pick<LegacyLmdbStore, 'state' | 'entries' | 'lastCommit' | 'fileCreationTime'>,
   ) {
     this.#root = root;
     this.#records = records;
     this.state = state;
     this.entries = entries;
     this.lastCommit = lastCommit;
-    this.birth = birth;
+    this.fileCreationTime = fileCreationTime;
   }
 
   /**
@@ -84,8 +89,8 @@ export class LegacyLmdbStore {
       return new LegacyLmdbStore(root, records, {
         state: readStoreState(root, head),
         entries,
-        lastCommit: `${head.id} ${log.number}`,
-        birth: await creationTimeOf(join(path, DATA_FILE)),
+        lastCommit: `${head.id} ${log.lastEntryNumber}`,
+        fileCreationTime: await readCreationTime(join(path, DATA_FILE)),
       });
     } catch (error) {
       await root.close();
@@ -93,7 +98,7 @@ export class LegacyLmdbStore {
     }
   }
 
-  get records(): number {
+  get recordCount(): number {
     return (this.#records.getStats() as { readonly entryCount: number }).entryCount;
   }
 
@@ -114,7 +119,7 @@ export class LegacyLmdbStore {
    * sequence 100, and LevelDB has since sent 101 to a region that is now unreachable. Without the mark, the earlier
    * release could use 101 again for another write. Call it once the store is closed.
    */
-  static async flagAsCopy(path: string): Promise<void> {
+  static async markAsOutdatedCopy(path: string): Promise<void> {
     const { open: openLmdb } = await import('lmdb');
     const root = openLmdb<Buffer, Buffer>({ path, noSubdir: false, maxDbs: 3, ...BINARY });
     try {
@@ -127,7 +132,7 @@ export class LegacyLmdbStore {
 }
 
 /** The modification times of the LMDB store's log, which every commit of an earlier release changes. `undefined` if there is no log. */
-export async function lastWriteOf(path: string): Promise<string | undefined> {
+export async function readLogModificationTimes(path: string): Promise<string | undefined> {
   try {
     const files = await Promise.all(SEGMENT_FILES.map((name) => stat(join(path, name), { bigint: true })));
     return files.map(({ mtimeNs }) => mtimeNs).join(' ');
@@ -140,8 +145,8 @@ export async function lastWriteOf(path: string): Promise<string | undefined> {
  * The files in which an earlier release has left rows. Once the log is gone, the data file only locks such releases
  * out.
  */
-export async function legacyLmdbFilesIn(path: string): Promise<readonly string[]> {
-  return (await lastWriteOf(path)) === undefined ? [] : [DATA_FILE, ...SEGMENT_FILES];
+export async function listLegacyLmdbFiles(path: string): Promise<readonly string[]> {
+  return (await readLogModificationTimes(path)) === undefined ? [] : [DATA_FILE, ...SEGMENT_FILES];
 }
 
 /**
@@ -204,7 +209,7 @@ interface Head {
 function readHead(root: Root, path: string): Head | undefined {
   const bytes = root.get(Buffer.from('state'));
   if (!bytes) return undefined;
-  const head = parse(bytes) as Head;
+  const head = parseJsonBytes(bytes) as Head;
   if (FORMATS.includes(head.format)) return head;
   if (head.format === FORMAT_MIGRATED)
     throw new StoreOpenError(
@@ -221,7 +226,7 @@ function readStoreState(root: Root, { id, sequence }: Head): StoreState {
   const positions = new Map<StoreId, StreamPosition>();
   const notes = new Map<string, string>();
   for (const [name, value] of entriesWithPrefix(root, 'position/'))
-    positions.set(name as StoreId, parse(value) as StreamPosition);
+    positions.set(name as StoreId, parseJsonBytes(value) as StreamPosition);
   for (const [name, value] of entriesWithPrefix(root, 'note/')) notes.set(name, value.toString('utf8'));
   return { id, sequence, positions, notes };
 }

@@ -1,12 +1,12 @@
-import type { Script, ScriptEnd, ScriptEngine, ScriptHost } from '../../ports/scripts.ts';
-import { ALL_INSTRUCTIONS, Interpreter } from './interpreter.ts';
+import type { Script, ScriptEngine, ScriptHost, ScriptRunResult } from '../../ports/scripts.ts';
+import { Interpreter, NO_INSTRUCTION_LIMIT } from './interpreter.ts';
 
 /** It keeps nothing between runs, so all engines can share it. */
 let interpreter: Interpreter | undefined;
 
 /** Runs scripts without threads, timers or a clock, so that a simulation repeats exactly. It cannot stop a script that never ends. */
 export const inThreadLua: ScriptEngine = {
-  async run(script: Script, host: ScriptHost): Promise<ScriptEnd> {
+  async run(script: Script, host: ScriptHost): Promise<ScriptRunResult> {
     interpreter ??= new Interpreter();
     const replies: string[] = [];
     for (;;) {
@@ -22,7 +22,7 @@ export const inThreadLua: ScriptEngine = {
         return reply;
       };
       try {
-        return interpreter.run(script, { instructionsMax: ALL_INSTRUCTIONS, call, clockMs: () => 0, onError() {} });
+        return interpreter.run(script, { instructionsMax: NO_INSTRUCTION_LIMIT, call, clockMs: () => 0, onError() {} });
       } catch (thrown) {
         if (!pending) throw thrown;
         replies.push(await pending);

@@ -1,14 +1,14 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import type { Script } from '../../ports/scripts.ts';
-import { ALL_INSTRUCTIONS, Interpreter } from './interpreter.ts';
+import { Interpreter, NO_INSTRUCTION_LIMIT } from './interpreter.ts';
 
 const interpreter = new Interpreter();
 
 function run(source: string, more: Partial<Script> = {}) {
   const script = { sha: source, source, keys: [], args: [], seed: 1, replyBytesMax: 100, isOnlyCompiled: false };
   const around = {
-    instructionsMax: ALL_INSTRUCTIONS,
+    instructionsMax: NO_INSTRUCTION_LIMIT,
     call: () => expect.unreachable(),
     clockMs: () => 0,
     onError() {},

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { BoundedMap } from '@meridian/core/base/bounded-map';
-import type { Script, ScriptEnd } from '../../ports/scripts.ts';
-import { type Image, type LuaHost, LuaModule, libraryReplyOf, OUT_OF_MEMORY } from './lua-module.ts';
+import type { Script, ScriptRunResult } from '../../ports/scripts.ts';
+import { type LuaHost, LuaModule, type MemorySnapshot, OUT_OF_MEMORY, respToLibraryReply } from './lua-module.ts';
 import { PRELUDE } from './prelude.ts';
 
 /** The limits and callbacks for one run of a script. If a callback throws, the run ends, and `Interpreter.run` rethrows the exception. */
@@ -13,7 +13,7 @@ export interface RunEnvironment extends Pick<LuaHost, 'clockMs' | 'onError'> {
 }
 
 /** The highest instruction limit that the library accepts. It is in effect no limit, because a script's time runs out much earlier. */
-export const ALL_INSTRUCTIONS = 2 ** 32 - 1;
+export const NO_INSTRUCTION_LIMIT = 2 ** 32 - 1;
 /** How many compiled scripts are cached. Each takes about 150 kB. */
 const CACHED_SCRIPTS_MAX = 64;
 /** A script that is longer than this is not cached, and is compiled again for each run. */
@@ -26,7 +26,7 @@ const READ_ONLY_OFFSET = 8;
 
 /** The environment while the interpreter starts, before the first script runs. */
 const STARTUP_ENVIRONMENT: RunEnvironment = {
-  instructionsMax: ALL_INSTRUCTIONS,
+  instructionsMax: NO_INSTRUCTION_LIMIT,
   call: () => '',
   clockMs: () => 0,
   onError: () => undefined,
@@ -43,7 +43,7 @@ export class Interpreter {
   #protocol: 2 | 3 = 2;
   #logMessages: string[] = [];
   readonly #host: LuaHost = {
-    call: (words) => libraryReplyOf(this.#environment.call(words, this.#protocol)),
+    call: (words) => respToLibraryReply(this.#environment.call(words, this.#protocol)),
     sha1: (text) => createHash('sha1').update(text, 'latin1').digest('hex'),
     log: (text) =>
       this.#logMessages.length < LOG_MESSAGES_MAX && this.#logMessages.push(text.slice(0, LOG_MESSAGE_BYTES_MAX)),
@@ -56,9 +56,9 @@ export class Interpreter {
   #lua = new LuaModule(this.#host);
   readonly #initialSnapshot = prepareInitialSnapshot(this.#lua);
   /** The cache of compiled scripts. It maps the hash of a script to a snapshot of the memory after compiling that script. */
-  readonly #snapshotsByScript = new BoundedMap<string, Image>(CACHED_SCRIPTS_MAX);
+  readonly #snapshotsByScript = new BoundedMap<string, MemorySnapshot>(CACHED_SCRIPTS_MAX);
 
-  run(script: Script, environment: RunEnvironment): ScriptEnd {
+  run(script: Script, environment: RunEnvironment): ScriptRunResult {
     [this.#environment, this.#protocol, this.#logMessages] = [environment, 2, []];
     try {
       const message = this.#load(script);
@@ -71,7 +71,7 @@ export class Interpreter {
       return { kind: 'stopped', limit: thrown === OUT_OF_MEMORY ? 'memory' : 'stack' };
     } finally {
       // WebAssembly memory never shrinks, so the only way to free it is to replace the instance.
-      if (this.#lua.hasGrown) this.#lua = new LuaModule(this.#host);
+      if (this.#lua.hasLargeHeap) this.#lua = new LuaModule(this.#host);
     }
   }
 
@@ -80,10 +80,10 @@ export class Interpreter {
     const snapshot = this.#snapshotsByScript.get(sha);
     this.#lua.restore(snapshot ?? this.#initialSnapshot);
     if (snapshot) return undefined;
-    const message = this.#lua.evaluate('return __compile(ARGV[1])', [], [source], ALL_INSTRUCTIONS);
+    const message = this.#lua.evaluate('return __compile(ARGV[1])', [], [source], NO_INSTRUCTION_LIMIT);
     if (typeof message === 'string') return message;
     if (source.length > CACHED_SOURCE_BYTES_MAX) return undefined;
-    this.#snapshotsByScript.set(sha, this.#lua.image());
+    this.#snapshotsByScript.set(sha, this.#lua.takeSnapshot());
     return undefined;
   }
 
@@ -123,8 +123,8 @@ function tailCallLine(source: string): number {
  * Returns the memory snapshot that all scripts start from. The prelude changes global tables that the library has
  * made read-only. The library has no call to unlock them, so their flags are cleared directly in memory, and set again afterwards.
  */
-function prepareInitialSnapshot(lua: LuaModule): Image {
-  const evaluate = (code: string, ...args: string[]) => lua.evaluate(code, [], args, ALL_INSTRUCTIONS);
+function prepareInitialSnapshot(lua: LuaModule): MemorySnapshot {
+  const evaluate = (code: string, ...args: string[]) => lua.evaluate(code, [], args, NO_INSTRUCTION_LIMIT);
   lua.start();
   const tables = evaluate(
     'return { tostring(_G), tostring(getmetatable(_G)), tostring(redis), tostring(string), tostring(struct) }',
@@ -138,5 +138,5 @@ function prepareInitialSnapshot(lua: LuaModule): Image {
   evaluate(`assert(loadstring(ARGV[1], '@prelude'))()`, PRELUDE);
   for (const at of flagAddresses) lua.memory[at] = 1;
   evaluate('collectgarbage()');
-  return lua.image();
+  return lua.takeSnapshot();
 }

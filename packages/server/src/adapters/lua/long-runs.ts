@@ -1,4 +1,4 @@
-import type { ScriptEnd, ScriptHost } from '../../ports/scripts.ts';
+import type { ScriptHost, ScriptRunResult } from '../../ports/scripts.ts';
 import type { ScriptRun } from './runs.ts';
 import { Thread } from './thread.ts';
 
@@ -13,7 +13,7 @@ export const SPARE_THREADS = 2;
 const IDLE_MS = 30_000;
 
 /** The result of a script that got no thread. */
-const BUSY: ScriptEnd = { kind: 'stopped', limit: 'busy' };
+const BUSY: ScriptRunResult = { kind: 'stopped', limit: 'busy' };
 
 interface WaitingScript extends Pick<ScriptHost, 'owner' | 'namespace'> {
   /** Ends the wait. `hasSlot` is false if it has timed out. */
@@ -29,7 +29,7 @@ export class LongRuns {
   readonly #waiting = new Set<WaitingScript>();
   #isClosed = false;
 
-  async run(run: ScriptRun, host: ScriptHost): Promise<ScriptEnd> {
+  async run(run: ScriptRun, host: ScriptHost): Promise<ScriptRunResult> {
     if (!(await this.#acquireSlot(host))) return BUSY;
     try {
       return this.#isClosed ? BUSY : await this.#runOn(this.#takeThread(), run, host);
@@ -79,14 +79,14 @@ export class LongRuns {
     return thread;
   }
 
-  async #runOn(thread: Thread, run: ScriptRun, host: ScriptHost): Promise<ScriptEnd> {
+  async #runOn(thread: Thread, run: ScriptRun, host: ScriptHost): Promise<ScriptRunResult> {
     let timeout: NodeJS.Timeout | undefined;
     try {
       await thread.ready;
       timeout = setTimeout(() => void this.#terminate(thread), host.msMax);
       // Each message from the thread is a list of one outcome, `[calls, end]`. Either `calls` has the script's next
       // Redis command, or `end` says how the script ended. There is no message if the thread was terminated.
-      let outcome = (await thread.ask(['long', run]))?.[0];
+      let outcome = (await thread.sendAndWait(['long', run]))?.[0];
       for (let call = outcome?.[0][0]; call; call = outcome?.[0][0]) {
         const [words, protocol] = call;
         let reply: string;
@@ -94,14 +94,14 @@ export class LongRuns {
           reply = await host.call(words, protocol);
         } catch (thrown) {
           // An empty reply abandons the script and lets the thread be reused, which is much faster than starting a new thread.
-          if (await thread.ask('')) this.#returnToPool(thread);
+          if (await thread.sendAndWait('')) this.#returnToPool(thread);
           throw thrown;
         }
-        outcome = (await thread.ask(reply))?.[0];
+        outcome = (await thread.sendAndWait(reply))?.[0];
       }
       if (!outcome) return this.#isClosed ? BUSY : { kind: 'stopped', limit: 'time' };
       this.#returnToPool(thread);
-      return outcome[1] as ScriptEnd;
+      return outcome[1] as ScriptRunResult;
     } finally {
       clearTimeout(timeout);
       if (!this.#idleTimers.has(thread)) void this.#terminate(thread);
@@ -109,7 +109,7 @@ export class LongRuns {
   }
 
   #returnToPool(thread: Thread): void {
-    if (thread.isEnded) return;
+    if (thread.isTerminated) return;
     this.#idleTimers.set(
       thread,
       setTimeout(() => void this.#terminate(thread), IDLE_MS),
@@ -120,6 +120,6 @@ export class LongRuns {
     clearTimeout(this.#idleTimers.get(thread));
     this.#idleTimers.delete(thread);
     this.#threads.delete(thread);
-    return thread.end();
+    return thread.terminate();
   }
 }

@@ -64,7 +64,7 @@ const LIBRARY_STACK_BYTES = 64 * 1024;
 const SMALL_HEAP_BYTES = 4 * 1024 * 1024;
 
 /** A snapshot of the memory: the ranges that hold state, each with its address. */
-export type Image = readonly (readonly [address: number, bytes: Uint8Array])[];
+export type MemorySnapshot = readonly (readonly [address: number, bytes: Uint8Array])[];
 
 let cachedWasmModule: object | undefined;
 
@@ -110,7 +110,7 @@ export class LuaModule {
   }
 
   /** Whether the heap has grown beyond `SMALL_HEAP_BYTES` since the last `restore`. */
-  get hasGrown(): boolean {
+  get hasLargeHeap(): boolean {
     return this.#heapEnd() > this.#stackTop + SMALL_HEAP_BYTES;
   }
 
@@ -123,7 +123,7 @@ export class LuaModule {
   }
 
   /** Takes a snapshot of all state of Lua and of the C runtime. */
-  image(): Image {
+  takeSnapshot(): MemorySnapshot {
     // Everything but the two stacks: the static data, the heap below the replacement stack, and the heap above it.
     const ranges = [
       [0, this.#libraryStackTop - LIBRARY_STACK_BYTES],
@@ -134,7 +134,7 @@ export class LuaModule {
   }
 
   /** Resets the memory to a snapshot. This also makes the instance usable again after `evaluate` has thrown. */
-  restore(image: Image): void {
+  restore(image: MemorySnapshot): void {
     const usedEnd = this.#heapEnd();
     for (const [address, bytes] of image) this.memory.set(bytes, address);
     // Zero the heap that the previous script used. Only a bug in Lua could let a script read that data, but Lua has had such bugs.
@@ -269,7 +269,7 @@ function encodeTagAndCount(tag: number, count: number): string {
 const integerScratch = Buffer.alloc(8);
 
 /** Translates a reply from RESP to the library's format. In both, a list is a count followed by the items, so no recursion is needed. */
-export function libraryReplyOf(resp: string): string {
+export function respToLibraryReply(resp: string): string {
   let reply = '';
   for (let at = 0; at < resp.length; ) {
     const end = resp.indexOf('\r\n', at);

@@ -1,8 +1,8 @@
 import { isMainThread, type MessagePort, receiveMessageOnPort, workerData } from 'node:worker_threads';
-import { ALL_INSTRUCTIONS, Interpreter, type RunEnvironment } from './interpreter.ts';
+import { Interpreter, NO_INSTRUCTION_LIMIT, type RunEnvironment } from './interpreter.ts';
 import { predictedReplyFor } from './predicted-replies.ts';
-import { type ScriptCall, type ScriptOutcome, type ScriptRun, scriptOf } from './runs.ts';
-import { bytesOf, SHORT_BYTES_MAX, SHORT_COMMANDS_MAX, SHORT_INSTRUCTIONS } from './short-limits.ts';
+import { type ScriptCall, type ScriptOutcome, type ScriptRun, scriptFromRun } from './runs.ts';
+import { estimateTotalBytes, SHORT_BYTES_MAX, SHORT_COMMANDS_MAX, SHORT_INSTRUCTIONS_MAX } from './short-limits.ts';
 
 /**
  * The entry point of a worker thread that runs Lua scripts. Only the main thread can execute a script's Redis commands.
@@ -51,7 +51,7 @@ class Runner {
     const calls: ScriptCall[] = [];
     let bytes = 0;
     const call = (words: readonly string[], protocol: 2 | 3): string => {
-      bytes += bytesOf(words);
+      bytes += estimateTotalBytes(words);
       if (bytes > SHORT_BYTES_MAX || calls.length === SHORT_COMMANDS_MAX) abandon();
       const predictedReply = predictedReplyFor(words);
       calls.push([words, protocol, predictedReply]);
@@ -60,7 +60,7 @@ class Runner {
     Atomics.store(this.#data.running, 0, at + 1);
     // Any error abandons the run, because the error may come from the instruction limit, which the script must not be able to catch.
     // Reading the clock abandons the run too, because a replay would see a different time.
-    const end = this.#run(run, { instructionsMax: SHORT_INSTRUCTIONS, call, clockMs: abandon, onError: abandon });
+    const end = this.#run(run, { instructionsMax: SHORT_INSTRUCTIONS_MAX, call, clockMs: abandon, onError: abandon });
     Atomics.store(this.#data.running, 0, 0);
     // An outcome is `[calls, end]`: the commands issued, and the script's result. An abandoned run has no `end`.
     return end?.kind === 'replied' && end.reply.length > SHORT_BYTES_MAX ? [calls] : [calls, end];
@@ -78,7 +78,7 @@ class Runner {
       return (receiveMessageOnPort(port)?.message as string) || abandon();
     };
     const clockMs = (): number => performance.now();
-    return [[], this.#run(run, { instructionsMax: ALL_INSTRUCTIONS, call, clockMs, onError: () => undefined })];
+    return [[], this.#run(run, { instructionsMax: NO_INSTRUCTION_LIMIT, call, clockMs, onError: () => undefined })];
   };
 
   /** Runs the script from its start, and replays the replies that are already known. Only later commands go to the `call` callback. */
@@ -88,7 +88,7 @@ class Runner {
     const call: RunEnvironment['call'] = (words, protocol) =>
       replies[commandsIssued++] ?? environment.call(words, protocol);
     try {
-      return this.#interpreter.run(scriptOf(run), { ...environment, call });
+      return this.#interpreter.run(scriptFromRun(run), { ...environment, call });
     } catch (thrown) {
       if (thrown !== ABANDONED) throw thrown;
       return undefined;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ALL_INSTRUCTIONS, Interpreter } from './interpreter.ts';
+import { Interpreter, NO_INSTRUCTION_LIMIT } from './interpreter.ts';
 
 const interpreter = new Interpreter();
 const REPLIES: Readonly<Record<string, string>> = {
@@ -13,7 +13,7 @@ function replyTo(source: string, protocol: 2 | 3): string {
   const end = interpreter.run(
     { sha: source, source, keys: [], args: [], protocol, seed: 1, replyBytesMax: 1e6, isOnlyCompiled: false },
     {
-      instructionsMax: ALL_INSTRUCTIONS,
+      instructionsMax: NO_INSTRUCTION_LIMIT,
       call: ([name = '', ...args]) => REPLIES[name] ?? `+${args.join(' ')}\r\n`,
       clockMs: () => 0,
       onError: () => undefined,

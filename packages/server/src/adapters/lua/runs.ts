@@ -1,4 +1,4 @@
-import type { Script, ScriptEnd } from '../../ports/scripts.ts';
+import type { Script, ScriptRunResult } from '../../ports/scripts.ts';
 
 /** The messages between the main thread and the Lua threads. They are arrays, because objects take twice as long to copy. */
 
@@ -18,12 +18,12 @@ export type ScriptRun = readonly [
   isOnlyCompiled: boolean,
 ];
 
-export function runOf(script: Script, replies: readonly string[]): ScriptRun {
+export function toScriptRun(script: Script, replies: readonly string[]): ScriptRun {
   const { sha, source, keys, args, protocol, seed, replyBytesMax, isOnlyCompiled } = script;
   return [replies, sha, source, keys, args, protocol, seed, replyBytesMax, isOnlyCompiled];
 }
 
-export function scriptOf([
+export function scriptFromRun([
   ,
   sha,
   source,
@@ -46,7 +46,7 @@ export type ScriptCall = readonly [words: readonly string[], protocol: 2 | 3, pr
  * The result of a speculative run. A call, or `end`, is valid only if all earlier predicted replies
  * turn out to be correct. `end` is missing if the run was abandoned.
  */
-export type ScriptOutcome = readonly [calls: readonly ScriptCall[], end?: ScriptEnd | undefined];
+export type ScriptOutcome = readonly [calls: readonly ScriptCall[], end?: ScriptRunResult | undefined];
 
 /** An outcome with no calls and no `end` means that the script needs a dedicated thread. */
-export const TOO_LONG: ScriptOutcome = [[]];
+export const NEEDS_DEDICATED_THREAD: ScriptOutcome = [[]];

@@ -4,7 +4,7 @@
  */
 
 /** The maximum number of Lua instructions per run. This many take about half a millisecond. */
-export const SHORT_INSTRUCTIONS = 50_000;
+export const SHORT_INSTRUCTIONS_MAX = 50_000;
 /** How often a script may be run speculatively. Each reply that was not predicted restarts the script, so the work grows quadratically. */
 export const SHORT_RUNS_MAX = 10;
 /** How many commands one run may issue with predicted replies. */
@@ -18,6 +18,6 @@ export const SHORT_BYTES_MAX = 32 * 1024;
 /** The overhead that is counted for each string, in addition to its characters. */
 const TEXT_BYTES = 32;
 
-export function bytesOf(texts: readonly string[]): number {
+export function estimateTotalBytes(texts: readonly string[]): number {
   return texts.reduce((sum, text) => sum + TEXT_BYTES + text.length, 0);
 }

@@ -1,5 +1,5 @@
 import { afterAll, expect, it, onTestFinished, vi } from 'vitest';
-import { runOf } from './runs.ts';
+import { toScriptRun } from './runs.ts';
 import { SHORT_BYTES_MAX, SHORT_COMMANDS_MAX } from './short-limits.ts';
 import { ShortRuns } from './short-runs.ts';
 
@@ -8,7 +8,7 @@ afterAll(() => runs.close());
 
 function run(source: string) {
   const script = { sha: source, source, keys: [], args: [], seed: 1, replyBytesMax: 1e6, isOnlyCompiled: false };
-  return runs.run(runOf({ ...script, protocol: 2 }, []), {});
+  return runs.run(toScriptRun({ ...script, protocol: 2 }, []), {});
 }
 
 it.each([

@@ -1,5 +1,5 @@
 import { setImmediate as nextLoopIteration } from 'node:timers/promises';
-import { type ScriptOutcome, type ScriptRun, TOO_LONG } from './runs.ts';
+import { NEEDS_DEDICATED_THREAD, type ScriptOutcome, type ScriptRun } from './runs.ts';
 import { Thread } from './thread.ts';
 
 // A *short run* executes a Lua script speculatively: it uses predicted replies to its Redis commands instead of waiting
@@ -41,7 +41,7 @@ export class ShortRuns {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    await this.#thread?.end();
+    await this.#thread?.terminate();
   }
 
   async #drainQueue(): Promise<void> {
@@ -51,7 +51,8 @@ export class ShortRuns {
       const batch: WaitingRun[] = [];
       const nowMs = performance.now();
       for (const waiting of this.#waiting.splice(0, BATCH_MAX))
-        if (this.#isClosed || (this.#bannedUntilMs.get(waiting.owner) ?? 0) > nowMs) waiting.resolve(TOO_LONG);
+        if (this.#isClosed || (this.#bannedUntilMs.get(waiting.owner) ?? 0) > nowMs)
+          waiting.resolve(NEEDS_DEDICATED_THREAD);
         else batch.push(waiting);
       try {
         if (batch.length > 0) await this.#runBatch(batch);
@@ -63,23 +64,23 @@ export class ShortRuns {
   }
 
   async #runBatch(batch: readonly WaitingRun[]): Promise<void> {
-    if (!this.#thread || this.#thread.isEnded) {
+    if (!this.#thread || this.#thread.isTerminated) {
       this.#thread = new Thread();
       await this.#thread.ready;
     }
     const thread = this.#thread;
     let positionAtLastCheck = 0;
     const watchdog = setInterval(() => {
-      // `running` is the current run's position in the batch, counted from 1, or 0 between runs.
-      const { running } = thread;
-      const stuckRun = running === positionAtLastCheck && batch[running - 1];
-      positionAtLastCheck = running;
+      // `runningPosition` is the current run's position in the batch, counted from 1, or 0 between runs.
+      const { runningPosition } = thread;
+      const stuckRun = runningPosition === positionAtLastCheck && batch[runningPosition - 1];
+      positionAtLastCheck = runningPosition;
       if (!stuckRun) return;
       this.#bannedUntilMs.set(stuckRun.owner, performance.now() + BAN_MS);
-      void thread.end();
+      void thread.terminate();
     }, WATCHDOG_INTERVAL_MS);
     try {
-      const outcomes = (await thread.ask(['short', ...batch.map(({ run }) => run)])) ?? [];
+      const outcomes = (await thread.sendAndWait(['short', ...batch.map(({ run }) => run)])) ?? [];
       for (const [at, outcome] of outcomes.entries()) batch[at]?.resolve(outcome);
       // A speculative run has no side effects, so the runs without an outcome can safely be retried.
       if (outcomes.length < batch.length)

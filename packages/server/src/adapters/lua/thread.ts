@@ -14,7 +14,7 @@ export class Thread {
   readonly ready: Promise<unknown>;
   readonly #worker: Worker;
   readonly #port: MessagePort;
-  /** Shared with the worker. See `running`. */
+  /** Shared with the worker. See `runningPosition`. */
   readonly #running = new Int32Array(new SharedArrayBuffer(4));
   /** Shared with the worker. Set to 1 to wake a long run once the reply to its command has been posted. */
   readonly #replied = new Int32Array(new SharedArrayBuffer(4));
@@ -28,16 +28,16 @@ export class Thread {
     this.#port = port1.on('message', (outcomes: readonly ScriptOutcome[]) => this.#nextMessage.resolve(outcomes));
     this.#worker = new Worker(PROGRAM, { workerData, transferList: [port2] }).on('error', (error) => {
       this.#nextMessage.reject(error);
-      void this.end();
+      void this.terminate();
     });
   }
 
-  get isEnded(): boolean {
+  get isTerminated(): boolean {
     return this.#isEnded;
   }
 
   /** The position in the batch of the short run in progress, counted from 1, or 0 if no short run is in progress. */
-  get running(): number {
+  get runningPosition(): number {
     return Atomics.load(this.#running, 0);
   }
 
@@ -45,7 +45,7 @@ export class Thread {
    * Sends the thread a batch of short runs, a long run, or the reply to a command of a long run, and waits for its next message. Resolves
    * with `undefined` if the thread is terminated first.
    */
-  ask(request: ThreadRequest | string): Promise<readonly ScriptOutcome[] | undefined> {
+  sendAndWait(request: ThreadRequest | string): Promise<readonly ScriptOutcome[] | undefined> {
     if (this.#isEnded) return Promise.resolve(undefined);
     this.#nextMessage = Promise.withResolvers();
     this.#port.postMessage(request);
@@ -57,7 +57,7 @@ export class Thread {
   }
 
   /** Terminates the thread, even in the middle of a script. */
-  async end(): Promise<void> {
+  async terminate(): Promise<void> {
     this.#isEnded = true;
     this.#nextMessage.resolve(undefined);
     this.#port.close();

@@ -1,7 +1,7 @@
-import type { Script, ScriptEnd, ScriptEngine, ScriptHost } from '../../ports/scripts.ts';
+import type { Script, ScriptEngine, ScriptHost, ScriptRunResult } from '../../ports/scripts.ts';
 import { LongRuns } from './long-runs.ts';
-import { runOf } from './runs.ts';
-import { bytesOf, SHORT_BYTES_MAX, SHORT_RUNS_MAX } from './short-limits.ts';
+import { toScriptRun } from './runs.ts';
+import { estimateTotalBytes, SHORT_BYTES_MAX, SHORT_RUNS_MAX } from './short-limits.ts';
 import { ShortRuns } from './short-runs.ts';
 
 /**
@@ -15,11 +15,12 @@ export class ThreadedLua implements ScriptEngine {
   readonly #shortRuns = new ShortRuns();
   readonly #longRuns = new LongRuns();
 
-  async run(script: Script, host: ScriptHost): Promise<ScriptEnd> {
+  async run(script: Script, host: ScriptHost): Promise<ScriptRunResult> {
     const replies: string[] = [];
-    const bytesMax = SHORT_BYTES_MAX - script.source.length - bytesOf(script.keys) - bytesOf(script.args);
-    for (let runs = 0; runs < SHORT_RUNS_MAX && bytesOf(replies) <= bytesMax; runs++) {
-      const [calls, end] = await this.#shortRuns.run(runOf(script, replies), host.owner);
+    const bytesMax =
+      SHORT_BYTES_MAX - script.source.length - estimateTotalBytes(script.keys) - estimateTotalBytes(script.args);
+    for (let runs = 0; runs < SHORT_RUNS_MAX && estimateTotalBytes(replies) <= bytesMax; runs++) {
+      const [calls, end] = await this.#shortRuns.run(toScriptRun(script, replies), host.owner);
       // `end` is the script's result, and is missing if the run was abandoned. Without a new command either, another
       // speculative run would get no further.
       if (calls.length === 0 && !end) break;
@@ -32,7 +33,7 @@ export class ThreadedLua implements ScriptEngine {
       }
       if (werePredictionsCorrect && end) return end;
     }
-    return this.#longRuns.run(runOf(script, replies), host);
+    return this.#longRuns.run(toScriptRun(script, replies), host);
   }
 
   async close(): Promise<void> {

@@ -6,7 +6,7 @@ import type { Client } from 'pg';
 import { PostgresFailure } from './failures.ts';
 import type { StatementResult } from './pipeline.ts';
 import type { PostgresReads } from './reads.ts';
-import { named } from './statement.ts';
+import { namedStatement } from './statement.ts';
 
 /** The column of `citus.version` in the result of `SAFEGUARDS`. */
 const CITUS_VERSION_CELL = 5;
@@ -20,11 +20,11 @@ export function isCitus(safeguards: StatementResult | undefined): boolean {
   return Boolean(safeguards?.rows[0]?.[CITUS_VERSION_CELL]);
 }
 
-const IS_DISTRIBUTED = named(
+const IS_DISTRIBUTED = namedStatement(
   'is_distributed',
   'SELECT 1 FROM pg_catalog.pg_dist_schema JOIN pg_catalog.pg_namespace ON oid = schemaid WHERE nspname = $1',
 );
-const ON_WORKER = named(
+const ON_WORKER = namedStatement(
   'on_worker',
   'SELECT result FROM pg_catalog.run_command_on_shards($1::regclass, $2) WHERE success',
 );
@@ -38,7 +38,11 @@ export async function isDistributed(reads: PostgresReads, schema: string): Promi
  * Runs a single-value query on the worker that holds a distributed schema. `%L` in the query stands for
  * the name of the shard of the store's table `records`. Returns `undefined` if the worker fails.
  */
-export async function askWorker(reads: PostgresReads, schema: string, query: string): Promise<string | undefined> {
+export async function queryCitusWorker(
+  reads: PostgresReads,
+  schema: string,
+  query: string,
+): Promise<string | undefined> {
   const rows = await reads.run(ON_WORKER, `"${schema}".records`, query);
   return rows[0]?.[0] as string | undefined;
 }
@@ -52,7 +56,7 @@ const ROLE_ADVICE =
  * Adds the usual cause to the error if a migration has failed on Citus because of its role. Checking
  * for Citus rolls back the client's transaction.
  */
-export async function withAdviceOnRole(client: Client, failure: PostgresFailure): Promise<PostgresFailure> {
+export async function withCitusRoleAdvice(client: Client, failure: PostgresFailure): Promise<PostgresFailure> {
   if (failure.code !== INSUFFICIENT_PRIVILEGE && !/role ".*" does not exist/.test(failure.message)) return failure;
   const hasCitus = await client
     .query('ROLLBACK')

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { parsePostgresUrl } from '../../config/postgres-url.ts';
 import { temporaryDirectory } from '../temporary-directory.testing.ts';
 import { clientConfig } from './client-config.ts';
-import { type PostgresSettings, placeOf } from './settings.ts';
+import { describeDatabase, type PostgresSettings } from './settings.ts';
 
 const SETTINGS = parsePostgresUrl('postgres://app:secret@[::1]:5433/shop');
 const configOf = (changes: Partial<PostgresSettings>) => clientConfig({ ...SETTINGS, ...changes });
@@ -37,6 +37,6 @@ describe('a connection to PostgreSQL', () => {
   });
 
   it('is named in messages without its login', () => {
-    expect(placeOf(SETTINGS)).toBe('[::1]:5433/shop');
+    expect(describeDatabase(SETTINGS)).toBe('[::1]:5433/shop');
   });
 });

@@ -2,14 +2,14 @@ import type { StoreId } from '@meridian/core/base/ids';
 import { Client } from 'pg';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { parsePostgresUrl } from '../../config/postgres-url.ts';
-import { EMPTY_DATABASE } from '../shared-store/shared-database.ts';
+import { EMPTY_DATABASE_MESSAGE } from '../shared-store/shared-database.ts';
 import { systemClock } from '../system/system-clock.ts';
 import { Connections } from './connections.ts';
 import { PostgresFailure } from './failures.ts';
 import { newCounters } from './metrics.ts';
 import { ScriptedServer } from './scripted-server.testing.ts';
 import type { PostgresSettings } from './settings.ts';
-import { GONE_MS } from './timelines.ts';
+import { ABANDON_AFTER_MS } from './timelines.ts';
 
 /** Without a sequence, the host lacks the store. */
 type Host = readonly [system: string, timeline: number, sequence?: number];
@@ -79,8 +79,8 @@ it.each([
   promoted.on('version, writer', ([version]) => (version === '5' ? [[5, 'known']] : []));
   const { connections, chosen } = await connectTo([primary(['a', 1, 9]), promoted]);
   await chosen();
-  connections.timelines.see(ref(5));
-  connections.confirmsLossOf(ref(6));
+  connections.timelines.recordLatestTransaction(ref(5));
+  connections.confirmLossOrReconnect(ref(6));
   expect(await chosen()).toBe(host);
 });
 
@@ -94,8 +94,8 @@ it.each([
   const promoted = primary(['a', 2, 9]).on('pg_is_in_recovery', [['t']], []);
   const { connections, chosen } = await connectTo([older, promoted]);
   await chosen();
-  connections.timelines.see(ref(5));
-  connections.confirmsLossOf(ref(5));
+  connections.timelines.recordLatestTransaction(ref(5));
+  connections.confirmLossOrReconnect(ref(5));
   expect(await chosen()).toBe(host);
 });
 
@@ -106,10 +106,10 @@ describe('a promoted server that is gone', () => {
     const node = await connectTo([primary(['a', 1, 9]).on('version, writer', [[5, writer]]), promoted]);
     const { timelines } = node.connections;
     await node.chosen();
-    timelines.see(ref(5));
+    timelines.recordLatestTransaction(ref(5));
     node.connections.followTimeline({ system: 'a', number: 2, seenAtMs: 0 });
-    for (const nowMs of [0, GONE_MS]) {
-      expect(timelines.unused).toBeUndefined();
+    for (const nowMs of [0, ABANDON_AFTER_MS]) {
+      expect(timelines.unusedTimeline).toBeUndefined();
       node.clock.nowMs = nowMs;
       await expect(node.chosen()).rejects.toThrow('former primary');
     }
@@ -118,15 +118,15 @@ describe('a promoted server that is gone', () => {
 
   it('is awaited if the previous primary lacks a transaction', async () => {
     const { timelines, connections } = await afterPromotion('other');
-    expect(timelines.unused).toBeUndefined();
-    expect(connections.rejection).toMatch(/a standby was promoted.*stop all nodes/);
+    expect(timelines.unusedTimeline).toBeUndefined();
+    expect(connections.rejectionMessage).toMatch(/a standby was promoted.*stop all nodes/);
   });
 
   it('cannot be abandoned once it is back', async () => {
     const { timelines, promoted, chosen } = await afterPromotion('known');
     promoted.on('pg_is_in_recovery', []);
     expect(await chosen()).toBe(1);
-    expect(timelines.unused).toBeUndefined();
+    expect(timelines.unusedTimeline).toBeUndefined();
   });
 
   it.each([
@@ -134,8 +134,8 @@ describe('a promoted server that is gone', () => {
     ['known', 1],
   ])('is followed again after a return only if it has the next write (%s)', async (writer, host) => {
     const { timelines, promoted, chosen } = await afterPromotion('known');
-    timelines.unused?.abandon();
-    timelines.see(ref(6));
+    timelines.unusedTimeline?.abandon();
+    timelines.recordLatestTransaction(ref(6));
     promoted.on('pg_is_in_recovery', []).on('version, writer', [[6, writer]]);
     expect(await chosen()).toBe(host);
   });
@@ -182,9 +182,9 @@ describe('behind a single address', () => {
     await chosen();
     primary(['b', 1, 0], server);
     await expect(chosen()).rejects.toThrow('has no data');
-    expect(connections.rejection).toBe(EMPTY_DATABASE);
+    expect(connections.rejectionMessage).toBe(EMPTY_DATABASE_MESSAGE);
     clock.nowMs = 10_000;
-    expect(connections.rejection).toBeUndefined();
+    expect(connections.rejectionMessage).toBeUndefined();
   });
 
   it('a read-only server is rejected only if the URL asks for a writable one', async () => {
@@ -195,15 +195,15 @@ describe('behind a single address', () => {
 
   it('a read counts as waiting only if the pool is full and busy, and fails once the store is closed', async () => {
     const { connections, counters } = await connectTo([primary(['a', 1])], { poolSize: 1 });
-    const read = () => connections.borrow(async () => {});
+    const read = () => connections.withPooledConnection(async () => {});
     await read();
     await read();
     expect(counters.poolWaits).toBe(0);
-    await (await connections.borrow(async () => [read()]))[0];
+    await (await connections.withPooledConnection(async () => [read()]))[0];
     expect(counters.poolWaits).toBe(1);
     const closed = (await connectTo([primary(['a', 1])])).connections;
     await closed.close();
-    await expect(closed.borrow(async () => {})).rejects.toThrow('the store is closed');
+    await expect(closed.withPooledConnection(async () => {})).rejects.toThrow('the store is closed');
   });
 });
 
@@ -220,7 +220,7 @@ it('a failed statement drops the connections only if the server has not responde
 
 it('a loss is confirmed at the second look, unless hundreds of others came between', async () => {
   const { connections } = await connectTo([new ScriptedServer()]);
-  const confirms = (transaction: string) => connections.confirmsLossOf({ ...ref(5), transaction });
+  const confirms = (transaction: string) => connections.confirmLossOrReconnect({ ...ref(5), transaction });
   expect(['one', 'other', 'one'].map(confirms)).toEqual([false, false, true]);
   for (let count = 0; count < 256; count++) confirms(String(count));
   expect(confirms('one')).toBe(false);
@@ -230,9 +230,9 @@ it('after a failure, reads go on in the pool, and a new connection searches the 
   const standby = new ScriptedServer().on('pg_is_in_recovery', [['t']]);
   const { connections, chosen } = await connectTo([primary(['a', 1, 9]), standby]);
   const searches = () => standby.got('pg_is_in_recovery').length;
-  const pooled = await connections.borrow(async ({ client }) => client);
+  const pooled = await connections.withPooledConnection(async ({ client }) => client);
   connections.onFailure(pooled, new PostgresFailure('undone', 'timeout', '57014', true));
-  await connections.borrow(async () => {});
+  await connections.withPooledConnection(async () => {});
   expect(searches()).toBe(1);
   await chosen();
   await chosen();
@@ -250,13 +250,13 @@ describe('the routine check of the other hosts', () => {
     other.on('pg_is_in_recovery', [['t']], []);
     const { connections, chosen } = await connectTo([primary(['a', 1, 9]), other]);
     await chosen();
-    connections.timelines.see(ref(5));
+    connections.timelines.recordLatestTransaction(ref(5));
     const probeEnded = Promise.withResolvers<void>();
     vi.spyOn(connections, 'end').mockImplementationOnce((client) => void client.end().then(probeEnded.resolve));
     connections.checkForPromotionIfDue();
     await probeEnded.promise;
     expect(connections.timeline?.number).toBe(timeline);
-    expect(connections.otherPrimary ?? '').toMatch(warning);
+    expect(connections.otherPrimaryWarning ?? '').toMatch(warning);
   });
 
   it('runs every five seconds, once a server is in use', async () => {

@@ -6,22 +6,22 @@ import { type Client, type ClientConfig, Pool, type PoolClient } from 'pg';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Timeline, TransactionRef } from '../../ports/store.ts';
-import { EMPTY_DATABASE } from '../shared-store/shared-database.ts';
+import { EMPTY_DATABASE_MESSAGE } from '../shared-store/shared-database.ts';
 import { clientClass } from './channel-binding.ts';
 import { clientConfig } from './client-config.ts';
-import { failureOf, PostgresFailure } from './failures.ts';
+import { PostgresFailure, toPostgresFailure } from './failures.ts';
 import { findPrimary, type Primary } from './find-primary.ts';
 import type { PostgresCounters } from './metrics.ts';
 import type { BoundStatement } from './pipeline.ts';
 import {
-  commitsAlone,
-  formerPrimary,
-  mistakenPromotion,
-  otherInstallation,
-  promotedWithoutWrites,
+  canCommitWithoutStandby,
+  checkForMistakenPromotion,
+  formerPrimaryRejection,
+  otherInstallationMessage,
+  promotedWithoutWritesMessage,
   type Rejection,
 } from './rejections.ts';
-import { identityOf, isNewer, isSameTimeline, type ServerIdentity } from './server-identity.ts';
+import { isNewerTimeline, isSameTimeline, queryServerIdentity, type ServerIdentity } from './server-identity.ts';
 import { ensurePrimary, rejectReadOnly, setUpSession } from './session-settings.ts';
 import {
   type Address,
@@ -32,12 +32,13 @@ import {
   POOL_IDLE_MS,
   type PostgresSettings,
 } from './settings.ts';
-import { CONTENT, contentOf, findTransaction, hasTransaction } from './store-content.ts';
+import { CONTENT, findTransaction, hasTransaction, queryStoreContent } from './store-content.ts';
 import { Timelines } from './timelines.ts';
 
 /**
- * How many transactions `confirmsLossOf` remembers as missing. Each node of the store checks that the database has the
- * latest transaction that the node knows. So a failover that loses commits adds at most one transaction per node.
+ * How many transactions `confirmLossOrReconnect` remembers as missing. Each node of the store checks that the database
+ * has the latest transaction that the node knows. So a failover that loses commits adds at most one transaction per
+ * node.
  */
 const MISSING_TRANSACTIONS_MAX = 256;
 /** The interval between checks for a promoted host. Each check opens a connection to every other host. */
@@ -48,7 +49,7 @@ const REJECTION_REPORTED_MS = 10_000;
 export interface Connection {
   readonly client: Client;
   /** If the connection goes through a pooler, the statement that applies the session settings to a transaction. */
-  readonly local: BoundStatement | undefined;
+  readonly localSettings: BoundStatement | undefined;
 }
 
 export interface ConnectionsOptions {
@@ -73,7 +74,7 @@ export class Connections {
   readonly #openClients = new Set<Client>();
   readonly #probes = new Set<Client>();
   readonly #pooledConnections = new WeakMap<Client, Connection>();
-  /** The transactions that a server was found to lack. See `confirmsLossOf`. */
+  /** The transactions that a server was found to lack. See `confirmLossOrReconnect`. */
   readonly #missingTransactions = new Set<string>();
   /** The problem that the latest check found with each of the other hosts. */
   readonly #otherPrimaryWarnings = new Map<Address, string>();
@@ -118,23 +119,23 @@ export class Connections {
   }
 
   /** Why a responsive server was recently rejected. A message for operators. */
-  get rejection(): string | undefined {
+  get rejectionMessage(): string | undefined {
     return this.#rejection && this.#clock.monotonicMs() < this.#rejection.untilMs ? this.#rejection.text : undefined;
   }
 
   /** A message for operators, set while another host is a primary with a different history of the store. */
-  get otherPrimary(): string | undefined {
+  get otherPrimaryWarning(): string | undefined {
     return this.#otherPrimaryWarnings.values().next().value;
   }
 
   /** The system identifier of the server in use. */
-  get system(): string | undefined {
+  get systemIdentifier(): string | undefined {
     return this.#server?.system;
   }
 
   /** Reconnects if `timeline` shows that the server in use has been replaced by a promoted standby. */
   followTimeline(timeline: Timeline): void {
-    if (!this.#isFormerPrimary(this.#server, timeline) || !isNewer(timeline, this.timelines.newest)) return;
+    if (!this.#isFormerPrimary(this.#server, timeline) || !isNewerTimeline(timeline, this.timelines.newest)) return;
     this.timelines.follow(timeline);
     this.#reconnect();
   }
@@ -155,21 +156,22 @@ export class Connections {
   }
 
   /**
-   * Handles a second host that is a primary too. `latest` says whether that host has the latest transaction that this
-   * node knows. If the host was promoted and has the transaction, the connections switch to it. If the transaction is
-   * missing there, only a warning is recorded. The host remains a candidate in case the current primary fails.
+   * Handles a second host that is a primary too. `latestTransactionPresence` says whether that host has the latest
+   * transaction that this node knows. If the host was promoted and has the transaction, the connections switch to it.
+   * If the transaction is missing there, only a warning is recorded. The host remains a candidate in case the current
+   * primary fails.
    */
-  #onOtherPrimary({ address, identity, content, latest = 'present' }: Primary): void {
+  #onOtherPrimary({ address, identity, content, latestTransactionPresence = 'present' }: Primary): void {
     this.#otherPrimaryWarnings.delete(address);
     if (!identity || content === CONTENT.none || address === this.#address) return;
     const [hostNumber, hostNumberInUse] = [
       this.#addresses.indexOf(address) + 1,
       this.#addresses.indexOf(this.#address) + 1,
     ];
-    if (latest === 'present') this.followTimeline(identity);
-    else if (isNewer(identity, this.#server))
-      this.#otherPrimaryWarnings.set(address, promotedWithoutWrites(hostNumber, hostNumberInUse));
-    else this.#otherPrimaryWarnings.set(address, otherInstallation(hostNumber, hostNumberInUse));
+    if (latestTransactionPresence === 'present') this.followTimeline(identity);
+    else if (isNewerTimeline(identity, this.#server))
+      this.#otherPrimaryWarnings.set(address, promotedWithoutWritesMessage(hostNumber, hostNumberInUse));
+    else this.#otherPrimaryWarnings.set(address, otherInstallationMessage(hostNumber, hostNumberInUse));
   }
 
   /**
@@ -177,12 +179,12 @@ export class Connections {
    * drops all connections and returns false, and the caller must check again. A second call for the same transaction
    * returns true: it is missing on new connections too, so the database has lost it.
    */
-  confirmsLossOf(ref: TransactionRef): boolean {
+  confirmLossOrReconnect(ref: TransactionRef): boolean {
     const { transaction } = ref;
     if (this.#missingTransactions.has(transaction)) return true;
     if (this.#missingTransactions.size >= MISSING_TRANSACTIONS_MAX) this.#missingTransactions.clear();
     this.#missingTransactions.add(transaction);
-    this.timelines.missed = ref;
+    this.timelines.lastMissingTransaction = ref;
     this.#reconnect();
     return false;
   }
@@ -208,12 +210,12 @@ export class Connections {
    * Runs `use` with a connection from the pool.
    * @throws PostgresFailure
    */
-  async borrow<Result>(use: (connection: Connection) => Promise<Result>): Promise<Result> {
+  async withPooledConnection<Result>(use: (connection: Connection) => Promise<Result>): Promise<Result> {
     const client = await this.#acquireFromPool();
     try {
       const result = await use(this.#pooledConnections.get(client) as Connection);
       client.release();
-      this.timelines.onReached();
+      this.timelines.onNewestPrimaryReached();
       return result;
     } catch (error) {
       const failure = this.onFailure(client, error);
@@ -224,7 +226,7 @@ export class Connections {
 
   /** Call this if a statement fails. */
   onFailure(client: Client, error: unknown): PostgresFailure {
-    const failure = failureOf(error);
+    const failure = toPostgresFailure(error);
     // A rejected statement or a full disk does not suggest that the primary has changed.
     if (!this.#openClients.has(client) || failure.kind === 'refused' || failure.kind === 'full') return failure;
     this.#markAddressSuspect();
@@ -311,7 +313,7 @@ export class Connections {
 
   /** Sets up a new connection and checks its server. If that is a new primary, all other connections are dropped. */
   async #setUpAndCheckServer(client: Client, settings: PostgresSettings): Promise<Connection> {
-    const local = await setUpSession(client, settings);
+    const localSettings = await setUpSession(client, settings);
     const server = await this.#identifyOrReject(client, true);
     // The pool opens connections for queued reads by itself, without a search.
     if (!this.#openClients.has(client) || (this.#needsSearch && this.#addressState === 'unknown'))
@@ -329,9 +331,9 @@ export class Connections {
       }
       this.#server = server;
       this.timelines.follow(server);
-      this.timelines.onReached();
+      this.timelines.onNewestPrimaryReached();
     }
-    return { client, local };
+    return { client, localSettings };
   }
 
   /**
@@ -340,14 +342,14 @@ export class Connections {
    */
   async #identifyOrReject(client: Client, isSeekingPrimary: boolean): Promise<ServerIdentity | undefined> {
     if (this.settings.needsWritable) await rejectReadOnly(client);
-    const server = await identityOf(client);
+    const server = await queryServerIdentity(client);
     if (!server) return undefined;
     const rejection =
       (await this.#checkForMissingData(client, server)) ??
       (await this.#checkForFormerPrimary(client, server, isSeekingPrimary));
     if (!rejection) return server;
-    if (rejection.problem)
-      this.#rejection = { text: rejection.problem, untilMs: this.#clock.monotonicMs() + REJECTION_REPORTED_MS };
+    if (rejection.statusMessage)
+      this.#rejection = { text: rejection.statusMessage, untilMs: this.#clock.monotonicMs() + REJECTION_REPORTED_MS };
     throw new PostgresFailure('lost', rejection.reason);
   }
 
@@ -355,12 +357,13 @@ export class Connections {
   async #checkForMissingData(client: Client, server: ServerIdentity): Promise<Rejection | undefined> {
     const { schema } = this.settings;
     if (!this.#server || this.#isFormerPrimary(server, this.timelines.newest)) return undefined;
-    if (server.system === this.system) return mistakenPromotion(client, schema, server, this.timelines);
-    if ((await contentOf(client, schema)) === CONTENT.data) return undefined;
+    if (server.system === this.systemIdentifier)
+      return checkForMistakenPromotion(client, schema, server, this.timelines);
+    if ((await queryStoreContent(client, schema)) === CONTENT.data) return undefined;
     return {
       reason: 'the server is another PostgreSQL installation, and has no data of this store',
       // With a list of hosts, the real primary is probably just down.
-      problem: this.#addresses.length === 1 ? EMPTY_DATABASE : undefined,
+      statusMessage: this.#addresses.length === 1 ? EMPTY_DATABASE_MESSAGE : undefined,
     };
   }
 
@@ -370,11 +373,11 @@ export class Connections {
     server: ServerIdentity,
     isSeekingPrimary: boolean,
   ): Promise<Rejection | undefined> {
-    const { newest, latest } = this.timelines;
+    const { newest, latestTransaction } = this.timelines;
     if (!this.#isFormerPrimary(server, newest)) return undefined;
-    if (isSeekingPrimary && latest)
-      this.timelines.onFormerPrimary(server, await hasTransaction(client, this.settings.schema, latest));
-    return formerPrimary(server, newest);
+    if (isSeekingPrimary && latestTransaction)
+      this.timelines.onFormerPrimary(server, await hasTransaction(client, this.settings.schema, latestTransaction));
+    return formerPrimaryRejection(server, newest);
   }
 
   /**
@@ -384,7 +387,7 @@ export class Connections {
    * because the former primary may just have rebooted.
    */
   #isFormerPrimary(server: ServerIdentity | undefined, newerTimeline: Timeline | undefined): boolean {
-    if (!server || !newerTimeline || !isNewer(newerTimeline, server)) return false;
+    if (!server || !newerTimeline || !isNewerTimeline(newerTimeline, server)) return false;
     return this.#addresses.length > 1 || server.startedAtMs < newerTimeline.seenAtMs;
   }
 
@@ -400,7 +403,12 @@ export class Connections {
   }
 
   async #searchHosts(): Promise<void> {
-    const address = await findPrimary(this.#addresses, (one) => this.#probe(one, true), this.#clock, this.system);
+    const address = await findPrimary(
+      this.#addresses,
+      (one) => this.#probe(one, true),
+      this.#clock,
+      this.systemIdentifier,
+    );
     if (address !== this.#address) {
       this.#dropAll();
       this.#otherPrimaryWarnings.clear();
@@ -417,13 +425,14 @@ export class Connections {
     try {
       await client.connect();
       await ensurePrimary(client);
-      const { latest } = this.timelines;
+      const { latestTransaction } = this.timelines;
       return {
         address,
         identity: await this.#identifyOrReject(client, isSeekingPrimary),
-        content: await contentOf(client, settings.schema),
-        latest: latest && (await findTransaction(client, settings.schema, latest)),
-        commitsAlone: latest !== undefined && (await commitsAlone(client)),
+        content: await queryStoreContent(client, settings.schema),
+        latestTransactionPresence:
+          latestTransaction && (await findTransaction(client, settings.schema, latestTransaction)),
+        commitsWithoutStandby: latestTransaction !== undefined && (await canCommitWithoutStandby(client)),
       };
     } finally {
       this.end(client);
@@ -433,7 +442,7 @@ export class Connections {
   /** Open connections are kept, because the server may only have reached its connection limit. */
   #onConnectFailure(error: unknown): PostgresFailure {
     this.#markAddressSuspect();
-    return failureOf(error);
+    return toPostgresFailure(error);
   }
 
   get #needsSearch(): boolean {

@@ -1,20 +1,21 @@
 // Lists a PostgreSQL store's dead (deleted or expired) rows for garbage collection, using the index table `dead_rows`.
 // An *entry* of that table has a key, the sequence of its row, and the time from which the row is dead (`deadFromMs`).
 // To save work, a write need not update the entry. If a key that expires at 10:00 is renewed until 11:00, its entry is
-// *stale*: it still says 10:00. The entry is corrected once it is *due*, after 10:00. A `DeadPlace` is a page cursor.
+// *stale*: it still says 10:00. The entry is corrected once it is *due*, after 10:00. A `DeadRowCursor` is a page
+// cursor.
 
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
-import { deadFromMs } from '@meridian/core/replication/stored-record';
-import { type DeadOrder, deadPlaceOf, parseDeadPlace } from '../../ports/dead-place.ts';
-import type { DeadPage, DeadPlace, PageLimits, StoredRow } from '../../ports/store.ts';
+import { collectableFromMs } from '@meridian/core/replication/stored-record';
+import { type DeadRowPosition, encodeDeadRowCursor, parseDeadRowCursor } from '../../ports/dead-place.ts';
+import type { DeadRowCursor, DeadRowPage, PageLimits, StoredRow } from '../../ports/store.ts';
 import { BackgroundSteps } from '../background-steps.ts';
 import { bigintArray, byteaArray } from './binary-array.ts';
-import { type DeadStatements, HIDDEN } from './dead-statements.ts';
+import { type DeadIndexStatements, TTL_ENTRY_OFFSET } from './dead-statements.ts';
 import { type BoundStatement, bind } from './pipeline.ts';
-import { type PostgresReads, pageValues } from './reads.ts';
+import { type PostgresReads, pageLimitParameters } from './reads.ts';
 import { type Cells, keyBytes } from './rows.ts';
 
-const FIRST_POSITION: DeadOrder = { deadFromMs: 0, sequence: 0 as Sequence };
+const FIRST_POSITION: DeadRowPosition = { deadFromMs: 0, sequence: 0 as Sequence };
 const LAST_KEY = '\u{10ffff}' as RecordKey;
 /**
  * If the clock jumps back by more than this, all due entries are checked for staleness again. A smaller jump is
@@ -38,8 +39,8 @@ type PageCells = readonly [
  * Returns the statements that record which of these rows are dead or will expire. There are none if all rows have values
  * without a TTL. `addFound` is for rows that were read, `put` for rows that the same transaction writes.
  */
-export function recordDeadRows(
-  statements: DeadStatements,
+export function buildDeadIndexUpdates(
+  statements: DeadIndexStatements,
   statementName: 'put' | 'addFound',
   rows: readonly StoredRow[],
 ): readonly BoundStatement[] {
@@ -48,12 +49,12 @@ export function recordDeadRows(
   const sequences: number[] = [];
   for (const { key, sequence, record } of rows) {
     // The time from which the row is dead. 0 means at once, and `undefined` means never.
-    const from = deadFromMs(record);
+    const from = collectableFromMs(record);
     if (from === undefined) continue;
     keys.push(keyBytes(key));
     // Release 0.2.0 deletes stale entries instead of correcting them. It ignores negative numbers, so the entry of a
     // value with a TTL, which may become stale, is hidden from that release by subtracting a large offset.
-    const hidingOffset = from === 0 ? 0 : HIDDEN;
+    const hidingOffset = from === 0 ? 0 : TTL_ENTRY_OFFSET;
     times.push(from - hidingOffset);
     sequences.push(sequence - hidingOffset);
   }
@@ -68,20 +69,20 @@ export function recordDeadRows(
  * built while blocking all writes. Earlier releases do not write to the table. Once they are locked out, a slow
  * background scan of all records backfills it (see `0003_dead_rows` in `migrations.ts`).
  */
-export class DeadRows {
+export class DeadRowIndex {
   readonly #reads: PostgresReads;
-  readonly #statements: DeadStatements;
+  readonly #statements: DeadIndexStatements;
   readonly #backfill = new BackgroundSteps(() => this.#backfillStep());
   /** Up to this time, each entry has the correct deletion or expiry time of its key's current row. */
   #correctedToMs = 0;
   #runningCorrection: Promise<void> | undefined;
 
-  constructor(reads: PostgresReads, statements: DeadStatements) {
+  constructor(reads: PostgresReads, statements: DeadIndexStatements) {
     this.#reads = reads;
     this.#statements = statements;
   }
 
-  async page(atMs: number, cursor: DeadPlace | undefined, limits: PageLimits): Promise<DeadPage> {
+  async page(atMs: number, cursor: DeadRowCursor | undefined, limits: PageLimits): Promise<DeadRowPage> {
     if (cursor === undefined) this.#backfill.start();
     // Correct all due entries first. The entry of a value whose TTL was renewed still has the old expiry time, which
     // may be before `cursor`.
@@ -97,7 +98,7 @@ export class DeadRows {
   }
 
   async #correctUpTo(atMs: number): Promise<void> {
-    let cursor: DeadPlace | undefined = deadPlaceOf({
+    let cursor: DeadRowCursor | undefined = encodeDeadRowCursor({
       ...FIRST_POSITION,
       deadFromMs: Math.floor(this.#correctedToMs) + 1,
     });
@@ -105,9 +106,9 @@ export class DeadRows {
     this.#correctedToMs = atMs;
   }
 
-  async #readPageAndCorrect(atMs: number, cursor: DeadPlace | undefined, limits: PageLimits): Promise<DeadPage> {
-    const after = cursor === undefined ? FIRST_POSITION : parseDeadPlace(cursor);
-    const [rows, bytes] = pageValues(limits);
+  async #readPageAndCorrect(atMs: number, cursor: DeadRowCursor | undefined, limits: PageLimits): Promise<DeadRowPage> {
+    const after = cursor === undefined ? FIRST_POSITION : parseDeadRowCursor(cursor);
+    const [rows, bytes] = pageLimitParameters(limits);
     const values = [Math.floor(atMs), after.deadFromMs, after.sequence, rows, bytes];
     const pageRows = (await this.#reads.run(
       this.#statements.page,
@@ -119,7 +120,7 @@ export class DeadRows {
     const isLast = !last || (pageRows.length === last[5] && pageRows.length < rows);
     return {
       rows: pageRows.flatMap((cells) => (cells[1] === cells[2] ? currentRowOfEntry(cells) : [])),
-      next: isLast ? undefined : deadPlaceOf({ deadFromMs: last[4], sequence: last[1] }),
+      next: isLast ? undefined : encodeDeadRowCursor({ deadFromMs: last[4], sequence: last[1] }),
     };
   }
 
@@ -139,7 +140,7 @@ export class DeadRows {
   }
 
   async #addEntriesFor(rows: readonly StoredRow[]): Promise<void> {
-    for (const { statement, values } of recordDeadRows(this.#statements, 'addFound', rows))
+    for (const { statement, values } of buildDeadIndexUpdates(this.#statements, 'addFound', rows))
       await this.#reads.run(statement, ...values);
   }
 
@@ -148,16 +149,16 @@ export class DeadRows {
    */
   async #backfillStep(): Promise<boolean> {
     // These statements read, advance and delete the scan's stored position. No position means that no scan is needed.
-    const { walkPlace, moveWalk, endWalk } = this.#statements;
-    const [row] = await this.#reads.run(walkPlace);
+    const { readBackfillPosition, advanceBackfill, endBackfill } = this.#statements;
+    const [row] = await this.#reads.run(readBackfillPosition);
     if (!row) return false;
     const [cursor] = row as readonly [Buffer];
     const from = `${cursor.toString('utf8')}\0` as RecordKey;
     const { rows, isComplete } = await this.#reads.scan(from, LAST_KEY, STEP_LIMITS);
     await this.#addEntriesFor(rows);
     const last = rows.at(-1);
-    if (last) await this.#reads.run(moveWalk, keyBytes(last.key));
-    if (isComplete) await this.#reads.run(endWalk, last ? keyBytes(last.key) : cursor);
+    if (last) await this.#reads.run(advanceBackfill, keyBytes(last.key));
+    if (isComplete) await this.#reads.run(endBackfill, last ? keyBytes(last.key) : cursor);
     return !isComplete;
   }
 

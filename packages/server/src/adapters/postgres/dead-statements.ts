@@ -3,8 +3,8 @@
 // that time has passed, and *stale* if its key has since been rewritten or removed.
 // The *backfill* is a background scan of all records that adds missing entries. Its position is in `dead_walk.place`.
 
-import { bytesOf } from './rows.ts';
-import { named } from './statement.ts';
+import { decodeBytea } from './rows.ts';
+import { namedStatement } from './statement.ts';
 
 /**
  * A scan position below all keys. If a cluster is rolled back to release 0.2.0, its nodes find this position, scan all
@@ -16,9 +16,9 @@ const LEGACY_SCAN_POSITION = '\\x00';
  * An offset larger than all times and sequences. Subtracting it makes them negative, which hides an entry from release
  * 0.2.0. Negating them instead would reverse their order, and make inserts into the index slow.
  */
-export const HIDDEN = 2 ** 53;
+export const TTL_ENTRY_OFFSET = 2 ** 53;
 
-export type DeadStatements = Readonly<ReturnType<typeof deadStatementsFor>>;
+export type DeadIndexStatements = Readonly<ReturnType<typeof deadIndexStatementsFor>>;
 
 /**
  * There are two kinds of entry:
@@ -26,50 +26,53 @@ export type DeadStatements = Readonly<ReturnType<typeof deadStatementsFor>>;
  * - A TTL entry is updated lazily. If a TTL is renewed from 10:00 to 11:00, it says 10:00 until it is due, and is
  *   corrected then. Updating it with each renewal would cost the database half as much as the write itself.
  * Release 0.2.0 may share the table. It updates entries with each write, and deletes a stale due entry instead of
- * correcting it. It ignores negative numbers, so `HIDDEN` is subtracted from a TTL entry's time and sequence.
+ * correcting it. It ignores negative numbers, so `TTL_ENTRY_OFFSET` is subtracted from a TTL entry's time and sequence.
  */
-export function deadStatementsFor(schema: string) {
+export function deadIndexStatementsFor(schema: string) {
   const table = `"${schema}".dead_rows`;
   const insert = `INSERT INTO ${table} AS dead (key, dead_from, sequence)`;
   const given = 'SELECT * FROM unnest($1::bytea[], $2::bigint[], $3::bigint[]) AS given (key, dead_from, sequence)';
   const update = 'ON CONFLICT (key) DO UPDATE SET dead_from = excluded.dead_from, sequence = excluded.sequence';
   return {
     // Writes the entries of new rows, but keeps an existing TTL entry whose time is not later than the new one.
-    // An entry that is due within a minute is always updated, because `DeadRows` may be correcting it.
+    // An entry that is due within a minute is always updated, because `DeadRowIndex` may be correcting it.
     // `OFFSET 0` forces a lookup per key: a join plan, made while the table was small, could scan the whole table.
     // Without `WITH`, Citus fails on `now()`. The alias `noted` is the existing entry.
-    put: named(
+    put: namedStatement(
       'dead_put',
       `WITH wanted AS MATERIALIZED (${given} WHERE given.dead_from >= 0
         OR NOT EXISTS (SELECT 1 FROM ${table} AS noted WHERE noted.key = given.key AND noted.dead_from
-        BETWEEN (SELECT 1000 * extract(epoch FROM now() + interval '1 minute')::bigint - ${HIDDEN}) AND given.dead_from OFFSET 0))
+        BETWEEN (SELECT 1000 * extract(epoch FROM now() + interval '1 minute')::bigint - ${TTL_ENTRY_OFFSET}) AND given.dead_from OFFSET 0))
         ${insert} SELECT * FROM wanted ${update}`,
     ),
     // Sets the backfill's position to `LEGACY_SCAN_POSITION`, unless one is in progress. The table has at most one row.
-    requestLegacyScan: named(
+    requestLegacyScan: namedStatement(
       'dead_ask_older',
       `INSERT INTO "${schema}".dead_walk (one, place) VALUES (1, '${LEGACY_SCAN_POSITION}') ON CONFLICT (one) DO NOTHING`,
     ),
-    remove: named('dead_remove', `DELETE FROM ${table} WHERE key = ANY($1::bytea[])`),
-    page: named('dead_page', pageSql(schema), [bytesOf, Number, Number, bytesOf, Number, Number]),
-    removeStale: named(
+    remove: namedStatement('dead_remove', `DELETE FROM ${table} WHERE key = ANY($1::bytea[])`),
+    page: namedStatement('dead_page', pageSql(schema), [decodeBytea, Number, Number, decodeBytea, Number, Number]),
+    removeStale: namedStatement(
       'dead_remove_stale',
       `DELETE FROM ${table} AS dead USING unnest($1::bytea[], $2::bigint[]) AS stale (key, sequence)
         WHERE dead.key = stale.key AND ${entrySequenceSql('dead')} = stale.sequence`,
     ),
     // Adds entries for rows that were read. It keeps a newer entry, because a node may have written the key meanwhile.
-    addFound: named(
+    addFound: namedStatement(
       'dead_add_found',
       `${insert} ${given} ${update} WHERE ${entrySequenceSql('dead')} < ${entrySequenceSql('excluded')}`,
     ),
     // The next three read, advance and delete the backfill's position.
-    walkPlace: named(
+    readBackfillPosition: namedStatement(
       'dead_walk_place',
       `SELECT place FROM "${schema}".dead_walk WHERE one = 1 AND place <> '${LEGACY_SCAN_POSITION}'`,
-      [bytesOf],
+      [decodeBytea],
     ),
-    moveWalk: named('dead_move_walk', `UPDATE "${schema}".dead_walk SET place = $1 WHERE one = 1 AND place < $1`),
-    endWalk: named('dead_end_walk', `DELETE FROM "${schema}".dead_walk WHERE one = 1 AND place = $1`),
+    advanceBackfill: namedStatement(
+      'dead_move_walk',
+      `UPDATE "${schema}".dead_walk SET place = $1 WHERE one = 1 AND place < $1`,
+    ),
+    endBackfill: namedStatement('dead_end_walk', `DELETE FROM "${schema}".dead_walk WHERE one = 1 AND place = $1`),
   };
 }
 
@@ -85,7 +88,7 @@ function pageSql(schema: string): string {
         row_number() OVER (ORDER BY dead_from, noted) AS place,
         coalesce(sum(octet_length(record)) OVER (ORDER BY dead_from, noted
           ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING), 0) AS bytes_before
-      FROM (${entriesSql(schema, 0)} UNION ALL ${entriesSql(schema, HIDDEN)} ORDER BY dead_from, noted LIMIT $4) AS entries
+      FROM (${entriesSql(schema, 0)} UNION ALL ${entriesSql(schema, TTL_ENTRY_OFFSET)} ORDER BY dead_from, noted LIMIT $4) AS entries
       LEFT JOIN "${schema}".records ON records.key = entries.key
     ) AS measured WHERE place = 1 OR bytes_before < $5 ORDER BY dead_from, noted`;
 }
@@ -99,5 +102,5 @@ function entriesSql(schema: string, offset: number): string {
 
 /** The sequence in an entry of either kind. */
 function entrySequenceSql(entry: string): string {
-  return `(${entry}.sequence & ${HIDDEN - 1})`;
+  return `(${entry}.sequence & ${TTL_ENTRY_OFFSET - 1})`;
 }

@@ -15,7 +15,7 @@ export interface DistributedEngine {
   /** Whether a primary key is hashed unless it is declared `ASC`, which PostgreSQL does not allow in a primary key. */
   readonly hashesKeys: boolean;
   /** An SQL expression for a transaction's effective isolation level. */
-  readonly isolation: string;
+  readonly isolationLevelSql: string;
   /** The name of a server setting. Unless that setting is true, the engine silently replaces `READ COMMITTED` with another level. */
   readonly readCommittedSetting: string;
 }
@@ -24,13 +24,13 @@ const ENGINES: readonly DistributedEngine[] = [
   {
     banner: /^CockroachDB/,
     hashesKeys: false,
-    isolation: "current_setting('transaction_isolation')",
+    isolationLevelSql: "current_setting('transaction_isolation')",
     readCommittedSetting: 'sql.txn.read_committed_isolation.enabled',
   },
   {
     banner: /-YB-/,
     hashesKeys: true,
-    isolation: 'yb_get_effective_transaction_isolation_level()',
+    isolationLevelSql: 'yb_get_effective_transaction_isolation_level()',
     readCommittedSetting: 'yb_enable_read_committed_isolation',
   },
 ];
@@ -39,7 +39,7 @@ const ENGINES: readonly DistributedEngine[] = [
  * Returns `undefined` for PostgreSQL, and for every engine that is treated like it.
  * @throws PostgresFailure
  */
-export async function distributedEngineOf(client: ClientBase): Promise<DistributedEngine | undefined> {
+export async function detectDistributedEngine(client: ClientBase): Promise<DistributedEngine | undefined> {
   const result = await client
     .query<{ banner: string }>('SELECT pg_catalog.version() AS banner')
     .catch(ignoreUnsupported);
@@ -53,9 +53,9 @@ export async function distributedEngineOf(client: ClientBase): Promise<Distribut
  * @throws PostgresFailure
  */
 export async function ensureReadCommitted(client: ClientBase): Promise<void> {
-  const engine = await distributedEngineOf(client);
+  const engine = await detectDistributedEngine(client);
   if (!engine) return;
-  const results: unknown = await client.query(`${BEGIN.text}; SELECT ${engine.isolation} AS found; ROLLBACK`);
+  const results: unknown = await client.query(`${BEGIN.text}; SELECT ${engine.isolationLevelSql} AS found; ROLLBACK`);
   const found = (results as QueryResult<{ found: string }>[])[1]?.rows[0]?.found;
   if (found === 'read committed') return;
   throw new PostgresFailure(

@@ -34,7 +34,7 @@ export function standbyFailure(): PostgresFailure {
   return new PostgresFailure('lost', 'the server is a standby, but the store needs the primary');
 }
 
-export function failureOf(error: unknown): PostgresFailure {
+export function toPostgresFailure(error: unknown): PostgresFailure {
   if (error instanceof PostgresFailure) return error;
   if (error instanceof DatabaseError) return serverFailure(error);
   const { code, message } = error as NodeJS.ErrnoException;
@@ -110,9 +110,9 @@ const SYSTEM_REASONS: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** Converts a failure to the errors of the `Store` port. */
-export function storeError(error: unknown): Error {
+export function toStoreError(error: unknown): Error {
   if (error instanceof StoreFailedError || error instanceof StoreFullError) return error;
-  const failure = failureOf(error);
+  const failure = toPostgresFailure(error);
   if (failure.kind === 'full')
     return new StoreFullError('the disk of the database is full; free some space on the database server', {
       cause: failure,

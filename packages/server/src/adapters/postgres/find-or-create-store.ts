@@ -6,13 +6,13 @@ import { StoreOpenError } from '../../ports/store.ts';
 import type { SharedState } from '../shared-store/shared-database.ts';
 import type { Connections } from './connections.ts';
 import type { CrashSafety } from './crash-safety.ts';
-import { failureOf, isPermanent, PostgresFailure } from './failures.ts';
+import { isPermanent, PostgresFailure, toPostgresFailure } from './failures.ts';
 import { migrate } from './migrations.ts';
 import { bind, type StatementResult } from './pipeline.ts';
 import type { Retries } from './retries.ts';
 import { Session } from './session.ts';
-import { type PostgresSettings, placeOf } from './settings.ts';
-import { StateRow } from './state-row.ts';
+import { describeDatabase, type PostgresSettings } from './settings.ts';
+import { StateRowParser } from './state-row.ts';
 import type { Statements } from './statements.ts';
 
 const ID_LENGTH = 16;
@@ -24,7 +24,7 @@ export interface OpeningOptions {
   readonly crashSafety: CrashSafety;
 }
 
-export interface Opening {
+export interface OpenedStoreState {
   readonly state: SharedState;
   readonly isNew: boolean;
 }
@@ -38,7 +38,7 @@ export async function findOrCreateStore(
   options: OpeningOptions,
   statements: Statements,
   retries: Retries,
-): Promise<Opening> {
+): Promise<OpenedStoreState> {
   const { connections, storeName, random } = options;
   // The same id for all attempts: if the response to the creation was lost, the id shows that this node created the store.
   const id = storeIdFor(storeName, random.id(ID_LENGTH));
@@ -49,7 +49,7 @@ export async function findOrCreateStore(
         return await findOrCreate(options, id, statements);
       } catch (error) {
         if (error instanceof StoreOpenError) throw error;
-        const failure = failureOf(error);
+        const failure = toPostgresFailure(error);
         // A statement that the server has rejected (`refused`) is normally not retried. At startup it is, unless
         // waiting cannot help, as with a wrong password.
         throw failure.kind === 'refused' && !isPermanent(failure) ? retriable(failure) : failure;
@@ -57,7 +57,7 @@ export async function findOrCreateStore(
     });
   } catch (error) {
     if (error instanceof StoreOpenError) throw error;
-    throw unusableDatabaseError(connections.settings, failureOf(error));
+    throw unusableDatabaseError(connections.settings, toPostgresFailure(error));
   }
 }
 
@@ -69,7 +69,7 @@ function retriable({ message, code }: PostgresFailure): PostgresFailure {
 function unusableDatabaseError(settings: PostgresSettings, failure: PostgresFailure): StoreOpenError {
   return new StoreOpenError(
     failure.kind === 'full' ? 'NO_SPACE' : 'UNREADABLE',
-    `the database ${placeOf(settings)} cannot be used: ${failure.message}`,
+    `the database ${describeDatabase(settings)} cannot be used: ${failure.message}`,
     failure,
   );
 }
@@ -78,11 +78,11 @@ async function findOrCreate(
   { connections, storeName, crashSafety }: OpeningOptions,
   id: StoreId,
   statements: Statements,
-): Promise<Opening> {
+): Promise<OpenedStoreState> {
   const session = await Session.open(connections);
   try {
     // Warn about unsafe server settings such as `fsync = off`, unless the engine's storage makes them irrelevant.
-    if (session.safeguards && !session.storesElsewhere) crashSafety.check(session.safeguards);
+    if (session.durabilitySettings && !session.hasExternalStorage) crashSafety.check(session.durabilitySettings);
     // This insert need not wait for the disk. The server writes its log in order, so the row is durable before any of
     // the store's later transactions.
     await session.run(bind(statements.createStore, storeName));
@@ -90,15 +90,17 @@ async function findOrCreate(
     if (storedName !== storeName)
       throw otherStoreError(connections.settings, storedName ?? ('' as StoreName), storeName);
     // The store's state is in the row of its latest transaction. A new store has none, so create the first one.
-    // `row.known` holds the metadata entries that were last read, none so far. Its `tag` identifies their version.
-    const row = new StateRow();
-    const read = async () => (await session.run(bind(statements.readState, row.known.tag, 0)))[0] as StatementResult;
+    // `row.cachedMetadata` holds the metadata entries that were last read, none so far. Its `tag` identifies their
+    // version.
+    const row = new StateRowParser();
+    const read = async () =>
+      (await session.run(bind(statements.readState, row.cachedMetadata.tag, 0)))[0] as StatementResult;
     let result = await read();
     if (result.rows.length === 0) {
       await session.run(bind(statements.createTransaction, id));
       result = await read();
     }
-    const { state } = row.parse(result, row.known, { id, version: 0, transaction: '' });
+    const { state } = row.parse(result, row.cachedMetadata, { id, version: 0, transaction: '' });
     return { state, isNew: state.id === id };
   } finally {
     session.end();
@@ -108,6 +110,6 @@ async function findOrCreate(
 function otherStoreError(settings: PostgresSettings, storedName: StoreName, wanted: StoreName): StoreOpenError {
   return new StoreOpenError(
     'OTHER_STORE',
-    `the schema ${settings.schema} of ${placeOf(settings)} belongs to the store ${storedName}, not to ${wanted}: give each store its own database or schema`,
+    `the schema ${settings.schema} of ${describeDatabase(settings)} belongs to the store ${storedName}, not to ${wanted}: give each store its own database or schema`,
   );
 }

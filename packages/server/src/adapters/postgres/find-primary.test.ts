@@ -7,8 +7,8 @@ import { CONTENT } from './store-content.ts';
 type Host = Partial<Primary>;
 
 const on = (system: string, number: number): Host => ({ identity: { system, number, startedAtMs: 0, seenAtMs: 0 } });
-const OLDER: Host = { ...on('a', 1), latest: 'present', commitsAlone: true };
-const NEWER: Host = { ...on('a', 2), latest: 'absent' };
+const OLDER: Host = { ...on('a', 1), latestTransactionPresence: 'present', commitsWithoutStandby: true };
+const NEWER: Host = { ...on('a', 2), latestTransactionPresence: 'absent' };
 
 async function chosenOf(hosts: readonly Host[], system?: string, timer = () => () => {}): Promise<number> {
   const addresses = hosts.map((_host, port) => ({ host: 'db', port }));
@@ -19,9 +19,13 @@ async function chosenOf(hosts: readonly Host[], system?: string, timer = () => (
 
 it.each<[string, Host, Host, string?]>([
   ['an older primary that alone has the latest write', OLDER, NEWER],
-  ['a newer primary if the older one needs a standby', NEWER, { ...OLDER, commitsAlone: false }],
-  ['a newer primary if the older one may lack the write too', NEWER, { ...OLDER, latest: 'unknown' }],
-  ['a newer primary that may have the write', { ...NEWER, latest: 'unknown' }, OLDER],
+  ['a newer primary if the older one needs a standby', NEWER, { ...OLDER, commitsWithoutStandby: false }],
+  [
+    'a newer primary if the older one may lack the write too',
+    NEWER,
+    { ...OLDER, latestTransactionPresence: 'unknown' },
+  ],
+  ['a newer primary that may have the write', { ...NEWER, latestTransactionPresence: 'unknown' }, OLDER],
   ['the installation in use', on('a', 1), on('b', 2), 'a'],
   ['data to the installation in use', on('b', 1), { ...on('a', 1), content: CONTENT.empty }, 'a'],
   ['data among servers that hide their timelines', {}, { content: CONTENT.empty }],

@@ -1,6 +1,6 @@
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
-import { failureOf, isPermanent, PostgresFailure } from './failures.ts';
-import { isNewer, type ServerIdentity } from './server-identity.ts';
+import { isPermanent, PostgresFailure, toPostgresFailure } from './failures.ts';
+import { isNewerTimeline, type ServerIdentity } from './server-identity.ts';
 import { type Address, addressText } from './settings.ts';
 import { CONTENT, type Content, type TransactionPresence } from './store-content.ts';
 
@@ -14,9 +14,9 @@ export interface Primary {
   /** Whether the host has no store, an empty store, or a store with data. A higher value is preferred. */
   readonly content: Content;
   /** Whether the host has the latest transaction known to this process, if there is such a transaction. */
-  readonly latest: TransactionPresence | undefined;
+  readonly latestTransactionPresence: TransactionPresence | undefined;
   /** Whether the host commits without waiting for a standby. If not, it may respond but be unable to commit. */
-  readonly commitsAlone: boolean;
+  readonly commitsWithoutStandby: boolean;
 }
 
 /**
@@ -42,7 +42,7 @@ export async function findPrimary(
     if (primaries[at].content === CONTENT.data) cancel ??= clock.timer(OTHER_HOSTS_WAIT_MS, waitEnded.resolve);
   });
   await Promise.any(probes).catch(({ errors }: AggregateError) => {
-    throw noPrimaryFailure(addresses, errors.map(failureOf));
+    throw noPrimaryFailure(addresses, errors.map(toPostgresFailure));
   });
   await Promise.race([waitEnded.promise, Promise.allSettled(probes)]);
   cancel?.();
@@ -52,14 +52,18 @@ export async function findPrimary(
 function isBetter(one: Primary, other: Primary, system: string | undefined): boolean {
   if ((one.content === CONTENT.none) !== (other.content === CONTENT.none)) return other.content === CONTENT.none;
   if (one.identity && one.identity.system === other.identity?.system)
-    return isNewer(one.identity, other.identity) ? !mustKeepOlder(other, one) : mustKeepOlder(one, other);
+    return isNewerTimeline(one.identity, other.identity) ? !mustKeepOlder(other, one) : mustKeepOlder(one, other);
   if (one.content !== other.content) return one.content > other.content;
   return system !== undefined && one.identity?.system === system;
 }
 
 /** Whether the primary on the older timeline wins: it can still commit, and has a write that the newer one lacks. */
 function mustKeepOlder(older: Primary, newer: Primary): boolean {
-  return older.commitsAlone && older.latest === 'present' && newer.latest === 'absent';
+  return (
+    older.commitsWithoutStandby &&
+    older.latestTransactionPresence === 'present' &&
+    newer.latestTransactionPresence === 'absent'
+  );
 }
 
 function noPrimaryFailure(addresses: readonly Address[], failures: readonly PostgresFailure[]): PostgresFailure {

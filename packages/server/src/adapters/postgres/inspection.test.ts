@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { manualClock, stub } from '../../node/store/context.testing.ts';
 import { PostgresFailure } from './failures.ts';
-import { Inspection } from './inspection.ts';
+import { ServerSetupMonitor } from './inspection.ts';
 import type { PostgresReads } from './reads.ts';
 
 const SAFE = { hasStandbys: true, synchronousStandbys: '*', synchronousCommit: 'on', citusRecoveryMs: null };
@@ -14,7 +14,7 @@ it.each([
   ['a Citus worker without fsync', { citusRecoveryMs: 1_000, fsync: 'off' }, /can lose acknowledged writes/],
 ])('judges a server with %s', async (_what, setup, warning) => {
   const reads = stub<PostgresReads>({ run: async () => [[JSON.stringify({ ...SAFE, ...setup })]] });
-  const inspection = new Inspection(reads, 'shop', manualClock());
+  const inspection = new ServerSetupMonitor(reads, 'shop', manualClock());
   await inspection.runIfDue();
   expect(inspection.warnings.map(({ text }) => text).join()).toMatch(warning);
   expect(inspection.isDistributed).toBe('citusRecoveryMs' in setup);
@@ -27,7 +27,7 @@ it.each([
 ])('pauses after %s', async (_what, cause, pauseMs) => {
   const clock = manualClock();
   const reads = stub<PostgresReads>({ run: () => Promise.reject(new Error('failed', { cause })) });
-  const inspection = new Inspection(reads, 'shop', clock);
+  const inspection = new ServerSetupMonitor(reads, 'shop', clock);
   await inspection.runIfDue();
   clock.nowMs = pauseMs - 1;
   expect(inspection.runIfDue()).toBeUndefined();

@@ -2,10 +2,10 @@
 
 import type { Clock } from '../../ports/clock.ts';
 import type { DatabaseWarning } from '../../ports/store.ts';
-import { askWorker, isDistributed } from './citus.ts';
+import { isDistributed, queryCitusWorker } from './citus.ts';
 import { PostgresFailure } from './failures.ts';
 import type { PostgresReads } from './reads.ts';
-import { named } from './statement.ts';
+import { namedStatement } from './statement.ts';
 
 const CHECK_INTERVAL_MS = 10_000;
 /** The longer pause after the database has rejected the query, because it will probably always do so. */
@@ -29,7 +29,7 @@ interface ServerSetup {
  * Returns a `ServerSetup`. An ordinary role sees the rows of `pg_stat_replication`, but not their `sync_state`. Logical subscribers and
  * backup tools are listed there too. An inactive physical slot belongs to a standby that is down.
  */
-const SETUP = named(
+const SETUP = namedStatement(
   'setup',
   `SELECT json_build_object(
     'hasStandbys', EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'physical' AND NOT active)
@@ -43,7 +43,7 @@ const SETUP = named(
 );
 
 /** Checks the server's setup repeatedly, because operators and Patroni change it while nodes run. */
-export class Inspection {
+export class ServerSetupMonitor {
   /** In each warning's text, "its" refers to the store. */
   warnings: readonly DatabaseWarning[] = [];
   /** Whether the schema is on a Citus worker. */
@@ -87,7 +87,7 @@ export class Inspection {
           text: `its schema is not distributed, so it stays on the Citus coordinator: run SELECT citus_schema_distribute('${this.#schema}')`,
         },
       ];
-    const worker = parseSetup(await askWorker(this.#reads, this.#schema, SETUP.text));
+    const worker = parseSetup(await queryCitusWorker(this.#reads, this.#schema, SETUP.text));
     const warnings = standbyWarnings('Citus worker', worker);
     if (recoveryMs <= 0 || recoveryMs > RECOVERY_MS_MAX)
       warnings.push({

@@ -3,20 +3,20 @@ import { runInNewContext } from 'node:vm';
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
 import type { CommitChanges } from '../commit-batch.ts';
-import { LARGE_RECORD_BYTES, LARGE_ROWS_BYTES_MAX, LargeRows } from './large-rows.ts';
+import { LARGE_RECORD_BYTES, LARGE_ROWS_BYTES_MAX, LargeRowCache } from './large-rows.ts';
 
 setFlagsFromString('--expose-gc');
 const collectGarbage = runInNewContext('gc') as () => void;
 
 const STATE = { id: 'us' as StoreId, version: 1, transaction: 'first' };
 
-function commit(rows: LargeRows, key: string, record: Uint8Array, replaced?: Uint8Array): void {
+function commit(rows: LargeRowCache, key: string, record: Uint8Array, replaced?: Uint8Array): void {
   const row = { key, sequence: 1, record, replaced: replaced && { sequence: 0, record: replaced } };
-  rows.recall([]).onCommit(STATE, { rows: [row], removed: [] } as unknown as CommitChanges);
+  rows.lookUp([]).onCommit(STATE, { rows: [row], removed: [] } as unknown as CommitChanges);
 }
 
-function has(rows: LargeRows, key: string): boolean {
-  return rows.recall([key as RecordKey]).parameters !== undefined;
+function has(rows: LargeRowCache, key: string): boolean {
+  return rows.lookUp([key as RecordKey]).cacheParameters !== undefined;
 }
 
 function usedBytes(): number {
@@ -28,7 +28,7 @@ function usedBytes(): number {
 }
 
 it('retains no more than its limit, although each row refers to much more', { tags: ['ci'] }, () => {
-  const rows = new LargeRows();
+  const rows = new LargeRowCache();
   const bases = new WeakMap<Uint8Array, Uint8Array>();
   const before = usedBytes();
   for (let at = 0; at < 2_500; at++) {
@@ -45,49 +45,51 @@ it('retains no more than its limit, although each row refers to much more', { ta
 });
 
 it('evicts the row that was not used for the longest time', () => {
-  const rows = new LargeRows();
+  const rows = new LargeRowCache();
   const keys = ['a', 'b', 'c', 'd', 'e'];
   const record = Buffer.alloc(LARGE_ROWS_BYTES_MAX / keys.length);
   for (const key of keys.slice(0, -1)) commit(rows, key, record);
-  rows.recall(['a' as RecordKey]).complete(STATE, [[Buffer.from('a'), 1 as Sequence, null]]);
+  rows.lookUp(['a' as RecordKey]).fillInCachedRecords(STATE, [[Buffer.from('a'), 1 as Sequence, null]]);
   commit(rows, 'e', record);
   expect(keys.filter((key) => has(rows, key))).toEqual(['a', 'c', 'd', 'e']);
 });
 
 it('drops a copy when its row is small, huge or gone', () => {
-  const rows = new LargeRows();
+  const rows = new LargeRowCache();
   const keys = ['small', 'huge', 'removed', 'absent', 'unchanged'];
   for (const key of keys) commit(rows, key, Buffer.alloc(LARGE_RECORD_BYTES));
   commit(rows, 'small', Buffer.alloc(LARGE_RECORD_BYTES - 1));
   commit(rows, 'huge', Buffer.alloc(LARGE_ROWS_BYTES_MAX / 2));
-  rows.recall([]).onCommit(STATE, { rows: [], removed: [{ key: 'removed' }] } as unknown as CommitChanges);
-  rows.recall(['absent' as RecordKey]).complete(STATE, []);
+  rows.lookUp([]).onCommit(STATE, { rows: [], removed: [{ key: 'removed' }] } as unknown as CommitChanges);
+  rows.lookUp(['absent' as RecordKey]).fillInCachedRecords(STATE, []);
   expect(keys.filter((key) => has(rows, key))).toEqual(['unchanged']);
 });
 
 const LARGE = { key: 'a' as RecordKey, sequence: 1 as Sequence, record: Buffer.alloc(LARGE_RECORD_BYTES) };
 
 it.each([false, true])('keeps the rows of statements in flight unless it was cleared meanwhile (%s)', (isCleared) => {
-  const rows = new LargeRows();
-  const recalled = rows.recall([]);
+  const rows = new LargeRowCache();
+  const recalled = rows.lookUp([]);
   if (isCleared) rows.clear();
-  recalled.complete(STATE, [[Buffer.from('read'), 1, LARGE.record]]);
+  recalled.fillInCachedRecords(STATE, [[Buffer.from('read'), 1, LARGE.record]]);
   recalled.onCommit(STATE, { rows: [LARGE], removed: [] } as unknown as CommitChanges);
   expect([has(rows, 'read'), has(rows, 'a')]).toEqual([!isCleared, !isCleared]);
 });
 
 it('drops only the copies that differ from the rows of a scan', () => {
-  const rows = new LargeRows();
+  const rows = new LargeRowCache();
   for (const key of ['a', 'corrupted']) commit(rows, key, LARGE.record);
   const others = ['uncached', 'corrupted'].map((key) => ({ ...LARGE, key: key as RecordKey, record: Buffer.of(1) }));
-  rows.compareWith([LARGE, ...others]);
+  rows.evictIfDifferent([LARGE, ...others]);
   expect([has(rows, 'a'), has(rows, 'corrupted')]).toEqual([true, false]);
 });
 
 it('fills in an omitted record only from the copy with its key and sequence', () => {
-  const rows = new LargeRows();
+  const rows = new LargeRowCache();
   for (const key of ['a', 'b']) commit(rows, key, Buffer.alloc(LARGE_RECORD_BYTES, key));
-  const { complete } = rows.recall(['a', 'b'] as RecordKey[]);
-  expect(complete(STATE, [[Buffer.from('b'), 1, null]]).get('b' as RecordKey)?.record[0]).toBe('b'.charCodeAt(0));
-  expect(() => complete(STATE, [[Buffer.from('b'), 2, null]])).toThrow('omits only');
+  const { fillInCachedRecords } = rows.lookUp(['a', 'b'] as RecordKey[]);
+  expect(fillInCachedRecords(STATE, [[Buffer.from('b'), 1, null]]).get('b' as RecordKey)?.record[0]).toBe(
+    'b'.charCodeAt(0),
+  );
+  expect(() => fillInCachedRecords(STATE, [[Buffer.from('b'), 2, null]])).toThrow('omits only');
 });

@@ -5,7 +5,7 @@ import { invariant } from '@meridian/core/base/invariant';
 import type { StoredRow, TransactionRef } from '../../ports/store.ts';
 import type { CommitChanges } from '../commit-batch.ts';
 import { bigintArray, textArray } from './binary-array.ts';
-import { type Cells, keyBytes, rowOf } from './rows.ts';
+import { type Cells, keyBytes, parseStoredRow } from './rows.ts';
 
 /** The minimum size of a cached record. The database sends a smaller record about as fast as it validates a cached copy. */
 export const LARGE_RECORD_BYTES = 16 * 1024;
@@ -23,17 +23,20 @@ interface CachedCopy {
 }
 
 /** The cached copies for the keys of one SQL statement, with callbacks that update the cache from its result. */
-export interface Recalled {
+export interface CachedRowLookup {
   /**
    * The trailing parameters for a statement that omits records whose cached copy is still valid.
    * `undefined` if there is no copy to validate.
    */
-  readonly parameters: readonly Buffer[] | undefined;
+  readonly cacheParameters: readonly Buffer[] | undefined;
   /**
    * Parses the statement's rows, and fills in the omitted records from the cache. `latestTransaction` is the database's
    * latest at the time of the read.
    */
-  readonly complete: (latestTransaction: TransactionRef, resultRows: readonly Cells[]) => Map<RecordKey, StoredRow>;
+  readonly fillInCachedRecords: (
+    latestTransaction: TransactionRef,
+    resultRows: readonly Cells[],
+  ) => Map<RecordKey, StoredRow>;
   /** Updates the cache with the changes of the statement's transaction. Call it once that has committed. */
   readonly onCommit: (committedTransaction: TransactionRef, changes: CommitChanges) => void;
 }
@@ -45,19 +48,19 @@ export interface Recalled {
  * The sequence alone is not enough: after a failover that lost commits, sequence 40 may be reused for another record.
  * The witness is then missing, so the record is sent. A copy thus needs no invalidation: a stale one only takes memory.
  */
-export class LargeRows {
+export class LargeRowCache {
   /** Least recently used first. */
   readonly #copies = new Map<RecordKey, CachedCopy>();
   #bytes = 0;
   /** Counts the calls of `clear`, so that a statement in flight does not bring an erased row back. */
   #clearCount = 0;
 
-  recall(keys: readonly RecordKey[]): Recalled {
+  lookUp(keys: readonly RecordKey[]): CachedRowLookup {
     const clearCountAtStart = this.#clearCount;
     const copies = this.#copies.size === 0 ? [] : keys.flatMap((key) => this.#copies.get(key) ?? []);
     return {
-      parameters: copies.length === 0 ? undefined : validationParameters(copies),
-      complete: (latestTransaction, resultRows) => {
+      cacheParameters: copies.length === 0 ? undefined : validationParameters(copies),
+      fillInCachedRecords: (latestTransaction, resultRows) => {
         const rows = parseResultRows(resultRows, copies);
         if (clearCountAtStart !== this.#clearCount) return rows;
         for (const { row } of copies) if (!rows.has(row.key)) this.#evict(row.key);
@@ -75,7 +78,7 @@ export class LargeRows {
   }
 
   /** Drops the copies that differ from these rows of a scan. A copy would otherwise hide a corrupted row from its repair. */
-  compareWith(rows: readonly StoredRow[]): void {
+  evictIfDifferent(rows: readonly StoredRow[]): void {
     if (this.#copies.size === 0) return;
     for (const { key, record } of rows) {
       const copy = this.#copies.get(key);
@@ -120,7 +123,8 @@ function parseResultRows(resultRows: readonly Cells[], copies: readonly CachedCo
   const rows = new Map<RecordKey, StoredRow>();
   for (const cells of resultRows) {
     // The cells are the key, the sequence, and the record, which is null if the database has omitted it.
-    const row = cells[2] === null ? cachedRowFor(rowOf(cells).key, cells[1] as Sequence, copies) : rowOf(cells);
+    const row =
+      cells[2] === null ? cachedRowFor(parseStoredRow(cells).key, cells[1] as Sequence, copies) : parseStoredRow(cells);
     rows.set(row.key, row);
   }
   return rows;

@@ -9,7 +9,7 @@ export function newCounters() {
   return {
     transactions: 0,
     retries: 0,
-    doubts: 0,
+    unknownOutcomes: 0,
     // Connections opened for transactions: the initial connection, plus one after each lost connection.
     connections: 0,
     readsDisconnected: 0,
@@ -25,7 +25,7 @@ const COUNTERS: Readonly<Record<keyof PostgresCounters, readonly [gauge: string,
     'postgres_repeated_attempts_total',
     'Attempts after the first, of transactions and reads',
   ],
-  doubts: [
+  unknownOutcomes: [
     'postgres_doubts',
     'postgres_unanswered_commits_total',
     'Commits whose response was lost, so that their outcome was looked up',

@@ -26,7 +26,7 @@ export function bind(statement: Statement, ...values: readonly Parameter[]): Bou
 const preparedNamesByConnection = new WeakMap<Connection, Set<string> | null>();
 
 /** Disables prepared statements for this client, for use behind a pooler, which may switch server sessions. */
-export function prepareNothingOn(client: ClientBase): void {
+export function disablePreparedStatements(client: ClientBase): void {
   preparedNamesByConnection.set((client as Client).connection, null);
 }
 

@@ -18,11 +18,11 @@ import type { CommitChanges, StoreState } from '../commit-batch.ts';
 import type { TransactionDecision } from '../shared-store/shared-database.ts';
 import { systemClock } from '../system/system-clock.ts';
 import { bigintArray, byteaArray } from './binary-array.ts';
-import { HIDDEN } from './dead-statements.ts';
+import { TTL_ENTRY_OFFSET } from './dead-statements.ts';
 import { openPostgresDatabase } from './postgres-database.ts';
 import { PROCESS_ID, type Reply, ScriptedServer } from './scripted-server.testing.ts';
 import { PAUSE_MS_MAX, type PostgresSettings } from './settings.ts';
-import { BEGIN, COMMIT, ROLLBACK, SAFEGUARDS, STORES_ELSEWHERE, statementsFor } from './statements.ts';
+import { BEGIN, COMMIT, DETECT_EXTERNAL_STORAGE, ROLLBACK, SAFEGUARDS, statementsFor } from './statements.ts';
 
 const SQL = statementsFor('shop');
 const LATEST = { id: 'us.old' as StoreId, version: 5, transaction: 'fifth' };
@@ -133,7 +133,7 @@ describe('opening a database', () => {
   it('warns of a server without fsync, unless it keeps its commits elsewhere', async () => {
     const unsafe = () => usualServer().on(SAFEGUARDS, [['on', 'warning', 'off', 'on', 'on']]);
     expect((await open(unsafe())).log.warn).toHaveBeenCalledOnce();
-    expect((await open(unsafe().on(STORES_ELSEWHERE, [[1]]))).log.warn).not.toHaveBeenCalled();
+    expect((await open(unsafe().on(DETECT_EXTERNAL_STORAGE, [[1]]))).log.warn).not.toHaveBeenCalled();
   });
 });
 
@@ -171,11 +171,11 @@ describe('an open database', () => {
   it('pins the shard before it locks the store, once the server has Citus', async () => {
     const { server, write } = await open();
     await write();
-    expect(server.got(SQL.pin)).toEqual([]);
+    expect(server.got(SQL.pinCitusShard)).toEqual([]);
     server.on(SAFEGUARDS, [['on', 'warning', 'on', 'on', 'on', '13.2']]);
     await write();
     const names = server.heard.map(({ name }) => name);
-    expect(names[names.lastIndexOf(SQL.lock.name) - 1]).toBe(SQL.pin.name);
+    expect(names[names.lastIndexOf(SQL.lock.name) - 1]).toBe(SQL.pinCitusShard.name);
   });
 
   it.each([
@@ -233,8 +233,10 @@ describe('a transaction', () => {
     const after = await write({ rows: [row('a', EXPIRING)], removed: [row('b', EXPIRING)] }, state);
     expect(after).toMatchObject({ ...state, version: 6 });
     expect(server.got(SQL.put)).toEqual([[texts('a'), numbers(10), byteaArray([EXPIRING]).toString('latin1')]]);
-    expect(server.got(SQL.dead.put)).toEqual([[texts('a'), numbers(500 - HIDDEN), numbers(10 - HIDDEN)]]);
-    for (const removal of [SQL.remove, SQL.dead.remove]) expect(server.got(removal)).toEqual([[texts('b')]]);
+    expect(server.got(SQL.deadIndex.put)).toEqual([
+      [texts('a'), numbers(500 - TTL_ENTRY_OFFSET), numbers(10 - TTL_ENTRY_OFFSET)],
+    ]);
+    for (const removal of [SQL.remove, SQL.deadIndex.remove]) expect(server.got(removal)).toEqual([[texts('b')]]);
     expect(server.got(SQL.deleteMetadata)).toEqual([['old']]);
 
     const [version, writer, id, sequence, positions, tag] = server.got(SQL.saveTransaction).flat();
@@ -291,7 +293,7 @@ describe('a read', () => {
     const { server, database } = await open();
     const state = [LATEST.id, 5, 'fifth', 'fifth'];
     server.on(
-      SQL.view,
+      SQL.rowsWithState,
       'cut',
       [[...state, ...stored]],
       [
@@ -300,15 +302,15 @@ describe('a read', () => {
       ],
     );
     expect(seen([...(await database.get([key('é')], LATEST)).rows.values()])).toEqual(['é=value@3']);
-    expect(server.got(SQL.view).at(-1)).toEqual([texts('é'), '5']);
+    expect(server.got(SQL.rowsWithState).at(-1)).toEqual([texts('é'), '5']);
     await expect(database.get([key('é'), key('b')], LATEST)).rejects.toThrow('hexadecimal');
   });
 
   it('notices that the database has lost a transaction', async () => {
     const { server, database } = await open();
     const hasSeen = async (version: number, fifth: string | null, id = 'us.old') => {
-      server.on(SQL.view, [[id, version, 'last', fifth, null, null, null]]);
-      return (await database.get([key('a')], LATEST)).hasSeen;
+      server.on(SQL.rowsWithState, [[id, version, 'last', fifth, null, null, null]]);
+      return (await database.get([key('a')], LATEST)).hasKnownTransaction;
     };
     expect([await hasSeen(4, null), await hasSeen(6, 'another')]).toEqual([false, false]);
     expect([await hasSeen(5, 'fifth'), await hasSeen(99, null), await hasSeen(0, null, 'us.new')]).not.toContain(false);
@@ -328,7 +330,7 @@ describe('a read', () => {
   it('of dead rows leaves out a key that was written again, and corrects its entry', async () => {
     const { server, database } = await open();
     server.on(
-      SQL.dead.page,
+      SQL.deadIndex.page,
       [],
       [
         [bytes('renewed'), 1, 8, EXPIRING, 100, 2],
@@ -338,22 +340,24 @@ describe('a read', () => {
     );
     const { rows, next } = await database.deadRows(600, undefined, { ...ALL, rowsMax: 2 });
     expect(rows).toMatchObject([{ key: 'dead', sequence: 2 }]);
-    expect(server.got(SQL.dead.removeStale)).toEqual([[texts('renewed'), numbers(1)]]);
-    expect(server.got(SQL.dead.addFound)).toEqual([[texts('renewed'), numbers(500 - HIDDEN), numbers(8 - HIDDEN)]]);
+    expect(server.got(SQL.deadIndex.removeStale)).toEqual([[texts('renewed'), numbers(1)]]);
+    expect(server.got(SQL.deadIndex.addFound)).toEqual([
+      [texts('renewed'), numbers(500 - TTL_ENTRY_OFFSET), numbers(8 - TTL_ENTRY_OFFSET)],
+    ]);
     expect(await database.deadRows(600, next, ALL)).toEqual({ rows: [], next: undefined });
-    expect(server.got(SQL.dead.page).at(-1)?.slice(0, 3)).toEqual(['600', '500', '2']);
+    expect(server.got(SQL.deadIndex.page).at(-1)?.slice(0, 3)).toEqual(['600', '500', '2']);
   });
 
   it('of dead rows starts a walk through the records of earlier releases', async () => {
     const { server, database } = await open();
     server
-      .on(SQL.dead.walkPlace, [[bytes('')]], [[bytes('a')]])
+      .on(SQL.deadIndex.readBackfillPosition, [[bytes('')]], [[bytes('a')]])
       .on(SQL.scan, [[bytes('a'), 1, EXPIRING, 2]], [[bytes('b'), 2, EXPIRING, 1]]);
     await database.deadRows(0, undefined, ALL);
-    await expect.poll(() => server.got(SQL.dead.endWalk)).toEqual([['b']]);
+    await expect.poll(() => server.got(SQL.deadIndex.endBackfill)).toEqual([['b']]);
     expect(server.got(SQL.scan).map(([from]) => from)).toEqual(['\0', 'a\0']);
-    expect(server.got(SQL.dead.moveWalk)).toEqual([['a'], ['b']]);
-    expect(server.got(SQL.dead.addFound).map(([keys]) => keys)).toEqual([texts('a'), texts('b')]);
+    expect(server.got(SQL.deadIndex.advanceBackfill)).toEqual([['a'], ['b']]);
+    expect(server.got(SQL.deadIndex.addFound).map(([keys]) => keys)).toEqual([texts('a'), texts('b')]);
   });
 });
 

@@ -6,11 +6,11 @@ import { StoreFailedError } from '../../ports/store.ts';
 import type { SharedDatabase } from '../shared-store/shared-database.ts';
 import { Connections } from './connections.ts';
 import { CrashSafety } from './crash-safety.ts';
-import { DeadRows } from './dead-rows.ts';
-import { storeError } from './failures.ts';
+import { DeadRowIndex } from './dead-rows.ts';
+import { toStoreError } from './failures.ts';
 import { findOrCreateStore, type OpeningOptions } from './find-or-create-store.ts';
-import { Inspection } from './inspection.ts';
-import { LargeRows } from './large-rows.ts';
+import { ServerSetupMonitor } from './inspection.ts';
+import { LargeRowCache } from './large-rows.ts';
 import { newCounters, type PostgresCounters } from './metrics.ts';
 import { migrate } from './migrations.ts';
 import { type DatabaseUser, Presence } from './presence.ts';
@@ -68,7 +68,7 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
     abort,
   );
   const retries = new Retries({ clock, random, withinMs: retryMs });
-  const largeRows = new LargeRows();
+  const largeRows = new LargeRowCache();
   const dependencies = {
     connections,
     statements,
@@ -82,12 +82,12 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
   };
   const transactions = new PostgresTransactions(dependencies);
   const reads = new PostgresReads(dependencies);
-  const deadRows = new DeadRows(reads, statements.dead);
-  const inspection = new Inspection(reads, settings.schema, clock);
+  const deadRows = new DeadRowIndex(reads, statements.deadIndex);
+  const inspection = new ServerSetupMonitor(reads, settings.schema, clock);
   // `Presence` registers this node in the database, so that nodes of other clusters can see that the store is in use.
   const presence = user && new Presence({ connections, reads, clock }, user);
   // Unless the store's metadata already names this node's cluster, fail if another cluster is using the store.
-  if (!user?.owns(opening.state.notes)) await presence?.rejectOtherClusters().catch(abort);
+  if (!user?.isOwnClusterRecorded(opening.state.notes)) await presence?.rejectOtherClusters().catch(abort);
   await presence?.renewIfDue();
   await inspection.runIfDue();
   let closing: Promise<void> | undefined;
@@ -100,7 +100,7 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
     retries
       .run(() => migrate(connections, version))
       .catch((error) => {
-        throw storeError(error);
+        throw toStoreError(error);
       });
   const closeAll = async (): Promise<void> => {
     retries.stop();
@@ -117,13 +117,13 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
     },
     followTimeline: (timeline) => connections.followTimeline(timeline),
     get unusedTimeline() {
-      return connections.timelines.unused;
+      return connections.timelines.unusedTimeline;
     },
     get rejection() {
-      return connections.rejection ?? reads.problem;
+      return connections.rejectionMessage ?? reads.missingStateMessage;
     },
     get otherPrimary() {
-      return connections.otherPrimary;
+      return connections.otherPrimaryWarning;
     },
     get warnings() {
       return inspection.warnings;
@@ -137,14 +137,14 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
     readState: (seen) =>
       whileOpen(() => {
         // `seen` is the latest transaction that this node knows. A promoted standby is checked for that transaction.
-        connections.timelines.see(seen);
+        connections.timelines.recordLatestTransaction(seen);
         // The store polls its state while it is in use, so these checks need no timer, which would keep an idle database awake.
         void inspection.runIfDue();
         void presence?.renewIfDue();
         connections.checkForPromotionIfDue();
         return reads.readState(seen);
       }),
-    forgetRows: () => largeRows.clear(),
+    clearRowCache: () => largeRows.clear(),
     requireVersion: (version) => whileOpen(() => migrateTo(version)),
     metrics: () => whileOpen(() => measureStore(reads, settings.schema, inspection.isDistributed)),
     close: () => {

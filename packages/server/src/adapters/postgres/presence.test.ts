@@ -11,7 +11,7 @@ const STAGING = {
   node: 'us-1',
   fingerprint: 'own',
   clusterFingerprints: ['own'],
-  owns: () => false,
+  isOwnClusterRecorded: () => false,
 };
 const ROW = { cluster: 'shop', node: 'us-1', fingerprint: 'other', database: '7 db:5432/kv meridian', atMs: NOW_MS };
 
@@ -26,9 +26,9 @@ it.each([
 ])('a node finds the row of %s', async (_whom, changes, isRestored, outcome) => {
   let rows = [[JSON.stringify({ ...ROW, ...changes })]];
   const connections = {
-    system: '7',
+    systemIdentifier: '7',
     settings: { host: 'db', port: 5432, database: 'kv', schema: 'meridian' },
-    borrow: async () => {
+    withPooledConnection: async () => {
       if (!isRestored) rows = [];
     },
   } as unknown as Connections;
@@ -43,8 +43,8 @@ it.each([
 });
 
 it('a node starts at once in an unused database, and checks its row once a second', async () => {
-  const [clock, borrow, run] = [manualClock(), vi.fn(), vi.fn(async (): Promise<number[][]> => [])];
-  const connections = stub<Connections>({ settings: { host: 'db', schema: 'meridian' }, borrow });
+  const [clock, withPooledConnection, run] = [manualClock(), vi.fn(), vi.fn(async (): Promise<number[][]> => [])];
+  const connections = stub<Connections>({ settings: { host: 'db', schema: 'meridian' }, withPooledConnection });
   const presence = new Presence({ connections, reads: stub<PostgresReads>({ run }), clock }, STAGING);
   await presence.rejectOtherClusters();
   await presence.renewIfDue();
@@ -53,5 +53,5 @@ it('a node starts at once in an unused database, and checks its row once a secon
   run.mockClear().mockResolvedValue([[1]]);
   await presence.renewIfDue();
   expect(run).toHaveBeenCalledOnce();
-  expect(borrow, 'only the missing row is written').toHaveBeenCalledOnce();
+  expect(withPooledConnection, 'only the missing row is written').toHaveBeenCalledOnce();
 });

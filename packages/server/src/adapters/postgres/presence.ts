@@ -8,9 +8,9 @@ import { StoreOpenError } from '../../ports/store.ts';
 import { IDLE_MS_MAX } from '../shared-store/shared-view.ts';
 import type { Connections } from './connections.ts';
 import { bind } from './pipeline.ts';
-import { type PostgresReads, rowsOf } from './reads.ts';
-import { CLOSE_TIMEOUT_MS, placeOf } from './settings.ts';
-import { named, type Statement } from './statement.ts';
+import { type PostgresReads, queryRows } from './reads.ts';
+import { CLOSE_TIMEOUT_MS, describeDatabase } from './settings.ts';
+import { namedStatement, type Statement } from './statement.ts';
 
 /** How often a node checks that its row exists. An *idle* node, whose store is not in use, does not check. */
 const CHECK_MS = 1_000;
@@ -27,7 +27,7 @@ const IS_PRESENCE_ROW = "tag LIKE 'node:%'";
  * Makes a write of a presence row commit asynchronously. Its node rewrites a lost row anyway, and waiting for a
  * stopped standby would block a read connection.
  */
-const ASYNC_COMMIT = named('without_wait', "SELECT set_config('synchronous_commit', 'off', true)");
+const ASYNC_COMMIT = namedStatement('without_wait', "SELECT set_config('synchronous_commit', 'off', true)");
 
 /** The node that uses the database (not a PostgreSQL role). */
 export interface DatabaseUser {
@@ -38,7 +38,7 @@ export interface DatabaseUser {
   /** The fingerprints of all nodes of this store in the node's cluster file. */
   readonly clusterFingerprints: readonly string[];
   /** Whether a store with these metadata entries has recorded the node's cluster name. If so, no other cluster can lock the node out. */
-  owns(metadataEntries: ReadonlyMap<string, string>): boolean;
+  isOwnClusterRecorded(metadataEntries: ReadonlyMap<string, string>): boolean;
 }
 
 /** The content of a presence row. */
@@ -58,13 +58,13 @@ interface Dependencies {
 function statementsFor(schema: string) {
   const table = `"${schema}".notes`;
   return {
-    all: named('all_nodes', `SELECT notes FROM ${table} WHERE ${IS_PRESENCE_ROW}`),
-    find: named('find_node', `SELECT 1 FROM ${table} WHERE tag = $1 AND notes = $2`),
-    save: named(
+    all: namedStatement('all_nodes', `SELECT notes FROM ${table} WHERE ${IS_PRESENCE_ROW}`),
+    find: namedStatement('find_node', `SELECT 1 FROM ${table} WHERE tag = $1 AND notes = $2`),
+    save: namedStatement(
       'save_node',
       `INSERT INTO ${table} (tag, notes) VALUES ($1, $2) ON CONFLICT (tag) DO UPDATE SET notes = excluded.notes`,
     ),
-    remove: named('remove_node', `DELETE FROM ${table} WHERE tag = $1`),
+    remove: namedStatement('remove_node', `DELETE FROM ${table} WHERE tag = $1`),
   };
 }
 
@@ -138,8 +138,8 @@ export class Presence {
   }
 
   get #databaseIdentity(): string {
-    const { settings, system = '' } = this.#dependencies.connections;
-    return `${system} ${placeOf(settings)} ${settings.schema}`;
+    const { settings, systemIdentifier = '' } = this.#dependencies.connections;
+    return `${systemIdentifier} ${describeDatabase(settings)} ${settings.schema}`;
   }
 
   /**
@@ -160,13 +160,13 @@ export class Presence {
   }
 
   #write(statement: Statement, ...values: readonly string[]): Promise<unknown> {
-    return this.#dependencies.connections.borrow((connection) =>
-      rowsOf(connection, bind(ASYNC_COMMIT), bind(statement, ...values)),
+    return this.#dependencies.connections.withPooledConnection((connection) =>
+      queryRows(connection, bind(ASYNC_COMMIT), bind(statement, ...values)),
     );
   }
 
   #inUseError({ cluster, node }: PresenceRow, furtherAdvice: string): StoreOpenError {
-    const databaseAddress = placeOf(this.#dependencies.connections.settings);
+    const databaseAddress = describeDatabase(this.#dependencies.connections.settings);
     return new StoreOpenError(
       'IN_USE',
       `the database ${databaseAddress} is in use by node ${node} of the cluster ${cluster}: give ${this.#user.cluster} its own database or schema. ${furtherAdvice}`,

@@ -8,17 +8,17 @@ import {
   StoreFailedError,
   type TransactionRef,
 } from '../../ports/store.ts';
-import type { FoundState, SharedRows } from '../shared-store/shared-database.ts';
+import type { SharedRows, StateReadResult } from '../shared-store/shared-database.ts';
 import { byteaArray } from './binary-array.ts';
 import type { Connection, Connections } from './connections.ts';
-import { storeError } from './failures.ts';
-import type { LargeRows } from './large-rows.ts';
+import { toStoreError } from './failures.ts';
+import type { LargeRowCache } from './large-rows.ts';
 import type { PostgresCounters } from './metrics.ts';
 import { type BoundStatement, bind, type Parameter, StatementPipeline, type StatementResult } from './pipeline.ts';
 import type { Retries } from './retries.ts';
-import { type Cells, keyBytes, rowOf } from './rows.ts';
+import { type Cells, keyBytes, parseStoredRow } from './rows.ts';
 import { rejectStandby } from './session-settings.ts';
-import { includesTransaction, NO_STORE, StateRow } from './state-row.ts';
+import { includesTransaction, STORE_MISSING_MESSAGE, StateRowParser } from './state-row.ts';
 import type { Statement } from './statement.ts';
 import type { Statements } from './statements.ts';
 
@@ -29,16 +29,16 @@ const PAGE_ROWS_MAX = 16_384;
 const PAGE_BYTES_MAX = 32 * 1024 * 1024;
 
 /**
- * The first four cells of each row from a `view` statement: the store's id, the number and unique name of its latest
- * transaction, and the name that the database has for the transaction number that the caller passed. The key, sequence
- * and record follow, and are null if no key matched.
+ * The first four cells of each row from a `rowsWithState` statement: the store's id, the number and unique name of its
+ * latest transaction, and the name that the database has for the transaction number that the caller passed. The key,
+ * sequence and record follow, and are null if no key matched.
  */
 type ViewCells = [id: StoreId, version: number, transaction: string, nameAtSeenVersion: string | null];
 
 export interface ReadsOptions {
   readonly connections: Connections;
   readonly statements: Statements;
-  readonly largeRows: LargeRows;
+  readonly largeRows: LargeRowCache;
   readonly retries: Retries;
   readonly counters: PostgresCounters;
 }
@@ -50,23 +50,26 @@ export interface ReadsOptions {
 export class PostgresReads {
   readonly #options: ReadsOptions;
   #hasState = true;
-  readonly #stateRow = new StateRow();
+  readonly #stateRow = new StateRowParser();
 
   constructor(options: ReadsOptions) {
     this.#options = options;
   }
 
-  /** `seen` is the latest transaction known to the caller. The result's `hasSeen` says whether the database has it. */
+  /**
+   * `seen` is the latest transaction known to the caller. The result's `hasKnownTransaction` says whether the database
+   * has it.
+   */
   get(keys: readonly RecordKey[], seen: TransactionRef): Promise<SharedRows> {
     return this.#rereadIfCommitsMissing(seen, () => this.#get(keys, seen));
   }
 
   /** A message for operators, set while the database responds but its "turns" table is empty. */
-  get problem(): string | undefined {
+  get missingStateMessage(): string | undefined {
     return this.#hasState ? undefined : NO_STATE_MESSAGE;
   }
 
-  readState(seen: TransactionRef): Promise<FoundState> {
+  readState(seen: TransactionRef): Promise<StateReadResult> {
     return this.#rereadIfCommitsMissing(seen, () => this.#readState(seen));
   }
 
@@ -74,34 +77,35 @@ export class PostgresReads {
    * Runs `read`. If the server lacks the transaction `seen`, either the database has lost commits, or the connection
    * leads to a former primary. To rule out the latter, the read is repeated on a new connection.
    */
-  async #rereadIfCommitsMissing<Result extends { readonly hasSeen: boolean }>(
+  async #rereadIfCommitsMissing<Result extends { readonly hasKnownTransaction: boolean }>(
     seen: TransactionRef,
     read: () => Promise<Result>,
   ): Promise<Result> {
     const result = await read();
-    if (result.hasSeen) return result;
-    // `confirmsLossOf` replaces all connections when a transaction is first reported missing. The read is repeated even
-    // if another read has reported it first, because this response may still have come over an old connection.
-    this.#options.connections.confirmsLossOf(seen);
+    if (result.hasKnownTransaction) return result;
+    // `confirmLossOrReconnect` replaces all connections when a transaction is first reported missing. The read is
+    // repeated even if another read has reported it first, because this response may still have come over an old
+    // connection.
+    this.#options.connections.confirmLossOrReconnect(seen);
     return read();
   }
 
   async #get(keys: readonly RecordKey[], seen: TransactionRef): Promise<SharedRows> {
     const { statements, largeRows } = this.#options;
-    // `largeRows` caches large records. With `parameters`, the statement omits the records whose cached copy is
-    // current, and `complete` fills them in from the cache.
-    const { parameters, complete } = largeRows.recall(keys);
-    const view = parameters ? statements.viewUnlessKept : statements.view;
-    const result = await this.run(view, byteaArray(keys.map(keyBytes)), seen.version, ...(parameters ?? []));
-    if (result[0] === undefined) throw new StoreFailedError(NO_STORE);
+    // `largeRows` caches large records. With `cacheParameters`, the statement omits the records whose cached copy is
+    // current, and `fillInCachedRecords` fills them in from the cache.
+    const { cacheParameters, fillInCachedRecords } = largeRows.lookUp(keys);
+    const view = cacheParameters ? statements.rowsWithStateUnlessCached : statements.rowsWithState;
+    const result = await this.run(view, byteaArray(keys.map(keyBytes)), seen.version, ...(cacheParameters ?? []));
+    if (result[0] === undefined) throw new StoreFailedError(STORE_MISSING_MESSAGE);
     const [id, version, transaction, nameAtSeenVersion] = result[0] as ViewCells;
     const recordCells = result.filter((cells) => cells[4] !== null).map((cells) => cells.slice(4));
-    const rows = complete({ id, version, transaction }, recordCells);
+    const rows = fillInCachedRecords({ id, version, transaction }, recordCells);
     return {
       id,
       version,
       transaction,
-      hasSeen: includesTransaction(seen, { id, version, transaction }, nameAtSeenVersion),
+      hasKnownTransaction: includesTransaction(seen, { id, version, transaction }, nameAtSeenVersion),
       rows,
     };
   }
@@ -112,12 +116,12 @@ export class PostgresReads {
     const result = await this.run(
       limits.isReverse ? scanBack : scan,
       keyBytes(from),
-      ...pageValues(limits),
+      ...pageLimitParameters(limits),
       keyBytes(to),
     );
-    const rows = result.map(rowOf);
+    const rows = result.map(parseStoredRow);
     // Evicts cached records that differ from these rows.
-    this.#options.largeRows.compareWith(rows);
+    this.#options.largeRows.evictIfDifferent(rows);
     return { rows, isComplete: rows.length === Number(result[0]?.[3] ?? 0) };
   }
 
@@ -126,57 +130,60 @@ export class PostgresReads {
    * 1 to 3 are the row (null if there is none), and cell 4 is the number of rows found.
    */
   async changes(after: Sequence, limits: PageLimits): Promise<ChangesPage> {
-    const result = await this.run(this.#options.statements.changes, after, ...pageValues(limits));
+    const result = await this.run(this.#options.statements.changes, after, ...pageLimitParameters(limits));
     const rows: StoredRow[] = [];
-    for (const cells of result) if (cells[1] !== null) rows.push(rowOf(cells.slice(1)));
-    this.#options.largeRows.compareWith(rows);
+    for (const cells of result) if (cells[1] !== null) rows.push(parseStoredRow(cells.slice(1)));
+    this.#options.largeRows.evictIfDifferent(rows);
     const isComplete = rows.length === Number(result[0]?.[4] ?? 0);
     const sequence = (result[0]?.[0] ?? after) as Sequence;
     return { rows, isComplete, upTo: isComplete ? sequence : (rows[rows.length - 1]?.sequence ?? after) };
   }
 
-  async #readState(seen: TransactionRef): Promise<FoundState> {
-    // `known` holds the cached metadata entries. The server sends the entries only if their tag differs.
-    const { known } = this.#stateRow;
-    const rows = await this.run(this.#options.statements.readState, known.tag, seen.version);
+  async #readState(seen: TransactionRef): Promise<StateReadResult> {
+    // The server sends the metadata entries only if their tag differs from the cached one.
+    const { cachedMetadata } = this.#stateRow;
+    const rows = await this.run(this.#options.statements.readState, cachedMetadata.tag, seen.version);
     this.#hasState = rows.length > 0;
     try {
-      return this.#stateRow.parse({ command: 'SELECT', rows }, known, seen).state;
+      return this.#stateRow.parse({ command: 'SELECT', rows }, cachedMetadata, seen).state;
     } catch (error) {
-      throw storeError(error);
+      throw toStoreError(error);
     }
   }
 
   /** Returns the rows of one statement. */
   async run(statement: Statement, ...values: readonly Parameter[]): Promise<readonly Cells[]> {
     const { retries, counters, connections } = this.#options;
-    const attempt = () => connections.borrow((connection) => rowsOf(connection, bind(statement, ...values)));
+    const attempt = () =>
+      connections.withPooledConnection((connection) => queryRows(connection, bind(statement, ...values)));
     try {
       return await retries.run(attempt, () => counters.retries++);
     } catch (error) {
-      throw storeError(error);
+      throw toStoreError(error);
     }
   }
 }
 
 /** Returns the rows of the last statement. */
-export async function rowsOf(
-  { client, local }: Connection,
+export async function queryRows(
+  { client, localSettings }: Connection,
   ...statements: readonly BoundStatement[]
 ): Promise<readonly Cells[]> {
   const results = await new Promise<readonly StatementResult[]>((resolve, reject) => {
-    // Behind a pooler, `local` is the statement that applies the session settings for one transaction. A pipeline is
-    // one transaction, so they apply to the read.
-    const pipeline = local ? new StatementPipeline(local, ...statements) : new StatementPipeline(...statements);
+    // Behind a pooler, `localSettings` is the statement that applies the session settings for one transaction. A
+    // pipeline is one transaction, so they apply to the read.
+    const pipeline = localSettings
+      ? new StatementPipeline(localSettings, ...statements)
+      : new StatementPipeline(...statements);
     pipeline.callback = (error, all) => (error ? reject(error as Error) : resolve(all ?? []));
     client.query(pipeline);
   });
-  if (local) rejectStandby(results[0] as StatementResult);
+  if (localSettings) rejectStandby(results[0] as StatementResult);
   return (results.at(-1) as StatementResult).rows;
 }
 
 /** The parameters of a page query: the row limit, the byte limit, and the row limit plus one, which reveals whether more rows follow. */
-export function pageValues({ rowsMax, bytesMax }: PageLimits): [number, number, number] {
+export function pageLimitParameters({ rowsMax, bytesMax }: PageLimits): [number, number, number] {
   const rows = Math.max(1, Math.floor(Math.min(rowsMax, PAGE_ROWS_MAX)));
   return [rows, Math.floor(Math.min(bytesMax, PAGE_BYTES_MAX)), rows + 1];
 }

@@ -13,7 +13,7 @@ export interface Rejection {
   /** The text for error messages, where it follows the server's address. */
   readonly reason: string;
   /** The text for `meridian status`, including the remedy. */
-  readonly problem?: string | undefined;
+  readonly statusMessage?: string | undefined;
 }
 
 const RESTART_ADVICE =
@@ -23,23 +23,23 @@ const NEEDS_STANDBY = `SELECT 1 WHERE current_setting('synchronous_standby_names
 const CANNOT_COMMIT = `${NEEDS_STANDBY} AND NOT EXISTS (SELECT FROM pg_catalog.pg_stat_replication)`;
 
 /** Whether the server commits without waiting for a synchronous standby. */
-export async function commitsAlone(client: ClientBase): Promise<boolean> {
+export async function canCommitWithoutStandby(client: ClientBase): Promise<boolean> {
   return (await client.query(NEEDS_STANDBY).catch(ignoreUnsupported))?.rows.length === 0;
 }
 
 /** A message for `meridian status`. Hosts are numbered from 1, in the order of the URL. */
-export function promotedWithoutWrites(host: number, hostInUse: number): string {
+export function promotedWithoutWritesMessage(host: number, hostInUse: number): string {
   return `host ${host} of its database URL was promoted, but lacks writes of host ${hostInUse}, which is in use: before restarting any node, rebuild host ${host} as a standby or stop it and remove it from the URL; to fail over and discard those writes, stop host ${hostInUse}`;
 }
 
-export function otherInstallation(host: number, hostInUse: number): string {
+export function otherInstallationMessage(host: number, hostInUse: number): string {
   return `host ${host} of its database URL is a separate primary with other data than host ${hostInUse}, which is in use and may be the wrong one: remove the wrong host from the URL, stop all nodes of this store, and start them again`;
 }
 
-export function formerPrimary(server: ServerIdentity, newest: Timeline | undefined): Rejection {
+export function formerPrimaryRejection(server: ServerIdentity, newest: Timeline | undefined): Rejection {
   return {
     reason: `the server is a former primary: it is on timeline ${server.number}, and a standby was promoted to ${newest?.number}`,
-    problem: `it rejects a former primary of its database, because a standby was promoted and may have newer writes: make that server reachable, or to discard its writes, ${RESTART_ADVICE}`,
+    statusMessage: `it rejects a former primary of its database, because a standby was promoted and may have newer writes: make that server reachable, or to discard its writes, ${RESTART_ADVICE}`,
   };
 }
 
@@ -49,20 +49,20 @@ export function formerPrimary(server: ServerIdentity, newest: Timeline | undefin
  * - The nodes have already abandoned it, and returned to the previous primary. The writes made since must be kept.
  * - It cannot commit, because it has no synchronous standby. Using it would only cause stale reads.
  */
-export async function mistakenPromotion(
+export async function checkForMistakenPromotion(
   client: ClientBase,
   schema: string,
   server: ServerIdentity,
   timelines: Timelines,
 ): Promise<Rejection | undefined> {
   // The first commit since the nodes returned to the previous primary, if they have. The server they left lacks it.
-  const firstCommitSinceReturn = timelines.requiredOf(server);
+  const firstCommitSinceReturn = timelines.commitRequiredOn(server);
   if (firstCommitSinceReturn && !(await hasTransaction(client, schema, firstCommitSinceReturn)))
     return missingWritesRejection(RESTART_ADVICE);
   // `number` is the PostgreSQL timeline. A server on timeline 1 was never promoted.
   if (server.number === 1 || !(await client.query(CANNOT_COMMIT).catch(ignoreUnsupported))?.rows.length)
     return undefined;
-  for (const transaction of timelines.expected)
+  for (const transaction of timelines.expectedTransactions)
     if (!(await hasTransaction(client, schema, transaction)))
       return missingWritesRejection('connect a synchronous standby to the promoted server');
   return undefined;
@@ -71,6 +71,6 @@ export async function mistakenPromotion(
 function missingWritesRejection(howToDiscard: string): Rejection {
   return {
     reason: 'the server was promoted, but lacks writes of the previous primary',
-    problem: `it rejects a promoted database server that lacks writes: make the previous primary reachable, or to discard those writes, ${howToDiscard}`,
+    statusMessage: `it rejects a promoted database server that lacks writes: make the previous primary reachable, or to discard those writes, ${howToDiscard}`,
   };
 }

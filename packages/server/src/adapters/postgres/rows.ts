@@ -14,7 +14,7 @@ export function keyBytes(key: RecordKey): Buffer {
 }
 
 /** Reads a row whose first cells are key, sequence and record. */
-export function rowOf(cells: Cells): StoredRow {
+export function parseStoredRow(cells: Cells): StoredRow {
   const [key, sequence, record] = cells as [Buffer, Sequence, Uint8Array];
   return { key: key.toString('utf8') as RecordKey, sequence, record };
 }
@@ -23,7 +23,7 @@ export function rowOf(cells: Cells): StoredRow {
  * Decodes a `bytea` cell. Results arrive as text, because the driver's binary mode reads bytes as UTF-8.
  * PostgreSQL writes bytes in hexadecimal, which Node decodes at about 500 MB/s.
  */
-export function bytesOf(text: string): Uint8Array {
+export function decodeBytea(text: string): Uint8Array {
   if (!text.startsWith('\\x'))
     throw new TypeError(
       'the database did not send a bytea value in hexadecimal; set bytea_output to hex for the database role',

@@ -1,9 +1,9 @@
 import type { ClientBase } from 'pg';
 import { expect, it } from 'vitest';
 import { PostgresFailure } from './failures.ts';
-import { identityOf } from './server-identity.ts';
+import { queryServerIdentity } from './server-identity.ts';
 
-const identityBy = (query: () => Promise<unknown>) => identityOf({ query } as unknown as ClientBase);
+const identityBy = (query: () => Promise<unknown>) => queryServerIdentity({ query } as unknown as ClientBase);
 
 it.each([
   ['leaves out a part', async () => ({ rows: [[null, '00000002', '1', '2']] })],

@@ -2,7 +2,7 @@
 
 import type { ClientBase } from 'pg';
 import type { Timeline } from '../../ports/store.ts';
-import { failureOf } from './failures.ts';
+import { toPostgresFailure } from './failures.ts';
 
 /**
  * A primary server and its PostgreSQL timeline. `system` identifies the installation, which a primary shares with its
@@ -27,7 +27,7 @@ const UNSUPPORTED: ReadonlySet<string | undefined> = new Set(['0A000', 'XX000'])
  * Returns `undefined` if the engine has no timelines, or hides them.
  * @throws PostgresFailure
  */
-export async function identityOf(client: ClientBase): Promise<ServerIdentity | undefined> {
+export async function queryServerIdentity(client: ClientBase): Promise<ServerIdentity | undefined> {
   try {
     const { rows } = await client.query<[string, string, string, string]>({ text: IDENTITY, rowMode: 'array' });
     if (!rows[0]?.every(Boolean)) return undefined;
@@ -35,7 +35,7 @@ export async function identityOf(client: ClientBase): Promise<ServerIdentity | u
     const number = Number.parseInt(walFile.slice(0, TIMELINE_DIGITS), 16);
     return { system, number, startedAtMs: secondsToMs(startedAt), seenAtMs: secondsToMs(now) };
   } catch (error) {
-    const failure = failureOf(error);
+    const failure = toPostgresFailure(error);
     // `refused` means that the same statement would fail again.
     if (failure.kind !== 'refused' && !UNSUPPORTED.has(failure.code)) throw failure;
     return undefined;
@@ -46,7 +46,7 @@ function secondsToMs(seconds: string): number {
   return Math.round(1_000 * Number(seconds));
 }
 
-export function isNewer(one: Timeline | undefined, other: Timeline | undefined): boolean {
+export function isNewerTimeline(one: Timeline | undefined, other: Timeline | undefined): boolean {
   return one !== undefined && one.system === other?.system && one.number > other.number;
 }
 

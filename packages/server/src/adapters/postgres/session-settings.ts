@@ -3,9 +3,9 @@
 // therefore apply only within each transaction, and no statement stays prepared.
 
 import type { ClientBase, QueryResult } from 'pg';
-import { failureOf, PostgresFailure, standbyFailure } from './failures.ts';
-import { type BoundStatement, bind, prepareNothingOn, type StatementResult } from './pipeline.ts';
-import { IDLE_IN_TRANSACTION_MS, LOCK_TIMEOUT_MS, type PostgresSettings, UNSENT_BYTES_MS } from './settings.ts';
+import { PostgresFailure, standbyFailure, toPostgresFailure } from './failures.ts';
+import { type BoundStatement, bind, disablePreparedStatements, type StatementResult } from './pipeline.ts';
+import { IDLE_IN_TRANSACTION_MS, LOCK_TIMEOUT_MS, type PostgresSettings, TCP_USER_TIMEOUT_MS } from './settings.ts';
 
 type Setting = readonly [name: string, value: string | number];
 
@@ -39,7 +39,7 @@ export async function setUpSession(
   ]);
   rejectStandby({ rows: recovery ?? [] });
   if (!isPooled) return undefined;
-  prepareNothingOn(client);
+  disablePreparedStatements(client);
   const supportedSettings = wantedSettings.filter((_setting, at) => results[at] !== undefined);
   if (lz4?.length) supportedSettings.push(LZ4);
   return bind({
@@ -99,7 +99,7 @@ function sessionSettings({ statementTimeoutMs }: PostgresSettings): readonly Set
     ['statement_timeout', statementTimeoutMs],
     ['lock_timeout', LOCK_TIMEOUT_MS],
     ['idle_in_transaction_session_timeout', IDLE_IN_TRANSACTION_MS],
-    ['tcp_user_timeout', UNSENT_BYTES_MS],
+    ['tcp_user_timeout', TCP_USER_TIMEOUT_MS],
     // A role may have these timeouts to end forgotten sessions and transactions. Meridian ends its own.
     ['idle_session_timeout', 0],
     ['transaction_timeout', 0],
@@ -119,7 +119,7 @@ function sessionSettings({ statementTimeoutMs }: PostgresSettings): readonly Set
  * @throws PostgresFailure for every other error
  */
 export function ignoreUnsupported(error: unknown): undefined {
-  const failure = failureOf(error);
+  const failure = toPostgresFailure(error);
   // `refused` means that the same statement would fail again.
   if (failure.kind !== 'refused' && failure.code !== FEATURE_NOT_SUPPORTED) throw failure;
   return undefined;

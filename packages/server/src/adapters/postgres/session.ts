@@ -1,11 +1,11 @@
 import type { Client } from 'pg';
 import type { Connections } from './connections.ts';
 import { ensureReadCommitted } from './engines.ts';
-import { failureOf } from './failures.ts';
+import { toPostgresFailure } from './failures.ts';
 import { type BoundStatement, bind, StatementPipeline, type StatementResult } from './pipeline.ts';
 import { ignoreUnsupported } from './session-settings.ts';
 import type { Statement } from './statement.ts';
-import { BEGIN, COMMIT, SAFEGUARDS, STORES_ELSEWHERE } from './statements.ts';
+import { BEGIN, COMMIT, DETECT_EXTERNAL_STORAGE, SAFEGUARDS } from './statements.ts';
 
 /** SQLSTATE of a general warning. */
 const GENERAL_WARNING = '01000';
@@ -39,39 +39,43 @@ export class Session {
 
   /** @throws PostgresFailure */
   static async open(connections: Connections): Promise<Session> {
-    // Behind a pooler, `local` is the statement that applies the session settings to each transaction.
-    const { client, local } = await connections.open();
+    // Behind a pooler, `localSettings` is the statement that applies the session settings to each transaction.
+    const { client, localSettings } = await connections.open();
     const session = new Session(client, connections);
     try {
       const [safeguards, externalStorageResult] = await Promise.all([
         // `SAFEGUARDS` turns on synchronous commits for one transaction, and returns the server's durability settings.
         // Outside a transaction these statements change nothing, so this only tests whether the engine supports them.
         session.#runIfSupported(SAFEGUARDS),
-        session.#runIfSupported(STORES_ELSEWHERE),
+        session.#runIfSupported(DETECT_EXTERNAL_STORAGE),
         ensureReadCommitted(client),
       ]);
-      session.#beginStatements = [bind(BEGIN), ...(safeguards ? [bind(SAFEGUARDS)] : []), ...(local ? [local] : [])];
+      session.#beginStatements = [
+        bind(BEGIN),
+        ...(safeguards ? [bind(SAFEGUARDS)] : []),
+        ...(localSettings ? [localSettings] : []),
+      ];
       session.#safeguards = safeguards;
       session.#storesElsewhere = (externalStorageResult?.rows.length ?? 0) > 0;
       return session;
     } catch (error) {
       session.drop();
-      throw failureOf(error);
+      throw toPostgresFailure(error);
     }
   }
 
   /** Whether the connection is closed or broken. */
-  get isLost(): boolean {
+  get isDisconnected(): boolean {
     return this.#isDisconnected || this.#client.connection.stream.destroyed;
   }
 
   /** The statements that begin a write transaction. */
-  get begin(): readonly BoundStatement[] {
+  get beginStatements(): readonly BoundStatement[] {
     return this.#beginStatements;
   }
 
   /** The result of `SAFEGUARDS` when the session was opened. `undefined` if the engine does not support that statement. */
-  get safeguards(): StatementResult | undefined {
+  get durabilitySettings(): StatementResult | undefined {
     return this.#safeguards;
   }
 
@@ -79,7 +83,7 @@ export class Session {
    * Whether the engine stores committed data outside the server, as Neon and Aurora do. A crash of the server's machine
    * then cannot corrupt that data, regardless of the server's settings.
    */
-  get storesElsewhere(): boolean {
+  get hasExternalStorage(): boolean {
     return this.#storesElsewhere;
   }
 
@@ -122,7 +126,7 @@ export class Session {
   }
 
   /** Sends all statements that `send` issues in one socket write. */
-  together<Sent>(send: () => Sent): Sent {
+  inOneSocketWrite<Sent>(send: () => Sent): Sent {
     const { stream } = this.#client.connection;
     stream.cork();
     try {

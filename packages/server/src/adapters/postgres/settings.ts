@@ -40,7 +40,7 @@ export interface PostgresSettings extends Address {
 }
 
 /** Describes the database for messages, without user and password. */
-export function placeOf(settings: PostgresSettings): string {
+export function describeDatabase(settings: PostgresSettings): string {
   return `${addressesOf(settings).map(addressText).join()}/${settings.database}`;
 }
 
@@ -64,13 +64,13 @@ export const LOCK_TIMEOUT_MS = 4_000;
  * The server's `tcp_user_timeout`. It ends a session whose client has stopped reading, which the other timeouts cannot
  * do, because the server does not check them while it sends.
  */
-export const UNSENT_BYTES_MS = 4_000;
+export const TCP_USER_TIMEOUT_MS = 4_000;
 export const CONNECT_TIMEOUT_MS = 3_000;
 /**
  * The timeout for DDL statements. A distributed engine needs seconds to create even an empty table or
  * index, because the change must reach all its servers.
  */
-export const DEFINITION_TIMEOUT_MS = 120_000;
+export const DDL_TIMEOUT_MS = 120_000;
 /** How much longer than the server's own statement timeout a client waits before it drops the connection. */
 export const RESPONSE_GRACE_MS = 1_000;
 /** How long to wait for the server when a connection is closed. */

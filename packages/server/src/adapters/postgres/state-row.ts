@@ -3,7 +3,7 @@
 import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
 import type { TransactionRef } from '../../ports/store.ts';
-import type { FoundState } from '../shared-store/shared-database.ts';
+import type { StateReadResult } from '../shared-store/shared-database.ts';
 import { PostgresFailure } from './failures.ts';
 import type { StatementResult } from './pipeline.ts';
 
@@ -15,12 +15,12 @@ export interface KnownMetadata {
   readonly notes: ReadonlyMap<string, string>;
 }
 
-export interface FoundRow {
-  readonly state: FoundState;
+export interface ParsedStateRow {
+  readonly state: StateReadResult;
   readonly metadataTag: string;
 }
 
-export const NO_STORE =
+export const STORE_MISSING_MESSAGE =
   'the database does not contain the store any more: check whether its tables were emptied, or the database URL leads elsewhere';
 const NO_METADATA: ReadonlyMap<string, string> = new Map();
 
@@ -30,23 +30,24 @@ type StateCells = [StoreId, Sequence, number, string, string | null, string, str
  * Parses the row of the latest transaction, which holds the store's state. Every transaction reads this row, so positions are
  * parsed only if they changed, and metadata entries are sent only if they changed: one entry may hold a whole layout.
  */
-export class StateRow {
+export class StateRowParser {
   #cachedMetadata: KnownMetadata = { tag: '', notes: NO_METADATA };
   #positionsText = '';
   #positions: ReadonlyMap<StoreId, StreamPosition> = new Map();
 
   /** The cached metadata entries. Pass their tag to the statement that reads the row, and pass this object to `parse` with the result. */
-  get known(): KnownMetadata {
+  get cachedMetadata(): KnownMetadata {
     return this.#cachedMetadata;
   }
 
   /**
-   * `seen` is the latest transaction known to the caller. The state's `hasSeen` says whether the database still has it.
+   * `seen` is the latest transaction known to the caller. The state's `hasKnownTransaction` says whether the database
+   * still has it.
    * @throws PostgresFailure if the row is gone
    */
-  parse({ rows }: StatementResult, known: KnownMetadata, seen: TransactionRef): FoundRow {
+  parse({ rows }: StatementResult, known: KnownMetadata, seen: TransactionRef): ParsedStateRow {
     const cells = rows[0] as StateCells | undefined;
-    if (cells === undefined) throw new PostgresFailure('refused', NO_STORE);
+    if (cells === undefined) throw new PostgresFailure('refused', STORE_MISSING_MESSAGE);
     const [id, sequence, version, transaction, nameAtSeenVersion, positionsText, metadataTag, metadataText] = cells;
     // `metadataText` is null if the cached entries are current, or if the store has never had metadata entries.
     const notes =
@@ -60,8 +61,11 @@ export class StateRow {
       this.#positions = parsePositions(positionsText);
       this.#positionsText = positionsText;
     }
-    const hasSeen = includesTransaction(seen, { id, version, transaction }, nameAtSeenVersion);
-    return { metadataTag, state: { id, sequence, version, transaction, hasSeen, positions: this.#positions, notes } };
+    const hasKnownTransaction = includesTransaction(seen, { id, version, transaction }, nameAtSeenVersion);
+    return {
+      metadataTag,
+      state: { id, sequence, version, transaction, hasKnownTransaction, positions: this.#positions, notes },
+    };
   }
 }
 
@@ -81,7 +85,7 @@ export function includesTransaction(
   return seen.version <= found.version && (nameAtSeenVersion === null || nameAtSeenVersion === seen.transaction);
 }
 
-export function metadataTextOf(notes: ReadonlyMap<string, string>): string {
+export function encodeMetadataEntries(notes: ReadonlyMap<string, string>): string {
   return JSON.stringify([...notes]);
 }
 
@@ -91,7 +95,7 @@ export function metadataTextOf(notes: ReadonlyMap<string, string>): string {
  */
 type PositionEntry = [origin: StoreId, cursor: Sequence, applied: Sequence, isFilled: boolean];
 
-export function positionsTextOf(positions: ReadonlyMap<StoreId, StreamPosition>): string {
+export function encodePositions(positions: ReadonlyMap<StoreId, StreamPosition>): string {
   const entries = [...positions].map(
     ([origin, { cursor, applied, isFilled }]): PositionEntry => [origin, cursor, applied, isFilled],
   );

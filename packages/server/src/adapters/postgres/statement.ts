@@ -6,6 +6,6 @@ export interface Statement {
   readonly columns?: readonly ((text: string) => unknown)[];
 }
 
-export function named(name: string, text: string, columns: Statement['columns'] = []): Statement {
+export function namedStatement(name: string, text: string, columns: Statement['columns'] = []): Statement {
   return { name, text, columns };
 }

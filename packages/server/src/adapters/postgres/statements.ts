@@ -5,9 +5,9 @@
 //   store's state after it. The newest row is the current state.
 // - `notes`: the store's metadata entries, under the tag that `turns.notes_tag` refers to.
 
-import { deadStatementsFor } from './dead-statements.ts';
-import { asText, bytesOf } from './rows.ts';
-import { named, type Statement } from './statement.ts';
+import { deadIndexStatementsFor } from './dead-statements.ts';
+import { asText, decodeBytea } from './rows.ts';
+import { namedStatement, type Statement } from './statement.ts';
 
 /**
  * The isolation level is set here because the operator may have changed the default. The rows must be read as they are once the
@@ -35,7 +35,7 @@ export const SAFEGUARDS: Statement = {
  * Returns a row on Neon and Amazon Aurora. They store committed changes outside the server, which
  * therefore runs with `fsync` or `full_page_writes` off.
  */
-export const STORES_ELSEWHERE: Statement = {
+export const DETECT_EXTERNAL_STORAGE: Statement = {
   name: 'stores_elsewhere',
   text: `SELECT 1 WHERE current_setting('neon.timeline_id', true) <> ''
     OR EXISTS (SELECT FROM pg_catalog.pg_proc WHERE proname = 'aurora_version')`,
@@ -51,82 +51,86 @@ export function statementsFor(schema: string) {
     // For Citus only: keeps the shard from moving to another worker during the transaction, which would leave the row
     // lock behind on the old worker. A move waits only for the shard's metadata lock. Writes take that lock
     // (`CitusBeginModifyScan` in the Citus source) and `SELECT FOR UPDATE` does not, so this is a DELETE of no rows.
-    pin: named('pin', `DELETE FROM "${schema}".store WHERE one = 0`),
+    pinCitusShard: namedStatement('pin', `DELETE FROM "${schema}".store WHERE one = 0`),
     // `one` is the key of the table's only row, and is always 1.
-    lock: named('lock', `SELECT one FROM "${schema}".store WHERE one = 1 FOR UPDATE`),
+    lock: namedStatement('lock', `SELECT one FROM "${schema}".store WHERE one = 1 FOR UPDATE`),
     // Reads the current state. $1: the tag of the caller's cached metadata entries, which are omitted if current.
     // $2: a transaction number, whose name is returned too, so that the caller can detect lost commits.
     // Reads from the upper end of the index, so it never scans deleted rows that cannot be vacuumed yet.
-    readState: named(
+    readState: namedStatement(
       'read_state',
       `SELECT id, sequence, version, writer, (SELECT writer FROM "${schema}".turns WHERE version = $2), positions, notes_tag,
         CASE WHEN notes_tag = $1 THEN NULL ELSE (SELECT notes FROM "${schema}".notes WHERE tag = notes_tag) END
         FROM "${schema}".turns ORDER BY version DESC LIMIT 1`,
       [asText, Number, Number],
     ),
-    // The `UnlessKept` variants omit the records that the node has cached. A `view` also reads the store's state.
+    // The `UnlessCached` variants omit the records that the node has cached. The `WithState` variants also read the
+    // store's state.
     rows: rowsStatement('rows', schema, 'record'),
-    rowsUnlessKept: rowsStatement('rows_unless_kept', schema, recordUnlessCached(schema, 2)),
-    view: viewStatement('view', schema, 'records.record'),
-    viewUnlessKept: viewStatement('view_unless_kept', schema, recordUnlessCached(schema, 3)),
-    put: named(
+    rowsUnlessCached: rowsStatement('rows_unless_kept', schema, recordUnlessCached(schema, 2)),
+    rowsWithState: viewStatement('view', schema, 'records.record'),
+    rowsWithStateUnlessCached: viewStatement('view_unless_kept', schema, recordUnlessCached(schema, 3)),
+    put: namedStatement(
       'put',
       `INSERT INTO "${schema}".records (key, sequence, record)
         SELECT * FROM unnest($1::bytea[], $2::bigint[], $3::bytea[])
         ON CONFLICT (key) DO UPDATE SET sequence = excluded.sequence, record = excluded.record`,
     ),
-    remove: named('remove', `DELETE FROM "${schema}".records WHERE key = ANY($1::bytea[])`),
-    saveTransaction: named(
+    remove: namedStatement('remove', `DELETE FROM "${schema}".records WHERE key = ANY($1::bytea[])`),
+    saveTransaction: namedStatement(
       'save_turn',
       `INSERT INTO "${schema}".turns (version, writer, id, sequence, positions, notes_tag) VALUES ($1, $2, $3, $4, $5, $6)`,
     ),
-    deleteTransactions: named('forget_turns', `DELETE FROM "${schema}".turns WHERE version > $1 AND version <= $2`),
-    findTransaction: named('find_turn', `SELECT writer FROM "${schema}".turns WHERE version = $1`),
-    saveMetadata: named('save_notes', `INSERT INTO "${schema}".notes (tag, notes) VALUES ($1, $2)`),
-    deleteMetadata: named('forget_notes', `DELETE FROM "${schema}".notes WHERE tag = $1`),
-    readName: named('read_name', `SELECT name FROM "${schema}".store WHERE one = 1`),
-    createStore: named(
+    deleteTransactions: namedStatement(
+      'forget_turns',
+      `DELETE FROM "${schema}".turns WHERE version > $1 AND version <= $2`,
+    ),
+    findTransaction: namedStatement('find_turn', `SELECT writer FROM "${schema}".turns WHERE version = $1`),
+    saveMetadata: namedStatement('save_notes', `INSERT INTO "${schema}".notes (tag, notes) VALUES ($1, $2)`),
+    deleteMetadata: namedStatement('forget_notes', `DELETE FROM "${schema}".notes WHERE tag = $1`),
+    readName: namedStatement('read_name', `SELECT name FROM "${schema}".store WHERE one = 1`),
+    createStore: namedStatement(
       'make_store',
       `INSERT INTO "${schema}".store (one, name) VALUES (1, $1) ON CONFLICT (one) DO NOTHING`,
     ),
     // Inserts the initial state. If only `turns` has lost its rows, records already exist. The state then starts at
     // their highest sequence, because sequences must not be reused.
-    createTransaction: named(
+    createTransaction: namedStatement(
       'make_turn',
       `INSERT INTO "${schema}".turns (version, writer, id, sequence, positions, notes_tag)
         VALUES (0, '', $1, (SELECT coalesce(max(sequence), 0) FROM "${schema}".records), '[]', '')
         ON CONFLICT (version) DO NOTHING`,
     ),
-    scan: named('scan', scanSql(schema, 'key'), [bytesOf, Number, bytesOf, Number]),
-    scanBack: named('scan_back', scanSql(schema, 'key DESC'), [bytesOf, Number, bytesOf, Number]),
-    changes: named('changes', changesSql(schema), [Number, bytesOf, Number, bytesOf, Number]),
+    scan: namedStatement('scan', scanSql(schema, 'key'), [decodeBytea, Number, decodeBytea, Number]),
+    scanBack: namedStatement('scan_back', scanSql(schema, 'key DESC'), [decodeBytea, Number, decodeBytea, Number]),
+    changes: namedStatement('changes', changesSql(schema), [Number, decodeBytea, Number, decodeBytea, Number]),
     // For the index of deleted and expiring ("dead") rows, which garbage collection reads.
-    dead: deadStatementsFor(schema),
+    deadIndex: deadIndexStatementsFor(schema),
   };
 }
 
 function rowsStatement(name: string, schema: string, record: string): Statement {
   const text = `SELECT key, sequence, ${record} FROM "${schema}".records WHERE key = ANY($1::bytea[])`;
-  return named(name, text, [bytesOf, Number, bytesOf]);
+  return namedStatement(name, text, [decodeBytea, Number, decodeBytea]);
 }
 
 /** Selects rows together with the state that they belong to. If no row matches, it returns only the state. */
 function viewStatement(name: string, schema: string, record: string): Statement {
-  return named(
+  return namedStatement(
     name,
     `SELECT last.id, last.version, last.writer, (SELECT writer FROM "${schema}".turns WHERE version = $2),
         records.key, records.sequence, ${record}
         FROM (SELECT id, version, writer FROM "${schema}".turns ORDER BY version DESC LIMIT 1) AS last
         LEFT JOIN "${schema}".records ON records.key = ANY($1::bytea[])`,
-    [asText, Number, asText, asText, bytesOf, Number, bytesOf],
+    [asText, Number, asText, asText, decodeBytea, Number, decodeBytea],
   );
 }
 
 /**
- * Selects a row's record, or NULL if the node's cached copy is current (see `LargeRows`). The server then does not even
- * read the record. Say the node cached a row with sequence 40 when transaction 7 was the latest: that transaction is
- * the copy's *witness*. The copy is current if the row still has sequence 40, and `turns` still has that transaction 7.
- * The sequence alone proves nothing, because a database that has lost commits reuses sequences.
+ * Selects a row's record, or NULL if the node's cached copy is current (see `LargeRowCache`). The server then does not
+ * even read the record. Say the node cached a row with sequence 40 when transaction 7 was the latest: that transaction
+ * is the copy's *witness*. The copy is current if the row still has sequence 40, and `turns` still has that
+ * transaction 7. The sequence alone proves nothing, because a database that has lost commits reuses sequences.
  * The three parameters from number `first` on list the copies' sequences, and their witnesses' versions and names.
  */
 function recordUnlessCached(schema: string, first: number): string {

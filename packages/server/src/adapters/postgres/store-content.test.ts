@@ -1,7 +1,7 @@
 import type { StoreId } from '@meridian/core/base/ids';
 import type { ClientBase } from 'pg';
 import { expect, it } from 'vitest';
-import { CONTENT, contentOf, findTransaction } from './store-content.ts';
+import { CONTENT, findTransaction, queryStoreContent } from './store-content.ts';
 
 /** Without `rows`, the server lacks the table, and fails a query of it. */
 function serverWith(rows: readonly unknown[] | undefined): ClientBase {
@@ -19,7 +19,7 @@ it.each([
   ['no write', [{ sequence: '0' }], CONTENT.empty],
   ['a write', [{ sequence: '1' }], CONTENT.data],
 ])('rates a server with %s', async (_what, rows, content) => {
-  expect(await contentOf(serverWith(rows), 'shop')).toBe(content);
+  expect(await queryStoreContent(serverWith(rows), 'shop')).toBe(content);
 });
 
 it.each([

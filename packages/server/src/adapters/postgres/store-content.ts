@@ -11,7 +11,7 @@ import type { TransactionRef } from '../../ports/store.ts';
 export const CONTENT = { none: 0, empty: 1, data: 2 } as const;
 export type Content = (typeof CONTENT)[keyof typeof CONTENT];
 
-export async function contentOf(client: ClientBase, schema: string): Promise<Content> {
+export async function queryStoreContent(client: ClientBase, schema: string): Promise<Content> {
   if (!(await hasTables(client, schema))) return CONTENT.none;
   const { rows } = await client.query<{ sequence: string }>(
     `SELECT sequence FROM "${schema}".turns ORDER BY version DESC LIMIT 1`,

@@ -1,17 +1,17 @@
 // Measures the record count and disk usage of a PostgreSQL store.
 
 import type { StoreMetrics } from '../../ports/store.ts';
-import { askWorker } from './citus.ts';
+import { queryCitusWorker } from './citus.ts';
 import type { PostgresReads } from './reads.ts';
-import { named, type Statement } from './statement.ts';
+import { namedStatement, type Statement } from './statement.ts';
 
 /** Up to this number, records are counted. Above it, the server's estimate is used. */
 const EXACT_COUNT_MAX = 10_000;
 
 // `%L` stands for the name of the table.
-const SIZE = named('size', 'SELECT pg_total_relation_size(%L::regclass)');
+const SIZE = namedStatement('size', 'SELECT pg_total_relation_size(%L::regclass)');
 /** Rows per page when the table was last analysed, times its current size. PostgreSQL's planner estimates the same way. */
-const ESTIMATE = named(
+const ESTIMATE = namedStatement(
   'estimate',
   `SELECT round(reltuples::numeric / relpages * (pg_relation_size(oid) / current_setting('block_size')::int))::bigint
     FROM pg_class WHERE oid = %L::regclass AND relpages > 0 AND reltuples > 0`,
@@ -26,7 +26,9 @@ export async function measureStore(reads: PostgresReads, schema: string, isOnWor
   const table = `"${schema}".records`;
   const firstCellOf = async (name: string, text: string) => (await reads.run({ name, text }))[0]?.[0];
   const statistic = async ({ name, text }: Statement): Promise<number> => {
-    const value = isOnWorker ? askWorker(reads, schema, text) : firstCellOf(name, text.replace('%L', `'${table}'`));
+    const value = isOnWorker
+      ? queryCitusWorker(reads, schema, text)
+      : firstCellOf(name, text.replace('%L', `'${table}'`));
     return Number((await value.catch(() => 0)) ?? 0);
   };
   const [count, bytesUsed] = await Promise.all([

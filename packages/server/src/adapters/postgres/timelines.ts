@@ -1,9 +1,9 @@
 import type { Clock } from '../../ports/clock.ts';
 import type { Timeline, TransactionRef, UnusedTimeline } from '../../ports/store.ts';
-import { isNewer, isSameTimeline, type ServerIdentity } from './server-identity.ts';
+import { isNewerTimeline, isSameTimeline, type ServerIdentity } from './server-identity.ts';
 
 /** How long a promoted server must be unreachable before it is abandoned. Until then, it may just be restarting. */
-export const GONE_MS = 10_000;
+export const ABANDON_AFTER_MS = 10_000;
 
 /**
  * Tracks a database's newest PostgreSQL timeline, and whether this process could return to the previous one.
@@ -12,12 +12,15 @@ export const GONE_MS = 10_000;
  */
 export class Timelines {
   newest: Timeline | undefined;
-  /** Set when the newest timeline could be abandoned: its primary is gone, and the previous primary has `latest`. */
-  unused: UnusedTimeline | undefined;
+  /**
+   * Set when the newest timeline could be abandoned: its primary is gone, and the previous primary has
+   * `latestTransaction`.
+   */
+  unusedTimeline: UnusedTimeline | undefined;
   /** The latest transaction known to this process. */
-  latest: TransactionRef | undefined;
+  latestTransaction: TransactionRef | undefined;
   /** The last transaction that a server was found to lack. */
-  missed: TransactionRef | undefined;
+  lastMissingTransaction: TransactionRef | undefined;
   readonly #clock: Clock;
   readonly #onReturn: (server: ServerIdentity) => void;
   #previousTimeline: Timeline | undefined;
@@ -37,12 +40,14 @@ export class Timelines {
 
   /**
    * The transactions that a server must have, or else it has lost commits. A store takes a new id after losing commits,
-   * so `missed` counts only while its store id (`id`) is the current one.
+   * so `lastMissingTransaction` counts only while its store id (`id`) is the current one.
    */
-  get expected(): readonly TransactionRef[] {
-    const { latest, missed } = this;
-    if (!latest) return [];
-    return missed?.id === latest.id ? [latest, missed] : [latest];
+  get expectedTransactions(): readonly TransactionRef[] {
+    const { latestTransaction, lastMissingTransaction } = this;
+    if (!latestTransaction) return [];
+    return lastMissingTransaction?.id === latestTransaction.id
+      ? [latestTransaction, lastMissingTransaction]
+      : [latestTransaction];
   }
 
   /** Records `timeline` as the newest. */
@@ -53,29 +58,32 @@ export class Timelines {
     this.newest = timeline;
     this.#learnedAtMs = this.#clock.monotonicMs();
     this.#connectedAtMs ??= this.#learnedAtMs;
-    this.unused = this.#unreachableSinceMs = undefined;
+    this.unusedTimeline = this.#unreachableSinceMs = undefined;
   }
 
   /** Records `transaction` as the latest. */
-  see(transaction: TransactionRef): void {
-    this.latest = transaction;
+  recordLatestTransaction(transaction: TransactionRef): void {
+    this.latestTransaction = transaction;
     if (this.#lastReturn && transaction.version > this.#lastReturn.atVersion)
       this.#lastReturn.firstCommit ??= transaction;
   }
 
   /** The primary of the newest timeline has responded. */
-  onReached(): void {
-    if (this.#unreachableSinceMs !== undefined) this.unused = this.#unreachableSinceMs = undefined;
+  onNewestPrimaryReached(): void {
+    if (this.#unreachableSinceMs !== undefined) this.unusedTimeline = this.#unreachableSinceMs = undefined;
   }
 
-  /** A former primary has responded while this process needed a connection. `hasLatest`: that server has `latest`. */
+  /**
+   * A former primary has responded while this process needed a connection. `hasLatest`: that server has
+   * `latestTransaction`.
+   */
   onFormerPrimary(server: ServerIdentity, hasLatest: boolean): void {
     if (!this.newest || !isSameTimeline(server, this.#previousTimeline)) return;
     const nowMs = this.#clock.monotonicMs();
     this.#unreachableSinceMs ??= nowMs;
-    this.unused = undefined;
-    if (!hasLatest || nowMs - this.#unreachableSinceMs < GONE_MS) return;
-    this.unused = {
+    this.unusedTimeline = undefined;
+    if (!hasLatest || nowMs - this.#unreachableSinceMs < ABANDON_AFTER_MS) return;
+    this.unusedTimeline = {
       timeline: this.newest,
       connectedAtMs: this.#connectedAtMs ?? nowMs,
       learnedAtMs: this.#learnedAtMs,
@@ -88,17 +96,17 @@ export class Timelines {
    * the transaction that tells them apart: the first commit since the return, which the abandoned server lacks. The
    * timeline number cannot tell them apart, because without a WAL archive the next promotion reuses that number.
    */
-  requiredOf(server: ServerIdentity | undefined): TransactionRef | undefined {
-    return isNewer(server, this.#lastReturn?.to) ? this.#lastReturn?.firstCommit : undefined;
+  commitRequiredOn(server: ServerIdentity | undefined): TransactionRef | undefined {
+    return isNewerTimeline(server, this.#lastReturn?.to) ? this.#lastReturn?.firstCommit : undefined;
   }
 
   /**
-   * Returns to the previous primary. `unused` stays set, because the store's other nodes may still be waiting for this
-   * node to confirm that it never used the abandoned timeline.
+   * Returns to the previous primary. `unusedTimeline` stays set, because the store's other nodes may still be waiting
+   * for this node to confirm that it never used the abandoned timeline.
    */
   #returnTo(server: ServerIdentity): void {
     if (!this.#previousTimeline) return;
-    this.#lastReturn = { to: this.#previousTimeline, atVersion: this.latest?.version ?? 0 };
+    this.#lastReturn = { to: this.#previousTimeline, atVersion: this.latestTransaction?.version ?? 0 };
     this.newest = this.#previousTimeline;
     this.#previousTimeline = this.#unreachableSinceMs = undefined;
     this.#onReturn(server);

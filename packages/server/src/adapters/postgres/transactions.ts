@@ -4,7 +4,7 @@ import type { Random } from '../../ports/random.ts';
 import { StoreFailedError, type TransactionRef } from '../../ports/store.ts';
 import type { CommitChanges } from '../commit-batch.ts';
 import type {
-  LatestTransaction,
+  GetLatestTransaction,
   SharedState,
   SharedTransaction,
   TransactionDecision,
@@ -12,16 +12,16 @@ import type {
 import { byteaArray } from './binary-array.ts';
 import { isCitus } from './citus.ts';
 import type { CrashSafety } from './crash-safety.ts';
-import { failureOf, isTimeout, PostgresFailure, storeError } from './failures.ts';
-import type { Recalled } from './large-rows.ts';
+import { isTimeout, PostgresFailure, toPostgresFailure, toStoreError } from './failures.ts';
+import type { CachedRowLookup } from './large-rows.ts';
 import { bind, type StatementResult } from './pipeline.ts';
 import type { ReadsOptions } from './reads.ts';
 import { keyBytes } from './rows.ts';
 import { Session } from './session.ts';
 import { POOL_IDLE_MS } from './settings.ts';
-import { type FoundRow, StateRow } from './state-row.ts';
+import { type ParsedStateRow, StateRowParser } from './state-row.ts';
 import { ROLLBACK } from './statements.ts';
-import { writeStatements } from './write-statements.ts';
+import { buildWriteStatements } from './write-statements.ts';
 
 const PROCESS_ID_LENGTH = 20;
 
@@ -36,7 +36,7 @@ export interface TransactionsOptions extends ReadsOptions {
 interface RowsToRead {
   readonly keys: readonly Uint8Array[];
   /** This node's cached copies of large rows. The database does not resend a row whose copy is current. */
-  readonly recalled: Recalled;
+  readonly recalled: CachedRowLookup;
 }
 
 // The kinds of `PostgresFailure` in this file:
@@ -87,7 +87,7 @@ export class PostgresTransactions {
   /** The prefix of each transaction's name. */
   readonly #processId: string;
   #attempts = 0;
-  readonly #stateRow = new StateRow();
+  readonly #stateRow = new StateRowParser();
   #session: Session | undefined;
   #lastSession: Session | undefined;
   #previousRun: Promise<unknown> = Promise.resolve();
@@ -104,7 +104,7 @@ export class PostgresTransactions {
    * latest transaction known to the caller. If the database lacks that transaction, it has lost commits.
    * @throws StoreFullError, StoreFailedError, or the error that `decide` throws
    */
-  run(keys: readonly RecordKey[], decide: TransactionDecision, latest: LatestTransaction): Promise<SharedState> {
+  run(keys: readonly RecordKey[], decide: TransactionDecision, latest: GetLatestTransaction): Promise<SharedState> {
     const transaction = this.#previousRun.then(() => this.#runNow(keys, decide, latest));
     this.#previousRun = transaction.catch(() => undefined);
     this.#lastUsedAtMs = this.#options.clock.monotonicMs();
@@ -138,11 +138,11 @@ export class PostgresTransactions {
   async #runNow(
     keys: readonly RecordKey[],
     decide: TransactionDecision,
-    latest: LatestTransaction,
+    latest: GetLatestTransaction,
   ): Promise<SharedState> {
     const { retries, counters, connections, largeRows } = this.#options;
     counters.transactions++;
-    const recalled = largeRows.recall(keys);
+    const recalled = largeRows.lookUp(keys);
     const rowsToRead = { keys: keys.map(keyBytes), recalled };
     let changes: CommitChanges | undefined;
     const decideAndRemember: TransactionDecision = (transaction) => {
@@ -154,22 +154,25 @@ export class PostgresTransactions {
         () => this.#attempt(rowsToRead, decideAndRemember, latest),
         () => counters.retries++,
       );
-      connections.timelines.see(stateAfter);
+      connections.timelines.recordLatestTransaction(stateAfter);
       if (changes) recalled.onCommit(stateAfter, changes);
       return stateAfter;
     } catch (error) {
       if (error instanceof DecisionFailure) throw error.cause;
-      throw storeError(error);
+      throw toStoreError(error);
     }
   }
 
-  async #attempt(rowsToRead: RowsToRead, decide: TransactionDecision, latest: LatestTransaction): Promise<SharedState> {
+  async #attempt(
+    rowsToRead: RowsToRead,
+    decide: TransactionDecision,
+    latest: GetLatestTransaction,
+  ): Promise<SharedState> {
     try {
       return await this.#transact(rowsToRead, decide, latest);
     } catch (error) {
       if (!(error instanceof UnknownOutcome)) throw error;
-      // `doubts` counts the commits whose outcome had to be looked up.
-      this.#options.counters.doubts++;
+      this.#options.counters.unknownOutcomes++;
       if (await this.#lookUpOutcome(error)) return error.after;
       // The transaction was definitely not committed. If the server reported the reason, that reason decides whether to retry.
       const { kind, message, code, isFromServer } = error.failure;
@@ -180,7 +183,7 @@ export class PostgresTransactions {
   async #transact(
     rowsToRead: RowsToRead,
     decide: TransactionDecision,
-    latest: LatestTransaction,
+    latest: GetLatestTransaction,
   ): Promise<SharedState> {
     const session = await this.#connect();
     // `seen` is the latest transaction that the caller knows. The argument says whether this connection is new. If so,
@@ -189,9 +192,10 @@ export class PostgresTransactions {
     this.#lastSession = session;
     try {
       const transaction = await this.#begin(session, rowsToRead, seen);
-      // If the server lacks `seen`, it has lost commits or is a former primary. `confirmsLossOf` returns false and
-      // replaces all connections the first time, so a loss is believed only when a new connection shows it too.
-      if (!transaction.state.hasSeen && !this.#options.connections.confirmsLossOf(seen)) throw MAY_BE_FORMER_PRIMARY;
+      // If the server lacks `seen`, it has lost commits or is a former primary. `confirmLossOrReconnect` returns false
+      // and replaces all connections the first time, so a loss is believed only when a new connection shows it too.
+      if (!transaction.state.hasKnownTransaction && !this.#options.connections.confirmLossOrReconnect(seen))
+        throw MAY_BE_FORMER_PRIMARY;
       const changes = callDecide(transaction, decide);
       if (changes !== undefined) return await this.#commit(session, transaction.found, changes);
       // No need to wait: the next statements of this session run after the rollback.
@@ -205,18 +209,19 @@ export class PostgresTransactions {
 
   async #begin(
     session: Session,
-    { keys, recalled: { parameters, complete } }: RowsToRead,
+    { keys, recalled: { cacheParameters, fillInCachedRecords } }: RowsToRead,
     seen: TransactionRef,
-  ): Promise<SharedTransaction & { readonly found: FoundRow }> {
+  ): Promise<SharedTransaction & { readonly found: ParsedStateRow }> {
     const { statements } = this.#options;
-    // `known` holds the cached metadata entries. The server sends the entries only if their tag differs.
-    const { known } = this.#stateRow;
-    const readState = bind(statements.readState, known.tag, seen.version);
-    // With `parameters`, the server omits the records that this node has cached, and `complete` fills them in.
-    const select = parameters ? statements.rowsUnlessKept : statements.rows;
-    const readRows = keys.length > 0 ? [bind(select, byteaArray(keys), ...(parameters ?? []))] : [];
+    // The server sends the metadata entries only if their tag differs from the cached one.
+    const { cachedMetadata } = this.#stateRow;
+    const readState = bind(statements.readState, cachedMetadata.tag, seen.version);
+    // With `cacheParameters`, the server omits the records that this node has cached, and `fillInCachedRecords` fills
+    // them in.
+    const select = cacheParameters ? statements.rowsUnlessCached : statements.rows;
+    const readRows = keys.length > 0 ? [bind(select, byteaArray(keys), ...(cacheParameters ?? []))] : [];
     const [beginResults, results] = await settleAllOrThrow(
-      session.together(() => [
+      session.inOneSocketWrite(() => [
         this.#lock(session),
         // Separate statements, so that they see what was committed while this transaction waited for the lock.
         session.run(...readRows, readState),
@@ -224,23 +229,27 @@ export class PostgresTransactions {
     );
     // The second result has the server's durability settings, such as `fsync`. They do not matter if the engine stores
     // its data outside the server.
-    if (beginResults && session.safeguards && !session.storesElsewhere)
+    if (beginResults && session.durabilitySettings && !session.hasExternalStorage)
       this.#options.crashSafety.check(beginResults[1] as StatementResult);
     const [stateResult, rowsResult] = results?.toReversed() ?? [];
-    const found = this.#stateRow.parse(stateResult as StatementResult, known, seen);
-    const rows = complete(found.state, rowsResult?.rows ?? []);
+    const found = this.#stateRow.parse(stateResult as StatementResult, cachedMetadata, seen);
+    const rows = fillInCachedRecords(found.state, rowsResult?.rows ?? []);
     return { state: found.state, found, read: (key) => rows.get(key) };
   }
 
   /** Begins a transaction, and waits for the store's lock. */
   async #lock(session: Session): Promise<readonly StatementResult[]> {
-    const { pin, lock } = this.#options.statements;
-    const isPinned = isCitus(session.safeguards);
-    const beginResults = await session.run(...session.begin, ...(isPinned ? [bind(pin)] : []), bind(lock));
-    // On Citus, the sharding extension, `pin` must run before the lock, to keep the locked row's shard from moving to
-    // another worker. Behind a pooler, a connection outlives a restart of the server, so Citus may have been loaded
-    // since this session was opened. Failing here retries with a new session.
-    if (session.safeguards && !isPinned && isCitus(beginResults[1]))
+    const { pinCitusShard, lock } = this.#options.statements;
+    const isPinned = isCitus(session.durabilitySettings);
+    const beginResults = await session.run(
+      ...session.beginStatements,
+      ...(isPinned ? [bind(pinCitusShard)] : []),
+      bind(lock),
+    );
+    // On Citus, the sharding extension, `pinCitusShard` must run before the lock, to keep the locked row's shard from
+    // moving to another worker. Behind a pooler, a connection outlives a restart of the server, so Citus may have been
+    // loaded since this session was opened. Failing here retries with a new session.
+    if (session.durabilitySettings && !isPinned && isCitus(beginResults[1]))
       throw new PostgresFailure(
         'lost',
         'the server has loaded Citus since this connection was opened, so a new connection is needed',
@@ -248,16 +257,16 @@ export class PostgresTransactions {
     return beginResults;
   }
 
-  async #commit(session: Session, found: FoundRow, changes: CommitChanges): Promise<SharedState> {
+  async #commit(session: Session, found: ParsedStateRow, changes: CommitChanges): Promise<SharedState> {
     // Each attempt has its own name, so that a rolled-back attempt is never mistaken for a later attempt with the same version.
     const transaction = `${this.#processId}.${(this.#attempts++).toString(36)}`;
     const after: SharedState = { ...changes.after, version: found.state.version + 1, transaction };
     const [written, committed] = await Promise.allSettled(
-      session.together(() => [this.#write(session, found, after, changes), session.commit()] as const),
+      session.inOneSocketWrite(() => [this.#write(session, found, after, changes), session.commit()] as const),
     );
     // If the server rejected a statement, the transaction is rolled back, regardless of the response to the commit. An error of
     // kind `lost` proves nothing: it may come from a proxy, which does not know the commit's outcome.
-    const rejection = written.status === 'rejected' ? failureOf(written.reason) : undefined;
+    const rejection = written.status === 'rejected' ? toPostgresFailure(written.reason) : undefined;
     if (rejection?.isFromServer && rejection.kind !== 'lost') throw rejection;
     if (committed.status === 'fulfilled') {
       if (committed.value === 'committed') return after;
@@ -271,15 +280,15 @@ export class PostgresTransactions {
         )
       );
     }
-    const failure = failureOf(committed.reason);
+    const failure = toPostgresFailure(committed.reason);
     if (failure.isFromServer && failure.kind === 'undone') throw failure;
     throw new UnknownOutcome(after, failure);
   }
 
   /** Builds all statements before sending the first. If building a later statement failed, only part of the changes would be committed. */
-  #write(session: Session, found: FoundRow, after: SharedState, changes: CommitChanges): Promise<unknown> {
+  #write(session: Session, before: ParsedStateRow, after: SharedState, changes: CommitChanges): Promise<unknown> {
     const { statements, random, transactionsKept } = this.#options;
-    const groups = writeStatements(statements, random, { found, after, changes, transactionsKept });
+    const groups = buildWriteStatements(statements, random, { before, after, changes, transactionsKept });
     return settleAllOrThrow(groups.map((group) => session.run(...group)));
   }
 
@@ -308,11 +317,14 @@ export class PostgresTransactions {
     const { statements } = this.#options;
     const session = await this.#connect();
     try {
-      const { known } = this.#stateRow;
+      const { cachedMetadata } = this.#stateRow;
       const [, results] = await settleAllOrThrow(
-        session.together(() => [
+        session.inOneSocketWrite(() => [
           this.#lock(session),
-          session.run(bind(statements.readState, known.tag, version), bind(statements.findTransaction, version)),
+          session.run(
+            bind(statements.readState, cachedMetadata.tag, version),
+            bind(statements.findTransaction, version),
+          ),
         ]),
       );
       const [stateResult, lookupResult] = results ?? [];
@@ -322,7 +334,7 @@ export class PostgresTransactions {
       // this lookup commits too, which waits until the standbys have all earlier commits.
       if (!isCommitted) await session.run(bind(ROLLBACK));
       else if ((await session.commit()) === 'warned') throw NOT_ON_STANDBYS;
-      const { state } = this.#stateRow.parse(stateResult as StatementResult, known, after);
+      const { state } = this.#stateRow.parse(stateResult as StatementResult, cachedMetadata, after);
       if (name !== undefined || state.version < version) return isCommitted;
     } catch (error) {
       await this.#rollBack(session, error);
@@ -341,7 +353,7 @@ export class PostgresTransactions {
     const isUsable =
       error instanceof DecisionFailure ||
       (error instanceof PostgresFailure && error.kind === 'undone' && !isTimeout(error));
-    if (!isUsable || session.isLost) {
+    if (!isUsable || session.isDisconnected) {
       session.drop();
       return;
     }
@@ -349,11 +361,11 @@ export class PostgresTransactions {
   }
 
   async #connect(): Promise<Session> {
-    if (this.#session && !this.#session.isLost) return this.#session;
+    if (this.#session && !this.#session.isDisconnected) return this.#session;
     this.#options.counters.connections++;
     this.#session = await Session.open(this.#options.connections).catch((error: unknown) => {
       // Always worth a retry: an operator may be rotating a password or a certificate.
-      const { message, code } = failureOf(error);
+      const { message, code } = toPostgresFailure(error);
       throw new PostgresFailure('lost', message, code);
     });
     return this.#session;

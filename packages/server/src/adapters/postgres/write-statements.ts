@@ -6,10 +6,10 @@ import type { StoredRow } from '../../ports/store.ts';
 import type { CommitChanges } from '../commit-batch.ts';
 import type { SharedState } from '../shared-store/shared-database.ts';
 import { bigintArray, byteaArray } from './binary-array.ts';
-import { recordDeadRows } from './dead-rows.ts';
+import { buildDeadIndexUpdates } from './dead-rows.ts';
 import { type BoundStatement, bind } from './pipeline.ts';
 import { keyBytes } from './rows.ts';
-import { type FoundRow, metadataTextOf, positionsTextOf } from './state-row.ts';
+import { encodeMetadataEntries, encodePositions, type ParsedStateRow } from './state-row.ts';
 import type { Statements } from './statements.ts';
 
 const METADATA_TAG_LENGTH = 12;
@@ -20,7 +20,7 @@ const PUT_BYTES_MAX = 8 * 1024 * 1024;
 
 export interface WrittenTransaction {
   /** The store's state before the transaction. */
-  readonly found: FoundRow;
+  readonly before: ParsedStateRow;
   /** The store's state after the transaction. `notes` are its metadata entries. */
   readonly after: SharedState;
   readonly changes: CommitChanges;
@@ -33,31 +33,31 @@ export interface WrittenTransaction {
  * first: the server's timeouts do not apply between the statements of a pipeline, so a client that froze while
  * sending a large later statement would keep its locks.
  */
-export function writeStatements(
+export function buildWriteStatements(
   statements: Statements,
   random: Random,
   written: WrittenTransaction,
 ): readonly BoundStatement[][] {
-  const { found, after, changes, transactionsKept } = written;
+  const { before, after, changes, transactionsKept } = written;
   const { rows, removed } = changes;
   const { id, version, transaction, sequence, positions, notes } = after;
   const groups: BoundStatement[][] = [];
   if (removed.length > 0) {
     const keys = byteaArray(removed.map(({ key }) => keyBytes(key)));
-    groups.push([bind(statements.remove, keys)], [bind(statements.dead.remove, keys)]);
+    groups.push([bind(statements.remove, keys)], [bind(statements.deadIndex.remove, keys)]);
   }
-  let { metadataTag } = found;
-  if (notes !== found.state.notes) {
+  let { metadataTag } = before;
+  if (notes !== before.state.notes) {
     metadataTag = random.id(METADATA_TAG_LENGTH);
-    const saveMetadata = bind(statements.saveMetadata, metadataTag, metadataTextOf(notes));
-    groups.push([saveMetadata, bind(statements.deleteMetadata, found.metadataTag)]);
+    const saveMetadata = bind(statements.saveMetadata, metadataTag, encodeMetadataEntries(notes));
+    groups.push([saveMetadata, bind(statements.deleteMetadata, before.metadataTag)]);
   }
   // Maintains the index of deleted and expiring ("dead") rows, which garbage collection reads.
-  const deadIndexUpdates = recordDeadRows(statements.dead, 'put', rows);
+  const deadIndexUpdates = buildDeadIndexUpdates(statements.deadIndex, 'put', rows);
   if (deadIndexUpdates.length > 0) groups.push([...deadIndexUpdates]);
   const puts = splitIntoChunks(rows).map((chunk) => [bindPutRecords(statements, chunk)]);
   const lastGroup = puts.pop() ?? [];
-  const positionsText = positionsTextOf(positions);
+  const positionsText = encodePositions(positions);
   lastGroup.push(bind(statements.saveTransaction, version, transaction, id, sequence, positionsText, metadataTag));
   if (version % TRANSACTIONS_PER_DELETE === 0) {
     const upTo = version - transactionsKept;

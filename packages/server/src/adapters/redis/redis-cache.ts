@@ -11,7 +11,7 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 import { decodeLookup, encodeEntry, encodeLease } from './entry-codec.ts';
 import { RedisConnection, type RedisServers } from './redis-connection.ts';
-import { type CacheScript, LOOKUP, PUT, WRITTEN } from './scripts.ts';
+import { type CacheScript, COMMITTED_WRITE_MARKER, LOOKUP, PUT } from './scripts.ts';
 
 /** The format version of the values. It is part of each key, so that nodes of two versions do not read each other's entries. */
 const FORMAT_VERSION = '2';
@@ -38,7 +38,9 @@ type Argument = string | Buffer;
 interface Put {
   /** The Redis key. */
   readonly place: string;
-  /** `WRITTEN` for a committed write. For a reader's fill, its lease, or an empty string if it had none. */
+  /**
+   * `COMMITTED_WRITE_MARKER` for a committed write. For a reader's fill, its lease, or an empty string if it had none.
+   */
   readonly how: string;
   readonly value: Buffer;
 }
@@ -92,7 +94,7 @@ export class RedisCache implements Cache {
     const keysToDelete: string[] = [];
     for (const { key, entry } of writes) {
       const redisKey = this.#redisKeyOf(store, key);
-      if (entry) puts.push({ place: redisKey, how: WRITTEN, value: encodeEntry(store, key, entry) });
+      if (entry) puts.push({ place: redisKey, how: COMMITTED_WRITE_MARKER, value: encodeEntry(store, key, entry) });
       else keysToDelete.push(redisKey);
     }
     const [putOutcomes] = await Promise.all([this.#put(puts), this.#deleteKeys(keysToDelete)]);

@@ -36,13 +36,13 @@ return found
 `);
 
 /** Passed to `PUT` in place of a lease if the entry comes from a committed write, not from a reader. */
-export const WRITTEN = '*';
+export const COMMITTED_WRITE_MARKER = '*';
 
 /**
  * Stores entries, each only in place of an older entry or of the caller's own lease.
  * KEYS: the keys to write. ARGV: TTL of an entry in ms; all entries in one string; then, per key, `how` and the length
- * of the entry. `how` is the reader's lease (empty if it had none), or `WRITTEN`. Returns one letter per key:
- * K the entry was stored, Y the cached value is at least as new, A there is no entry or lease that it may replace,
+ * of the entry. `how` is the reader's lease (empty if it had none), or `COMMITTED_WRITE_MARKER`. Returns one letter per
+ * key: K the entry was stored, Y the cached value is at least as new, A there is no entry or lease that it may replace,
  * D the cached value was removed.
  *
  * A value starts with its kind, then has three 16-digit numbers: its sequence (position 2), and two tie-breakers, its
@@ -75,14 +75,14 @@ for at = 1, #KEYS do
   if not old then
     answer = 'A'
   elseif kind == 'L' then
-    if how == '${WRITTEN}' then
+    if how == '${COMMITTED_WRITE_MARKER}' then
       if new < old or (new == old and not isNone) then answer = 'Y' else answer = 'D' end
     elseif string.sub(there, 50) ~= how then
       answer = 'A'
     end
   elseif new < old then
     answer = 'Y'
-    if isNone and kind == 'R' and how ~= '${WRITTEN}' then answer = 'D' end
+    if isNone and kind == 'R' and how ~= '${COMMITTED_WRITE_MARKER}' then answer = 'D' end
   elseif new > old and kind == 'N' and not isNone then
     answer = 'D'
   elseif new == old and isNone ~= (kind == 'N') then

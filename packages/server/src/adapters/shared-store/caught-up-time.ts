@@ -27,7 +27,7 @@ export class CaughtUpTime {
    * Records a report that the store's sequence was at most `sequence` at the monotonic time `atMs`. `deliveredTo` is
    * the sequence up to which this node has all commits.
    */
-  reached(sequence: Sequence, atMs: number, deliveredTo: Sequence): void {
+  recordReport(sequence: Sequence, atMs: number, deliveredTo: Sequence): void {
     this.asOfMs(deliveredTo);
     if (sequence <= deliveredTo) this.#asOfMs = Math.max(this.#asOfMs, atMs);
     else this.#awaitedReport ??= { sequence, atMs };
@@ -42,7 +42,7 @@ export class CaughtUpTime {
   }
 
   /** Stops waiting: the database has lost commits, or the store has a new id, so the awaited sequence may never be reached. */
-  forget(): void {
+  dropAwaitedReport(): void {
     this.#awaitedReport = undefined;
   }
 }

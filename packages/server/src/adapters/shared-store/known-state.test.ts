@@ -2,20 +2,20 @@ import { expect, it } from 'vitest';
 import { stub } from '../../node/store/context.testing.ts';
 import { CLUSTER_ID_METADATA } from '../../ports/store.ts';
 import { KnownState } from './known-state.ts';
-import { EMPTY_DATABASE, type FoundState } from './shared-database.ts';
+import { EMPTY_DATABASE_MESSAGE, type StateReadResult } from './shared-database.ts';
 
-function state(id: string, sequence: number, cluster?: string, formerIds: readonly string[] = []): FoundState {
+function state(id: string, sequence: number, cluster?: string, formerIds: readonly string[] = []): StateReadResult {
   const notes = new Map(cluster ? [[CLUSTER_ID_METADATA, cluster]] : []);
-  const positions = new Map(formerIds.map((former) => [former, {}])) as unknown as FoundState['positions'];
-  return { ...stub<FoundState>({ id, sequence, version: 1, hasSeen: true }), notes, positions };
+  const positions = new Map(formerIds.map((former) => [former, {}])) as unknown as StateReadResult['positions'];
+  return { ...stub<StateReadResult>({ id, sequence, version: 1, hasKnownTransaction: true }), notes, positions };
 }
 
 it.each([
   ['of another cluster', state('us.a', 9, 'ours'), state('us.b', 9, 'theirs'), 'the id theirs, not ours'],
-  ['that is empty', state('us.a', 9), state('us.b', 0), EMPTY_DATABASE],
+  ['that is empty', state('us.a', 9), state('us.b', 0), EMPTY_DATABASE_MESSAGE],
 ])('rejects a store %s', (_what, known, found, reason) => {
-  const knownState = new KnownState({ state: known, onNewId() {}, onLostCommits() {}, guard() {} });
-  expect(() => knownState.check(found, 0)).toThrow(reason);
+  const knownState = new KnownState({ state: known, onNewId() {}, onLostCommits() {}, callSafely() {} });
+  expect(() => knownState.adoptOrDetectLoss(found, 0)).toThrow(reason);
 });
 
 it.each([
@@ -27,6 +27,6 @@ it.each([
   ['that is back at a former id', state('us.b', 9, undefined, ['us.a']), state('us.a', 0)],
   ['that is as empty as the known one', state('us.a', 0), state('us.b', 0)],
 ])('does not reject a store %s', (_what, known, found) => {
-  const knownState = new KnownState({ state: known, onNewId() {}, onLostCommits() {}, guard() {} });
-  expect(() => knownState.check(found, 0)).not.toThrow();
+  const knownState = new KnownState({ state: known, onNewId() {}, onLostCommits() {}, callSafely() {} });
+  expect(() => knownState.adoptOrDetectLoss(found, 0)).not.toThrow();
 });

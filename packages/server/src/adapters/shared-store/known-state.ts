@@ -1,6 +1,6 @@
 import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
 import { CLUSTER_ID_METADATA, StoreFailedError, type TransactionRef } from '../../ports/store.ts';
-import { EMPTY_DATABASE, type FoundState, type SharedRows, type SharedState } from './shared-database.ts';
+import { EMPTY_DATABASE_MESSAGE, type SharedRows, type SharedState, type StateReadResult } from './shared-database.ts';
 
 export interface KnownStateOptions {
   readonly state: SharedState;
@@ -9,7 +9,7 @@ export interface KnownStateOptions {
   /** Called each time the database is found to have lost commits. */
   readonly onLostCommits: () => void;
   /** Calls a listener, and catches what it throws. */
-  readonly guard: (act: () => void) => void;
+  readonly callSafely: (act: () => void) => void;
 }
 
 /**
@@ -21,7 +21,7 @@ export interface KnownStateOptions {
  */
 export class KnownState {
   /** Why the last state was rejected, if it was. */
-  rejection: string | undefined;
+  rejectionMessage: string | undefined;
   readonly #options: KnownStateOptions;
   readonly #listeners: ((seen: Sequence) => void)[] = [];
   #state: SharedState;
@@ -45,15 +45,15 @@ export class KnownState {
   /**
    * The latest transaction known to this node, regardless of which node made it. If the database lacks it, the database has lost commits.
    */
-  get seen(): TransactionRef {
+  get latestTransaction(): TransactionRef {
     return this.#seenTransaction;
   }
 
   /**
-   * The same as `seen`, except while the store waits for a new id. Then it is the lost transaction, so
+   * The same as `latestTransaction`, except while the store waits for a new id. Then it is the lost transaction, so
    * that other nodes detect the loss too.
    */
-  get latest(): TransactionRef {
+  get transactionToReport(): TransactionRef {
     return this.#isRegressed && this.#lostTransaction ? this.#lostTransaction : this.#seenTransaction;
   }
 
@@ -76,11 +76,11 @@ export class KnownState {
   /** `listener` gets the sequence that the store had reached. If commits were already lost, it is called immediately. */
   onRegressed(listener: (seen: Sequence) => void): void {
     this.#listeners.push(listener);
-    if (this.#isRegressed) this.#options.guard(() => listener(this.#sequenceBeforeLoss));
+    if (this.#isRegressed) this.#options.callSafely(() => listener(this.#sequenceBeforeLoss));
   }
 
   /** The store has a new id, so it can be written again. */
-  renewed(): void {
+  markRenewed(): void {
     this.#isRegressed = false;
   }
 
@@ -88,9 +88,10 @@ export class KnownState {
    * Compares a state that was requested in `epoch` with the known state. Returns false if it shows that commits were lost.
    * @throws StoreFailedError if the database's address now leads to an empty store, or to another cluster's store
    */
-  check(fetchedState: FoundState, epoch: number): boolean {
-    this.rejection = fetchedState.id === this.#state.id ? undefined : findRejectionReason(fetchedState, this.#state);
-    if (this.rejection) throw new StoreFailedError(this.rejection);
+  adoptOrDetectLoss(fetchedState: StateReadResult, epoch: number): boolean {
+    this.rejectionMessage =
+      fetchedState.id === this.#state.id ? undefined : findRejectionReason(fetchedState, this.#state);
+    if (this.rejectionMessage) throw new StoreFailedError(this.rejectionMessage);
     const hasLostCommits = epoch === this.#epoch && showsLostCommits(fetchedState, this.#state);
     if (hasLostCommits) this.#regress(fetchedState);
     else this.update(fetchedState);
@@ -107,7 +108,7 @@ export class KnownState {
       return;
     if (fetchedState.id !== known.id) this.#onRenewedByOtherNode(fetchedState);
     this.#state = fetchedState;
-    this.see(fetchedState);
+    this.recordTransaction(fetchedState);
   }
 
   /** Another node has given the store a new id, perhaps because the database had lost commits. */
@@ -118,7 +119,7 @@ export class KnownState {
   }
 
   /** Records a transaction as seen. The database must still have that transaction. */
-  see(ref: TransactionRef): void {
+  recordTransaction(ref: TransactionRef): void {
     if (ref.id !== this.#seenTransaction.id || ref.version > this.#seenTransaction.version)
       this.#seenTransaction = toTransactionRef(ref);
   }
@@ -127,9 +128,9 @@ export class KnownState {
    * Whether a read's result includes everything that this node has seen, and if so, records its transaction as seen.
    * False if the database has lost commits, or if another node has detected a loss and given the store a new id.
    */
-  covers(view: SharedRows): boolean {
-    if (view.id !== this.#state.id || !view.hasSeen) return false;
-    this.see(view);
+  acceptIfUpToDate(view: SharedRows): boolean {
+    if (view.id !== this.#state.id || !view.hasKnownTransaction) return false;
+    this.recordTransaction(view);
     return true;
   }
 
@@ -148,7 +149,7 @@ export class KnownState {
     if (this.#isRegressed) return;
     this.#isRegressed = true;
     this.#sequenceBeforeLoss = sequenceBeforeLoss;
-    for (const listener of this.#listeners) this.#options.guard(() => listener(sequenceBeforeLoss));
+    for (const listener of this.#listeners) this.#options.callSafely(() => listener(sequenceBeforeLoss));
   }
 }
 
@@ -156,9 +157,9 @@ export class KnownState {
  * Whether `fetchedState` shows that the database has lost commits. A new id alone does not show that, because
  * another node may have renewed the store's id. A former id of the store does.
  */
-function showsLostCommits(fetchedState: FoundState, known: SharedState): boolean {
-  // `hasSeen`: the database has the latest transaction that this node knew of when it sent the request.
-  return fetchedState.id === known.id ? !fetchedState.hasSeen : known.positions.has(fetchedState.id);
+function showsLostCommits(fetchedState: StateReadResult, known: SharedState): boolean {
+  // `hasKnownTransaction`: the database has the latest transaction that this node knew of when it sent the request.
+  return fetchedState.id === known.id ? !fetchedState.hasKnownTransaction : known.positions.has(fetchedState.id);
 }
 
 function toTransactionRef({ id, version, transaction }: TransactionRef): TransactionRef {
@@ -172,6 +173,6 @@ function findRejectionReason(fetchedState: SharedState, known: SharedState): str
     return `the database belongs to the cluster with the id ${theirs}, not ${ours}: point its address back to this cluster's database`;
   const isEmpty = fetchedState.sequence === NO_SEQUENCE && fetchedState.positions.size === 0;
   return isEmpty && known.sequence !== NO_SEQUENCE && !known.positions.has(fetchedState.id)
-    ? EMPTY_DATABASE
+    ? EMPTY_DATABASE_MESSAGE
     : undefined;
 }

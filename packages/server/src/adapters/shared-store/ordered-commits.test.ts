@@ -4,11 +4,11 @@ import { describe, expect, it } from 'vitest';
 import type { StoreCommit } from '../../ports/store.ts';
 import { OrderedCommits } from './ordered-commits.ts';
 
-const commit = (from: number, upTo: number, isWhole = true): StoreCommit => ({
+const commit = (from: number, upTo: number, listsAllRows = true): StoreCommit => ({
   from: from as Sequence,
   upTo: upTo as Sequence,
   rows: [],
-  isWhole,
+  listsAllRows,
 });
 
 function commitsFrom(at: number) {

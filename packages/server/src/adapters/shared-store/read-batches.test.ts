@@ -17,12 +17,12 @@ function setting() {
     sizes.push(keys.length);
     if (next.failure) return Promise.reject(next.failure);
     const rows = new Map(keys.map((key) => [key, { key, sequence: 1 as Sequence, record: next.record }]));
-    return Promise.resolve({ ...SEEN, hasSeen: true, rows });
+    return Promise.resolve({ ...SEEN, hasKnownTransaction: true, rows });
   };
   const batches = new ReadBatches({
     database: { get },
     clock: { soon: (fire) => queueMicrotask(fire) },
-    seen: () => SEEN,
+    latestTransaction: () => SEEN,
     isRecent: () => true,
   });
   /** Reads `count` keys in one tick. Returns how many keys each of its statements had. */

@@ -4,7 +4,7 @@ import { type StoredRow, StoreFailedError, type TransactionRef } from '../../por
 import { Batcher } from '../batcher.ts';
 import type { SharedDatabase, SharedRows } from './shared-database.ts';
 
-export const LOST_TRANSACTIONS =
+export const LOST_TRANSACTIONS_MESSAGE =
   'the database has lost transactions that this node has already seen, probably in a failover or restore; retry, and check "meridian status"';
 const ID_CHANGED_MESSAGE =
   'the store got a new id during the read, as after a database failover or restore; retry the read';
@@ -23,7 +23,7 @@ export interface ReadBatchesOptions {
   readonly database: Pick<SharedDatabase, 'get'>;
   readonly clock: Pick<Clock, 'soon'>;
   /** The latest transaction known to this node when a statement is sent. */
-  readonly seen: () => TransactionRef;
+  readonly latestTransaction: () => TransactionRef;
   /** Whether these rows are as recent as what this node has already seen of the store. */
   readonly isRecent: (result: SharedRows) => boolean;
 }
@@ -54,17 +54,17 @@ export class ReadBatches {
   read(key: RecordKey): Promise<StoredRow | undefined> {
     const unsentRead = this.#unsentReads.get(key);
     if (unsentRead) return unsentRead;
-    const row = this.#batcher.ask(key);
+    const row = this.#batcher.submit(key);
     this.#unsentReads.set(key, row);
     return row;
   }
 
   /** Sends a single statement immediately, so the rows come from one snapshot. */
   async readTogether(keys: readonly RecordKey[]): Promise<readonly (StoredRow | undefined)[]> {
-    const { database, seen, isRecent } = this.#options;
+    const { database, latestTransaction, isRecent } = this.#options;
     let result: SharedRows;
     try {
-      result = await database.get(keys, seen());
+      result = await database.get(keys, latestTransaction());
     } catch (failure) {
       this.#shrinkKeyLimit(keys.length);
       throw failure;
@@ -72,7 +72,8 @@ export class ReadBatches {
     this.#adaptKeyLimit(keys.length, result);
     // If the store's id has changed, the read fails instead of being retried. The caller may have checked that the
     // store was bootstrapped, which need not hold under the new id.
-    if (!isRecent(result)) throw new StoreFailedError(result.id === seen().id ? LOST_TRANSACTIONS : ID_CHANGED_MESSAGE);
+    if (!isRecent(result))
+      throw new StoreFailedError(result.id === latestTransaction().id ? LOST_TRANSACTIONS_MESSAGE : ID_CHANGED_MESSAGE);
     return keys.map((key) => result.rows.get(key));
   }
 

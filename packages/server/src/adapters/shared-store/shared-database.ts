@@ -1,10 +1,10 @@
 // The interface to the database behind a store that several nodes share.
 
 import type { RecordKey } from '@meridian/core/base/ids';
-import type { Shared, Store, StoredRow, TransactionRef } from '../../ports/store.ts';
+import type { SharedStoreAccess, Store, StoredRow, TransactionRef } from '../../ports/store.ts';
 import type { CommitChanges, RowSource, StoreState } from '../commit-batch.ts';
 
-export const EMPTY_DATABASE =
+export const EMPTY_DATABASE_MESSAGE =
   'its database URL now leads to an empty database: point it back, or if the database is lost, stop all nodes of this store and start them again';
 
 /** A store's id, sequence, replication positions and metadata entries, and the transaction that wrote them. */
@@ -16,17 +16,17 @@ interface Found {
    * False if the database has lost commits: it has the same store id, but not the transaction that the
    * caller has seen. A transaction that is too old to be retained counts as present.
    */
-  readonly hasSeen: boolean;
+  readonly hasKnownTransaction: boolean;
 }
 
 /** A state as read from the database. */
-export interface FoundState extends SharedState, Found {}
+export interface StateReadResult extends SharedState, Found {}
 
 /**
  * What a transaction sees once it has locked the store. Everything read here is committed, and does not change until it ends.
  */
 export interface SharedTransaction extends RowSource {
-  readonly state: FoundState;
+  readonly state: StateReadResult;
 }
 
 /** Rows, and the state of the store that they belong to. */
@@ -45,7 +45,7 @@ export type TransactionDecision = (transaction: SharedTransaction) => CommitChan
  * Returns the latest transaction known to the caller. Called for each attempt. `isReconnected` is true for
  * the first attempt on a connection, so that the caller can ask other nodes first.
  */
-export type LatestTransaction = (isReconnected: boolean) => TransactionRef | Promise<TransactionRef>;
+export type GetLatestTransaction = (isReconnected: boolean) => TransactionRef | Promise<TransactionRef>;
 
 /**
  * The database behind a store that several nodes share. Only one write transaction runs at a time, across all
@@ -54,7 +54,10 @@ export type LatestTransaction = (isReconnected: boolean) => TransactionRef | Pro
  */
 export interface SharedDatabase
   extends Pick<Store, 'scan' | 'changes' | 'deadRows' | 'requireVersion' | 'metrics'>,
-    Pick<Shared, 'timeline' | 'followTimeline' | 'unusedTimeline' | 'rejection' | 'otherPrimary' | 'warnings'> {
+    Pick<
+      SharedStoreAccess,
+      'timeline' | 'followTimeline' | 'unusedTimeline' | 'rejection' | 'otherPrimary' | 'warnings'
+    > {
   /** Whether opening the database created the store. */
   readonly isNew: boolean;
   /** The store's state when the database was opened. */
@@ -68,13 +71,13 @@ export interface SharedDatabase
    * @throws StoreFullError, StoreFailedError: nothing was written, unless the error's `isDoubtful` marks the
    * outcome as unknown
    */
-  transact(keys: readonly RecordKey[], decide: TransactionDecision, latest: LatestTransaction): Promise<SharedState>;
+  transact(keys: readonly RecordKey[], decide: TransactionDecision, latest: GetLatestTransaction): Promise<SharedState>;
   /** Reads the committed rows of these keys in one statement. */
   get(keys: readonly RecordKey[], seen: TransactionRef): Promise<SharedRows>;
   /** The latest committed state. */
-  readState(seen: TransactionRef): Promise<FoundState>;
+  readState(seen: TransactionRef): Promise<StateReadResult>;
   /** Drops this process's row cache. A database that caches no rows omits it. */
-  forgetRows?(): void;
+  clearRowCache?(): void;
   /** Closes its connections. Requests in progress get some time to finish. */
   close(): Promise<void>;
 }

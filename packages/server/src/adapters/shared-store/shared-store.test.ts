@@ -174,7 +174,7 @@ describe('a shared store whose database fails over to a standby that lagged', ()
 describe('a lost transaction', () => {
   it('is noticed by a node that only has a report of it, and nothing is read or written after it', () =>
     onTwoNodes(async ({ time, server, one, other }) => {
-      one.store.shared.onChange((notice) => other.store.shared.notice(notice));
+      one.store.shared.onChange((notice) => other.store.shared.applyCommitNotice(notice));
       await put(one.store, 'kept', A);
       await time.sleep(250);
       await other.store.shared.refresh();
@@ -210,7 +210,7 @@ describe('a lost transaction', () => {
       await other.store.shared.refresh();
       await put(one.store, 'lost', B);
       server.failOver();
-      other.store.shared.onChange((notice) => one.store.shared.notice(notice));
+      other.store.shared.onChange((notice) => one.store.shared.applyCommitNotice(notice));
       await put(other.store, 'other', C);
       await put(other.store, 'further', D);
       await time.sleep(100);
@@ -233,7 +233,7 @@ describe('a lost transaction', () => {
       server.isDown = true;
       const failure = failureOf(put(one.store, 'in its place', C));
       await time.sleep(10);
-      for (const notice of notices) one.store.shared.notice(notice);
+      for (const notice of notices) one.store.shared.applyCommitNotice(notice);
       server.failOver();
       server.isDown = false;
       expect(await failure).toBeInstanceOf(StoreFailedError);
@@ -245,7 +245,7 @@ describe('a lost transaction', () => {
       let asked = 0;
       other.store.shared.onReconnected(() => {
         asked += 1;
-        return Promise.resolve([one.store.shared.latest]);
+        return Promise.resolve([one.store.shared.latestTransaction]);
       });
       await put(other.store, 'kept', A);
       await put(other.store, 'kept too', D);
@@ -261,7 +261,7 @@ describe('a lost transaction', () => {
 
   it('is noticed by the node that made it, though the other node knows a later one', () =>
     onTwoNodes(async ({ time, server, one, other }) => {
-      one.store.shared.onReconnected(() => Promise.resolve([other.store.shared.latest]));
+      one.store.shared.onReconnected(() => Promise.resolve([other.store.shared.latestTransaction]));
       await put(one.store, 'kept', A);
       await time.sleep(250);
       await other.store.shared.refresh();
@@ -281,28 +281,28 @@ describe('a lost transaction', () => {
       await time.sleep(250);
       await other.store.shared.refresh();
       await put(one.store, 'lost', B);
-      const lost = one.store.shared.latest;
+      const lost = one.store.shared.latestTransaction;
       server.failOver();
       await time.sleep(600);
       expect(one.regressed).toHaveLength(1);
-      expect(one.store.shared.latest).toEqual(lost);
-      other.store.shared.onReconnected(() => Promise.resolve([one.store.shared.latest]));
+      expect(one.store.shared.latestTransaction).toEqual(lost);
+      other.store.shared.onReconnected(() => Promise.resolve([one.store.shared.latestTransaction]));
       expect(await failureOf(put(other.store, 'other', C))).toBeInstanceOf(StoreFailedError);
       await one.store.renewId();
       await put(one.store, 'one', C);
-      expect(one.store.shared.latest.id).toBe(one.store.id);
+      expect(one.store.shared.latestTransaction.id).toBe(one.store.id);
     }));
 
   it('does not matter if it belongs to a former id of the store', () =>
     onTwoNodes(async ({ one, other }) => {
       await put(one.store, 'one', A);
-      const former = one.store.shared.latest;
+      const former = one.store.shared.latestTransaction;
       await one.store.renewId();
       await other.store.shared.refresh();
       other.store.shared.onReconnected(() => Promise.resolve([{ ...former, version: 99 }]));
       await put(other.store, 'other', C);
       expect(other.regressed).toEqual([]);
-      expect(other.store.shared.latest.id).toBe(one.store.id);
+      expect(other.store.shared.latestTransaction.id).toBe(one.store.id);
     }));
 
   it('is reported to a listener that is added later', () =>
@@ -439,7 +439,7 @@ describe('a shared store', () => {
       await put(one.store, 'x');
       await one.store.setMetadataEntry('layout', 'one');
       expect(notices.map(({ changesState }) => changesState)).toEqual([false, true]);
-      for (const notice of notices) other.store.shared.notice(notice);
+      for (const notice of notices) other.store.shared.applyCommitNotice(notice);
       expect(other.store.sequence).toBe(1 as Sequence);
       await time.sleep(5);
       expect(other.store.metadataEntry('layout')).toBe('one');
@@ -469,7 +469,7 @@ describe('a shared store', () => {
         asked = 0;
         for (let at = 0; at < minutes * 12; at++) {
           await time.sleep(5_000);
-          if (isLinked) store.shared.othersReached(store.sequence, clock.monotonicMs());
+          if (isLinked) store.shared.recordOthersSequence(store.sequence, clock.monotonicMs());
           if (at % 2 === 0) await store.deadRows(0, undefined, { rowsMax: 10, bytesMax: 1_000 });
         }
         return asked;

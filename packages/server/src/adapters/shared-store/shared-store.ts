@@ -11,8 +11,8 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 import type {
   ChangesPage,
-  DeadPage,
-  DeadPlace,
+  DeadRowCursor,
+  DeadRowPage,
   Decide,
   PageLimits,
   RecentRecord,
@@ -25,7 +25,7 @@ import type {
   TransactionRef,
   UpdateQueue,
 } from '../../ports/store.ts';
-import { withMetadataEntry, withMetadataEntryReplaced, withoutPositions, withRenewedId } from '../amendments.ts';
+import { clearPositions, withMetadataEntry, withMetadataEntryReplaced, withRenewedId } from '../amendments.ts';
 import { ReadBatches } from './read-batches.ts';
 import type { SharedDatabase } from './shared-database.ts';
 import { SharedView } from './shared-view.ts';
@@ -50,9 +50,9 @@ export class SharedStore implements Store {
   readonly isNew: boolean;
   /**
    * Tracks the store's state and the other nodes' commits by polling the database. Polling stops while the store is
-   * idle (`isResting`). A call made through `shared.ask` counts as use, and fails if the store is closed.
-   * `shared.known` is this node's latest knowledge of the store. `shared.readRecent` runs a read, and fails if the
-   * database has lost commits that this node has seen.
+   * idle (`isIdle`). A call made through `shared.runAndMarkUsed` counts as use, and fails if the store is closed.
+   * `shared.knownState` is this node's latest knowledge of the store. `shared.readAndCheckForLoss` runs a read, and
+   * fails if the database has lost commits that this node has seen.
    */
   readonly shared: SharedView;
   readonly #database: SharedDatabase;
@@ -69,20 +69,20 @@ export class SharedStore implements Store {
     this.#random = random;
     const view = new SharedView(database, clock, onError);
     this.shared = view;
-    const seen = (): TransactionRef => view.known.seen;
+    const latestTransaction = (): TransactionRef => view.knownState.latestTransaction;
     this.#transactions = new DatabaseTransactionQueue({
       database,
       clock,
-      seen,
-      askOthers: () => view.checkWithOthers(),
-      onTransaction: (state) => view.onTransaction(state),
-      onDone: (state, changes) => view.onDone(state, changes),
+      latestTransaction,
+      checkForLossWithOtherNodes: () => view.checkForLossWithOtherNodes(),
+      checkLockedState: (state) => view.checkLockedState(state),
+      onTransactionDurable: (state, changes) => view.onTransactionDurable(state, changes),
     });
-    this.#reads = new ReadBatches({ database, clock, seen, isRecent: (rows) => view.isRecent(rows) });
+    this.#reads = new ReadBatches({ database, clock, latestTransaction, isRecent: (rows) => view.isRecent(rows) });
   }
 
   get id(): StoreId {
-    return this.shared.known.state.id;
+    return this.shared.knownState.state.id;
   }
 
   get queue(): UpdateQueue {
@@ -90,11 +90,11 @@ export class SharedStore implements Store {
   }
 
   get sequence(): Sequence {
-    return this.shared.known.state.sequence;
+    return this.shared.knownState.state.sequence;
   }
 
   get positions(): ReadonlyMap<StoreId, StreamPosition> {
-    return this.shared.known.state.positions;
+    return this.shared.knownState.state.positions;
   }
 
   async get(key: RecordKey): Promise<Uint8Array | undefined> {
@@ -102,11 +102,11 @@ export class SharedStore implements Store {
   }
 
   getRow(key: RecordKey): Promise<StoredRow | undefined> {
-    return this.shared.ask(() => this.#reads.read(key));
+    return this.shared.runAndMarkUsed(() => this.#reads.read(key));
   }
 
   async getTogether(keys: readonly RecordKey[]): Promise<readonly (Uint8Array | undefined)[]> {
-    return (await this.shared.ask(() => this.#reads.readTogether(keys))).map((row) => row?.record);
+    return (await this.shared.runAndMarkUsed(() => this.#reads.readTogether(keys))).map((row) => row?.record);
   }
 
   async getRecent(key: RecordKey): Promise<RecentRecord> {
@@ -122,27 +122,29 @@ export class SharedStore implements Store {
           new RangeError('Internal error: a record key is empty or too long to be stored. Please report this bug.'),
         );
     }
-    this.shared.onUse();
+    this.shared.markUsed();
     return this.#transactions.update(keys, decide);
   }
 
   scan(from: RecordKey, to: RecordKey, limits: ScanLimits): Promise<RowPage> {
-    return this.shared.ask(async () => {
+    return this.shared.runAndMarkUsed(async () => {
       if (compareKeys(from, to) >= 0) return { rows: [], isComplete: true };
-      return this.shared.readRecent(() => this.#database.scan(from, to, limits));
+      return this.shared.readAndCheckForLoss(() => this.#database.scan(from, to, limits));
     });
   }
 
   changes(after: Sequence, limits: PageLimits): Promise<ChangesPage> {
-    return this.shared.ask(() => this.shared.readRecent(() => this.#database.changes(after, limits)));
+    return this.shared.runAndMarkUsed(() =>
+      this.shared.readAndCheckForLoss(() => this.#database.changes(after, limits)),
+    );
   }
 
   /** Pages through the rows that are deleted or expired at `atMs`. An idle store reports none, to avoid a query. */
-  async deadRows(atMs: number, after: DeadPlace | undefined, limits: PageLimits): Promise<DeadPage> {
-    if (this.shared.isResting()) return { rows: [], next: undefined };
+  async deadRows(atMs: number, after: DeadRowCursor | undefined, limits: PageLimits): Promise<DeadRowPage> {
+    if (this.shared.isIdle()) return { rows: [], next: undefined };
     // This is polled continuously, so it does not count as use that keeps the store from going idle.
-    const page = await this.shared.whileOpen(() =>
-      this.shared.readRecent(() => this.#database.deadRows(atMs, after, limits)),
+    const page = await this.shared.runIfOpen(() =>
+      this.shared.readAndCheckForLoss(() => this.#database.deadRows(atMs, after, limits)),
     );
     // The store must not go idle while dead rows await garbage collection. Any page with rows sets `hasDeadRows`. It is
     // cleared only by an empty first page for `atMs` 0, which lists the deleted rows and no expired ones.
@@ -154,15 +156,15 @@ export class SharedStore implements Store {
   /** Gives the store a new id. `amend` queues a transaction that changes the store's own state, and no record. */
   async renewId(): Promise<void> {
     await this.#transactions.amend(withRenewedId(this.id, storeIdFor(this.#storeName, this.#random.id(ID_LENGTH))));
-    this.shared.known.renewed();
+    this.shared.knownState.markRenewed();
   }
 
   forgetPositions(): Promise<void> {
-    return this.#transactions.amend(withoutPositions);
+    return this.#transactions.amend(clearPositions);
   }
 
   metadataEntry(name: string): string | undefined {
-    return this.shared.known.state.notes.get(name);
+    return this.shared.knownState.state.notes.get(name);
   }
 
   setMetadataEntry(name: string, text: string): Promise<void> {
@@ -174,11 +176,11 @@ export class SharedStore implements Store {
   }
 
   requireVersion(version: number): Promise<void> {
-    return this.shared.ask(() => this.#database.requireVersion(version));
+    return this.shared.runAndMarkUsed(() => this.#database.requireVersion(version));
   }
 
   metrics(): Promise<StoreMetrics> {
-    return this.shared.ask(() => this.#database.metrics());
+    return this.shared.runAndMarkUsed(() => this.#database.metrics());
   }
 
   onCommit(listener: (commit: StoreCommit) => void): void {

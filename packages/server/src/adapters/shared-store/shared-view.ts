@@ -4,7 +4,7 @@ import {
   type CommitNotice,
   type DatabaseWarning,
   type PageLimits,
-  type Shared,
+  type SharedStoreAccess,
   type StoreCommit,
   type StoredRow,
   StoreFailedError,
@@ -16,8 +16,8 @@ import type { CommitChanges } from '../commit-batch.ts';
 import { CaughtUpTime } from './caught-up-time.ts';
 import { KnownState } from './known-state.ts';
 import { OrderedCommits } from './ordered-commits.ts';
-import { LOST_TRANSACTIONS } from './read-batches.ts';
-import type { FoundState, SharedDatabase, SharedRows, SharedState } from './shared-database.ts';
+import { LOST_TRANSACTIONS_MESSAGE } from './read-batches.ts';
+import type { SharedDatabase, SharedRows, SharedState, StateReadResult } from './shared-database.ts';
 
 /** How often the database is polled for other nodes' commits, in case those nodes do not report them. */
 const POLL_MS = 500;
@@ -63,7 +63,7 @@ const NOTICE_BYTES_MAX = 512 * 1024;
  * *regressed*, and accepts no writes. `epoch` counts these losses and id changes, so that a response that was requested
  * before one of them is not mistaken for a further loss.
  */
-export class SharedView implements Shared {
+export class SharedView implements SharedStoreAccess {
   readonly #database: SharedDatabase;
   readonly #clock: Clock;
   readonly #onError: (error: unknown) => void;
@@ -71,7 +71,7 @@ export class SharedView implements Shared {
   readonly #commitListeners: ((commit: StoreCommit) => void)[] = [];
   readonly #changeListeners: ((notice: CommitNotice) => void)[] = [];
   /** The store's state and latest transaction as this node knows them. Detects a loss by comparing the database's. */
-  readonly known: KnownState;
+  readonly knownState: KnownState;
   readonly #caughtUp: CaughtUpTime;
   /** The transaction that was the database's latest when this node's running transaction got the lock. */
   #precedingTransaction: TransactionRef;
@@ -101,13 +101,13 @@ export class SharedView implements Shared {
     this.#onError = onError;
     this.#usedAtMs = clock.monotonicMs();
     this.#caughtUp = new CaughtUpTime(clock.monotonicMs());
-    this.known = new KnownState({
+    this.knownState = new KnownState({
       state: database.state,
       onNewId: (renewedAt) => this.#onNewId(renewedAt),
       onLostCommits: () => this.#onLostCommits(),
-      guard: (act) => this.#callSafely(act),
+      callSafely: (act) => this.#callSafely(act),
     });
-    this.#precedingTransaction = this.known.seen;
+    this.#precedingTransaction = this.knownState.latestTransaction;
     this.#commits = new OrderedCommits(
       database.state.sequence,
       (commit) => this.#deliver(commit),
@@ -116,8 +116,8 @@ export class SharedView implements Shared {
     this.#poll();
   }
 
-  get latest(): TransactionRef {
-    return this.known.latest;
+  get latestTransaction(): TransactionRef {
+    return this.knownState.transactionToReport;
   }
 
   /** The current primary's period in the database's history. Each promotion of a standby starts a new timeline. */
@@ -129,8 +129,8 @@ export class SharedView implements Shared {
     this.#database.followTimeline(timeline);
   }
 
-  forgetRows(): void {
-    this.#database.forgetRows?.();
+  clearRowCache(): void {
+    this.#database.clearRowCache?.();
   }
 
   get unusedTimeline(): UnusedTimeline | undefined {
@@ -143,7 +143,7 @@ export class SharedView implements Shared {
 
   /** A message for operators, if the database responds but must not be used. */
   get rejection(): string | undefined {
-    return this.#database.rejection ?? this.known.rejection;
+    return this.#database.rejection ?? this.knownState.rejectionMessage;
   }
 
   get otherPrimary(): string | undefined {
@@ -162,9 +162,9 @@ export class SharedView implements Shared {
     this.wokeAtMs = this.#clock.monotonicMs();
   }
 
-  othersReached(sequence: Sequence, atMs: number): void {
+  recordOthersSequence(sequence: Sequence, atMs: number): void {
     this.#reportOfOthers = { sequence, atMs };
-    this.#caughtUp.reached(sequence, atMs, this.#commits.deliveredTo);
+    this.#caughtUp.recordReport(sequence, atMs, this.#commits.deliveredTo);
   }
 
   onReconnected(ask: () => Promise<readonly (TransactionRef | undefined)[]>): void {
@@ -180,7 +180,7 @@ export class SharedView implements Shared {
   }
 
   onRegressed(listener: (seen: Sequence) => void): void {
-    this.known.onRegressed(listener);
+    this.knownState.onRegressed(listener);
   }
 
   close(): void {
@@ -190,26 +190,26 @@ export class SharedView implements Shared {
   }
 
   /** Keeps the store from going idle. */
-  onUse(): void {
+  markUsed(): void {
     this.#usedAtMs = this.#clock.monotonicMs();
   }
 
   /** Whether the store is idle, so that the database is not polled. */
-  isResting(): boolean {
+  isIdle(): boolean {
     const nowMs = this.#clock.monotonicMs();
-    if (nowMs - this.#usedAtMs >= IDLE_MS_MAX) this.onUse();
+    if (nowMs - this.#usedAtMs >= IDLE_MS_MAX) this.markUsed();
     const isNeeded = nowMs - this.#usedAtMs < IDLE_AFTER_MS || this.#isAwaitingState || this.hasDeadRows;
     const { sequence, atMs } = this.#reportOfOthers;
     return !isNeeded && sequence <= this.#commits.deliveredTo && nowMs - atMs < REPORT_AGE_MS_MAX;
   }
 
   /** Runs a database request that counts as use of the store. */
-  ask<Result>(ask: () => Promise<Result>): Promise<Result> {
-    this.onUse();
-    return this.whileOpen(ask);
+  runAndMarkUsed<Result>(ask: () => Promise<Result>): Promise<Result> {
+    this.markUsed();
+    return this.runIfOpen(ask);
   }
 
-  whileOpen<Result>(ask: () => Promise<Result>): Promise<Result> {
+  runIfOpen<Result>(ask: () => Promise<Result>): Promise<Result> {
     if (this.#isClosed)
       return Promise.reject(
         new StoreFailedError('the store is closed, because the node is stopping; retry at another node'),
@@ -218,19 +218,19 @@ export class SharedView implements Shared {
   }
 
   /** Checks the state that a transaction found after locking the store. Returns whether records may be written. */
-  onTransaction(found: FoundState): boolean {
+  checkLockedState(found: StateReadResult): boolean {
     this.#precedingTransaction = found;
-    this.known.check(found, this.known.epoch);
-    return !this.known.isRegressed;
+    this.knownState.adoptOrDetectLoss(found, this.knownState.epoch);
+    return !this.knownState.isRegressed;
   }
 
   /** Called when a transaction of this node is durable. Delivers its commit, and emits a notice for the other nodes. */
-  onDone(stateAfter: SharedState, changes: CommitChanges | undefined): void {
-    this.known.update(stateAfter);
+  onTransactionDurable(stateAfter: SharedState, changes: CommitChanges | undefined): void {
+    this.knownState.update(stateAfter);
     if (!changes) return;
     const { before, rows } = changes;
     const { id: store, sequence: upTo } = changes.after;
-    if (upTo > before.sequence) this.#commits.add({ from: before.sequence, upTo, rows, isWhole: true });
+    if (upTo > before.sequence) this.#commits.add({ from: before.sequence, upTo, rows, listsAllRows: true });
     // Whether anything but rows has changed: the store's id, its replication positions or its metadata entries.
     const changesState =
       before.id !== store || before.positions !== changes.after.positions || before.notes !== changes.after.notes;
@@ -249,17 +249,17 @@ export class SharedView implements Shared {
    * has each of them. This node's own is checked too: a later transaction does not prove that an earlier one still
    * exists. Reports under another store id are ignored, because the database shows the current id.
    */
-  async checkWithOthers(): Promise<void> {
-    const { epoch, seen } = this.known;
+  async checkForLossWithOtherNodes(): Promise<void> {
+    const { epoch, latestTransaction } = this.knownState;
     const beganAtMs = this.#clock.monotonicMs();
     const responses = await this.#fetchLatestFromOtherNodes();
-    const reported = responses.filter((ref): ref is TransactionRef => ref?.id === seen.id);
-    for (const ref of reported.length > 0 ? [seen, ...reported] : []) {
+    const reported = responses.filter((ref): ref is TransactionRef => ref?.id === latestTransaction.id);
+    for (const ref of reported.length > 0 ? [latestTransaction, ...reported] : []) {
       try {
-        this.known.check(await this.#database.readState(ref), epoch);
+        this.knownState.adoptOrDetectLoss(await this.#database.readState(ref), epoch);
       } catch {
         // The check failed. Remember the transaction, so that the next database request checks for it.
-        if (ref.id === this.known.seen.id) this.known.see(ref);
+        if (ref.id === this.knownState.latestTransaction.id) this.knownState.recordTransaction(ref);
       }
     }
     // `undefined` stands for a node that did not respond.
@@ -271,7 +271,7 @@ export class SharedView implements Shared {
    * commits are lost, it gives the store a new id by itself.
    */
   async #awaitLossDetectionByOthers(epoch: number, untilMs: number): Promise<void> {
-    const isSettled = (): boolean => this.known.isRegressed || this.known.epoch !== epoch || this.#isClosed;
+    const isSettled = (): boolean => this.knownState.isRegressed || this.knownState.epoch !== epoch || this.#isClosed;
     while (!isSettled() && this.#clock.monotonicMs() < untilMs) {
       this.#refreshInBackground();
       await new Promise<void>((resolve) => this.#clock.timer(LOSS_CHECK_EVERY_MS, resolve));
@@ -279,7 +279,7 @@ export class SharedView implements Shared {
   }
 
   #onLostCommits(): void {
-    this.#caughtUp.forget();
+    this.#caughtUp.dropAwaitedReport();
     this.#commits.reset();
   }
 
@@ -288,28 +288,28 @@ export class SharedView implements Shared {
    * in the database any more, so delivery then restarts from the beginning.
    */
   #onNewId(renewedAt: Sequence): void {
-    this.#caughtUp.forget();
+    this.#caughtUp.dropAwaitedReport();
     if (renewedAt < this.#commits.deliveredTo) this.#commits.reset();
   }
 
   /** Whether these rows include everything that this node has seen. If not, starts a refresh. */
   isRecent(view: SharedRows): boolean {
-    const isRecent = this.known.covers(view);
+    const isRecent = this.knownState.acceptIfUpToDate(view);
     if (!isRecent) this.#refreshInBackground();
     return isRecent;
   }
 
   /** Reads, then checks the state, because the database may have lost commits in between. */
-  async readRecent<Page>(read: () => Promise<Page>): Promise<Page> {
+  async readAndCheckForLoss<Page>(read: () => Promise<Page>): Promise<Page> {
     for (let attempt = 0; attempt < READ_ATTEMPTS; attempt++) {
-      const { epoch, seen } = this.known;
+      const { epoch, latestTransaction } = this.knownState;
       const page = await read();
-      const isRecent = this.known.check(await this.#database.readState(seen), epoch);
-      if (isRecent && epoch === this.known.epoch) return page;
-      if (this.known.isRegressed) break;
+      const isRecent = this.knownState.adoptOrDetectLoss(await this.#database.readState(latestTransaction), epoch);
+      if (isRecent && epoch === this.knownState.epoch) return page;
+      if (this.knownState.isRegressed) break;
       // Another node has given the store a new id in the meantime.
     }
-    throw new StoreFailedError(LOST_TRANSACTIONS);
+    throw new StoreFailedError(LOST_TRANSACTIONS_MESSAGE);
   }
 
   #deliver(commit: StoreCommit): void {
@@ -325,37 +325,39 @@ export class SharedView implements Shared {
   }
 
   /** Handles another node's notice. If the notice alone does not bring this node up to date, reads the database. */
-  notice({ store, from, upTo, rows, changesState, transaction }: CommitNotice): void {
+  applyCommitNotice({ store, from, upTo, rows, changesState, transaction }: CommitNotice): void {
     if (this.#isClosed) return;
-    this.onUse();
-    const { state, seen } = this.known;
-    const isSameStoreId = store === state.id && store === seen.id;
-    const versionsAhead = transaction.version - seen.version;
-    const isNext = versionsAhead === 1 && transaction.before === seen.transaction;
+    this.markUsed();
+    const { state, latestTransaction } = this.knownState;
+    const isSameStoreId = store === state.id && store === latestTransaction.id;
+    const versionsAhead = transaction.version - latestTransaction.version;
+    const isNext = versionsAhead === 1 && transaction.before === latestTransaction.transaction;
     // Whether the notice contradicts the latest transaction known to this node. If so, the database has lost one of
     // the two transactions, and a refresh determines which.
     const isConflicting =
-      (versionsAhead === 1 && !isNext) || (versionsAhead === 0 && transaction.name !== seen.transaction);
+      (versionsAhead === 1 && !isNext) || (versionsAhead === 0 && transaction.name !== latestTransaction.transaction);
     if (!isSameStoreId || isConflicting || versionsAhead > 1 || changesState || !rows) this.#refreshInBackground();
     if (!isSameStoreId || isConflicting) return;
-    if (isNext) this.known.see({ id: store, version: transaction.version, transaction: transaction.name });
+    if (isNext)
+      this.knownState.recordTransaction({ id: store, version: transaction.version, transaction: transaction.name });
     if (!rows || upTo <= from) return;
-    this.#commits.add({ from, upTo, rows, isWhole: true });
+    this.#commits.add({ from, upTo, rows, listsAllRows: true });
     // If only rows have changed, the known sequence can advance to the last delivered commit without a database read.
-    if (!changesState) this.known.advanceTo(this.#commits.deliveredTo);
+    if (!changesState) this.knownState.advanceTo(this.#commits.deliveredTo);
   }
 
   #onGap(): void {
     this.#cancelGapTimer ??= this.#clock.timer(GAP_MS, () => {
       this.#cancelGapTimer = undefined;
-      if (this.#commits.hasGap || this.#commits.deliveredTo < this.known.state.sequence) this.#refreshInBackground();
+      if (this.#commits.hasGap || this.#commits.deliveredTo < this.knownState.state.sequence)
+        this.#refreshInBackground();
     });
   }
 
   #poll(): void {
     this.#cancelPoll = this.#clock.timer(POLL_MS, () => {
       if (this.#isAwaitingState) this.#silentPolls += 1;
-      if (!this.isResting()) this.#refreshInBackground();
+      if (!this.isIdle()) this.#refreshInBackground();
       this.#poll();
     });
   }
@@ -399,10 +401,10 @@ export class SharedView implements Shared {
     if (this.#isFreshEnough(this.metadataAsOfMs, askedAtMs, ageMs)) return undefined;
     if (this.#runningMetadataRead && this.#isFreshEnough(this.#runningMetadataRead.askedAtMs, askedAtMs, ageMs))
       return this.#runningMetadataRead.done;
-    const { epoch, seen } = this.known;
-    const done = this.ask(() => this.#database.readState(seen))
+    const { epoch, latestTransaction } = this.knownState;
+    const done = this.runAndMarkUsed(() => this.#database.readState(latestTransaction))
       .then((found) => {
-        this.known.check(found, epoch);
+        this.knownState.adoptOrDetectLoss(found, epoch);
         this.metadataAsOfMs = Math.max(this.metadataAsOfMs, askedAtMs);
       })
       .finally(() => {
@@ -417,15 +419,15 @@ export class SharedView implements Shared {
   }
 
   async #readState(): Promise<void> {
-    const { epoch, seen } = this.known;
+    const { epoch, latestTransaction } = this.knownState;
     const askedAtMs = this.#clock.monotonicMs();
     this.#isAwaitingState = true;
-    const found = await this.#database.readState(seen);
-    this.known.check(found, epoch);
+    const found = await this.#database.readState(latestTransaction);
+    this.knownState.adoptOrDetectLoss(found, epoch);
     this.#isAwaitingState = false;
     this.#silentPolls = 0;
     this.metadataAsOfMs = Math.max(this.metadataAsOfMs, askedAtMs);
-    this.#caughtUp.reached(found.sequence, askedAtMs, this.#commits.deliveredTo);
+    this.#caughtUp.recordReport(found.sequence, askedAtMs, this.#commits.deliveredTo);
     if (this.#commits.deliveredTo < found.sequence) await this.#readCommits();
   }
 
@@ -434,7 +436,7 @@ export class SharedView implements Shared {
     for (let isComplete = false; !isComplete && !this.#isClosed; ) {
       const from = this.#commits.deliveredTo;
       const page = await this.#database.changes(from, INDEX_PAGE);
-      const commit = { from, upTo: page.upTo, rows: page.rows, isWhole: page.isComplete };
+      const commit = { from, upTo: page.upTo, rows: page.rows, listsAllRows: page.isComplete };
       isComplete = this.#commits.addPage(commit) && page.isComplete;
     }
   }

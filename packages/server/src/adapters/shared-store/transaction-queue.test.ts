@@ -97,7 +97,7 @@ class HeldDatabase {
     const read = (key: RecordKey) =>
       asked.has(key) && this.recordBytes > 0 ? { sequence: 1 as Sequence, record } : undefined;
     try {
-      const changes = decide({ state: { ...this.#state, hasSeen: true }, read });
+      const changes = decide({ state: { ...this.#state, hasKnownTransaction: true }, read });
       if (changes) this.#state = { ...this.#state, ...changes.after, version: this.#state.version + 1 };
       end(this.#state);
     } catch (error) {
@@ -116,15 +116,15 @@ function setting() {
   const clock = new ManualClock();
   const database = new HeldDatabase();
   const heard = { id: 'eu-1.0123456789abcdef' as StoreId, version: 0, transaction: 'none' };
-  const seen = () => heard;
-  const askOthers = () => Promise.resolve();
+  const latestTransaction = () => heard;
+  const checkForLossWithOtherNodes = () => Promise.resolve();
   const queue = new DatabaseTransactionQueue({
     database,
     clock,
-    seen,
-    askOthers,
-    onTransaction: () => true,
-    onDone: () => undefined,
+    latestTransaction,
+    checkForLossWithOtherNodes,
+    checkLockedState: () => true,
+    onTransactionDurable: () => undefined,
   });
   const outcomes = { made: 0, failures: [] as unknown[] };
   const watch = (promise: Promise<unknown>): void =>

@@ -7,12 +7,12 @@ import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import { type Decide, StoreFailedError, type TransactionRef, type UpdateQueue } from '../../ports/store.ts';
 import type { Amendment } from '../amendments.ts';
 import { type BatchedUpdate, COMMIT_KEYS_MAX, CommitBatch, type CommitChanges } from '../commit-batch.ts';
-import { LOST_TRANSACTIONS } from './read-batches.ts';
-import type { FoundState, SharedDatabase, SharedState, SharedTransaction } from './shared-database.ts';
+import { LOST_TRANSACTIONS_MESSAGE } from './read-batches.ts';
+import type { SharedDatabase, SharedState, SharedTransaction, StateReadResult } from './shared-database.ts';
 
 interface Request extends BatchedUpdate {
   /** Whether the request goes to the front of the queue, and runs even while the queue is paused. */
-  readonly isFirst: boolean;
+  readonly hasPriority: boolean;
   readonly resolve: (result: never) => void;
   readonly reject: (failure: unknown) => void;
 }
@@ -21,13 +21,13 @@ export interface TransactionQueueOptions {
   readonly database: Pick<SharedDatabase, 'transact'>;
   readonly clock: Clock;
   /** The latest transaction known to this node. */
-  readonly seen: () => TransactionRef;
-  /** Resolves once `seen` includes the transactions known to the other nodes. Never rejects. */
-  readonly askOthers: () => Promise<void>;
+  readonly latestTransaction: () => TransactionRef;
+  /** Resolves once `latestTransaction` includes the transactions known to the other nodes. Never rejects. */
+  readonly checkForLossWithOtherNodes: () => Promise<void>;
   /** Checks the state that a transaction has found. Returns whether records may be written. */
-  readonly onTransaction: (state: FoundState) => boolean;
+  readonly checkLockedState: (state: StateReadResult) => boolean;
   /** Called when a transaction is durable, before its updates resolve. `changes` is `undefined` if it wrote nothing. */
-  readonly onDone: (state: SharedState, changes: CommitChanges | undefined) => void;
+  readonly onTransactionDurable: (state: SharedState, changes: CommitChanges | undefined) => void;
 }
 
 /**
@@ -130,7 +130,7 @@ export class DatabaseTransactionQueue implements UpdateQueue {
     keys: readonly RecordKey[],
     decide: Decide<Result> | undefined,
     amend: Amendment | undefined,
-    isFirst = false,
+    hasPriority = false,
   ): Promise<Result> {
     return new Promise<Result>((resolve, reject) => {
       if (this.#isClosed) {
@@ -149,14 +149,14 @@ export class DatabaseTransactionQueue implements UpdateQueue {
         keys,
         decide,
         amend,
-        isFirst,
+        hasPriority,
         resolve,
         reject,
         result: undefined,
         hasFailed: false,
         onlyRemoves: false,
       };
-      if (isFirst) this.#queue.unshift(request);
+      if (hasPriority) this.#queue.unshift(request);
       else this.#queue.push(request);
       this.#queueSize += sizeOf(request);
       if (this.#expectedWriters > 0) this.#expectedWriters -= 1;
@@ -166,7 +166,7 @@ export class DatabaseTransactionQueue implements UpdateQueue {
 
   get #hasRunnableRequest(): boolean {
     const next = this.#queue[0];
-    return next !== undefined && (next.isFirst || !this.#isPaused);
+    return next !== undefined && (next.hasPriority || !this.#isPaused);
   }
 
   #schedule(): void {
@@ -198,7 +198,7 @@ export class DatabaseTransactionQueue implements UpdateQueue {
     const nextBatch = this.#takeBatch();
     const keys = [...nextBatch.keys];
     let { requests } = nextBatch;
-    const { database, clock, seen, askOthers, onDone } = this.#options;
+    const { database, clock, latestTransaction, checkForLossWithOtherNodes, onTransactionDurable } = this.#options;
     const beganAtMs = clock.monotonicMs();
     let changes: CommitChanges | undefined;
     let bytesPerKey: number | undefined;
@@ -213,10 +213,12 @@ export class DatabaseTransactionQueue implements UpdateQueue {
       return changes;
     };
     database
-      .transact(keys, decide, (isReconnected) => (isReconnected ? askOthers().then(seen) : seen()))
+      .transact(keys, decide, (isReconnected) =>
+        isReconnected ? checkForLossWithOtherNodes().then(latestTransaction) : latestTransaction(),
+      )
       .then(
         (state) => {
-          onDone(state, changes);
+          onTransactionDurable(state, changes);
           for (const request of requests) settle(request);
           this.#adaptKeyLimit(keys.length, bytesPerKey);
           this.#onTransactionEnded(requests.length);
@@ -301,20 +303,23 @@ export class DatabaseTransactionQueue implements UpdateQueue {
     transaction: SharedTransaction,
     requests: readonly Request[],
   ): { changes: CommitChanges | undefined; ran: number } {
-    // Example: this node knew version 7 when the attempt began, and the database has it (`hasSeen`). Since then the
-    // node has heard of version 8, which this state lacks. Either the database has lost commits, or this attempt's
-    // database session has ended and other nodes have committed after it. A retry shows which.
-    if (transaction.state.hasSeen && lacksKnownTransaction(transaction.state, this.#options.seen()))
+    // Example: this node knew version 7 when the attempt began, and the database has it (`hasKnownTransaction`). Since
+    // then the node has heard of version 8, which this state lacks. Either the database has lost commits, or this
+    // attempt's database session has ended and other nodes have committed after it. A retry shows which.
+    if (
+      transaction.state.hasKnownTransaction &&
+      lacksKnownTransaction(transaction.state, this.#options.latestTransaction())
+    )
       throw new NewerStateKnown();
-    const isWritable = this.#options.onTransaction(transaction.state);
+    const isWritable = this.#options.checkLockedState(transaction.state);
     const batch = new CommitBatch(transaction, transaction.state);
     let ran = 0;
     for (const request of requests) {
-      if (ran > 0 && batch.isLarge) break;
+      if (ran > 0 && batch.isFull) break;
       request.hasFailed = false;
       request.result = undefined;
       if (isWritable || !request.decide) batch.run(request);
-      else fail(request, new StoreFailedError(LOST_TRANSACTIONS));
+      else fail(request, new StoreFailedError(LOST_TRANSACTIONS_MESSAGE));
       ran += 1;
     }
     return { changes: batch.changes(), ran };

@@ -21,9 +21,9 @@ describe('a locked file', () => {
     const held = first(path);
     expect(held).toBeDefined();
     expect(second(path)).toBeUndefined();
-    held?.free();
+    held?.release();
     const next = second(path);
     expect(next).toBeDefined();
-    next?.free();
+    next?.release();
   });
 });

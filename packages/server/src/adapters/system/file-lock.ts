@@ -14,7 +14,7 @@ interface ByteLocks {
 }
 
 export interface FileLock {
-  free(): void;
+  release(): void;
 }
 
 /**
@@ -31,7 +31,7 @@ export function lockFile(path: string): FileLock | undefined {
 function lockWithSqlite(database: DatabaseSync): FileLock | undefined {
   try {
     database.exec('BEGIN EXCLUSIVE');
-    return { free: () => database.close() };
+    return { release: () => database.close() };
   } catch (error) {
     database.close();
     if ((error as { readonly errcode?: number }).errcode === SQLITE_BUSY) return undefined;
@@ -46,7 +46,7 @@ export function lockBytes(path: string): FileLock | undefined {
   // macOS can only lock whole files.
   const isLocked =
     process.platform === 'darwin' ? locks.tryLock(file) : locks.tryLock(file, SQLITE_BYTES.from, SQLITE_BYTES.count);
-  if (isLocked) return { free: () => closeSync(file) };
+  if (isLocked) return { release: () => closeSync(file) };
   closeSync(file);
   return undefined;
 }

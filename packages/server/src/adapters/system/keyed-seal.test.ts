@@ -2,9 +2,9 @@ import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { deriveKey } from './derive-key.ts';
-import { keyedSeal } from './keyed-seal.ts';
+import { createKeyedSeal } from './keyed-seal.ts';
 
-const seal = keyedSeal(deriveKey('the secret of a cluster', 'seal'));
+const seal = createKeyedSeal(deriveKey('the secret of a cluster', 'seal'));
 const BASE64URL = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_';
 const payloads = fc.uint8Array({ maxLength: 200 });
 const purposes = fc.string({ maxLength: 20 });
@@ -22,7 +22,7 @@ describe('the seal', () => {
 
   it('is the hash that its comment describes, for texts of any length and alphabet', () => {
     const key = Buffer.from(deriveKey('k', 'seal'));
-    const own = keyedSeal(key);
+    const own = createKeyedSeal(key);
     const anyPurpose = fc.oneof(
       purposes,
       fc.string({ unit: 'grapheme', maxLength: 20 }),
@@ -40,7 +40,7 @@ describe('the seal', () => {
   });
 
   it('rejects a short key', () => {
-    expect(() => keyedSeal(new Uint8Array(16))).toThrow(RangeError);
+    expect(() => createKeyedSeal(new Uint8Array(16))).toThrow(RangeError);
   });
 
   it('opens for its own purpose only', () => {
@@ -61,7 +61,7 @@ describe('the seal', () => {
   });
 
   it('opens nothing that another cluster sealed', () => {
-    const other = keyedSeal(deriveKey('another secret', 'seal'));
+    const other = createKeyedSeal(deriveKey('another secret', 'seal'));
     expect(seal.open('context', other.seal('context', Buffer.from('payload')))).toBeUndefined();
   });
 

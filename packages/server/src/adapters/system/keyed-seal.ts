@@ -17,7 +17,7 @@ const MAC_CHARS = 22;
  * - The key has a fixed length, and the length of the purpose is included, so no two pairs of purpose and payload give the same input.
  * - The MAC covers the payload's text instead of its bytes, because Node's base64url decoder accepts several texts for the same bytes.
  */
-export function keyedSeal(key: Uint8Array): Seal {
+export function createKeyedSeal(key: Uint8Array): Seal {
   if (key.length < KEY_BYTES)
     throw new RangeError(
       `Internal error: the key that signs tokens must have at least ${KEY_BYTES} bytes. Please report this bug.`,

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { requireLinux } from '../../../../../test/support/requirements.ts';
-import { openFileStats, syncMsIn } from './machine-stats.ts';
+import { measureDiskSyncMs, openFileStats } from './machine-stats.ts';
 
 it('tells how many files are open, and how many may be', async () => {
   requireLinux('the figures of open files');
@@ -24,7 +24,7 @@ it('tells the median time of some syncs, and leaves no file', async () => {
     await nextTurn();
     nowMs += syncsMs.pop() ?? 0;
   });
-  expect(await syncMsIn(directory.path)).toBe(3);
+  expect(await measureDiskSyncMs(directory.path)).toBe(3);
   expect(await readdir(directory.path)).toEqual([]);
-  expect(await syncMsIn(join(directory.path, 'missing'))).toBeNull();
+  expect(await measureDiskSyncMs(join(directory.path, 'missing'))).toBeNull();
 });

@@ -7,7 +7,7 @@ const SYNCS = 5;
 const PAGE = new Uint8Array(4096);
 
 /** Times a few syncs of a temporary file in this directory, and returns the median. Returns `null` if the directory is not writable. */
-export async function syncMsIn(directory: string): Promise<number | null> {
+export async function measureDiskSyncMs(directory: string): Promise<number | null> {
   const path = join(directory, 'sync-test');
   const file = await open(path, 'w', 0o600).catch(() => undefined);
   if (!file) return null;

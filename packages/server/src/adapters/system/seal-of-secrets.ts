@@ -1,10 +1,10 @@
 import type { Seal } from '../../ports/seal.ts';
 import { deriveKey } from './derive-key.ts';
-import { keyedSeal } from './keyed-seal.ts';
+import { createKeyedSeal } from './keyed-seal.ts';
 
 /** Signs tokens with the first of the cluster's secrets, and accepts tokens that were signed with any of them. */
-export function sealOfSecrets([first, ...more]: readonly [Uint8Array, ...Uint8Array[]]): Seal {
-  const [current, ...others] = [first, ...more].map((secret) => keyedSeal(deriveKey(secret, 'tokens'))) as [
+export function createSealFromSecrets([first, ...more]: readonly [Uint8Array, ...Uint8Array[]]): Seal {
+  const [current, ...others] = [first, ...more].map((secret) => createKeyedSeal(deriveKey(secret, 'tokens'))) as [
     Seal,
     ...Seal[],
   ];

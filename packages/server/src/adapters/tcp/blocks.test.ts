@@ -43,9 +43,9 @@ it('compresses for nodes of other regions only, also for those that have joined'
     peer: `127.0.0.1:${transports.portOf(name)}`,
   });
   const moveTo = async (region: string): Promise<void> => {
-    for (const { transport } of [a, b]) transport.follow([]);
+    for (const { transport } of [a, b]) transport.setNodes([]);
     await until(() => !a.transport.isUp(B) && !b.transport.isUp(A));
-    for (const { transport } of [a, b]) transport.follow([inRegion(A, 'us'), inRegion(B, region)]);
+    for (const { transport } of [a, b]) transport.setNodes([inRegion(A, 'us'), inRegion(B, region)]);
     await until(() => a.transport.isUp(B) && b.transport.isUp(A));
   };
   const savedBytes = (): number => (a.transport.metrics().links.get(B) as LinkMetrics).bytesSaved;

@@ -13,7 +13,7 @@ export const BLOCK_FLAG = 0x80000000;
 export const COMPRESSED_FLAG = 0x40000000;
 const LENGTH_MASK = 0x3fffffff;
 /** The maximum size of a block. This much takes less than a millisecond to compress, and the time budget is checked before each block. */
-export const BLOCK_BYTES = 128 * 1024;
+export const BLOCK_BYTES_MAX = 128 * 1024;
 /** Shorter blocks hardly compress. */
 const COMPRESSED_FROM_BYTES = 256;
 /** The fraction of CPU time that compression may use. Under higher load, some blocks are sent uncompressed. */
@@ -60,11 +60,11 @@ export class BlockWriter {
     };
     for (const chunk of chunks)
       for (let at = 0; at < chunk.length; ) {
-        const piece = chunk.subarray(at, at + BLOCK_BYTES - length);
+        const piece = chunk.subarray(at, at + BLOCK_BYTES_MAX - length);
         block.push(piece);
         length += piece.length;
         at += piece.length;
-        if (length === BLOCK_BYTES) close();
+        if (length === BLOCK_BYTES_MAX) close();
       }
     close();
     return blocks;
@@ -92,13 +92,13 @@ export class BlockWriter {
   }
 }
 
-export interface Block {
+export interface BlockHeader {
   readonly length: number;
   readonly isCompressed: boolean;
 }
 
 /** Parses a frame header as a block header. Returns `undefined` if it is not a block's header. */
-export function blockIn(header: number): Block | undefined {
+export function parseBlockHeader(header: number): BlockHeader | undefined {
   if (header < BLOCK_FLAG) return undefined;
   return { length: header & LENGTH_MASK, isCompressed: (header & COMPRESSED_FLAG) !== 0 };
 }
@@ -107,9 +107,9 @@ export function blockIn(header: number): Block | undefined {
  * Returns a block's original bytes.
  * @throws if the block is corrupt, or decompresses to too many bytes
  */
-export function openBlock(bytes: Uint8Array, { isCompressed }: Block): Uint8Array {
+export function decodeBlock(bytes: Uint8Array, { isCompressed }: BlockHeader): Uint8Array {
   if (!isCompressed) return bytes;
-  const buffer = expand(bytes, 'zstd', BLOCK_BYTES);
+  const buffer = expand(bytes, 'zstd', BLOCK_BYTES_MAX);
   if (typeof buffer === 'string')
     throw new RangeError(
       `a compressed block from a peer is ${buffer === 'damaged' ? buffer : 'too large'}; check the network between the nodes`,

@@ -13,14 +13,14 @@ import type { ConnectionDependencies } from './peer-connection.ts';
 import type { TcpOptions } from './tcp-transport.ts';
 import { VERSIONS } from './transports.testing.ts';
 
-const LIMITS = { ...TCP_LIMITS, handshakeMs: 600_000, redialMs: 600_000 };
+const LIMITS = { ...TCP_LIMITS, handshakeMs: 600_000, redialAfterSilenceMs: 600_000 };
 const SELF = {
   cluster: 'test',
   node: A,
   key: deriveKey('a secret that all nodes share', 'peer handshake'),
   versions: VERSIONS,
   tls: 'off',
-  isKnown: () => true,
+  isKnownPeer: () => true,
 } as const;
 
 /** Connects as `a` to `b` through `c`, each in a region of its own. Returns the detour that `b` then has. */
@@ -39,17 +39,19 @@ async function detourWith(options: Partial<Record<NodeName, Partial<TcpOptions>>
   const [relay, peer] = [await start(C), await start(B)];
   await expect.poll(() => relay.isUp(B)).toBe(true);
   const owner = { onClosed() {}, onPartialMessage() {} } as unknown as ConnectionDependencies['owner'];
-  const parts = { clock: systemClock, limits: LIMITS, metrics: emptyMetrics(), isFar: () => false, owner };
+  const parts = { clock: systemClock, limits: LIMITS, metrics: emptyMetrics(), isInOtherRegion: () => false, owner };
   const connector = new Connector(parts, () => ({ ...SELF, nonce: systemRandom.id(NONCE_CHARS) }), undefined);
   const stopAt = (node: NodeName) => ({
     address: { node, host: '127.0.0.1', port: network.ports.get(node)! },
     usesTls: false,
   });
-  const intent = { purpose: { kind: 'main', session: 'one', number: 1, other: C } } as const;
+  const intent = {
+    purpose: { kind: 'main', dialerProcessId: 'one', attemptNumber: 1, relayOrDestination: C },
+  } as const;
   await new Promise((end) =>
-    connector.connect({ ...stopAt(B), relay: stopAt(C), intent, onProved: end, onFailed: end }),
+    connector.connect({ ...stopAt(B), relay: stopAt(C), intent, onAuthenticated: end, onFailed: end }),
   );
-  return peer.detourTo(A);
+  return peer.relayTo(A);
 }
 
 it.each([

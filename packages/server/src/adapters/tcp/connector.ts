@@ -4,7 +4,12 @@
 import { connect, type Socket } from 'node:net';
 import type { PeerTls } from '../tls/peer-tls.ts';
 import type { TcpPeer } from './dialer.ts';
-import { type DialerHandshake, type DialPurpose, dialerHandshake, type HandshakeSelf } from './handshake/handshake.ts';
+import {
+  type DialerHandshake,
+  type DialIntent,
+  dialerHandshake,
+  type LocalHandshakeInfo,
+} from './handshake/handshake.ts';
 import { SOCKET_OPTIONS } from './limits.ts';
 import { type ConnectionDependencies, type ConnectionOwner, PeerConnection } from './peer-connection.ts';
 
@@ -18,9 +23,9 @@ export interface DialAttempt extends DialTarget {
   /** The node that relays the connection, if any. */
   readonly relay?: DialTarget | undefined;
   /** What the connection is for, and a check of whether it is still wanted. */
-  readonly intent: DialPurpose;
+  readonly intent: DialIntent;
   /** Called when both sides have authenticated. `version` is the protocol version that they agreed on. */
-  onProved(connection: PeerConnection, version: number): void;
+  onAuthenticated(connection: PeerConnection, version: number): void;
   onFailed(reason: string): void;
 }
 
@@ -34,14 +39,14 @@ export function dial(
 ): PeerConnection {
   const { host, port } = address;
   const events = {
-    onSecure: () => connection.sendFrame(handshake.opening),
+    onSecure: () => connection.sendFrame(handshake.firstFrame),
     onFailure: (reason: string) => connection.close(`there is no TLS connection: ${reason}`, 'tls'),
   };
   const socket = tls
     ? tls.connect(address, events, relaySocket)
     : (relaySocket ?? connect({ host, port, ...SOCKET_OPTIONS }));
   const connection = new PeerConnection(socket, `${host}:${port}`, handshake, dependencies);
-  if (!tls) connection.sendFrame(handshake.opening);
+  if (!tls) connection.sendFrame(handshake.firstFrame);
   return connection;
 }
 
@@ -52,14 +57,14 @@ export function dial(
  */
 export class Connector {
   readonly #dependencies: ConnectionDependencies;
-  readonly #newHandshakeInfo: (isSecure: boolean) => HandshakeSelf;
+  readonly #newHandshakeInfo: (isSecure: boolean) => LocalHandshakeInfo;
   readonly #tls: PeerTls | undefined;
   readonly #unauthenticated = new Set<PeerConnection>();
   #isStopped = false;
 
   constructor(
     dependencies: ConnectionDependencies,
-    self: (isSecure: boolean) => HandshakeSelf,
+    self: (isSecure: boolean) => LocalHandshakeInfo,
     tls: PeerTls | undefined,
   ) {
     this.#dependencies = dependencies;
@@ -74,8 +79,8 @@ export class Connector {
       this.#connect(attempt, attempt, intent);
       return;
     }
-    // First connect to the relay. `other` names the node to which it should forward the connection.
-    const purpose = { ...intent.purpose, kind: 'relay', other: address.node } as const;
+    // First connect to the relay. `relayOrDestination` names the node to which it should forward the connection.
+    const purpose = { ...intent.purpose, kind: 'relay', relayOrDestination: address.node } as const;
     this.#connect(attempt, relay, { ...intent, purpose });
   }
 
@@ -84,18 +89,18 @@ export class Connector {
     for (const connection of this.#unauthenticated) connection.close('this node is stopping');
   }
 
-  #connect(attempt: DialAttempt, { address, usesTls }: DialTarget, intent: DialPurpose, relaySocket?: Socket): void {
+  #connect(attempt: DialAttempt, { address, usesTls }: DialTarget, intent: DialIntent, relaySocket?: Socket): void {
     if (this.#isStopped) return;
     const transportOwner = this.#dependencies.owner;
     // Until the connection is authenticated, its events go to this attempt instead of the transport.
     let isHandedOver = false;
     const owner: ConnectionOwner = {
       ...transportOwner,
-      // `onClaimed` could still reject the authenticated peer. Calling `decide` without a rejection admits it.
-      onClaimed: (_connection, _peer, decide) => decide(),
-      onProved: (connection, _peer, version) => {
+      // `decideAdmission` could still reject the authenticated peer. Calling `decide` without a rejection admits it.
+      decideAdmission: (_connection, _peer, decide) => decide(),
+      onAuthenticated: (connection, _peer, version) => {
         isHandedOver = this.#unauthenticated.delete(connection);
-        attempt.onProved(connection, version);
+        attempt.onAuthenticated(connection, version);
       },
       // The relay has agreed to forward this socket. A second handshake, with the peer itself, now runs through it.
       onRelay: (connection, socket) => {

@@ -4,9 +4,9 @@ import type { CancelTimer } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 import type { ConnectionRejection } from '../../ports/transport.ts';
 import type { Address } from './address.ts';
-import { PEER_REJECTED } from './handshake/handshake.ts';
+import { PEER_REJECTED_PREFIX } from './handshake/handshake.ts';
 import type { TcpLimits } from './limits.ts';
-import type { Rejection } from './metrics.ts';
+import type { PeerFault } from './metrics.ts';
 import type { PeerConnection } from './peer-connection.ts';
 
 export interface TcpPeer extends Address {
@@ -28,18 +28,18 @@ export class Dialer {
   failures = 0;
   connection: PeerConnection | undefined;
   /** When the latest connection was authenticated. `undefined` if its handshake has not succeeded. */
-  provedAtMs: number | undefined;
+  authenticatedAtMs: number | undefined;
   /** Whether the peer has offered TLS. It must offer TLS again after each connection, because it may have restarted. */
   offersTls = false;
   /** Why the peer rejected this node when it was last reachable. */
-  rejection: string | undefined;
+  rejectionReason: string | undefined;
   /** The time since which the peer has rejected this node because another node with the same name is connected. */
-  secondSinceMs: number | undefined;
+  duplicateNameSinceMs: number | undefined;
   /**
    * Whether the connection is being moved to a better route (direct, or through a relaying node), which a test
    * connection has shown to work. No other attempt may start meanwhile.
    */
-  isMoving = false;
+  isSwitchingRoute = false;
   cancelRetry: CancelTimer | undefined;
   /** Reasons already logged since the peer was last connected, so that each is logged once. */
   readonly loggedReasons = new Set<string>();
@@ -54,31 +54,33 @@ export class Dialer {
    * Call it after a connection or an attempt has ended. Chooses the address for the next attempt, and
    * returns the delay before that attempt.
    */
-  nextPauseMs(nowMs: number, limits: TcpLimits, random: Random): number {
-    const { settledMs, backoffMinMs, backoffMaxMs, passiveDialMs } = limits;
-    // A failed attempt moves on to the next address. A connection that lasted `settledMs` resets the backoff.
-    if (this.provedAtMs === undefined) this.addresses = [...this.addresses.slice(1), ...this.addresses.slice(0, 1)];
-    else if (nowMs - this.provedAtMs >= settledMs) this.failures = 0;
+  prepareRetry(nowMs: number, limits: TcpLimits, random: Random): number {
+    const { backoffResetAfterMs, backoffMinMs, backoffMaxMs, passiveDialMs } = limits;
+    // A failed attempt moves on to the next address. A connection that lasted `backoffResetAfterMs` resets the backoff.
+    if (this.authenticatedAtMs === undefined)
+      this.addresses = [...this.addresses.slice(1), ...this.addresses.slice(0, 1)];
+    else if (nowMs - this.authenticatedAtMs >= backoffResetAfterMs) this.failures = 0;
     return this.isPassive ? passiveDialMs : jitteredBackoffMs(this.failures++, backoffMinMs, backoffMaxMs, random);
   }
 }
 
 /** Rejections that persist until an operator reconfigures one of the two nodes. */
-const CONFIGURATION_REJECTIONS: ReadonlySet<Rejection> = new Set(['version', 'cluster', 'secret', 'second-node']);
+const CONFIGURATION_REJECTIONS: ReadonlySet<PeerFault> = new Set(['version', 'cluster', 'secret', 'second-node']);
 
 /**
- * Converts a failed handshake, whichever side ended it, into the report that the transport passes up. `isStranger`: the
- * peer does not know this node's name. `isOfSettings`: the two nodes' settings do not match.
+ * Converts a failed handshake, whichever side ended it, into the report that the transport passes up.
+ * `isNotInPeerLayout`: the peer does not know this node's name. `isSettingsMismatch`: the two nodes' settings do not
+ * match.
  */
-export function rejectionOf(rejection: Rejection, reason: string): ConnectionRejection {
+export function toConnectionRejection(rejection: PeerFault, reason: string): ConnectionRejection {
   // A proxy without a server behind it also makes TLS fail, so a TLS failure counts only if the peer reports it.
-  const isOfSettings =
-    CONFIGURATION_REJECTIONS.has(rejection) || (rejection === 'tls' && reason.startsWith(PEER_REJECTED));
-  return { reason, isStranger: rejection === 'unknown-node', isOfSettings };
+  const isSettingsMismatch =
+    CONFIGURATION_REJECTIONS.has(rejection) || (rejection === 'tls' && reason.startsWith(PEER_REJECTED_PREFIX));
+  return { reason, isNotInPeerLayout: rejection === 'unknown-node', isSettingsMismatch };
 }
 
 /** Whether both lists have the same addresses, in any order. */
-export function isSameList(one: readonly TcpPeer[], other: readonly TcpPeer[]): boolean {
+export function haveSameAddresses(one: readonly TcpPeer[], other: readonly TcpPeer[]): boolean {
   const isIn = (address: TcpPeer): boolean => one.some((known) => isSameAddress(known, address));
   return one.length === other.length && other.every(isIn);
 }

@@ -1,15 +1,15 @@
-import { BLOCK_BYTES, type Block, blockIn } from './blocks.ts';
+import { BLOCK_BYTES_MAX, type BlockHeader, parseBlockHeader } from './blocks.ts';
 import { FRAME_HEADER_BYTES } from './message-codec.ts';
 
 /** Receives the frame `bytes[from..to)`. `isOwned` is true if `bytes` contains nothing else. Returns whether to continue reading. */
-export type TakeFrame = (bytes: Uint8Array, from: number, to: number, isOwned: boolean) => boolean;
+export type FrameHandler = (bytes: Uint8Array, from: number, to: number, isOwned: boolean) => boolean;
 
 /** Receives a block without its header. The bytes are valid only during the call. Returns whether to continue reading. */
-export type TakeBlock = (bytes: Uint8Array, block: Block) => boolean;
+export type BlockHandler = (bytes: Uint8Array, block: BlockHeader) => boolean;
 
 /**
  * Splits a peer's byte stream into length-prefixed frames. The stream may also contain *blocks*: possibly compressed
- * pieces of the stream, framed the same way but with a flag in the header. They go to `takeBlock`.
+ * pieces of the stream, framed the same way but with a flag in the header. They go to `onBlock`.
  * A frame within one chunk is passed on without a copy. A frame that spans chunks is
  * assembled in a buffer of its size. Nothing else is buffered, so a peer can occupy at most one frame's memory.
  */
@@ -17,16 +17,16 @@ export class FrameReader {
   /** Can be raised between frames. */
   bytesMax: number;
   /** If unset, a block counts as an oversized frame. */
-  takeBlock: TakeBlock | undefined;
-  readonly #onFrame: TakeFrame;
+  onBlock: BlockHandler | undefined;
+  readonly #onFrame: FrameHandler;
   readonly #header = new Uint8Array(FRAME_HEADER_BYTES);
   #headerBytesReceived = 0;
   #frame: Uint8Array | undefined;
   #frameBytesReceived = 0;
   /** Set while the incoming frame is a block. */
-  #block: Block | undefined;
+  #block: BlockHeader | undefined;
 
-  constructor(bytesMax: number, take: TakeFrame) {
+  constructor(bytesMax: number, take: FrameHandler) {
     this.bytesMax = bytesMax;
     this.#onFrame = take;
   }
@@ -42,9 +42,9 @@ export class FrameReader {
         const length = hasWholeHeader ? readUint32(chunk, at) : readUint32(this.#header, 0);
         if (hasWholeHeader) at += FRAME_HEADER_BYTES;
         this.#headerBytesReceived = 0;
-        this.#block = this.takeBlock && blockIn(length);
+        this.#block = this.onBlock && parseBlockHeader(length);
         const size = this.#block?.length ?? length;
-        if (size > (this.#block ? BLOCK_BYTES : this.bytesMax)) return length;
+        if (size > (this.#block ? BLOCK_BYTES_MAX : this.bytesMax)) return length;
         if (at + size <= chunk.length) {
           at += size;
           if (!this.#deliver(chunk, at - size, at, false)) return undefined;
@@ -66,8 +66,8 @@ export class FrameReader {
   }
 
   #deliver(bytes: Uint8Array, from: number, to: number, isOwned: boolean): boolean {
-    if (!this.#block || !this.takeBlock) return this.#onFrame(bytes, from, to, isOwned);
-    return this.takeBlock(bytes.subarray(from, to), this.#block);
+    if (!this.#block || !this.onBlock) return this.#onFrame(bytes, from, to, isOwned);
+    return this.onBlock(bytes.subarray(from, to), this.#block);
   }
 
   #fillHeader(chunk: Uint8Array, at: number): number {

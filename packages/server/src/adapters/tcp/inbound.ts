@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import type { NodeName } from '@meridian/core/base/ids';
-import { type HandshakeStep, listenerHandshake, secondNode } from './handshake/handshake.ts';
-import type { Purpose } from './handshake/handshake-frames.ts';
+import { duplicateNameRejection, type HandshakeStep, listenerHandshake } from './handshake/handshake.ts';
+import type { ConnectionPurpose } from './handshake/handshake-frames.ts';
 import { oldestOfBusiestAddress } from './handshake/oldest-of-busiest-address.ts';
 import { SOCKET_OPTIONS } from './limits.ts';
 import { PeerConnection } from './peer-connection.ts';
@@ -38,7 +38,7 @@ export class Inbound {
   async listen(): Promise<void> {
     const { tls } = this.#context;
     const accept = (socket: Socket): void => this.#accept(socket);
-    const server = createServer(SOCKET_OPTIONS, (socket) => (tls ? tls.port.take(socket) : accept(socket)));
+    const server = createServer(SOCKET_OPTIONS, (socket) => (tls ? tls.port.accept(socket) : accept(socket)));
     this.#server = server;
     tls?.port.start({ onSecure: accept, onPlain: accept });
     const { host, port } = this.#context.listen;
@@ -55,7 +55,7 @@ export class Inbound {
   async stop(): Promise<void> {
     const server = this.#server;
     const serverClosed = server?.listening ? new Promise((done) => server.close(done)) : undefined;
-    this.#context.tls?.port.closeUnfinished();
+    this.#context.tls?.port.closePendingHandshakes();
     await serverClosed;
   }
 
@@ -64,16 +64,16 @@ export class Inbound {
     const connection = new PeerConnection(
       socket,
       remote,
-      listenerHandshake(this.#context.self(socket instanceof TLSSocket)),
-      this.#context.parts,
+      listenerHandshake(this.#context.newHandshakeInfo(socket instanceof TLSSocket)),
+      this.#context.connectionDependencies,
     );
-    this.#context.open.add(connection);
+    this.#context.openConnections.add(connection);
     this.#unauthenticated.add(connection);
-    if (this.#context.isStopping()) connection.finish('this node is stopping');
-    const { unprovedMax } = this.#context.limits;
-    if (this.#unauthenticated.size <= unprovedMax) return;
+    if (this.#context.isStopping()) connection.flushAndClose('this node is stopping');
+    const { unauthenticatedMax } = this.#context.limits;
+    if (this.#unauthenticated.size <= unauthenticatedMax) return;
     oldestOfBusiestAddress(this.#unauthenticated)?.close(
-      `more than ${unprovedMax} connections are waiting to authenticate`,
+      `more than ${unauthenticatedMax} connections are waiting to authenticate`,
       'crowded',
     );
   }
@@ -85,26 +85,26 @@ export class Inbound {
    */
   admit(connection: PeerConnection, peer: NodeName, decide: (rejection?: HandshakeStep) => void): void {
     const { purpose } = connection;
-    const link = this.#context.live.get(peer);
+    const link = this.#context.liveLinks.get(peer);
     const existingMain = link?.main;
-    const isSameProcess = purpose !== undefined && purpose.session === existingMain?.purpose?.session;
+    const isSameProcess = purpose !== undefined && purpose.dialerProcessId === existingMain?.purpose?.dialerProcessId;
     const isRouteAllowed = (): boolean =>
-      !purpose?.other || this.#context.relayPolicy.mayRelay(purpose.other as NodeName, peer);
-    // `other` names the node that relays the connection or, in a request to relay, the destination.
+      !purpose?.relayOrDestination || this.#context.relayPolicy.mayRelay(purpose.relayOrDestination as NodeName, peer);
+    // `relayOrDestination` names the node that relays the connection or, in a request to relay, the destination.
     // A main connection is unwanted if a later attempt has already connected. A bulk connection must belong to the
     // current main connection.
     const isWanted = {
       main: () => !link?.supersedes(connection) && isRouteAllowed(),
       probe: () => (!existingMain || isSameProcess) && isRouteAllowed(),
-      bulk: () => link?.awaits(purpose as Purpose),
-      relay: () => this.#context.relayPolicy.mayRelayBetween(peer, purpose?.other as NodeName),
+      bulk: () => link?.expectsBulkConnection(purpose as ConnectionPurpose),
+      relay: () => this.#context.relayPolicy.mayRelayBetween(peer, purpose?.relayOrDestination as NodeName),
     }[purpose?.kind ?? 'main']();
     if (!isWanted) connection.close('this node does not need this connection, or does not allow its route');
     else if (!existingMain || isSameProcess || purpose?.kind === 'relay' || this.#isOutbound(connection)) decide();
     else
       existingMain.checkLiveness((isAlive) => {
         if (connection.isClosed) return;
-        if (isAlive) decide(secondNode(this.#context.self(false), peer, existingMain.remote));
+        if (isAlive) decide(duplicateNameRejection(this.#context.newHandshakeInfo(false), peer, existingMain.remote));
         else {
           existingMain.close('the peer has connected again');
           this.admit(connection, peer, decide);
@@ -117,8 +117,8 @@ export class Inbound {
     this.#unauthenticated.delete(connection);
   }
 
-  keepProbe(connection: PeerConnection, peer: NodeName, purpose: Purpose): void {
-    const route = `${peer} ${purpose.other}`;
+  replaceProbe(connection: PeerConnection, peer: NodeName, purpose: ConnectionPurpose): void {
+    const route = `${peer} ${purpose.relayOrDestination}`;
     this.#probes.get(route)?.close('a newer test connection for this route replaces this one');
     this.#probes.set(route, connection);
   }

@@ -25,7 +25,7 @@ export interface TcpLimits {
    * After this much silence, well before `silentMs`, a second connection is opened. It replaces the first, unless the
    * first has received data by then.
    */
-  readonly redialMs: number;
+  readonly redialAfterSilenceMs: number;
   /**
    * How many connections this node forwards for other nodes whose direct link is down. Each pair of nodes needs two.
    */
@@ -34,23 +34,23 @@ export interface TcpLimits {
    * If a peer reconnects, and its previous connection receives nothing for this long, the new connection replaces it.
    * Otherwise two nodes have the same name, and the second is rejected. Peers send pings twice per second.
    */
-  readonly quietMs: number;
+  readonly livenessTimeoutMs: number;
   /**
    * A peer rejects node A if it is already connected to an A. Just after A restarts, that may be A's own old
    * connection, which ends within this time. If A is rejected for longer, another node really has the same name.
    */
-  readonly secondMs: number;
+  readonly duplicateNameAfterMs: number;
   /** How long a closing connection may take to send a rejection, or its queued data when this node stops. */
   readonly lingerMs: number;
   /**
    * How many connections may be unauthenticated. Beyond that, the address with the most such connections loses
    * its oldest. Authentication takes two round trips, so legitimate peers are not affected.
    */
-  readonly unprovedMax: number;
+  readonly unauthenticatedMax: number;
   readonly backoffMinMs: number;
   /**
-   * The longest delay between two attempts to connect to a peer. Must be well below one second (`FIRST_HELLO_MS` in
-   * node/runtime/limits.ts): a restarted peer waits only that long to hear from other nodes, and may depend on being
+   * The longest delay between two attempts to connect to a peer. Must be well below one second (`STARTUP_HELLO_WAIT_MS`
+   * in node/runtime/limits.ts): a restarted peer waits only that long to hear from other nodes, and may depend on being
    * dialed. If the peer hears from none, it cannot rule out that its disk was rolled back, so its store takes a new id.
    */
   readonly backoffMaxMs: number;
@@ -61,7 +61,7 @@ export interface TcpLimits {
    */
   readonly passiveDialMs: number;
   /** After a connection has lasted this long, the backoff is reset to its minimum. */
-  readonly settledMs: number;
+  readonly backoffResetAfterMs: number;
 }
 
 export const SOCKET_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 10_000 };
@@ -73,14 +73,14 @@ export const TCP_LIMITS: TcpLimits = {
   handshakeMs: 5_000,
   stallMs: 30_000,
   silentMs: 15_000,
-  redialMs: 2_000,
+  redialAfterSilenceMs: 2_000,
   relayedMax: 512,
-  quietMs: 2_000,
-  secondMs: 10_000,
+  livenessTimeoutMs: 2_000,
+  duplicateNameAfterMs: 10_000,
   lingerMs: 1_000,
-  unprovedMax: 64,
+  unauthenticatedMax: 64,
   backoffMinMs: 100,
   backoffMaxMs: 750,
   passiveDialMs: 2_000,
-  settledMs: 5_000,
+  backoffResetAfterMs: 5_000,
 };

@@ -21,7 +21,7 @@ const REJECTIONS = [
   'silent', // The peer stopped sending.
 ] as const;
 
-export type Rejection = (typeof REJECTIONS)[number];
+export type PeerFault = (typeof REJECTIONS)[number];
 
 /** The bytes sent to one node, excluding handshakes. */
 export interface LinkMetrics {
@@ -46,7 +46,7 @@ export function emptyMetrics() {
     reconnects: 0,
     // Messages that `send` rejected because the peer was down, or too much was queued for it.
     sendsRejected: 0,
-    rejected: Object.fromEntries(REJECTIONS.map((reason) => [reason, 0])) as Record<Rejection, number>,
+    rejected: Object.fromEntries(REJECTIONS.map((reason) => [reason, 0])) as Record<PeerFault, number>,
   };
 }
 

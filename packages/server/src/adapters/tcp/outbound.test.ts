@@ -29,8 +29,8 @@ function dialing(peer: NodeName, { mode, isListening = true }: { mode?: PeerTls[
   const attempts: DialAttempt[] = [];
   vi.spyOn(PeerConnection.prototype, 'sendFrame').mockReturnValue();
   vi.spyOn(Connector.prototype, 'connect').mockImplementation((attempt) => void attempts.push(attempt));
-  const live = new Map<NodeName, PeerLink>();
-  const [isStopping, error, onRejected, onProved] = [vi.fn(() => false), vi.fn(), vi.fn(), vi.fn()];
+  const liveLinks = new Map<NodeName, PeerLink>();
+  const [isStopping, error, onRejected, onAuthenticated] = [vi.fn(() => false), vi.fn(), vi.fn(), vi.fn()];
   const onClosed = (connection: PeerConnection, reason: string) => {
     const dialer = outbound.dialerOf(connection);
     if (dialer) outbound.onClosed(dialer, reason, undefined);
@@ -43,20 +43,31 @@ function dialing(peer: NodeName, { mode, isListening = true }: { mode?: PeerTls[
     log: { error },
     tls: mode && { mode, connect: tlsDials },
     limits: LIMITS,
-    parts: { clock: systemClock, limits: LIMITS, owner: { onClosed, onProved } },
+    connectionDependencies: { clock: systemClock, limits: LIMITS, owner: { onClosed, onAuthenticated } },
     relayPolicy: { relaysTo: () => [A] },
     isStopping,
-    self: () => ({ cluster: 'test', node: B, nonce: 'n', versions: { oldest: 1, newest: 1 } }),
+    newHandshakeInfo: () => ({ cluster: 'test', node: B, nonce: 'n', versions: { oldest: 1, newest: 1 } }),
   });
-  const outbound = new Outbound({ ...context, live, open: new Set() }, onRejected);
+  const outbound = new Outbound({ ...context, liveLinks, openConnections: new Set() }, onRejected);
   outbound.connectTo([at(peer)]);
   if (isListening) outbound.start();
   const dialer = outbound.dialers.get(peer) as Dialer;
-  return { outbound, dialer, live, dials, tlsDials, attempts, isStopping, error, onRejected, onProved };
+  return {
+    outbound,
+    dialer,
+    live: liveLinks,
+    dials,
+    tlsDials,
+    attempts,
+    isStopping,
+    error,
+    onRejected,
+    onAuthenticated: onAuthenticated,
+  };
 }
 
 type Dialing = ReturnType<typeof dialing>;
-const linkUp = () => stub<PeerLink>({ main: { finish: () => {} } });
+const linkUp = () => stub<PeerLink>({ main: { flushAndClose: () => {} } });
 
 describe('dialing', () => {
   it('begins only once the node listens, even if the address changes before', () => {
@@ -89,10 +100,10 @@ describe('dialing', () => {
 
   it('waits while the connection is being moved to another route', () => {
     const { outbound, dialer, dials } = dialing(C, { isListening: false });
-    dialer.isMoving = true;
+    dialer.isSwitchingRoute = true;
     outbound.start();
     expect(dials).not.toHaveBeenCalled();
-    dialer.isMoving = false;
+    dialer.isSwitchingRoute = false;
     vi.advanceTimersByTime(LIMITS.backoffMinMs);
     expect(dials).toHaveBeenCalledOnce();
   });
@@ -126,7 +137,7 @@ describe('a new layout', () => {
   ])('%s', (_what, peers, isAuthenticated, isClosed, count) => {
     const { outbound, dialer, dials } = dialing(C);
     const { connection } = dialer;
-    if (isAuthenticated) outbound.onProved(C);
+    if (isAuthenticated) outbound.onAuthenticated(C);
     outbound.connectTo(peers);
     expect([connection?.isClosed, dials.mock.calls.length]).toEqual([isClosed, count]);
   });
@@ -134,7 +145,7 @@ describe('a new layout', () => {
   it('ends an attempt to reach a removed node that has connected by itself meanwhile', () => {
     const { outbound, dialer } = dialing(A);
     vi.advanceTimersByTime(LIMITS.passiveDialMs);
-    outbound.onProved(A);
+    outbound.onAuthenticated(A);
     outbound.connectTo([]);
     expect(dialer.connection?.isClosed).toBe(true);
   });
@@ -142,10 +153,11 @@ describe('a new layout', () => {
   it('finishes only the links to removed nodes, and forgets those nodes', () => {
     const { outbound, live, onRejected } = dialing(A);
     const finished: NodeName[] = [];
-    for (const node of [A, C]) live.set(node, stub<PeerLink>({ main: { finish: () => void finished.push(node) } }));
+    for (const node of [A, C])
+      live.set(node, stub<PeerLink>({ main: { flushAndClose: () => void finished.push(node) } }));
     outbound.connectTo([at(C)]);
-    outbound.onProved(A);
-    expect([finished, outbound.isFailing(A), onRejected.mock.calls]).toEqual([[A], false, []]);
+    outbound.onAuthenticated(A);
+    expect([finished, outbound.isRouteFailing(A), onRejected.mock.calls]).toEqual([[A], false, []]);
   });
 });
 
@@ -153,20 +165,28 @@ describe('a rejected node', () => {
   it('reports each change of the reason once', () => {
     const { outbound, dialer, onRejected } = dialing(C);
     for (const reason of ['one', 'one', 'other']) outbound.onClosed(dialer, reason, 'secret');
-    outbound.onProved(C);
+    outbound.onAuthenticated(C);
     expect(onRejected.mock.calls.map(([, rejection]) => rejection?.reason)).toEqual(['one', 'other', undefined]);
   });
 
   it.each([
-    ['gives up as a duplicate if the layout has it elsewhere', [2], 'second-node', LIMITS.secondMs, true],
-    ['goes on while the other node may be its former process', [2], 'second-node', LIMITS.secondMs - 1, false],
-    ['goes on if the layout has its address', [2, 1], 'second-node', LIMITS.secondMs, false],
-    ['goes on if the layout lacks it', [], 'second-node', LIMITS.secondMs, false],
-    ['goes on if its name is not the reason', [2], 'secret', LIMITS.secondMs, false],
+    ['gives up as a duplicate if the layout has it elsewhere', [2], 'second-node', LIMITS.duplicateNameAfterMs, true],
+    [
+      'goes on while the other node may be its former process',
+      [2],
+      'second-node',
+      LIMITS.duplicateNameAfterMs - 1,
+      false,
+    ],
+    ['goes on if the layout has its address', [2, 1], 'second-node', LIMITS.duplicateNameAfterMs, false],
+    ['goes on if the layout lacks it', [], 'second-node', LIMITS.duplicateNameAfterMs, false],
+    ['goes on if its name is not the reason', [2], 'secret', LIMITS.duplicateNameAfterMs, false],
   ] as const)('%s', (_what, ownPorts, rejection, forMs, givesUp) => {
     const { outbound, dialer, dials, error } = dialing(C);
     const places = [at(C), ...ownPorts.map((port) => at(B, port))];
-    outbound.follow(places.map(({ node, host, port }) => stub<TransportNode>({ name: node, peer: `${host}:${port}` })));
+    outbound.applyLayout(
+      places.map(({ node, host, port }) => stub<TransportNode>({ name: node, peer: `${host}:${port}` })),
+    );
     outbound.onClosed(dialer, 'rejected', rejection);
     vi.advanceTimersByTime(forMs);
     outbound.onClosed(dialer, 'rejected', rejection);
@@ -182,12 +202,12 @@ describe('an additional connection', () => {
     ['is closed if the link has ended meanwhile', C, 'own', true, ['closed']],
     ['is left to the peer that has dialed', C, 'other', false, []],
     ['is not opened to a node outside the layout', A, 'own', false, []],
-  ])('for bulk data %s', (_what, peer, session, isClosed, expected) => {
+  ])('for bulk data %s', (_what, peer, dialerProcessId, isClosed, expected) => {
     const { outbound, attempts } = dialing(C);
     const events: string[] = [];
-    const attach = () => void events.push('attached');
-    outbound.onUp(peer, stub<PeerLink>({ main: { purpose: { session }, isClosed }, attach }));
-    attempts[0]?.onProved(stub<PeerConnection>({ close: () => void events.push('closed') }), 1);
+    const attachBulk = () => void events.push('attached');
+    outbound.onUp(peer, stub<PeerLink>({ main: { purpose: { dialerProcessId }, isClosed }, attachBulk }));
+    attempts[0]?.onAuthenticated(stub<PeerConnection>({ close: () => void events.push('closed') }), 1);
     expect(events).toEqual(expected);
   });
 
@@ -202,11 +222,11 @@ describe('an additional connection', () => {
   ])('through a relay %s', (_what, isUsed, meanwhile) => {
     const node = dialing(C);
     node.outbound.connectTo([at(A), at(C)]);
-    vi.advanceTimersByTime(2 * LIMITS.redialMs);
+    vi.advanceTimersByTime(2 * LIMITS.redialAfterSilenceMs);
     expect(node.attempts).toMatchObject([{ address: at(C), relay: { address: at(A) } }]);
     meanwhile(node);
     const close = vi.fn();
-    node.attempts[0]?.onProved(stub<PeerConnection>({ close }), 1);
-    expect([node.onProved.mock.calls.length, close.mock.calls.length]).toEqual(isUsed ? [1, 0] : [0, 1]);
+    node.attempts[0]?.onAuthenticated(stub<PeerConnection>({ close }), 1);
+    expect([node.onAuthenticated.mock.calls.length, close.mock.calls.length]).toEqual(isUsed ? [1, 0] : [0, 1]);
   });
 });

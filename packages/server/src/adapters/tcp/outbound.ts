@@ -2,10 +2,10 @@ import type { NodeName } from '@meridian/core/base/ids';
 import type { ConnectionRejection, TransportNode } from '../../ports/transport.ts';
 import { splitAddress } from './address.ts';
 import { Connector, type DialTarget, dial } from './connector.ts';
-import { Dialer, isSameAddress, isSameList, rejectionOf, type TcpPeer } from './dialer.ts';
+import { Dialer, haveSameAddresses, isSameAddress, type TcpPeer, toConnectionRejection } from './dialer.ts';
 import { dialerHandshake, isDialer } from './handshake/handshake.ts';
-import type { Purpose } from './handshake/handshake-frames.ts';
-import type { Rejection } from './metrics.ts';
+import type { ConnectionPurpose } from './handshake/handshake-frames.ts';
+import type { PeerFault } from './metrics.ts';
 import type { PeerConnection } from './peer-connection.ts';
 import type { PeerLink } from './peer-link.ts';
 import { RouteFailover } from './routing/route-failover.ts';
@@ -40,12 +40,16 @@ export class Outbound {
     this.#context = context;
     this.#onRejected = onRejected;
     this.#processId = context.random.id(PROCESS_ID_CHARS);
-    this.#connector = new Connector(context.parts, (isSecure) => context.self(isSecure), context.tls);
+    this.#connector = new Connector(
+      context.connectionDependencies,
+      (isSecure) => context.newHandshakeInfo(isSecure),
+      context.tls,
+    );
     this.#failover = new RouteFailover({
       clock: context.clock,
       limits: context.limits,
       dialers: () => this.#dialers.values(),
-      linkTo: (node) => context.live.get(node),
+      linkTo: (node) => context.liveLinks.get(node),
       relaysTo: (node) => context.relayPolicy.relaysTo(node),
       connect: (...attempt) => this.#connectReplacement(...attempt),
       connectProbe: (...attempt) => this.#connectProbe(...attempt),
@@ -70,13 +74,13 @@ export class Outbound {
   }
 
   /** Whether the node is reachable, but large data does not get through on the current route. */
-  isFailing(node: NodeName): boolean {
+  isRouteFailing(node: NodeName): boolean {
     const dialer = this.#dialers.get(node);
     return dialer !== undefined && this.#failover.isFailing(dialer);
   }
 
   /** Applies a new layout. */
-  follow(nodes: readonly TransportNode[]): void {
+  applyLayout(nodes: readonly TransportNode[]): void {
     const addressesOfNodes = nodes.map(({ name, peer }) => ({ node: name, ...splitAddress(peer) }));
     const ownAddresses = addressesOfNodes.filter(({ node }) => node === this.#context.node);
     this.#isListedAtOtherAddress =
@@ -85,11 +89,11 @@ export class Outbound {
   }
 
   /** Clears the peer's recorded failures when a main connection is authenticated, whichever side has dialed. */
-  onProved(peer: NodeName): void {
+  onAuthenticated(peer: NodeName): void {
     const dialer = this.#dialers.get(peer);
     if (!dialer) return;
-    if (!dialer.isPassive) dialer.provedAtMs = this.#context.clock.monotonicMs();
-    dialer.secondSinceMs = undefined;
+    if (!dialer.isPassive) dialer.authenticatedAtMs = this.#context.clock.monotonicMs();
+    dialer.duplicateNameSinceMs = undefined;
     this.#recordRejection(dialer, undefined);
     dialer.loggedReasons.clear();
   }
@@ -97,14 +101,16 @@ export class Outbound {
   /** Adds the bulk connection, if this node has dialled the main connection. */
   onUp(peer: NodeName, link: PeerLink): void {
     const { purpose } = link.main;
-    if (purpose?.session === this.#processId) this.#connectBulk(peer, link, purpose);
+    if (purpose?.dialerProcessId === this.#processId) this.#connectBulk(peer, link, purpose);
   }
 
   /** Records why a dialer's connection has ended, and schedules the next attempt. */
-  onClosed(dialer: Dialer, reason: string, rejection: Rejection | undefined): void {
+  onClosed(dialer: Dialer, reason: string, rejection: PeerFault | undefined): void {
     const isDuplicateName = rejection === 'second-node';
-    dialer.secondSinceMs = isDuplicateName ? (dialer.secondSinceMs ?? this.#context.clock.monotonicMs()) : undefined;
-    this.#recordRejection(dialer, rejection && rejectionOf(rejection, reason));
+    dialer.duplicateNameSinceMs = isDuplicateName
+      ? (dialer.duplicateNameSinceMs ?? this.#context.clock.monotonicMs())
+      : undefined;
+    this.#recordRejection(dialer, rejection && toConnectionRejection(rejection, reason));
     this.#scheduleRetry(dialer);
   }
 
@@ -119,8 +125,8 @@ export class Outbound {
     const addressesByPeer = Map.groupBy(peers, ({ node }) => node);
     addressesByPeer.delete(self);
     for (const [node, dialer] of this.#dialers) if (!addressesByPeer.has(node)) this.#forget(dialer);
-    for (const [node, { main }] of this.#context.live)
-      if (!addressesByPeer.has(node)) main.finish('the peer is not in the cluster layout any more');
+    for (const [node, { main }] of this.#context.liveLinks)
+      if (!addressesByPeer.has(node)) main.flushAndClose('the peer is not in the cluster layout any more');
     for (const [node, addresses] of addressesByPeer) {
       const dialer = this.#dialers.get(node);
       if (dialer) this.#updateAddresses(dialer, addresses);
@@ -146,12 +152,13 @@ export class Outbound {
     this.#dialers.delete(dialer.node);
     this.#failover.forget(dialer);
     dialer.cancelRetry?.();
-    if (dialer.provedAtMs === undefined) dialer.connection?.close('the peer is not in the cluster layout any more');
+    if (dialer.authenticatedAtMs === undefined)
+      dialer.connection?.close('the peer is not in the cluster layout any more');
   }
 
   #updateAddresses(dialer: Dialer, addresses: readonly TcpPeer[]): void {
-    if (isSameList(dialer.addresses, addresses)) return;
-    if (dialer.provedAtMs === undefined) dialer.connection?.close('its address has changed');
+    if (haveSameAddresses(dialer.addresses, addresses)) return;
+    if (dialer.authenticatedAtMs === undefined) dialer.connection?.close('its address has changed');
     dialer.addresses = addresses;
     dialer.failures = 0;
     // An open connection is kept. The new addresses are tried after it ends.
@@ -160,22 +167,31 @@ export class Outbound {
   }
 
   #dial(dialer: Dialer): void {
-    if (this.#context.isStopping() || this.#context.live.has(dialer.node) || (dialer.isPassive && dialer.connection))
+    if (
+      this.#context.isStopping() ||
+      this.#context.liveLinks.has(dialer.node) ||
+      (dialer.isPassive && dialer.connection)
+    )
       return;
     // Wait while the connection is being moved to a better route.
-    if (dialer.isMoving) {
+    if (dialer.isSwitchingRoute) {
       dialer.cancelRetry = this.#context.clock.timer(this.#context.limits.backoffMinMs, () => this.#dial(dialer));
       return;
     }
     const { tls } = this.#context;
     const usesTls = tls !== undefined && (tls.mode === 'require' || dialer.offersTls);
     dialer.offersTls = false;
-    const handshake = dialerHandshake(this.#context.self(usesTls), dialer.node, {
+    const handshake = dialerHandshake(this.#context.newHandshakeInfo(usesTls), dialer.node, {
       purpose: this.#nextMainPurpose(undefined),
     });
-    dialer.connection = dial(dialer.addresses[0] as TcpPeer, handshake, this.#context.parts, usesTls ? tls : undefined);
-    dialer.provedAtMs = undefined;
-    this.#context.open.add(dialer.connection);
+    dialer.connection = dial(
+      dialer.addresses[0] as TcpPeer,
+      handshake,
+      this.#context.connectionDependencies,
+      usesTls ? tls : undefined,
+    );
+    dialer.authenticatedAtMs = undefined;
+    this.#context.openConnections.add(dialer.connection);
   }
 
   /** Reconnects immediately with TLS, because the peer supports it. */
@@ -188,73 +204,88 @@ export class Outbound {
     this.#dial(dialer);
   }
 
-  /** What the handshake says about a new main connection. `other` is its relay, or empty if it is direct. */
-  #nextMainPurpose(via: NodeName | undefined): Purpose {
-    return { kind: 'main', session: this.#processId, number: ++this.#lastAttemptNumber, other: via ?? '' };
+  /**
+   * What the handshake says about a new main connection. `relayOrDestination` is its relay, or empty if it is direct.
+   */
+  #nextMainPurpose(via: NodeName | undefined): ConnectionPurpose {
+    return {
+      kind: 'main',
+      dialerProcessId: this.#processId,
+      attemptNumber: ++this.#lastAttemptNumber,
+      relayOrDestination: via ?? '',
+    };
   }
 
   /** The target for an additional connection to the node. `undefined` if the node has left the layout. */
-  targetOf(node: NodeName): DialTarget | undefined {
+  dialTargetFor(node: NodeName): DialTarget | undefined {
     const address = this.#dialers.get(node)?.addresses[0];
-    return address && { address, usesTls: this.#context.live.get(node)?.main.isSecure ?? false };
+    return address && { address, usesTls: this.#context.liveLinks.get(node)?.main.isSecure ?? false };
   }
 
   /** Opens a new main connection, and abandons its handshake if `isNeeded` returns false before authentication. */
   #connectReplacement(dialer: Dialer, via: NodeName | undefined, isNeeded: () => boolean, onEnd: () => void): void {
     this.#connector.connect({
-      ...(this.targetOf(dialer.node) as DialTarget),
-      relay: via && this.targetOf(via),
-      intent: { purpose: this.#nextMainPurpose(via), mayProve: isNeeded },
+      ...(this.dialTargetFor(dialer.node) as DialTarget),
+      relay: via && this.dialTargetFor(via),
+      intent: { purpose: this.#nextMainPurpose(via), isStillWanted: isNeeded },
       onFailed: onEnd,
-      onProved: (connection, version) => {
+      onAuthenticated: (connection, version) => {
         onEnd();
-        this.#context.open.add(connection);
-        if (this.#dialers.get(dialer.node) !== dialer || this.#context.live.get(dialer.node)?.supersedes(connection)) {
+        this.#context.openConnections.add(connection);
+        if (
+          this.#dialers.get(dialer.node) !== dialer ||
+          this.#context.liveLinks.get(dialer.node)?.supersedes(connection)
+        ) {
           connection.close('the connection is not needed any more');
           return;
         }
         dialer.connection?.close('a new connection replaces this one');
         dialer.cancelRetry?.();
         dialer.connection = connection;
-        this.#context.parts.owner.onProved(connection, dialer.node, version);
+        this.#context.connectionDependencies.owner.onAuthenticated(connection, dialer.node, version);
       },
     });
   }
 
   #connectProbe(peer: NodeName, via: NodeName | undefined, onEnd: (connection?: PeerConnection) => void): void {
-    const purpose = { kind: 'probe', session: this.#processId, number: 0, other: via ?? '' } as const;
+    const purpose = {
+      kind: 'probe',
+      dialerProcessId: this.#processId,
+      attemptNumber: 0,
+      relayOrDestination: via ?? '',
+    } as const;
     this.#connector.connect({
-      ...(this.targetOf(peer) as DialTarget),
-      relay: via && this.targetOf(via),
+      ...(this.dialTargetFor(peer) as DialTarget),
+      relay: via && this.dialTargetFor(via),
       intent: { purpose },
       onFailed: () => onEnd(),
-      onProved: (connection) => {
-        this.#context.open.add(connection);
+      onAuthenticated: (connection) => {
+        this.#context.openConnections.add(connection);
         onEnd(connection);
       },
     });
   }
 
-  #connectBulk(peer: NodeName, link: PeerLink, purpose: Purpose): void {
-    const [target, relay] = [this.targetOf(peer), link.via && this.targetOf(link.via)];
+  #connectBulk(peer: NodeName, link: PeerLink, purpose: ConnectionPurpose): void {
+    const [target, relay] = [this.dialTargetFor(peer), link.via && this.dialTargetFor(link.via)];
     const onFailed = (reason: string): void => link.main.close(`its connection for bulk data has failed: ${reason}`);
     if (!target) return;
     this.#connector.connect({
       ...target,
       relay,
-      intent: { purpose: { ...purpose, kind: 'bulk' }, mayProve: () => !link.main.isClosed },
+      intent: { purpose: { ...purpose, kind: 'bulk' }, isStillWanted: () => !link.main.isClosed },
       onFailed,
-      onProved: (connection) => {
-        this.#context.open.add(connection);
+      onAuthenticated: (connection) => {
+        this.#context.openConnections.add(connection);
         if (link.main.isClosed) connection.close('the main connection to the peer has ended');
-        else link.attach(connection);
+        else link.attachBulk(connection);
       },
     });
   }
 
   #recordRejection(dialer: Dialer, rejection: ConnectionRejection | undefined): void {
-    if (rejection?.reason === dialer.rejection) return;
-    dialer.rejection = rejection?.reason;
+    if (rejection?.reason === dialer.rejectionReason) return;
+    dialer.rejectionReason = rejection?.reason;
     this.#onRejected(dialer.node, rejection);
   }
 
@@ -262,7 +293,7 @@ export class Outbound {
     const { clock, random } = this.#context;
     dialer.connection = undefined;
     if (this.#context.isStopping() || this.#isDuplicateNode(dialer)) return;
-    const pauseMs = dialer.nextPauseMs(clock.monotonicMs(), this.#context.limits, random);
+    const pauseMs = dialer.prepareRetry(clock.monotonicMs(), this.#context.limits, random);
     dialer.cancelRetry?.();
     dialer.cancelRetry = clock.timer(pauseMs, () => this.#dial(dialer));
   }
@@ -272,8 +303,9 @@ export class Outbound {
    * layout lists that name at another address. A clone stops dialing, or it would replace the real node as soon as that
    * node restarts.
    */
-  #isDuplicateNode({ node, secondSinceMs = Number.POSITIVE_INFINITY }: Dialer): boolean {
-    const isDuplicateName = this.#context.clock.monotonicMs() - secondSinceMs >= this.#context.limits.secondMs;
+  #isDuplicateNode({ node, duplicateNameSinceMs = Number.POSITIVE_INFINITY }: Dialer): boolean {
+    const isDuplicateName =
+      this.#context.clock.monotonicMs() - duplicateNameSinceMs >= this.#context.limits.duplicateNameAfterMs;
     if (!isDuplicateName || !this.#isListedAtOtherAddress) return false;
     this.#context.log.error(
       { event: 'node.duplicate_name', peer: node },

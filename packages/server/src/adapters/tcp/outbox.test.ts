@@ -1,7 +1,7 @@
 import { type Message, RESPONSE, RESPONSE_FIELD } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { systemClock } from '../system/system-clock.ts';
-import { BlockWriter, openBlock } from './blocks.ts';
+import { BlockWriter, decodeBlock } from './blocks.ts';
 import { FrameReader } from './frame-reader.ts';
 import { unpackMessage } from './message-codec.ts';
 import { messageBytesAtMost } from './message-size.ts';
@@ -43,7 +43,7 @@ function idsIn(bytes: Uint8Array): unknown[] {
     2 ** 27,
     (frame, from, to, isOwned) => ids.push(unpackMessage(frame, from, to, isOwned)[RESPONSE_FIELD.id]) > 0,
   );
-  reader.takeBlock = (content, block) => ids.push(idsIn(openBlock(content, block))) > 0;
+  reader.onBlock = (content, block) => ids.push(idsIn(decodeBlock(content, block))) > 0;
   reader.read(bytes);
   return ids;
 }
@@ -58,7 +58,7 @@ describe('the outbox', () => {
     expect(sink.corked).toHaveLength(1);
     expect(sink.corked[0]).toHaveLength(1);
     expect(idsIn(sink.take())).toEqual(Array.from({ length: 300 }, (_, id) => id));
-    expect(outbox.bytes).toBe(0);
+    expect(outbox.queuedBytes).toBe(0);
   });
 
   it('keeps the order of large and small messages', () => {
@@ -85,7 +85,7 @@ describe('the outbox', () => {
     expect(progress).toBe(1);
     expect(sink.corked).toHaveLength(2);
     expect(idsIn(sink.take())).toEqual([1, 2, 3, 4]);
-    expect(outbox.bytes).toBe(0);
+    expect(outbox.queuedBytes).toBe(0);
   });
 
   it('never overwrites bytes that the socket still uses', () => {
@@ -97,7 +97,7 @@ describe('the outbox', () => {
       outbox.flush();
       if (id % 7 === 6) taken.push(sink.take());
     }
-    while (outbox.bytes > 0) taken.push(sink.take());
+    while (outbox.queuedBytes > 0) taken.push(sink.take());
     expect(idsIn(Buffer.concat(taken))).toEqual(Array.from({ length: 3_000 }, (_, id) => id % 251));
   });
 
@@ -109,7 +109,7 @@ describe('the outbox', () => {
     put(outbox, message(2, 10));
     outbox.flush();
     const taken: Uint8Array[] = [];
-    while (outbox.bytes > 0) taken.push(sink.take());
+    while (outbox.queuedBytes > 0) taken.push(sink.take());
     expect(progress).toBe(6);
     expect(idsIn(Buffer.concat(taken))).toEqual([1, 2]);
   });
@@ -120,8 +120,8 @@ describe('the outbox', () => {
     const taken: Uint8Array[] = [];
     put(outbox, message(1, 3 * 1024 * 1024));
     outbox.flush();
-    outbox.blocks = new BlockWriter(systemClock, emptyLinkMetrics());
-    while (outbox.bytes > 0) taken.push(sink.take());
+    outbox.blockWriter = new BlockWriter(systemClock, emptyLinkMetrics());
+    while (outbox.queuedBytes > 0) taken.push(sink.take());
     put(outbox, message(2, 1_000));
     outbox.flush();
     taken.push(sink.take());
@@ -136,9 +136,9 @@ describe('the outbox', () => {
       outbox.flush();
     }
     outbox.discard();
-    expect(outbox.bytes).toBe(0);
+    expect(outbox.queuedBytes).toBe(0);
     sink.take();
     expect(sink.corked).toHaveLength(1);
-    expect(outbox.bytes).toBe(0);
+    expect(outbox.queuedBytes).toBe(0);
   });
 });

@@ -26,9 +26,9 @@ export class Outbox {
    * Wraps the outgoing bytes in compressed blocks. Set once the peer has announced that it can read them. It takes
    * effect at the next frame boundary.
    */
-  blocks: BlockWriter | undefined;
+  blockWriter: BlockWriter | undefined;
   /** Counts the bytes written. */
-  link: LinkMetrics = emptyLinkMetrics();
+  linkMetrics: LinkMetrics = emptyLinkMetrics();
   #chunk: Buffer | undefined;
   /** The range of `#chunk` that holds frames not yet moved to `#queuedParts`. */
   #chunkFrom = 0;
@@ -37,7 +37,7 @@ export class Outbox {
   #isWriting = false;
   /** Whether the last write ended within a frame. */
   #isMidFrame = false;
-  /** The value of `blocks` that has taken effect. */
+  /** The value of `blockWriter` that has taken effect. */
   #activeBlockWriter: BlockWriter | undefined;
   #queuedBytes = 0;
 
@@ -47,7 +47,7 @@ export class Outbox {
   }
 
   /** The number of bytes that the operating system has not accepted yet. */
-  get bytes(): number {
+  get queuedBytes(): number {
     return this.#queuedBytes;
   }
 
@@ -88,10 +88,10 @@ export class Outbox {
     if (this.#isWriting) return;
     this.#closeChunk();
     if (this.#queuedParts.length === 0) return;
-    if (!this.#isMidFrame) this.#activeBlockWriter = this.blocks;
+    if (!this.#isMidFrame) this.#activeBlockWriter = this.blockWriter;
     const plainParts = this.#takeParts();
     const total = plainParts.reduce((sum, part) => sum + part.length, 0);
-    this.link.bytesWritten += total;
+    this.linkMetrics.bytesWritten += total;
     const parts = this.#activeBlockWriter?.write(plainParts) ?? plainParts;
     const last = parts.pop() as Uint8Array;
     this.#isWriting = true;

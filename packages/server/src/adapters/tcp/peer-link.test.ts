@@ -4,7 +4,7 @@ import { carrying, idOf } from '../../../../../test/conformance/transport.ts';
 import type { PeerConnection } from './peer-connection.ts';
 import { PeerLink } from './peer-link.ts';
 
-const PURPOSE = { kind: 'main', session: 'one', number: 2, other: '' } as const;
+const PURPOSE = { kind: 'main', dialerProcessId: 'one', attemptNumber: 2, relayOrDestination: '' } as const;
 
 function connection() {
   const sent: number[] = [];
@@ -19,16 +19,20 @@ describe('the link to a peer', () => {
     expect([1, 2, 3].map((id) => link.send(carrying(id, new Uint8Array(1_000)), 'bulk'))).toEqual([true, true, false]);
     expect(link.bufferedBytes).toBeGreaterThan(2_000);
     link.send(carrying(4), 'urgent');
-    link.attach(bulk);
+    link.attachBulk(bulk);
     link.send(carrying(5), 'bulk');
     expect([main.sent, bulk.sent, link.bufferedBytes]).toEqual([[4], [1, 2, 5], 2]);
   });
 
   it('takes one bulk connection, and only one that belongs to its main connection', () => {
     const link = new PeerLink(connection(), 0);
-    const changes = [{}, { session: 'other' }, { number: 1 }];
-    expect(changes.map((change) => link.awaits({ ...PURPOSE, ...change }))).toEqual([true, false, false]);
-    link.attach(connection());
-    expect(link.awaits(PURPOSE)).toBe(false);
+    const changes = [{}, { dialerProcessId: 'other' }, { attemptNumber: 1 }];
+    expect(changes.map((change) => link.expectsBulkConnection({ ...PURPOSE, ...change }))).toEqual([
+      true,
+      false,
+      false,
+    ]);
+    link.attachBulk(connection());
+    expect(link.expectsBulkConnection(PURPOSE)).toBe(false);
   });
 });

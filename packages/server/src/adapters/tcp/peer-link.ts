@@ -1,7 +1,7 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import type { Message } from '@meridian/core/protocol/messages';
 import type { Lane } from '../../ports/transport.ts';
-import type { Purpose } from './handshake/handshake-frames.ts';
+import type { ConnectionPurpose } from './handshake/handshake-frames.ts';
 import { messageBytesAtMost } from './message-size.ts';
 import type { PeerConnection } from './peer-connection.ts';
 
@@ -9,9 +9,9 @@ import type { PeerConnection } from './peer-connection.ts';
  * The open connections to one peer: the main connection, and a bulk data connection that is opened after it. The
  * peer is up as soon as the main connection is up, and down when either connection closes.
  * A connection's `purpose` is what the dialing node declared in the handshake:
- * - `session`: a random id of the dialing process.
- * - `number`: counts that process's attempts to open a main connection.
- * - `other`: the third node that relays the connection, or an empty string if it is direct.
+ * - `dialerProcessId`: a random id of the dialing process.
+ * - `attemptNumber`: counts that process's attempts to open a main connection.
+ * - `relayOrDestination`: the third node that relays the connection, or an empty string if it is direct.
  * The handshake allows a dialer to declare no purpose. There is then no bulk connection, and `main` carries everything.
  */
 export class PeerLink {
@@ -36,7 +36,7 @@ export class PeerLink {
 
   /** The node that relays the connections, if any. */
   get via(): NodeName | undefined {
-    return (this.main.purpose?.other || undefined) as NodeName | undefined;
+    return (this.main.purpose?.relayOrDestination || undefined) as NodeName | undefined;
   }
 
   get bufferedBytes(): number {
@@ -44,14 +44,18 @@ export class PeerLink {
   }
 
   /**
-   * Whether a new bulk connection is the one that this link is still missing. It must have the same `session` and
-   * `number` as the main connection.
+   * Whether a new bulk connection is the one that this link is still missing. It must have the same `dialerProcessId`
+   * and `attemptNumber` as the main connection.
    */
-  awaits({ session, number }: Purpose): boolean {
-    return !this.#bulk && this.main.purpose?.session === session && this.main.purpose.number === number;
+  expectsBulkConnection({ dialerProcessId, attemptNumber }: ConnectionPurpose): boolean {
+    return (
+      !this.#bulk &&
+      this.main.purpose?.dialerProcessId === dialerProcessId &&
+      this.main.purpose.attemptNumber === attemptNumber
+    );
   }
 
-  attach(bulk: PeerConnection): void {
+  attachBulk(bulk: PeerConnection): void {
     this.#bulk = bulk;
     for (const message of this.#queuedBulkMessages) bulk.send(message);
     this.#queuedBulkMessages = [];
@@ -72,6 +76,10 @@ export class PeerLink {
    */
   supersedes({ purpose }: PeerConnection): boolean {
     const mainPurpose = this.main.purpose;
-    return purpose !== undefined && mainPurpose?.session === purpose.session && mainPurpose.number > purpose.number;
+    return (
+      purpose !== undefined &&
+      mainPurpose?.dialerProcessId === purpose.dialerProcessId &&
+      mainPurpose.attemptNumber > purpose.attemptNumber
+    );
   }
 }

@@ -8,7 +8,7 @@ describe('a detector of stalls', () => {
     onTestFinished(() => void vi.useRealTimers());
     const onStall = vi.fn();
     const detector = new StallDetector(systemClock, 1_000, isExpected, onStall);
-    detector.watch();
+    detector.start();
     const stallsAfter = (ms: number) => {
       vi.advanceTimersByTime(ms);
       return onStall.mock.calls.length;
@@ -19,7 +19,7 @@ describe('a detector of stalls', () => {
   it('reports once, when its whole limit has passed since the last progress', () => {
     const { detector, stallsAfter } = watch();
     stallsAfter(1_000);
-    detector.reset();
+    detector.recordProgress();
     expect([stallsAfter(1_000), stallsAfter(250), stallsAfter(10_000)]).toEqual([0, 1, 1]);
   });
 

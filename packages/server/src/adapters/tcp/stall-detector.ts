@@ -21,19 +21,19 @@ export class StallDetector {
     this.#onStall = onStall;
   }
 
-  watch(): void {
+  start(): void {
     this.#cancelTimer = this.#clock.timer(this.#limitMs / CHECKS_PER_LIMIT, () => {
       if (!this.#isExpected()) this.#checksWithoutProgress = 0;
       else if (this.#checksWithoutProgress++ === CHECKS_PER_LIMIT) {
         this.#onStall();
         return;
       }
-      this.watch();
+      this.start();
     });
   }
 
   /** Reports progress. */
-  reset(): void {
+  recordProgress(): void {
     this.#checksWithoutProgress = 0;
   }
 

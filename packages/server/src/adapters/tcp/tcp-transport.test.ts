@@ -91,7 +91,7 @@ describe('the tcp transport', () => {
     });
 
     it('closes the oldest of too many connections, so that a peer can still connect', async () => {
-      const b = await start(B, { limits: { unprovedMax: 8 } });
+      const b = await start(B, { limits: { unauthenticatedMax: 8 } });
       const squatters = Array.from({ length: 20 }, () => stranger(B));
       await until(() => b.transport.metrics().rejected.crowded === 12);
       await until(() => squatters.filter((squatter) => squatter.isClosed).length === 12);
@@ -206,7 +206,7 @@ describe('the tcp transport', () => {
 
   it('has room for a peer, however many strangers knock from another address', async () => {
     requireLinux('a second loopback address');
-    const b = await start(B, { limits: { unprovedMax: 8 } });
+    const b = await start(B, { limits: { unauthenticatedMax: 8 } });
     const knock = (localAddress: string): Socket => {
       const socket = connect({ host: '127.0.0.1', port: portOf(B), localAddress });
       socket.on('error', () => {});
@@ -296,7 +296,7 @@ describe('the tcp transport', () => {
     });
 
     it('replaces the connection of a peer that has connected again, if the old one is quiet', async () => {
-      const b = await start(B, { limits: { quietMs: 100 } });
+      const b = await start(B, { limits: { livenessTimeoutMs: 100 } });
       const first = await provedStranger();
       const second = await provedStranger();
       await until(() => first.isClosed);
@@ -309,7 +309,7 @@ describe('the tcp transport', () => {
 
     it('lets a peer in at once after its old connection has ended', async () => {
       // The new one would time out before the old one counts as quiet.
-      const b = await start(B, { limits: { quietMs: 1_000_000 } });
+      const b = await start(B, { limits: { livenessTimeoutMs: 1_000_000 } });
       const first = await provedStranger();
       const second = provedStranger();
       first.socket.destroy();
@@ -471,7 +471,7 @@ describe('the tcp transport', () => {
   describe('when a second node has the name of another', () => {
     /** Two nodes `a`, and `b`, to which both connect. The first one sends something all the time, as nodes do. */
     async function namesakes(change: Partial<TcpOptions> = {}) {
-      const limits = { quietMs: 1_000_000, secondMs: 100 };
+      const limits = { livenessTimeoutMs: 1_000_000, duplicateNameAfterMs: 100 };
       const b = await start(B, { limits });
       const first = await start(A, { limits });
       await until(() => b.transport.isUp(A));
@@ -493,7 +493,7 @@ describe('the tcp transport', () => {
 
     it('does not let it in later either, if the layout has the name at the address of the first', async () => {
       const { first, second } = await namesakes();
-      second.transport.follow(
+      second.transport.setNodes(
         [A, B].map((name) => ({ name, region: 'us' as RegionName, peer: `127.0.0.1:${portOf(name)}` })),
       );
       await until(() => second.log.warnings().some((line) => line.includes('node.duplicate_name')));
@@ -514,15 +514,15 @@ describe('the tcp transport', () => {
     it('connects those that join and disconnects those that leave, at either end', async () => {
       const a = await start(A, { peers: [] });
       const b = await start(B, { peers: [] });
-      for (const { transport } of [a, b]) transport.follow([at(A), at(B)]);
+      for (const { transport } of [a, b]) transport.setNodes([at(A), at(B)]);
       await until(() => a.transport.isUp(B) && b.transport.isUp(A));
       // A second call with the same nodes changes nothing.
-      a.transport.follow([at(A), at(B)]);
+      a.transport.setNodes([at(A), at(B)]);
       await pause(50);
-      b.transport.follow([at(B)]);
+      b.transport.setNodes([at(B)]);
       await until(() => !a.transport.isUp(B) && !b.transport.isUp(A));
       await until(() => b.log.warnings().some((line) => line.includes('this cluster has no node "a"')));
-      a.transport.follow([at(A)]);
+      a.transport.setNodes([at(A)]);
       await pause(50);
       const rejected = b.transport.metrics().rejected['unknown-node'];
       await pause(1_000);
@@ -537,7 +537,7 @@ describe('the tcp transport', () => {
       const [a, b] = [await start(A), await start(B)];
       await until(() => a.transport.isUp(B) && b.transport.isUp(A));
       a.transport.send(B, carrying(1));
-      a.transport.follow([]);
+      a.transport.setNodes([]);
       await until(() => b.listener.events.length === 2);
       expect(b.listener.messages.map(({ message }) => idOf(message))).toEqual([1]);
     });
@@ -557,18 +557,18 @@ describe('the tcp transport', () => {
         const other = await start(otherName, { peers: [] });
         const { transport, rejections } = await startRejected(name);
         await until(() => rejections.length > 0);
-        other.transport.follow([at(A), at(B)]);
+        other.transport.setNodes([at(A), at(B)]);
         await until(() => transport.isUp(otherName));
         const reason =
           'the peer refused: its cluster file has no node of this name; add this node to the cluster, or stop it';
-        expect(rejections).toEqual([{ reason, isStranger: true, isOfSettings: false }, undefined]);
+        expect(rejections).toEqual([{ reason, isNotInPeerLayout: true, isSettingsMismatch: false }, undefined]);
       });
 
       it.each([{ secret: 'another secret' }, { cluster: 'another' }])('that it is rejected for %o', async (change) => {
         await start(otherName);
         const { rejections } = await startRejected(name, change);
         await until(() => rejections.length > 0);
-        expect(rejections).toMatchObject([{ isOfSettings: true }]);
+        expect(rejections).toMatchObject([{ isSettingsMismatch: true }]);
       });
     });
 
@@ -588,13 +588,13 @@ describe('the tcp transport', () => {
       await until(() => rejections.length > 0);
       expect(rejections[0]).toMatchObject({
         reason: expect.stringContaining('the same name') as string,
-        isOfSettings: true,
+        isSettingsMismatch: true,
       });
     });
 
     it('rejects a node that has left while it connected', async () => {
       const b = await start(B);
-      const step = await lastStep(stranger(B), VERSIONS, () => b.transport.follow([at(B)]));
+      const step = await lastStep(stranger(B), VERSIONS, () => b.transport.setNodes([at(B)]));
       expect(step).toMatchObject({ kind: 'failed', reason: 'unknown-node' });
       expect(b.listener.events).toEqual([]);
     });
@@ -604,7 +604,7 @@ describe('the tcp transport', () => {
       const b = await start(B);
       await until(() => a.transport.isUp(B) && b.transport.isUp(A));
       const port = await freeBasePort(1);
-      a.transport.follow([at(A), at(B, port)]);
+      a.transport.setNodes([at(A), at(B, port)]);
       await pause(50);
       expect(a.listener.events).toEqual(['up b']);
       await b.transport.stop();
@@ -614,7 +614,7 @@ describe('the tcp transport', () => {
 
     it('tries all addresses of a node that moves', async () => {
       const a = await start(A);
-      a.transport.follow([at(B, await freeBasePort(1)), at(B)]);
+      a.transport.setNodes([at(B, await freeBasePort(1)), at(B)]);
       const b = await start(B);
       await until(() => a.transport.isUp(B) && b.transport.isUp(A));
     });

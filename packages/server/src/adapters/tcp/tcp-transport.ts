@@ -11,12 +11,12 @@ import type { PeerTls } from '../tls/peer-tls.ts';
 import type { Address } from './address.ts';
 import type { TcpPeer } from './dialer.ts';
 import { askVersions } from './handshake/ask-versions.ts';
-import type { HandshakeSelf } from './handshake/handshake.ts';
+import type { LocalHandshakeInfo } from './handshake/handshake.ts';
 import { checkName, NONCE_CHARS } from './handshake/handshake-frames.ts';
-import { addressIn } from './handshake/oldest-of-busiest-address.ts';
+import { withoutPort } from './handshake/oldest-of-busiest-address.ts';
 import { Inbound } from './inbound.ts';
 import { TCP_LIMITS, type TcpLimits } from './limits.ts';
-import { emptyMetrics, type Rejection, type TcpMetrics } from './metrics.ts';
+import { emptyMetrics, type PeerFault, type TcpMetrics } from './metrics.ts';
 import { Outbound } from './outbound.ts';
 import type { ConnectionDependencies, PeerConnection } from './peer-connection.ts';
 import { PeerLink } from './peer-link.ts';
@@ -40,7 +40,7 @@ export interface TcpOptions {
   readonly log: Log;
   readonly limits?: Partial<TcpLimits>;
   /**
-   * A node's region. Cross-region traffic is compressed. Superseded once `follow` has supplied the
+   * A node's region. Cross-region traffic is compressed. Superseded once `setNodes` has supplied the
    * regions. If unset, all nodes are in one region.
    */
   readonly regionOf?: (node: NodeName) => RegionName | undefined;
@@ -100,10 +100,10 @@ class TcpNode implements TcpTransport {
       clock: options.clock,
       limits: this.#limits,
       metrics: this.#metrics,
-      isFar: (node) => this.#regionOf(node) !== this.#regionOf(options.node),
+      isInOtherRegion: (node) => this.#regionOf(node) !== this.#regionOf(options.node),
       owner: {
-        onClaimed: (connection, peer, decide) => this.#inbound.admit(connection, peer, decide),
-        onProved: (connection, peer, version) => this.#onAuthenticated(connection, peer, version),
+        decideAdmission: (connection, peer, decide) => this.#inbound.admit(connection, peer, decide),
+        onAuthenticated: (connection, peer, version) => this.#onAuthenticated(connection, peer, version),
         onRelay: (connection, socket) => this.#relay(connection, socket),
         onTlsNeeded: (connection) => this.#outbound.dialWithTls(connection),
         onPartialMessage: (connection) => this.#handlerOf(connection)?.onPartialMessage?.(connection.peer as NodeName),
@@ -122,7 +122,7 @@ class TcpNode implements TcpTransport {
 
   #newContext(): TransportContext {
     const { node, listen, clock, random, log, tls, relayRegions } = this.#options;
-    const shared = { node, clock, limits: this.#limits, live: this.#liveLinks };
+    const shared = { node, clock, limits: this.#limits, liveLinks: this.#liveLinks };
     const relayPolicy = new RelayPolicy({
       ...shared,
       relayRegions,
@@ -137,10 +137,10 @@ class TcpNode implements TcpTransport {
       log,
       tls,
       relayPolicy,
-      parts: this.#connectionDependencies,
-      open: this.#openConnections,
+      connectionDependencies: this.#connectionDependencies,
+      openConnections: this.#openConnections,
       isStopping: () => this.#isStopping,
-      self: (isSecure) => this.#newHandshakeInfo(isSecure),
+      newHandshakeInfo: (isSecure) => this.#newHandshakeInfo(isSecure),
     };
   }
 
@@ -152,9 +152,9 @@ class TcpNode implements TcpTransport {
   }
 
   /** Applies a new layout. */
-  follow(nodes: readonly TransportNode[]): void {
+  setNodes(nodes: readonly TransportNode[]): void {
     this.#regions = new Map(nodes.map(({ name, region }) => [name, region]));
-    this.#outbound.follow(nodes);
+    this.#outbound.applyLayout(nodes);
   }
 
   /** A probe is a connection that only tests a route, so its traffic is not passed to the handler. */
@@ -172,9 +172,9 @@ class TcpNode implements TcpTransport {
     this.#relays.stop();
     const serverClosed = this.#inbound.stop();
     const open = [...this.#openConnections];
-    for (const connection of open) connection.finish('this node is stopping');
+    for (const connection of open) connection.flushAndClose('this node is stopping');
     this.#handler = undefined;
-    await Promise.all(open.map((connection) => connection.closed()));
+    await Promise.all(open.map((connection) => connection.whenClosed()));
     await serverClosed;
   }
 
@@ -189,13 +189,13 @@ class TcpNode implements TcpTransport {
   }
 
   /** The third node that relays the connection to `node`, if it is not direct. */
-  detourTo(node: NodeName): NodeName | undefined {
+  relayTo(node: NodeName): NodeName | undefined {
     return this.#liveLinks.get(node)?.via;
   }
 
   /** Whether `node` is reachable, but large data does not get through. */
   isFailing(node: NodeName): boolean {
-    return this.#outbound.isFailing(node);
+    return this.#outbound.isRouteFailing(node);
   }
 
   requireVersion(version: number): void {
@@ -233,7 +233,7 @@ class TcpNode implements TcpTransport {
   }
 
   /** This node's side of a new handshake. */
-  #newHandshakeInfo(isSecure: boolean): HandshakeSelf {
+  #newHandshakeInfo(isSecure: boolean): LocalHandshakeInfo {
     return {
       tls: isSecure ? 'used' : (this.#options.tls?.mode ?? 'off'),
       versions: { oldest: this.#oldestVersion, newest: this.newestVersion },
@@ -242,8 +242,8 @@ class TcpNode implements TcpTransport {
       key: this.#key,
       otherKeys: this.#otherKeys,
       nonce: this.#options.random.id(NONCE_CHARS),
-      isKnown: (node) => this.#outbound.dialers.has(node as NodeName),
-      connectedAt: (node) => this.#establishedPeerAddress(node as NodeName),
+      isKnownPeer: (node) => this.#outbound.dialers.has(node as NodeName),
+      establishedPeerAddress: (node) => this.#establishedPeerAddress(node as NodeName),
     };
   }
 
@@ -251,16 +251,16 @@ class TcpNode implements TcpTransport {
    * The remote address of the connection that this node dialed to `node`, if it is older than the handshake timeout.
    */
   #establishedPeerAddress(node: NodeName): string | undefined {
-    const sinceMs = this.#outbound.dialers.get(node)?.provedAtMs ?? Number.POSITIVE_INFINITY;
+    const sinceMs = this.#outbound.dialers.get(node)?.authenticatedAtMs ?? Number.POSITIVE_INFINITY;
     const isOld = this.#options.clock.monotonicMs() - sinceMs >= this.#limits.handshakeMs;
     return isOld ? this.#liveLinks.get(node)?.main.remote : undefined;
   }
 
-  /** Forwards the socket of a peer that has asked this node to relay. `other` names the destination. */
+  /** Forwards the socket of a peer that has asked this node to relay. `relayOrDestination` names the destination. */
   #relay(connection: PeerConnection, socket: Socket): void {
     this.#inbound.onHandshakeEnded(connection);
     this.#openConnections.delete(connection);
-    const target = this.#outbound.targetOf(connection.purpose?.other as NodeName);
+    const target = this.#outbound.dialTargetFor(connection.purpose?.relayOrDestination as NodeName);
     if (target) this.#relays.relay(socket, target.address);
     else socket.destroy();
   }
@@ -269,14 +269,14 @@ class TcpNode implements TcpTransport {
     this.#inbound.onHandshakeEnded(connection);
     const { purpose } = connection;
     if (purpose?.kind === 'probe') {
-      this.#inbound.keepProbe(connection, peer, purpose);
+      this.#inbound.replaceProbe(connection, peer, purpose);
       return;
     }
     if (purpose?.kind === 'bulk') {
-      this.#liveLinks.get(peer)?.attach(connection);
+      this.#liveLinks.get(peer)?.attachBulk(connection);
       return;
     }
-    this.#outbound.onProved(peer);
+    this.#outbound.onAuthenticated(peer);
     this.#liveLinks.get(peer)?.main.close('the peer has connected again');
     if (connection.isClosed) return;
     const link = new PeerLink(connection, this.#limits.bytesBufferedMax);
@@ -302,16 +302,16 @@ class TcpNode implements TcpTransport {
   }
 
   /** Counts and logs a closed connection, schedules the redial, and reports the peer as down if it was up. */
-  #onClosed(connection: PeerConnection, reason: string, peerFault: Rejection | undefined): void {
+  #onClosed(connection: PeerConnection, reason: string, peerFault: PeerFault | undefined): void {
     this.#inbound.onHandshakeEnded(connection);
-    void connection.closed().then(() => this.#openConnections.delete(connection));
+    void connection.whenClosed().then(() => this.#openConnections.delete(connection));
     if (connection.purpose?.kind === 'probe') return;
     const dialer = this.#outbound.dialerOf(connection);
     const { peer, remote } = connection;
     const link = peer && this.#liveLinks.get(peer);
     // A peer needs both connections, so the end of the bulk connection also closes the main one.
     if (peer && connection.purpose?.kind === 'bulk') {
-      if (link?.bulk === connection) link.main.finishSoon(reason, peerFault);
+      if (link?.bulk === connection) link.main.closeAfterGracePeriod(reason, peerFault);
       return;
     }
     // The node with the larger name dials only to learn whether it would be accepted (a *passive* dial). The peer then
@@ -325,13 +325,13 @@ class TcpNode implements TcpTransport {
     const wasUp = peer !== undefined && link?.main === connection;
     if (wasUp) {
       this.#liveLinks.delete(peer);
-      link.bulk?.finish(reason);
+      link.bulk?.flushAndClose(reason);
       const fields = { peer, remote, ...(rejection ? { rejection } : {}) };
       if (rejection)
         this.#options.log.warn({ event: 'peer.dropped', ...fields }, `peer is down: ${reason}; waiting to reconnect`);
       else this.#options.log.info({ event: 'peer.down', ...fields }, `peer is down: ${reason}`);
     } else if (rejection) {
-      const peerOrAddress = dialer?.node ?? addressIn(remote);
+      const peerOrAddress = dialer?.node ?? withoutPort(remote);
       this.#limitedLog.warn(
         `${rejection} ${peerOrAddress}`,
         { event: 'peer.connection_rejected', rejection, remote, ...(dialer ? { peer: dialer.node } : {}) },

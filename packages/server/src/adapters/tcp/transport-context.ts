@@ -4,7 +4,7 @@ import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
 import type { PeerTls } from '../tls/peer-tls.ts';
 import type { Address } from './address.ts';
-import type { HandshakeSelf } from './handshake/handshake.ts';
+import type { LocalHandshakeInfo } from './handshake/handshake.ts';
 import type { TcpLimits } from './limits.ts';
 import type { ConnectionDependencies, PeerConnection } from './peer-connection.ts';
 import type { PeerLink } from './peer-link.ts';
@@ -19,13 +19,13 @@ export interface TransportContext {
   readonly log: Log;
   readonly tls: PeerTls | undefined;
   readonly limits: TcpLimits;
-  readonly parts: ConnectionDependencies;
+  readonly connectionDependencies: ConnectionDependencies;
   readonly relayPolicy: RelayPolicy;
   /** The peers that are up. */
-  readonly live: ReadonlyMap<NodeName, PeerLink>;
+  readonly liveLinks: ReadonlyMap<NodeName, PeerLink>;
   /** The connections that the transport closes when it stops. */
-  readonly open: Set<PeerConnection>;
+  readonly openConnections: Set<PeerConnection>;
   isStopping(): boolean;
   /** This node's side of a new handshake, with a fresh nonce. */
-  self(isSecure: boolean): HandshakeSelf;
+  newHandshakeInfo(isSecure: boolean): LocalHandshakeInfo;
 }

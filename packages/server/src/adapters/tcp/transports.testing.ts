@@ -66,16 +66,16 @@ export async function lastStep(
       key: deriveKey('a secret that all nodes share', 'peer handshake'),
       nonce: systemRandom.id(NONCE_CHARS),
       tls: 'off' as const,
-      isKnown: () => true,
+      isKnownPeer: () => true,
     },
     B,
   );
-  stranger.socket.write(framed(handshake.opening));
-  const step = handshake.take(await stranger.frame());
+  stranger.socket.write(framed(handshake.firstFrame));
+  const step = handshake.handleFrame(await stranger.frame());
   if (step.kind !== 'continue') throw new Error('the handshake failed');
   beforeProof();
   stranger.socket.write(framed(step.reply));
-  return handshake.take(await stranger.frame());
+  return handshake.handleFrame(await stranger.frame());
 }
 
 /** Completes the handshake at `port` as node `a`, for a connection to `b`. */

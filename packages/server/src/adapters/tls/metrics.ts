@@ -6,7 +6,7 @@ import type { TlsPort } from './tls-port.ts';
 
 export function certificateMetrics(files: CertificateFiles): {
   metrics: readonly AdapterMetric[];
-  metricsOfEach: readonly LabeledMetric[];
+  labeledMetrics: readonly LabeledMetric[];
 } {
   const expiry: LabeledMetric = {
     name: 'tls_certificate_expiry_seconds',
@@ -20,7 +20,7 @@ export function certificateMetrics(files: CertificateFiles): {
     help: '0 while the certificate files have changed but cannot be used, so that the old ones stay in use',
     read: () => (files.isUpToDate ? 1 : 0),
   };
-  return { metrics: [filesInUse], metricsOfEach: [expiry] };
+  return { metrics: [filesInUse], labeledMetrics: [expiry] };
 }
 
 export function tlsPortMetrics(name: 'http' | 'peer', port: TlsPort): AdapterMetric {

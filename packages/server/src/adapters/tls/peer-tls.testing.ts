@@ -12,12 +12,12 @@ export function openPeerTls(
 ): PeerTls & { readonly files: CertificateFiles } {
   const system = { clock: systemClock, log };
   const files = new CertificateFiles({ ...system, paths, isForPeers, pollIntervalMs: 20 });
-  const { handshakeMs, unprovedMax: unfinishedMax } = TCP_LIMITS;
+  const { handshakeMs, unauthenticatedMax: unfinishedMax } = TCP_LIMITS;
   const limits = {
     allowsPlain: true,
     clientCertificates: 'required',
     handshakeMs,
-    unfinishedMax,
+    pendingHandshakesMax: unfinishedMax,
     protocols: [],
   } as const;
   return { ...peerTls(mode, new TlsPort({ ...system, ...limits, files }), files), files };

@@ -3,7 +3,7 @@ import { createServer, type Server, type TLSSocket } from 'node:tls';
 import type { ClientCertificate, ClientCertificates } from '../../ports/client-certificates.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
-import { addressIn, oldestOfBusiestAddress } from '../tcp/handshake/oldest-of-busiest-address.ts';
+import { oldestOfBusiestAddress, withoutPort } from '../tcp/handshake/oldest-of-busiest-address.ts';
 import { RateLimitedLog } from '../tcp/rate-limited-log.ts';
 import type { CertificateFiles } from './certificate-files.ts';
 import { clientCertificate } from './client-certificate.ts';
@@ -17,7 +17,7 @@ export interface TlsPortOptions {
   /** The time limit for a connection to finish its TLS handshake. */
   readonly handshakeMs: number;
   /** The maximum number of handshakes in progress. Beyond that, the oldest connection of the address with the most handshakes is closed. */
-  readonly unfinishedMax: number;
+  readonly pendingHandshakesMax: number;
   /** The protocols that clients may negotiate (ALPN). If empty, none is negotiated. */
   readonly protocols: readonly string[];
   readonly clock: Clock;
@@ -80,13 +80,13 @@ export class TlsPort implements ClientCertificates {
     return this.#options.allowsPlain;
   }
 
-  /** Must be called before the first `take`. */
+  /** Must be called before the first `accept`. */
   start(handlers: TlsPortHandlers): void {
     this.#handlers = handlers;
   }
 
   /** Handles a new connection: starts its TLS handshake, or passes it to `onPlain`. */
-  take(socket: Socket): void {
+  accept(socket: Socket): void {
     const remote = remoteOf(socket);
     const handshake = { remote, socket, timer: setTimeout(() => socket.destroy(), this.#options.handshakeMs) };
     this.#pendingHandshakes.set(remote, handshake);
@@ -107,7 +107,7 @@ export class TlsPort implements ClientCertificates {
         this.#handlers?.onPlain(socket);
       }
     });
-    if (this.#pendingHandshakes.size > this.#options.unfinishedMax)
+    if (this.#pendingHandshakes.size > this.#options.pendingHandshakesMax)
       oldestOfBusiestAddress(this.#pendingHandshakes.values())?.socket.destroy();
   }
 
@@ -121,7 +121,7 @@ export class TlsPort implements ClientCertificates {
     else if (socket.getPeerX509Certificate()) {
       const [remote, reason] = [remoteOf(socket), String(socket.authorizationError)];
       this.#log.warn(
-        `${reason} ${addressIn(remote)}`,
+        `${reason} ${withoutPort(remote)}`,
         { event: 'tls.client_certificate_invalid', remote, reason },
         'a client presented an invalid certificate; the certificate grants no permissions',
       );
@@ -129,7 +129,7 @@ export class TlsPort implements ClientCertificates {
   }
 
   /** Closes the connections whose handshake is not finished. */
-  closeUnfinished(): void {
+  closePendingHandshakes(): void {
     for (const { socket } of this.#pendingHandshakes.values()) socket.destroy();
   }
 
@@ -145,7 +145,7 @@ export class TlsPort implements ClientCertificates {
     const remote = remoteOf((socket as { readonly _parent?: Socket })._parent ?? socket);
     const reason = String(socket.authorizationError ?? error.code ?? error.message);
     this.#log.warn(
-      `${reason} ${addressIn(remote)}`,
+      `${reason} ${withoutPort(remote)}`,
       { event: 'tls.handshake_failed', remote, reason },
       'a TLS handshake failed and the connection was closed; check the certificates and TLS settings on both sides',
     );

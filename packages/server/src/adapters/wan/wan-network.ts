@@ -70,7 +70,7 @@ export class WanNetwork {
   }
 
   /** Updates the cluster's set of regions. Links between the remaining regions keep their state. */
-  follow(regions: readonly RegionName[], rttMs: (one: RegionName, other: RegionName) => number): void {
+  updateRegions(regions: readonly RegionName[], rttMs: (one: RegionName, other: RegionName) => number): void {
     const isGone = (pair: Pair): boolean => pair.some((region) => !regions.includes(region));
     for (const links of [this.#partitionedLinks, this.#oneWayCuts, this.#cutLinks])
       for (const [name, pair] of links) if (isGone(pair)) links.delete(name);
@@ -109,7 +109,7 @@ export class WanNetwork {
     return this.#cutLinks.has(linkKey([this.region, other]));
   }
 
-  isSplit(other: RegionName): boolean {
+  isPartitionedFrom(other: RegionName): boolean {
     return this.#partitionedLinks.has(linkKey([this.region, other]));
   }
 

@@ -70,8 +70,8 @@ class Below implements Transport {
   isUp(node: NodeName): boolean {
     return this.up.has(node);
   }
-  follow(): void {}
-  detourTo(): undefined {}
+  setNodes(): void {}
+  relayTo(): undefined {}
   readonly newestVersion = 10;
   requireVersion(): void {}
   askVersions(): ReturnType<Transport['askVersions']> {
@@ -148,11 +148,11 @@ describe('the wan transport', () => {
     wan.apply({ cut: [['us', 'ap']] });
     send(AP, 1);
     clock.pass(160);
-    expect([wan.detourTo(AP), below.sent]).toEqual([EU, [{ to: AP, id: 1, atMs: 1_160 }]]);
+    expect([wan.relayTo(AP), below.sent]).toEqual([EU, [{ to: AP, id: 1, atMs: 1_160 }]]);
     wan.apply({ split: [['us', 'ap']] });
     expect(wan.isUp(AP)).toBe(false);
     wan.apply({ heal: true });
-    expect([wan.isUp(AP), wan.detourTo(AP)]).toEqual([true, undefined]);
+    expect([wan.isUp(AP), wan.relayTo(AP)]).toEqual([true, undefined]);
   });
 
   it('passes messages within a region at once, and delays no incoming message', () => {
@@ -388,7 +388,7 @@ describe('the wan transport', () => {
     const nodeOf = (name: string) =>
       ({ name, region: name.slice(0, 2), peer: '127.0.0.1:1' }) as unknown as TransportNode;
     wan.apply({ split: [['us', 'eu']] });
-    wan.follow(['us-1', 'eu-1', 'ap-1', 'af-1'].map(nodeOf));
+    wan.setNodes(['us-1', 'eu-1', 'ap-1', 'af-1'].map(nodeOf));
     expect(wan.status()).toMatchObject({ regions: ['us', 'eu', 'ap', 'af'], split: [['us', 'eu']] });
     expect(wan.status().rtt).toEqual({
       'eu|us': 90,
@@ -405,7 +405,7 @@ describe('the wan transport', () => {
     expect(ids(af)).toEqual([]);
     clock.pass(1);
     expect(ids(af)).toEqual([1]);
-    wan.follow(['us-1', 'ap-1'].map(nodeOf));
+    wan.setNodes(['us-1', 'ap-1'].map(nodeOf));
     expect(wan.status()).toMatchObject({ regions: ['us', 'ap'], split: [], rtt: { 'ap|us': 160 } });
     expect(wan.apply({ split: [['us', 'af']] })).toMatch(/no region "af"/);
   });

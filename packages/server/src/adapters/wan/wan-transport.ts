@@ -1,6 +1,6 @@
 import type { NodeName, RegionName } from '@meridian/core/base/ids';
 import { mayRelay } from '@meridian/core/cluster/placement/relays';
-import { changedLinks, EXTRA, extraOf, withExtras } from '@meridian/core/protocol/extra-fields';
+import { changedLinks, EXTRA, readExtraField, withExtras } from '@meridian/core/protocol/extra-fields';
 import { messageBytes } from '@meridian/core/protocol/message-bytes';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { type Message, PONG, type Pong } from '@meridian/core/protocol/messages';
@@ -59,7 +59,7 @@ export class WanTransport implements Transport {
   readonly #freeAtMs = new Map<RegionName, number>();
   /** The relay of each peer that is reported as up although its link is cut. */
   readonly #relayByPeer = new Map<NodeName, NodeName>();
-  /** The regions of the nodes in the layouts passed to `follow`. */
+  /** The regions of the nodes in the layouts passed to `setNodes`. */
   readonly #regionByNode = new Map<NodeName, RegionName>();
   /** The protocol version of each peer that the inner transport reports as up. */
   readonly #connectedVersions = new Map<NodeName, number>();
@@ -93,7 +93,7 @@ export class WanTransport implements Transport {
       onMessage: (from, message) => {
         // A pong (the response to a ping) may carry a change of the simulated links that was requested at another node
         // (see `apply`).
-        const links = message[KIND] === PONG ? extraOf(message, EXTRA.links, changedLinks) : undefined;
+        const links = message[KIND] === PONG ? readExtraField(message, EXTRA.links, changedLinks) : undefined;
         if (links !== undefined) this.#applyLocally(JSON.parse(links));
         else if (this.#canReceiveFrom(from)) handler.onMessage(from, message);
       },
@@ -118,8 +118,8 @@ export class WanTransport implements Transport {
     return this.#inner.isFailing?.(node) ?? false;
   }
 
-  detourTo(node: NodeName): NodeName | undefined {
-    return this.#relayByPeer.get(node) ?? this.#inner.detourTo(node);
+  relayTo(node: NodeName): NodeName | undefined {
+    return this.#relayByPeer.get(node) ?? this.#inner.relayTo(node);
   }
 
   isUp(node: NodeName): boolean {
@@ -131,11 +131,11 @@ export class WanTransport implements Transport {
     return (link ? link.urgent.bytes + link.bulk.bytes : 0) + this.#inner.bufferedBytes(node);
   }
 
-  follow(nodes: readonly TransportNode[]): void {
+  setNodes(nodes: readonly TransportNode[]): void {
     for (const { name, region } of nodes) this.#regionByNode.set(name, region);
     const { region: ownRegion, rttMs = () => 0 } = this.#options;
-    this.#network.follow([...new Set([ownRegion, ...nodes.map(({ region }) => region)])], rttMs);
-    this.#inner.follow(nodes);
+    this.#network.updateRegions([...new Set([ownRegion, ...nodes.map(({ region }) => region)])], rttMs);
+    this.#inner.setNodes(nodes);
   }
 
   get newestVersion(): number {
@@ -176,7 +176,7 @@ export class WanTransport implements Transport {
     const problem = this.#network.apply(change);
     if (problem !== undefined) return problem;
     for (const node of [...this.#connectedVersions.keys()]) {
-      const isSplit = this.#network.isSplit(this.#regionOf(node));
+      const isSplit = this.#network.isPartitionedFrom(this.#regionOf(node));
       if (isSplit) this.#reportDown(node, 'split');
       else if (peersCutOneWayBefore.has(node) && !this.#isCutOneWay(node))
         this.#reportDown(node, 'the link was cut one way');
@@ -233,7 +233,7 @@ export class WanTransport implements Transport {
   }
 
   #canConnect(node: NodeName): boolean {
-    return !this.#network.isSplit(this.#regionOf(node)) && !this.#isCutOneWay(node);
+    return !this.#network.isPartitionedFrom(this.#regionOf(node)) && !this.#isCutOneWay(node);
   }
 
   #canReceiveFrom(node: NodeName): boolean {

@@ -2,8 +2,8 @@
 
 import type { Command } from 'commander';
 import type { Dependencies } from '../dependencies.ts';
-import { addClientOptions, examples } from '../input/options.ts';
-import { seconds } from '../input/ttl.ts';
+import { addClientOptions, formatExamples } from '../input/options.ts';
+import { parseDurationSeconds } from '../input/ttl.ts';
 import { parseGrant } from './grants.ts';
 
 export function addTokenCommands(root: Command, dependencies: Dependencies): void {
@@ -13,7 +13,7 @@ export function addTokenCommands(root: Command, dependencies: Dependencies): voi
     .description("Creates, lists and revokes API tokens. A token's roles determine its permissions.")
     .addHelpText(
       'after',
-      examples(
+      formatExamples(
         'meridian token create shop --role writer --save shop.token',
         'meridian token list',
         'meridian token revoke 3f9a2c7d',
@@ -29,11 +29,11 @@ export function addTokenCommands(root: Command, dependencies: Dependencies): voi
       'admin, writer, reader, monitor, or a role made with "meridian role set"; may be repeated',
       (role: string, earlierValues: readonly string[] | undefined) => [...(earlierValues ?? []), role],
     )
-    .option('--expires <TIME>', 'the validity period, such as 12h or 90d (default: no expiry)', seconds)
+    .option('--expires <TIME>', 'the validity period, such as 12h or 90d (default: no expiry)', parseDurationSeconds)
     .option('--save <FILE>', 'write the token to a new file that only you can read, and do not print it')
     .addHelpText(
       'after',
-      examples(
+      formatExamples(
         'meridian token create shop --role writer --expires 90d --save shop.token',
         'meridian token create grafana --role monitor --role reader',
       ),
@@ -41,12 +41,12 @@ export function addTokenCommands(root: Command, dependencies: Dependencies): voi
     .action(async (name: string, flags) => (await import('./token.ts')).create(name, flags, dependencies));
 
   command('list', 'list tokens', 'Lists all tokens with their roles. The secret values cannot be retrieved.')
-    .addHelpText('after', examples('meridian token list', 'meridian token list --json'))
+    .addHelpText('after', formatExamples('meridian token list', 'meridian token list --json'))
     .action(async (flags) => (await import('./token.ts')).list(flags, dependencies));
 
   command('revoke', 'revoke a token', 'Revokes a token. Every reachable region rejects it within 5 seconds.')
     .argument('<ID>', 'the token id, from "meridian token list"')
-    .addHelpText('after', examples('meridian token revoke 3f9a2c7d'))
+    .addHelpText('after', formatExamples('meridian token revoke 3f9a2c7d'))
     .action(async (id: string, flags) => (await import('./token.ts')).revoke(id, flags, dependencies));
 }
 
@@ -57,7 +57,7 @@ export function addRoleCommands(root: Command, dependencies: Dependencies): void
     .description('Sets, lists and deletes roles. A role grants permissions on namespaces and key prefixes.')
     .addHelpText(
       'after',
-      examples(
+      formatExamples(
         'meridian role set carts --grant "read,write,list:shop-*:cart/"',
         'meridian role list',
         'meridian role delete carts',
@@ -81,7 +81,7 @@ A grant is written VERBS:NAMESPACE or VERBS:NAMESPACE:PREFIX. It allows the verb
     )
     .addHelpText(
       'after',
-      examples(
+      formatExamples(
         'meridian role set auditor --grant "read,list:*"',
         'meridian role set carts --grant "read,write,list:shop-*:cart/" --grant read:prices',
       ),
@@ -89,11 +89,11 @@ A grant is written VERBS:NAMESPACE or VERBS:NAMESPACE:PREFIX. It allows the verb
     .action(async (name: string, flags) => (await import('./role.ts')).set(name, flags, dependencies));
 
   command('list', 'list roles', 'Lists all roles with their grants.')
-    .addHelpText('after', examples('meridian role list', 'meridian role list --json'))
+    .addHelpText('after', formatExamples('meridian role list', 'meridian role list --json'))
     .action(async (flags) => (await import('./role.ts')).list(flags, dependencies));
 
   command('delete', 'delete a role', 'Deletes a role that no token uses.')
     .argument('<NAME>')
-    .addHelpText('after', examples('meridian role delete carts'))
+    .addHelpText('after', formatExamples('meridian role delete carts'))
     .action(async (name: string, flags) => (await import('./role.ts')).remove(name, flags, dependencies));
 }

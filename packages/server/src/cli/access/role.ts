@@ -3,7 +3,7 @@
 import type { Grant } from '@meridian/client/types';
 import { type ClientFlags, clientOf } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
-import { printAll, printOutcome } from '../output/results.ts';
+import { printOutcome, printTableOrJson } from '../output/results.ts';
 import type { Column } from '../output/table.ts';
 import { grantText } from './grants.ts';
 
@@ -21,7 +21,7 @@ export async function set(name: string, flags: SetFlags, dependencies: Dependenc
 export async function list(flags: ClientFlags, dependencies: Dependencies): Promise<void> {
   const roles = await clientOf(flags, dependencies).roles();
   const rows = roles.map(({ name, grants }) => [name, grants.map(grantText).join(' ')]);
-  await printAll(roles, COLUMNS, rows, flags, dependencies);
+  await printTableOrJson(roles, COLUMNS, rows, flags, dependencies);
 }
 
 export async function remove(name: string, flags: ClientFlags, dependencies: Dependencies): Promise<void> {

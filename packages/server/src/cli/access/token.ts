@@ -8,7 +8,7 @@ import { writePrivateFile } from '../../config/private-file.ts';
 import { type ClientFlags, clientOf } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { printLine } from '../output/print.ts';
-import { printAll, printOutcome } from '../output/results.ts';
+import { printOutcome, printTableOrJson } from '../output/results.ts';
 import type { Column } from '../output/table.ts';
 
 interface CreateFlags extends ClientFlags {
@@ -22,7 +22,7 @@ const COLUMNS: readonly Column[] = [{ title: 'ID' }, { title: 'NAME' }, { title:
 
 export async function create(name: string, flags: CreateFlags, dependencies: Dependencies): Promise<void> {
   const client = clientOf(flags, dependencies);
-  const file = flags.save === undefined ? undefined : resolve(dependencies.folder, flags.save);
+  const file = flags.save === undefined ? undefined : resolve(dependencies.workingDirectory, flags.save);
   const options = { roles: flags.role, ttlSeconds: flags.expires ?? null };
   const created = await (file === undefined
     ? client.createToken(name, options)
@@ -66,7 +66,7 @@ export async function list(flags: ClientFlags, dependencies: Dependencies): Prom
     roles.join(','),
     expiresAt === null ? 'never' : momentText(expiresAt),
   ]);
-  await printAll(tokens, COLUMNS, rows, flags, dependencies);
+  await printTableOrJson(tokens, COLUMNS, rows, flags, dependencies);
 }
 
 export async function revoke(id: string, flags: ClientFlags, dependencies: Dependencies): Promise<void> {

@@ -2,10 +2,11 @@ import { expect, it } from 'vitest';
 import { stub } from '../../node/store/context.testing.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { ServedNode } from '../served-node.testing.ts';
-import { readingClusterOf, restoreClusterOf } from './backup-cluster.ts';
+import { createReadingCluster, createRestoreCluster } from './backup-cluster.ts';
 
 const node = ServedNode.forEachTest();
-const dependencies = () => stub<Dependencies>({ env: { MERIDIAN_ENDPOINT: node.endpoint }, folder: '/nonexistent' });
+const dependencies = () =>
+  stub<Dependencies>({ env: { MERIDIAN_ENDPOINT: node.endpoint }, workingDirectory: '/nonexistent' });
 
 it.each([
   ['0.4.0', false],
@@ -22,8 +23,11 @@ it.each([
     { name: 'eu', nodes: [{ name: 'eu-1', store: 'eu', reachable: false }] },
   ];
   node.intercept = (method) => ({ status: 200, body: method === 'GET' ? { regions } : { written: 0 } });
-  const cluster = restoreClusterOf({}, dependencies());
-  expect(await cluster.condition()).toEqual({ away: ['us-2', 'eu'], earlierNodes: sendsMore ? [] : ['us-1'] });
+  const cluster = createRestoreCluster({}, dependencies());
+  expect(await cluster.condition()).toEqual({
+    unreachable: ['us-2', 'eu'],
+    olderReleaseNodes: sendsMore ? [] : ['us-1'],
+  });
   expect((await cluster.regions()).get('us')).toBe(1);
   await cluster.write('default', [{ key: 'deleted', values: [], past: 'AA==' }], { replace: true, repeated: false });
   expect(node.requests.at(-1)?.body.includes('deleted')).toBe(sendsMore);
@@ -31,7 +35,7 @@ it.each([
 
 it('a drill tells a missing key from one that cannot be read', async () => {
   await node.put('a', '1');
-  const cluster = readingClusterOf({}, dependencies());
+  const cluster = createReadingCluster({}, dependencies());
   expect(await cluster.read('default', ['a', 'b'])).toMatchObject([[{ value: 1, expiresAtMs: null }], []]);
   node.intercept = () => ({ status: 200, body: { results: [{ status: 403, detail: 'It refuses.' }] } });
   await expect(cluster.read('default', ['a'])).rejects.toThrow('cannot be read: It refuses.');
@@ -46,7 +50,7 @@ it('a restore takes over a target that a new node has not tried yet', async () =
     backups: [{ target: 'main' }, { target: 'file:///other' }],
   };
   node.intercept = () => ({ status: 200, body });
-  expect(await restoreClusterOf({}, dependencies()).continueBackups()).toEqual([]);
+  expect(await createRestoreCluster({}, dependencies()).resumeBackups()).toEqual([]);
   const started = node.requests.filter(({ method }) => method === 'POST');
   expect(started.map((request) => JSON.parse(request.body))).toEqual([{ target: 'main', takeOver: true }]);
 });
@@ -58,5 +62,5 @@ it.each([
   ['0.10.0', false, true],
 ])('a node of %s whose upgrade is finished (%s) can read at home: %s', async (version, isFinished, can) => {
   node.intercept = () => ({ status: 200, body: { version, isFinished, waitingFor: [] } });
-  expect(await restoreClusterOf({}, dependencies()).canReadAtHome()).toBe(can);
+  expect(await createRestoreCluster({}, dependencies()).supportsHomeReads()).toBe(can);
 });

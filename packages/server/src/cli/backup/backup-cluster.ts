@@ -14,7 +14,7 @@ export const REAL_TIME: Time = { monotonicMs: () => performance.now(), pause: sl
 const isLegacyRelease = (version: string | null): boolean => version === '0.4.0';
 
 /** Makes a restore's calls over HTTP, to the node specified by the flags and settings. Only listings are retried here. */
-export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies): RestoreCluster {
+export function createRestoreCluster(flags: ClientFlags, dependencies: Dependencies): RestoreCluster {
   const client = clientOf(flags, dependencies);
   let versions: readonly (string | null)[] | undefined;
   /** Whether any node runs 0.4.0. Behind a load balancer, that node may receive the next request. */
@@ -40,7 +40,7 @@ export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies)
     // The number of stores per region.
     regions: async () =>
       new Map((await client.regions()).map(({ name, nodes }) => [name, new Set(nodes.map(({ store }) => store)).size])),
-    /** Returns the unreachable parts of the cluster (`away`), and the nodes that run 0.4.0 (`earlierNodes`). */
+    /** Returns the unreachable parts of the cluster, and the nodes that run 0.4.0. */
     async condition() {
       const regions = await client.regions();
       // Lists the unreachable nodes, or just their region if all its nodes are unreachable.
@@ -49,9 +49,9 @@ export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies)
         return unreachable.length === nodes.length ? name : unreachable.map((node) => node.name);
       });
       const legacyNodes = regions.flatMap(({ nodes }) => nodes.filter(({ version }) => isLegacyRelease(version)));
-      return { away, earlierNodes: legacyNodes.map(({ name }) => name) };
+      return { unreachable: away, olderReleaseNodes: legacyNodes.map(({ name }) => name) };
     },
-    async canReadAtHome() {
+    async supportsHomeReads() {
       const { version, isFinished } = await client.upgradeStatus();
       // The namespace setting `localReads: home` needs a finished upgrade to 0.8.0. On a later release, `isFinished`
       // may refer to the upgrade to that later release, so it is ignored.
@@ -62,10 +62,10 @@ export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies)
       return { name: String(name), bytesFree: typeof bytesFree === 'number' ? bytesFree : undefined };
     },
     /**
-     * Creates a namespace that clients do not see until `swap` makes it the live one. `formerIds` are its ids in the
-     * backed-up cluster.
+     * Creates a namespace that clients do not see until `swapInNamespace` makes it the live one. `formerIds` are its
+     * ids in the backed-up cluster.
      */
-    async prepare(name, { formerIds, ...settings }) {
+    async prepareNamespace(name, { formerIds, ...settings }) {
       return client.prepareRestore(name, {
         ...settings,
         ...(formerIds && !(await hasLegacyNode()) && { formerIds }),
@@ -77,7 +77,7 @@ export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies)
         : allRecords;
       return client.restoreRecords(targetNamespace, records, writeOptions);
     },
-    async swap(name, id) {
+    async swapInNamespace(name, id) {
       await client.restoreNamespace(name, id, { replace: true });
     },
     droppedNamespaces: () => client.droppedNamespaces(),
@@ -86,9 +86,9 @@ export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies)
       (await client.health()).access === 'open' ? undefined : (await client.roles()).map(({ name }) => name),
     addAccess: (access) => client.restoreAccess(access),
     // Requesting the backup status makes each store check whether a second machine, such as a clone, writes its backup.
-    checkWriters: async () => void (await client.backups().catch(() => undefined)),
+    checkForSecondWriters: async () => void (await client.backups().catch(() => undefined)),
     /** After a restore, resumes the backups in the cluster file, taking their targets over from the former cluster. */
-    async continueBackups() {
+    async resumeBackups() {
       const problems: string[] = [];
       const recordProblem = (error: unknown): undefined => void problems.push(errorLine(error));
       const status = await client.backups().catch(recordProblem);
@@ -108,7 +108,7 @@ export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies)
 }
 
 /** Reads the data restored by a drill, over HTTP. */
-export function readingClusterOf(flags: ClientFlags, dependencies: Dependencies): ReadingCluster {
+export function createReadingCluster(flags: ClientFlags, dependencies: Dependencies): ReadingCluster {
   const client = clientOf(flags, dependencies);
   return { nowMs: Date.now, read: (namespace, keys) => readValues(client, namespace, keys) };
 }

@@ -14,7 +14,7 @@ import { openDirectoryTarget } from '../../adapters/backup/directory-target.ts';
 import { SegmentWriter } from '../../node/backup/segment.ts';
 import { writeSegment } from '../../restore/segments.testing.ts';
 import { runCommand } from '../command-line.testing.ts';
-import { freePort } from '../demo/free-ports.ts';
+import { probeFreePort } from '../demo/free-ports.ts';
 import { ServedNode } from '../served-node.testing.ts';
 
 const AT_MS = Date.UTC(2026, 0, 2, 3, 4, 5, 678);
@@ -281,7 +281,7 @@ describe('meridian backup', () => {
 
   it('plans a restore while no cluster runs', async () => {
     await writeBackup();
-    const env = { MERIDIAN_ENDPOINT: `http://127.0.0.1:${await freePort(0)}` };
+    const env = { MERIDIAN_ENDPOINT: `http://127.0.0.1:${await probeFreePort(0)}` };
     expect(
       await runCommand(['backup', 'restore', './backups', '--all', '--plan'], { folder: directory, env }),
     ).toMatchObject({
@@ -344,7 +344,7 @@ describe('a restore changes nothing and says what is wrong', () => {
     chmodSync(first, 0o600);
     writeFileSync(first, bytes.subarray(0, 40));
     await rejected(restore('--all'), 1, /damaged/);
-    const segment = new SegmentWriter().take(BACKUP_FORMAT + 1);
+    const segment = new SegmentWriter().finish(BACKUP_FORMAT + 1);
     rmSync(first);
     await rejected(restore('--all'), 1, /a part of the store us is missing/);
     const target = new CodedBackup(await openDirectoryTarget(join(directory, 'backups')), {});

@@ -2,8 +2,8 @@
 
 import type { Command } from 'commander';
 import type { Dependencies } from '../dependencies.ts';
-import { addClientOptions, addSettings, examples } from '../input/options.ts';
-import { placementOf } from '../input/placement.ts';
+import { addClientOptions, addSettings, formatExamples } from '../input/options.ts';
+import { parsePlacementFlag } from '../input/placement.ts';
 
 const TARGET =
   'a directory shared by all nodes (file:///backups), a bucket (s3://bucket/prefix), or a target name from the cluster file';
@@ -22,7 +22,7 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
     )
     .addHelpText(
       'after',
-      examples(
+      formatExamples(
         'meridian backup create file:///backups',
         'meridian backup list file:///backups',
         'meridian backup restore file:///backups --namespace orders --at 2026-12-24T18:30:00Z',
@@ -61,7 +61,7 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
     .option('--take-over', 'take over this location from the original cluster, after a restore or rename')
     .addHelpText(
       'after',
-      examples(
+      formatExamples(
         'meridian backup create file:///backups',
         'meridian backup create s3://backups/shop --public-key age1...',
       ),
@@ -143,13 +143,13 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
     .option(
       '--placement <REGIONS>',
       'replicas per region, such as us-east=1,eu-central=2, or all (default: the live placement, or else that of the backup)',
-      placementOf,
+      parsePlacementFlag,
     )
     .option('--plan', 'only print the plan')
     .option('--yes', 'skip the confirmation prompt')
     .addHelpText(
       'after',
-      examples(
+      formatExamples(
         'meridian backup restore file:///backups --namespace orders --at 15m',
         'meridian backup restore file:///backups --namespace orders --as orders-before',
         'meridian backup restore file:///backups --namespace carts --prefix cart:7 --replace',

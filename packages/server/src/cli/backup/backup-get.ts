@@ -1,24 +1,25 @@
 // Implements `meridian backup get`: prints one key's value at a restore point.
 
 import type { Observer } from '../../restore/contract/dependencies.ts';
-import { readOrAdvise } from '../../restore/plan/alternatives.ts';
+import { readOrSuggestAlternatives } from '../../restore/plan/alternatives.ts';
 import { type BackupSource, readBackup } from '../../restore/read/read-backup.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { print, printLine } from '../output/print.ts';
 import { readableBytes } from '../output/readable-value.ts';
 import { explainBackupErrors, warningObserver } from './backup-reports.ts';
-import { openSource, type ReadingFlags } from './backup-target.ts';
+import { type BackupReadFlags, openBackupSource } from './backup-target.ts';
 import { inScratchDirectory } from './scratch-directory.ts';
 
-type GetFlags = ReadingFlags & { readonly namespace: string };
+type GetFlags = BackupReadFlags & { readonly namespace: string };
 
 export function get(target: string, wantedKey: string, flags: GetFlags, dependencies: Dependencies): Promise<void> {
   return inScratchDirectory(dependencies.signals, async (directory) => {
     const { namespace } = flags;
-    const source = await openSource(target, directory, flags, dependencies);
-    // If the restore point is unsafe to read, `readOrAdvise` adds other restore points that work to the error.
-    const { rows: mergedRows, from: backupNamespace } = await readOrAdvise(
+    const source = await openBackupSource(target, directory, flags, dependencies);
+    // If the restore point is unsafe to read, `readOrSuggestAlternatives` adds other restore points that work to the
+    // error.
+    const { rows: mergedRows, from: backupNamespace } = await readOrSuggestAlternatives(
       source,
       warningObserver(flags, dependencies),
       (candidateSource, observer) => readKey(candidateSource, namespace, wantedKey, observer),
@@ -59,8 +60,8 @@ export function get(target: string, wantedKey: string, flags: GetFlags, dependen
 async function readKey(source: BackupSource, namespace: string, wantedKey: string, observer: Observer) {
   const {
     rows,
-    named: findNamespace,
-    check: checkRestorable,
+    findNamespace,
+    checkNamespace: checkRestorable,
   } = await readBackup({ ...source, isOneKey: true }, (name, key) => name === namespace && key === wantedKey, observer);
   try {
     const from = await findNamespace(namespace);

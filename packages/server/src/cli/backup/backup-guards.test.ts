@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import type { StoreId } from '@meridian/core/base/ids';
-import { ACCESS_NAME } from '@meridian/core/cluster/definitions/access-definition';
+import { ACCESS_DEFINITION_NAME } from '@meridian/core/cluster/definitions/access-definition';
 import { DEFAULT_DEFINITION, definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
 import { parseSegmentName } from '@meridian/core/protocol/backup-names';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
@@ -11,7 +11,7 @@ import { dot, record, sibling } from '@meridian/core/record/entries/record.testi
 import { beforeEach, describe, expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
 import { backupOfCluster } from '../../node/backup/cluster-directories.ts';
-import { writeSettings } from '../../node/backup/copy-sidecars.ts';
+import { writeChainSettings } from '../../node/backup/copy-sidecars.ts';
 import { NO_TOKENS } from '../../node/simulated-node.testing.ts';
 import { stub } from '../../node/store/context.testing.ts';
 import { BackupTargetError } from '../../ports/backup-target.ts';
@@ -62,7 +62,7 @@ describe('meridian backup prune', () => {
 
   it('prunes every cluster of the place, with the metadata of each copy', async () => {
     const later = backupOfCluster(target, 2);
-    await writeSettings(later.target, parseSegmentName(await writeSegment(later, { atMs: AT_MS - DAY_MS }))!, {
+    await writeChainSettings(later.target, parseSegmentName(await writeSegment(later, { atMs: AT_MS - DAY_MS }))!, {
       region: 'us',
     });
     const [, first] = await copiesOfAges(3, 2);
@@ -200,7 +200,7 @@ describe('meridian backup restore', () => {
 
   it('brings no role back without --access, and says so', async () => {
     await writeSegment(target, { atMs: AT_MS + 1 }, {}, [
-      catalogRow(ACCESS_NAME, { roles: [{ name: 'shop', grants: [] }], tokens: [] }),
+      catalogRow(ACCESS_DEFINITION_NAME, { roles: [{ name: 'shop', grants: [] }], tokens: [] }),
     ]);
     expect((await backup('restore --all --plan')).out).toContain('1 role and 0 tokens: left out');
     expect(await backup('restore --all --yes')).toMatchObject(said(0, 'Not restored: 1 role and 0 tokens'));
@@ -426,7 +426,7 @@ it('meridian backup restore --access names the roles and tokens in its plan, and
     roles: [{ name: 'shop', grants: [] }],
     tokens: [{ name: 'app', roles: ['shop'], expiresAtMs: null }],
   };
-  await writeSegment(target, { atMs: AT_MS }, {}, [catalogRow(ACCESS_NAME, access)]);
+  await writeSegment(target, { atMs: AT_MS }, {}, [catalogRow(ACCESS_DEFINITION_NAME, access)]);
   await node.reset({ accessRules: NO_TOKENS });
   node.intercept = (method, { pathname }) => {
     if (pathname === '/health')

@@ -32,8 +32,8 @@ it('names every doubt, with a few keys', () => {
   for (const key of 'abcd') doubts.add(id, 'written-since-loss', copies, key);
   doubts.add(id, 'no-cut');
   ofLost.add(id, 'damaged-records', [], 'e');
-  doubts.takeOver(ofLost, id);
-  expect(rejecting({ kind: 'in-doubt', namespace: 'shop', doubts: doubts.about(id) })).toThrow(
+  doubts.adoptFrom(ofLost, id);
+  expect(rejecting({ kind: 'in-doubt', namespace: 'shop', doubts: doubts.forNamespace(id) })).toThrow(
     /4 keys \("a", "b", "c", \.{3}\).*a partial transaction.*1 key \("e"\)/,
   );
 });
@@ -60,7 +60,9 @@ it.each([
 it.each([
   [0, { kind: 'earlier', atMs: 0 }, /loss of us-1\. If you .* "--at 1970/],
   [1, { kind: 'without-lost-disks', stores: ['us-1.a'] }, /undoes the changes of 1 key .* "--without-store us-1.a"/],
-])('says whether an earlier snapshot undoes any of %i keys, and how to get them', (keys, way, text) => {
-  const doubts = [{ stores: ['us-1'], cutAtMs: 0, keys, examples: ['a'] }];
-  expect(warningText({ kind: 'left-out', namespace: 'shop', doubts, ways: [way] } as unknown as Warning)).toMatch(text);
+])('says whether an earlier snapshot undoes any of %i keys, and how to get them', (keyCount, way, text) => {
+  const risks = [{ stores: ['us-1'], cutAtMs: 0, keyCount, exampleKeys: ['a'] }];
+  expect(
+    warningText({ kind: 'left-out', namespace: 'shop', risks, alternatives: [way] } as unknown as Warning),
+  ).toMatch(text);
 });

@@ -3,8 +3,8 @@
 // - A *cut* is a consistent snapshot across stores, in which no transaction is partial.
 // - A *loss* means that disks failed, and the cluster continued without the writes that only they had.
 // - A *second writer* is another machine, such as a clone, that has written to the backup as the same store.
-// - `doubts` are the risks that restored keys are missing, stale or resurrected.
-// - `ways` are other command-line options with which the restore can be run.
+// - A *risk* is a reason why restored keys may be missing, stale or resurrected.
+// - *Alternatives* are other command-line options with which the restore can be run.
 
 import { bytesText, durationText, plural } from '@meridian/client/reports/figures';
 import type { Observer, Warning } from '../../restore/contract/dependencies.ts';
@@ -15,7 +15,7 @@ import { CommandFailure, EXIT, exitCodeOf } from '../exit-codes.ts';
 import { errorLine } from '../failure-text.ts';
 import { printNotice } from '../output/print.ts';
 import { NO_PROGRESS, startProgress } from '../transfer/progress.ts';
-import { asFailure, secondText } from './backup-target.ts';
+import { formatUtcTime, rethrowAsCommandFailure } from './backup-target.ts';
 
 const REPLACE_EFFECT = 'That drops the current keys, which can be restored like a dropped namespace.';
 const RESTORE_POINT_TEXTS = {
@@ -50,7 +50,7 @@ export function warningObserver(flags: ReportFlags, dependencies: Dependencies):
 export function warningText(warning: Warning): string {
   switch (warning.kind) {
     case 'store-absent':
-      return `The backup has no copy of the store ${warning.store} from the day before ${secondText(warning.atMs)}. If this store was in the cluster then, any data that only it held is missing.`;
+      return `The backup has no copy of the store ${warning.store} from the day before ${formatUtcTime(warning.atMs)}. If this store was in the cluster then, any data that only it held is missing.`;
     case 'store-behind':
       return `The store ${warning.store} was last backed up ${durationText(warning.behindMs)} before the others. Later writes and deletes that only it had are missing.`;
     case 'records-damaged':
@@ -80,12 +80,12 @@ export function warningText(warning: Warning): string {
     case 'went-on':
       return `The cluster once lost disks of ${warning.namespace}, and the namespace is restored from the data that survived. A transaction that was partly lost stays partial, as it was in the cluster.`;
     case 'left-out': {
-      const advice = warning.ways?.length
-        ? ` If you want them, run the command again${warning.ways.map(alternativeText).join(', or')}.`
-        : warning.doubts.some(({ reason }) => reason === 'no-cut-before-loss')
+      const advice = warning.alternatives?.length
+        ? ` If you want them, run the command again${warning.alternatives.map(alternativeText).join(', or')}.`
+        : warning.risks.some(({ reason }) => reason === 'no-cut-before-loss')
           ? ' To restore these writes too, add --allow-missing. Transactions may then be partial.'
           : '';
-      return `Writes to ${warning.namespace} are left out. ${warning.doubts.map(leftOutText).join(' ')}${advice}`;
+      return `Writes to ${warning.namespace} are left out. ${warning.risks.map(leftOutText).join(' ')}${advice}`;
     }
     case 'may-split':
       return warning.isOnlyLater
@@ -94,9 +94,9 @@ export function warningText(warning: Warning): string {
     case 'searching':
       return 'This restore point may be incomplete or inconsistent. Reading the backup again to find alternatives.';
     case 'in-doubt':
-      return risksText(warning.namespace, warning.doubts);
+      return risksText(warning.namespace, warning.risks);
     case 'dated-ahead':
-      return `The backup of the store ${warning.store} has an object dated ${secondText(warning.atMs)}, which is in the future. The clock of that store's node, or of this machine, was wrong. Such an object does not count as the latest restore point.`;
+      return `The backup of the store ${warning.store} has an object dated ${formatUtcTime(warning.atMs)}, which is in the future. The clock of that store's node, or of this machine, was wrong. Such an object does not count as the latest restore point.`;
     case 'no-match':
       return `Nothing matches: the backup of ${warning.namespace} has no key that begins with ${JSON.stringify(warning.prefix)}. Check --prefix and --namespace. For deleted keys, choose an earlier time with --at.`;
     case 'one-of-several':
@@ -122,8 +122,8 @@ function risksText(namespace: string, doubts: readonly RestoreRisk[]): string {
   return `The backup of ${namespace} may be incomplete or inconsistent. ${doubts.map(riskText).join(' ')}`;
 }
 
-function keysText({ keys, examples }: RestoreRisk): string {
-  return `${plural(keys, 'key')} (${examples.map((key) => JSON.stringify(key)).join(', ')}${keys > examples.length ? ', ...' : ''})`;
+function keysText({ keyCount, exampleKeys }: RestoreRisk): string {
+  return `${plural(keyCount, 'key')} (${exampleKeys.map((key) => JSON.stringify(key)).join(', ')}${keyCount > exampleKeys.length ? ', ...' : ''})`;
 }
 
 /** Says which writes the restore omits to avoid this risk. */
@@ -134,7 +134,7 @@ function leftOutText(risk: RestoreRisk): string {
   if (risk.reason === 'no-cut-before-loss')
     return `The cluster lost the last writes of ${keys} when it lost ${stores}, and no transaction-consistent snapshot in the backup has them.`;
   if (risk.cutAtMs === undefined) return riskText(risk);
-  return `To avoid partial transactions, it is restored as it was at ${new Date(risk.cutAtMs).toISOString()}, before the loss of ${stores}.${risk.keys > 0 ? ` That undoes the changes of ${keys}.` : ''}`;
+  return `To avoid partial transactions, it is restored as it was at ${new Date(risk.cutAtMs).toISOString()}, before the loss of ${stores}.${risk.keyCount > 0 ? ` That undoes the changes of ${keys}.` : ''}`;
 }
 
 function riskText(risk: RestoreRisk): string {
@@ -176,7 +176,7 @@ function riskText(risk: RestoreRisk): string {
 export function explainBackupErrors(targetArgument: string, flags: ReportFlags): (error: unknown) => never {
   return (error) => {
     if (error instanceof RestoreRejected) throw rejectionFailure(error, targetArgument, flags);
-    if (!(error instanceof RestoreInterrupted)) return asFailure(error);
+    if (!(error instanceof RestoreInterrupted)) return rethrowAsCommandFailure(error);
     const text = `The restore of ${error.namespace} has failed: ${errorLine(error.cause)}`;
     throw new CommandFailure(exitCodeOf(error.cause), text);
   };
@@ -209,9 +209,9 @@ function rejectionFailure(
 ): CommandFailure {
   switch (rejection.kind) {
     case 'no-complete-copy': {
-      const when = flags.at === undefined ? '' : ` from ${secondText(rejection.atMs)} or earlier`;
+      const when = flags.at === undefined ? '' : ` from ${formatUtcTime(rejection.atMs)} or earlier`;
       const since =
-        rejection.firstMs === undefined ? '' : ` The earliest backup is from ${secondText(rejection.firstMs)}.`;
+        rejection.firstMs === undefined ? '' : ` The earliest backup is from ${formatUtcTime(rejection.firstMs)}.`;
       return new CommandFailure(
         EXIT.notFound,
         `${targetArgument} has no complete backup${when}.${since}${alternativesText(alternatives)}`,
@@ -276,7 +276,7 @@ function rejectionFailure(
     case 'two-writers': {
       const pairs = rejection.pairs.map((pair) =>
         pair
-          .map(({ name, sinceMs, untilMs }) => `${name} (${secondText(sinceMs)} to ${secondText(untilMs)})`)
+          .map(({ name, sinceMs, untilMs }) => `${name} (${formatUtcTime(sinceMs)} to ${formatUtcTime(untilMs)})`)
           .join(' and '),
       );
       return new CommandFailure(

@@ -4,7 +4,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { temporaryDirectory } from '../../adapters/temporary-directory.testing.ts';
 import { stub } from '../../node/store/context.testing.ts';
 import type { Dependencies } from '../dependencies.ts';
-import { openForReading, openSource, targetText } from './backup-target.ts';
+import { normalizeTarget, openBackupSource, openForReading } from './backup-target.ts';
 
 const CLUSTER = `
 cluster: shop
@@ -24,7 +24,7 @@ async function addressOf(target: string): Promise<unknown> {
   await openForReading(
     target,
     { cluster: 'shop.yaml' },
-    stub<Dependencies>({ folder: directory, env: {}, openBackup }),
+    stub<Dependencies>({ workingDirectory: directory, env: {}, openBackup }),
   );
   return openBackup.mock.lastCall?.[0];
 }
@@ -44,12 +44,12 @@ describe('the target of a backup', () => {
     ['./nightly', 'file:///srv/nightly'],
     ['s3://backups/shop', 's3://backups/shop'],
   ])('%s is sent to the nodes as %s', (given, sent) => {
-    expect(targetText(given, stub<Dependencies>({ folder: '/srv' }))).toBe(sent);
+    expect(normalizeTarget(given, stub<Dependencies>({ workingDirectory: '/srv' }))).toBe(sent);
   });
 });
 
 it('a backup is read with the stores and at the time that flags name', async () => {
   const flags = { withRetired: true, withoutStore: ['eu'], at: '2026-01-02T03:00:00+01:00' };
-  const source = await openSource('file:///a', '', flags, stub<Dependencies>({ openBackup: async () => ({}) }));
+  const source = await openBackupSource('file:///a', '', flags, stub<Dependencies>({ openBackup: async () => ({}) }));
   expect(source).toMatchObject({ withRetired: true, withoutStores: ['eu'], atMs: Date.UTC(2026, 0, 2, 2) });
 });

@@ -10,9 +10,9 @@ import type { BackupSource } from '../../restore/read/read-backup.ts';
 import { settingsFor } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
-import { secondsOf } from '../input/ttl.ts';
+import { parseTtlSeconds } from '../input/ttl.ts';
 
-export interface ReadingFlags {
+export interface BackupReadFlags {
   readonly keyFile?: readonly string[];
   readonly withoutStore?: readonly string[];
   readonly clusterNumber?: string;
@@ -28,17 +28,17 @@ export interface ReadingFlags {
 const NAME = /^[a-z0-9][a-z0-9-]*$/;
 
 /** Makes paths absolute, because the nodes have different working directories. */
-export function targetText(target: string, { folder: directory }: Dependencies): string {
+export function normalizeTarget(target: string, { workingDirectory: directory }: Dependencies): string {
   return /^[a-z][a-z0-9+.-]*:/i.test(target) || NAME.test(target)
     ? target
     : pathToFileURL(resolve(directory, target)).href;
 }
 
 /** A target is specified as a URL, a path, or its name in the cluster file. */
-function resolveTargetAddress(target: string, flags: ReadingFlags, dependencies: Dependencies): BackupAddress {
-  if (!NAME.test(target)) return { url: targetText(target, dependencies) };
+function resolveTargetAddress(target: string, flags: BackupReadFlags, dependencies: Dependencies): BackupAddress {
+  if (!NAME.test(target)) return { url: normalizeTarget(target, dependencies) };
   const { cluster } = settingsFor(['cluster'], flags, dependencies);
-  const { path, backupTargets } = readClusterFile(resolve(dependencies.folder, cluster));
+  const { path, backupTargets } = readClusterFile(resolve(dependencies.workingDirectory, cluster));
   const namedTarget = backupTargets.find(({ name }) => name === target);
   if (!namedTarget)
     throw new SettingError(
@@ -52,19 +52,27 @@ function resolveTargetAddress(target: string, flags: ReadingFlags, dependencies:
  * Opens a target with the private keys from each `--key-file`.
  * @throws CommandFailure with the reason
  */
-export async function openForReading(target: string, flags: ReadingFlags, dependencies: Dependencies): Promise<Backup> {
-  const identities = (flags.keyFile ?? []).flatMap((file) => readSecretKeys(resolve(dependencies.folder, file), file));
-  return dependencies.openBackup(resolveTargetAddress(target, flags, dependencies), identities).catch(asFailure);
+export async function openForReading(
+  target: string,
+  flags: BackupReadFlags,
+  dependencies: Dependencies,
+): Promise<Backup> {
+  const identities = (flags.keyFile ?? []).flatMap((file) =>
+    readSecretKeys(resolve(dependencies.workingDirectory, file), file),
+  );
+  return dependencies
+    .openBackup(resolveTargetAddress(target, flags, dependencies), identities)
+    .catch(rethrowAsCommandFailure);
 }
 
 /**
  * Opens a target for reading as of the `--at` time.
  * @throws CommandFailure with the reason
  */
-export async function openSource(
+export async function openBackupSource(
   target: string,
   scratchDirectory: string,
-  flags: ReadingFlags,
+  flags: BackupReadFlags,
   dependencies: Dependencies,
 ): Promise<BackupSource> {
   const { at, withoutStore: withoutStores, withRetired, allowMissing: allowsMissing } = flags;
@@ -78,7 +86,7 @@ export async function openSource(
 }
 
 /** Maps a target's error to an exit code. Its message is already written for the operator. */
-export function asFailure(error: unknown): never {
+export function rethrowAsCommandFailure(error: unknown): never {
   if (!(error instanceof BackupTargetError)) throw error;
   throw new CommandFailure(error.problem === 'NOT_FOUND' ? EXIT.notFound : EXIT.failed, error.message);
 }
@@ -106,21 +114,21 @@ const WITH_ZONE = /^\d{4}-\d\d-\d\d$|:\d\d(?:\.\d+)? ?(?:Z|UTC|GMT|[+-]\d\d)/i;
 const AHEAD_MS_MAX = 5_000;
 
 /** Whether `--at` is an absolute time, which does not depend on when the command runs. */
-export const isFixedTime = (at: string | undefined): boolean => at !== undefined && WITH_ZONE.test(at);
+export const isAbsoluteTime = (at: string | undefined): boolean => at !== undefined && WITH_ZONE.test(at);
 
 /** Parses `--at` into a timestamp. */
 function parseRestorePoint(at: string, nowMs: number): number {
-  const secondsAgo = /[smhd]$/.test(at) ? secondsOf(at) : undefined;
+  const secondsAgo = /[smhd]$/.test(at) ? parseTtlSeconds(at) : undefined;
   if (secondsAgo) return nowMs - 1_000 * secondsAgo;
   const timeMs = WITH_ZONE.test(at) ? Date.parse(at) : Number.NaN;
   if (Number.isNaN(timeMs))
     throw new SettingError('at', 'expected a time with its zone, such as 2026-12-24T18:30:00Z, or an age, such as 15m');
   if (timeMs > nowMs + AHEAD_MS_MAX)
-    throw new SettingError('at', `${secondText(timeMs)} is in the future; leave out --at for the latest backup`);
+    throw new SettingError('at', `${formatUtcTime(timeMs)} is in the future; leave out --at for the latest backup`);
   return timeMs;
 }
 
 /** Formats a time as `2026-12-24 18:30:05 UTC`. It is rounded up, so that passing this text to `--at` includes the original time. */
-export function secondText(timeMs: number): string {
+export function formatUtcTime(timeMs: number): string {
   return `${new Date(1_000 * Math.ceil(timeMs / 1_000)).toISOString().slice(0, 19).replace('T', ' ')} UTC`;
 }

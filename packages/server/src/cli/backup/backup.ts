@@ -7,19 +7,25 @@ import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { SettingError } from '../../config/setting-error.ts';
 import { excludeWriters } from '../../restore/manage/exclude-writers.ts';
 import { listStores } from '../../restore/manage/list-stores.ts';
-import { type Pruned, pruneBackup } from '../../restore/manage/prune-backup.ts';
+import { type PruneTotals, pruneBackup } from '../../restore/manage/prune-backup.ts';
 import { type TakenBackup, takeBackup } from '../../restore/manage/take-backup.ts';
 import { type CorruptCopy, verifyBackup } from '../../restore/manage/verify-backup.ts';
 import { type ClientFlags, clientOf } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { type ConfirmFlags, confirm } from '../input/confirm.ts';
-import { secondsOf } from '../input/ttl.ts';
+import { parseTtlSeconds } from '../input/ttl.ts';
 import { printNotice } from '../output/print.ts';
-import { printAll, printOutcome } from '../output/results.ts';
+import { printOutcome, printTableOrJson } from '../output/results.ts';
 import { REAL_TIME } from './backup-cluster.ts';
 import { explainBackupErrors, printingObserver } from './backup-reports.ts';
-import { asFailure, openForReading, type ReadingFlags, secondText, targetText } from './backup-target.ts';
+import {
+  type BackupReadFlags,
+  formatUtcTime,
+  normalizeTarget,
+  openForReading,
+  rethrowAsCommandFailure,
+} from './backup-target.ts';
 
 interface CreateFlags extends ClientFlags {
   readonly publicKey?: string;
@@ -28,7 +34,7 @@ interface CreateFlags extends ClientFlags {
 
 export async function create(targetArgument: string, flags: CreateFlags, dependencies: Dependencies): Promise<void> {
   const startedMs = performance.now();
-  const target = targetText(targetArgument, dependencies);
+  const target = normalizeTarget(targetArgument, dependencies);
   const { stores, missing } = await backUp(target, flags, dependencies);
   const records = stores.reduce((sum, store) => sum + store.records, 0);
   const bytes = stores.reduce((sum, store) => sum + store.bytes, 0);
@@ -36,7 +42,7 @@ export async function create(targetArgument: string, flags: CreateFlags, depende
   // Stores finish at different times. The backup has all writes up to the earliest, but `--at` needs the latest to include every store.
   const completeAtMs = Math.min(...completionTimesMs);
   const restoreAt = new Date(Math.max(...completionTimesMs)).toISOString();
-  const what = `${plural(stores.length, 'store')} to ${target} as of ${secondText(completeAtMs)}`;
+  const what = `${plural(stores.length, 'store')} to ${target} as of ${formatUtcTime(completeAtMs)}`;
   const statistics = `${plural(records, 'record')} (${bytesText(bytes)}) had changed, and were copied in ${durationText(performance.now() - startedMs)}`;
   await printOutcome(
     `Backed up ${what}. ${statistics}. Use --at ${restoreAt} to restore this backup.`,
@@ -99,10 +105,10 @@ const COLUMNS = [
   { title: 'SIZE', align: 'right' },
 ] as const;
 
-export async function list(target: string, flags: ReadingFlags, dependencies: Dependencies): Promise<void> {
+export async function list(target: string, flags: BackupReadFlags, dependencies: Dependencies): Promise<void> {
   const backup = await openForReading(target, flags, dependencies);
-  const stores = await listStores(backup).catch(asFailure);
-  const timeOf = (timeMs: number | null): string => (timeMs === null ? 'not complete' : secondText(timeMs));
+  const stores = await listStores(backup).catch(rethrowAsCommandFailure);
+  const timeOf = (timeMs: number | null): string => (timeMs === null ? 'not complete' : formatUtcTime(timeMs));
   // Clusters that have used this target one after another are numbered from 1. `moments` counts restore points.
   const hasSeveralClusters = stores.some(({ clusterNumber }) => clusterNumber > 1);
   const rows = stores.map(({ clusterNumber, store, fromMs, untilMs, moments, bytes }) => [
@@ -113,13 +119,23 @@ export async function list(target: string, flags: ReadingFlags, dependencies: De
     countText(moments),
     bytesText(bytes),
   ]);
-  await printAll(stores, hasSeveralClusters ? [{ title: 'CLUSTER' }, ...COLUMNS] : COLUMNS, rows, flags, dependencies);
+  await printTableOrJson(
+    stores,
+    hasSeveralClusters ? [{ title: 'CLUSTER' }, ...COLUMNS] : COLUMNS,
+    rows,
+    flags,
+    dependencies,
+  );
 }
 
-export async function verify(targetArgument: string, flags: ReadingFlags, dependencies: Dependencies): Promise<void> {
+export async function verify(
+  targetArgument: string,
+  flags: BackupReadFlags,
+  dependencies: Dependencies,
+): Promise<void> {
   const backup = await openForReading(targetArgument, flags, dependencies);
   const observer = printingObserver(flags, dependencies);
-  const { damage: corruption, ...totals } = await verifyBackup(backup, observer).catch(
+  const { corruptCopies: corruption, ...totals } = await verifyBackup(backup, observer).catch(
     explainBackupErrors(targetArgument, flags),
   );
   if (corruption.length > 0) throw new CommandFailure(EXIT.failed, corruptionText(corruption));
@@ -129,9 +145,9 @@ export async function verify(targetArgument: string, flags: ReadingFlags, depend
 
 function corruptionText(corruption: readonly CorruptCopy[]): string {
   const found = corruption.map(({ store, object, fromMs, untilMs }) => {
-    const until = untilMs === undefined ? 'on' : `until ${secondText(untilMs)}`;
+    const until = untilMs === undefined ? 'on' : `until ${formatUtcTime(untilMs)}`;
     const why = object === undefined ? 'a part is missing' : `${object} cannot be read`;
-    return `the store ${store} from ${secondText(fromMs)} ${until} (${why})`;
+    return `the store ${store} from ${formatUtcTime(fromMs)} ${until} (${why})`;
   });
   return `The backup is damaged, which affects the restore points of ${found.join('; ')}. ${corruptionAdvice(corruption)}`;
 }
@@ -149,19 +165,19 @@ function corruptionAdvice(corruption: readonly CorruptCopy[]): string {
 
 export async function prune(
   targetArgument: string,
-  flags: ReadingFlags & ConfirmFlags & { readonly keep: string },
+  flags: BackupReadFlags & ConfirmFlags & { readonly keep: string },
   dependencies: Dependencies,
 ): Promise<void> {
-  const keepSeconds = secondsOf(flags.keep);
+  const keepSeconds = parseTtlSeconds(flags.keep);
   if (!keepSeconds) throw new SettingError('keep', 'expected a duration such as 35d');
   const backup = await openForReading(targetArgument, flags, dependencies);
-  const textOf = ({ objects, bytes }: Pruned): string => `${plural(objects, 'object')}, ${bytesText(bytes)}`;
+  const textOf = ({ objects, bytes }: PruneTotals): string => `${plural(objects, 'object')}, ${bytesText(bytes)}`;
   const pruned = await pruneBackup(
     backup,
     Date.now() - 1_000 * keepSeconds,
     (planned) => confirm(`Remove ${textOf(planned)}?`, flags, dependencies),
     printingObserver(flags, dependencies),
-  ).catch(asFailure);
+  ).catch(rethrowAsCommandFailure);
   await printOutcome(`Removed ${textOf(pruned)}.`, pruned, flags, dependencies);
 }
 
@@ -169,7 +185,7 @@ export async function prune(
 export async function exclude(
   targetArgument: string,
   writers: readonly string[],
-  flags: ReadingFlags,
+  flags: BackupReadFlags,
   dependencies: Dependencies,
 ): Promise<void> {
   const backup = await openForReading(targetArgument, flags, dependencies);
@@ -197,7 +213,7 @@ export async function makeKey(
   const identity = await generateX25519Identity();
   const publicKey = await identityToRecipient(identity);
   try {
-    const handle = openSync(resolve(dependencies.folder, file), 'wx', 0o600);
+    const handle = openSync(resolve(dependencies.workingDirectory, file), 'wx', 0o600);
     writeSync(handle, `# public key: ${publicKey}\n${identity}\n`);
     fsyncSync(handle);
     closeSync(handle);

@@ -18,7 +18,7 @@ const FINDINGS: readonly (readonly [DifferenceFinding, string])[] = [
  * @param clusterNumber whose backup was read, if several clusters have used the backup target one after another.
  * The first cluster is 1.
  */
-export function comparisonReport(
+export function buildComparisonReport(
   { namespaces, notCompared }: LiveComparison,
   recoveredNamespaces: readonly string[] = [],
   clusterNumber = 1,

@@ -2,30 +2,30 @@ import { join } from 'node:path';
 import { durationText, plural } from '@meridian/client/reports/figures';
 import { readSecret } from '../../config/secret-file.ts';
 import { NODE_SETTINGS } from '../../config/settings.ts';
-import { withTokensOfFiles } from '../../config/tokens-of-files.ts';
-import { compareLive } from '../../restore/compare/compare-live.ts';
-import { compareReads } from '../../restore/compare/compare-reads.ts';
-import { storesWithLostEnd } from '../../restore/compare/lost-ends.ts';
+import { loadTokenFiles } from '../../config/tokens-of-files.ts';
+import { compareWithLiveCluster } from '../../restore/compare/compare-live.ts';
+import { verifyRestoredKeys } from '../../restore/compare/compare-reads.ts';
+import { storesMissingLatestBackup } from '../../restore/compare/lost-ends.ts';
 import type { Observer } from '../../restore/contract/dependencies.ts';
-import { planOrAdvise } from '../../restore/plan/alternatives.ts';
+import { planOrSuggestAlternatives } from '../../restore/plan/alternatives.ts';
 import { restore } from '../../restore/write/restore.ts';
 import { type ClientFlags, clientOf, settingsFor } from '../connection/client.ts';
 import { PEER_PORT_OFFSET } from '../demo/cluster-text.ts';
-import { freePort } from '../demo/free-ports.ts';
-import { placeOf, prepareDemo } from '../demo/plan.ts';
+import { probeFreePort } from '../demo/free-ports.ts';
+import { lookUpRegionLocation, prepareDemo } from '../demo/plan.ts';
 import { TOKEN_FILES } from '../demo/protection.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { printOutcome } from '../output/results.ts';
-import { REAL_TIME, readingClusterOf, restoreClusterOf } from './backup-cluster.ts';
+import { createReadingCluster, createRestoreCluster, REAL_TIME } from './backup-cluster.ts';
 import { explainBackupErrors, printingObserver } from './backup-reports.ts';
-import { openSource, type ReadingFlags, targetText } from './backup-target.ts';
-import { comparisonReport } from './comparison-report.ts';
+import { type BackupReadFlags, normalizeTarget, openBackupSource } from './backup-target.ts';
+import { buildComparisonReport } from './comparison-report.ts';
 import { printPlan } from './plan-report.ts';
-import { runningClusterOf } from './running-cluster.ts';
-import { inScratchDirectory, scratchFull } from './scratch-directory.ts';
+import { createRunningClusterReader } from './running-cluster.ts';
+import { inScratchDirectory, scratchFullError } from './scratch-directory.ts';
 
-interface DrillFlags extends ClientFlags, ReadingFlags {
+interface DrillFlags extends ClientFlags, BackupReadFlags {
   readonly compare?: boolean;
 }
 
@@ -39,7 +39,7 @@ export function drill(targetArgument: string, flags: DrillFlags, dependencies: D
     if (flags.compare) await clientOf(flags, dependencies).backups();
     // A drill writes only to its own store, so a full store means that the scratch space is full.
     const explainFull = (error: unknown): never => {
-      throw isStoreFull(error) ? scratchFull(directory) : error;
+      throw isStoreFull(error) ? scratchFullError(directory) : error;
     };
     const { node, access } = await startCluster(directory, dependencies).catch(explainFull);
     try {
@@ -65,12 +65,12 @@ async function runDrill(
   dependencies: Dependencies,
 ): Promise<void> {
   const startedMs = performance.now();
-  const source = await openSource(targetArgument, directory, flags, dependencies);
+  const source = await openBackupSource(targetArgument, directory, flags, dependencies);
   const isLatest = source.atMs === undefined && source.clusterNumber === undefined && !source.withoutStores?.length;
   const storeStatuses = flags.compare && isLatest ? (await clientOf(flags, dependencies).backups()).stores : [];
   // The running stores' reports on their latest backups. They reveal whether the target has lost its newest objects.
-  const reports = storeStatuses.filter(({ target }) => target === targetText(targetArgument, dependencies));
-  const cluster = restoreClusterOf(drillFlags, dependencies);
+  const reports = storeStatuses.filter(({ target }) => target === normalizeTarget(targetArgument, dependencies));
+  const cluster = createRestoreCluster(drillFlags, dependencies);
   const basePrinter = printingObserver(flags, dependencies);
   let clusterNumber = source.clusterNumber ?? 1;
   const observer: Observer = {
@@ -82,8 +82,9 @@ async function runDrill(
       if (warning.kind !== 'locks') await basePrinter.warn(warning);
     },
   };
-  // If the restore point is unsafe, `planOrAdvise` fails and suggests others. `from` is a namespace as backed up.
-  const plan = await planOrAdvise(source, { kind: 'all' }, { cluster, observer });
+  // If the restore point is unsafe, `planOrSuggestAlternatives` fails and suggests others. `from` is a namespace as
+  // backed up.
+  const plan = await planOrSuggestAlternatives(source, { kind: 'all' }, { cluster, observer });
   try {
     // The printed plan shows the backup's placement, because that of the drill's single node is irrelevant to the user.
     const namespaces = plan.namespaces.map((one) => ({
@@ -96,13 +97,13 @@ async function runDrill(
     const readMs = performance.now() - startedMs;
     // Compare before restoring, because nodes keep track of removed keys only for a limited time.
     const compared = flags.compare
-      ? await compareLive(plan, runningClusterOf(flags, dependencies), observer)
+      ? await compareWithLiveCluster(plan, createRunningClusterReader(flags, dependencies), observer)
       : undefined;
     const restoreStartedMs = performance.now();
     // The cluster belongs to the drill, so no confirmation is needed, and only the result of the comparison matters.
     await restore(plan, { cluster, observer, time: REAL_TIME, confirm: async () => {}, onRestored: async () => {} });
     const tookMs = Math.round(readMs + performance.now() - restoreStartedMs);
-    const readBack = await compareReads(plan, readingClusterOf(drillFlags, dependencies), observer);
+    const readBack = await verifyRestoredKeys(plan, createReadingCluster(drillFlags, dependencies), observer);
     if (!readBack.isEqual)
       throw new CommandFailure(
         EXIT.failed,
@@ -115,9 +116,9 @@ async function runDrill(
     const line = `The backup restores: ${plural(keys, 'key')} in ${durationText(tookMs)}. All restored values match the backup.${missingKeysNote}`;
     // The namespaces for which the backup has writes that the cluster lost with its disks.
     const recovered = plan.namespaces.flatMap(({ from: { id, name } }) =>
-      plan.rows.sourceOf(id).recovered.has(id) ? name : [],
+      plan.rows.rowsForNamespace(id).recoveredNamespaces.has(id) ? name : [],
     );
-    const { lines = [], failure } = compared ? comparisonReport(compared, recovered, clusterNumber) : {};
+    const { lines = [], failure } = compared ? buildComparisonReport(compared, recovered, clusterNumber) : {};
     await printOutcome(
       [line, ...lines].join('\n'),
       { keys, tookMs, compared, skipped: plan.skipped },
@@ -126,7 +127,7 @@ async function runDrill(
     );
     if (failure) throw failure;
     // The stores that report a newer backup than the one that was read from the target.
-    const truncatedStores = storesWithLostEnd(reports, plan.rows.point);
+    const truncatedStores = storesMissingLatestBackup(reports, plan.rows.storePoints);
     if (truncatedStores.length > 0)
       throw new CommandFailure(
         EXIT.failed,
@@ -143,13 +144,17 @@ async function runDrill(
  */
 async function startCluster(directory: string, dependencies: Dependencies) {
   const basePort = await findFreePortPair();
-  const places = [placeOf('us-east')];
-  const { clusterFile } = withTokensOfFiles(
+  const places = [lookUpRegionLocation('us-east')];
+  const { clusterFile } = loadTokenFiles(
     prepareDemo({ places, basePort, dataDir: directory, nodesPerRegion: 1, engine: 'leveldb', isSecure: true }),
   );
   const nodeName = clusterFile.regions[0]?.nodes[0]?.name as string;
   const { bytes } = readSecret(clusterFile.secretFile);
-  const settings = settingsFor(NODE_SETTINGS, { logLevel: 'error' }, { ...dependencies, env: {}, folder: directory });
+  const settings = settingsFor(
+    NODE_SETTINGS,
+    { logLevel: 'error' },
+    { ...dependencies, env: {}, workingDirectory: directory },
+  );
   const node = await dependencies.serve({ clusterFile, secrets: [bytes], nodeName, settings });
   return { node, access: { endpoint: `http://127.0.0.1:${basePort}`, tokenFile: join(directory, TOKEN_FILES.admin) } };
 }
@@ -157,7 +162,8 @@ async function startCluster(directory: string, dependencies: Dependencies) {
 /** Finds a free HTTP port whose corresponding peer port is also free. */
 async function findFreePortPair(): Promise<number> {
   for (;;) {
-    const port = await freePort(0);
-    if (port !== undefined && port < 60_000 && (await freePort(port + PEER_PORT_OFFSET)) !== undefined) return port;
+    const port = await probeFreePort(0);
+    if (port !== undefined && port < 60_000 && (await probeFreePort(port + PEER_PORT_OFFSET)) !== undefined)
+      return port;
   }
 }

@@ -1,7 +1,7 @@
 import { PassThrough } from 'node:stream';
 import { expect, it } from 'vitest';
 import { stub } from '../../node/store/context.testing.ts';
-import { type CountedPlan, printPlan } from './plan-report.ts';
+import { type PlanWithKeyChanges, printPlan } from './plan-report.ts';
 
 /** The printed plan to restore one namespace, with these changes to the plan and to the namespace. */
 async function textOf(plan: object, namespace: object): Promise<string> {
@@ -11,7 +11,7 @@ async function textOf(plan: object, namespace: object): Promise<string> {
   const access = { roles: [], tokens: [] };
   const output = new PassThrough({ encoding: 'utf8' });
   const usual = { atMs: 0, rows: { atMs: 0 }, skipped: [], withAccess: true, access };
-  await printPlan(output, stub<CountedPlan>({ ...usual, namespaces, ...plan }));
+  await printPlan(output, stub<PlanWithKeyChanges>({ ...usual, namespaces, ...plan }));
   return output.read();
 }
 

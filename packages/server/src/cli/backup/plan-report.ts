@@ -2,16 +2,16 @@ import { bytesText, countText, durationText, plural } from '@meridian/client/rep
 import { isSamePlacement } from '@meridian/core/cluster/placement/layout';
 import { ALL_SETTINGS } from '@meridian/core/cluster/placement/namespace-settings';
 import type { KeyChanges } from '../../restore/plan/key-changes.ts';
-import type { PlannedNamespace, RestorePlan, Skipped } from '../../restore/plan/restore-plan.ts';
+import type { PlannedNamespace, RestorePlan, SkippedNamespace } from '../../restore/plan/restore-plan.ts';
 import type { SettingChange } from '../../restore/plan/restored-settings.ts';
 import type { Output } from '../dependencies.ts';
 import { type Placement, placementText } from '../input/placement.ts';
 import { printLine } from '../output/print.ts';
-import { secondText } from './backup-target.ts';
+import { formatUtcTime } from './backup-target.ts';
 
 /* Formats a restore plan: what the restore writes, what else it changes, and what it omits. */
 
-const SKIP_REASON_TEXTS: Readonly<Record<Skipped['reason'], string>> = {
+const SKIP_REASON_TEXTS: Readonly<Record<SkippedNamespace['reason'], string>> = {
   restored: 'skipped, because it has all keys of this restore point already. Its settings stay as they are.',
   'never-held': 'left out, because it was never backed up to this target. Restore it from a target in its region.',
   'not-in-backup': 'not in the backup, so it stays as it is.',
@@ -23,11 +23,11 @@ const NOT_COUNTED_REASON_TEXTS = { slow: 'counting them takes too long', unreada
  * `liveKeys` counts, per namespace, how the restore would change the keys that the cluster has now. It is absent if the
  * plan was made without a cluster.
  */
-export interface CountedPlan extends RestorePlan {
+export interface PlanWithKeyChanges extends RestorePlan {
   readonly liveKeys?: ReadonlyMap<string, KeyChanges> | undefined;
 }
 
-export async function printPlan(output: Output, plan: CountedPlan): Promise<void> {
+export async function printPlan(output: Output, plan: PlanWithKeyChanges): Promise<void> {
   for (const line of formatPlan(plan)) await printLine(output, line);
 }
 
@@ -39,9 +39,9 @@ function* formatPlan({
   withAccess,
   rows,
   liveKeys,
-}: CountedPlan): Generator<string> {
+}: PlanWithKeyChanges): Generator<string> {
   // Stores are backed up at different times. All are covered up to `atMs`, and some up to `rows.atMs`.
-  const [earliest, latest] = [secondText(atMs), secondText(rows.atMs)];
+  const [earliest, latest] = [formatUtcTime(atMs), formatUtcTime(rows.atMs)];
   yield `As of ${earliest}${latest === earliest ? '' : `, with later writes up to ${latest}`}:`;
   for (const planned of namespaces) {
     // `from` is the namespace in the backup, and `into` is the name that it gets in the cluster.
@@ -51,10 +51,10 @@ function* formatPlan({
     if (changes) yield `    ${keyChangesText(changes)}`;
     for (const remark of remarksOn(planned)) yield `    ${remark}`;
   }
-  for (const one of skipped) yield `  ${skippedText(one)}`;
+  for (const one of skipped) yield `  ${skippedNamespaceText(one)}`;
   // `withAccess`: roles and tokens are restored too.
   if (!withAccess) return;
-  yield `  ${accessText(access.roles.length, access.tokens.length)}`;
+  yield `  ${rolesAndTokensText(access.roles.length, access.tokens.length)}`;
   if (access.tokens.length > 0)
     yield `    The tokens are ${access.tokens.map(({ name }) => name).join(', ')}. Any token that was revoked after the restore point will work again.`;
   if (access.roles.length > 0) yield '    Roles that exist keep their permissions.';
@@ -74,28 +74,28 @@ function* remarksOn(planned: PlannedNamespace): Generator<string> {
   if (!hasEveryKey)
     yield 'Keys may be missing or outdated, and deleted keys may reappear, because the backup of this namespace is incomplete.';
   if (expired > 0) yield `Left out: ${plural(expired, 'key')} whose TTL has expired since the backup.`;
-  if (withLedger > 0) yield ledgerText(withLedger);
+  if (withLedger > 0) yield omittedLedgerText(withLedger);
   if (!isSamePlacement(backupPlacement, placement))
     yield keepsPlacement
       ? `The namespace keeps its current replica placement, ${placementText(placement)}. The backup has ${placementText(backupPlacement)}. To choose another, use --placement.`
       : `The namespace's replica placement was ${placementText(backupPlacement)}, and will be ${placementText(placement)}. To choose another, use --placement.`;
   if (newRegions.length > 0)
     yield `The namespace's data will be stored in regions that its placement had excluded: ${newRegions.join(', ')}.`;
-  if (changes.length > 0) yield `Its settings change: ${changesText(changes)}.`;
+  if (changes.length > 0) yield `Its settings change: ${settingChangesText(changes)}.`;
 }
 
-export function skippedText({ namespace, reason, otherKeys }: Skipped): string {
+export function skippedNamespaceText({ namespace, reason, otherKeys }: SkippedNamespace): string {
   const others = otherKeys ? ` It also keeps ${plural(otherKeys, 'other key')}, unless you add --replace.` : '';
   return `${namespace}: ${SKIP_REASON_TEXTS[reason]}${others}`;
 }
 
-export const ledgerText = (keys: number): string =>
+export const omittedLedgerText = (keys: number): string =>
   `Left out: the ledger of ${plural(keys, 'key')} (the history of values that lost a write conflict).`;
 
-export const accessText = (roles: number, tokens: number): string =>
+export const rolesAndTokensText = (roles: number, tokens: number): string =>
   `${plural(roles, 'role')} and ${plural(tokens, 'token')}`;
 
-export function changesText(changes: readonly SettingChange[]): string {
+export function settingChangesText(changes: readonly SettingChange[]): string {
   return changes
     .map(({ setting, from, to }) => `${setting} from ${valueText(setting, from)} to ${valueText(setting, to)}`)
     .join(', ');

@@ -2,7 +2,7 @@ import { MeridianUnreachableError } from '@meridian/client/errors';
 import { DEFAULT_NAMESPACE } from '@meridian/client/paths';
 import { durationText, plural } from '@meridian/client/reports/figures';
 import type { RestoreCluster } from '../../restore/contract/dependencies.ts';
-import { planOrAdvise } from '../../restore/plan/alternatives.ts';
+import { planOrSuggestAlternatives } from '../../restore/plan/alternatives.ts';
 import { countKeyChanges } from '../../restore/plan/key-changes.ts';
 import type { RestorePlan, WantedRestore } from '../../restore/plan/restore-plan.ts';
 import { type RestoredNamespace, restore } from '../../restore/write/restore.ts';
@@ -13,12 +13,19 @@ import { type ConfirmFlags, confirm } from '../input/confirm.ts';
 import type { Placement } from '../input/placement.ts';
 import { printLine, printNotice } from '../output/print.ts';
 import { printOutcome } from '../output/results.ts';
-import { REAL_TIME, restoreClusterOf } from './backup-cluster.ts';
+import { createRestoreCluster, REAL_TIME } from './backup-cluster.ts';
 import { explainBackupErrors, printingObserver } from './backup-reports.ts';
-import { isFixedTime, openSource, type ReadingFlags, secondText } from './backup-target.ts';
-import { accessText, type CountedPlan, changesText, ledgerText, printPlan, skippedText } from './plan-report.ts';
+import { type BackupReadFlags, formatUtcTime, isAbsoluteTime, openBackupSource } from './backup-target.ts';
+import {
+  omittedLedgerText,
+  type PlanWithKeyChanges,
+  printPlan,
+  rolesAndTokensText,
+  settingChangesText,
+  skippedNamespaceText,
+} from './plan-report.ts';
 import { inScratchDirectory } from './scratch-directory.ts';
-import { UnfinishedRestore } from './unfinished-restore.ts';
+import { RestoreInterruptionReporter } from './unfinished-restore.ts';
 
 /**
  * Time limits for counting how the restore would change the cluster's current ("live") keys. The first is short,
@@ -26,7 +33,7 @@ import { UnfinishedRestore } from './unfinished-restore.ts';
  */
 const [COUNT_MS_MAX, PLAN_COUNT_MS_MAX] = [5_000, 30_000];
 
-interface RestoreFlags extends ClientFlags, ReadingFlags, ConfirmFlags {
+interface RestoreFlags extends ClientFlags, BackupReadFlags, ConfirmFlags {
   readonly as?: string;
   readonly prefix?: string;
   readonly replace?: boolean;
@@ -43,15 +50,20 @@ interface RestoreFlags extends ClientFlags, ReadingFlags, ConfirmFlags {
  */
 export function restoreBackup(targetArgument: string, flags: RestoreFlags, dependencies: Dependencies): Promise<void> {
   // If the restore is interrupted, this tells the user how to continue it.
-  const interruptionReporter = new UnfinishedRestore(flags, dependencies);
+  const interruptionReporter = new RestoreInterruptionReporter(flags, dependencies);
   const inDirectory = async (directory: string): Promise<void> => {
     const wanted = parseWantedRestore(flags);
-    const source = await openSource(targetArgument, directory, flags, dependencies);
-    const cluster = restoreClusterOf(flags, dependencies);
+    const source = await openBackupSource(targetArgument, directory, flags, dependencies);
+    const cluster = createRestoreCluster(flags, dependencies);
     const observer = printingObserver(flags, dependencies);
     const clusterIfReachable = !flags.plan || (await isReachable(cluster, flags, dependencies)) ? cluster : undefined;
     const { placement, access: withAccess } = flags;
-    const plan = await planOrAdvise(source, wanted, { cluster: clusterIfReachable, observer, placement, withAccess });
+    const plan = await planOrSuggestAlternatives(source, wanted, {
+      cluster: clusterIfReachable,
+      observer,
+      placement,
+      withAccess,
+    });
     try {
       await showPlan(await withLiveKeyCounts(plan, clusterIfReachable, flags), flags, dependencies);
       await showAssumedRestorePoint(plan, flags, dependencies);
@@ -79,7 +91,7 @@ export function restoreBackup(targetArgument: string, flags: RestoreFlags, depen
       });
       if (withAccess)
         await printOutcome(
-          `Restored ${accessText(addedAccess.roles, addedAccess.tokens)}.`,
+          `Restored ${rolesAndTokensText(addedAccess.roles, addedAccess.tokens)}.`,
           addedAccess,
           flags,
           dependencies,
@@ -99,7 +111,7 @@ async function withLiveKeyCounts(
   plan: RestorePlan,
   cluster: RestoreCluster | undefined,
   flags: RestoreFlags,
-): Promise<CountedPlan> {
+): Promise<PlanWithKeyChanges> {
   const isShown = flags.plan || !flags.json;
   if (!cluster || !isShown) return plan;
   const signal = AbortSignal.timeout(flags.plan ? PLAN_COUNT_MS_MAX : COUNT_MS_MAX);
@@ -115,8 +127,8 @@ async function showAssumedRestorePoint(
   flags: RestoreFlags,
   { stderr }: Dependencies,
 ): Promise<void> {
-  if (!flags.resume || isFixedTime(flags.at)) return;
-  const note = `Resuming with the restore point ${secondText(plan.rows.atMs)}. If the interrupted restore used another restore point, give that time with --at.`;
+  if (!flags.resume || isAbsoluteTime(flags.at)) return;
+  const note = `Resuming with the restore point ${formatUtcTime(plan.rows.atMs)}. If the interrupted restore used another restore point, give that time with --at.`;
   await printNotice(stderr, note, flags);
 }
 
@@ -140,13 +152,13 @@ function missingAccess({ wanted, access, withAccess }: RestorePlan) {
 /** Repeats what the plan omitted, because hours may have passed since the plan was printed, and `--json` prints no plan. */
 async function showLeftOut(plan: RestorePlan, flags: RestoreFlags, { stderr }: Dependencies): Promise<void> {
   for (const skipped of plan.skipped)
-    await printNotice(stderr, skippedText(skipped), flags, { note: skippedText(skipped), skipped });
+    await printNotice(stderr, skippedNamespaceText(skipped), flags, { note: skippedNamespaceText(skipped), skipped });
   const missing = missingAccess(plan);
   if (!missing) return;
   const keyFlags = (['all', 'resume', 'replace', 'placement'] as const).flatMap((flag) =>
     flags[flag] ? `--${flag}` : [],
   );
-  const note = `Not restored: ${accessText(missing.roles, missing.tokens)}. To restore them, run this command with --access in place of ${keyFlags.join(' ')}.`;
+  const note = `Not restored: ${rolesAndTokensText(missing.roles, missing.tokens)}. To restore them, run this command with --access in place of ${keyFlags.join(' ')}.`;
   await printNotice(stderr, note, flags, { note, missingAccess: missing });
 }
 
@@ -190,7 +202,7 @@ function parseWantedRestore({
     throw usage(
       '--placement is for a whole namespace, or for a new one with --as. With --prefix, add --as or leave out --placement.',
     );
-  if (all) return { kind: 'all', resumes: resume, replaces: replace, isMomentFixed: isFixedTime(at) };
+  if (all) return { kind: 'all', resumes: resume, replaces: replace, isRestoreTimeAbsolute: isAbsoluteTime(at) };
   const name = namespace ?? DEFAULT_NAMESPACE;
   if (as !== undefined) return { kind: 'copy', namespace: name, prefix: prefix ?? '', as };
   if (prefix !== undefined) return { kind: 'keys', namespace: name, prefix, replace };
@@ -198,13 +210,20 @@ function parseWantedRestore({
 }
 
 /** With `--plan`, the plan is the command's result and goes to stdout. Otherwise it goes to stderr, before the confirmation prompt. */
-async function showPlan(plan: CountedPlan, flags: RestoreFlags, { stdout, stderr }: Dependencies): Promise<void> {
+async function showPlan(
+  plan: PlanWithKeyChanges,
+  flags: RestoreFlags,
+  { stdout, stderr }: Dependencies,
+): Promise<void> {
   const missing = missingAccess(plan);
   if (!flags.json) {
     const output = flags.plan ? stdout : stderr;
     await printPlan(output, plan);
     if (missing)
-      await printLine(output, `  ${accessText(missing.roles, missing.tokens)}: left out, unless you add --access.`);
+      await printLine(
+        output,
+        `  ${rolesAndTokensText(missing.roles, missing.tokens)}: left out, unless you add --access.`,
+      );
     return;
   }
   if (!flags.plan) return;
@@ -253,15 +272,15 @@ function showRestored(
   const lines = [
     `Restored ${plural(counts.written, 'key')} of ${namespace} in ${durationText(tookMs - precedingMs)}.${kept}${expired}`,
     ...(counts.kept > 0 ? ['To overwrite existing values too, add --replace.'] : []),
-    ...(withLedger > 0 ? [ledgerText(withLedger)] : []),
+    ...(withLedger > 0 ? [omittedLedgerText(withLedger)] : []),
     ...(changes.length > 0
       ? [
-          `Its settings have changed: ${changesText(changes)}. To change them again, run "meridian namespace create ${namespace} --update".`,
+          `Its settings have changed: ${settingChangesText(changes)}. To change them again, run "meridian namespace create ${namespace} --update".`,
         ]
       : []),
     ...(former
       ? [
-          `To undo this until ${secondText(Date.parse(former.restorableUntil))}: meridian namespace restore ${namespace} --id ${former.id} --replace`,
+          `To undo this until ${formatUtcTime(Date.parse(former.restorableUntil))}: meridian namespace restore ${namespace} --id ${former.id} --replace`,
         ]
       : []),
   ];

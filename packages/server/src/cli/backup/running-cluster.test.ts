@@ -6,16 +6,16 @@ import { plainKeyOf } from '@meridian/core/base/ids';
 import { RESULT_KEEP_MS } from '@meridian/core/consensus/paxos/client-writes';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { listBackup } from '../../node/backup/listing.ts';
-import { type BackupRow, SegmentWriter, segmentRows } from '../../node/backup/segment.ts';
-import { REMOVED_LISTED_MS } from '../../node/runtime/limits.ts';
+import { type BackupRow, decodeSegmentRows, SegmentWriter } from '../../node/backup/segment.ts';
+import { REMOVED_KEY_RETENTION_MS } from '../../node/runtime/limits.ts';
 import { stub } from '../../node/store/context.testing.ts';
-import { compareLive } from '../../restore/compare/compare-live.ts';
+import { compareWithLiveCluster } from '../../restore/compare/compare-live.ts';
 import { planRestore } from '../../restore/plan/plan-restore.ts';
 import { observerOf } from '../../restore/segments.testing.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { ServedNode } from '../served-node.testing.ts';
-import { comparisonReport } from './comparison-report.ts';
-import { listValues, runningClusterOf } from './running-cluster.ts';
+import { buildComparisonReport } from './comparison-report.ts';
+import { createRunningClusterReader, listValues } from './running-cluster.ts';
 
 /** The last two are in another order as UTF-16. */
 const KEYS = ['a', 'b', 'c', 'd', '\uffee', '\u{1f600}'];
@@ -41,10 +41,10 @@ async function backUp(client: MeridianClient, keeps: (row: BackupRow) => boolean
   for (const { object } of (await listBackup(backup.target)).segments) {
     if (before.has(object.name)) continue;
     const segment = new SegmentWriter();
-    for (const row of segmentRows(await backup.decode(object.name, await backup.target.read(object.name))))
+    for (const row of decodeSegmentRows(await backup.decode(object.name, await backup.target.read(object.name))))
       if (keeps(row)) segment.add(row);
     await backup.target.remove(object.name);
-    await backup.target.write(object.name, await backup.encode(segment.take()));
+    await backup.target.write(object.name, await backup.encode(segment.finish()));
   }
 }
 
@@ -53,11 +53,11 @@ async function compare() {
   const source = { backup: await target(), nowMs: nowMs(), scratchDirectory: tmpdir() };
   const plan = await planRestore(source, { kind: 'all' }, { cluster: undefined, observer });
   onTestFinished(() => plan.rows.close());
-  const cluster = runningClusterOf(
+  const cluster = createRunningClusterReader(
     { endpoint: node.endpoint },
-    stub<Dependencies>({ env: {}, folder: '/nonexistent' }),
+    stub<Dependencies>({ env: {}, workingDirectory: '/nonexistent' }),
   );
-  const { lines, failure } = comparisonReport(await compareLive(plan, { ...cluster, nowMs }, observer));
+  const { lines, failure } = buildComparisonReport(await compareWithLiveCluster(plan, { ...cluster, nowMs }, observer));
   return { text: lines.join('\n'), problem: failure?.message };
 }
 
@@ -93,7 +93,7 @@ describe.each(['eventual', 'strong'] as const)('a comparison of a backup with a 
       await pass(laterMs);
       expect(await compare()).toEqual({ text: expect.stringMatching(/2 keys equal, 6 keys changed since.$/) });
     }
-    await pass(RESULT_KEEP_MS + REMOVED_LISTED_MS);
+    await pass(RESULT_KEEP_MS + REMOVED_KEY_RETENTION_MS);
     expect(await compare()).toEqual({ text: expect.stringContaining('perhaps deleted since, such as "b", "c".') });
   });
 });
@@ -125,9 +125,9 @@ it('lists every page at a quorum, with all values of a key and the time of the l
   ];
   const pages = [{ items: [], cursor: 'next' }, { items: [{ key: 'a', siblings }] }];
   node.intercept = () => ({ status: 200, body: pages.shift() });
-  const cluster = runningClusterOf(
+  const cluster = createRunningClusterReader(
     { endpoint: node.endpoint },
-    stub<Dependencies>({ env: {}, folder: '/nonexistent' }),
+    stub<Dependencies>({ env: {}, workingDirectory: '/nonexistent' }),
   );
   const values = [
     { ...bytes, expiresAtMs: 2 },

@@ -5,7 +5,7 @@ import type { BatchOperation, BatchResult, Entry } from '@meridian/client/types'
 import { isTemporary, withRetries } from '../../bulk/retry-policy.ts';
 import { sendSplittingIfTooLarge } from '../../bulk/split-if-too-large.ts';
 import type { RunningCluster, RunningStore } from '../../restore/compare/running-cluster.ts';
-import type { QuickListing } from '../../restore/contract/dependencies.ts';
+import type { FailFastListing } from '../../restore/contract/dependencies.ts';
 import type { LiveKey, ReturnedValue } from '../../restore/contract/live-key.ts';
 import { type ClientFlags, clientAt, clientOf, endpointOf } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
@@ -15,7 +15,7 @@ const PAGE_SIZE = 1_000;
 const retrying = <Result>(call: () => Promise<Result>): Promise<Result> => withRetries(call, sleep);
 
 /** Reads the cluster specified by the flags and settings over HTTP, to compare it with a backup. */
-export function runningClusterOf(flags: ClientFlags, dependencies: Dependencies): RunningCluster {
+export function createRunningClusterReader(flags: ClientFlags, dependencies: Dependencies): RunningCluster {
   const client = clientOf(flags, dependencies);
   const { protocol } = new URL(endpointOf(flags, dependencies));
   return {
@@ -49,7 +49,7 @@ export function runningClusterOf(flags: ClientFlags, dependencies: Dependencies)
 export async function* listValues(
   client: MeridianClient,
   namespace: string,
-  quickListing?: QuickListing,
+  quickListing?: FailFastListing,
 ): AsyncGenerator<LiveKey> {
   const range = { values: true, pageSize: PAGE_SIZE, ...(quickListing && { prefix: quickListing.prefix }) };
   let cursor: string | undefined;

@@ -28,14 +28,14 @@ export async function inScratchDirectory<Result>(
     return await work(directory);
   } catch (error) {
     if (!isFull(error, directory)) throw error;
-    throw scratchFull(directory);
+    throw scratchFullError(directory);
   } finally {
     release();
     remove();
   }
 }
 
-export function scratchFull(directory: string): CommandFailure {
+export function scratchFullError(directory: string): CommandFailure {
   return new CommandFailure(EXIT.failed, `The scratch space in ${dirname(directory)} is full. ${ADVICE}`);
 }
 

@@ -5,11 +5,11 @@ import type { PlannedNamespace } from '../../restore/plan/restore-plan.ts';
 import { type ClientFlags, clientOf, findNamespace } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, exitCodeOf } from '../exit-codes.ts';
-import { errorLine, jsonFields } from '../failure-text.ts';
+import { errorJsonFields, errorLine } from '../failure-text.ts';
 import { type Placement, placementText } from '../input/placement.ts';
 import { beforeSignalExit } from '../input/stop-signals.ts';
 import { printNotice } from '../output/print.ts';
-import { shellWord } from '../output/printable.ts';
+import { quoteForShell } from '../output/printable.ts';
 import { flagText } from '../transfer/import-command.ts';
 
 type Flags = ClientFlags & { readonly all?: boolean; readonly placement?: Placement };
@@ -17,7 +17,7 @@ type Flags = ClientFlags & { readonly all?: boolean; readonly placement?: Placem
 const NOT_BEGUN = 'Nothing was changed.';
 
 /** Reports where an error or a signal interrupted a restore, and how to resume it. */
-export class UnfinishedRestore {
+export class RestoreInterruptionReporter {
   readonly #flags: Flags;
   readonly #dependencies: Dependencies;
   /** The command line that resumes the restore. Set once the restore may have changed the cluster. */
@@ -59,7 +59,7 @@ export class UnfinishedRestore {
       at: new Date(atMs).toISOString(),
       resume: all,
     }).flatMap(([name, values]) => [values].flat().map((value) => flagText(name, value)));
-    this.#resumeCommand = `meridian backup restore ${shellWord(target)}${flags.join('')}`;
+    this.#resumeCommand = `meridian backup restore ${quoteForShell(target)}${flags.join('')}`;
     this.#remainingNamespaces = namespaces;
   }
 
@@ -108,7 +108,7 @@ export class UnfinishedRestore {
     const nodes = isUnavailable(cause) ? await this.#findUnreachableNodes(placement ?? 'all') : [];
     const unreachableText = nodes.length > 0 ? ` ${nodes.join(', ')} cannot be reached.` : '';
     const text = `${what}: ${errorLine(cause).replace(/\.?$/, '.')}${unreachableText} ${advice}`;
-    return new CommandFailure(exitCodeOf(cause), text, jsonFields(cause));
+    return new CommandFailure(exitCodeOf(cause), text, errorJsonFields(cause));
   }
 
   async #findUnreachableNodes(placement: Placement): Promise<readonly string[]> {

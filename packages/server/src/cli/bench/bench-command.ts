@@ -1,10 +1,10 @@
 // Defines the `meridian bench` command and its options.
 
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { bytes, integer, type SettingKind } from '../../config/setting-kinds.ts';
+import { bytes, integer, type SettingParser } from '../../config/setting-kinds.ts';
 import type { Dependencies } from '../dependencies.ts';
-import { addClientOptions, addSettings, examples } from '../input/options.ts';
-import { localReadsOf, placementOf } from '../input/placement.ts';
+import { addClientOptions, addSettings, formatExamples } from '../input/options.ts';
+import { localReadsOf, parsePlacementFlag } from '../input/placement.ts';
 import { WORKLOADS, workloadText } from './workloads.ts';
 
 const WORKLOADS_HELP = `
@@ -47,7 +47,7 @@ export function addBenchCommand(root: Command, dependencies: Dependencies): void
     .option('--write-all-fields', 'let an update replace the record with PUT, instead of one field with PATCH')
     .option('--like <NAMESPACE>', 'copy the mode, placement, conflict rule and local reads of this namespace')
     .addOption(new Option('--mode <MODE>', 'the mode of the new namespace').choices(['eventual', 'strong']))
-    .option('--placement <REGIONS>', 'replicas per region, such as us-east=1,eu-central=2, or all', placementOf)
+    .option('--placement <REGIONS>', 'replicas per region, such as us-east=1,eu-central=2, or all', parsePlacementFlag)
     .option(
       '--local-reads <REGIONS>',
       'in strong mode, the regions that read locally: all, home, none, or us-east,eu-central',
@@ -59,7 +59,7 @@ export function addBenchCommand(root: Command, dependencies: Dependencies): void
     .addHelpText('after', WORKLOADS_HELP)
     .addHelpText(
       'after',
-      examples(
+      formatExamples(
         'meridian bench',
         'meridian bench --workload b --consistency quorum --duration 1m',
         'meridian bench --like orders --rate 500 --json',
@@ -73,7 +73,7 @@ export function addBenchCommand(root: Command, dependencies: Dependencies): void
   endpoint.argParser((text, earlier: readonly string[] | undefined) => [...(earlier ?? []), ...text.split(/\s*,\s*/)]);
 }
 
-function argumentParser<Value>(kind: SettingKind<Value>): (text: string) => Value {
+function argumentParser<Value>(kind: SettingParser<Value>): (text: string) => Value {
   return (text) => {
     const value = kind.parse(text);
     if (value === undefined) throw new InvalidArgumentError(`Expected ${kind.expected}.`);

@@ -5,21 +5,28 @@ import type { MeridianClient } from '@meridian/client/client';
 import { MeridianRequestError } from '@meridian/client/errors';
 import { countText, plural } from '@meridian/client/reports/figures';
 import type { NamespaceSettings } from '@meridian/client/types';
-import { certificatesFor } from '../connection/certificates.ts';
-import { type ClientFlags, clientAt, endpointOf, readOptionsOf, settingsFor, tokenFor } from '../connection/client.ts';
+import { loadTlsOptions } from '../connection/certificates.ts';
+import {
+  type ClientFlags,
+  clientAt,
+  endpointOf,
+  loadAccessToken,
+  parseReadOptions,
+  settingsFor,
+} from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { failureText } from '../failure-text.ts';
 import { onStopSignals } from '../input/stop-signals.ts';
 import { printNotice, styles } from '../output/print.ts';
 import { printOutcome } from '../output/results.ts';
-import { type LoadOptions, loadRecords, waitUntilReplicated } from './load-records.ts';
-import { measure, type Target } from './measure.ts';
+import { loadRecords, type PreloadOptions, waitUntilReplicated } from './load-records.ts';
+import { type BenchTarget, measure } from './measure.ts';
 import { withProgress } from './progress.ts';
-import { Records } from './records.ts';
-import { type BenchReport, reportOf, type Setup } from './report.ts';
+import { RecordGenerator } from './records.ts';
+import { type BenchReport, type BenchSetup, buildBenchReport } from './report.ts';
 import { reportLines } from './report-lines.ts';
-import { settingsLike, TemporaryNamespace } from './temporary-namespace.ts';
+import { deriveNamespaceSettings, TemporaryNamespace } from './temporary-namespace.ts';
 import { WORKLOADS, type WorkloadName } from './workloads.ts';
 
 interface BenchFlags extends ClientFlags, Pick<NamespaceSettings, 'mode' | 'placement' | 'localReads'> {
@@ -105,20 +112,20 @@ async function remove({ namespace, flags, dependencies }: Run): Promise<void> {
 async function runBenchmark(run: Run): Promise<BenchReport> {
   const { flags, dependencies, clients, namespace, stop } = run;
   const { consistency, timeoutMs } = settingsFor(['consistency', 'timeoutMs'], flags, dependencies);
-  const { maxStalenessMs } = readOptionsOf(flags);
+  const { maxStalenessMs } = parseReadOptions(flags);
   const { workload, rate, writeAllFields = false } = flags;
   const { connections = CONNECTIONS_DEFAULT[rate === undefined ? 'withoutRate' : 'withRate'] } = flags;
   const targets = await Promise.all(clients.map(fetchTarget));
   const model = flags.like === undefined ? {} : await clients[0].namespace(flags.like);
   stop.throwIfAborted();
-  const created = await namespace.create(settingsLike(model, flags));
-  const records = new Records(flags.recordSize);
+  const created = await namespace.create(deriveNamespaceSettings(model, flags));
+  const records = new RecordGenerator(flags.recordSize);
   await preload(run, { records, count: flags.records, stop });
   const { regions, ownLoad } = await measure({
     targets,
     connection: {
-      ...certificatesFor(flags, dependencies),
-      token: tokenFor(flags, dependencies),
+      ...loadTlsOptions(flags, dependencies),
+      token: loadAccessToken(flags, dependencies),
       timeoutMs,
       carriesSession: consistency === 'session',
     },
@@ -128,12 +135,12 @@ async function runBenchmark(run: Run): Promise<BenchReport> {
       consistency,
       maxStalenessMs,
       records,
-      loaded: flags.records,
+      preloadedCount: flags.records,
       writesAllFields: writeAllFields,
     },
     load: { durationMs: flags.duration, connections, rate: rate && rate / targets.length, overtimeMs: timeoutMs },
     warmUpMs: flags.warmUp,
-    shown: { stderr: dependencies.stderr, json: flags.json === true },
+    progressOutput: { stderr: dependencies.stderr, json: flags.json === true },
     stop,
   });
   const setup = {
@@ -146,7 +153,7 @@ async function runBenchmark(run: Run): Promise<BenchReport> {
     connections,
     rate: rate ?? null,
   };
-  return reportOf(setup, regions, ownLoad, stop.aborted);
+  return buildBenchReport(setup, regions, ownLoad, stop.aborted);
 }
 
 /**
@@ -155,16 +162,16 @@ async function runBenchmark(run: Run): Promise<BenchReport> {
  */
 function levelOfReads(
   isStrong: boolean,
-  asked: Setup['consistency'] | undefined,
+  asked: BenchSetup['consistency'] | undefined,
   maxStalenessMs: number | null,
-): Pick<Setup, 'consistency' | 'maxStalenessMs'> {
+): Pick<BenchSetup, 'consistency' | 'maxStalenessMs'> {
   const isRelaxed = asked === undefined ? maxStalenessMs !== null : asked === 'eventual';
   if (isStrong && !isRelaxed) return { consistency: 'strong', maxStalenessMs: null };
   return { consistency: asked ?? 'eventual', maxStalenessMs };
 }
 
 /** Looks up the node's region. If the token lacks permission to see the region, the node's address is used as the label instead. */
-async function fetchTarget(client: MeridianClient): Promise<Target> {
+async function fetchTarget(client: MeridianClient): Promise<BenchTarget> {
   const { endpoint } = client;
   try {
     return { endpoint, region: (await client.health()).region };
@@ -175,7 +182,7 @@ async function fetchTarget(client: MeridianClient): Promise<Target> {
 }
 
 /** Loads the records, and waits until each endpoint has them. A missing permission fails here, before anything is measured. */
-async function preload({ flags, dependencies, clients, namespace }: Run, loading: LoadOptions): Promise<void> {
+async function preload({ flags, dependencies, clients, namespace }: Run, loading: PreloadOptions): Promise<void> {
   const { stderr } = dependencies;
   const output = { stderr, json: flags.json === true };
   const namespaceClients = clients.map(({ endpoint }) => clientAt(endpoint, flags, dependencies, namespace.name));

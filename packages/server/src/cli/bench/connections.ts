@@ -13,7 +13,7 @@ export interface BenchFailure {
 }
 
 /** A simulated user, who waits for each response before sending the next request. */
-export interface User {
+export interface SimulatedUser {
   /** The session token from the user's last response. */
   session?: string | undefined;
 }
@@ -70,7 +70,7 @@ export class Connections {
    * Sends a request without retries, and waits for the whole response. Resolves with the failure, or
    * `undefined` on success. Never rejects.
    */
-  send({ method, path, body }: BenchRequest, user: User): Promise<BenchFailure | undefined> {
+  send({ method, path, body }: BenchRequest, user: SimulatedUser): Promise<BenchFailure | undefined> {
     const headers = { ...this.#headers };
     if (body !== undefined) headers['content-type'] = 'application/json';
     if (user.session !== undefined) headers['meridian-session'] = user.session;

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { latest, zeta, zipfian } from './distributions.ts';
-import { keyOf } from './records.ts';
+import { chooseRecentRecord, chooseZipfianRecord, zeta } from './distributions.ts';
+import { recordKey } from './records.ts';
 
 const DRAWS = 20_000;
 
@@ -22,7 +22,7 @@ it('computes the sum that YCSB has for ten billion ranks, and the exact one for 
 });
 
 it('makes a few records popular that are not neighbours, and leaves out none', () => {
-  const shares = sharesOf(zipfian, 1_000);
+  const shares = sharesOf(chooseZipfianRecord, 1_000);
   const [first = 0, second = 0] = shares.toSorted((one, other) => other - one);
   expect(first).toBeCloseTo(1 / 26.469, 2);
   expect(second).toBeCloseTo(2 ** -0.99 / 26.469, 2);
@@ -31,7 +31,7 @@ it('makes a few records popular that are not neighbours, and leaves out none', (
 });
 
 it('makes the latest records the most popular', () => {
-  const shares = sharesOf(latest, 1_000);
+  const shares = sharesOf(chooseRecentRecord, 1_000);
   for (const last of [1, 2, 10, 100]) {
     const share = shares.slice(-last).reduce((sum, one) => sum + one);
     expect(Math.abs(share - zeta(last) / zeta(1_000))).toBeLessThan(0.02);
@@ -39,9 +39,9 @@ it('makes the latest records the most popular', () => {
 });
 
 it.each([1, 2, 3])('stays within %i records', (count) => {
-  for (const choose of [latest, zipfian]) expect(sharesOf(choose, count)).not.toContain(0);
+  for (const choose of [chooseRecentRecord, chooseZipfianRecord]) expect(sharesOf(choose, count)).not.toContain(0);
 });
 
 it('gives each record a key of its own', () => {
-  expect(new Set(Array.from({ length: DRAWS }, (_, record) => keyOf(record))).size).toBe(DRAWS);
+  expect(new Set(Array.from({ length: DRAWS }, (_, record) => recordKey(record))).size).toBe(DRAWS);
 });

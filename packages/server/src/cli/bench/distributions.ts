@@ -26,17 +26,17 @@ function zipfianRank(count: number, draw: number): number {
 }
 
 /** Chooses one of `count` records, so that a few records are popular, and these are scattered over the whole range. */
-export function zipfian(count: number, draw: number): number {
-  return scattered(zipfianRank(SCATTERED_RANKS, draw)) % count;
+export function chooseZipfianRecord(count: number, draw: number): number {
+  return hashUint32(zipfianRank(SCATTERED_RANKS, draw)) % count;
 }
 
 /** Chooses one of `count` records, so that the newest record is the most popular, and popularity falls with age. */
-export function latest(count: number, draw: number): number {
+export function chooseRecentRecord(count: number, draw: number): number {
   return count - 1 - zipfianRank(count, draw);
 }
 
 /** Hashes the lowest 32 bits of a number. Each step is reversible, so different 32-bit inputs never collide. */
-export function scattered(number: number): number {
+export function hashUint32(number: number): number {
   let bits = Math.imul(number + 1, 0x9e3779b1);
   bits = Math.imul(bits ^ (bits >>> 15), 0x85ebca6b);
   return (bits ^ (bits >>> 13)) >>> 0;

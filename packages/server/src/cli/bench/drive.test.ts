@@ -1,21 +1,21 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import type { BenchFailure } from './connections.ts';
-import { drive, type Load } from './drive.ts';
-import type { OwnLoad } from './own-load.ts';
-import { type BenchReport, reportOf, type Setup } from './report.ts';
+import { generateLoad, type Load } from './drive.ts';
+import type { BenchProcessLoad } from './own-load.ts';
+import { type BenchReport, type BenchSetup, buildBenchReport } from './report.ts';
 import { BenchTally } from './tally.ts';
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-const IDLE: OwnLoad = { busyShare: 0.1, stallMsMax: 0 };
+const IDLE: BenchProcessLoad = { busyShare: 0.1, stallMsMax: 0 };
 
 interface Script extends Partial<Load> {
   /** How long the operation with this number takes. */
   readonly msOf: (at: number) => number;
   readonly failureOf?: (at: number) => BenchFailure | undefined;
   readonly stopAtMs?: number;
-  readonly ownLoad?: OwnLoad;
+  readonly ownLoad?: BenchProcessLoad;
 }
 
 /** Drives for a second of simulated time, over one connection unless the script has more. */
@@ -29,10 +29,10 @@ async function reportFor({ msOf, failureOf, stopAtMs, ownLoad = IDLE, ...wanted 
     await new Promise((resolve) => setTimeout(resolve, msOf(at)));
     return { kind: 'read', failure: failureOf?.(at) } as const;
   };
-  await Promise.all([drive(operate, load, tally, stopping.signal), vi.runAllTimersAsync()]);
-  const setup = { workload: 'c', connections: load.connections } as Setup;
+  await Promise.all([generateLoad(operate, load, tally, stopping.signal), vi.runAllTimersAsync()]);
+  const setup = { workload: 'c', connections: load.connections } as BenchSetup;
   const region = { region: 'us-east', endpoints: [], warmUp: new BenchTally(), tally };
-  return reportOf(setup, [region], ownLoad, stopping.signal.aborted);
+  return buildBenchReport(setup, [region], ownLoad, stopping.signal.aborted);
 }
 
 const stallingOnce = (at: number): number => (at === 10 ? 500 : 2);

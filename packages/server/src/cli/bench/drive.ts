@@ -1,7 +1,7 @@
 // The benchmark's load generator: sends operations to one endpoint, at a fixed rate or as fast as possible.
 
 import { pause } from '@meridian/client/patience';
-import { UNREACHABLE, type User } from './connections.ts';
+import { type SimulatedUser, UNREACHABLE } from './connections.ts';
 import type { BenchOutcome } from './operations.ts';
 import type { BenchTally } from './tally.ts';
 
@@ -31,8 +31,8 @@ const UNREACHABLE_PAUSE_MS = 100;
  * scheduled time. Otherwise a stalled node would also hold back the requests that would reveal the stall ("coordinated
  * omission").
  */
-export async function drive(
-  operate: (user: User) => Promise<BenchOutcome>,
+export async function generateLoad(
+  operate: (user: SimulatedUser) => Promise<BenchOutcome>,
   load: Load,
   tally: BenchTally,
   stop: AbortSignal,
@@ -113,7 +113,7 @@ async function sendWhenDue(run: Run, rate: number): Promise<number> {
 /** A pool with a fixed number of users. Only one caller at a time may wait in `oneIdle` or `allIdle`. */
 class Users {
   readonly #count: number;
-  readonly #idle: User[];
+  readonly #idle: SimulatedUser[];
   #onIdle = (): void => {};
 
   constructor(count: number) {
@@ -126,8 +126,8 @@ class Users {
   }
 
   /** Gives `work` to an idle user. The caller must make sure that a user is idle, and `work` must not reject. */
-  assign(work: (user: User) => Promise<void>): void {
-    const user = this.#idle.pop() as User;
+  assign(work: (user: SimulatedUser) => Promise<void>): void {
+    const user = this.#idle.pop() as SimulatedUser;
     void work(user).then(() => {
       this.#idle.push(user);
       this.#onIdle();

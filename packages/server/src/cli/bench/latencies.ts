@@ -1,4 +1,4 @@
-export interface Bin {
+export interface HistogramBin {
   /** The bin's upper bound, inclusive. Its lower bound, exclusive, is the `upToMs` of the previous bin. */
   readonly upToMs: number;
   readonly count: number;
@@ -8,12 +8,12 @@ export interface Bin {
  * A histogram of latencies, rounded up to three significant digits. A run of any length thus needs
  * little memory, and percentiles are at most 1% too high.
  */
-export class Latencies {
+export class LatencyHistogram {
   readonly #countsByMicros = new Map<number, number>();
   #count = 0;
 
-  static of(parts: readonly Latencies[]): Latencies {
-    const all = new Latencies();
+  static merge(parts: readonly LatencyHistogram[]): LatencyHistogram {
+    const all = new LatencyHistogram();
     for (const part of parts) for (const [micros, count] of part.#countsByMicros) all.#add(micros, count);
     return all;
   }
@@ -40,7 +40,7 @@ export class Latencies {
   }
 
   /** Returns bins with upper bounds in the series 1, 2, 5, 10 and so on. Empty bins at both ends are left out. */
-  histogram(): readonly Bin[] {
+  histogram(): readonly HistogramBin[] {
     const bins: { upToMs: number; count: number }[] = [];
     let step = 0;
     const bound = (): number => ([1, 2, 5][step % 3] as number) * 10 ** Math.floor(step / 3);

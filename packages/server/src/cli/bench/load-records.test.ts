@@ -2,10 +2,10 @@ import type { MeridianClient } from '@meridian/client/client';
 import { beforeEach, expect, it, vi } from 'vitest';
 import { stopTime } from '../fixtures.testing.ts';
 import { loadRecords, waitUntilReplicated } from './load-records.ts';
-import type { Records } from './records.ts';
+import type { RecordGenerator } from './records.ts';
 
 /** Two of these records fill a batch. */
-const records = { bytes: 256 * 1024, allFields: () => '{}' } as Records;
+const records = { bytes: 256 * 1024, allFieldsJson: () => '{}' } as RecordGenerator;
 const loading = { records, count: 3, stop: new AbortController().signal };
 const inTime = async <Result>(work: Promise<Result>) => (await Promise.all([work, vi.runAllTimersAsync()]))[0];
 

@@ -6,7 +6,7 @@ import { pause } from '@meridian/client/patience';
 import type { BatchResult } from '@meridian/client/types';
 import { isTemporary, RetryPolicy } from '../../bulk/retry-policy.ts';
 import { sendSplittingIfTooLarge } from '../../bulk/split-if-too-large.ts';
-import { keyOf, type Records } from './records.ts';
+import { type RecordGenerator, recordKey } from './records.ts';
 
 const BATCH_RECORDS_MAX = 250;
 const BATCH_BYTES_MAX = 512 * 1024;
@@ -15,8 +15,8 @@ const BATCHES_IN_FLIGHT = 4;
 const ARRIVAL_MS_MAX = 60_000;
 const ARRIVAL_PAUSE_MS = 200;
 
-export interface LoadOptions {
-  readonly records: Records;
+export interface PreloadOptions {
+  readonly records: RecordGenerator;
   readonly count: number;
   readonly stop: AbortSignal;
 }
@@ -27,7 +27,7 @@ export interface LoadOptions {
  */
 export async function loadRecords(
   client: MeridianClient,
-  loading: LoadOptions,
+  loading: PreloadOptions,
   onProgress: (written: number) => void,
 ): Promise<void> {
   const size = batchSizeOf(loading);
@@ -38,7 +38,7 @@ export async function loadRecords(
     while (next < loading.count) {
       const keys = keysOf(next, Math.min(loading.count, next + size));
       next += keys.length;
-      const puts = keys.map((key) => `{"op":"put","key":"${key}","value":${loading.records.allFields()}}`);
+      const puts = keys.map((key) => `{"op":"put","key":"${key}","value":${loading.records.allFieldsJson()}}`);
       await writeBatch(client, puts, signal);
       written += keys.length;
       onProgress(written);
@@ -57,7 +57,7 @@ async function writeBatch(client: MeridianClient, puts: readonly string[], signa
       unwrittenPuts = unwrittenPuts.filter((_, at) => (results[at] as BatchResult).status >= 300);
       return throwFirstFailure(results);
     } catch (error) {
-      const pauseMs = isTemporary(error) ? retryPolicy.after(error, unwrittenPuts.length) : undefined;
+      const pauseMs = isTemporary(error) ? retryPolicy.nextDelayMs(error, unwrittenPuts.length) : undefined;
       if (pauseMs === undefined) throw error;
       await pause(pauseMs, signal);
     }
@@ -68,7 +68,7 @@ async function writeBatch(client: MeridianClient, puts: readonly string[], signa
  * Waits until the client's node can read the records that were written last. Returns `false` if they do not arrive in time.
  * @throws if the node rejects the reads
  */
-export async function waitUntilReplicated(client: MeridianClient, loading: LoadOptions): Promise<boolean> {
+export async function waitUntilReplicated(client: MeridianClient, loading: PreloadOptions): Promise<boolean> {
   const { count, stop: signal } = loading;
   const deadlineMs = performance.now() + ARRIVAL_MS_MAX;
   let missing = keysOf(Math.max(0, count - BATCHES_IN_FLIGHT * batchSizeOf(loading)), count);
@@ -91,10 +91,10 @@ function throwFirstFailure(results: readonly BatchResult[]): void {
   throw problemOf({ status: failed.status, bytes: Buffer.from(JSON.stringify(failed)) });
 }
 
-function batchSizeOf({ records }: LoadOptions): number {
+function batchSizeOf({ records }: PreloadOptions): number {
   return Math.max(1, Math.min(BATCH_RECORDS_MAX, Math.floor(BATCH_BYTES_MAX / records.bytes)));
 }
 
 function keysOf(from: number, to: number): readonly string[] {
-  return Array.from({ length: to - from }, (_, at) => keyOf(from + at));
+  return Array.from({ length: to - from }, (_, at) => recordKey(from + at));
 }

@@ -4,33 +4,33 @@ import { setMaxListeners } from 'node:events';
 import { countText } from '@meridian/client/reports/figures';
 import type { Output } from '../dependencies.ts';
 import { type ConnectionOptions, Connections } from './connections.ts';
-import { drive, type Load } from './drive.ts';
-import { type OperationOptions, Operations } from './operations.ts';
-import { type OwnLoad, ownLoadDuring } from './own-load.ts';
+import { generateLoad, type Load } from './drive.ts';
+import { type OperationOptions, OperationRunner } from './operations.ts';
+import { type BenchProcessLoad, measureProcessLoad } from './own-load.ts';
 import { withProgress } from './progress.ts';
 import { type MeasuredRegion, sumOf } from './report.ts';
 import { BenchTally } from './tally.ts';
 
-export interface Target {
+export interface BenchTarget {
   readonly endpoint: string;
   readonly region: string;
 }
 
 export interface MeasureOptions {
-  readonly targets: readonly Target[];
+  readonly targets: readonly BenchTarget[];
   readonly connection: ConnectionOptions;
   readonly operation: Omit<OperationOptions, 'nextRecord'>;
   /** The load on each endpoint. */
   readonly load: Load;
   readonly warmUpMs: number;
   /** Where progress is printed, and whether as JSON. */
-  readonly shown: { readonly stderr: Output; readonly json: boolean };
+  readonly progressOutput: { readonly stderr: Output; readonly json: boolean };
   readonly stop: AbortSignal;
 }
 
 interface Measurement {
   readonly regions: readonly MeasuredRegion[];
-  readonly ownLoad: OwnLoad;
+  readonly ownLoad: BenchProcessLoad;
 }
 
 /**
@@ -38,27 +38,27 @@ interface Measurement {
  * the results so far. If `stop` aborts the warm-up, throws.
  */
 export async function measure(measureOptions: MeasureOptions): Promise<Measurement> {
-  const { targets, connection, operation, load, warmUpMs, shown, stop } = measureOptions;
+  const { targets, connection, operation, load, warmUpMs, progressOutput, stop } = measureOptions;
   const regions = [...Map.groupBy(targets, ({ region }) => region)].map(([region, regionTargets]) => ({
     region,
     endpoints: regionTargets.map(({ endpoint }) => endpoint),
     warmUp: new BenchTally(),
     tally: new BenchTally(),
   }));
-  let recordCount = operation.loaded;
+  let recordCount = operation.preloadedCount;
   const options = { ...operation, nextRecord: () => recordCount++ };
   const senders = regions.flatMap((region) =>
     region.endpoints.map((endpoint) => {
       const connections = new Connections(endpoint, connection);
-      return { region, connections, operations: new Operations(options, connections.send.bind(connections)) };
+      return { region, connections, operations: new OperationRunner(options, connections.send.bind(connections)) };
     }),
   );
   const runPhase = (title: string, tallyName: 'warmUp' | 'tally', phaseLoad: Load): Promise<unknown> => {
     const tallies = regions.map((region) => region[tallyName]);
-    return withProgress(shown, title, progressOf(tallies, phaseLoad.durationMs), () =>
+    return withProgress(progressOutput, title, progressOf(tallies, phaseLoad.durationMs), () =>
       Promise.all(
         senders.map(({ region, operations }) =>
-          drive((user) => operations.next(user), phaseLoad, region[tallyName], stop),
+          generateLoad((user) => operations.runNext(user), phaseLoad, region[tallyName], stop),
         ),
       ),
     );
@@ -72,7 +72,7 @@ export async function measure(measureOptions: MeasureOptions): Promise<Measureme
   try {
     if (warmUpMs > 0) await runPhase('Warming up', 'warmUp', { ...load, durationMs: warmUpMs, overtimeMs: 0 });
     stop.throwIfAborted();
-    return { regions, ownLoad: await ownLoadDuring(() => runPhase('Measuring', 'tally', load)) };
+    return { regions, ownLoad: await measureProcessLoad(() => runPhase('Measuring', 'tally', load)) };
   } finally {
     stop.removeEventListener('abort', close);
     close();

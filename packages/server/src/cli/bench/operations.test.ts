@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
 import type { BenchRequest } from './connections.ts';
-import { Operations } from './operations.ts';
-import { keyOf, Records } from './records.ts';
+import { OperationRunner } from './operations.ts';
+import { RecordGenerator, recordKey } from './records.ts';
 import { WORKLOADS, type WorkloadName } from './workloads.ts';
 
 const LOADED = 50;
-const records = new Records(1_000);
+const records = new RecordGenerator(1_000);
 
 /** The requests of 1,000 operations. Every other insert fails. */
 async function requestsOf(name: WorkloadName): Promise<readonly BenchRequest[]> {
@@ -15,14 +15,14 @@ async function requestsOf(name: WorkloadName): Promise<readonly BenchRequest[]> 
     seed = (seed * 48_271) % 2_147_483_647;
     return seed / 2_147_483_647;
   };
-  const operations = new Operations(
+  const operations = new OperationRunner(
     {
       workload: WORKLOADS[name],
       namespace: 'n',
       consistency: undefined,
       maxStalenessMs: undefined,
       records,
-      loaded: LOADED,
+      preloadedCount: LOADED,
       writesAllFields: false,
       nextRecord: () => next++,
     },
@@ -32,7 +32,7 @@ async function requestsOf(name: WorkloadName): Promise<readonly BenchRequest[]> 
     },
     random,
   );
-  for (let done = 0; done < 1_000; done++) await operations.next({});
+  for (let done = 0; done < 1_000; done++) await operations.runNext({});
   return requests;
 }
 
@@ -52,7 +52,7 @@ it.each([
 
 it('reads the inserts that were acknowledged, and no others', async () => {
   const read = new Set((await requestsOf('d')).filter(({ method }) => method === 'GET').map(({ path }) => path));
-  const isRead = (insert: number): boolean => read.has(`/namespaces/n/kv/${keyOf(LOADED + insert)}`);
+  const isRead = (insert: number): boolean => read.has(`/namespaces/n/kv/${recordKey(LOADED + insert)}`);
   const inserts = Array.from({ length: 30 }, (_, at) => at).filter(isRead);
   expect(inserts).toEqual(Array.from({ length: 15 }, (_, at) => 2 * at));
 });
@@ -64,6 +64,6 @@ it('scans 1 to 100 records', async () => {
 
 it('writes ten fields of 100 bytes, and updates one', () => {
   const lengthsOf = (json: string) => Object.values(JSON.parse(json) as object).map((text: string) => text.length);
-  expect(lengthsOf(records.allFields())).toEqual(new Array(10).fill(100));
-  expect(lengthsOf(records.oneField())).toEqual([100]);
+  expect(lengthsOf(records.allFieldsJson())).toEqual(new Array(10).fill(100));
+  expect(lengthsOf(records.oneFieldJson())).toEqual([100]);
 });

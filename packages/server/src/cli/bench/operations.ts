@@ -1,18 +1,18 @@
 import { keysPath } from '@meridian/client/paths';
 import type { Level } from '@meridian/client/types';
-import type { BenchFailure, BenchRequest, User } from './connections.ts';
-import { latest, zipfian } from './distributions.ts';
-import { keyOf, type Records } from './records.ts';
-import { kindFor, type OperationKind, SCAN_RECORDS_MAX, type Workload } from './workloads.ts';
+import type { BenchFailure, BenchRequest, SimulatedUser } from './connections.ts';
+import { chooseRecentRecord, chooseZipfianRecord } from './distributions.ts';
+import { type RecordGenerator, recordKey } from './records.ts';
+import { chooseOperationKind, type OperationKind, SCAN_RECORDS_MAX, type Workload } from './workloads.ts';
 
 export interface OperationOptions {
   readonly workload: Workload;
   readonly namespace: string;
   readonly consistency: Level | undefined;
   readonly maxStalenessMs: number | undefined;
-  readonly records: Records;
+  readonly records: RecordGenerator;
   /** How many records exist before the run. */
-  readonly loaded: number;
+  readonly preloadedCount: number;
   readonly writesAllFields: boolean;
   /** Returns the index of a new record. All endpoints share the counter, so that no two inserts write the same record. */
   readonly nextRecord: () => number;
@@ -23,13 +23,13 @@ export interface BenchOutcome {
   readonly failure: BenchFailure | undefined;
 }
 
-type Send = (request: BenchRequest, user: User) => Promise<BenchFailure | undefined>;
+type Send = (request: BenchRequest, user: SimulatedUser) => Promise<BenchFailure | undefined>;
 
 /**
  * Runs the operations of a workload against one endpoint. Like a YCSB client, it reads only the preloaded records and its own acknowledged
  * inserts, because inserts from other regions may not have been replicated yet.
  */
-export class Operations {
+export class OperationRunner {
   readonly #options: OperationOptions;
   readonly #send: Send;
   readonly #random: () => number;
@@ -51,14 +51,14 @@ export class Operations {
   }
 
   /** Chooses an operation and runs it. Never rejects. */
-  async next(user: User): Promise<BenchOutcome> {
-    const kind = kindFor(this.#options.workload, this.#random());
+  async runNext(user: SimulatedUser): Promise<BenchOutcome> {
+    const kind = chooseOperationKind(this.#options.workload, this.#random());
     return { kind, failure: await this.#do(kind, user) };
   }
 
-  async #do(kind: OperationKind, user: User): Promise<BenchFailure | undefined> {
+  async #do(kind: OperationKind, user: SimulatedUser): Promise<BenchFailure | undefined> {
     if (kind === 'insert') return this.#insert(user);
-    const key = keyOf(this.#chosenRecord());
+    const key = recordKey(this.#chosenRecord());
     if (kind === 'scan') return this.#send(this.#scan(key), user);
     if (kind === 'update') return this.#send(this.#update(key), user);
     const failure = await this.#send({ method: 'GET', path: `${this.#keysPath}${key}${this.#readQuery}` }, user);
@@ -66,15 +66,15 @@ export class Operations {
   }
 
   #chosenRecord(): number {
-    const { workload, loaded } = this.#options;
-    if (workload.distribution === 'zipfian') return zipfian(loaded, this.#random());
-    const at = latest(loaded + this.#inserted.length, this.#random());
-    return at < loaded ? at : (this.#inserted[at - loaded] as number);
+    const { workload, preloadedCount } = this.#options;
+    if (workload.distribution === 'zipfian') return chooseZipfianRecord(preloadedCount, this.#random());
+    const at = chooseRecentRecord(preloadedCount + this.#inserted.length, this.#random());
+    return at < preloadedCount ? at : (this.#inserted[at - preloadedCount] as number);
   }
 
-  async #insert(user: User): Promise<BenchFailure | undefined> {
+  async #insert(user: SimulatedUser): Promise<BenchFailure | undefined> {
     const record = this.#options.nextRecord();
-    const failure = await this.#send(this.#put(keyOf(record)), user);
+    const failure = await this.#send(this.#put(recordKey(record)), user);
     if (!failure) this.#inserted.push(record);
     return failure;
   }
@@ -86,12 +86,12 @@ export class Operations {
 
   #update(key: string): BenchRequest {
     if (this.#options.writesAllFields) return this.#put(key);
-    const body = `{"merge":${this.#options.records.oneField()}}`;
+    const body = `{"merge":${this.#options.records.oneFieldJson()}}`;
     return { method: 'PATCH', path: `${this.#keysPath}${key}${this.#writeQuery}`, body };
   }
 
   #put(key: string): BenchRequest {
-    const body = `{"value":${this.#options.records.allFields()}}`;
+    const body = `{"value":${this.#options.records.allFieldsJson()}}`;
     return { method: 'PUT', path: `${this.#keysPath}${key}${this.#writeQuery}`, body };
   }
 }

@@ -1,7 +1,7 @@
 import { monitorEventLoopDelay, performance } from 'node:perf_hooks';
 
 /** The load on the bench process itself, which shows whether that process was the bottleneck. */
-export interface OwnLoad {
+export interface BenchProcessLoad {
   /** The event loop utilization, from 0 to 1: the fraction of time in which the process was not waiting for responses or timers. */
   readonly busyShare: number;
   /** The longest delay of the event loop, during which the process could neither send nor receive. */
@@ -10,7 +10,7 @@ export interface OwnLoad {
 
 const SAMPLE_EVERY_MS = 10;
 
-export async function ownLoadDuring(work: () => Promise<unknown>): Promise<OwnLoad> {
+export async function measureProcessLoad(work: () => Promise<unknown>): Promise<BenchProcessLoad> {
   const delays = monitorEventLoopDelay({ resolution: SAMPLE_EVERY_MS });
   const before = performance.eventLoopUtilization();
   delays.enable();

@@ -1,6 +1,6 @@
 import type { Output } from '../dependencies.ts';
 import { printNotice } from '../output/print.ts';
-import { newBar } from '../output/progress-bar.ts';
+import { createProgressBar } from '../output/progress-bar.ts';
 
 /** Returns the progress of a phase, from 0 to 1, and a text with its stats so far. */
 type GetProgress = () => { readonly share: number; readonly text: string };
@@ -15,7 +15,7 @@ export async function withProgress<Result>(
   getProgress: GetProgress,
   work: () => Promise<Result>,
 ): Promise<Result> {
-  const bar = stderr.isTTY && !json ? newBar(stderr, `${phase} {bar} {percentage}% · {text}`) : undefined;
+  const bar = stderr.isTTY && !json ? createProgressBar(stderr, `${phase} {bar} {percentage}% · {text}`) : undefined;
   const show = (): void => {
     const { share, text } = getProgress();
     const percent = Math.min(100, Math.floor(share * 100));

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { scattered } from './distributions.ts';
+import { hashUint32 } from './distributions.ts';
 
 /** As in YCSB, a record has ten fields of the same length. */
 const FIELDS = 10;
@@ -7,12 +7,12 @@ const FIELDS = 10;
 const TEXT_BYTES = 8 * 1024 * 1024;
 
 /** Hashes the index into the key, so that consecutive records are far apart in key order. */
-export function keyOf(record: number): string {
-  return `user${scattered(record)}`;
+export function recordKey(record: number): string {
+  return `user${hashUint32(record)}`;
 }
 
 /** Generates the JSON text of benchmark records, with random content. */
-export class Records {
+export class RecordGenerator {
   readonly #text = randomBytes((TEXT_BYTES * 3) / 4).toString('base64');
   readonly #fieldBytes: number;
 
@@ -25,11 +25,11 @@ export class Records {
     return this.#fieldBytes * FIELDS;
   }
 
-  allFields(): string {
+  allFieldsJson(): string {
     return `{${Array.from({ length: FIELDS }, (_, field) => this.#field(field)).join(',')}}`;
   }
 
-  oneField(): string {
+  oneFieldJson(): string {
     return `{${this.#field(Math.floor(Math.random() * FIELDS))}}`;
   }
 

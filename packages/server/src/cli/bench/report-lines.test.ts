@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { stub } from '../../node/store/context.testing.ts';
 import { PLAIN } from '../fixtures.testing.ts';
-import { reportOf, type Setup } from './report.ts';
+import { type BenchSetup, buildBenchReport } from './report.ts';
 import { reportLines } from './report-lines.ts';
 import { BenchTally } from './tally.ts';
 
@@ -10,7 +10,7 @@ it('says what was measured, with the stats of each operation and all that went w
   for (const kind of ['read', 'update', 'update'] as const)
     warmUp.add({ kind, failure: { code: 'TIMEOUT', detail: '' } }, 1);
   for (const ms of [0.5, 0.5, 0.5, 20]) tally.add({ kind: ms < 1 ? 'read' : 'update', failure: undefined }, ms);
-  const setup = stub<Setup>({
+  const setup = stub<BenchSetup>({
     workload: 'a',
     namespace: { mode: 'strong', localReads: ['us'] },
     consistency: 'eventual',
@@ -21,7 +21,7 @@ it('says what was measured, with the stats of each operation and all that went w
     connections: 1,
     rate: 4,
   });
-  const report = reportOf(
+  const report = buildBenchReport(
     setup,
     [{ region: 'us', endpoints: [], warmUp, tally }],
     { busyShare: 0, stallMsMax: 0 },

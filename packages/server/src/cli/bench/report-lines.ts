@@ -5,7 +5,7 @@ import { escapeControls } from '@meridian/core/base/control-characters';
 import { placementText } from '../input/placement.ts';
 import type { Style } from '../output/style.ts';
 import { type Column, table } from '../output/table.ts';
-import type { BenchReport, BenchStats, RegionReport, Setup } from './report.ts';
+import type { BenchReport, BenchSetup, BenchStats, RegionReport } from './report.ts';
 import { WORKLOADS, workloadText } from './workloads.ts';
 
 const BAR_COLUMNS = 36;
@@ -35,7 +35,7 @@ function wordWrap(text: string): readonly string[] {
   return text.match(/\S.{0,78}(?= |$)|\S+/g) ?? [];
 }
 
-function setupLines(setup: Setup, style: Style): readonly string[] {
+function setupLines(setup: BenchSetup, style: Style): readonly string[] {
   const { workload, namespace, consistency, maxStalenessMs, records, recordBytes, connections, rate } = setup;
   const { mode = 'eventual', placement = 'all', localReads = 'none' } = namespace;
   const local = localReads === 'none' ? '' : `, local reads ${[localReads].flat().join(',')}`;

@@ -2,13 +2,13 @@
 
 import { countText, durationText, plural } from '@meridian/client/reports/figures';
 import type { Level, NamespaceInfo } from '@meridian/client/types';
-import { type Bin, Latencies } from './latencies.ts';
-import type { OwnLoad } from './own-load.ts';
+import { type HistogramBin, LatencyHistogram } from './latencies.ts';
+import type { BenchProcessLoad } from './own-load.ts';
 import type { BenchTally, CountedError } from './tally.ts';
 import { type OperationKind, WORKLOADS, type WorkloadName } from './workloads.ts';
 
 /** The parameters of the run. */
-export interface Setup {
+export interface BenchSetup {
   readonly workload: WorkloadName;
   readonly namespace: NamespaceInfo;
   readonly consistency: Level;
@@ -33,18 +33,18 @@ export interface RegionReport extends BenchStats {
   readonly region: string;
   readonly endpoints: readonly string[];
   readonly operations: readonly (BenchStats & { readonly operation: OperationKind })[];
-  readonly histogram: readonly Bin[];
+  readonly histogram: readonly HistogramBin[];
   readonly errors: readonly CountedError[];
 }
 
 /** What `--json` prints. */
-export interface BenchReport extends Setup, BenchStats {
+export interface BenchReport extends BenchSetup, BenchStats {
   readonly seconds: number;
   readonly interrupted: boolean;
   readonly failed: number;
   readonly notSent: number;
   readonly regions: readonly RegionReport[];
-  readonly benchProcess: OwnLoad;
+  readonly benchProcess: BenchProcessLoad;
   /** Reasons why the results may not reflect the cluster's real performance. */
   readonly warnings: readonly string[];
 }
@@ -68,14 +68,14 @@ const STALL_MS_MAX = 50;
 /** If more than this fraction of the operations waits for a connection, the wait affects the 99th percentile. */
 const QUEUED_SHARE_MAX = 0.01;
 
-export function reportOf(
-  setup: Setup,
+export function buildBenchReport(
+  setup: BenchSetup,
   regions: readonly MeasuredRegion[],
-  benchProcess: OwnLoad,
+  benchProcess: BenchProcessLoad,
   interrupted: boolean,
 ): BenchReport {
   const reports = regions.map((region) => regionReport(setup.workload, region));
-  const latencies = Latencies.of(regions.flatMap(({ tally }) => [...tally.latencies.values()]));
+  const latencies = LatencyHistogram.merge(regions.flatMap(({ tally }) => [...tally.latencies.values()]));
   return {
     ...setup,
     seconds: Math.round(Math.max(...regions.map(({ tally }) => tally.measuredMs))) / 1_000,
@@ -93,16 +93,16 @@ export function reportOf(
 }
 
 function regionReport(workload: WorkloadName, { region, endpoints, tally }: MeasuredRegion): RegionReport {
-  const all = Latencies.of([...tally.latencies.values()]);
+  const all = LatencyHistogram.merge([...tally.latencies.values()]);
   const operations = WORKLOADS[workload].mix.map(([operation]) => ({
     operation,
-    ...statsOf(tally.latencies.get(operation) ?? new Latencies(), tally.measuredMs),
+    ...statsOf(tally.latencies.get(operation) ?? new LatencyHistogram(), tally.measuredMs),
   }));
   const { errors } = tally;
   return { region, endpoints, ...statsOf(all, tally.measuredMs), operations, histogram: all.histogram(), errors };
 }
 
-function statsOf(latencies: Latencies, ms: number): BenchStats {
+function statsOf(latencies: LatencyHistogram, ms: number): BenchStats {
   const at = (share: number): number | null => latencies.percentile(share);
   return {
     count: latencies.count,
@@ -111,7 +111,7 @@ function statsOf(latencies: Latencies, ms: number): BenchStats {
   };
 }
 
-function benchProcessWarnings({ busyShare, stallMsMax }: OwnLoad): readonly string[] {
+function benchProcessWarnings({ busyShare, stallMsMax }: BenchProcessLoad): readonly string[] {
   if (busyShare >= BUSY_SHARE_MAX)
     return [
       `The bench process was the bottleneck: it was busy ${Math.round(busyShare * 100)}% of the time. The cluster may be faster than shown. Run several bench processes at once, on machines without nodes, or lower the load with --rate.`,
@@ -122,7 +122,7 @@ function benchProcessWarnings({ busyShare, stallMsMax }: OwnLoad): readonly stri
   ];
 }
 
-function regionWarnings({ connections }: Setup, { region, warmUp, tally }: MeasuredRegion): readonly string[] {
+function regionWarnings({ connections }: BenchSetup, { region, warmUp, tally }: MeasuredRegion): readonly string[] {
   const { queued, notSent, succeeded, failed } = tally;
   const warnings: string[] = [];
   if (notSent > 0 || queued > QUEUED_SHARE_MAX * (succeeded + failed)) {

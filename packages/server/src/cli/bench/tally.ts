@@ -1,5 +1,5 @@
 import type { BenchFailure } from './connections.ts';
-import { Latencies } from './latencies.ts';
+import { LatencyHistogram } from './latencies.ts';
 import type { BenchOutcome } from './operations.ts';
 import type { OperationKind } from './workloads.ts';
 
@@ -11,7 +11,7 @@ export interface CountedError extends BenchFailure {
 /** The counts, latencies and errors that were measured at the endpoints of one region. */
 export class BenchTally {
   /** Only successful operations are recorded, because fast rejections would make a struggling cluster look fast. */
-  readonly latencies = new Map<OperationKind, Latencies>();
+  readonly latencies = new Map<OperationKind, LatencyHistogram>();
   readonly #errors = new Map<string, CountedError>();
   succeeded = 0;
   failed = 0;
@@ -32,7 +32,7 @@ export class BenchTally {
       this.#addError(kind, failure);
       return;
     }
-    const latencies = this.latencies.get(kind) ?? new Latencies();
+    const latencies = this.latencies.get(kind) ?? new LatencyHistogram();
     this.latencies.set(kind, latencies);
     latencies.record(ms);
     this.succeeded += 1;

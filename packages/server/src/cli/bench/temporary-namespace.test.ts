@@ -1,7 +1,7 @@
 import type { MeridianClient } from '@meridian/client/client';
 import { MeridianRequestError } from '@meridian/client/errors';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { settingsLike, TemporaryNamespace } from './temporary-namespace.ts';
+import { deriveNamespaceSettings, TemporaryNamespace } from './temporary-namespace.ts';
 
 it.each([
   [409, false],
@@ -32,6 +32,10 @@ it('removes its namespace at the next endpoint if the first one is shutting down
 it('copies the placement of another namespace, and the settings that fit the mode', () => {
   const placement = { eu: 1 };
   const model = { mode: 'strong', placement, conflict: 'lww', localReads: 'all' } as const;
-  expect(settingsLike(model, {})).toEqual({ mode: 'strong', placement, localReads: 'all' });
-  expect(settingsLike(model, { mode: 'eventual' })).toEqual({ mode: 'eventual', placement, conflict: 'lww' });
+  expect(deriveNamespaceSettings(model, {})).toEqual({ mode: 'strong', placement, localReads: 'all' });
+  expect(deriveNamespaceSettings(model, { mode: 'eventual' })).toEqual({
+    mode: 'eventual',
+    placement,
+    conflict: 'lww',
+  });
 });

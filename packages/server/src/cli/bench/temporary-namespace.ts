@@ -85,7 +85,7 @@ export class TemporaryNamespace {
  * Copies the settings of `model` that affect performance, and lets `wanted` override them. Quotas and TTLs are not
  * copied, because a quota could reject the benchmark's records, and a TTL could expire them.
  */
-export function settingsLike(model: NamespaceSettings, wanted: NamespaceSettings): NamespaceSettings {
+export function deriveNamespaceSettings(model: NamespaceSettings, wanted: NamespaceSettings): NamespaceSettings {
   const { mode = model.mode, placement = model.placement } = wanted;
   const conflict = mode === 'strong' ? undefined : model.conflict;
   const localReads = wanted.localReads ?? (mode === 'strong' ? model.localReads : undefined);

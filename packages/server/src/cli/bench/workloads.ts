@@ -28,7 +28,7 @@ function workload(distribution: Workload['distribution'], ...mix: Workload['mix'
 }
 
 /** The kind of operation for a random number from 0 up to 1. */
-export function kindFor({ mix }: Workload, draw: number): OperationKind {
+export function chooseOperationKind({ mix }: Workload, draw: number): OperationKind {
   let left = Math.floor(draw * 100);
   for (const [kind, percent] of mix) {
     left -= percent;

@@ -1,15 +1,15 @@
 import { expect, it } from 'vitest';
 import type { Dependencies } from '../dependencies.ts';
 import { directoryWith } from '../fixtures.testing.ts';
-import { newAuthority } from '../setup/authority.ts';
-import { certificatesFor } from './certificates.ts';
+import { createCertificateAuthority } from '../setup/authority.ts';
+import { loadTlsOptions } from './certificates.ts';
 
-const [own, root] = [await newAuthority('own', 1), await newAuthority('root', 1)];
+const [own, root] = [await createCertificateAuthority('own', 1), await createCertificateAuthority('root', 1)];
 const both = own.certificate + own.key;
 
 function read(flags: object) {
   const directory = directoryWith({ ...own, both, root: root.certificate, other: root.key });
-  return certificatesFor(flags, { env: {}, folder: directory } as Dependencies);
+  return loadTlsOptions(flags, { env: {}, workingDirectory: directory } as Dependencies);
 }
 
 it('a command trusts the root that it is given, and finds its key in either file', () => {

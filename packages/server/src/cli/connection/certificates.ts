@@ -11,11 +11,15 @@ import type { Dependencies } from '../dependencies.ts';
  * Loads the CA certificates that a client command trusts, and the client certificate that it presents.
  * @throws SettingError if a file cannot be used
  */
-export function certificatesFor(
+export function loadTlsOptions(
   flags: object,
-  { env, folder: directory }: Dependencies,
+  { env, workingDirectory: directory }: Dependencies,
 ): Pick<ClientOptions, 'ca' | 'clientCertificate'> {
-  const settings = readSettings(['caFile', 'certificateFile', 'certificateKeyFile'], { flags, env, folder: directory });
+  const settings = readSettings(['caFile', 'certificateFile', 'certificateKeyFile'], {
+    flags,
+    env,
+    workingDirectory: directory,
+  });
   const { caFile, certificateFile, certificateKeyFile = certificateFile } = settings;
   if (certificateFile === undefined && certificateKeyFile !== undefined)
     throw new SettingError('--certificate-file', 'required when --certificate-key-file is set');

@@ -6,7 +6,7 @@ import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { errorLine } from '../failure-text.ts';
 import { printNotice } from '../output/print.ts';
 import { type ClientFlags, clientAt, endpointOf, settingsFor } from './client.ts';
-import { localClusterFile } from './local-cluster-file.ts';
+import { findLocalClusterFile } from './local-cluster-file.ts';
 
 /** The timeout of the readiness check. It can be short, because the node has just responded. */
 const READY_MS_MAX = 1_000;
@@ -22,7 +22,7 @@ export async function chooseNode(command: Command, dependencies: Dependencies): 
   const isDiagnostic = ['meridian status', 'meridian doctor'].includes(nameOf(command));
   if (!canUseAnyNode(command) || flags.endpoint !== undefined || dependencies.env.MERIDIAN_ENDPOINT) return;
   if (!isDiagnostic && hasSettingsOfOneNode(dependencies)) return;
-  const file = localClusterFile(flags, dependencies);
+  const file = findLocalClusterFile(flags, dependencies);
   // There is no cluster file for this endpoint, or the file cannot be read.
   if (typeof file !== 'object') return;
   const [defaultNode, ...others] = nodesByPreference(file, endpointOf(flags, dependencies));

@@ -7,14 +7,14 @@ import { ON_LEVEL_WARNING } from '@meridian/client/level-warnings';
 import type { ReadOptions } from '@meridian/client/options';
 import type { NamespaceInfo, Receipt } from '@meridian/client/types';
 import { isBearerToken } from '@meridian/core/base/bearer-token';
-import { STALENESS, stalenessOf } from '@meridian/core/base/staleness';
+import { parseStalenessMs, STALENESS_FORMAT_HINT } from '@meridian/core/base/staleness';
 import { readSettings, TOKEN_VARIABLE } from '../../config/read-settings.ts';
 import { SettingError } from '../../config/setting-error.ts';
 import type { SettingName, Settings } from '../../config/settings.ts';
 import { readTokenFile } from '../../config/token-file.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { printNotice } from '../output/print.ts';
-import { certificatesFor } from './certificates.ts';
+import { loadTlsOptions } from './certificates.ts';
 import { readSessionToken, writeSessionToken } from './session-file.ts';
 
 /** Flags that client commands share, as commander passes them. */
@@ -41,9 +41,9 @@ export interface ClientFlags {
 export function settingsFor<Name extends SettingName>(
   wanted: readonly Name[],
   flags: object,
-  { env, folder: directory }: Dependencies,
+  { env, workingDirectory: directory }: Dependencies,
 ): Settings<Name> {
-  return readSettings(wanted, { flags, env, folder: directory });
+  return readSettings(wanted, { flags, env, workingDirectory: directory });
 }
 
 /** Replaces the client's JSON parser for responses, for example to keep the precision of long numbers. */
@@ -59,7 +59,7 @@ export async function withClient<Result>(
   work: (client: MeridianClient, receipts: readonly Receipt[]) => Promise<Result>,
   parse?: Parse,
 ): Promise<Result> {
-  const sessionFile = flags.session === undefined ? undefined : resolve(dependencies.folder, flags.session);
+  const sessionFile = flags.session === undefined ? undefined : resolve(dependencies.workingDirectory, flags.session);
   const { consistency, ...settings } = settingsFor(
     ['endpoint', 'namespace', 'consistency', 'timeoutMs'],
     flags,
@@ -75,8 +75,8 @@ export async function withClient<Result>(
   const client = new MeridianClient({
     ...settings,
     ...warnings,
-    token: tokenFor(flags, dependencies),
-    ...certificatesFor(flags, dependencies),
+    token: loadAccessToken(flags, dependencies),
+    ...loadTlsOptions(flags, dependencies),
     ...(level === undefined ? {} : { consistency: level }),
     receipt: (flags.receipt || flags.explain) === true && ((receipt) => receipts.push(receipt)),
     session: sessionToken || true,
@@ -89,10 +89,10 @@ export async function withClient<Result>(
   });
 }
 
-export function readOptionsOf({ maxStaleness }: ClientFlags): ReadOptions {
+export function parseReadOptions({ maxStaleness }: ClientFlags): ReadOptions {
   if (maxStaleness === undefined) return {};
-  const maxStalenessMs = stalenessOf(maxStaleness);
-  if (maxStalenessMs === undefined) throw new SettingError('--max-staleness', `expected ${STALENESS}`);
+  const maxStalenessMs = parseStalenessMs(maxStaleness);
+  if (maxStalenessMs === undefined) throw new SettingError('--max-staleness', `expected ${STALENESS_FORMAT_HINT}`);
   return { maxStalenessMs };
 }
 
@@ -104,9 +104,9 @@ export function clientAt(
   namespace?: string,
 ): MeridianClient {
   const { timeoutMs } = settingsFor(['timeoutMs'], flags, dependencies);
-  const token = tokenFor(flags, dependencies);
+  const token = loadAccessToken(flags, dependencies);
   const place = { endpoint, ...(namespace === undefined ? {} : { namespace }) };
-  return new MeridianClient({ ...place, token, session: false, timeoutMs, ...certificatesFor(flags, dependencies) });
+  return new MeridianClient({ ...place, token, session: false, timeoutMs, ...loadTlsOptions(flags, dependencies) });
 }
 
 /** A client of the node specified by the flags and settings, without a session. */
@@ -132,15 +132,15 @@ export async function findNamespace(client: MeridianClient, name: string): Promi
 const warnedCommands = new WeakSet<Dependencies>();
 
 /** The token of a client command: from `--token-file`, else `MERIDIAN_TOKEN`, else the setting `token-file`. */
-export function tokenFor(flags: ClientFlags, dependencies: Dependencies): string | undefined {
-  const { env, folder: directory, stderr } = dependencies;
+export function loadAccessToken(flags: ClientFlags, dependencies: Dependencies): string | undefined {
+  const { env, workingDirectory: directory, stderr } = dependencies;
   const envToken = flags.tokenFile === undefined ? env[TOKEN_VARIABLE]?.trim() : undefined;
   if (envToken) {
     if (!isBearerToken(envToken))
       throw new SettingError(TOKEN_VARIABLE, 'expected a single access token, without spaces, quotes or other text');
     return envToken;
   }
-  const { tokenFile } = readSettings(['tokenFile'], { flags, env, folder: directory });
+  const { tokenFile } = readSettings(['tokenFile'], { flags, env, workingDirectory: directory });
   if (tokenFile === undefined) return undefined;
   const { token, warnings } = readTokenFile(resolve(directory, tokenFile));
   if (!warnedCommands.has(dependencies)) {

@@ -3,15 +3,15 @@ import { join } from 'node:path';
 import { type ClusterFile, readClusterFile } from '../../config/cluster-file.ts';
 import { SettingError } from '../../config/setting-error.ts';
 import type { Dependencies } from '../dependencies.ts';
-import { NAMES } from '../setup/new-files.ts';
+import { FILE_NAMES } from '../setup/new-files.ts';
 import { type ClientFlags, endpointOf } from './client.ts';
 
 /**
  * Returns the cluster file in the working directory, if the command's endpoint is one of its nodes. Returns an error
  * message if the file cannot be read, and `undefined` if there is no file or it does not list the endpoint.
  */
-export function localClusterFile(flags: ClientFlags, dependencies: Dependencies): ClusterFile | string | undefined {
-  const path = join(dependencies.folder, NAMES.cluster);
+export function findLocalClusterFile(flags: ClientFlags, dependencies: Dependencies): ClusterFile | string | undefined {
+  const path = join(dependencies.workingDirectory, FILE_NAMES.cluster);
   if (!existsSync(path)) return undefined;
   try {
     const [file, address] = [readClusterFile(path), endpointOf(flags, dependencies).split('/')[2]];

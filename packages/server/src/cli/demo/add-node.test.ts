@@ -5,7 +5,7 @@ import { lockFile } from '../../adapters/system/file-lock.ts';
 import { runCommand } from '../command-line.testing.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { directoryWith } from '../fixtures.testing.ts';
-import { type AddedNode, readControl, serveControl } from './control.ts';
+import { type AddedNode, readControlFile, serveControlChannel } from './control.ts';
 
 let directory: string;
 let asked: string[];
@@ -20,13 +20,13 @@ function lockedDirectory(name: string): string {
   const dataDir = join(directory, '.meridian', name);
   mkdirSync(dataDir, { recursive: true });
   const lock = lockFile(join(dataDir, 'demo.lock'));
-  onTestFinished(() => lock?.free());
+  onTestFinished(() => lock?.release());
   return dataDir;
 }
 
 async function runningDemo(name: string, basePort: number, more: Partial<AddedNode> = {}): Promise<string> {
   const dataDir = lockedDirectory(name);
-  const control = await serveControl({ dataDir, basePort }, async (region) => {
+  const control = await serveControlChannel({ dataDir, basePort }, async (region) => {
     asked.push(`${name} ${region}`);
     if (region === 'mars') throw new CommandFailure(EXIT.usage, 'no such region');
     return { node: 'a-2', url: 'http://a:2', endpoint: 'http://a:1', isSecure: false, ...more };
@@ -83,7 +83,7 @@ describe('demo add-node', () => {
   });
 
   it("adds no node without the token in the demo's directory", async () => {
-    const port = readControl(await runningDemo('demo', 7_001))?.port;
+    const port = readControlFile(await runningDemo('demo', 7_001))?.port;
     expect([(await fetch(`http://127.0.0.1:${port}`, { method: 'POST' })).status, asked]).toEqual([401, []]);
   });
 });

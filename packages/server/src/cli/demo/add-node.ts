@@ -4,10 +4,10 @@ import { settingsFor } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { printLine, styles } from '../output/print.ts';
-import { type AddedNode, type Control, readControl, requestNewNode } from './control.ts';
+import { type AddedNode, type ControlChannelInfo, readControlFile, requestNewNode } from './control.ts';
 import { possibleDataDirs } from './data-dir.ts';
 import { LOCK_FILE } from './own-files.ts';
-import { commandOf, type Suggestion, suggestionLines } from './welcome.ts';
+import { cliCommandName, type Suggestion, suggestionLines } from './welcome.ts';
 
 interface Flags {
   readonly dataDir?: string;
@@ -24,7 +24,7 @@ export async function addNode(region: string | undefined, flags: Flags, dependen
     `${out('bold', added.node)} has joined the demo at ${out('cyan', added.url)}.`,
     'The node gets almost no keys until you rebalance. If the demo has no keys, write some first.',
     '',
-    ...suggestionLines(nextSteps(added, commandOf(dependencies.self)), out),
+    ...suggestionLines(nextSteps(added, cliCommandName(dependencies.selfCommand)), out),
   ];
   await printLine(dependencies.stdout, lines.join('\n'));
 }
@@ -39,7 +39,7 @@ function nextSteps({ endpoint, isSecure }: AddedNode, command: string): readonly
 }
 
 /** Finds the running demo, and returns its control file: the port and token with which it accepts requests. */
-function findDemo(flags: Flags, dependencies: Dependencies): Control {
+function findDemo(flags: Flags, dependencies: Dependencies): ControlChannelInfo {
   const directories = possibleDataDirs(flags, dependencies);
   const running = directories.filter((directory) => isLocked(join(directory, LOCK_FILE), dependencies));
   if (running.length === 0)
@@ -47,7 +47,7 @@ function findDemo(flags: Flags, dependencies: Dependencies): Control {
       EXIT.usage,
       `No demo runs in ${directories[0]}. Start one with "meridian demo", or name its directory with --data-dir.`,
     );
-  const ready = running.flatMap((directory) => readControl(directory) ?? []);
+  const ready = running.flatMap((directory) => readControlFile(directory) ?? []);
   if (ready.length === 0)
     throw new CommandFailure(
       EXIT.failed,
@@ -71,6 +71,6 @@ function findDemo(flags: Flags, dependencies: Dependencies): Control {
 function isLocked(path: string, { lockFile }: Dependencies): boolean {
   if (!existsSync(path)) return false;
   const lock = lockFile(path);
-  lock?.free();
+  lock?.release();
   return lock === undefined;
 }

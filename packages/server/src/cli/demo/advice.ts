@@ -1,7 +1,7 @@
 // Adapts the demo's hints about flags to how it was started: directly, with `make run` or with `npm start`.
 
 import type { Dependencies } from '../dependencies.ts';
-import { freeBasePort } from './free-ports.ts';
+import { findFreeBasePort } from './free-ports.ts';
 
 type Environment = Dependencies['env'];
 
@@ -23,7 +23,7 @@ function makeRunCommand({ ENGINE, CACHE, FLAGS = '' }: Environment, flags: strin
 
 /** The advice to print if one of the demo's addresses is in use. */
 export async function adviceOnPorts(addresses: readonly string[], basePort: number, env: Environment): Promise<string> {
-  const free = await freeBasePort(addresses, basePort);
+  const free = await findFreeBasePort(addresses, basePort);
   if (free === undefined) return 'Choose other ports with --base-port.';
   const flag = `--base-port ${free}`;
   if (isRunByNpmStart(env)) return `To use free ports, run: npm start -- ${flag}`;

@@ -5,12 +5,12 @@ import { delimiter, join, resolve } from 'node:path';
 import { orUndefined } from '@meridian/core/base/or-undefined';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
-import { passwordFileIn } from './region-database.ts';
+import { ensurePasswordFile } from './region-database.ts';
 
 /** The name of the cache server in messages, and of its files. */
-export const CACHE = 'cache';
-export const CACHE_FILES = [`${CACHE}.conf`, `${CACHE}.log`, `${CACHE}.pid`];
-export const CACHE_READY = /ready to accept connections/i;
+export const CACHE_PROCESS_NAME = 'cache';
+export const CACHE_FILES = [`${CACHE_PROCESS_NAME}.conf`, `${CACHE_PROCESS_NAME}.log`, `${CACHE_PROCESS_NAME}.pid`];
+export const CACHE_READY_PATTERN = /ready to accept connections/i;
 const PROGRAMS = ['redis-server', 'valkey-server'];
 /**
  * The cache's port is the base port plus this offset. That is above the ports of the demo's databases, and below the
@@ -56,11 +56,11 @@ function isProgram(path: string): boolean {
  * as arguments, because they include a password, and all users can read a command line.
  */
 export function prepareCache(program: string, dataDir: string, basePort: number): readonly string[] {
-  const path = join(dataDir, `${CACHE}.conf`);
+  const path = join(dataDir, `${CACHE_PROCESS_NAME}.conf`);
   const settings = {
     bind: '127.0.0.1',
     port: String(basePort + CACHE_PORT_OFFSET),
-    requirepass: readFileSync(passwordFileIn(dataDir), 'utf8').trim(),
+    requirepass: readFileSync(ensurePasswordFile(dataDir), 'utf8').trim(),
     save: '',
     // This file is never written. With the default name, the server would load a user's dump from the working
     // directory.

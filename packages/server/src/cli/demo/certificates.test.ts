@@ -15,11 +15,11 @@ afterEach(() => rmSync(directory, { recursive: true }));
 it('the nodes of a secure demo trust each other, as servers and as clients', async () => {
   const files = await makeCertificates(directory, ['one', 'two']);
   expect(readdirSync(directory)).toEqual(['ca.pem', 'one.key', 'one.pem', 'two.key', 'two.pem']);
-  expect(statSync(files.keyOf('one')).mode & 0o777).toBe(0o600);
+  expect(statSync(files.keyPathOf('one')).mode & 0o777).toBe(0o600);
   const optionsOf = (node: string) => ({
     ca: readFileSync(files.ca),
-    cert: readFileSync(files.certificateOf(node)),
-    key: readFileSync(files.keyOf(node)),
+    cert: readFileSync(files.certificatePathOf(node)),
+    key: readFileSync(files.keyPathOf(node)),
   });
   const client = new Promise<string>((resolve) => {
     const server = createServer({ ...optionsOf('one'), requestCert: true, rejectUnauthorized: true }, (socket) => {

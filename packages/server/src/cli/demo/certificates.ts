@@ -1,6 +1,6 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { newAuthority, newNodeCertificate } from '../setup/authority.ts';
+import { createCertificateAuthority, newNodeCertificate } from '../setup/authority.ts';
 
 /** The certificates are regenerated at each start. */
 const VALID_DAYS = 7;
@@ -8,8 +8,8 @@ const VALID_DAYS = 7;
 export interface DemoCertificateFiles {
   /** The certificate of the CA that signed all other certificates. */
   readonly ca: string;
-  certificateOf(node: string): string;
-  keyOf(node: string): string;
+  certificatePathOf(node: string): string;
+  keyPathOf(node: string): string;
   /** Issues a certificate for an additional node. */
   add(node: string): Promise<void>;
 }
@@ -19,15 +19,15 @@ export interface DemoCertificateFiles {
  * in memory, so nobody else can sign more certificates with it.
  */
 export async function makeCertificates(directory: string, nodes: readonly string[]): Promise<DemoCertificateFiles> {
-  const authority = await newAuthority('Meridian demo', VALID_DAYS);
+  const authority = await createCertificateAuthority('Meridian demo', VALID_DAYS);
   const files: DemoCertificateFiles = {
     ca: join(directory, 'ca.pem'),
-    certificateOf: (node) => join(directory, `${node}.pem`),
-    keyOf: (node) => join(directory, `${node}.key`),
+    certificatePathOf: (node) => join(directory, `${node}.pem`),
+    keyPathOf: (node) => join(directory, `${node}.key`),
     add: async (node) => {
       const { certificate, key } = await newNodeCertificate(authority, node, ['localhost', '127.0.0.1'], VALID_DAYS);
-      writeFileSync(files.keyOf(node), key, { mode: 0o600 });
-      writeFileSync(files.certificateOf(node), certificate);
+      writeFileSync(files.keyPathOf(node), key, { mode: 0o600 });
+      writeFileSync(files.certificatePathOf(node), certificate);
     },
   };
   mkdirSync(directory, { recursive: true, mode: 0o700 });

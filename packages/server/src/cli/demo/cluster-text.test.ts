@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { wanPlaces } from '../../config/wan-places.ts';
-import { clusterText } from './cluster-text.ts';
+import { measuredRegions } from '../../config/wan-places.ts';
+import { generateClusterFileText } from './cluster-text.ts';
 import type { DemoSettings } from './settings.ts';
 
-const places = wanPlaces().filter(({ name }) => name === 'us-east');
+const places = measuredRegions().filter(({ name }) => name === 'us-east');
 const SETTINGS = {
   places,
   basePort: 7_001,
@@ -14,9 +14,14 @@ const SETTINGS = {
   isSecure: false,
 } as const;
 /** Two initial nodes, and one that was added later. */
-const NODES = [1, 1, 2].map((joined, offset) => ({ region: 'us-east', name: `us-${offset}`, offset, joined }));
+const NODES = [1, 1, 2].map((joined, offset) => ({
+  region: 'us-east',
+  name: `us-${offset}`,
+  portOffset: offset,
+  joined,
+}));
 const fileOf = (more: Partial<DemoSettings>, before?: string) =>
-  parse(clusterText(NODES, { ...SETTINGS, ...more }, before));
+  parse(generateClusterFileText(NODES, { ...SETTINGS, ...more }, before));
 const valuesOf = (field: string, more: Partial<DemoSettings>): (string | undefined)[] =>
   fileOf(more).regions[0].nodes.map((node: Record<string, string>) => node[field]);
 const NONE = [undefined, undefined, undefined];

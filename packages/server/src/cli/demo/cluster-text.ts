@@ -5,15 +5,15 @@ import { isDeepStrictEqual } from 'node:util';
 import { type Document, isMap, isSeq, parseDocument } from 'yaml';
 import type { ClusterDocument } from '../../config/cluster-schema.ts';
 import { SettingError } from '../../config/setting-error.ts';
-import { byLinkName, linkName, measuredRttMs, type WanPlace } from '../../config/wan-places.ts';
+import { indexByLinkName, linkName, type MeasuredRegion, measuredRttMs } from '../../config/wan-places.ts';
 import { SUPERUSER } from '../postgres/postgres-server.ts';
 import { cacheAddress } from './cache-server.ts';
-import { firstNodesOf, type PlannedNode } from './nodes.ts';
+import { initialNodesOf, type PlannedNode } from './nodes.ts';
 import { TOKEN_FILES } from './protection.ts';
 import { PASSWORD_FILE } from './region-database.ts';
 import type { DemoSettings } from './settings.ts';
 
-export const CLUSTER = 'demo';
+export const DEMO_CLUSTER_NAME = 'demo';
 export const SECRET_FILE = 'cluster.secret';
 /** The demo's cluster file starts with this text in every release. */
 export const HEADING_START = '# Written by `meridian demo`';
@@ -35,9 +35,15 @@ const TOKENS = Object.entries(TOKEN_FILES).map(([role, file]) => ({
  * previous valid file.
  * @throws SettingError if the user's additions need `--secure`
  */
-export function clusterText(nodes: readonly PlannedNode[], settings: DemoSettings, previousText?: string): string {
+export function generateClusterFileText(
+  nodes: readonly PlannedNode[],
+  settings: DemoSettings,
+  previousText?: string,
+): string {
   const body = previousText?.split('\n').filter((line) => !line.startsWith(HEADING_START));
-  const document: Document = parseDocument(body?.join('\n') ?? `cluster: ${CLUSTER}\nsecretFile: ./${SECRET_FILE}\n`);
+  const document: Document = parseDocument(
+    body?.join('\n') ?? `cluster: ${DEMO_CLUSTER_NAME}\nsecretFile: ./${SECRET_FILE}\n`,
+  );
   const previous = document.toJS() as Partial<ClusterDocument>;
   const order = nodes.map(({ region }) => region);
   const places = settings.places.toSorted((one, other) => order.indexOf(one.name) - order.indexOf(other.name));
@@ -46,7 +52,7 @@ export function clusterText(nodes: readonly PlannedNode[], settings: DemoSetting
     return { name, latitude, longitude, nodes: regionNodes.map((node) => nodeEntry(node, regionNodes, settings)) };
   });
   document.set('regions', regions);
-  document.set('wan', { rtt: roundTrips(places, byLinkName(previous.wan?.rtt ?? {})) });
+  document.set('wan', { rtt: roundTrips(places, indexByLinkName(previous.wan?.rtt ?? {})) });
   setTokens(document, previous.access, settings);
   if (!settings.isSecure && (previous.limits?.perToken ?? previous.limits?.roles))
     throw new SettingError(
@@ -62,15 +68,15 @@ export function clusterText(nodes: readonly PlannedNode[], settings: DemoSetting
  */
 function nodeEntry(node: PlannedNode, regionNodes: readonly PlannedNode[], settings: DemoSettings) {
   const { basePort, dataDir, engine, hasCache, nodesPerRegion } = settings;
-  const { name, offset, joined } = node;
-  const initialNodes = firstNodesOf({ nodes: regionNodes });
+  const { name, portOffset, joined } = node;
+  const initialNodes = initialNodesOf({ nodes: regionNodes });
   const databasePort =
-    basePort + DATABASE_PORT_OFFSET + (initialNodes.includes(node) ? (initialNodes[0] ?? node) : node).offset;
+    basePort + DATABASE_PORT_OFFSET + (initialNodes.includes(node) ? (initialNodes[0] ?? node) : node).portOffset;
   const password = `password_file=${encodeURIComponent(join(dataDir, PASSWORD_FILE))}`;
   return {
     name,
-    http: `${LOOPBACK}:${basePort + offset}`,
-    peer: `${LOOPBACK}:${basePort + offset + PEER_PORT_OFFSET}`,
+    http: `${LOOPBACK}:${basePort + portOffset}`,
+    peer: `${LOOPBACK}:${basePort + portOffset + PEER_PORT_OFFSET}`,
     store:
       engine === 'leveldb' ? `./${name}` : `postgres://${SUPERUSER}@${LOOPBACK}:${databasePort}/postgres?${password}`,
     ...(hasCache ? { cache: `redis://${cacheAddress(basePort)}/0?${password}` } : {}),
@@ -80,7 +86,7 @@ function nodeEntry(node: PlannedNode, regionNodes: readonly PlannedNode[], setti
 }
 
 /** Round-trip times in milliseconds: the values from the previous file, or else measured values. */
-function roundTrips(places: readonly WanPlace[], previous: ReadonlyMap<string, number>): Record<string, number> {
+function roundTrips(places: readonly MeasuredRegion[], previous: ReadonlyMap<string, number>): Record<string, number> {
   return Object.fromEntries(
     places.flatMap(({ name: one }, at) =>
       places.slice(at + 1).map(({ name: other }) => {

@@ -10,12 +10,12 @@ import { CommandFailure, EXIT, exitCodeOf } from '../exit-codes.ts';
 import type { DemoSettings } from './settings.ts';
 
 /**
- * Holds the channel's port and secret token (`Control`). Only the demo's user can read this file, so no other user or
- * web page can add nodes.
+ * Holds the channel's port and secret token (`ControlChannelInfo`). Only the demo's user can read this file, so no
+ * other user or web page can add nodes.
  */
 export const CONTROL_FILE = 'demo.control';
 
-export interface Control {
+export interface ControlChannelInfo {
   readonly port: number;
   readonly token: string;
   readonly basePort: number;
@@ -33,7 +33,7 @@ type Reply =
   { readonly added: AddedNode } | { readonly exitCode: CommandFailure['exitCode']; readonly message: string };
 
 /** Serves requests to add a node, one at a time. `close` waits for the request in progress. */
-export async function serveControl(
+export async function serveControlChannel(
   { dataDir, basePort }: Pick<DemoSettings, 'dataDir' | 'basePort'>,
   add: (region: string | undefined) => Promise<AddedNode>,
 ): Promise<{ close(): Promise<void> }> {
@@ -50,7 +50,7 @@ export async function serveControl(
       .then((reply) => response.end(JSON.stringify(reply)));
   });
   await once(server.listen(0, '127.0.0.1').unref(), 'listening');
-  const control: Control = { port: (server.address() as AddressInfo).port, token, basePort };
+  const control: ControlChannelInfo = { port: (server.address() as AddressInfo).port, token, basePort };
   writeFileSync(join(dataDir, CONTROL_FILE), JSON.stringify(control), { mode: 0o600 });
   return {
     close: async () => {
@@ -62,12 +62,15 @@ export async function serveControl(
   };
 }
 
-export function readControl(dataDir: string): Control | undefined {
-  return orUndefined(() => JSON.parse(readFileSync(join(dataDir, CONTROL_FILE), 'utf8')) as Control);
+export function readControlFile(dataDir: string): ControlChannelInfo | undefined {
+  return orUndefined(() => JSON.parse(readFileSync(join(dataDir, CONTROL_FILE), 'utf8')) as ControlChannelInfo);
 }
 
 /** @throws CommandFailure with the reason that the demo reported */
-export async function requestNewNode({ port, token }: Control, region: string | undefined): Promise<AddedNode> {
+export async function requestNewNode(
+  { port, token }: ControlChannelInfo,
+  region: string | undefined,
+): Promise<AddedNode> {
   const query = new URLSearchParams(region === undefined ? {} : { region });
   const request = { method: 'POST', headers: { authorization: `Bearer ${token}` } };
   const reply = await fetch(`http://127.0.0.1:${port}/?${query.toString()}`, request)

@@ -2,10 +2,10 @@ import { resolve } from 'node:path';
 import { readSettings } from '../../config/read-settings.ts';
 import { SETTINGS } from '../../config/settings.ts';
 import type { Dependencies } from '../dependencies.ts';
-import { engineIn } from './plan.ts';
+import { detectEngine } from './plan.ts';
 import type { Engine } from './settings.ts';
 
-const DEFAULT_DATA_DIR = SETTINGS.dataDir.fallback;
+const DEFAULT_DATA_DIR = SETTINGS.dataDir.defaultText;
 /** Per-engine data directories. LevelDB uses its entry only if the default directory holds PostgreSQL data. */
 const DATA_DIR_BY_ENGINE = { postgres: '.meridian/postgres', leveldb: '.meridian/leveldb' };
 
@@ -22,28 +22,37 @@ interface Flags {
 export function chooseDataDir(
   wanted: Engine | undefined,
   flags: Flags,
-  dependencies: Pick<Dependencies, 'env' | 'folder'>,
+  dependencies: Pick<Dependencies, 'env' | 'workingDirectory'>,
 ): { dataDir: string; engine: Engine; isGiven: boolean } {
   const given = givenDataDir(flags, dependencies);
-  const dataDir = given ?? resolve(dependencies.folder, DEFAULT_DATA_DIR);
-  const existingEngine = engineIn(dataDir);
+  const dataDir = given ?? resolve(dependencies.workingDirectory, DEFAULT_DATA_DIR);
+  const existingEngine = detectEngine(dataDir);
   const engine = wanted ?? (flags.reset ? undefined : existingEngine) ?? 'leveldb';
   const engineMatchesData = wanted === undefined || wanted === (existingEngine ?? 'leveldb');
   if (given !== undefined || engineMatchesData) return { dataDir, engine, isGiven: given !== undefined };
-  return { dataDir: resolve(dependencies.folder, DATA_DIR_BY_ENGINE[engine]), engine, isGiven: false };
+  return { dataDir: resolve(dependencies.workingDirectory, DATA_DIR_BY_ENGINE[engine]), engine, isGiven: false };
 }
 
 /** The directories in which to look for a running demo: the one that the user specified, or else all default ones. */
-export function possibleDataDirs(flags: Flags, dependencies: Pick<Dependencies, 'env' | 'folder'>): readonly string[] {
+export function possibleDataDirs(
+  flags: Flags,
+  dependencies: Pick<Dependencies, 'env' | 'workingDirectory'>,
+): readonly string[] {
   const given = givenDataDir(flags, dependencies);
   return given
     ? [given]
-    : [DEFAULT_DATA_DIR, ...Object.values(DATA_DIR_BY_ENGINE)].map((path) => resolve(dependencies.folder, path));
+    : [DEFAULT_DATA_DIR, ...Object.values(DATA_DIR_BY_ENGINE)].map((path) =>
+        resolve(dependencies.workingDirectory, path),
+      );
 }
 
-function givenDataDir(flags: Flags, dependencies: Pick<Dependencies, 'env' | 'folder'>): string | undefined {
-  const { dataDir } = readSettings(['dataDir'], { flags, env: dependencies.env, folder: dependencies.folder });
+function givenDataDir(flags: Flags, dependencies: Pick<Dependencies, 'env' | 'workingDirectory'>): string | undefined {
+  const { dataDir } = readSettings(['dataDir'], {
+    flags,
+    env: dependencies.env,
+    workingDirectory: dependencies.workingDirectory,
+  });
   return flags.dataDir === undefined && dataDir === DEFAULT_DATA_DIR
     ? undefined
-    : resolve(dependencies.folder, dataDir);
+    : resolve(dependencies.workingDirectory, dataDir);
 }

@@ -3,7 +3,7 @@
 import type { Command } from 'commander';
 import { settingsOfScope } from '../../config/settings.ts';
 import type { Dependencies } from '../dependencies.ts';
-import { addSettings, examples, settingOption } from '../input/options.ts';
+import { addSettings, formatExamples, settingOption } from '../input/options.ts';
 
 export function addDemoCommand(root: Command, dependencies: Dependencies): void {
   const demo = root
@@ -34,7 +34,7 @@ export function addDemoCommand(root: Command, dependencies: Dependencies): void 
     .option('--verbose', 'show all log lines of the nodes, not only warnings and errors')
     .addHelpText(
       'after',
-      examples(
+      formatExamples(
         'meridian demo',
         'meridian demo --engine postgres --cache redis',
         'meridian demo --regions us-east,eu-west --base-port 9001 --data-dir /tmp/two',
@@ -55,7 +55,10 @@ export function addDemoCommand(root: Command, dependencies: Dependencies): void 
     .argument('[REGION]', 'the region of the node (default: the first)')
     .addOption(settingOption('dataDir'))
     .option('--base-port <PORT>', 'the base port of the demo, if several run with their default data directories')
-    .addHelpText('after', examples('meridian demo add-node', 'meridian demo add-node eu-central --data-dir /tmp/two'))
+    .addHelpText(
+      'after',
+      formatExamples('meridian demo add-node', 'meridian demo add-node eu-central --data-dir /tmp/two'),
+    )
     .action(async (region: string | undefined, _flags, command: Command) => {
       // Commander assigns flags that follow `add-node` to `demo`, if `demo` defines them too.
       const given = demo.options.filter((option) => demo.getOptionValueSource(option.attributeName()) === 'cli');

@@ -9,8 +9,8 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from
 import { bundleInto } from '../../../../../test/support/bundle.ts';
 import { eventually } from '../../../../../test/support/eventually.ts';
 import { freeBasePort } from '../../../../../test/support/free-ports.ts';
-import { directoryFor, serverUser } from '../postgres/postgres-programs.ts';
-import { placeOf, prepareDemo } from './plan.ts';
+import { resolveAccessibleDirectory, serverUser } from '../postgres/postgres-programs.ts';
+import { lookUpRegionLocation, prepareDemo } from './plan.ts';
 
 const MAIN = join(import.meta.dirname, 'fake-main.testing.ts');
 const CACHE = join(import.meta.dirname, '../../../../../node_modules/.cache');
@@ -218,7 +218,7 @@ describe('demo', () => {
   it('ends if one database cannot start, after the others have started or failed', async () => {
     // If this test runs as root, the servers run as another user, who must be able to enter this directory.
     chmodSync(directory, 0o755);
-    const places = ['us-east', 'eu-west'].map(placeOf);
+    const places = ['us-east', 'eu-west'].map(lookUpRegionLocation);
     prepareDemo({ places, basePort, nodesPerRegion: 1, dataDir: directory, engine: 'postgres', isSecure: false });
     mkdirSync(join(directory, 'us-east-1.postgres'));
     writeFileSync(join(directory, 'us-east-1.postgres', 'PG_VERSION'), 'none');
@@ -247,7 +247,7 @@ describe('demo', () => {
   it.runIf(process.getuid?.() === 0)(
     'starts empty if its directory was deleted but a substitute directory has old databases',
     async () => {
-      const substitute = directoryFor(join(directory, 'us-east-1.postgres'), serverUser());
+      const substitute = resolveAccessibleDirectory(join(directory, 'us-east-1.postgres'), serverUser());
       expect(substitute.startsWith(directory)).toBe(false);
       try {
         mkdirSync(substitute);

@@ -12,17 +12,24 @@ import { styles } from '../output/print.ts';
 import { makeDirectory } from '../setup/directories.ts';
 import { adviceOnPorts, withAdviceOnFlags } from './advice.ts';
 import { cacheAddress, findCacheProgram } from './cache-server.ts';
-import { CONTROL_FILE, serveControl } from './control.ts';
+import { CONTROL_FILE, serveControlChannel } from './control.ts';
 import { chooseDataDir } from './data-dir.ts';
-import { checkOpenToFetch, checkPorts } from './free-ports.ts';
-import { growDemo, joinLateNodes, type RunningDemo } from './growth.ts';
+import { checkFetchAllowsPorts, checkPortsAreFree } from './free-ports.ts';
+import { addNodeToDemo, joinLateNodes, type RunningDemo } from './growth.ts';
 import { nodesOf } from './nodes.ts';
 import { LOCK_FILE } from './own-files.ts';
-import { addressesOf, checkIsForDemo, hasFiles, placeOf, prepareDemo, resetDemo } from './plan.ts';
+import {
+  checkNoForeignClusterFile,
+  lookUpRegionLocation,
+  nodeHasFiles,
+  prepareDemo,
+  requiredFreeAddresses,
+  resetDemo,
+} from './plan.ts';
 import { DemoProcesses, type NodeFlags } from './processes.ts';
-import { protect, UNPROTECTED } from './protection.ts';
-import { redisAddresses } from './redis-ports.ts';
-import { deleteOrphanedDatabase, hasPassword } from './region-database.ts';
+import { NO_SECURITY, setUpSecurity } from './protection.ts';
+import { chooseRedisAddresses } from './redis-ports.ts';
+import { deleteOrphanedDatabase, hasPasswordFile } from './region-database.ts';
 import type { DemoSettings, Engine } from './settings.ts';
 import { waitUntilHealthy } from './wait-for-regions.ts';
 import { welcomeLines } from './welcome.ts';
@@ -68,7 +75,7 @@ export async function demo(flags: DemoFlags, dependencies: Dependencies): Promis
 async function runDemo(flags: DemoFlags, dependencies: Dependencies): Promise<void> {
   const { settings, options } = parseDemoFlags(flags, dependencies);
   const { dataDir } = settings;
-  checkIsForDemo(dataDir);
+  checkNoForeignClusterFile(dataDir);
   makeDirectory(dataDir, '--data-dir');
   const lock = dependencies.lockFile(join(dataDir, LOCK_FILE));
   if (!lock) {
@@ -77,7 +84,7 @@ async function runDemo(flags: DemoFlags, dependencies: Dependencies): Promise<vo
   }
   try {
     if (flags.reset) resetDemo(dataDir);
-    const isFirstPostgresStart = settings.engine === 'postgres' && !hasPassword(dataDir);
+    const isFirstPostgresStart = settings.engine === 'postgres' && !hasPasswordFile(dataDir);
     const file = prepareDemo(settings);
     // A killed demo leaves this file behind.
     rmSync(join(dataDir, CONTROL_FILE), { force: true });
@@ -85,7 +92,7 @@ async function runDemo(flags: DemoFlags, dependencies: Dependencies): Promise<vo
     await checkAddresses(file, settings, dependencies);
     await runCluster(file, settings, options, dependencies);
   } finally {
-    lock.free();
+    lock.release();
   }
 }
 
@@ -104,7 +111,7 @@ function parseDemoFlags(flags: DemoFlags, dependencies: Dependencies): { setting
     flags,
     dependencies,
   );
-  const places = regions.map(placeOf);
+  const places = regions.map(lookUpRegionLocation);
   const { dataDir, engine, isGiven } = chooseDataDir(wanted, flags, dependencies);
   const hasCache = isCacheWanted(flags.cache, engine);
   const cacheProgram = hasCache ? findCacheProgram(dependencies.env) : undefined;
@@ -117,9 +124,9 @@ function parseDemoFlags(flags: DemoFlags, dependencies: Dependencies): { setting
 
 async function checkAddresses(file: ClusterFile, settings: DemoSettings, { env }: Dependencies): Promise<void> {
   const { basePort, hasCache } = settings;
-  const addresses = [...addressesOf(nodesOf(file), settings), ...(hasCache ? [cacheAddress(basePort)] : [])];
-  await checkPorts(addresses, PORTS_WAIT_MS, () => adviceOnPorts(addresses, basePort, env));
-  await checkOpenToFetch(nodesOf(file).map(({ http }) => http));
+  const addresses = [...requiredFreeAddresses(nodesOf(file), settings), ...(hasCache ? [cacheAddress(basePort)] : [])];
+  await checkPortsAreFree(addresses, PORTS_WAIT_MS, () => adviceOnPorts(addresses, basePort, env));
+  await checkFetchAllowsPorts(nodesOf(file).map(({ http }) => http));
 }
 
 /**
@@ -127,7 +134,7 @@ async function checkAddresses(file: ClusterFile, settings: DemoSettings, { env }
  * directory. This function deletes such leftover data, which is unusable because its password was in the directory.
  */
 async function deleteOrphanedDatabases(file: ClusterFile, directory: string): Promise<void> {
-  const nodes = nodesOf(file).filter(({ name }) => !hasFiles(name, directory));
+  const nodes = nodesOf(file).filter(({ name }) => !nodeHasFiles(name, directory));
   await Promise.all(nodes.map(({ name }) => deleteOrphanedDatabase(name, directory)));
 }
 
@@ -139,13 +146,13 @@ async function runCluster(
 ): Promise<void> {
   const { dataDir, basePort } = settings;
   const nodes = nodesOf(file);
-  const redis = await redisAddresses(options.redisListen, basePort, nodes.length);
+  const redis = await chooseRedisAddresses(options.redisListen, basePort, nodes.length);
   const protection = settings.isSecure
-    ? await protect(
+    ? await setUpSecurity(
         dataDir,
         nodes.map(({ name }) => name),
       )
-    : UNPROTECTED;
+    : NO_SECURITY;
   const processes = new DemoProcesses(settings, protection, options, dependencies);
   const stopping = new AbortController();
   const { signal } = stopping;
@@ -170,8 +177,8 @@ async function runCluster(
     );
     await joinLateNodes(running, (text) => dependencies.stdout.write(`${text}\n`));
     await Promise.all(nodes.map(({ http }) => waitUntilHealthy(protection.clientOf(http), signal)));
-    const control = await serveControl(settings, async (region) => {
-      const added = await growDemo(running, region);
+    const control = await serveControlChannel(settings, async (region) => {
+      const added = await addNodeToDemo(running, region);
       dependencies.stdout.write(`${added.node} has joined at ${added.url}\n`);
       return added;
     });

@@ -3,7 +3,7 @@ import { createServer } from 'node:http';
 import { openBackup } from '@meridian/server/serve/open-backup-target';
 import { lockFile } from '../../adapters/system/file-lock.ts';
 import { findNode } from '../../config/cluster-file.ts';
-import { layoutOf } from '../../config/cluster-layout.ts';
+import { layoutFromClusterFile } from '../../config/cluster-layout.ts';
 import { run } from '../program.ts';
 
 /**
@@ -19,14 +19,14 @@ process.exitCode = await run(process.argv.slice(2), {
     const place = findNode(clusterFile, nodeName);
     const health = { status: 'ok', node: nodeName, region: place?.region.name ?? '' };
     const headers = { 'content-type': 'application/json', 'meridian-region': health.region };
-    const layout = { ...layoutOf(clusterFile), phase: 'stable', retired: [], differingNodes: [] };
+    const layout = { ...layoutFromClusterFile(clusterFile), phase: 'stable', retired: [], differingNodes: [] };
     const server = createServer(({ url }, response) =>
       response.writeHead(200, headers).end(JSON.stringify(url === '/admin/layout' ? layout : health)),
     );
     await once(server.listen(Number(place?.node.http.split(':')[1]), '127.0.0.1'), 'listening');
     return {
       log: { info: log(30), warn: log(40), error: log(50) },
-      leave: async () => undefined,
+      drain: async () => undefined,
       stop: async () => {
         server.closeAllConnections();
         await once(server.close(), 'close');
@@ -37,9 +37,9 @@ process.exitCode = await run(process.argv.slice(2), {
   stderr: process.stderr,
   stdin: process.stdin,
   env: process.env,
-  folder: process.cwd(),
+  workingDirectory: process.cwd(),
   version: '0.1.0',
-  self: [process.execPath, import.meta.filename],
+  selfCommand: [process.execPath, import.meta.filename],
   signals: process,
   openBackup,
   lockFile,

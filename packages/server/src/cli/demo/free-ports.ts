@@ -18,7 +18,7 @@ const BASE_PORT_MAX = 63_000;
  * Fails unless all these ports are free. Waits up to `waitMs`, because the nodes of a killed demo need
  * a moment to detect that the demo is gone, and to close their stores.
  */
-export async function checkPorts(
+export async function checkPortsAreFree(
   addresses: readonly string[],
   waitMs: number,
   advice: () => string | Promise<string>,
@@ -36,7 +36,7 @@ export async function checkPorts(
 }
 
 /** Finds another base port for which all these addresses, shifted by the same amount, are free. */
-export async function freeBasePort(addresses: readonly string[], basePort: number): Promise<number | undefined> {
+export async function findFreeBasePort(addresses: readonly string[], basePort: number): Promise<number | undefined> {
   const step = basePort + OTHER_BASE_PORTS_MAX * BASE_PORT_STEP > BASE_PORT_MAX ? -BASE_PORT_STEP : BASE_PORT_STEP;
   for (let steps = 1; steps <= OTHER_BASE_PORTS_MAX; steps++) {
     const moved = addresses.map((address) => address.replace(/\d+$/, (port) => String(Number(port) + steps * step)));
@@ -49,7 +49,7 @@ export async function freeBasePort(addresses: readonly string[], basePort: numbe
  * Fails if `fetch` and browsers block one of these ports because it is reserved for another protocol. The
  * demo itself uses `fetch` to check its nodes. Call this only when the ports are free: it sends a request to each.
  */
-export async function checkOpenToFetch(addresses: readonly string[]): Promise<void> {
+export async function checkFetchAllowsPorts(addresses: readonly string[]): Promise<void> {
   for (const address of addresses) {
     const failure: unknown = await fetch(`http://${address}`).catch((error: Error) => error.cause);
     if (failure instanceof Error && failure.message === 'bad port') {
@@ -64,11 +64,13 @@ export async function checkOpenToFetch(addresses: readonly string[]): Promise<vo
 
 async function isFree(address: string): Promise<boolean> {
   const at = address.lastIndexOf(':');
-  return (await freePort(Number(address.slice(at + 1)), address.slice(0, at).replace(/^\[|\]$/g, ''))) !== undefined;
+  return (
+    (await probeFreePort(Number(address.slice(at + 1)), address.slice(0, at).replace(/^\[|\]$/g, ''))) !== undefined
+  );
 }
 
 /** Returns the port if it is free. For port 0, returns any free port. */
-export function freePort(port: number, host = '127.0.0.1'): Promise<number | undefined> {
+export function probeFreePort(port: number, host = '127.0.0.1'): Promise<number | undefined> {
   const server = createServer();
   return new Promise<number | undefined>((resolve) => {
     server.once('error', () => resolve(undefined));

@@ -6,13 +6,13 @@ import timers from 'node:timers/promises';
 import type { MeridianClient } from '@meridian/client/client';
 import type { LayoutInfo, WantedLayout } from '@meridian/client/types';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { layoutOf } from '../../config/cluster-layout.ts';
+import { layoutFromClusterFile } from '../../config/cluster-layout.ts';
 import { stub } from '../../node/store/context.testing.ts';
 import { directoryWith } from '../fixtures.testing.ts';
-import { clusterText } from './cluster-text.ts';
-import { growDemo, joinLateNodes, type RunningDemo } from './growth.ts';
-import { plannedNodes } from './nodes.ts';
-import { claimCluster, placeOf, prepareDemo } from './plan.ts';
+import { generateClusterFileText } from './cluster-text.ts';
+import { addNodeToDemo, joinLateNodes, type RunningDemo } from './growth.ts';
+import { planNodes } from './nodes.ts';
+import { lookUpRegionLocation, prepareClusterFile, prepareDemo } from './plan.ts';
 import type { DemoSettings } from './settings.ts';
 
 // Pauses take no time, and every port is free.
@@ -38,7 +38,7 @@ afterEach(() => {
 /** A running demo in `us-east`. Its cluster accepts any layout change, which ends after one poll. */
 function runningDemo(nodesPerRegion = 1) {
   const dataDir = directoryWith();
-  const places = [placeOf('us-east')];
+  const places = [lookUpRegionLocation('us-east')];
   const settings: DemoSettings = {
     places,
     basePort: 7_001,
@@ -48,7 +48,7 @@ function runningDemo(nodesPerRegion = 1) {
     isSecure: false,
   };
   const file = prepareDemo(settings);
-  const [before, stopping] = [layoutOf(file).regions, new AbortController()];
+  const [before, stopping] = [layoutFromClusterFile(file).regions, new AbortController()];
   const stable = (regions: unknown) => ({ phase: 'stable', regions }) as LayoutInfo;
   const layout = vi.fn<() => Promise<LayoutInfo>>(async () => stable(before));
   const changeLayout = vi.fn<(wanted?: WantedLayout) => Promise<object>>(async (wanted) => {
@@ -63,12 +63,12 @@ function runningDemo(nodesPerRegion = 1) {
     file,
     settings,
     signal: stopping.signal,
-    protection: { add: nothing, urlOf: (http) => http, clientOf: () => client },
+    protection: { addNode: nothing, urlOf: (http) => http, clientOf: () => client },
     processes: { startDatabases: nothing, stopDatabase: nothing, startNode: () => {}, waitUntilReady: nothing },
   });
   const addRegion = () => {
-    const grown = { ...settings, places: [...places, placeOf('eu-west')] };
-    demo.file = claimCluster(clusterText(plannedNodes(file.regions, grown), grown), grown).file;
+    const grown = { ...settings, places: [...places, lookUpRegionLocation('eu-west')] };
+    demo.file = prepareClusterFile(generateClusterFileText(planNodes(file.regions, grown), grown), grown).file;
   };
   const isInFile = (node: string) => readFileSync(join(dataDir, 'cluster.yaml'), 'utf8').includes(node);
   return { demo, layout, changeLayout, stopping, addRegion, isInFile };
@@ -81,7 +81,7 @@ describe('a node that is added to a running demo', () => {
   ])('after %i others joins almost empty, and fixes the ports', async (count, zone) => {
     const { demo, changeLayout, isInFile } = runningDemo(count);
     const name = `us-east-${count + 1}`;
-    expect(await growDemo(demo, undefined)).toMatchObject({ node: name });
+    expect(await addNodeToDemo(demo, undefined)).toMatchObject({ node: name });
     const store = { name, capacity: expect.any(Number), joined: 2, correction: 0.01, ...zone };
     expect(changeLayout.mock.lastCall?.[0]?.regions[0]?.stores.slice(count)).toStrictEqual([store]);
     expect([isInFile(name), existsSync(join(demo.settings.dataDir, 'demo.fixed-ports'))]).toEqual([true, true]);
@@ -92,13 +92,13 @@ describe('a node that is added to a running demo', () => {
     ['mars', 1, "no region 'mars'; it has us-east"],
     ['us-east', 6, 'us-east has 6 nodes'],
   ])('is rejected for the region %s with %i nodes', async (region, count, why) => {
-    await expect(growDemo(runningDemo(count).demo, region)).rejects.toThrow(why);
+    await expect(addNodeToDemo(runningDemo(count).demo, region)).rejects.toThrow(why);
   });
 
   it('joins if the cluster rejects the layout change only at first', async () => {
     const { demo, changeLayout } = runningDemo();
     changeLayout.mockRejectedValueOnce(new Error('Not yet.'));
-    expect(await growDemo(demo, undefined)).toMatchObject({ node: 'us-east-2' });
+    expect(await addNodeToDemo(demo, undefined)).toMatchObject({ node: 'us-east-2' });
   });
 
   it.each([
@@ -112,14 +112,14 @@ describe('a node that is added to a running demo', () => {
     const { demo, changeLayout, stopping, isInFile } = runningDemo();
     changeLayout.mockRejectedValue(new Error('Busy.'));
     if (isStopping) stopping.abort();
-    await expect(growDemo(demo, undefined)).rejects.toThrow(why);
+    await expect(addNodeToDemo(demo, undefined)).rejects.toThrow(why);
     expect(isInFile('us-east-2')).toBe(isStopping);
   });
 
   it('is reported if the layout change is cancelled', async () => {
     const { demo, changeLayout } = runningDemo();
     changeLayout.mockResolvedValue({});
-    await expect(growDemo(demo, undefined)).rejects.toThrow('was cancelled');
+    await expect(addNodeToDemo(demo, undefined)).rejects.toThrow('was cancelled');
   });
 });
 
@@ -137,7 +137,7 @@ describe('a demo that starts', () => {
     for (let start = 0; start < 2; start++) await joinLateNodes(demo, (text) => said.push(text));
     expect([said.length, changeLayout.mock.calls.length]).toEqual([1, 1]);
     const added = changeLayout.mock.lastCall?.[0]?.regions[1];
-    expect(added).toMatchObject({ latitude: placeOf('eu-west').latitude, nodes: [{ name: 'eu-west-1' }] });
+    expect(added).toMatchObject({ latitude: lookUpRegionLocation('eu-west').latitude, nodes: [{ name: 'eu-west-1' }] });
     expect(added?.stores[0]).not.toHaveProperty('correction');
   });
 

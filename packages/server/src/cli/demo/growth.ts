@@ -3,18 +3,18 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MeridianClient } from '@meridian/client/client';
 import type { LayoutInfo, WantedLayout } from '@meridian/client/types';
-import { hint } from '@meridian/core/base/nearest';
+import { didYouMeanSuffix } from '@meridian/core/base/nearest';
 import type { ClusterFile, ClusterNode, ClusterRegion } from '../../config/cluster-file.ts';
-import { layoutOf } from '../../config/cluster-layout.ts';
+import { layoutFromClusterFile } from '../../config/cluster-layout.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
-import { clusterText } from './cluster-text.ts';
+import { generateClusterFileText } from './cluster-text.ts';
 import type { AddedNode } from './control.ts';
-import { checkOpenToFetch, checkPorts } from './free-ports.ts';
+import { checkFetchAllowsPorts, checkPortsAreFree } from './free-ports.ts';
 import { basePortOf, nodesOf, portOf, withAddedNode } from './nodes.ts';
-import { addressesOf, claimCluster, hasFiles, pinPorts, readDemoFile } from './plan.ts';
+import { nodeHasFiles, pinPorts, prepareClusterFile, readDemoClusterFile, requiredFreeAddresses } from './plan.ts';
 import type { DemoProcesses } from './processes.ts';
-import type { Protection } from './protection.ts';
-import { redisAddresses } from './redis-ports.ts';
+import type { DemoSecurity } from './protection.ts';
+import { chooseRedisAddresses } from './redis-ports.ts';
 import { deleteOrphanedDatabase } from './region-database.ts';
 import type { DemoSettings } from './settings.ts';
 
@@ -22,7 +22,7 @@ export interface RunningDemo {
   /** Replaced when a node is added. */
   file: ClusterFile;
   readonly settings: DemoSettings;
-  readonly protection: Protection;
+  readonly protection: DemoSecurity;
   readonly processes: DemoProcesses;
   readonly redisListen: string | undefined;
   /** Aborted when the demo stops. */
@@ -47,27 +47,31 @@ const POLL_MS = 250;
  * Adds a node with its own store to a region, by default the first. Resolves when the node is in the layout and ready.
  * @throws CommandFailure. If the layout change could not start, the demo is unchanged.
  */
-export async function growDemo(demo: RunningDemo, regionName: string | undefined): Promise<AddedNode> {
+export async function addNodeToDemo(demo: RunningDemo, regionName: string | undefined): Promise<AddedNode> {
   const { settings, protection, processes, signal } = demo;
   const { dataDir, basePort } = settings;
-  const previousFileText = readDemoFile(dataDir)?.text;
+  const previousFileText = readDemoClusterFile(dataDir)?.text;
   const planned = withAddedNode(demo.file, findRegionToGrow(demo.file, regionName));
-  const { file, write } = claimCluster(clusterText(planned, settings, previousFileText), settings);
+  const { file, write } = prepareClusterFile(generateClusterFileText(planned, settings, previousFileText), settings);
   const node = nodesOf(file).at(-1) as ClusterNode;
-  await checkPorts(addressesOf([node], settings), 0, () => `Free that port: the demo needs it for ${node.name}.`);
-  await checkOpenToFetch([node.http]);
-  const [redis] = await redisAddresses(demo.redisListen, basePort, 1, portOf(node.http) - basePortOf(file));
+  await checkPortsAreFree(
+    requiredFreeAddresses([node], settings),
+    0,
+    () => `Free that port: the demo needs it for ${node.name}.`,
+  );
+  await checkFetchAllowsPorts([node.http]);
+  const [redis] = await chooseRedisAddresses(demo.redisListen, basePort, 1, portOf(node.http) - basePortOf(file));
   try {
-    if (settings.engine === 'postgres' && !hasFiles(node.name, dataDir))
+    if (settings.engine === 'postgres' && !nodeHasFiles(node.name, dataDir))
       await deleteOrphanedDatabase(node.name, dataDir);
-    await Promise.all([protection.add(node.name), processes.startDatabases([node])]);
+    await Promise.all([protection.addNode(node.name), processes.startDatabases([node])]);
     // Write the cluster file first. If the demo is killed at this point, its next start adds the node,
     // whether or not the layout change has started.
     write();
     await startJoining(demo, file, START_RETRY_MS_MAX.whileRunning);
   } catch (error) {
     // Restore the previous cluster file, unless the demo is stopping: its next start then adds the node.
-    if (previousFileText !== undefined && !signal.aborted) claimCluster(previousFileText, settings).write();
+    if (previousFileText !== undefined && !signal.aborted) prepareClusterFile(previousFileText, settings).write();
     await processes.stopDatabase(node.name);
     throw error;
   }
@@ -104,7 +108,7 @@ function findRegionToGrow({ regions }: ClusterFile, name = regions[0]?.name ?? '
   if (!region)
     throw new CommandFailure(
       EXIT.usage,
-      `The demo has no region '${name}'${hint(name, names) || `; it has ${names.join(', ')}`}`,
+      `The demo has no region '${name}'${didYouMeanSuffix(name, names) || `; it has ${names.join(', ')}`}`,
     );
   if (region.nodes.length >= REGION_NODES_MAX)
     throw new CommandFailure(
@@ -141,7 +145,7 @@ async function startJoining(demo: RunningDemo, file: ClusterFile, retryMs: numbe
  * user may have changed the layout in ways that the demo's cluster file does not reflect.
  */
 function grownLayout(layout: LayoutInfo, file: ClusterFile): WantedLayout {
-  const fileRegions = layoutOf(file).regions;
+  const fileRegions = layoutFromClusterFile(file).regions;
   const names = new Set([...layout.regions, ...fileRegions].map(({ name }) => name));
   const regions = [...names].map((name) => {
     const present = layout.regions.find((region) => region.name === name);

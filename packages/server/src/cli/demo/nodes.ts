@@ -1,7 +1,7 @@
 // Assigns names and ports to the nodes of `meridian demo`. The first node's HTTP port is the demo's base port.
 
 import type { ClusterFile, ClusterNode, ClusterRegion } from '../../config/cluster-file.ts';
-import type { WanPlace } from '../../config/wan-places.ts';
+import type { MeasuredRegion } from '../../config/wan-places.ts';
 
 type Regions = Pick<ClusterFile, 'regions'>;
 
@@ -10,7 +10,7 @@ export interface PlannedNode {
   readonly region: string;
   readonly name: string;
   /** The offset of this node's ports from those of the first node. */
-  readonly offset: number;
+  readonly portOffset: number;
   /** The revision of the cluster file that added this node, counted from 1. */
   readonly joined: number;
 }
@@ -20,18 +20,18 @@ export interface PlannedNode {
  * and ports, because a layout that was changed online stores their addresses. New nodes get the next ports, alternating
  * between regions: a-1, b-1, a-2, b-2.
  */
-export function plannedNodes(
+export function planNodes(
   old: readonly ClusterRegion[],
-  { places, nodesPerRegion }: { readonly places: readonly WanPlace[]; readonly nodesPerRegion: number },
+  { places, nodesPerRegion }: { readonly places: readonly MeasuredRegion[]; readonly nodesPerRegion: number },
 ): readonly PlannedNode[] {
   const kept = existingNodes({ regions: old });
   const added = places.filter(({ name }) => !old.some((region) => region.name === name));
-  const { offset, joined } = nextOffsetAndRevision(kept);
+  const { portOffset: firstOffset, joined } = nextOffsetAndRevision(kept);
   const nodes = added.flatMap(({ name: region }, regionIndex) =>
     Array.from({ length: nodesPerRegion }, (_none, nodeIndex) => ({
       region,
       name: `${region}-${nodeIndex + 1}`,
-      offset: offset + nodeIndex * added.length + regionIndex,
+      portOffset: firstOffset + nodeIndex * added.length + regionIndex,
       joined,
     })),
   );
@@ -47,19 +47,19 @@ export function withAddedNode(file: Regions, { name: region, nodes }: ClusterReg
 function existingNodes(file: Regions): readonly PlannedNode[] {
   const basePort = basePortOf(file);
   return file.regions.flatMap(({ name: region, nodes }) =>
-    nodes.map(({ name, http, joined }) => ({ region, name, offset: portOf(http) - basePort, joined })),
+    nodes.map(({ name, http, joined }) => ({ region, name, portOffset: portOf(http) - basePort, joined })),
   );
 }
 
-function nextOffsetAndRevision(nodes: readonly PlannedNode[]): Pick<PlannedNode, 'offset' | 'joined'> {
+function nextOffsetAndRevision(nodes: readonly PlannedNode[]): Pick<PlannedNode, 'portOffset' | 'joined'> {
   return {
-    offset: Math.max(-1, ...nodes.map(({ offset }) => offset)) + 1,
+    portOffset: Math.max(-1, ...nodes.map(({ portOffset }) => portOffset)) + 1,
     joined: Math.max(0, ...nodes.map(({ joined }) => joined)) + 1,
   };
 }
 
 /** A region's initial nodes, excluding those added by `demo add-node`. */
-export function firstNodesOf<Node extends { readonly joined: number }>({
+export function initialNodesOf<Node extends { readonly joined: number }>({
   nodes,
 }: {
   readonly nodes: readonly Node[];

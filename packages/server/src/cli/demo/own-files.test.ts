@@ -4,7 +4,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { runCommand } from '../command-line.testing.ts';
 import { directoryWith } from '../fixtures.testing.ts';
 import { chooseDataDir } from './data-dir.ts';
-import { placeOf, prepareDemo, resetDemo } from './plan.ts';
+import { lookUpRegionLocation, prepareDemo, resetDemo } from './plan.ts';
 import type { DemoSettings, Engine } from './settings.ts';
 
 let dataDir: string;
@@ -14,7 +14,7 @@ beforeEach(() => {
 
 const start = (more?: Partial<DemoSettings>) =>
   prepareDemo({
-    places: [placeOf('us-east')],
+    places: [lookUpRegionLocation('us-east')],
     basePort: 7_001,
     nodesPerRegion: 1,
     dataDir,
@@ -164,14 +164,16 @@ describe('the directory and engine of a start', () => {
   it('are not those of earlier data with --reset', () => {
     start({ engine: 'postgres' });
     write('us-east-1.log');
-    expect(chooseDataDir(undefined, { dataDir, reset: true }, { folder: dataDir, env: {} }).engine).toBe('leveldb');
+    expect(chooseDataDir(undefined, { dataDir, reset: true }, { workingDirectory: dataDir, env: {} }).engine).toBe(
+      'leveldb',
+    );
   });
 
   it.each([
     [{ dataDir: '.meridian/demo' }, {}, '.meridian/demo'],
     [{}, { MERIDIAN_DATA_DIR: 'mine' }, 'mine'],
   ])('follow the flags %j and the variables %j for any engine', (flags, env, directory) => {
-    const chosen = chooseDataDir('postgres', flags, { folder: dataDir, env });
+    const chosen = chooseDataDir('postgres', flags, { workingDirectory: dataDir, env });
     expect(chosen).toEqual({ dataDir: join(dataDir, directory), engine: 'postgres', isGiven: true });
   });
 
@@ -183,15 +185,15 @@ describe('the directory and engine of a start', () => {
     ['postgres', undefined, 'demo', 'postgres'],
     ['postgres', 'leveldb', 'leveldb', 'leveldb'],
   ])('with data of %s and --engine %s are %s and %s', (held, wanted, directory, engine) => {
-    const folder = dataDir;
-    dataDir = join(folder, '.meridian/demo');
+    const workingDirectory = dataDir;
+    dataDir = join(workingDirectory, '.meridian/demo');
     mkdirSync(dataDir, { recursive: true });
     if (held) {
       start({ engine: held });
       write('us-east-1.log');
     }
-    const chosen = chooseDataDir(wanted, {}, { folder, env: {} });
-    expect(chosen).toMatchObject({ dataDir: join(folder, '.meridian', directory), engine });
-    expect(chooseDataDir(wanted, { dataDir }, { folder, env: {} })).toMatchObject({ dataDir, engine });
+    const chosen = chooseDataDir(wanted, {}, { workingDirectory, env: {} });
+    expect(chosen).toMatchObject({ dataDir: join(workingDirectory, '.meridian', directory), engine });
+    expect(chooseDataDir(wanted, { dataDir }, { workingDirectory, env: {} })).toMatchObject({ dataDir, engine });
   });
 });

@@ -18,7 +18,7 @@ const ENTRY = /^(tls\/)?[a-z0-9][a-z0-9.-]*\*?$/;
  * Tracks the files that demos have created in a data directory, which may also hold the user's files. Their names are
  * kept in a list file (`LIST_FILE`), and the demo overwrites or deletes no others.
  */
-export class OwnFiles {
+export class DemoFileRegistry {
   readonly #dataDir: string;
   /** The entries of the list file. */
   readonly #listedNames: Set<string>;
@@ -32,13 +32,13 @@ export class OwnFiles {
   constructor(dataDir: string, inferred: readonly string[] = []) {
     const path = join(dataDir, LIST_FILE);
     const lines = existsSync(path) ? readFileSync(path, 'utf8').split('\n') : [HEADING];
-    if (lines[0] !== HEADING) throw foreignFile(path);
+    if (lines[0] !== HEADING) throw foreignFileError(path);
     this.#dataDir = dataDir;
     this.#listedNames = new Set(lines.filter((line) => ENTRY.test(line)));
     this.#ownedNames = new Set([...this.#listedNames, ...inferred]);
   }
 
-  static isListed(dataDir: string): boolean {
+  static hasListFile(dataDir: string): boolean {
     return existsSync(join(dataDir, LIST_FILE));
   }
 
@@ -46,12 +46,12 @@ export class OwnFiles {
    * Adds files to the list before the demo creates them, and keeps them out of git.
    * @throws SettingError, before writing anything, if one of the files exists and does not belong to the demo
    */
-  claim(names: readonly string[]): void {
+  register(names: readonly string[]): void {
     const [foreign] = names.filter((name) => !this.#ownedNames.has(name)).flatMap((name) => this.#pathsOf(name));
-    if (foreign !== undefined) throw foreignFile(foreign);
+    if (foreign !== undefined) throw foreignFileError(foreign);
     for (const name of names) this.#ownedNames.add(name);
     const added = [...this.#ownedNames].filter((name) => !this.#listedNames.has(name));
-    const lines = [...(OwnFiles.isListed(this.#dataDir) ? [] : [HEADING]), ...added];
+    const lines = [...(DemoFileRegistry.hasListFile(this.#dataDir) ? [] : [HEADING]), ...added];
     appendFileSync(join(this.#dataDir, LIST_FILE), lines.map((line) => `${line}\n`).join(''));
     for (const name of added) this.#listedNames.add(name);
     const gitignoreItself = existsSync(join(this.#dataDir, '.gitignore')) ? [] : ['.gitignore'];
@@ -89,7 +89,7 @@ export class OwnFiles {
   }
 }
 
-export function foreignFile(path: string): SettingError {
+export function foreignFileError(path: string): SettingError {
   return new SettingError(
     path,
     'does not belong to a demo, so nothing was deleted or overwritten; move it, or use another --data-dir',

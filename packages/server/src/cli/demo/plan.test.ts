@@ -8,9 +8,9 @@ import { linkRttMs } from '../../config/cluster-file.ts';
 import { runCommand } from '../command-line.testing.ts';
 import { clusterFileOf, directoryWith, listening, PLAIN } from '../fixtures.testing.ts';
 import { nodesOf } from './nodes.ts';
-import { addressesOf, pinPorts, placeOf, prepareDemo, resetDemo } from './plan.ts';
-import { protect, UNPROTECTED } from './protection.ts';
-import { hasPassword } from './region-database.ts';
+import { lookUpRegionLocation, pinPorts, prepareDemo, requiredFreeAddresses, resetDemo } from './plan.ts';
+import { NO_SECURITY, setUpSecurity } from './protection.ts';
+import { hasPasswordFile } from './region-database.ts';
 import type { DemoSettings } from './settings.ts';
 import { welcomeLines } from './welcome.ts';
 
@@ -19,7 +19,7 @@ beforeEach(() => {
   dataDir = directoryWith();
 });
 
-const places = ['us-east', 'eu-west'].map(placeOf);
+const places = ['us-east', 'eu-west'].map(lookUpRegionLocation);
 const settings = (more?: Partial<DemoSettings>): DemoSettings => ({
   places,
   basePort: 7_001,
@@ -49,12 +49,16 @@ describe('the directory of a demo', () => {
 
   it('keeps its private secrets when a region is added, and needs a free port only for the new database', () => {
     const secrets = ['cluster.secret', 'admin.token', 'reader.token', 'postgres.password'];
-    expect(hasPassword(dataDir)).toBe(false);
+    expect(hasPasswordFile(dataDir)).toBe(false);
     afterDemo({ engine: 'postgres', isSecure: true });
     const before = secrets.map(read);
-    const grown = settings({ engine: 'postgres', isSecure: true, places: [...places, placeOf('sa-east')] });
-    expect(addressesOf(nodesOf(prepareDemo(grown)), grown).slice(6)).toEqual(['127.0.0.1:9003']);
-    expect([hasPassword(dataDir), secrets.map(read)]).toEqual([true, before]);
+    const grown = settings({
+      engine: 'postgres',
+      isSecure: true,
+      places: [...places, lookUpRegionLocation('sa-east')],
+    });
+    expect(requiredFreeAddresses(nodesOf(prepareDemo(grown)), grown).slice(6)).toEqual(['127.0.0.1:9003']);
+    expect([hasPasswordFile(dataDir), secrets.map(read)]).toEqual([true, before]);
     for (const name of secrets) expect(statSync(join(dataDir, name)).mode & 0o777).toBe(0o600);
   });
 
@@ -104,7 +108,7 @@ describe('the directory of a demo', () => {
 
   it('keeps the ports of its nodes when a region is added before them', () => {
     afterDemo({ nodesPerRegion: 2 });
-    const file = prepareDemo(settings({ nodesPerRegion: 2, places: [placeOf('sa-east'), ...places] }));
+    const file = prepareDemo(settings({ nodesPerRegion: 2, places: [lookUpRegionLocation('sa-east'), ...places] }));
     expect(nodesOf(file).map(({ name, http, joined }) => `${name} ${http.slice(-4)} ${joined}`)).toEqual([
       'us-east-1 7001 1',
       'eu-west-1 7002 1',
@@ -120,7 +124,7 @@ describe('the directory of a demo', () => {
     const added = '# Mine.\nlimits:\n  perAddress: { perSecond: 5 }\nalerts:\n  webhook: http://127.0.0.1:1/hook\n';
     writeFileSync(join(dataDir, 'cluster.yaml'), read('cluster.yaml').replace(/(\|\S+:) \d+/, '$1 7') + added);
     for (const isSecure of [true, false]) {
-      const file = prepareDemo(settings({ isSecure, places: [...places, placeOf('sa-east')] }));
+      const file = prepareDemo(settings({ isSecure, places: [...places, lookUpRegionLocation('sa-east')] }));
       expect(read('cluster.yaml')).toContain(added);
       expect(read('cluster.yaml').match(/Written by/g)).toHaveLength(1);
       expect([linkRttMs(file, 'us-east', 'eu-west'), file.access !== undefined]).toEqual([7, isSecure]);
@@ -194,7 +198,7 @@ describe('meridian demo leaves the data alone', () => {
 
   it('of a demo that runs, despite --reset', async () => {
     const lock = lockFile(join(dataDir, 'demo.lock'));
-    onTestFinished(() => lock?.free());
+    onTestFinished(() => lock?.release());
     await expectRejection('--reset', 'Another demo uses');
   });
 });
@@ -205,11 +209,13 @@ describe('a demo that is ready', () => {
   it('suggests only what it offers, at its own ports', () => {
     const file = prepareDemo(settings());
     const all = { hasWan: true, hasConsole: true, redis: ['a:1', 'a:2'] };
-    expect(welcomeLines(file, UNPROTECTED, all, { self: [], folder: dataDir }, PLAIN).join('\n')).toMatch(
+    expect(
+      welcomeLines(file, NO_SECURITY, all, { selfCommand: [], workingDirectory: dataDir }, PLAIN).join('\n'),
+    ).toMatch(
       /:7001\/console\/.*:7002 +\d+ ms.*a:1 a:2.*:7002\/kv\/hello.*bin\/meridian wan cut us-east eu-west --endpoint \S+:7001/s,
     );
-    const installed = { self: ['/node_modules/meridian/main.js'], folder: dataDir };
-    expect(welcomeLines(file, UNPROTECTED, NOTHING, installed, PLAIN).join('\n')).not.toMatch(
+    const installed = { selfCommand: ['/node_modules/meridian/main.js'], workingDirectory: dataDir };
+    expect(welcomeLines(file, NO_SECURITY, NOTHING, installed, PLAIN).join('\n')).not.toMatch(
       /console|wan|↔|Redis|Each region|bin\//,
     );
   });
@@ -217,11 +223,13 @@ describe('a demo that is ready', () => {
   it('has TLS on all links and a token for each role, if it is secure', async () => {
     const file = prepareDemo(settings({ isSecure: true }));
     expect(file.tokenFiles.map(({ roles }) => roles)).toEqual([['admin'], ['reader']]);
-    const protection = await protect(dataDir, ['one']);
-    expect(protection.flagsOf('one').join(' ')).toMatch(
+    const protection = await setUpSecurity(dataDir, ['one']);
+    expect(protection.serveFlagsOf('one').join(' ')).toMatch(
       /certificate-file .*one\.pem .*key-file .*one\.key .*ca-file .*ca\.pem --peer-tls require$/,
     );
-    const text = welcomeLines(file, protection, NOTHING, { self: [], folder: dataDir }, PLAIN).join('\n');
+    const text = welcomeLines(file, protection, NOTHING, { selfCommand: [], workingDirectory: dataDir }, PLAIN).join(
+      '\n',
+    );
     expect(text).toMatch(
       new RegExp(`administrator's token +${read('admin.token')}reader's token +${read('reader.token')}`),
     );

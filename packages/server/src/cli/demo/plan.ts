@@ -2,20 +2,20 @@
 
 import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { hint } from '@meridian/core/base/nearest';
+import { didYouMeanSuffix } from '@meridian/core/base/nearest';
 import { orUndefined } from '@meridian/core/base/or-undefined';
 import { parseDocument } from 'yaml';
 import { type ClusterFile, type ClusterNode, parseClusterFile } from '../../config/cluster-file.ts';
-import { makeSecret } from '../../config/secret-file.ts';
+import { createSecretFile } from '../../config/secret-file.ts';
 import { SettingError } from '../../config/setting-error.ts';
-import { type WanPlace, wanPlace, wanPlaces } from '../../config/wan-places.ts';
+import { findMeasuredRegion, type MeasuredRegion, measuredRegions } from '../../config/wan-places.ts';
 import { CACHE_FILES } from './cache-server.ts';
-import { CLUSTER, clusterText, HEADING_START, SECRET_FILE } from './cluster-text.ts';
+import { DEMO_CLUSTER_NAME, generateClusterFileText, HEADING_START, SECRET_FILE } from './cluster-text.ts';
 import { CONTROL_FILE } from './control.ts';
-import { basePortOf, firstNodesOf, nodesOf, plannedNodes } from './nodes.ts';
-import { filesOfNode, foreignFile, OwnFiles } from './own-files.ts';
+import { basePortOf, initialNodesOf, nodesOf, planNodes } from './nodes.ts';
+import { DemoFileRegistry, filesOfNode, foreignFileError } from './own-files.ts';
 import { certificateFiles, makeTokens, TOKEN_FILES } from './protection.ts';
-import { PASSWORD_FILE, passwordFileIn } from './region-database.ts';
+import { ensurePasswordFile, PASSWORD_FILE } from './region-database.ts';
 import type { DemoSettings, Engine } from './settings.ts';
 
 const CLUSTER_FILE = 'cluster.yaml';
@@ -33,11 +33,11 @@ const FIXED_PORTS_FILE = 'demo.fixed-ports';
  */
 export function prepareDemo(settings: DemoSettings): ClusterFile {
   const { dataDir } = settings;
-  const old = readDemoFile(dataDir);
+  const old = readDemoClusterFile(dataDir);
   const regions = old ? regionsWithData(old.file, dataDir) : [];
   checkOldRegions(regions, settings);
-  const text = clusterText(plannedNodes(regions, settings), settings, old?.text);
-  const { file, write } = claimCluster(text, settings);
+  const text = generateClusterFileText(planNodes(regions, settings), settings, old?.text);
+  const { file, write } = prepareClusterFile(text, settings);
   write();
   return file;
 }
@@ -46,7 +46,7 @@ export function prepareDemo(settings: DemoSettings): ClusterFile {
  * Validates the text of a cluster file, and adds the files that its nodes need to the demo's file list: the only files
  * that the demo may overwrite or delete. The returned `write` installs the cluster file and its secrets.
  */
-export function claimCluster(text: string, { dataDir, engine, hasCache, isSecure }: DemoSettings) {
+export function prepareClusterFile(text: string, { dataDir, engine, hasCache, isSecure }: DemoSettings) {
   const path = join(dataDir, CLUSTER_FILE);
   const file = parseClusterFile(path, text);
   const nodes = nodesOf(file).map(({ name }) => name);
@@ -55,7 +55,7 @@ export function claimCluster(text: string, { dataDir, engine, hasCache, isSecure
     ...(isSecure ? Object.values(TOKEN_FILES) : []),
     ...(engine === 'postgres' ? [PASSWORD_FILE] : []),
   ];
-  loadOwnFiles(dataDir).claim([
+  loadOwnFiles(dataDir).register([
     ...[CLUSTER_FILE, PARTIAL_FILE, CONTROL_FILE, FIXED_PORTS_FILE],
     // A secret that the user has provided is only read, and remains the user's file.
     ...secrets.filter((name) => !existsSync(join(dataDir, name))),
@@ -64,9 +64,9 @@ export function claimCluster(text: string, { dataDir, engine, hasCache, isSecure
     ...(hasCache ? CACHE_FILES : []),
   ]);
   const write = (): void => {
-    if (!existsSync(join(dataDir, SECRET_FILE))) makeSecret(join(dataDir, SECRET_FILE));
+    if (!existsSync(join(dataDir, SECRET_FILE))) createSecretFile(join(dataDir, SECRET_FILE));
     if (isSecure) makeTokens(dataDir);
-    if (engine === 'postgres') passwordFileIn(dataDir);
+    if (engine === 'postgres') ensurePasswordFile(dataDir);
     // Only the owner may read the file, because a section that the user added may hold a secret, such as a webhook URL.
     writeFileSync(join(dataDir, PARTIAL_FILE), text, { mode: 0o600 });
     renameSync(join(dataDir, PARTIAL_FILE), path);
@@ -83,12 +83,12 @@ export function resetDemo(dataDir: string): void {
 }
 
 /** @throws SettingError if the directory has a cluster file that no demo wrote */
-export function checkIsForDemo(dataDir: string): void {
+export function checkNoForeignClusterFile(dataDir: string): void {
   readDemoClusterText(dataDir);
 }
 
 /** @throws SettingError if the cluster file is invalid, or not a demo's */
-export function readDemoFile(dataDir: string): { text: string; file: ClusterFile } | undefined {
+export function readDemoClusterFile(dataDir: string): { text: string; file: ClusterFile } | undefined {
   const text = readDemoClusterText(dataDir);
   if (text === undefined) return undefined;
   return { text, file: parseClusterFile(join(dataDir, CLUSTER_FILE), withoutLimits(text)) };
@@ -96,7 +96,7 @@ export function readDemoFile(dataDir: string): { text: string; file: ClusterFile
 
 /**
  * Removes the `limits` section before validation. A user's limits for tokens or roles become valid only once
- * `--secure` has added the tokens, so `claimCluster` validates them later.
+ * `--secure` has added the tokens, so `prepareClusterFile` validates them later.
  */
 function withoutLimits(text: string): string {
   const document = parseDocument(text);
@@ -111,8 +111,8 @@ function readDemoClusterText(dataDir: string): string | undefined {
   const path = join(dataDir, CLUSTER_FILE);
   if (!existsSync(path)) return undefined;
   const text = readFileSync(path, 'utf8');
-  const cluster = orUndefined(() => parseClusterFile(path, text).cluster) ?? CLUSTER;
-  if (cluster !== CLUSTER || !text.includes(HEADING_START)) throw foreignFile(path);
+  const cluster = orUndefined(() => parseClusterFile(path, text).cluster) ?? DEMO_CLUSTER_NAME;
+  if (cluster !== DEMO_CLUSTER_NAME || !text.includes(HEADING_START)) throw foreignFileError(path);
   return text;
 }
 
@@ -120,18 +120,18 @@ function readDemoClusterText(dataDir: string): string | undefined {
  * Determines which files in the directory belong to the demo. Demos up to release 0.9.0 kept no file list, so their
  * files are inferred from the cluster file.
  */
-function loadOwnFiles(dataDir: string): OwnFiles {
-  checkIsForDemo(dataDir);
+function loadOwnFiles(dataDir: string): DemoFileRegistry {
+  checkNoForeignClusterFile(dataDir);
   // An invalid cluster file must not prevent a reset.
-  const isListed = OwnFiles.isListed(dataDir);
-  const file = (isListed ? orUndefined(() => readDemoFile(dataDir)) : readDemoFile(dataDir))?.file;
-  if (!file) return new OwnFiles(dataDir);
+  const isListed = DemoFileRegistry.hasListFile(dataDir);
+  const file = (isListed ? orUndefined(() => readDemoClusterFile(dataDir)) : readDemoClusterFile(dataDir))?.file;
+  if (!file) return new DemoFileRegistry(dataDir);
   const nodes = nodesOf(file).map(({ name }) => name);
   const engine = engineOfNodes(nodesOf(file));
   const inferred = [CLUSTER_FILE, PARTIAL_FILE, ...nodes.flatMap((node) => filesOfNode(node, engine))];
-  if (isListed) return new OwnFiles(dataDir, inferred);
+  if (isListed) return new DemoFileRegistry(dataDir, inferred);
   const wasSecure = certificateFiles(nodes.slice(0, 1)).every((name) => existsSync(join(dataDir, name)));
-  return new OwnFiles(dataDir, [
+  return new DemoFileRegistry(dataDir, [
     ...inferred,
     SECRET_FILE,
     ...(engine === 'postgres' ? [PASSWORD_FILE] : []),
@@ -140,8 +140,8 @@ function loadOwnFiles(dataDir: string): OwnFiles {
 }
 
 /** The engine of the demo data in a directory. `undefined` if there is no data, or no valid demo cluster file. */
-export function engineIn(dataDir: string): Engine | undefined {
-  const file = orUndefined(() => readDemoFile(dataDir))?.file;
+export function detectEngine(dataDir: string): Engine | undefined {
+  const file = orUndefined(() => readDemoClusterFile(dataDir))?.file;
   const regions = file ? regionsWithData(file, dataDir) : [];
   return regions.length === 0 ? undefined : engineOfNodes(nodesOf({ regions }));
 }
@@ -152,7 +152,7 @@ function engineOfNodes(nodes: readonly ClusterNode[]): Engine {
 
 /** The regions that have files in the directory. The cluster file may also list regions that never started. */
 function regionsWithData({ regions }: ClusterFile, dataDir: string): ClusterFile['regions'] {
-  return regions.filter(({ nodes }) => nodes.some(({ name }) => hasFiles(name, dataDir)));
+  return regions.filter(({ nodes }) => nodes.some(({ name }) => nodeHasFiles(name, dataDir)));
 }
 
 /** Marks the demo's ports as unchangeable. Called when an online layout change has started. */
@@ -161,13 +161,13 @@ export function pinPorts(dataDir: string): void {
 }
 
 /** @throws SettingError for an unknown region */
-export function placeOf(region: string): WanPlace {
-  const place = wanPlace(region);
+export function lookUpRegionLocation(region: string): MeasuredRegion {
+  const place = findMeasuredRegion(region);
   if (place) return place;
-  const names = wanPlaces().map(({ name }) => name);
+  const names = measuredRegions().map(({ name }) => name);
   throw new SettingError(
     '--regions',
-    `unknown region '${region}'${hint(region, names) || `; the demo knows ${names.join(', ')}`}`,
+    `unknown region '${region}'${didYouMeanSuffix(region, names) || `; the demo knows ${names.join(', ')}`}`,
   );
 }
 
@@ -182,7 +182,7 @@ function checkOldRegions(oldRegions: ClusterFile['regions'], settings: DemoSetti
       dataDir,
       `holds data of the engine ${oldEngine}; use --engine ${oldEngine}, or another --data-dir`,
     );
-  const oldCount = firstNodesOf(first).length;
+  const oldCount = initialNodesOf(first).length;
   if (oldCount !== nodesPerRegion)
     throw new SettingError(
       dataDir,
@@ -206,7 +206,7 @@ function checkOldRegions(oldRegions: ClusterFile['regions'], settings: DemoSetti
 }
 
 /** Whether the directory has files of this node: its store, its database or its log. */
-export function hasFiles(node: string, dataDir: string): boolean {
+export function nodeHasFiles(node: string, dataDir: string): boolean {
   return readdirSync(dataDir).some((entry) => belongsTo(node, entry));
 }
 
@@ -218,12 +218,12 @@ function belongsTo(node: string, entry: string): boolean {
  * The addresses that must be free: those of the nodes, and those of new databases. The server of an existing database
  * may still run after its demo was killed; `PostgresServer` stops it before it starts a new one.
  */
-export function addressesOf(nodes: readonly ClusterNode[], { dataDir }: DemoSettings): readonly string[] {
-  const databases = nodes.filter((node) => hasOwnDatabase(node) && !hasFiles(node.name, dataDir));
+export function requiredFreeAddresses(nodes: readonly ClusterNode[], { dataDir }: DemoSettings): readonly string[] {
+  const databases = nodes.filter((node) => isFirstNodeOfDatabase(node) && !nodeHasFiles(node.name, dataDir));
   return [...nodes.flatMap(({ http, peer }) => [http, peer]), ...databases.map(({ store }) => new URL(store).host)];
 }
 
 /** Whether this is the first node of a PostgreSQL store. The database's files are named after this node. */
-export function hasOwnDatabase({ name, store, storeName }: ClusterNode): boolean {
+export function isFirstNodeOfDatabase({ name, store, storeName }: ClusterNode): boolean {
   return store.includes('://') && name === storeName;
 }

@@ -4,7 +4,7 @@ import { stub } from '../../node/store/context.testing.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { directoryWith } from '../fixtures.testing.ts';
 import { DemoProcesses, type NodeFlags } from './processes.ts';
-import { UNPROTECTED } from './protection.ts';
+import { NO_SECURITY } from './protection.ts';
 import { RegionDatabase } from './region-database.ts';
 import type { DemoSettings } from './settings.ts';
 
@@ -14,7 +14,7 @@ function start(...stores: string[]) {
   const printed: string[] = [];
   const stdout = stub<Dependencies['stdout']>({ write: (text: string) => printed.push(text) > 0 });
   const settings = stub<DemoSettings>({ dataDir: directoryWith() });
-  const processes = new DemoProcesses(settings, UNPROTECTED, stub<NodeFlags>({}), {
+  const processes = new DemoProcesses(settings, NO_SECURITY, stub<NodeFlags>({}), {
     ...stub<Dependencies>({ env: {} }),
     stdout,
     stderr: stdout,

@@ -1,16 +1,16 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClusterFile, ClusterNode } from '../../config/cluster-file.ts';
-import { variableOf } from '../../config/settings.ts';
+import { envVariableName } from '../../config/settings.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { styles } from '../output/print.ts';
-import { CACHE, CACHE_READY, prepareCache } from './cache-server.ts';
+import { CACHE_PROCESS_NAME, CACHE_READY_PATTERN, prepareCache } from './cache-server.ts';
 import { formatLogLine } from './log-line.ts';
 import { nodesOf, portOf } from './nodes.ts';
-import { hasOwnDatabase } from './plan.ts';
-import type { Protection } from './protection.ts';
+import { isFirstNodeOfDatabase } from './plan.ts';
+import type { DemoSecurity } from './protection.ts';
 import { RegionDatabase } from './region-database.ts';
-import { RESTART_MS, RegionProcess } from './region-process.ts';
+import { RESTART_DELAY_MS, SupervisedProcess } from './region-process.ts';
 import type { DemoSettings } from './settings.ts';
 import { waitUntilReady } from './wait-for-regions.ts';
 
@@ -26,19 +26,19 @@ export interface NodeFlags {
 const CACHE_START_MS_MAX = 10_000;
 const CACHE_POLL_MS = 20;
 /** These settings are passed to a node as flags, so they are removed from its environment. */
-const VARIABLES_REPLACED_BY_FLAGS = ['cluster', 'node', 'wanLab'].map(variableOf);
+const VARIABLES_REPLACED_BY_FLAGS = ['cluster', 'node', 'wanLab'].map(envVariableName);
 
 /** Supervises the nodes, databases and cache of a demo. Each process is restarted if it exits before `stop`. */
 export class DemoProcesses {
   readonly #settings: DemoSettings;
-  readonly #protection: Protection;
+  readonly #protection: DemoSecurity;
   readonly #flags: NodeFlags;
   readonly #dependencies: Dependencies;
-  readonly #nodes = new Map<string, RegionProcess>();
+  readonly #nodes = new Map<string, SupervisedProcess>();
   readonly #databases = new Map<string, RegionDatabase>();
-  #cache: RegionProcess | undefined;
+  #cache: SupervisedProcess | undefined;
 
-  constructor(settings: DemoSettings, protection: Protection, flags: NodeFlags, dependencies: Dependencies) {
+  constructor(settings: DemoSettings, protection: DemoSecurity, flags: NodeFlags, dependencies: Dependencies) {
     this.#settings = settings;
     this.#protection = protection;
     this.#flags = flags;
@@ -47,8 +47,8 @@ export class DemoProcesses {
 
   /** Starts the PostgreSQL servers of these nodes, if they have any. */
   async startDatabases(nodes: readonly ClusterNode[]): Promise<void> {
-    const databases = nodes.filter(hasOwnDatabase).map(({ name: node, store }) => {
-      const place = { node, folder: this.#settings.dataDir, port: portOf(new URL(store).host) };
+    const databases = nodes.filter(isFirstNodeOfDatabase).map(({ name: node, store }) => {
+      const place = { node, demoDirectory: this.#settings.dataDir, port: portOf(new URL(store).host) };
       const database = new RegionDatabase({ ...place, ...this.#restartCallbacksOf(`${node} PostgreSQL`) });
       this.#databases.set(node, database);
       return database;
@@ -72,37 +72,37 @@ export class DemoProcesses {
   async startCache(program: string): Promise<void> {
     const { dataDir, basePort } = this.#settings;
     const state = { isReady: false };
-    const cache = new RegionProcess({
-      node: CACHE,
-      folder: dataDir,
+    const cache = new SupervisedProcess({
+      node: CACHE_PROCESS_NAME,
+      demoDirectory: dataDir,
       command: prepareCache(program, dataDir, basePort),
       env: { ...this.#dependencies.env, LC_ALL: 'C' },
       onLine: (line) => {
-        state.isReady ||= CACHE_READY.test(line);
+        state.isReady ||= CACHE_READY_PATTERN.test(line);
       },
-      ...this.#restartCallbacksOf(CACHE),
+      ...this.#restartCallbacksOf(CACHE_PROCESS_NAME),
     });
     this.#cache = cache;
     this.#dependencies.stdout.write(`starting ${program}\n`);
     cache.start();
     for (const deadlineMs = performance.now() + CACHE_START_MS_MAX; !state.isReady; await sleep(CACHE_POLL_MS))
-      if (cache.deaths > 0 || performance.now() > deadlineMs)
+      if (cache.unexpectedExitCount > 0 || performance.now() > deadlineMs)
         throw new CommandFailure(EXIT.failed, `${program} did not start: ${cache.lastLine || 'it printed nothing'}`);
   }
 
   /** `redis` is the address at which the node accepts Redis clients. */
   startNode({ name: node }: ClusterNode, file: ClusterFile, redis = 'off'): void {
-    const { self, env, stderr } = this.#dependencies;
+    const { selfCommand, env, stderr } = this.#dependencies;
     const { wan, verbose, console, allowedHosts, corsOrigins } = this.#flags;
-    const child = new RegionProcess({
+    const child = new SupervisedProcess({
       node,
-      folder: this.#settings.dataDir,
+      demoDirectory: this.#settings.dataDir,
       command: [
-        ...[...self, 'serve', '--cluster', file.path, '--node', node],
+        ...[...selfCommand, 'serve', '--cluster', file.path, '--node', node],
         ...(wan ? ['--wan-lab'] : []),
         ...['--redis-listen', redis, '--console', console, '--allowed-hosts', allowedHosts.join(',')],
         ...['--cors-origins', [...corsOrigins, ...this.#originsOf(file)].join(',')],
-        ...this.#protection.flagsOf(node),
+        ...this.#protection.serveFlagsOf(node),
       ],
       env: childEnvironment(env),
       onLine: (line) => {
@@ -128,7 +128,7 @@ export class DemoProcesses {
     const { out } = styles(this.#dependencies);
     const say = (text: string) => void this.#dependencies.stdout.write(`${out('yellow', name)} ${text}\n`);
     return {
-      onDeath: (how: string) => say(`ended (${how}), restarting in ${RESTART_MS / 1_000} s`),
+      onDeath: (how: string) => say(`ended (${how}), restarting in ${RESTART_DELAY_MS / 1_000} s`),
       onRestart: (pid: number | undefined) => say(`restarted as process ${pid}`),
     };
   }
@@ -137,7 +137,7 @@ export class DemoProcesses {
   async waitUntilReady(nodes: readonly ClusterNode[], signal: AbortSignal): Promise<void> {
     await Promise.all(
       nodes.map(({ name, http }) =>
-        waitUntilReady(this.#protection.clientOf(http), this.#nodes.get(name) as RegionProcess, signal),
+        waitUntilReady(this.#protection.clientOf(http), this.#nodes.get(name) as SupervisedProcess, signal),
       ),
     );
   }
@@ -160,5 +160,5 @@ export class DemoProcesses {
 /** The environment of a node. It forces JSON logs, because the demo parses the log lines of its nodes. */
 function childEnvironment(env: Dependencies['env']): Record<string, string | undefined> {
   const kept = Object.entries(env).filter(([variable]) => !VARIABLES_REPLACED_BY_FLAGS.includes(variable));
-  return { ...Object.fromEntries(kept), [variableOf('logFormat')]: 'json' };
+  return { ...Object.fromEntries(kept), [envVariableName('logFormat')]: 'json' };
 }

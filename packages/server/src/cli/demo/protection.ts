@@ -23,27 +23,27 @@ interface TokenInFile {
 }
 
 /** The security setup of a demo's nodes. */
-export interface Protection {
+export interface DemoSecurity {
   readonly credentials?: Credentials;
   /** The URL of a node, from the address in the cluster file. */
   readonly urlOf: (http: string) => string;
   /** A client with all permissions. */
   readonly clientOf: (http: string) => MeridianClient;
   /** Flags of `meridian serve`. */
-  readonly flagsOf: (node: string) => readonly string[];
+  readonly serveFlagsOf: (node: string) => readonly string[];
   /** Prepares the credentials of an additional node. */
-  readonly add: (node: string) => Promise<void>;
+  readonly addNode: (node: string) => Promise<void>;
 }
 
-export const UNPROTECTED: Protection = {
+export const NO_SECURITY: DemoSecurity = {
   urlOf: (http) => `http://${http}`,
   clientOf: (http) => new MeridianClient({ endpoint: `http://${http}`, session: false }),
-  flagsOf: () => [],
-  add: async () => {},
+  serveFlagsOf: () => [],
+  addNode: async () => {},
 };
 
 /** Issues certificates for the nodes of a demo. The demo's tokens must already exist. */
-export async function protect(directory: string, nodes: readonly string[]): Promise<Protection> {
+export async function setUpSecurity(directory: string, nodes: readonly string[]): Promise<DemoSecurity> {
   // Imported lazily, because it is needed only with --secure.
   const { makeCertificates } = await import('./certificates.ts');
   const files = await makeCertificates(join(directory, TLS_DIRECTORY), nodes);
@@ -55,19 +55,19 @@ export async function protect(directory: string, nodes: readonly string[]): Prom
   const options = { session: false, ca: readFileSync(files.ca, 'utf8'), token: credentials.admin.token };
   return {
     credentials,
-    add: (node) => files.add(node),
+    addNode: (node) => files.add(node),
     urlOf: (http) => `https://${http}`,
     clientOf: (http) => new MeridianClient({ endpoint: `https://${http}`, ...options }),
-    flagsOf: (node) => [
-      ...['--tls-certificate-file', files.certificateOf(node)],
-      ...['--tls-key-file', files.keyOf(node)],
+    serveFlagsOf: (node) => [
+      ...['--tls-certificate-file', files.certificatePathOf(node)],
+      ...['--tls-key-file', files.keyPathOf(node)],
       ...['--tls-ca-file', files.ca],
       ...['--peer-tls', 'require'],
     ],
   };
 }
 
-/** The files that `protect` writes, relative to the demo's directory. */
+/** The files that `setUpSecurity` writes, relative to the demo's directory. */
 export function certificateFiles(nodes: readonly string[]): readonly string[] {
   return ['ca.pem', ...nodes.flatMap((node) => [`${node}.pem`, `${node}.key`])].map(
     (name) => `${TLS_DIRECTORY}/${name}`,

@@ -1,5 +1,5 @@
 import { SettingError } from '../../config/setting-error.ts';
-import { checkPorts, freePort } from './free-ports.ts';
+import { checkPortsAreFree, probeFreePort } from './free-ports.ts';
 
 /** By default, a node's port for Redis clients is its HTTP port plus this offset. */
 const REDIS_PORT_OFFSET = 3_000;
@@ -11,7 +11,7 @@ const PORT_MAX = 65_535;
  * used, and one that is in use is replaced by any free port instead of failing: the user may not need Redis at all.
  * @param from the number of nodes that already have an address
  */
-export async function redisAddresses(
+export async function chooseRedisAddresses(
   redisListen: string | undefined,
   basePort: number,
   nodeCount: number,
@@ -20,7 +20,7 @@ export async function redisAddresses(
   if (redisListen === 'off') return [];
   const offsets = Array.from({ length: nodeCount }, (_none, at) => from + at);
   if (redisListen === undefined) {
-    const portOf = async (at: number) => (await freePort(basePort + REDIS_PORT_OFFSET + at)) ?? freePort(0);
+    const portOf = async (at: number) => (await probeFreePort(basePort + REDIS_PORT_OFFSET + at)) ?? probeFreePort(0);
     return Promise.all(offsets.map(async (at) => `127.0.0.1:${await portOf(at)}`));
   }
   const colon = redisListen.lastIndexOf(':');
@@ -31,6 +31,6 @@ export async function redisAddresses(
       `choose a lower port: the demo needs ${from + nodeCount} consecutive ports`,
     );
   const addresses = offsets.map((at) => `${redisListen.slice(0, colon)}:${first + at}`);
-  await checkPorts(addresses, 0, () => 'Choose other ports with --redis-listen.');
+  await checkPortsAreFree(addresses, 0, () => 'Choose other ports with --redis-listen.');
   return addresses;
 }

@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { createWriteStream, existsSync, readFileSync, type WriteStream, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { deleteSubstitute, PostgresServer } from '../postgres/postgres-server.ts';
-import { RESTART_MS } from './region-process.ts';
+import { deleteFallbackDirectory, PostgresServer } from '../postgres/postgres-server.ts';
+import { RESTART_DELAY_MS } from './region-process.ts';
 
 export const PASSWORD_FILE = 'postgres.password';
 
@@ -10,7 +10,7 @@ export interface RegionDatabaseOptions {
   /** The first node that uses the database. The database's files are named after it. */
   readonly node: string;
   /** The demo's directory, which holds the database's data and log. */
-  readonly folder: string;
+  readonly demoDirectory: string;
   readonly port: number;
   /** Called with the reason if the server exits before `stop`, or a restart fails. */
   readonly onDeath: (how: string) => void;
@@ -26,16 +26,16 @@ export class RegionDatabase {
   #isStopping = false;
 
   constructor(options: RegionDatabaseOptions) {
-    const { node, folder: directory, port } = options;
+    const { node, demoDirectory: directory, port } = options;
     this.#options = options;
     this.#log = createWriteStream(join(directory, `${node}.postgres.log`), { flags: 'a' });
     this.#log.on('error', () => {});
     this.#server = new PostgresServer({
-      folder: dataDirectoryOf(node, directory),
+      directory: dataDirectoryOf(node, directory),
       port,
-      password: readFileSync(passwordFileIn(directory), 'utf8').trim(),
+      password: readFileSync(ensurePasswordFile(directory), 'utf8').trim(),
       onLine: (line) => this.#log.write(`${line}\n`),
-      onDeath: (how) => this.#handleEnd(how),
+      onUnexpectedExit: (how) => this.#handleEnd(how),
     });
   }
 
@@ -51,7 +51,7 @@ export class RegionDatabase {
         () => this.#options.onRestart(this.#server.pid),
         (error: unknown) => this.#handleEnd((error as Error).message),
       );
-    }, RESTART_MS);
+    }, RESTART_DELAY_MS);
   }
 
   async stop(): Promise<void> {
@@ -67,7 +67,7 @@ function dataDirectoryOf(node: string, directory: string): string {
 }
 
 /** Whether the password file exists, which the demo's databases need. False before the first start with PostgreSQL. */
-export function hasPassword(directory: string): boolean {
+export function hasPasswordFile(directory: string): boolean {
   return existsSync(join(directory, PASSWORD_FILE));
 }
 
@@ -76,11 +76,11 @@ export function hasPassword(directory: string): boolean {
  * stored in a substitute directory, which survives when the user deletes the demo's directory.
  */
 export function deleteOrphanedDatabase(node: string, directory: string): Promise<void> {
-  return deleteSubstitute(dataDirectoryOf(node, directory));
+  return deleteFallbackDirectory(dataDirectoryOf(node, directory));
 }
 
 /** The path of the password file for all databases of a demo, readable only by its owner. Creates the file if it does not exist. */
-export function passwordFileIn(directory: string): string {
+export function ensurePasswordFile(directory: string): string {
   const path = join(directory, PASSWORD_FILE);
   if (!existsSync(path)) writeFileSync(path, `${randomBytes(18).toString('base64url')}\n`, { mode: 0o600 });
   return path;

@@ -3,21 +3,21 @@ import { createWriteStream, rmSync, type WriteStream, writeFileSync } from 'node
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 
-export interface RegionProcessOptions {
+export interface SupervisedProcessOptions {
   /** The name of the node or cache server, which also names its log and pid file. */
   readonly node: string;
   /** The directory for the process's log and pid file. */
-  readonly folder: string;
+  readonly demoDirectory: string;
   /** The executable and its arguments. */
   readonly command: readonly string[];
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly onLine: (line: string) => void;
-  /** Called if the process exits before `stop`. It is restarted after `RESTART_MS`. */
+  /** Called if the process exits before `stop`. It is restarted after `RESTART_DELAY_MS`. */
   readonly onDeath: (how: string) => void;
   readonly onRestart: (pid: number | undefined) => void;
 }
 
-export const RESTART_MS = 3_000;
+export const RESTART_DELAY_MS = 3_000;
 /** How long a node may take to stop before it is killed. */
 const STOP_MS = 10_000;
 /** Part of the line that a node logs once it is serving requests. */
@@ -29,8 +29,8 @@ const READY = '"msg":"ready"';
  * closes, and the cache server when its standard input closes. The child has its own process group, so that Ctrl-C
  * reaches only the demo, which then stops its children.
  */
-export class RegionProcess {
-  readonly #options: RegionProcessOptions;
+export class SupervisedProcess {
+  readonly #options: SupervisedProcessOptions;
   readonly #log: WriteStream;
   readonly #pidFile: string;
   #child: ChildProcess | undefined;
@@ -38,16 +38,16 @@ export class RegionProcess {
   #isStopping = false;
   #wakeWaiter: () => void = () => {};
   /** How many times the process has exited before `stop`. */
-  deaths = 0;
+  unexpectedExitCount = 0;
   /** The last line of the process's output, which explains a failed start. */
   lastLine = '';
 
-  constructor(options: RegionProcessOptions) {
+  constructor(options: SupervisedProcessOptions) {
     this.#options = options;
-    this.#log = createWriteStream(join(options.folder, `${options.node}.log`), { flags: 'a' });
+    this.#log = createWriteStream(join(options.demoDirectory, `${options.node}.log`), { flags: 'a' });
     // Ignore write errors, so that the demo keeps running if the log cannot be written.
     this.#log.on('error', () => {});
-    this.#pidFile = join(options.folder, `${options.node}.pid`);
+    this.#pidFile = join(options.demoDirectory, `${options.node}.pid`);
   }
 
   get node(): string {
@@ -62,7 +62,7 @@ export class RegionProcess {
    * Resolves when the node logs that it is ready, when it exits, or after `waitMs`. The timeout is needed because some
    * log levels hide the "ready" line.
    */
-  readyOrEnded(waitMs: number): Promise<void> {
+  waitForReadyOrExit(waitMs: number): Promise<void> {
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, waitMs);
       this.#wakeWaiter = () => {
@@ -107,13 +107,13 @@ export class RegionProcess {
     this.#child = undefined;
     rmSync(this.#pidFile, { force: true });
     if (this.#isStopping) return;
-    this.deaths++;
+    this.unexpectedExitCount++;
     this.#wakeWaiter();
     this.#options.onDeath(how);
     this.#restartTimer = setTimeout(() => {
       this.start();
       this.#options.onRestart(this.pid);
-    }, RESTART_MS);
+    }, RESTART_DELAY_MS);
   }
 
   /** Asks the process to stop, and kills it after `STOP_MS`. Resolves when it has exited. */

@@ -1,9 +1,9 @@
-import type { WanPlace } from '../../config/wan-places.ts';
+import type { MeasuredRegion } from '../../config/wan-places.ts';
 
 /** The settings that determine a demo's cluster file. */
 export interface DemoSettings {
   /** The regions, with their locations. */
-  readonly places: readonly WanPlace[];
+  readonly places: readonly MeasuredRegion[];
   /** The first node's HTTP port. The other ports are offsets from it. */
   readonly basePort: number;
   /** Excludes nodes added by `demo add-node`. With PostgreSQL, these initial nodes share the region's database. */

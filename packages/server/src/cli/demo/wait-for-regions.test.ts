@@ -1,23 +1,23 @@
 import type { MeridianClient } from '@meridian/client/client';
 import { describe, expect, it, vi } from 'vitest';
 import { stopTime } from '../fixtures.testing.ts';
-import type { RegionProcess } from './region-process.ts';
+import type { SupervisedProcess } from './region-process.ts';
 import { waitUntilHealthy, waitUntilReady } from './wait-for-regions.ts';
 
 const { signal: NEVER } = new AbortController();
 
 /** Resolves with the time for which the demo has waited. */
-async function waitFor(startMs: number, state: Partial<RegionProcess> = {}, signal = NEVER): Promise<number> {
+async function waitFor(startMs: number, state: Partial<SupervisedProcess> = {}, signal = NEVER): Promise<number> {
   stopTime();
   const fromMs = Date.now();
   const client: Partial<MeridianClient> = { isReady: async () => Date.now() >= fromMs + startMs };
   const region = {
     node: 'us-1',
-    deaths: 0,
-    readyOrEnded: async (ms: number) => void vi.advanceTimersByTime(ms),
+    unexpectedExitCount: 0,
+    waitForReadyOrExit: async (ms: number) => void vi.advanceTimersByTime(ms),
     ...state,
   };
-  await waitUntilReady(client as MeridianClient, region as RegionProcess, signal);
+  await waitUntilReady(client as MeridianClient, region as SupervisedProcess, signal);
   return Date.now() - fromMs;
 }
 
@@ -28,7 +28,7 @@ describe('the demo waits', () => {
   });
 
   it('neither for a node that has ended, nor after Ctrl-C', async () => {
-    await expect(waitFor(5_000, { deaths: 1, lastLine: 'meridian: no room' })).rejects.toThrow(
+    await expect(waitFor(5_000, { unexpectedExitCount: 1, lastLine: 'meridian: no room' })).rejects.toThrow(
       'us-1 did not start: no room',
     );
     expect(await waitFor(5_000, {}, AbortSignal.abort())).toBeLessThan(1_000);

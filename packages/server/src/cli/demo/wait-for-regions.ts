@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MeridianClient } from '@meridian/client/client';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
-import type { RegionProcess } from './region-process.ts';
+import type { SupervisedProcess } from './region-process.ts';
 
 const READY_MS_MAX = 60_000;
 const HEALTHY_MS_MAX = 10_000;
@@ -11,18 +11,23 @@ const HEALTHY_MS_MAX = 10_000;
 const READY_POLL_MS = 250;
 const HEALTHY_POLL_MS = 50;
 
-export async function waitUntilReady(client: MeridianClient, child: RegionProcess, signal: AbortSignal): Promise<void> {
+export async function waitUntilReady(
+  client: MeridianClient,
+  child: SupervisedProcess,
+  signal: AbortSignal,
+): Promise<void> {
   const deadlineMs = performance.now() + READY_MS_MAX;
-  await child.readyOrEnded(READY_POLL_MS);
+  await child.waitForReadyOrExit(READY_POLL_MS);
   while (!signal.aborted && !(await client.isReady(1_000))) {
-    if (child.deaths > 0) throw new CommandFailure(EXIT.failed, `${child.node} did not start${lastLineSuffix(child)}`);
+    if (child.unexpectedExitCount > 0)
+      throw new CommandFailure(EXIT.failed, `${child.node} did not start${lastLineSuffix(child)}`);
     if (performance.now() > deadlineMs) {
       throw new CommandFailure(
         EXIT.failed,
         `${child.node} is not ready after ${READY_MS_MAX / 1_000} s. Its log in the data directory says why.`,
       );
     }
-    await child.readyOrEnded(READY_POLL_MS);
+    await child.waitForReadyOrExit(READY_POLL_MS);
   }
 }
 
@@ -46,6 +51,6 @@ function canReadStrong(client: MeridianClient): Promise<boolean> {
   );
 }
 
-function lastLineSuffix({ lastLine }: RegionProcess): string {
+function lastLineSuffix({ lastLine }: SupervisedProcess): string {
   return lastLine === '' ? '' : `: ${lastLine.replace(/^meridian: /, '')}`;
 }

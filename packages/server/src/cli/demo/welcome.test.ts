@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import type { ClusterFile } from '../../config/cluster-file.ts';
 import { stub } from '../../node/store/context.testing.ts';
 import { PLAIN } from '../fixtures.testing.ts';
-import { UNPROTECTED } from './protection.ts';
+import { NO_SECURITY } from './protection.ts';
 import { suggestionLines, welcomeLines } from './welcome.ts';
 
 /** The welcome of a demo in `/home/demo`, whose regions have these numbers of nodes. */
@@ -18,7 +18,13 @@ function welcomeOf(counts: readonly number[], more: object = {}, folder?: string
   }));
   const features = { hasWan: false, hasConsole: false, redis: [], hasOwnDataDir: folder !== undefined };
   const file = stub<ClusterFile>({ path: '/home/demo/cluster.yaml', regions });
-  return welcomeLines(file, UNPROTECTED, features, { self: [], folder: folder ?? '/home' }, PLAIN).join('\n');
+  return welcomeLines(
+    file,
+    NO_SECURITY,
+    features,
+    { selfCommand: [], workingDirectory: folder ?? '/home' },
+    PLAIN,
+  ).join('\n');
 }
 
 it.each([

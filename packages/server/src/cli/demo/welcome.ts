@@ -3,14 +3,14 @@
 import { dirname, join, relative } from 'node:path';
 import { durationText } from '@meridian/client/reports/figures';
 import { type ClusterFile, linkRttMs } from '../../config/cluster-file.ts';
-import { wanPlace } from '../../config/wan-places.ts';
+import { findMeasuredRegion } from '../../config/wan-places.ts';
 import type { Dependencies } from '../dependencies.ts';
-import { shellWord } from '../output/printable.ts';
+import { quoteForShell } from '../output/printable.ts';
 import type { Style } from '../output/style.ts';
 import { table } from '../output/table.ts';
 import { SUPERUSER } from '../postgres/postgres-server.ts';
 import { nodesOf } from './nodes.ts';
-import type { Credentials, Protection } from './protection.ts';
+import type { Credentials, DemoSecurity } from './protection.ts';
 import { PASSWORD_FILE } from './region-database.ts';
 
 interface DemoFeatures {
@@ -25,12 +25,12 @@ interface DemoFeatures {
 /** What the demo prints when its regions are ready: their URLs, and commands to try. */
 export function welcomeLines(
   file: ClusterFile,
-  protection: Protection,
+  protection: DemoSecurity,
   { hasWan, hasConsole, redis, hasOwnDataDir }: DemoFeatures,
-  { self, folder: directory }: Pick<Dependencies, 'self' | 'folder'>,
+  { selfCommand, workingDirectory: directory }: Pick<Dependencies, 'selfCommand' | 'workingDirectory'>,
   style: Style,
 ): string[] {
-  const command = commandOf(self);
+  const command = cliCommandName(selfCommand);
   const { credentials } = protection;
   const steps = credentials
     ? secureSteps(file, protection, credentials, command, directory)
@@ -64,7 +64,7 @@ export function welcomeLines(
  * The CLI command to show in suggestions. `self`, the command that started this process, reveals whether Meridian is
  * installed as a package.
  */
-export function commandOf(self: readonly string[]): string {
+export function cliCommandName(self: readonly string[]): string {
   return self.some((part) => part.includes('node_modules/meridian/')) ? 'npx meridian' : 'bin/meridian';
 }
 
@@ -75,7 +75,7 @@ export function suggestionLines(steps: readonly Suggestion[], style: Style): str
 /** The shorter of the relative and the absolute path, quoted for the shell. */
 function pathFrom(directory: string, path: string): string {
   const relativePath = relative(directory, path) || '.';
-  return shellWord(relativePath.length < path.length ? relativePath : path);
+  return quoteForShell(relativePath.length < path.length ? relativePath : path);
 }
 
 function additionalNodeLines(file: ClusterFile): readonly string[] {
@@ -109,7 +109,7 @@ function databaseSteps({ regions: [first], path }: ClusterFile, directory: strin
 const ROUND_TRIPS_SHOWN_MAX = 2;
 
 /** The regions with their round-trip times. Each link is shown once. */
-function regionLines(file: ClusterFile, { urlOf }: Protection, hasWan: boolean, style: Style): string[] {
+function regionLines(file: ClusterFile, { urlOf }: DemoSecurity, hasWan: boolean, style: Style): string[] {
   const roundTripRegions = hasWan
     ? file.regions.slice(0, Math.min(ROUND_TRIPS_SHOWN_MAX, file.regions.length - 1))
     : [];
@@ -121,7 +121,7 @@ function regionLines(file: ClusterFile, { urlOf }: Protection, hasWan: boolean, 
   ];
   const rows = file.regions.map((region, row) => [
     `${style('green', '●')} ${style('bold', region.name)}`,
-    wanPlace(region.name)?.city ?? '',
+    findMeasuredRegion(region.name)?.city ?? '',
     style('cyan', urlOf(region.nodes[0]?.http ?? '')),
     ...roundTripRegions.map(({ name }, column) =>
       column < row ? durationText(Math.round(linkRttMs(file, region.name, name))) : '',
@@ -165,14 +165,14 @@ function insecureSteps(file: ClusterFile, hasWan: boolean, command: string): rea
 /** The commands to try with `--secure`. Paths are relative to the working directory, so that the commands are short. */
 function secureSteps(
   file: ClusterFile,
-  { urlOf }: Protection,
+  { urlOf }: DemoSecurity,
   credentials: Credentials,
   command: string,
   directory: string,
 ): readonly Suggestion[] {
   const { caFile, admin, reader } = credentials;
   const [ca, adminFile, readerFile] = [caFile, admin.file, reader.file].map((path) =>
-    shellWord(relative(directory, path)),
+    quoteForShell(relative(directory, path)),
   );
   const [firstUrl, lastUrl] = [file.regions.at(0), file.regions.at(-1)].map((region) =>
     urlOf(region?.nodes[0]?.http ?? ''),

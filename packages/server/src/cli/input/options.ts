@@ -2,17 +2,17 @@
 
 import { type Command, Option } from 'commander';
 import type { Setting } from '../../config/settings.ts';
-import { dashed, SETTINGS, type SettingName, variableOf } from '../../config/settings.ts';
+import { envVariableName, SETTINGS, type SettingName, toKebabCase } from '../../config/settings.ts';
 
 /** Creates the flag for a setting. It has no Commander default, because the environment and meridian.yaml are consulted next. */
 export function settingOption(setting: SettingName): Option {
-  const { description, fallback, placeholder }: Setting<unknown> = SETTINGS[setting];
+  const { description, defaultText, placeholder }: Setting<unknown> = SETTINGS[setting];
   const isFlag = placeholder === 'BOOLEAN';
   const option = new Option(
-    isFlag ? `--${dashed(setting)}` : `--${dashed(setting)} <${placeholder}>`,
+    isFlag ? `--${toKebabCase(setting)}` : `--${toKebabCase(setting)} <${placeholder}>`,
     helpText(description),
   );
-  const hints = [isFlag || fallback === undefined ? undefined : `default: ${fallback}`, variableOf(setting)];
+  const hints = [isFlag || defaultText === undefined ? undefined : `default: ${defaultText}`, envVariableName(setting)];
   option.description += ` (${hints.filter(Boolean).join('; ')})`;
   return option;
 }
@@ -30,20 +30,20 @@ export function addSettings(command: Command, settings: readonly SettingName[]):
 }
 
 /** The headings in `--help` of the options that many commands share. */
-export const REQUEST_OPTIONS = 'Request options:';
-export const CONNECTION_OPTIONS = 'Connection options:';
+export const REQUEST_OPTIONS_HEADING = 'Request options:';
+export const CONNECTION_OPTIONS_HEADING = 'Connection options:';
 
 /** The settings for which node a command connects to, how it authenticates, and its timeout. */
 const CONNECTION = ['endpoint', 'tokenFile', 'caFile', 'certificateFile', 'certificateKeyFile', 'timeoutMs'] as const;
 
 function addSharedSettings(command: Command, ofRequest: readonly SettingName[] = []): Command {
-  for (const setting of CONNECTION) command.addOption(settingOption(setting).helpGroup(CONNECTION_OPTIONS));
-  for (const setting of ofRequest) command.addOption(settingOption(setting).helpGroup(REQUEST_OPTIONS));
+  for (const setting of CONNECTION) command.addOption(settingOption(setting).helpGroup(CONNECTION_OPTIONS_HEADING));
+  for (const setting of ofRequest) command.addOption(settingOption(setting).helpGroup(REQUEST_OPTIONS_HEADING));
   return command;
 }
 
 function requestOption(flags: string, description: string): Option {
-  return new Option(flags, description).helpGroup(REQUEST_OPTIONS);
+  return new Option(flags, description).helpGroup(REQUEST_OPTIONS_HEADING);
 }
 
 export function addClientOptions(command: Command): Command {
@@ -104,6 +104,6 @@ export function addWriteOptions(command: Command): Command {
     );
 }
 
-export function examples(...lines: readonly string[]): string {
+export function formatExamples(...lines: readonly string[]): string {
   return `\nExamples:\n${lines.map((line) => `  $ ${line}`).join('\n')}`;
 }

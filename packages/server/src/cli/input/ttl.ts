@@ -3,11 +3,11 @@ import { SettingError } from '../../config/setting-error.ts';
 
 const SECONDS_PER_UNIT: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3_600, d: 86_400 };
 
-/** Describes what `secondsOf` accepts, for messages. */
+/** Describes what `parseTtlSeconds` accepts, for messages. */
 export const TTL_FORMS = 'seconds, a time such as 5m, 12h or 7d, or null for never';
 
 /** Returns seconds, `null` for a value that never expires, or `undefined` if the text is not a valid TTL. */
-export function secondsOf(text: string): number | null | undefined {
+export function parseTtlSeconds(text: string): number | null | undefined {
   if (text === 'null') return null;
   const [, count, unit = 's'] = /^([1-9]\d{0,9})([smhd]?)$/.exec(text) ?? [];
   return count === undefined ? undefined : Number(count) * (SECONDS_PER_UNIT[unit] ?? 1);
@@ -17,16 +17,16 @@ export function secondsOf(text: string): number | null | undefined {
  * Converts the `--ttl` flag into a write option.
  * @throws SettingError
  */
-export function ttlOf({ ttl }: { readonly ttl?: string }): { ttlSeconds?: number | null } {
+export function parseTtlFlag({ ttl }: { readonly ttl?: string }): { ttlSeconds?: number | null } {
   if (ttl === undefined) return {};
-  const ttlSeconds = secondsOf(ttl);
+  const ttlSeconds = parseTtlSeconds(ttl);
   if (ttlSeconds === undefined) throw new SettingError('--ttl', `expected ${TTL_FORMS}, found '${ttl}'`);
   return { ttlSeconds };
 }
 
 /** Parses the value of a duration flag that cannot be `null`. */
-export function seconds(text: string): number {
-  const count = secondsOf(text);
+export function parseDurationSeconds(text: string): number {
+  const count = parseTtlSeconds(text);
   if (typeof count !== 'number') throw new InvalidArgumentError('Expected seconds, or a time such as 5m, 12h or 7d.');
   return count;
 }

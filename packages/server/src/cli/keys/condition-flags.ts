@@ -12,7 +12,7 @@ export interface ConditionFlags {
  * condition could never hold. A context with invalid characters could not be sent by `fetch`.
  * @throws SettingError if a flag is empty, or the context is malformed
  */
-export function conditionsOf({ context, ifMatch, idempotencyKey }: ConditionFlags): ConditionFlags {
+export function parseConditionFlags({ context, ifMatch, idempotencyKey }: ConditionFlags): ConditionFlags {
   if (ifMatch?.trim() === '') throw new SettingError('--if-match', 'expected an entity tag, found an empty string');
   if (idempotencyKey === '') throw new SettingError('--idempotency-key', 'expected a key, found an empty string');
   if (context !== undefined && !/^[\w-]+$/.test(context))

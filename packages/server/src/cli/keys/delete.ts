@@ -7,10 +7,10 @@ import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { type ConfirmFlags, confirm } from '../input/confirm.ts';
 import { printLine } from '../output/print.ts';
-import { shownKey } from '../output/printable.ts';
+import { formatKey } from '../output/printable.ts';
 import { printOutcome } from '../output/results.ts';
 import { startProgress } from '../transfer/progress.ts';
-import { type ConditionFlags, conditionsOf } from './condition-flags.ts';
+import { type ConditionFlags, parseConditionFlags } from './condition-flags.ts';
 import { printReceipt } from './receipt.ts';
 
 interface DeleteFlags extends ClientFlags, ConditionFlags, ConfirmFlags {
@@ -64,10 +64,10 @@ async function removeOne(
   flags: DeleteFlags,
   dependencies: Dependencies,
 ): Promise<boolean> {
-  const { existed, head } = await client.delete(key, conditionsOf(flags));
+  const { existed, head } = await client.delete(key, parseConditionFlags(flags));
   const { receipt } = head;
   if (flags.json) await printLine(dependencies.stdout, JSON.stringify({ key, deleted: existed, receipt }));
-  else if (existed && dependencies.stdout.isTTY) await printLine(dependencies.stdout, `deleted ${shownKey(key)}`);
+  else if (existed && dependencies.stdout.isTTY) await printLine(dependencies.stdout, `deleted ${formatKey(key)}`);
   await printReceipt(receipt, flags, dependencies);
   return existed;
 }

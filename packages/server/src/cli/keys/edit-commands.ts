@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { Dependencies } from '../dependencies.ts';
-import { addWriteOptions, examples } from '../input/options.ts';
+import { addWriteOptions, formatExamples } from '../input/options.ts';
 
 /** Defines the commands for partial updates: `increment`, `touch` and `merge`. */
 export function addEditCommands(root: Command, dependencies: Dependencies): void {
@@ -20,7 +20,7 @@ export function addEditCommands(root: Command, dependencies: Dependencies): void
     .option('--json', 'print the result as JSON')
     .addHelpText(
       'after',
-      examples(
+      formatExamples(
         'meridian increment visits',
         'meridian increment stock:7 -1 --min 0 --namespace exact',
         `meridian increment cart:7 '{"items":{"tea":2}}' --ttl 7d`,
@@ -40,7 +40,7 @@ export function addEditCommands(root: Command, dependencies: Dependencies): void
     .option('--ttl <SECONDS>', 'expire the value after this time: seconds, or 5m, 12h, 7d')
     .option('--forever', 'never expire the value')
     .option('--json', 'print the result as JSON')
-    .addHelpText('after', examples('meridian touch session:7 --ttl 30m', 'meridian touch session:7 --forever'))
+    .addHelpText('after', formatExamples('meridian touch session:7 --ttl 30m', 'meridian touch session:7 --forever'))
     .action(async (key: string, flags) => (await import('./touch.ts')).touch(key, flags, dependencies));
 
   addWriteOptions(
@@ -56,7 +56,7 @@ export function addEditCommands(root: Command, dependencies: Dependencies): void
     .option('--json', 'print the result as JSON')
     .addHelpText(
       'after',
-      examples(
+      formatExamples(
         `meridian merge cart:7 '{"paid":true,"note":null}'`,
         `meridian merge cart:7 '{"items":{"tea":2}}' --create --ttl 7d`,
       ),

@@ -6,14 +6,14 @@ import { fieldsText } from '@meridian/client/reports/figures';
 import { overruledSentences } from '@meridian/client/reports/overruled';
 import type { ReadEntry, Receipt } from '@meridian/client/types';
 import { collectionKindOf, textOf } from '@meridian/client/values';
-import { type ClientFlags, readOptionsOf, withClient } from '../connection/client.ts';
+import { type ClientFlags, parseReadOptions, withClient } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { print, printLine, styles } from '../output/print.ts';
 import { printable } from '../output/printable.ts';
 import { readableValue } from '../output/readable-value.ts';
-import { parseValueTexts } from '../transfer/value-texts.ts';
-import { bareTag } from './entity-tag.ts';
+import { parseKeepingRawValues } from '../transfer/value-texts.ts';
+import { unquotedEtag } from './entity-tag.ts';
 import { printReceipt } from './receipt.ts';
 
 export async function get(key: string, flags: ClientFlags, dependencies: Dependencies): Promise<void> {
@@ -21,7 +21,7 @@ export async function get(key: string, flags: ClientFlags, dependencies: Depende
   const { entry, receipt } = await read(key, flags, dependencies, parseExact);
   if (flags.json) {
     const { head, ...shown } = entry;
-    await printLine(dependencies.stdout, JSON.stringify({ ...shown, etag: bareTag(head), receipt }));
+    await printLine(dependencies.stdout, JSON.stringify({ ...shown, etag: unquotedEtag(head), receipt }));
     return;
   }
   await printReadable(entry, dependencies);
@@ -35,7 +35,7 @@ export async function get(key: string, flags: ClientFlags, dependencies: Depende
  * the entry, because the API's raw form would not reveal siblings.
  */
 async function printRawValue(key: string, flags: ClientFlags, dependencies: Dependencies): Promise<void> {
-  const { entry, receipt } = await read(key, flags, dependencies, parseValueTexts);
+  const { entry, receipt } = await read(key, flags, dependencies, parseKeepingRawValues);
   await print(dependencies.stdout, bytesOf(entry));
   if (entry.siblings && entry.siblings.length > 1) {
     const fields = entry.conflicts ? ` ${conflictsText(entry.conflicts)}` : '';
@@ -48,7 +48,7 @@ async function printRawValue(key: string, flags: ClientFlags, dependencies: Depe
   await printReceipt(receipt, flags, dependencies);
 }
 
-/** The value as it was written. `value` must still be JSON text, as `parseValueTexts` leaves it. */
+/** The value as it was written. `value` must still be JSON text, as `parseKeepingRawValues` leaves it. */
 function bytesOf({ value: json, ...type }: ReadEntry): string | Uint8Array {
   if (type.encoding === undefined && type.contentType === undefined) return String(json);
   const value: unknown = JSON.parse(String(json));
@@ -70,7 +70,7 @@ async function read(
   const { entry, receipt } = await withClient(
     flags,
     dependencies,
-    async (client, receipts) => ({ entry: await client.get(key, readOptionsOf(flags)), receipt: receipts[0] }),
+    async (client, receipts) => ({ entry: await client.get(key, parseReadOptions(flags)), receipt: receipts[0] }),
     parse,
   );
   if (entry) return { entry, receipt };

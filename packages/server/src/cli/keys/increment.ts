@@ -6,9 +6,9 @@ import { SettingError } from '../../config/setting-error.ts';
 import { type ClientFlags, withClient } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { parseExactObject } from '../input/json-object.ts';
-import { ttlOf } from '../input/ttl.ts';
+import { parseTtlFlag } from '../input/ttl.ts';
 import { printLine } from '../output/print.ts';
-import { type ConditionFlags, conditionsOf } from './condition-flags.ts';
+import { type ConditionFlags, parseConditionFlags } from './condition-flags.ts';
 import { printReceipt } from './receipt.ts';
 
 interface IncrementFlags extends ClientFlags, ConditionFlags {
@@ -24,8 +24,8 @@ export async function increment(
   dependencies: Dependencies,
 ): Promise<void> {
   const options = {
-    ...conditionsOf(flags),
-    ...ttlOf(flags),
+    ...parseConditionFlags(flags),
+    ...parseTtlFlag(flags),
     min: flags.min === undefined ? undefined : parseBound('--min', flags.min),
     max: flags.max === undefined ? undefined : parseBound('--max', flags.max),
   };

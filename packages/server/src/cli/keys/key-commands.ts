@@ -8,7 +8,7 @@ import {
   addReceiptOption,
   addWatchOptions,
   addWriteOptions,
-  examples,
+  formatExamples,
 } from '../input/options.ts';
 
 const MAX_STALENESS = ['--max-staleness <TIME>', 'allow a nearby read that is at most this stale, such as 5s'] as const;
@@ -27,7 +27,7 @@ export function addKeyCommands(root: Command, dependencies: Dependencies): void 
     .option('--json', 'print the value with its siblings, context, ETag, region and time as JSON')
     .addHelpText(
       'after',
-      examples(
+      formatExamples(
         'meridian get cart:7',
         'meridian get photo:1 > photo.png',
         'meridian get cart:7 --consistency quorum --receipt --json',
@@ -57,7 +57,7 @@ export function addKeyCommands(root: Command, dependencies: Dependencies): void 
     .option('--json', 'print the result as JSON')
     .addHelpText(
       'after',
-      examples(
+      formatExamples(
         `meridian put cart:7 '{"items":3}'`,
         'meridian put note hello',
         'meridian put photo:1 --file photo.png --type image/png',
@@ -81,7 +81,10 @@ export function addKeyCommands(root: Command, dependencies: Dependencies): void 
     .option('--prefix <PREFIX>', 'delete all keys with this prefix; asks for confirmation unless --yes is given')
     .option('--yes', 'skip the confirmation prompt')
     .option('--json', 'print one JSON object for each key, or for the prefix')
-    .addHelpText('after', examples('meridian delete cart:7', 'meridian delete a b c', 'meridian delete --prefix cart:'))
+    .addHelpText(
+      'after',
+      formatExamples('meridian delete cart:7', 'meridian delete a b c', 'meridian delete --prefix cart:'),
+    )
     .action(async (keys: string[], flags) => (await import('./delete.ts')).remove(keys, flags, dependencies));
 
   addReceiptOption(
@@ -105,7 +108,7 @@ export function addKeyCommands(root: Command, dependencies: Dependencies): void 
     .option('--json', 'print one JSON object for each key')
     .addHelpText(
       'after',
-      examples(
+      formatExamples(
         'meridian list cart: --limit 20',
         'meridian list order: --reverse --limit 10',
         'meridian list --values',
@@ -129,7 +132,7 @@ export function addKeyCommands(root: Command, dependencies: Dependencies): void 
     .option('--json', 'print one JSON object for each event')
     .addHelpText(
       'after',
-      examples(
+      formatExamples(
         'meridian watch flags/',
         'meridian watch --key config --cursor now',
         "meridian watch order: --json | jq 'select(.key)'",

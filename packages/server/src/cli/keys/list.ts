@@ -4,12 +4,12 @@ import { parseExact } from '@meridian/client/exact-json';
 import type { ListedKey, Receipt } from '@meridian/client/types';
 import { textOf } from '@meridian/client/values';
 import { SettingError } from '../../config/setting-error.ts';
-import { type ClientFlags, readOptionsOf, withClient } from '../connection/client.ts';
+import { type ClientFlags, parseReadOptions, withClient } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { isOpen } from '../output/broken-outputs.ts';
 import { print, printLine, printNotice, styles } from '../output/print.ts';
-import { printable, shellWord, shownKey } from '../output/printable.ts';
+import { formatKey, printable, quoteForShell } from '../output/printable.ts';
 import { printReceipt } from './receipt.ts';
 
 interface ListFlags extends ClientFlags {
@@ -48,9 +48,9 @@ export async function list(
     async (client, receipts) => {
       let listed = 0;
       let receiptsPrinted = 0;
-      for await (const item of client.list(range, readOptionsOf(flags))) {
+      for await (const item of client.list(range, parseReadOptions(flags))) {
         if (!isOpen(dependencies.stdout)) return;
-        await print(dependencies.stdout, `${lineFor(item, flags, dependencies)}\n`);
+        await print(dependencies.stdout, `${formatListedKey(item, flags, dependencies)}\n`);
         for (; receiptsPrinted < receipts.length; receiptsPrinted++)
           await printPageReceipt(receipts[receiptsPrinted], flags, dependencies);
         if (++listed === limit) return;
@@ -66,7 +66,7 @@ export async function list(
 
 /** A hint for users of Redis, which supports patterns such as `user:*`. */
 function patternHint(prefix: string): string {
-  return `No key begins with ${JSON.stringify(prefix)}. A prefix needs no "*": meridian list ${shellWord(prefix.replace(/\*+$/, ''))}`;
+  return `No key begins with ${JSON.stringify(prefix)}. A prefix needs no "*": meridian list ${quoteForShell(prefix.replace(/\*+$/, ''))}`;
 }
 
 /**
@@ -83,7 +83,7 @@ async function printPageReceipt(
 }
 
 /** Formats one key as a line of output, with its value if requested. `meridian watch` uses it too. */
-export function lineFor(
+export function formatListedKey(
   item: ListedKey,
   flags: Pick<ListFlags, 'json' | 'values'>,
   dependencies: Dependencies,
@@ -91,7 +91,7 @@ export function lineFor(
   if (flags.json) return JSON.stringify(item);
   const { out } = styles(dependencies);
   const isTerminal = dependencies.stdout.isTTY === true;
-  const key = isTerminal ? shownKey(item.key) : item.key;
+  const key = isTerminal ? formatKey(item.key) : item.key;
   if (!flags.values) return key;
   const text = valueLine(item);
   const shown = text !== undefined && isTerminal ? printable(text) : text;
@@ -105,7 +105,7 @@ export function lineFor(
  */
 function valueLine(item: ListedKey): string | undefined {
   const text = textOf(item);
-  if (text !== undefined) return shownKey(text);
+  if (text !== undefined) return formatKey(text);
   return item.encoding === 'base64' ? undefined : JSON.stringify(item.value);
 }
 

@@ -5,9 +5,9 @@ import { type ClientFlags, withClient } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { parseExactObject } from '../input/json-object.ts';
-import { ttlOf } from '../input/ttl.ts';
-import { type ConditionFlags, conditionsOf } from './condition-flags.ts';
-import { printWritten } from './print-written.ts';
+import { parseTtlFlag } from '../input/ttl.ts';
+import { type ConditionFlags, parseConditionFlags } from './condition-flags.ts';
+import { printUpdateResult } from './print-written.ts';
 
 interface MergeFlags extends ClientFlags, ConditionFlags {
   readonly create?: boolean;
@@ -18,11 +18,11 @@ export async function merge(key: string, json: string, flags: MergeFlags, depend
   const fields = parseExactObject(json);
   if (!fields)
     throw new CommandFailure(EXIT.usage, `Give the fields to change as a JSON object, such as '{"paid":true}'.`);
-  const options = { ...conditionsOf(flags), ...ttlOf(flags), create: flags.create };
+  const options = { ...parseConditionFlags(flags), ...parseTtlFlag(flags), create: flags.create };
   const written = await withClient(flags, dependencies, (client) => client.merge(key, fields, options)).catch(
     withAdvice,
   );
-  await printWritten(key, written, written.isNew ? 'created' : 'changed', flags, dependencies);
+  await printUpdateResult(key, written, written.isNew ? 'created' : 'changed', flags, dependencies);
 }
 
 function withAdvice(error: unknown): never {

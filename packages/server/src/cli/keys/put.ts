@@ -13,11 +13,11 @@ import { type ClientFlags, withClient } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { readInput } from '../input/read-input.ts';
-import { ttlOf } from '../input/ttl.ts';
+import { parseTtlFlag } from '../input/ttl.ts';
 import { printLine, printNotice } from '../output/print.ts';
 import { printable } from '../output/printable.ts';
-import { type ConditionFlags, conditionsOf } from './condition-flags.ts';
-import { bareTag } from './entity-tag.ts';
+import { type ConditionFlags, parseConditionFlags } from './condition-flags.ts';
+import { unquotedEtag } from './entity-tag.ts';
 import { printReceipt } from './receipt.ts';
 
 /**
@@ -45,7 +45,7 @@ export async function put(
   if (value !== undefined && flags.type === undefined) await warnIfMalformedJson(bytes, flags, dependencies);
   if (flags.json) {
     const { head, isNew } = written;
-    await printLine(dependencies.stdout, JSON.stringify({ key, created: isNew, ...head, etag: bareTag(head) }));
+    await printLine(dependencies.stdout, JSON.stringify({ key, created: isNew, ...head, etag: unquotedEtag(head) }));
     return;
   }
   if (dependencies.stdout.isTTY) await printLine(dependencies.stdout, written.isNew ? 'created' : 'replaced');
@@ -64,7 +64,7 @@ async function write(
       EXIT.usage,
       '--create and --if-match are mutually exclusive: --create needs a key that does not exist, and --if-match a key that does. Use only one of them.',
     );
-  const options = { ...ttlOf(flags), ...conditionsOf(flags) };
+  const options = { ...parseTtlFlag(flags), ...parseConditionFlags(flags) };
   const value = storedForm(bytes, flags, argument);
   if ('json' in value)
     return flags.create ? client.createText(key, value.json, options) : client.putText(key, value.json, options);
@@ -95,7 +95,7 @@ function storedForm(
 async function readValueBytes(
   value: string | undefined,
   flags: PutFlags,
-  { folder: directory, stdin }: Dependencies,
+  { workingDirectory: directory, stdin }: Dependencies,
 ): Promise<Uint8Array> {
   if ((value === undefined) === (flags.file === undefined)) {
     throw new CommandFailure(EXIT.usage, 'Give exactly one value to write: VALUE, - for stdin, or --file FILE.');

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { Dependencies } from '../dependencies.ts';
-import { addTransactionOptions, examples } from '../input/options.ts';
+import { addTransactionOptions, formatExamples } from '../input/options.ts';
 
 const OPERATIONS_HELP = `
 Operations, as a JSON array, as {"operations":[...]}, or one on each line:
@@ -31,7 +31,7 @@ export function addTransactionCommand(root: Command, dependencies: Dependencies)
     .addHelpText(
       'after',
       OPERATIONS_HELP +
-        examples(
+        formatExamples(
           'meridian transaction order.json --namespace exact --idempotency-key order-8',
           `echo '[{"op":"get","key":"a"},{"op":"get","key":"b"}]' | meridian transaction --namespace exact`,
         ),

@@ -4,9 +4,9 @@ import { SettingError } from '../../config/setting-error.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { parseObject } from '../input/json-object.ts';
 import { readInput } from '../input/read-input.ts';
-import { jsonTextsOf } from '../transfer/formats/json-texts.ts';
-import { decoded, encodingOf, UNREADABLE } from '../transfer/formats/text-encoding.ts';
-import { type ImportSource, sourceOf } from '../transfer/source.ts';
+import { splitJsonValues } from '../transfer/formats/json-texts.ts';
+import { decodeTextStream, detectEncoding, INVALID_BYTE_MARKER } from '../transfer/formats/text-encoding.ts';
+import { type ImportSource, openImportSource } from '../transfer/source.ts';
 
 /** Prevents a file that was specified by mistake from exhausting memory. The limit is far above what a node accepts. */
 const INPUT_BYTES_MAX = 32 * 1024 * 1024;
@@ -14,7 +14,7 @@ const INPUT_BYTES_MAX = 32 * 1024 * 1024;
 const HEAD_BYTES = 1_024;
 const EXAMPLE = '{"op":"put","key":"a","value":1}';
 
-export interface GivenOperation {
+export interface InputOperation {
   /** The JSON text exactly as in the input, so that numbers lose no precision. */
   readonly text: string;
   readonly op: string;
@@ -23,8 +23,8 @@ export interface GivenOperation {
   readonly line: number;
 }
 
-export interface GivenTransaction {
-  readonly operations: readonly GivenOperation[];
+export interface InputTransaction {
+  readonly operations: readonly InputOperation[];
   /** Announces that a write transaction follows this read-only one. Only a request body can set it. */
   readonly forUpdate: boolean;
 }
@@ -40,10 +40,10 @@ interface Item {
  * The input may be a request body (`{"operations":[...]}`), a JSON array, or a sequence of JSON objects.
  * @throws SettingError if any part is invalid, because skipping that part would run a different transaction
  */
-export async function readTransaction(file: string | undefined, dependencies: Dependencies): Promise<GivenTransaction> {
+export async function readTransaction(file: string | undefined, dependencies: Dependencies): Promise<InputTransaction> {
   if (file === undefined && dependencies.stdin.isTTY)
     throw new SettingError('FILE', `name a file with operations such as ${EXAMPLE}, or pipe them in`);
-  const source = await sourceOf(file, dependencies);
+  const source = await openImportSource(file, dependencies);
   const { name } = source;
   const topLevelItems = await parseItems(await readText(source), 1, name);
   const body = topLevelItems.length === 1 ? topLevelItems.find(({ fields }) => 'operations' in fields) : undefined;
@@ -56,14 +56,15 @@ async function readText({ name, content }: ImportSource): Promise<string> {
   const bytes = await readInput(name, content, INPUT_BYTES_MAX);
   if (!bytes) throw new SettingError(name, 'too large for one transaction; split it into several transactions');
   let text = '';
-  for await (const part of decoded([bytes], encodingOf(bytes.subarray(0, HEAD_BYTES), undefined))) text += part;
-  if (text.includes(UNREADABLE)) throw new SettingError(name, 'expected text in UTF-8, found other bytes');
+  for await (const part of decodeTextStream([bytes], detectEncoding(bytes.subarray(0, HEAD_BYTES), undefined)))
+    text += part;
+  if (text.includes(INVALID_BYTE_MARKER)) throw new SettingError(name, 'expected text in UTF-8, found other bytes');
   return text;
 }
 
 async function parseItems(json: string, firstLine: number, name: string): Promise<readonly Item[]> {
   const items: Item[] = [];
-  for await (const found of jsonTextsOf(streamOf(json))) {
+  for await (const found of splitJsonValues(streamOf(json))) {
     const line = firstLine + found.line - 1;
     if (found.isCutOff)
       throw new SettingError(name, `line ${line}: the JSON is cut off; check for a missing quote, } or ]`);
@@ -95,7 +96,7 @@ function itemsOfBody({ text, line, fields }: Item, name: string): Promise<readon
   return parseItems(text.slice(start, text.lastIndexOf(']') + 1), line + linesBefore, name);
 }
 
-function operationOf({ text, line, fields: { op, key } }: Item, name: string): GivenOperation {
+function operationOf({ text, line, fields: { op, key } }: Item, name: string): InputOperation {
   if (typeof op === 'string' && typeof key === 'string') return { text, op, key, line };
   throw new SettingError(name, `line ${line}: an operation needs strings in "op" and "key", as in ${EXAMPLE}`);
 }

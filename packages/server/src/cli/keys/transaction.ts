@@ -13,10 +13,10 @@ import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT, exitCodeOf } from '../exit-codes.ts';
 import { errorLine } from '../failure-text.ts';
 import { printLine, printNotice, styles } from '../output/print.ts';
-import { shellWord, shownKey } from '../output/printable.ts';
+import { formatKey, quoteForShell } from '../output/printable.ts';
 import { table } from '../output/table.ts';
-import { type ConditionFlags, conditionsOf } from './condition-flags.ts';
-import { type GivenOperation, readTransaction } from './transaction-input.ts';
+import { type ConditionFlags, parseConditionFlags } from './condition-flags.ts';
+import { type InputOperation, readTransaction } from './transaction-input.ts';
 
 const COLUMNS = [{ title: 'OPERATION' }, { title: 'KEY' }, { title: 'TAG' }, { title: 'RESULT' }];
 
@@ -38,7 +38,7 @@ export async function transaction(
   flags: ClientFlags & ConditionFlags,
   dependencies: Dependencies,
 ): Promise<void> {
-  const givenIdempotencyKey = conditionsOf(flags).idempotencyKey;
+  const givenIdempotencyKey = parseConditionFlags(flags).idempotencyKey;
   const { operations, forUpdate } = await readTransaction(file, dependencies);
   const isWrite = operations.some(({ op }) => op !== 'get' && op !== 'check');
   // The key is generated here instead of in the client, so that an error message can tell the user which key to retry with.
@@ -63,8 +63,8 @@ export async function transaction(
     );
 }
 
-function rowOf({ op, key }: GivenOperation, result: TransactionResult): readonly string[] {
-  return [op, shownKey(key), result.etag ?? '-', resultText(op, result)].map(escapeControls);
+function rowOf({ op, key }: InputOperation, result: TransactionResult): readonly string[] {
+  return [op, formatKey(key), result.etag ?? '-', resultText(op, result)].map(escapeControls);
 }
 
 function resultText(op: string, { status, value, encoding, contentType }: TransactionResult): string {
@@ -80,7 +80,7 @@ function resultText(op: string, { status, value, encoding, contentType }: Transa
 /** Makes an error more useful: names the operation that failed or, if the outcome is unknown, says how to retry safely. */
 function explainError(
   error: unknown,
-  operations: readonly GivenOperation[],
+  operations: readonly InputOperation[],
   idempotencyKey: string | undefined,
 ): unknown {
   const rejection = error instanceof MeridianRequestError ? error : undefined;
@@ -89,12 +89,12 @@ function explainError(
     const { index, key, reason } = rejection.failed;
     const [why, exitCode] = REASONS[reason] ?? [reason, EXIT.conflict];
     const { op, line } = operations[index] ?? {};
-    const message = `Operation ${index + 1} failed, ${op} ${shownKey(key)} in line ${line}: ${why}. Nothing was written. (${rejection.code})`;
+    const message = `Operation ${index + 1} failed, ${op} ${formatKey(key)} in line ${line}: ${why}. Nothing was written. (${rejection.code})`;
     return new CommandFailure(exitCode, message, fields);
   }
   if (rejection?.code === 'UPGRADE_NOT_READY') return new CommandFailure(EXIT.failed, errorLine(error), fields);
   if (idempotencyKey === undefined || !isOutcomeUnknown(error)) return error;
-  const advice = `The transaction may have been applied. To apply it exactly once, run the command again with --idempotency-key ${shellWord(idempotencyKey)}`;
+  const advice = `The transaction may have been applied. To apply it exactly once, run the command again with --idempotency-key ${quoteForShell(idempotencyKey)}`;
   const withKey = { ...fields, idempotencyKey };
   return new CommandFailure(exitCodeOf(error), `${errorLine(error)}. ${advice}`, withKey as typeof fields);
 }

@@ -7,8 +7,8 @@ import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { isOpen } from '../output/broken-outputs.ts';
 import { printLine, printNotice, styles } from '../output/print.ts';
-import { shellWord } from '../output/printable.ts';
-import { lineFor } from './list.ts';
+import { quoteForShell } from '../output/printable.ts';
+import { formatListedKey } from './list.ts';
 
 interface WatchFlags extends ClientFlags {
   readonly key?: string;
@@ -30,7 +30,7 @@ export async function watch(prefix: string | undefined, flags: WatchFlags, depen
   const notify = (text: string): Promise<void> => printNotice(stderr, text, flags);
   if (prefix?.endsWith('*'))
     await notify(
-      `"*" is not a wildcard in a prefix. To watch all keys with this prefix, run: meridian watch ${shellWord(prefix.replace(/\*+$/, ''))}`,
+      `"*" is not a wildcard in a prefix. To watch all keys with this prefix, run: meridian watch ${quoteForShell(prefix.replace(/\*+$/, ''))}`,
     );
   if (cursor === '') await notify('The cursor is empty, so the watch begins with the current keys.');
   let isDisconnected = false;
@@ -68,7 +68,7 @@ function lineOf(event: KeyEvent, { values }: WatchFlags, dependencies: Dependenc
   const { out } = styles(dependencies);
   const what = event.type === 'put' ? out('green', 'put') : out('red', event.expired ? 'expired' : 'delete');
   const item = event.type === 'put' ? event : { key: event.key };
-  return `${what}\t${lineFor(item, { values: values && event.type === 'put' }, dependencies)}`;
+  return `${what}\t${formatListedKey(item, { values: values && event.type === 'put' }, dependencies)}`;
 }
 
 function noticesFor(event: WatchEvent): readonly string[] {

@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { MeridianClient } from '@meridian/client/client';
 import type { LayoutChange, LayoutInfo, LayoutPlan, WantedLayout } from '@meridian/client/types';
 import { readClusterFile } from '../../config/cluster-file.ts';
-import { layoutOf } from '../../config/cluster-layout.ts';
+import { layoutFromClusterFile } from '../../config/cluster-layout.ts';
 import { type ClientFlags, clientOf } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
@@ -16,13 +16,13 @@ import { confirm } from '../input/confirm.ts';
 import { beforeSignalExit } from '../input/stop-signals.ts';
 import { printLine, printNotice, styles } from '../output/print.ts';
 import { printOutcome } from '../output/results.ts';
-import { fetchLatency, type Latency, latencyLines } from './latency.ts';
+import { fetchLatency, type LatencyEstimate, latencyLines } from './latency.ts';
 import { planLines } from './layout-plan.ts';
 import { startLayoutProgress } from './layout-progress.ts';
-import { missingZoneWarnings, survivalOf } from './survival.ts';
+import { assessFaultTolerance, missingZoneWarnings } from './survival.ts';
 
 /** A region of a cluster file. */
-type LayoutRegion = ReturnType<typeof layoutOf>['regions'][number];
+type LayoutRegion = ReturnType<typeof layoutFromClusterFile>['regions'][number];
 
 type ApplyFlags = ClientFlags & ConfirmFlags;
 
@@ -35,7 +35,7 @@ const SILENCE_MS_MAX = 60_000;
  * stores of each region. Returns when every store has the new layout.
  */
 export async function apply(file: string | undefined, flags: ApplyFlags, dependencies: Dependencies): Promise<void> {
-  const regions = file === undefined ? undefined : regionsIn(file, dependencies);
+  const regions = file === undefined ? undefined : readRegionsFromFile(file, dependencies);
   const client = clientOf(flags, dependencies);
   const currentLayout = await client.layout();
   if (regions && currentLayout.phase === 'stable' && isSameLayout(regions, currentLayout))
@@ -67,7 +67,7 @@ export async function showPlan(
   regions: readonly LayoutRegion[] | undefined,
   flags: ClientFlags,
   dependencies: Dependencies,
-): Promise<LayoutPlan & { readonly latency?: readonly Latency[] }> {
+): Promise<LayoutPlan & { readonly latency?: readonly LatencyEstimate[] }> {
   const plan = await client.planLayout(regions && toPlanRequest(regions));
   const regionsAndNamespaces = Promise.all([
     regions ?? client.layout().then((layout) => layout.regions),
@@ -81,7 +81,7 @@ export async function showPlan(
   if (flags.json) return latency.length > 0 ? { ...plan, latency } : plan;
   const { out } = styles(dependencies);
   const lines = [
-    ...planLines(plan, survivalOf(plannedRegions, namespaces), out),
+    ...planLines(plan, assessFaultTolerance(plannedRegions, namespaces), out),
     ...missingZoneWarnings(regions ?? []).map((line) => `Note that ${line}.`),
     ...latency.flatMap((one) => latencyLines(one, out)),
   ];
@@ -130,8 +130,11 @@ async function followChange(
   }
 }
 
-export function regionsIn(file: string, { folder: directory }: Dependencies): readonly LayoutRegion[] {
-  return layoutOf(readClusterFile(resolve(directory, file))).regions;
+export function readRegionsFromFile(
+  file: string,
+  { workingDirectory: directory }: Dependencies,
+): readonly LayoutRegion[] {
+  return layoutFromClusterFile(readClusterFile(resolve(directory, file))).regions;
 }
 
 /**

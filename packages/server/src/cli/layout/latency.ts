@@ -6,14 +6,14 @@ import type { MeridianClient } from '@meridian/client/client';
 import { countText, namesText } from '@meridian/client/reports/figures';
 import type { NamespaceInfo } from '@meridian/client/types';
 import {
-  costOf,
-  isWide,
+  estimatePlacementCost,
+  fastestThreeRegionPlacement,
+  type NetworkLatency,
   type PlacementCost,
-  quickestOfThree,
   type Region,
   type RegionCost,
   type RoundTrips,
-  type Wait,
+  spansOverThreeRegions,
 } from '@meridian/core/cluster/placement/placement-cost';
 import type { ClientFlags } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
@@ -23,7 +23,7 @@ import { type Column, table } from '../output/table.ts';
 import { fetchRoundTrips } from './round-trips.ts';
 
 /** The estimated latency of the strong namespaces that share one placement, as `--json` prints it. */
-export interface Latency extends PlacementCost {
+export interface LatencyEstimate extends PlacementCost {
   readonly namespaces: readonly string[];
   /** The fastest placement in three regions, or `null` if there is none to suggest. */
   readonly quickest: PlacementCost | null;
@@ -50,16 +50,16 @@ function widelyPlacedNamespaces(
 ): readonly NamespaceInfo[] {
   return namespaces.filter(
     ({ mode, placement = 'all', localReads = 'none' }) =>
-      mode === 'strong' && localReads === 'none' && isWide(placement, regions),
+      mode === 'strong' && localReads === 'none' && spansOverThreeRegions(placement, regions),
   );
 }
 
 /** Returns one entry per placement among the namespaces that `widelyPlacedNamespaces` selects. */
-export function latencyOf(
+export function estimateLatency(
   regions: readonly Region[],
   namespaces: readonly NamespaceInfo[],
   rttMs: RoundTrips,
-): readonly Latency[] {
+): readonly LatencyEstimate[] {
   const byPlacement = Map.groupBy(widelyPlacedNamespaces(regions, namespaces), ({ placement = 'all' }) =>
     placementText(placement),
   );
@@ -67,26 +67,28 @@ export function latencyOf(
     const { placement = 'all' } = members[0] as NamespaceInfo;
     return {
       namespaces: members.map(({ name }) => name),
-      ...costOf(placement, regions, rttMs),
-      quickest: quickestOfThree(placement, regions, rttMs) ?? null,
+      ...estimatePlacementCost(placement, regions, rttMs),
+      quickest: fastestThreeRegionPlacement(placement, regions, rttMs) ?? null,
     };
   });
 }
 
-/** Like `latencyOf`, but fetches the round-trip times from the nodes, and only if there is something to report. */
+/**
+ * Like `estimateLatency`, but fetches the round-trip times from the nodes, and only if there is something to report.
+ */
 export async function fetchLatency(
   regions: readonly Region[],
   namespaces: readonly NamespaceInfo[],
   client: MeridianClient,
   flags: ClientFlags,
   dependencies: Dependencies,
-): Promise<readonly Latency[]> {
+): Promise<readonly LatencyEstimate[]> {
   if (widelyPlacedNamespaces(regions, namespaces).length === 0) return [];
-  return latencyOf(regions, namespaces, await fetchRoundTrips(client, flags, dependencies));
+  return estimateLatency(regions, namespaces, await fetchRoundTrips(client, flags, dependencies));
 }
 
 /** The estimates as a table, followed by the advice. */
-export function latencyLines(latency: Latency, style: Style): readonly string[] {
+export function latencyLines(latency: LatencyEstimate, style: Style): readonly string[] {
   const { namespaces, costs, quickest } = latency;
   const cells = (cost: RegionCost | undefined) =>
     cost ? [waitText(cost, 'readMs'), waitText(cost, 'firstWriteMs')] : [];
@@ -96,12 +98,12 @@ export function latencyLines(latency: Latency, style: Style): readonly string[] 
     `${namesText(namespaces, NAMES_MAX)}: with replicas in more than three regions, requests wait this long for the network.`,
     ...table(quickest ? [...COLUMNS, ...THREE_REGION_COLUMNS] : COLUMNS, rows, style),
     'A first write is a write to a new key, or to a key that another region wrote last.',
-    ...adviceOn(latency),
+    ...placementAdviceLines(latency),
   ];
 }
 
 /** The estimates in one sentence. */
-export function latencyText({ namespaces, costs, quickest }: Latency): string {
+export function latencyText({ namespaces, costs, quickest }: LatencyEstimate): string {
   const currentWaits = costs.map((cost) => `${waitText(cost, 'firstWriteMs')} in ${cost.region}`);
   const threeRegionWaits = quickest?.costs.map((cost) => waitText(cost, 'firstWriteMs'));
   const instead = threeRegionWaits
@@ -111,7 +113,12 @@ export function latencyText({ namespaces, costs, quickest }: Latency): string {
 }
 
 /** The advice as sentences, ending with a command to copy if three regions would be faster. */
-export function adviceOn({ namespaces, lossesSurvived, costs, quickest }: Latency): readonly string[] {
+export function placementAdviceLines({
+  namespaces,
+  lossesSurvived,
+  costs,
+  quickest,
+}: LatencyEstimate): readonly string[] {
   const isComplete = [...costs, ...(quickest?.costs ?? [])].every(({ wait }) => wait);
   const unknown = isComplete
     ? []
@@ -132,7 +139,7 @@ export function adviceOn({ namespaces, lossesSurvived, costs, quickest }: Latenc
 }
 
 /** Formats an estimated network wait. If some round trips are unknown, only the lower bound `waitMin` is available. */
-function waitText({ wait, waitMin }: RegionCost, metric: keyof Wait): string {
+function waitText({ wait, waitMin }: RegionCost, metric: keyof NetworkLatency): string {
   if (wait) return `${countText(wait[metric])} ms`;
   return waitMin[metric] > 0 ? `at least ${countText(waitMin[metric])} ms` : 'unknown';
 }

@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander';
 import type { Dependencies } from '../dependencies.ts';
-import { addClientOptions, examples } from '../input/options.ts';
+import { addClientOptions, formatExamples } from '../input/options.ts';
 
 export function addLayoutCommands(root: Command, dependencies: Dependencies): void {
   const group = root
@@ -11,13 +11,13 @@ export function addLayoutCommands(root: Command, dependencies: Dependencies): vo
     .description('Shows the agreed layout, plans and applies layout changes, and retires lost stores.')
     .addHelpText(
       'after',
-      examples('meridian layout show', 'meridian layout plan cluster.yaml', 'meridian layout retire eu-1'),
+      formatExamples('meridian layout show', 'meridian layout plan cluster.yaml', 'meridian layout retire eu-1'),
     );
   const command = (name: string, summary: string, description: string): Command =>
     addClientOptions(group.command(name).summary(summary).description(description));
 
   command('show', 'show the layout', 'Shows the stores and version of the agreed layout.')
-    .addHelpText('after', examples('meridian layout show', 'meridian layout show --json'))
+    .addHelpText('after', formatExamples('meridian layout show', 'meridian layout show --json'))
     .action(async (flags) => (await import('./layout.ts')).show(flags, dependencies));
 
   command(
@@ -26,7 +26,10 @@ export function addLayoutCommands(root: Command, dependencies: Dependencies): vo
     'Shows which data a changed cluster file would move, the estimated duration, and which keys lose replicas. Without a file, plans a rebalance of each region. Changes nothing. An impossible change is rejected with the reason.',
   )
     .argument('[FILE]', 'the changed cluster file')
-    .addHelpText('after', examples('meridian layout plan cluster.yaml', 'meridian layout plan cluster.yaml --json'))
+    .addHelpText(
+      'after',
+      formatExamples('meridian layout plan cluster.yaml', 'meridian layout plan cluster.yaml --json'),
+    )
     .action(async (file: string | undefined, flags) => (await import('./layout.ts')).plan(file, flags, dependencies));
 
   command(
@@ -36,7 +39,7 @@ export function addLayoutCommands(root: Command, dependencies: Dependencies): vo
   )
     .argument('[FILE]', 'the changed cluster file')
     .option('--yes', 'skip the confirmation prompt')
-    .addHelpText('after', examples('meridian layout apply cluster.yaml', 'meridian layout apply --yes'))
+    .addHelpText('after', formatExamples('meridian layout apply cluster.yaml', 'meridian layout apply --yes'))
     .action(async (file: string | undefined, flags) =>
       (await import('./apply-layout.ts')).apply(file, flags, dependencies),
     );
@@ -48,8 +51,8 @@ export function addLayoutCommands(root: Command, dependencies: Dependencies): vo
   ] as const;
   for (const [action, summary, description] of actions)
     command(action, summary, description)
-      .addHelpText('after', examples(`meridian layout ${action}`))
-      .action(async (flags) => (await import('./layout.ts')).steer(action, flags, dependencies));
+      .addHelpText('after', formatExamples(`meridian layout ${action}`))
+      .action(async (flags) => (await import('./layout.ts')).controlLayoutChange(action, flags, dependencies));
 
   command(
     'retire',
@@ -58,7 +61,7 @@ export function addLayoutCommands(root: Command, dependencies: Dependencies): vo
   )
     .argument('<STORE>', 'the store name, from "meridian layout show"')
     .option('--yes', 'skip the confirmation prompt')
-    .addHelpText('after', examples('meridian layout retire eu-1', 'meridian layout retire eu-1 --yes'))
+    .addHelpText('after', formatExamples('meridian layout retire eu-1', 'meridian layout retire eu-1 --yes'))
     .action(async (store: string, flags) => (await import('./layout.ts')).retire(store, flags, dependencies));
 
   command(
@@ -68,7 +71,7 @@ export function addLayoutCommands(root: Command, dependencies: Dependencies): vo
   )
     .argument('<STORE>', 'the store name, from "meridian status"')
     .option('--yes', 'skip the confirmation prompt')
-    .addHelpText('after', examples('meridian layout refill eu-1'))
+    .addHelpText('after', formatExamples('meridian layout refill eu-1'))
     .action(async (store: string, flags) => (await import('./layout.ts')).refill(store, flags, dependencies));
 
   command(
@@ -77,7 +80,7 @@ export function addLayoutCommands(root: Command, dependencies: Dependencies): vo
     'Accepts the data loss that "meridian status" reports. The affected strong keys are served again with their surviving values, and new versions exceed the lost ones. Also run it after rolling back all disks to older copies, which nodes cannot detect: with no known loss, it raises the versions in all strong namespaces. In a single-store cluster, it also lets a fenced store (state shut-out) serve again. Revoked tokens may become valid again.',
   )
     .option('--yes', 'skip the confirmation prompt')
-    .addHelpText('after', examples('meridian layout accept-loss'))
+    .addHelpText('after', formatExamples('meridian layout accept-loss'))
     .action(async (flags) => (await import('./layout.ts')).acceptLoss(flags, dependencies));
 
   command(
@@ -86,6 +89,6 @@ export function addLayoutCommands(root: Command, dependencies: Dependencies): vo
     'Lets a node of a new or renamed cluster serve before it reaches a peer. If an empty node belongs to a cluster that has data, repair its network instead: alone, it reports existing keys as missing.',
   )
     .option('--yes', 'skip the confirmation prompt')
-    .addHelpText('after', examples('meridian layout start-alone --endpoint http://127.0.0.1:8001'))
+    .addHelpText('after', formatExamples('meridian layout start-alone --endpoint http://127.0.0.1:8001'))
     .action(async (flags) => (await import('./layout.ts')).startAlone(flags, dependencies));
 }

@@ -5,7 +5,7 @@ import { bytesText, countText, durationText, namesText, plural } from '@meridian
 import type { LayoutPlan } from '@meridian/client/types';
 import type { Style } from '../output/style.ts';
 import { type Column, table } from '../output/table.ts';
-import type { Survival } from './survival.ts';
+import type { FaultTolerance } from './survival.ts';
 
 /** Longer lists are truncated, so that the plan fits on one screen. `--json` prints everything. */
 const LINES_MAX = 8;
@@ -33,7 +33,7 @@ const REGION_COLUMNS: readonly Column[] = [
  * `measuredAt` is the store whose data the estimates are based on, and `uncounted` lists the namespaces whose size that
  * store does not know.
  */
-export function planLines(plan: LayoutPlan, survival: readonly Survival[], style: Style): readonly string[] {
+export function planLines(plan: LayoutPlan, survival: readonly FaultTolerance[], style: Style): readonly string[] {
   const { version, measuredAt, uncounted } = plan;
   return [
     `Plan for changing layout version ${version}. Key counts and sizes are estimated from the data in the store ${measuredAt}.`,
@@ -115,14 +115,14 @@ function spreadLines({ spread = [] }: LayoutPlan, style: Style): readonly string
 }
 
 /** The estimated duration of the change. `refill` is the estimate for copying data to the new replicas. */
-export function plannedSeconds({ refill }: Pick<LayoutPlan, 'refill'>): number {
+export function estimateChangeSeconds({ refill }: Pick<LayoutPlan, 'refill'>): number {
   return refill.seconds + PHASES_SECONDS;
 }
 
 function copyLines({ moves, refill }: LayoutPlan): readonly string[] {
   if (moves.length === 0) return [];
   const { keys, bytes } = refill;
-  const time = durationText(plannedSeconds({ refill }) * 1_000);
+  const time = durationText(estimateChangeSeconds({ refill }) * 1_000);
   const sent =
     keys === 0
       ? ''

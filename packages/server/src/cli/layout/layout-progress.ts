@@ -2,7 +2,7 @@ import { durationText } from '@meridian/client/reports/figures';
 import { changeText, copiedShare, phaseText, waitingText } from '@meridian/client/reports/layout-change';
 import type { LayoutChange } from '@meridian/client/types';
 import type { Dependencies, Output, SignalSource } from '../dependencies.ts';
-import { progressBar } from '../output/progress-bar.ts';
+import { createSignalSafeBar } from '../output/progress-bar.ts';
 
 export interface LayoutProgressDisplay {
   update(change: LayoutChange): void;
@@ -35,7 +35,7 @@ export function startLayoutProgress(
 
 function barDisplay(output: Output, signals: SignalSource): LayoutProgressDisplay {
   const startedMs = performance.now();
-  const { single, release } = progressBar(output, signals, '{bar} {step}/{total} {text} · {elapsed}');
+  const { single, release } = createSignalSafeBar(output, signals, '{bar} {step}/{total} {text} · {elapsed}');
   let isStarted = false;
   return {
     update: (change) => {

@@ -11,7 +11,7 @@ afterEach(() => void vi.restoreAllMocks());
 function withoutTerminal() {
   const stdout = new PassThrough({ encoding: 'utf8' });
   return {
-    ...stub<Dependencies>({ env: {}, folder: '/nonexistent' }),
+    ...stub<Dependencies>({ env: {}, workingDirectory: '/nonexistent' }),
     stdin: Readable.from([]),
     stdout,
     stderr: stdout,

@@ -11,7 +11,7 @@ import { confirm } from '../input/confirm.ts';
 import { printLine, styles } from '../output/print.ts';
 import { printOutcome } from '../output/results.ts';
 import { type Column, table } from '../output/table.ts';
-import { regionsIn, showPlan } from './apply-layout.ts';
+import { readRegionsFromFile, showPlan } from './apply-layout.ts';
 
 type ConfirmedFlags = ClientFlags & ConfirmFlags;
 
@@ -61,7 +61,7 @@ function storeRows({ regions, retired }: LayoutInfo): string[][] {
 
 /** Plans the change to the layout of an edited cluster file. Without a file, plans a rebalance within each region. */
 export async function plan(file: string | undefined, flags: ClientFlags, dependencies: Dependencies): Promise<void> {
-  const regions = file === undefined ? undefined : regionsIn(file, dependencies);
+  const regions = file === undefined ? undefined : readRegionsFromFile(file, dependencies);
   const result = await showPlan(clientOf(flags, dependencies), regions, flags, dependencies);
   if (flags.json) await printLine(dependencies.stdout, JSON.stringify(result));
 }
@@ -75,7 +75,11 @@ const ACTION_MESSAGES: Readonly<Record<LayoutAction, string>> = {
 export type LayoutAction = 'pause' | 'resume' | 'cancel';
 
 /** Pauses, resumes or cancels the running layout change. */
-export async function steer(action: LayoutAction, flags: ClientFlags, dependencies: Dependencies): Promise<void> {
+export async function controlLayoutChange(
+  action: LayoutAction,
+  flags: ClientFlags,
+  dependencies: Dependencies,
+): Promise<void> {
   const change = await clientOf(flags, dependencies).steerLayoutChange(action);
   const line = change.phase === 'stable' ? 'The layout is not changing.' : ACTION_MESSAGES[action];
   await printOutcome(line, change, flags, dependencies);

@@ -14,7 +14,7 @@ const SHORT_TIMEOUT: ClientFlags = { timeoutMs: '1000' };
  * For each region pair, takes the shortest round-trip time that any of these nodes reports, because a busy node
  * overestimates it. Ignores links that are down or relayed (`via`), because their times do not reflect the direct link.
  */
-export function roundTripsIn(healths: readonly (Health | undefined)[]): RoundTrips {
+export function extractRoundTrips(healths: readonly (Health | undefined)[]): RoundTrips {
   const shortest = new Map<string, number>();
   for (const health of healths.filter((one) => one !== undefined))
     for (const { region, reachable, rttMs, link } of health.peers) {
@@ -47,5 +47,5 @@ export async function fetchRoundTrips(
     // Ignore a response from an unexpected node: behind a tunnel, the address can lead to another cluster.
     return others.some(({ name }) => name === health?.node) ? health : undefined;
   });
-  return roundTripsIn([ownHealth, ...(await Promise.all(healthRequests))]);
+  return extractRoundTrips([ownHealth, ...(await Promise.all(healthRequests))]);
 }

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { survivalOf } from './survival.ts';
+import { assessFaultTolerance } from './survival.ts';
 
 /** Each letter is a store in that zone, and a dash is one without a zone. */
 function regionsOf(zones: Record<string, string>) {
@@ -45,15 +45,15 @@ it.each([
 ] as const)(
   'says what the stores %j survive of a namespace that is %s and placed %j',
   (zones, mode, placement, text, isAvoidable) => {
-    expect(survivalOf(regionsOf(zones), [{ name: 'shop', mode, placement }])).toEqual([
-      { line: `shop: ${text}`, isAvoidable },
+    expect(assessFaultTolerance(regionsOf(zones), [{ name: 'shop', mode, placement }])).toEqual([
+      { line: `shop: ${text}`, hasAvoidableRisk: isAvoidable },
     ]);
   },
 );
 
 it('gives namespaces that fare alike one line', () => {
   const namespaces = [{ name: 'carts' }, { name: 'names', mode: 'strong' }];
-  expect(survivalOf(regionsOf({ us: '-' }), namespaces).map(({ line }) => line)).toEqual([
+  expect(assessFaultTolerance(regionsOf({ us: '-' }), namespaces).map(({ line }) => line)).toEqual([
     'carts, names: losing the store us-1 loses data',
   ]);
 });

@@ -3,7 +3,7 @@
 
 import { createHash } from 'node:crypto';
 import { namesText } from '@meridian/client/reports/figures';
-import { quorumOf, type Replica } from '@meridian/core/cluster/placement/by-distance';
+import { majoritySize, type Replica } from '@meridian/core/cluster/placement/by-distance';
 import type { Layout, Placement } from '@meridian/core/cluster/placement/layout';
 import { ALL_PARTITIONS } from '@meridian/core/cluster/placement/partition';
 import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
@@ -19,11 +19,11 @@ interface PlacedNamespace {
   readonly placement?: Placement | undefined;
 }
 
-export interface Survival {
+export interface FaultTolerance {
   /** For example, "orders, carts: losing the store us-1 loses data". */
   readonly line: string;
   /** Whether the line names a harmful loss, other than the unavoidable one of the cluster's only region. */
-  readonly isAvoidable: boolean;
+  readonly hasAvoidableRisk: boolean;
 }
 
 /** A set of stores that can fail together. */
@@ -38,7 +38,10 @@ const HARMS = ['', 'makes it unavailable', 'makes it unavailable, and may lose i
 const NAMES_MAX = 5;
 
 /** Reports which stores, zones and regions each namespace cannot afford to lose. Equal results share a line. */
-export function survivalOf(regions: readonly Region[], namespaces: readonly PlacedNamespace[]): readonly Survival[] {
+export function assessFaultTolerance(
+  regions: readonly Region[],
+  namespaces: readonly PlacedNamespace[],
+): readonly FaultTolerance[] {
   const [table, domains] = [buildPlacementTable(regions), listFailureDomains(regions)];
   const byModeAndPlacement = Map.groupBy(namespaces, ({ mode, placement }) =>
     JSON.stringify([mode === 'strong', placement]),
@@ -54,7 +57,7 @@ export function survivalOf(regions: readonly Region[], namespaces: readonly Plac
   });
   return [...Map.groupBy(assessments, ({ text }) => text)].map(([text, groups]) => {
     const names = groups.flatMap(({ members }) => members.map(({ name }) => name));
-    return { line: `${namesText(names, NAMES_MAX)}: ${text}`, isAvoidable: groups.some((one) => one.isAvoidable) };
+    return { line: `${namesText(names, NAMES_MAX)}: ${text}`, hasAvoidableRisk: groups.some((one) => one.isAvoidable) };
   });
 }
 
@@ -108,9 +111,9 @@ function harmTo(replicas: readonly Replica[], domain: FailureDomain, isStrong: b
   const left = replicas.length - lost.length;
   if (lost.length === 0) return 0;
   if (left === 0) return 3;
-  if (left >= quorumOf(replicas.length)) return 0;
+  if (left >= majoritySize(replicas.length)) return 0;
   if (!isStrong && replicas.some(({ region }) => region !== lost[0]?.region)) return 0;
-  return lost.length >= quorumOf(replicas.length) ? 2 : 1;
+  return lost.length >= majoritySize(replicas.length) ? 2 : 1;
 }
 
 /** The failure domains whose loss does harm. Omits a zone or region if a domain within it does the same harm. */

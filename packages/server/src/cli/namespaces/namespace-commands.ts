@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander';
 import type { Dependencies } from '../dependencies.ts';
-import { addClientOptions, examples } from '../input/options.ts';
+import { addClientOptions, formatExamples } from '../input/options.ts';
 import { SETTING_OPTIONS } from './setting-flags.ts';
 
 export function addNamespaceCommands(root: Command, dependencies: Dependencies): void {
@@ -13,7 +13,7 @@ export function addNamespaceCommands(root: Command, dependencies: Dependencies):
     .description('Creates, lists, shows, drops and restores namespaces. Each namespace has its own keys and settings.')
     .addHelpText(
       'after',
-      examples(
+      formatExamples(
         'meridian namespace create orders',
         'meridian namespace list',
         'meridian namespace drop orders',
@@ -33,7 +33,7 @@ export function addNamespaceCommands(root: Command, dependencies: Dependencies):
     .option('--update', 'if the namespace exists, change its settings (without this flag, exit code 4)')
     .addHelpText(
       'after',
-      examples(
+      formatExamples(
         'meridian namespace create orders',
         'meridian namespace create locks --mode strong',
         'meridian namespace create flags --mode strong --local-reads all',
@@ -45,12 +45,12 @@ export function addNamespaceCommands(root: Command, dependencies: Dependencies):
 
   command('list', 'list namespaces', 'Lists all namespaces.')
     .option('--dropped', 'list dropped namespaces that can be restored')
-    .addHelpText('after', examples('meridian namespace list', 'meridian namespace list --dropped --json'))
+    .addHelpText('after', formatExamples('meridian namespace list', 'meridian namespace list --dropped --json'))
     .action(async (flags) => (await import('./namespace.ts')).list(flags, dependencies));
 
   command('show', 'show the settings of a namespace', 'Shows the settings of a namespace.')
     .argument('<NAME>')
-    .addHelpText('after', examples('meridian namespace show orders', 'meridian namespace show orders --json'))
+    .addHelpText('after', formatExamples('meridian namespace show orders', 'meridian namespace show orders --json'))
     .action(async (name: string, flags) => (await import('./namespace.ts')).show(name, flags, dependencies));
 
   command(
@@ -61,7 +61,7 @@ export function addNamespaceCommands(root: Command, dependencies: Dependencies):
     .argument('<NAME>')
     .option('--purge', 'remove the data immediately and permanently; also works on a dropped namespace')
     .option('--yes', 'skip the confirmation prompt of --purge, which appears only in a terminal')
-    .addHelpText('after', examples('meridian namespace drop orders', 'meridian namespace drop scratch --purge'))
+    .addHelpText('after', formatExamples('meridian namespace drop orders', 'meridian namespace drop scratch --purge'))
     .action(async (name: string, flags) => (await import('./namespace.ts')).drop(name, flags, dependencies));
 
   command(
@@ -74,7 +74,7 @@ export function addNamespaceCommands(root: Command, dependencies: Dependencies):
     .option('--replace', 'replace the live namespace of this name, which stays restorable')
     .addHelpText(
       'after',
-      examples('meridian namespace restore orders', 'meridian namespace restore orders --id orders.1'),
+      formatExamples('meridian namespace restore orders', 'meridian namespace restore orders --id orders.1'),
     )
     .action(async (name: string, flags) => (await import('./namespace.ts')).restore(name, flags, dependencies));
 }

@@ -12,11 +12,11 @@ import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { confirm } from '../input/confirm.ts';
 import { placementText } from '../input/placement.ts';
 import { fetchLatency, latencyLines } from '../layout/latency.ts';
-import { survivalOf } from '../layout/survival.ts';
+import { assessFaultTolerance } from '../layout/survival.ts';
 import { printLine, styles } from '../output/print.ts';
-import { printAll, printOutcome } from '../output/results.ts';
+import { printOutcome, printTableOrJson } from '../output/results.ts';
 import type { Column } from '../output/table.ts';
-import { settingsIn } from './setting-flags.ts';
+import { parseNamespaceSettings } from './setting-flags.ts';
 
 const COLUMNS: readonly Column[] = [
   { title: 'NAME' },
@@ -39,7 +39,7 @@ export async function create(
   dependencies: Dependencies,
 ): Promise<void> {
   const client = clientOf(flags, dependencies);
-  const settings = await settingsIn(flags, client);
+  const settings = await parseNamespaceSettings(flags, client);
   const before = flags.update ? await findNamespace(client, name) : undefined;
   const after = await (flags.update ? client.putNamespace(name, settings) : createNew(client, name, settings));
   const isMoving = before && !isDeepStrictEqual(before.placement, after.placement);
@@ -53,7 +53,7 @@ export async function create(
   await printOutcome(`${before ? 'Changed' : 'Created'} ${name}.${moving}`, outcome, flags, dependencies);
   if (flags.json || !layout) return;
   const notices = [
-    ...survivalOf(layout.regions, [after]).map(({ line }) => `${line}.`),
+    ...assessFaultTolerance(layout.regions, [after]).map(({ line }) => `${line}.`),
     ...latency.flatMap((one) => latencyLines(one, styles(dependencies).err)),
   ];
   await printLine(dependencies.stderr, notices.join('\n'));
@@ -77,11 +77,11 @@ export async function list(flags: ClientFlags & { dropped?: boolean }, dependenc
   const client = clientOf(flags, dependencies);
   if (!flags.dropped) {
     const found = await client.namespaces();
-    return printAll(found, COLUMNS, found.map(rowOf), flags, dependencies);
+    return printTableOrJson(found, COLUMNS, found.map(rowOf), flags, dependencies);
   }
   const dropped = await client.droppedNamespaces();
   if (dropped.length > 0 || flags.json)
-    return printAll(dropped, DROPPED_COLUMNS, dropped.map(droppedRow), flags, dependencies);
+    return printTableOrJson(dropped, DROPPED_COLUMNS, dropped.map(droppedRow), flags, dependencies);
   await printLine(dependencies.stdout, 'There are no dropped namespaces to restore.');
 }
 

@@ -5,8 +5,8 @@ import type { NamespaceSettings } from '@meridian/client/types';
 import type { ApiName } from '@meridian/core/cluster/placement/namespace-settings';
 import { InvalidArgumentError, Option } from 'commander';
 import { bytes } from '../../config/setting-kinds.ts';
-import { localReadsOf, placementOf } from '../input/placement.ts';
-import { seconds } from '../input/ttl.ts';
+import { localReadsOf, parsePlacementFlag } from '../input/placement.ts';
+import { parseDurationSeconds } from '../input/ttl.ts';
 
 const SIZE = bytes(1, Number.MAX_SAFE_INTEGER);
 
@@ -36,7 +36,7 @@ const FLAGS: { readonly [Name in ApiName]: SettingFlag<NamespaceSettings[Name]> 
     option: new Option(
       '--placement <REGIONS>',
       'replicas in each region, such as us-east=1,eu-central=2, or all for one in each',
-    ).argParser(placementOf),
+    ).argParser(parsePlacementFlag),
   },
   partitionBy: {
     option: new Option(
@@ -55,14 +55,14 @@ const FLAGS: { readonly [Name in ApiName]: SettingFlag<NamespaceSettings[Name]> 
     option: new Option(
       '--ledger-keep <SECONDS>',
       'how long values that lost a last-writer-wins conflict stay readable: seconds, or 12h, 7d',
-    ).argParser(seconds),
+    ).argParser(parseDurationSeconds),
     toSetting: (keepSeconds: number) => ({ keepSeconds }),
   },
   keepDeletedSeconds: {
     option: new Option(
       '--keep-deleted <SECONDS>',
       'how long deleted and expired keys are retained for disconnected watchers: seconds, or 10m, 1d (default: 30)',
-    ).argParser((text) => (text === '0' ? 0 : seconds(text))),
+    ).argParser((text) => (text === '0' ? 0 : parseDurationSeconds(text))),
   },
   quotaBytes: {
     option: new Option(
@@ -92,7 +92,7 @@ export const SETTING_OPTIONS = Object.values(FLAGS).flatMap(({ option, opposite 
 );
 
 /** The namespace settings specified by a command's parsed flags. */
-export async function settingsIn(flags: object, client: MeridianClient): Promise<NamespaceSettings> {
+export async function parseNamespaceSettings(flags: object, client: MeridianClient): Promise<NamespaceSettings> {
   const settings: Record<string, unknown> = {};
   for (const [name, { option, toSetting }] of Object.entries(FLAGS)) {
     const parsed: unknown = Reflect.get(flags, option.attributeName());
@@ -116,7 +116,7 @@ function numberOrNull(parsed: number | 'null'): number | null {
 
 /** `null` stays a string, because commander treats a parsed `null` as a missing value. */
 function ttl(text: string): number | 'null' {
-  return text === 'null' ? text : seconds(text);
+  return text === 'null' ? text : parseDurationSeconds(text);
 }
 
 function quota(text: string): number | 'null' {

@@ -4,13 +4,13 @@ import type { MeridianClient } from '@meridian/client/client';
 import { MeridianRequestError } from '@meridian/client/errors';
 import { plural } from '@meridian/client/reports/figures';
 import { type ClusterFile, findNode } from '../../config/cluster-file.ts';
-import { layoutOf } from '../../config/cluster-layout.ts';
+import { layoutFromClusterFile } from '../../config/cluster-layout.ts';
 import { digestOfSecrets } from '../../config/file-digests.ts';
 import { isLoopback } from '../../config/loopback.ts';
 import { writePrivateFile } from '../../config/private-file.ts';
 import { readSecret } from '../../config/secret-file.ts';
 import { type ClientFlags, clientOf } from '../connection/client.ts';
-import { localClusterFile } from '../connection/local-cluster-file.ts';
+import { findLocalClusterFile } from '../connection/local-cluster-file.ts';
 import { clientsOfNodes } from '../connection/node-clients.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
@@ -18,7 +18,7 @@ import { errorLine } from '../failure-text.ts';
 import { isSameLayout } from '../layout/apply-layout.ts';
 import { printLine, printNotice, styles } from '../output/print.ts';
 import type { Style } from '../output/style.ts';
-import { type Examination, type ExaminedNode, type Finding, findingsIn } from './findings.ts';
+import { type Examination, type ExaminedNode, type Finding, runChecks } from './findings.ts';
 
 interface DoctorFlags extends ClientFlags {
   readonly testAlert?: boolean;
@@ -33,11 +33,11 @@ const CHECK_WIDTH = 14;
  * problems (verdict `wrong`) make the command fail.
  */
 export async function doctor(flags: DoctorFlags, dependencies: Dependencies): Promise<void> {
-  const { stdout, stderr, folder: directory, version } = dependencies;
-  const file = localClusterFile(flags, dependencies);
+  const { stdout, stderr, workingDirectory: directory, version } = dependencies;
+  const file = findLocalClusterFile(flags, dependencies);
   const client = clientOf(flags, dependencies);
   const examination = await examine(client, typeof file === 'string' ? undefined : file, flags, dependencies);
-  const findings = findingsIn(examination).filter(({ check }) => !(flags.testAlert && check === 'alerts'));
+  const findings = runChecks(examination).filter(({ check }) => !(flags.testAlert && check === 'alerts'));
   // A string is the reason why the cluster file cannot be read.
   if (typeof file === 'string')
     findings.push({
@@ -101,7 +101,7 @@ async function examine(
     folder: file && {
       ...file.digests,
       secret: secretDigest(file),
-      isApplied: typeof agreed === 'string' || isSameLayout(layoutOf(file).regions, agreed.layout),
+      isApplied: typeof agreed === 'string' || isSameLayout(layoutFromClusterFile(file).regions, agreed.layout),
     },
     nodes,
     isClientTrafficPlain: protocol === 'http:' && isRemote,
@@ -111,7 +111,7 @@ async function examine(
 
 function secretDigest({ secretFile }: ClusterFile): string | undefined {
   const secret = existsSync(secretFile) ? readSecret(secretFile) : undefined;
-  return secret && digestOfSecrets([secret.bytes, ...secret.others]);
+  return secret && digestOfSecrets([secret.bytes, ...secret.otherAcceptedSecrets]);
 }
 
 async function examineNode(name: string, client: MeridianClient): Promise<ExaminedNode> {

@@ -9,7 +9,7 @@ import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { errorLine } from '../failure-text.ts';
 import { type ConfirmFlags, confirm } from '../input/confirm.ts';
 import { printNotice } from '../output/print.ts';
-import { printAll } from '../output/results.ts';
+import { printTableOrJson } from '../output/results.ts';
 import { noticesAfterErasure } from './erase-notices.ts';
 
 interface Report {
@@ -60,7 +60,13 @@ export async function erase(flags: ClientFlags & ConfirmFlags, dependencies: Dep
     };
   });
   const rows = reports.map(({ node, outcome }) => [node, outcome]);
-  await printAll(reports, [{ title: 'NODE' }, { title: 'DELETED AND EXPIRED KEYS' }], rows, flags, dependencies);
+  await printTableOrJson(
+    reports,
+    [{ title: 'NODE' }, { title: 'DELETED AND EXPIRED KEYS' }],
+    rows,
+    flags,
+    dependencies,
+  );
   const statuses = eraseResults.filter((result) => typeof result !== 'string');
   const names = dropped.map(({ name }) => name);
   for (const notice of noticesAfterErasure(statuses, names)) await notify(notice);

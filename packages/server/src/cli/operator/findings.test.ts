@@ -1,6 +1,6 @@
 import { worldRttMs } from '@meridian/core/cluster/placement/placement-cost.testing';
 import { expect, it } from 'vitest';
-import { type Examination, type ExaminedNode, findingsIn } from './findings.ts';
+import { type Examination, type ExaminedNode, runChecks } from './findings.ts';
 
 const DAY_MS = 86_400_000;
 const FILES = { settings: 'a', secret: 'b', layout: 'c' };
@@ -44,7 +44,7 @@ function complaintsAbout({
     nowMs: 0,
     ...cluster,
   };
-  return findingsIn(seen as unknown as Examination)
+  return runChecks(seen as unknown as Examination)
     .flatMap(({ check, verdict }) => (verdict === 'ok' ? [] : `${check}: ${verdict}`))
     .join(', ');
 }
@@ -127,6 +127,6 @@ it.each([
     remedy: expect.stringMatching(new RegExp(`${reason}.*create shop --update --placement us=1,eu=1,ap=1$`, 's')),
     latency: { namespaces: ['shop'] },
   };
-  const found = findingsIn(seen as unknown as Examination).filter(({ check }) => check === 'latency');
+  const found = runChecks(seen as unknown as Examination).filter(({ check }) => check === 'latency');
   expect(found).toMatchObject(expected ? [expected] : []);
 });

@@ -5,9 +5,9 @@ import { bytesText, countText, durationText, namesText, plural } from '@meridian
 import type { Health, LayoutInfo, MachineFigures, NamespaceInfo } from '@meridian/client/types';
 import { mayColocateReplicas } from '@meridian/core/cluster/placement/machines';
 import type { FileDigests } from '../../config/file-digests.ts';
-import { adviceOn, type Latency, latencyOf, latencyText } from '../layout/latency.ts';
-import { roundTripsIn } from '../layout/round-trips.ts';
-import { missingZoneWarnings, survivalOf } from '../layout/survival.ts';
+import { estimateLatency, type LatencyEstimate, latencyText, placementAdviceLines } from '../layout/latency.ts';
+import { extractRoundTrips } from '../layout/round-trips.ts';
+import { assessFaultTolerance, missingZoneWarnings } from '../layout/survival.ts';
 import { adviceOnIdleCores } from './idle-cores.ts';
 
 /** One node's responses, or the reason why it did not respond. */
@@ -42,7 +42,7 @@ export interface Finding {
   readonly text: string;
   readonly remedy?: string;
   /** The estimates behind a finding of the `latency` check. */
-  readonly latency?: Latency;
+  readonly latency?: LatencyEstimate;
 }
 
 type CheckResult = Omit<Finding, 'check'>;
@@ -347,8 +347,8 @@ function survivalFindings({ agreed }: Examination): readonly CheckResult[] {
   const definitions = { name: "the cluster's metadata", mode: 'strong', placement };
   const remedy =
     'Use three regions, or three zones in one region and namespaces with --placement REGION=3. Each region or zone should have less than half of the stores.';
-  return survivalOf(regions, [...namespaces, definitions]).map(({ line, isAvoidable }) =>
-    isAvoidable ? advice(line, remedy) : ok(line),
+  return assessFaultTolerance(regions, [...namespaces, definitions]).map(({ line, hasAvoidableRisk }) =>
+    hasAvoidableRisk ? advice(line, remedy) : ok(line),
   );
 }
 
@@ -358,11 +358,11 @@ function survivalFindings({ agreed }: Examination): readonly CheckResult[] {
  */
 function latencyFindings({ nodes, health, agreed }: Examination): readonly CheckResult[] {
   if (typeof agreed === 'string') return [];
-  const rttMs = roundTripsIn([health, ...nodes.map((node) => node.health)]);
-  return latencyOf(agreed.layout.regions, agreed.namespaces, rttMs).map((latency) => {
+  const rttMs = extractRoundTrips([health, ...nodes.map((node) => node.health)]);
+  return estimateLatency(agreed.layout.regions, agreed.namespaces, rttMs).map((latency) => {
     const { quickest, lossesSurvived } = latency;
     const verdict = quickest && quickest.lossesSurvived >= lossesSurvived ? 'advice' : 'ok';
-    const remedy = adviceOn(latency).join('\n');
+    const remedy = placementAdviceLines(latency).join('\n');
     return { verdict, text: latencyText(latency), ...(remedy && { remedy }), latency };
   });
 }
@@ -428,6 +428,6 @@ const CHECKS = {
   alerts: alertFindings,
 };
 
-export function findingsIn(examination: Examination): readonly Finding[] {
+export function runChecks(examination: Examination): readonly Finding[] {
   return Object.entries(CHECKS).flatMap(([check, find]) => find(examination).map((found) => ({ check, ...found })));
 }

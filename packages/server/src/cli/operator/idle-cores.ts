@@ -1,6 +1,6 @@
 import { namesText, plural } from '@meridian/client/reports/figures';
 import type { LayoutInfo, MachineFigures } from '@meridian/client/types';
-import { shellWord } from '../output/printable.ts';
+import { quoteForShell } from '../output/printable.ts';
 import { splitAddress } from '../setup/hosts.ts';
 
 /** Requests queue up at a node whose event loop utilization reaches this fraction. */
@@ -45,7 +45,7 @@ export function adviceOnIdleCores(
       const remedy = `The machine has ${plural(onHost.length, 'node')} already. Spread clients over all of them, and look for hot keys in the console.`;
       return { text, remedy };
     }
-    const place = `${region}/${zone ?? 'ZONE'}=${shellWord(host)}`;
+    const place = `${region}/${zone ?? 'ZONE'}=${quoteForShell(host)}`;
     // The new nodes must share the existing node's zone. Otherwise this machine could hold two replicas of a key.
     const zoning = zone === undefined ? `Give ${name} a "zone" in cluster.yaml, and add` : 'Add';
     return {

@@ -20,7 +20,7 @@ async function outputOf(replica: object, mode = 'eventual', json = false): Promi
   await inspect(
     'cart',
     { json },
-    { ...stub<Dependencies>({ env: {}, folder: '/nonexistent' }), stdout, stderr: stdout },
+    { ...stub<Dependencies>({ env: {}, workingDirectory: '/nonexistent' }), stdout, stderr: stdout },
   );
   return stdout.read();
 }

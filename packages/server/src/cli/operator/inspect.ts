@@ -14,7 +14,7 @@ import type { KeyInspection } from '@meridian/client/types';
 import { type ClientFlags, withClient } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { printLine, styles } from '../output/print.ts';
-import { printable, shownKey } from '../output/printable.ts';
+import { formatKey, printable } from '../output/printable.ts';
 import type { Style } from '../output/style.ts';
 import { table } from '../output/table.ts';
 
@@ -37,7 +37,7 @@ function linesOf({ key, namespace, mode, partition, replicas }: KeyInspection, s
   const titles = ['REGION', 'STORE', 'STATE', mode === 'strong' ? 'VERSION' : 'VECTOR CLOCK', 'TTL', 'VALUE'];
   const isPartial = replicas.some(({ copy }) => !copy);
   return [
-    `${style('bold', shownKey(key))} ${style('dim', `in namespace ${namespace} · partition ${partition}`)}`,
+    `${style('bold', formatKey(key))} ${style('dim', `in namespace ${namespace} · partition ${partition}`)}`,
     '',
     ...table(
       titles.map((title) => ({ title })),
@@ -73,7 +73,7 @@ function remarksOf(copy: Copy): readonly string[] {
 }
 
 function charactersOf({ preview, encoding }: Value): readonly string[] {
-  return Array.from(encoding === 'base64' ? `base64:${preview}` : shownKey(preview));
+  return Array.from(encoding === 'base64' ? `base64:${preview}` : formatKey(preview));
 }
 
 /** For a long value, shows the part where it first differs from another value. */

@@ -2,7 +2,7 @@
 
 import { type Command, InvalidArgumentError } from 'commander';
 import type { Dependencies } from '../dependencies.ts';
-import { addClientOptions, addSettings, examples } from '../input/options.ts';
+import { addClientOptions, addSettings, formatExamples } from '../input/options.ts';
 
 export function addOperatorCommands(root: Command, dependencies: Dependencies): void {
   addClientOptions(
@@ -19,7 +19,7 @@ export function addOperatorCommands(root: Command, dependencies: Dependencies): 
     .option('--ring <KEY>', 'show which stores hold the replicas of KEY, and why')
     .addHelpText(
       'after',
-      examples(
+      formatExamples(
         'meridian status',
         'meridian status --watch',
         'meridian status --endpoint http://127.0.0.1:8002 --json',
@@ -39,7 +39,7 @@ export function addOperatorCommands(root: Command, dependencies: Dependencies): 
   addClientOptions(inspect)
     .addHelpText(
       'after',
-      examples('meridian inspect cart:7', 'meridian inspect cart:7 --endpoint http://127.0.0.1:8003 --json'),
+      formatExamples('meridian inspect cart:7', 'meridian inspect cart:7 --endpoint http://127.0.0.1:8003 --json'),
     )
     .action(async (key, flags) => (await import('./inspect.ts')).inspect(key, flags, dependencies));
   addSettings(inspect, ['namespace']);
@@ -54,7 +54,7 @@ export function addOperatorCommands(root: Command, dependencies: Dependencies): 
   )
     .option('--test-alert', "send a test alert and its resolution to the cluster's webhook")
     .option('--report <FILE>', 'write a diagnostic report to a new file, without keys, values or secrets')
-    .addHelpText('after', examples('meridian doctor', 'meridian doctor --test-alert --report report.json'))
+    .addHelpText('after', formatExamples('meridian doctor', 'meridian doctor --test-alert --report report.json'))
     .action(async (flags) => (await import('./doctor.ts')).doctor(flags, dependencies));
 
   addClientOptions(
@@ -66,7 +66,7 @@ export function addOperatorCommands(root: Command, dependencies: Dependencies): 
       ),
   )
     .option('--yes', 'skip the confirmation prompt')
-    .addHelpText('after', examples('meridian delete customer:7 && meridian erase'))
+    .addHelpText('after', formatExamples('meridian delete customer:7 && meridian erase'))
     .action(async (flags) => (await import('./erase.ts')).erase(flags, dependencies));
 
   const upgrade = root
@@ -92,7 +92,7 @@ export function addOperatorCommands(root: Command, dependencies: Dependencies): 
     )
     .addHelpText(
       'after',
-      examples(
+      formatExamples(
         'meridian wan split us-east eu-central',
         'meridian wan split ap-northeast',
         'meridian wan cut us-east ap-northeast',

@@ -11,7 +11,7 @@ import {
 } from '@meridian/client/reports/attention';
 import { bytesText, coordinatesText, countText, durationText } from '@meridian/client/reports/figures';
 import type { BackupStatus, Health, NodeStatus, RegionStatus, RingAnswer, Standing } from '@meridian/client/types';
-import { wanPlace } from '../../config/wan-places.ts';
+import { findMeasuredRegion } from '../../config/wan-places.ts';
 import type { Style } from '../output/style.ts';
 import { type Column, table } from '../output/table.ts';
 import { jobLines } from './job-lines.ts';
@@ -166,7 +166,7 @@ function regionRow(region: RegionStatus, here: string, style: Style): string[] {
   const dot = region.nodes.every(isWell) ? style('green', '●') : up > 0 ? style('yellow', '◐') : style('red', '○');
   return [
     `${dot} ${region.reachable ? style('bold', region.name) : region.name}`,
-    wanPlace(region.name)?.city ?? coordinatesText(region.latitude, region.longitude),
+    findMeasuredRegion(region.name)?.city ?? coordinatesText(region.latitude, region.longitude),
     `${up}/${region.nodes.length}`,
     ...statCells(region, region.name === here, style),
   ];

@@ -63,7 +63,7 @@ describe('meridian status', () => {
     const { out } = await node.run('status --links');
     expect(out).toContain('local reads of users (in the region that last wrote each key): read leases in us');
     expect(out).toMatch(/● eu-1 +5 B\/s +7 B +b 3 B, c 2 B\n(◐ eu-1.*\n){3}/);
-    expect(out).toContain('local reads of flags: leases in eu\n');
+    expect(out).toContain('local reads of flags: read leases in eu\n');
   });
 
   it('lists healthy jobs only with --jobs', async () => {

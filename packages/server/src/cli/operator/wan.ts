@@ -5,7 +5,7 @@
 import { resolve } from 'node:path';
 import { MeridianRequestError } from '@meridian/client/errors';
 import type { WanChange, WanStatus } from '@meridian/client/types';
-import { hint } from '@meridian/core/base/nearest';
+import { didYouMeanSuffix } from '@meridian/core/base/nearest';
 import { regionsOf } from '@meridian/core/cluster/placement/by-distance';
 import { readClusterFile } from '../../config/cluster-file.ts';
 import { SettingError } from '../../config/setting-error.ts';
@@ -206,13 +206,16 @@ async function listNodes(flags: WanFlags, dependencies: Dependencies): Promise<r
   const regions =
     flags.cluster === undefined
       ? await clientOf(flags, dependencies).regions()
-      : readClusterFile(resolve(dependencies.folder, flags.cluster)).regions;
+      : readClusterFile(resolve(dependencies.workingDirectory, flags.cluster)).regions;
   return regions.flatMap((region) => region.nodes.map(({ name, http }) => ({ name, region: region.name, http })));
 }
 
 function checkLink(one: string, other: string | undefined, known: readonly string[]): void {
   const region = [one, other].find((end) => end !== undefined && !known.includes(end));
   if (region !== undefined)
-    throw new SettingError(region, `unknown region${hint(region, known) || `; the regions are ${known.join(', ')}`}`);
+    throw new SettingError(
+      region,
+      `unknown region${didYouMeanSuffix(region, known) || `; the regions are ${known.join(', ')}`}`,
+    );
   if (one === other) throw new CommandFailure(EXIT.usage, 'The two regions must be different.');
 }

@@ -6,7 +6,7 @@ import type { Output } from '../dependencies.ts';
 const firstErrors = new WeakMap<Output, NodeJS.ErrnoException>();
 
 /** Records the output's first error. Without a listener, an error would crash the process with a stack trace. */
-export function watchOutput(output: Output): void {
+export function trackOutputErrors(output: Output): void {
   output.on('error', (error: NodeJS.ErrnoException) => {
     if (!firstErrors.has(output)) firstErrors.set(output, error);
   });
@@ -18,7 +18,7 @@ export function isOpen(output: Output): boolean {
 }
 
 /** Waits until all output is written, and returns the error if that failed. Ignores a pipe closed by its reader. */
-export async function failureOf(output: Output): Promise<NodeJS.ErrnoException | undefined> {
+export async function flushAndGetError(output: Output): Promise<NodeJS.ErrnoException | undefined> {
   if (isOpen(output)) {
     await new Promise<void>((resolve) => output.write('', () => resolve()));
     // The error event comes after the callback.

@@ -3,7 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { PLAIN } from '../fixtures.testing.ts';
 import { print } from './print.ts';
-import { shellWord, shownKey } from './printable.ts';
+import { formatKey, quoteForShell } from './printable.ts';
 import { readableBytes, readableValue } from './readable-value.ts';
 import { styleFor } from './style.ts';
 import { table } from './table.ts';
@@ -27,7 +27,7 @@ it.each([
 });
 
 it('quotes what a shell would interpret in a suggested command', () => {
-  expect(['a/b.c', '', '$a', "it's"].map(shellWord)).toEqual(['a/b.c', "''", "'$a'", String.raw`'it'\''s'`]);
+  expect(['a/b.c', '', '$a', "it's"].map(quoteForShell)).toEqual(['a/b.c', "''", "'$a'", String.raw`'it'\''s'`]);
 });
 
 it('shows stored text without control characters, and only describes other bytes', () => {
@@ -36,7 +36,7 @@ it('shows stored text without control characters, and only describes other bytes
 });
 
 it('keeps a key on one line, and tells the true size of bytes', () => {
-  expect(['a b', 'a\nb', 'a\tb'].map(shownKey)).toEqual(['a b', '"a\\nb"', '"a\\tb"']);
+  expect(['a b', 'a\nb', 'a\tb'].map(formatKey)).toEqual(['a b', '"a\\nb"', '"a\\tb"']);
   const bytes = { value: 'AA==', encoding: 'base64', contentType: 'image/png', region: null, time: '' } as const;
   expect(readableValue(bytes)).toContain('<1 B of');
 });

@@ -1,7 +1,7 @@
 import { escapeControls } from '@meridian/core/base/control-characters';
 import type { Dependencies, Output } from '../dependencies.ts';
 import { isOpen } from './broken-outputs.ts';
-import { type Style, styleFor, withOnlyColours } from './style.ts';
+import { escapeControlsExceptColours, type Style, styleFor } from './style.ts';
 
 export function styles({ stdout, stderr, env }: Dependencies): { out: Style; err: Style } {
   return { out: styleFor(stdout, env), err: styleFor(stderr, env) };
@@ -13,7 +13,7 @@ export function styles({ stdout, stderr, env }: Dependencies): { out: Style; err
  * value or a file.
  */
 export async function print(output: Output, text: string | Uint8Array): Promise<void> {
-  const shown = output.isTTY ? withOnlyColours(Buffer.from(text).toString()) : text;
+  const shown = output.isTTY ? escapeControlsExceptColours(Buffer.from(text).toString()) : text;
   if (!isOpen(output) || output.write(shown) || !isOpen(output)) return;
   await new Promise<void>((resolve) => {
     const done = () => {

@@ -4,11 +4,11 @@ export function printable(text: string): string {
 }
 
 /** Formats a key on one line. A key with line breaks, tabs or control characters is shown as a JSON string. */
-export function shownKey(key: string): string {
+export function formatKey(key: string): string {
   return printable(key) !== key || /[\n\t]/.test(key) ? printable(JSON.stringify(key)) : key;
 }
 
 /** Formats the text as one shell word, quoted only if necessary. */
-export function shellWord(text: string): string {
+export function quoteForShell(text: string): string {
   return /^[\w./:@%+,-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }

@@ -3,18 +3,18 @@ import type { Output, SignalSource } from '../dependencies.ts';
 import { beforeSignalExit } from '../input/stop-signals.ts';
 
 /** Creates a progress bar (`single`) that is stopped if a signal ends the process. `release` removes that handler. */
-export function progressBar(
+export function createSignalSafeBar(
   output: Output,
   signals: SignalSource,
   format: string,
 ): { readonly single: SingleBar; readonly release: () => void } {
-  const single = newBar(output, format);
+  const single = createProgressBar(output, format);
   // Show the cursor again before the process ends.
   return { single, release: beforeSignalExit(signals, () => single.stop()) };
 }
 
 /** A bar for a command that handles signals itself. It hides the cursor until it is stopped. */
-export function newBar(output: Output, format: string): SingleBar {
+export function createProgressBar(output: Output, format: string): SingleBar {
   return new SingleBar(
     {
       format,

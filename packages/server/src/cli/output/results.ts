@@ -7,7 +7,7 @@ interface OutputFlags {
 }
 
 /** Prints a table, or with `--json` one object per item. */
-export async function printAll(
+export async function printTableOrJson(
   items: readonly object[],
   columns: readonly Column[],
   rows: readonly (readonly string[])[],

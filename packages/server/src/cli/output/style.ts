@@ -17,7 +17,7 @@ export function styleFor(output: Output, env: Readonly<Record<string, string | u
 }
 
 /** Escapes all control characters in a text, except the colour sequences that a `Style` has added. */
-export function withOnlyColours(text: string): string {
+export function escapeControlsExceptColours(text: string): string {
   return text
     .split(FORMAT_SEQUENCES)
     .map((part, at) => (at % 2 === 0 ? escapeControls(part) : part))

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { requireLinux } from '../../../../../test/support/requirements.ts';
 import { directoryWith } from '../fixtures.testing.ts';
-import { directoryFor, linkLibraries } from './postgres-programs.ts';
+import { linkLibraries, resolveAccessibleDirectory } from './postgres-programs.ts';
 import { PostgresServer } from './postgres-server.ts';
 
 it('links the libraries of a package whose install script did not run', () => {
@@ -24,13 +24,16 @@ it('links the libraries of a package whose install script did not run', () => {
 
 it("gives each data directory a substitute of its own, but only if the server's user may not enter it", () => {
   const [closed, user] = [join(directoryWith(), 'demo/us'), { uid: 1, gid: 1 }];
-  expect([directoryFor(closed, undefined), directoryFor('/nonexistent/us', user)]).toEqual([closed, '/nonexistent/us']);
-  expect(directoryFor(closed, user)).toMatch(/^\/var\/tmp\/meridian-postgres-/);
-  expect(directoryFor(closed, user)).not.toBe(directoryFor(`${closed}-2`, user));
+  expect([resolveAccessibleDirectory(closed, undefined), resolveAccessibleDirectory('/nonexistent/us', user)]).toEqual([
+    closed,
+    '/nonexistent/us',
+  ]);
+  expect(resolveAccessibleDirectory(closed, user)).toMatch(/^\/var\/tmp\/meridian-postgres-/);
+  expect(resolveAccessibleDirectory(closed, user)).not.toBe(resolveAccessibleDirectory(`${closed}-2`, user));
 });
 
 it('does not take another process for the server because it has got its id', () => {
   requireLinux('/proc');
   const directory = directoryWith({ 'postmaster.pid': `${process.pid}\n` });
-  expect(new PostgresServer({ folder: directory, port: 0, password: '' }).pid).toBeUndefined();
+  expect(new PostgresServer({ directory, port: 0, password: '' }).pid).toBeUndefined();
 });

@@ -112,7 +112,7 @@ export function linkLibraries(directory: string): void {
 }
 
 /** Returns `directory`, or a fallback directory if the server's user cannot access it. */
-export function directoryFor(directory: string, user: ServerUser | undefined): string {
+export function resolveAccessibleDirectory(directory: string, user: ServerUser | undefined): string {
   const path = resolve(directory);
   return !user || othersMayEnter(dirname(path)) ? path : join(SHARED_DIRECTORY, `meridian-postgres-${hashOf(path)}`);
 }

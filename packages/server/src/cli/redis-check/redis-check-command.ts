@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander';
 import type { Dependencies } from '../dependencies.ts';
-import { examples } from '../input/options.ts';
+import { formatExamples } from '../input/options.ts';
 
 export function addRedisCheckCommand(root: Command, dependencies: Dependencies): void {
   root
@@ -13,7 +13,7 @@ export function addRedisCheckCommand(root: Command, dependencies: Dependencies):
       "Checks a Redis server's command statistics for compatibility with Meridian. It also checks eviction, and the types and sizes of up to 100,000 keys. It changes nothing, and exits with 1 if something is incompatible or the statistics are inconclusive. The password can be set in REDISCLI_AUTH.",
     )
     .option('--json', 'print data as JSON')
-    .addHelpText('after', examples('meridian redis-check 127.0.0.1:6379'))
+    .addHelpText('after', formatExamples('meridian redis-check 127.0.0.1:6379'))
     .action(async (server: string, flags) =>
       (await import('./redis-check.ts')).redisCheck(server, flags, dependencies),
     );

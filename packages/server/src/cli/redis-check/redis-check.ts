@@ -3,11 +3,11 @@ import { settingsFor } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { printLine, printNotice } from '../output/print.ts';
-import { printAll } from '../output/results.ts';
+import { printTableOrJson } from '../output/results.ts';
 import { connectToRedis, type RedisSourceConnection } from '../transfer/servers/redis-connection.ts';
 import { RedisSource } from '../transfer/servers/redis-source.ts';
-import { surveyOf } from '../transfer/servers/survey.ts';
-import { type CommandUsage, commandUsageIn, isApplicationCommand } from './redis-verdicts.ts';
+import { surveySource } from '../transfer/servers/survey.ts';
+import { type CommandUsage, classifyCommandStats, isApplicationCommand } from './redis-verdicts.ts';
 
 /** The number of keys to check, which takes a few seconds. `import --dry-run` checks all keys. */
 const KEYS_MAX = 100_000;
@@ -34,14 +34,14 @@ export async function redisCheck(
       EXIT.failed,
       'This server does not count its commands (INFO commandstats), so compatibility cannot be checked. Give the address of a Redis or Valkey server.',
     );
-  const usages = commandUsageIn(statistics);
+  const usages = classifyCommandStats(statistics);
   const columns = [{ title: 'COMMAND' }, { title: 'CALLS', align: 'right' }, { title: 'ON MERIDIAN' }] as const;
   const rows = usages.map(({ command, calls, verdict, note }) => [
     command.replace('|', ' ').toUpperCase(),
     countText(calls),
     note === '' ? verdict : `${verdict}: ${note}`,
   ]);
-  await printAll(usages, columns, rows, flags, dependencies);
+  await printTableOrJson(usages, columns, rows, flags, dependencies);
   const obstacle = findCommandObstacle(usages);
   const limits = usages.some(({ verdict }) => verdict === 'depends') ? ', some with limits' : '';
   const summary =
@@ -77,9 +77,9 @@ async function inspectServer(
 
 async function checkData(redis: RedisSourceConnection, dependencies: Dependencies): Promise<DataCheck> {
   const source = await RedisSource.open(redis, { prefix: '', ...settingsFor(['valueBytesMax'], {}, dependencies) });
-  const survey = await surveyOf(source, () => undefined, KEYS_MAX).catch((error: unknown) => error as Error);
+  const survey = await surveySource(source, () => undefined, KEYS_MAX).catch((error: unknown) => error as Error);
   if (survey instanceof Error)
-    return { lines: [`The data was not checked. ${survey.message}`, ...source.notes()], obstacle: undefined };
+    return { lines: [`The data was not checked. ${survey.message}`, ...source.notices()], obstacle: undefined };
   // `unmovable` counts the keys that could not be imported, and `obstacles` says why.
   const { keys, unmovable, obstacles, isComplete } = survey;
   const sample = isComplete
@@ -89,7 +89,7 @@ async function checkData(redis: RedisSourceConnection, dependencies: Dependencie
     ? 'This Redis server depends on eviction to free memory, but Meridian never evicts keys. Give the keys a TTL before you migrate.'
     : undefined;
   return {
-    lines: [...obstacles, ...sample, ...source.notes()],
+    lines: [...obstacles, ...sample, ...source.notices()],
     obstacle:
       unmovable > 0
         ? `${countText(unmovable)} of the Redis server's keys cannot be imported into Meridian, for the reasons above.`

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { commandUsageIn, isApplicationCommand } from './redis-verdicts.ts';
+import { classifyCommandStats, isApplicationCommand } from './redis-verdicts.ts';
 
 const counted = (command: string, failed = 0): string =>
   `cmdstat_${command}:calls=3,usec=9,usec_per_call=3.00,rejected_calls=0,failed_calls=${failed}\r\n`;
@@ -24,11 +24,11 @@ it.each([
   ['unknown', counted('client')],
   ['unknown', counted('config|set')],
 ])('says "%s" of %s', (verdict, line) => {
-  expect(commandUsageIn(`# Commandstats\r\n${line}`)).toMatchObject([{ verdict }]);
+  expect(classifyCommandStats(`# Commandstats\r\n${line}`)).toMatchObject([{ verdict }]);
 });
 
 it('does not take monitoring for an application', () => {
-  const uses = commandUsageIn(
+  const uses = classifyCommandStats(
     ['ping', 'info', 'auth', 'config|get', 'slowlog|len', 'get'].map((name) => counted(name)).join(''),
   );
   expect(uses.filter(isApplicationCommand)).toMatchObject([{ command: 'get' }]);

@@ -1,6 +1,6 @@
 // Classifies the commands in a Redis server's statistics by whether Meridian supports them, for `meridian redis-check`.
 
-import { COMMANDS, GROUPS } from '../../redis/commands/table.ts';
+import { COMMAND_GROUPS, COMMANDS } from '../../redis/commands/table.ts';
 import { whyUnsupported } from '../../redis/commands/unsupported.ts';
 
 /** A command from a Redis server's statistics, and how Meridian would handle it. */
@@ -39,7 +39,7 @@ const OPERATOR_COMMANDS =
   /^(?:(?:acl|bg\w+|command|commandlog|config|debug|failover|lastsave|latency|memory|module|monitor|p?sync|replconf|replicaof|save|slaveof|slowlog)(?:\||$)|client\|(?:capa|help|kill|list|maint_notifications|pause|unpause)$)/;
 
 /** Gives a verdict on each command in the output of `INFO commandstats`. Those that block a migration come first. */
-export function commandUsageIn(statistics: string): readonly CommandUsage[] {
+export function classifyCommandStats(statistics: string): readonly CommandUsage[] {
   return Array.from(statistics.matchAll(/^cmdstat_(.*?)(?::calls=(\d+)(.*))?$/gm), ([, command = '', calls, rest]) => ({
     command,
     calls: Number(calls ?? 0),
@@ -57,7 +57,7 @@ const SENT_BY_THE_CHECK = ['scan', 'type', 'strlen', 'hlen', 'scard', 'memory'];
 export function isApplicationCommand({ command, verdict }: CommandUsage): boolean {
   const [name = ''] = command.toLowerCase().split('|');
   if (SENT_BY_THE_CHECK.includes(name)) return false;
-  return verdict !== 'ignored' && ![GROUPS.connection, GROUPS.server].some((group) => group?.[name]);
+  return verdict !== 'ignored' && ![COMMAND_GROUPS.connection, COMMAND_GROUPS.server].some((group) => group?.[name]);
 }
 
 /** `command` is named as in the statistics: a subcommand follows a `|`, as in `config|set`. */

@@ -3,7 +3,7 @@
 import type { Command } from 'commander';
 import { settingsOfScope } from '../../config/settings.ts';
 import type { Dependencies } from '../dependencies.ts';
-import { addSettings, examples } from '../input/options.ts';
+import { addSettings, formatExamples } from '../input/options.ts';
 
 export function addServeCommand(root: Command, dependencies: Dependencies): void {
   const serve = root
@@ -13,7 +13,7 @@ export function addServeCommand(root: Command, dependencies: Dependencies): void
   addSettings(serve, settingsOfScope('node'))
     .addHelpText(
       'after',
-      examples(
+      formatExamples(
         'meridian serve --cluster cluster.yaml --node us-1',
         'MERIDIAN_LOG_LEVEL=debug meridian serve --node eu-1',
       ),

@@ -33,7 +33,7 @@ async function served(act: (signals: EventEmitter) => void, { at = 'ready', isTe
     return {
       log: { info: log, warn: log, error: log },
       reloadCertificates: () => record('reload'),
-      leave: async (hurry: AbortSignal) => record(hurry.aborted ? 'leave at once' : 'leave slowly'),
+      drain: async (hurry: AbortSignal) => record(hurry.aborted ? 'leave at once' : 'leave slowly'),
       stop: async () => record('stop'),
     };
   };

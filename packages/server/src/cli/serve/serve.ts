@@ -1,12 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { hint } from '@meridian/core/base/nearest';
+import { didYouMeanSuffix } from '@meridian/core/base/nearest';
 import { orUndefined } from '@meridian/core/base/or-undefined';
 import { type ClusterFile, findNode, readClusterFile } from '../../config/cluster-file.ts';
 import { readSecret } from '../../config/secret-file.ts';
 import { SettingError } from '../../config/setting-error.ts';
 import { NODE_SETTINGS } from '../../config/settings.ts';
-import { withTokensOfFiles } from '../../config/tokens-of-files.ts';
+import { loadTokenFiles } from '../../config/tokens-of-files.ts';
 import { settingsFor } from '../connection/client.ts';
 import type { Dependencies, RunningNode, ServeOptions } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
@@ -41,7 +41,7 @@ export async function serve(flags: object, dependencies: Dependencies): Promise<
   const reason = await stopRequest.requested;
   node.log.info({ event: 'node.stopping', reason }, 'stopping');
   // Keeps serving until the drain delay has elapsed or is skipped.
-  await node.leave(stopRequest.hurry);
+  await node.drain(stopRequest.delayEndSignal);
   stopRequest.skipDelay();
   await node.stop();
   if (dependencies.signals.connected) dependencies.signals.disconnect?.();
@@ -105,8 +105,8 @@ function serveOptions(
     node: requestedNode,
     ...settings
   } = settingsFor(['cluster', 'node', ...NODE_SETTINGS], flags, dependencies);
-  const { clusterFile, warnings: tokenWarnings } = withTokensOfFiles(
-    readClusterFile(resolve(dependencies.folder, cluster)),
+  const { clusterFile, warnings: tokenWarnings } = loadTokenFiles(
+    readClusterFile(resolve(dependencies.workingDirectory, cluster)),
   );
   const names = clusterFile.regions.flatMap((region) => region.nodes.map(({ name }) => name));
   const node = requestedNode ?? (names.length === 1 ? names[0] : undefined);
@@ -114,13 +114,13 @@ function serveOptions(
   if (!findNode(clusterFile, node)) {
     throw new SettingError(
       '--node',
-      `${clusterFile.path} has no node '${node}'${hint(node, names) || `; its nodes are ${names.join(', ')}`}`,
+      `${clusterFile.path} has no node '${node}'${didYouMeanSuffix(node, names) || `; its nodes are ${names.join(', ')}`}`,
     );
   }
-  // `bytes` is the cluster secret, and `others` are further secrets that are accepted during a rotation.
-  const { bytes, others, warnings } = readSecret(clusterFile.secretFile);
+  // `bytes` is the cluster secret, and `otherAcceptedSecrets` are further secrets that are accepted during a rotation.
+  const { bytes, otherAcceptedSecrets, warnings } = readSecret(clusterFile.secretFile);
   return {
-    options: { clusterFile, secrets: [bytes, ...others], nodeName: node, settings },
+    options: { clusterFile, secrets: [bytes, ...otherAcceptedSecrets], nodeName: node, settings },
     warnings: [...warnings, ...tokenWarnings],
   };
 }

@@ -21,10 +21,10 @@ describe('a request to stop', () => {
   it('by SIGTERM keeps serving until a second signal; a third one ends the process', async () => {
     signals.emit('SIGTERM');
     expect(await request.requested).toBe('signal');
-    expect(request.hurry.aborted).toBe(false);
+    expect(request.delayEndSignal.aborted).toBe(false);
     vi.advanceTimersByTime(1_001);
     signals.emit('SIGTERM');
-    expect([request.hurry.aborted, exit.mock.calls]).toEqual([true, []]);
+    expect([request.delayEndSignal.aborted, exit.mock.calls]).toEqual([true, []]);
     vi.advanceTimersByTime(1_001);
     signals.emit('SIGTERM');
     expect(exit.mock.calls).toEqual([[130]]);
@@ -33,7 +33,7 @@ describe('a request to stop', () => {
   it.each(['SIGINT', 'SIGHUP'])('by %s stops without delay, and a second signal ends the process', async (signal) => {
     signals.emit(signal);
     expect(await request.requested).toBe('signal');
-    expect([request.hurry.aborted, exit.mock.calls]).toEqual([true, []]);
+    expect([request.delayEndSignal.aborted, exit.mock.calls]).toEqual([true, []]);
     vi.advanceTimersByTime(1_001);
     signals.emit(signal);
     expect(exit.mock.calls).toEqual([[130]]);
@@ -41,10 +41,10 @@ describe('a request to stop', () => {
 
   it('counts signals within a second as one', () => {
     for (let count = 0; count < 3; count++) signals.emit('SIGTERM');
-    expect(request.hurry.aborted).toBe(false);
+    expect(request.delayEndSignal.aborted).toBe(false);
     vi.advanceTimersByTime(1_001);
     for (let count = 0; count < 3; count++) signals.emit('SIGINT');
-    expect([request.hurry.aborted, exit.mock.calls]).toEqual([true, []]);
+    expect([request.delayEndSignal.aborted, exit.mock.calls]).toEqual([true, []]);
   });
 
   it('ends the process at the next signal after the delay', () => {

@@ -23,7 +23,7 @@ export class StopRequest {
         resolve('signal');
       };
       const force = (): void => {
-        if (this.hurry.aborted) process.exit(130);
+        if (this.delayEndSignal.aborted) process.exit(130);
         this.skipDelay();
       };
       onStopSignals(signals, stop, force, onHangUp && ['SIGINT', 'SIGTERM']);
@@ -35,7 +35,7 @@ export class StopRequest {
   }
 
   /** Aborts when the stop delay has elapsed or is skipped. */
-  get hurry(): AbortSignal {
+  get delayEndSignal(): AbortSignal {
     return this.#delay.signal;
   }
 

@@ -30,7 +30,7 @@ export interface CertificateWithKey {
 }
 
 /** Creates a root CA that can sign node certificates. */
-export async function newAuthority(name: string, days: number): Promise<CertificateWithKey> {
+export async function createCertificateAuthority(name: string, days: number): Promise<CertificateWithKey> {
   const keys = await newKeys();
   const certificate = await X509CertificateGenerator.createSelfSigned({
     ...validFor(days),

@@ -3,7 +3,7 @@
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { SettingError } from '../../config/setting-error.ts';
-import { NAMES } from './new-files.ts';
+import { FILE_NAMES } from './new-files.ts';
 
 const HEADING = '# The secrets and the data of a Meridian cluster.';
 /**
@@ -13,14 +13,14 @@ const HEADING = '# The secrets and the data of a Meridian cluster.';
 const SECRETS = ['/*.key', '/*.token', '/*.secret', '/*.credentials', '/meridian-import-*'];
 
 /** The patterns that git must ignore in the directory of a cluster that runs on this machine. */
-export const PRIVATE_ON_THIS_MACHINE = [...SECRETS, '/data/'];
+export const LOCAL_CLUSTER_IGNORE_PATTERNS = [...SECRETS, '/data/'];
 
 /**
  * The patterns for a cluster that runs on other machines. A webhook URL is a secret, so a cluster file that contains
  * one is ignored too.
  */
-export function privateOnHosts(hasWebhook: boolean): readonly string[] {
-  return [...SECRETS, `/${NAMES.nodes}/`, ...(hasWebhook ? [`/${NAMES.cluster}`, '/cluster-*.yaml'] : [])];
+export function remoteClusterIgnorePatterns(hasWebhook: boolean): readonly string[] {
+  return [...SECRETS, `/${FILE_NAMES.nodes}/`, ...(hasWebhook ? [`/${FILE_NAMES.cluster}`, '/cluster-*.yaml'] : [])];
 }
 
 /**

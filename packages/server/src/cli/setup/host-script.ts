@@ -2,9 +2,9 @@
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { shellWord } from '../output/printable.ts';
-import { addressOf } from './hosts.ts';
-import { NAMES, type NewFile, nodesDirectoryEntries, readerOf } from './new-files.ts';
+import { quoteForShell } from '../output/printable.ts';
+import { formatAddress } from './hosts.ts';
+import { createFileReader, FILE_NAMES, type NewFile, nodesDirectoryEntries } from './new-files.ts';
 
 export interface HostedNode {
   readonly name: string;
@@ -30,7 +30,11 @@ function namesByHost(nodes: readonly HostedNode[]): ReadonlyMap<string, readonly
 export function hostScripts(nodes: readonly HostedNode[]): readonly NewFile[] {
   return [...namesByHost(nodes)]
     .filter(([, names]) => names.length > 1)
-    .map(([host, names]) => ({ path: `${NAMES.nodes}/${scriptName(host)}`, text: scriptText(names), mode: 'program' }));
+    .map(([host, names]) => ({
+      path: `${FILE_NAMES.nodes}/${scriptName(host)}`,
+      text: scriptText(names),
+      mode: 'program',
+    }));
 }
 
 /**
@@ -38,10 +42,10 @@ export function hostScripts(nodes: readonly HostedNode[]): readonly NewFile[] {
  * that have moved. Returns their paths.
  */
 export function removeOutdatedScripts(directory: string, nodes: readonly HostedNode[]): readonly string[] {
-  const [read, currentPaths] = [readerOf(directory), new Set(hostScripts(nodes).map(({ path }) => path))];
+  const [read, currentPaths] = [createFileReader(directory), new Set(hostScripts(nodes).map(({ path }) => path))];
   const outdated = nodesDirectoryEntries(directory)
     .filter((entry) => entry.isFile() && /^install-.+\.sh$/.test(entry.name))
-    .map(({ name }) => `${NAMES.nodes}/${name}`)
+    .map(({ name }) => `${FILE_NAMES.nodes}/${name}`)
     .filter((path) => !currentPaths.has(path) && read(path)?.startsWith(HEADING));
   for (const path of outdated) rmSync(join(directory, path));
   return outdated;
@@ -94,19 +98,19 @@ export function installCommands(
   directory: string,
   flags: readonly string[] = [],
 ): readonly string[] {
-  const [allNamesByHost, nodes] = [namesByHost(allNodes), join(directory, NAMES.nodes)];
+  const [allNamesByHost, nodes] = [namesByHost(allNodes), join(directory, FILE_NAMES.nodes)];
   return [...namesByHost(nodesToInstall)].map(([host, names]) => {
     // The scp destination `HOST:`, which is the home directory there. An IPv6 address gets brackets.
-    const target = addressOf(host, 0).slice(0, -1);
+    const target = formatAddress(host, 0).slice(0, -1);
     const sshCommand = (copiedPaths: string, ...command: string[]): string =>
-      `ssh -t ${shellWord(host)} 'sudo ${command.join(' ')} && rm -r ${copiedPaths}'`;
+      `ssh -t ${quoteForShell(host)} 'sudo ${command.join(' ')} && rm -r ${copiedPaths}'`;
     const [name = '', count = 0] = [names[0], allNamesByHost.get(host)?.length];
     if (count === 1)
-      return `scp -rp ${shellWord(join(nodes, name))} ${shellWord(target)} && ${sshCommand(name, `${name}/install.sh`, ...flags)}`;
+      return `scp -rp ${quoteForShell(join(nodes, name))} ${quoteForShell(target)} && ${sshCommand(name, `${name}/install.sh`, ...flags)}`;
     // On a machine with several nodes, the script installs all of them unless it is given names.
     const script = scriptName(host);
     const copiedPaths = [script, ...names].join(' ');
     const installCommand = sshCommand(copiedPaths, `./${script}`, ...flags, ...(names.length < count ? names : []));
-    return `(cd ${shellWord(nodes)} && scp -rp ${copiedPaths} ${shellWord(target)}) && ${installCommand}`;
+    return `(cd ${quoteForShell(nodes)} && scp -rp ${copiedPaths} ${quoteForShell(target)}) && ${installCommand}`;
   });
 }

@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { nodesOn } from './hosts.ts';
+import { allocateNodes } from './hosts.ts';
 
 const NONE = { names: [], addresses: [] };
 
 describe('the nodes of --host', () => {
   it('get free names and ports, and one zone for each machine that has several', () => {
     const taken = { names: ['us-1'], addresses: ['10.0.0.1:8001'] };
-    expect(nodesOn({ host: ['us=10.0.0.1', 'eu/a=[fd00::1]'], nodesPerHost: '2' }, taken)).toMatchObject([
+    expect(allocateNodes({ host: ['us=10.0.0.1', 'eu/a=[fd00::1]'], nodesPerHost: '2' }, taken)).toMatchObject([
       { name: 'us-2', port: 8002, zone: 'host-of-us-2' },
       { name: 'us-3', port: 8003, zone: 'host-of-us-2' },
       { name: 'eu-1', port: 8001, zone: 'a', host: 'fd00::1' },
@@ -23,6 +23,6 @@ describe('the nodes of --host', () => {
     [['us=0.0.0.0'], 'at which others reach'],
     [['us=localhost', 'eu=10.0.0.1'], 'cannot reach localhost'],
   ])('are rejected for %j', (host, cause) => {
-    expect(() => nodesOn({ host }, NONE)).toThrow(cause);
+    expect(() => allocateNodes({ host }, NONE)).toThrow(cause);
   });
 });

@@ -36,7 +36,7 @@ export interface ExistingNodes {
   readonly zoneOf?: (region: string, host: string) => string | undefined;
 }
 
-export function addressOf(host: string, port: number): string {
+export function formatAddress(host: string, port: number): string {
   return isIP(host) === 6 ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
@@ -49,7 +49,7 @@ export function splitAddress(address: string): Pick<NewNode, 'host' | 'port'> {
  * Assigns the next free names and ports to the nodes of each `--host REGION[/ZONE]=HOST`.
  * @throws SettingError
  */
-export function nodesOn(
+export function allocateNodes(
   { host: hostArguments = [], nodesPerHost = '1', basePort = String(BASE_PORT) }: HostFlags,
   existingNodes: ExistingNodes,
 ): readonly NewNode[] {
@@ -67,9 +67,9 @@ export function nodesOn(
     const nodes = Array.from({ length: count }, () => {
       let [number, port] = [1, firstPort];
       while (names.has(`${region}-${number}`)) number += 1;
-      while (addresses.has(addressOf(host, port))) port += 1;
+      while (addresses.has(formatAddress(host, port))) port += 1;
       names.add(`${region}-${number}`);
-      addresses.add(addressOf(host, port));
+      addresses.add(formatAddress(host, port));
       return { name: `${region}-${number}`, region, zone, host, port };
     });
     // The stores of one machine fail together, so they must not hold two replicas of a key. Replicas are spread

@@ -1,22 +1,22 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { NAME_PATTERN } from '../../config/cluster-schema.ts';
-import { emptyNodesWaitOfNewCluster } from '../../config/empty-nodes.ts';
+import { initialEmptyNodesWait } from '../../config/empty-nodes.ts';
 import { writePrivateFile } from '../../config/private-file.ts';
-import { makeSecret } from '../../config/secret-file.ts';
+import { createSecretFile } from '../../config/secret-file.ts';
 import { SettingError } from '../../config/setting-error.ts';
 import { hashOfToken, newToken } from '../../config/token-file.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { printLine, styles } from '../output/print.ts';
-import { shellWord } from '../output/printable.ts';
+import { quoteForShell } from '../output/printable.ts';
 import { table } from '../output/table.ts';
 import { makeDirectory } from './directories.ts';
-import { keepOutOfGit, PRIVATE_ON_THIS_MACHINE, privateOnHosts } from './git-ignore.ts';
+import { keepOutOfGit, LOCAL_CLUSTER_IGNORE_PATTERNS, remoteClusterIgnorePatterns } from './git-ignore.ts';
 import { PEER_PORT_OFFSET, REDIS_PORT_OFFSET } from './hosts.ts';
 import type { ClusterFlags } from './new-cluster.ts';
-import { NAMES, writeNewFiles } from './new-files.ts';
+import { FILE_NAMES, writeNewFiles } from './new-files.ts';
 
-const { cluster: CLUSTER_FILE, secret: SECRET_FILE, token: TOKEN_FILE } = NAMES;
+const { cluster: CLUSTER_FILE, secret: SECRET_FILE, token: TOKEN_FILE } = FILE_NAMES;
 const NODE = 'node-1';
 const HTTP = '127.0.0.1:8001';
 
@@ -37,7 +37,7 @@ export async function init(directoryArgument: string, flags: InitFlags, dependen
       '--host',
       'required by the other flags that you gave; add --host REGION=HOST for each machine',
     );
-  const directory = resolve(dependencies.folder, directoryArgument);
+  const directory = resolve(dependencies.workingDirectory, directoryArgument);
   makeDirectory(directory, directoryArgument);
   const clusterFile = join(directory, CLUSTER_FILE);
   const secretFile = join(directory, SECRET_FILE);
@@ -49,8 +49,8 @@ export async function init(directoryArgument: string, flags: InitFlags, dependen
       'exists already, so nothing was written; choose another directory for the new cluster',
     );
   const token = newToken();
-  keepOutOfGit(directory, PRIVATE_ON_THIS_MACHINE);
-  makeSecret(secretFile);
+  keepOutOfGit(directory, LOCAL_CLUSTER_IGNORE_PATTERNS);
+  createSecretFile(secretFile);
   writePrivateFile(tokenFile, token);
   writeFileSync(clusterFile, clusterText(nameFor(directory), hashOfToken(token)), { flag: 'wx' });
   if (json) {
@@ -58,7 +58,9 @@ export async function init(directoryArgument: string, flags: InitFlags, dependen
     return printLine(dependencies.stdout, JSON.stringify(written));
   }
   const cluster =
-    directory === resolve(dependencies.folder) ? '' : ` --cluster ${shellWord(join(directoryArgument, CLUSTER_FILE))}`;
+    directory === resolve(dependencies.workingDirectory)
+      ? ''
+      : ` --cluster ${quoteForShell(join(directoryArgument, CLUSTER_FILE))}`;
   await printLine(
     dependencies.stderr,
     `Wrote ${CLUSTER_FILE}, ${SECRET_FILE} and ${TOKEN_FILE} to ${directory}.
@@ -66,7 +68,7 @@ export async function init(directoryArgument: string, flags: InitFlags, dependen
 Start the node:
   meridian serve${cluster}
 Then write a first value in another terminal:
-  meridian put hello world --token-file ${shellWord(join(directoryArgument, TOKEN_FILE))}
+  meridian put hello world --token-file ${quoteForShell(join(directoryArgument, TOKEN_FILE))}
 
 The admin token, which grants full access to the cluster:`,
   );
@@ -75,16 +77,23 @@ The admin token, which grants full access to the cluster:`,
 
 async function initOnHosts(directoryArgument: string, flags: InitFlags, dependencies: Dependencies): Promise<void> {
   // Imported lazily, because the certificate libraries are slow to load.
-  const { newCluster, startLines } = await import('./new-cluster.ts');
-  const directory = resolve(dependencies.folder, directoryArgument);
-  const { files, nodes, endpoint, token, notes } = await newCluster(nameFor(directory), flags, dependencies.folder);
+  const { newCluster, startInstructionLines } = await import('./new-cluster.ts');
+  const directory = resolve(dependencies.workingDirectory, directoryArgument);
+  const { files, nodes, endpoint, token, warnings } = await newCluster(
+    nameFor(directory),
+    flags,
+    dependencies.workingDirectory,
+  );
   makeDirectory(directory, directoryArgument);
   writeNewFiles(directory, files);
-  keepOutOfGit(directory, privateOnHosts(flags.alertWebhook !== undefined));
+  keepOutOfGit(directory, remoteClusterIgnorePatterns(flags.alertWebhook !== undefined));
   if (flags.json) {
-    const [clusterFile, secretFile, tokenFile, caFile] = [NAMES.cluster, NAMES.secret, NAMES.token, NAMES.root].map(
-      (name) => join(directory, name),
-    );
+    const [clusterFile, secretFile, tokenFile, caFile] = [
+      FILE_NAMES.cluster,
+      FILE_NAMES.secret,
+      FILE_NAMES.token,
+      FILE_NAMES.caCertificate,
+    ].map((name) => join(directory, name));
     return printLine(
       dependencies.stdout,
       JSON.stringify({ clusterFile, secretFile, tokenFile, caFile, endpoint, token, nodes }),
@@ -97,21 +106,21 @@ async function initOnHosts(directoryArgument: string, flags: InitFlags, dependen
     ...[0, PEER_PORT_OFFSET, REDIS_PORT_OFFSET].map((offset) => String(port + offset)),
   ]);
   const columns = ['NODE', 'ZONE', 'HOST', 'HTTPS', 'PEERS', 'REDIS'].map((title) => ({ title }));
-  const secrets = [NAMES.token, NAMES.rootKey, ...(flags.backup === undefined ? [] : [NAMES.backupKey])];
+  const secrets = [FILE_NAMES.token, FILE_NAMES.caKey, ...(flags.backup === undefined ? [] : [FILE_NAMES.backupKey])];
   const lines = [
     `Wrote a cluster with TLS and access control to ${directory}.`,
     '',
     ...table(columns, rows, styles(dependencies).err),
     '',
-    ...startLines(nodes, nodes, directoryArgument),
+    ...startInstructionLines(nodes, nodes, directoryArgument),
     '',
     'Then check it:',
-    `  cd ${shellWord(directoryArgument)} && meridian doctor`,
+    `  cd ${quoteForShell(directoryArgument)} && meridian doctor`,
     '',
     `These files are not copied to any node: ${secrets.join(', ')}. Keep a copy in a safe place.`,
     'The .gitignore in that directory keeps all files with secrets out of git.',
-    ...(flags.backup === undefined ? [] : [`Without ${NAMES.backupKey}, no backup can be read.`]),
-    ...notes,
+    ...(flags.backup === undefined ? [] : [`Without ${FILE_NAMES.backupKey}, no backup can be read.`]),
+    ...warnings,
   ];
   await printLine(dependencies.stderr, lines.join('\n'));
 }
@@ -127,7 +136,7 @@ function clusterText(name: string, sha256: string): string {
 cluster: ${name}
 secretFile: ./${SECRET_FILE}
 # From this time on, a node with an empty store waits for the other stores, if there are any.
-emptyNodesWait: ${emptyNodesWaitOfNewCluster()}
+emptyNodesWait: ${initialEmptyNodesWait()}
 regions:
   - name: home
     # The place of the region on the map, in degrees.

@@ -3,7 +3,7 @@
 import { isAbsolute, posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { orUndefined } from '@meridian/core/base/or-undefined';
-import { shellWord } from '../output/printable.ts';
+import { quoteForShell } from '../output/printable.ts';
 
 export interface NodeInstallation {
   readonly cluster: string;
@@ -16,7 +16,7 @@ export interface NodeInstallation {
   /** The URLs of the cluster's backups. */
   readonly backups: readonly string[];
   /** The directory of an embedded store, as written in the cluster file. */
-  readonly directory?: string | undefined;
+  readonly storeDirectory?: string | undefined;
 }
 
 /** The startup timeout. It is long because a node checks a large store before it responds. */
@@ -28,7 +28,7 @@ const START_SECONDS_MAX = 300;
 const UNWRITABLE_DIRECTORIES = /^(?:file:\/\/)?\/(home|root|run\/user|tmp|var\/tmp|usr|boot|efi|etc)(?:\/|$)/i;
 
 /** If a node started by the systemd unit cannot write a backup to this URL, returns the reason. */
-export function unreachableByUnit(url: string): string | undefined {
+export function findBackupPathProblem(url: string): string | undefined {
   const directory = UNWRITABLE_DIRECTORIES.exec(url)?.[1];
   return (
     directory && `the systemd unit keeps a node from writing below /${directory}; use a directory below /mnt or /srv`
@@ -41,10 +41,10 @@ export function unreachableByUnit(url: string): string | undefined {
  */
 function backupDirectoriesText(urls: readonly string[]): string {
   const directories = urls
-    .filter((url) => !unreachableByUnit(url))
+    .filter((url) => !findBackupPathProblem(url))
     .flatMap((url) => (isAbsolute(url) ? url : (orUndefined(() => fileURLToPath(url)) ?? [])));
   if (directories.length === 0) return '';
-  return `for folder in ${directories.map(shellWord).join(' ')}; do
+  return `for folder in ${directories.map(quoteForShell).join(' ')}; do
   if [ ! -e "$folder" ] && install -d -o meridian -m 700 "$folder"; then
     echo "Created $folder for backups. All machines must share this directory."
   fi
@@ -53,7 +53,7 @@ done
 `;
 }
 
-export function unitName({ cluster, node }: Pick<NodeInstallation, 'cluster' | 'node'>): string {
+export function systemdUnitName({ cluster, node }: Pick<NodeInstallation, 'cluster' | 'node'>): string {
   return `meridian-${cluster}-${node}.service`;
 }
 
@@ -61,12 +61,12 @@ const homeOf = ({ cluster, node }: NodeInstallation): string => `/var/lib/meridi
 
 /** systemd automatically waits for the working directory's volume, but the store may be on a separate volume. */
 function mountsText(installation: NodeInstallation): string {
-  if (installation.directory === undefined) return '';
-  const path = posix.resolve(homeOf(installation), installation.directory);
+  if (installation.storeDirectory === undefined) return '';
+  const path = posix.resolve(homeOf(installation), installation.storeDirectory);
   return `RequiresMountsFor=${JSON.stringify(path).replaceAll('%', '%%')}\n`;
 }
 
-export function unitText(installation: NodeInstallation): string {
+export function systemdUnitText(installation: NodeInstallation): string {
   return `# Written by \`meridian render\`. To change it, use \`systemctl edit\`.
 [Unit]
 Description=Meridian node ${installation.node} of ${installation.cluster}
@@ -96,8 +96,10 @@ WantedBy=multi-user.target
 `;
 }
 
-export function installText(installation: NodeInstallation): string {
-  const [files, secrets] = [installation.files, installation.secrets].map((names) => names.map(shellWord).join(' '));
+export function installScriptText(installation: NodeInstallation): string {
+  const [files, secrets] = [installation.files, installation.secrets].map((names) =>
+    names.map(quoteForShell).join(' '),
+  );
   return `#!/bin/sh
 # Installs this node as a service, and waits until it responds. Run it as root on the node's machine.
 # A second run replaces the node's files with those of this directory, and keeps the data.
@@ -107,7 +109,7 @@ export function installText(installation: NodeInstallation): string {
 set -eu
 cd "$(dirname "$0")"
 home=${homeOf(installation)}
-unit=${unitName(installation)}
+unit=${systemdUnitName(installation)}
 fail() { echo "$*" >&2; exit 1; }
 meridian() { env PATH=/usr/local/bin:/usr/bin:/bin meridian "$@"; }
 
@@ -143,7 +145,7 @@ fi
 systemctl enable --now "$unit"
 
 # A running node rejects this request, which has no token (exit code 1). Exit code 5 means that nothing responds.
-answers() { code=0; meridian status --endpoint ${shellWord(installation.endpoint)} --ca-file ca.pem >/dev/null 2>&1 || code=$?; [ $code -le 1 ]; }
+answers() { code=0; meridian status --endpoint ${quoteForShell(installation.endpoint)} --ca-file ca.pem >/dev/null 2>&1 || code=$?; [ $code -le 1 ]; }
 until=$(($(date +%s) + ${START_SECONDS_MAX}))
 until answers && systemctl is-active --quiet "$unit"; do
   sleep 1

@@ -7,7 +7,7 @@ import { readClusterFile } from '../../config/cluster-file.ts';
 import { hashOfToken } from '../../config/token-file.ts';
 import { runCommand } from '../command-line.testing.ts';
 import { directoryWith } from '../fixtures.testing.ts';
-import { placeOfRegion } from './region-places.ts';
+import { estimateRegionCoordinates } from './region-places.ts';
 
 let directory: string;
 beforeEach(() => {
@@ -80,7 +80,7 @@ describe('meridian init --host', () => {
     ['ap-southeast-2', 151],
     ['internal', 0],
   ])('puts %s at longitude %i', (name, longitude) => {
-    expect(Math.round(placeOfRegion(name).longitude)).toBe(longitude);
+    expect(Math.round(estimateRegionCoordinates(name).longitude)).toBe(longitude);
   });
 });
 

@@ -4,18 +4,18 @@ import { randomBytes } from 'node:crypto';
 import { resolve } from 'node:path';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { Document, stringify } from 'yaml';
-import { emptyNodesWaitOfNewCluster } from '../../config/empty-nodes.ts';
+import { initialEmptyNodesWait } from '../../config/empty-nodes.ts';
 import { isLoopback } from '../../config/loopback.ts';
-import { readNamedFile } from '../../config/read-file.ts';
+import { readConfiguredFile } from '../../config/read-file.ts';
 import { SettingError } from '../../config/setting-error.ts';
 import { hashOfToken, newToken } from '../../config/token-file.ts';
-import { newAuthority } from './authority.ts';
-import { addNodes, textOf } from './cluster-text.ts';
+import { createCertificateAuthority } from './authority.ts';
+import { addNodes, formatClusterYaml } from './cluster-text.ts';
 import { type HostedNode, installCommands } from './host-script.ts';
-import { addressOf, type HostFlags, type NewNode, nodesOn } from './hosts.ts';
-import { unreachableByUnit } from './install-script.ts';
-import { NAMES, type NewFile } from './new-files.ts';
-import { render } from './render.ts';
+import { allocateNodes, formatAddress, type HostFlags, type NewNode } from './hosts.ts';
+import { findBackupPathProblem } from './install-script.ts';
+import { FILE_NAMES, type NewFile } from './new-files.ts';
+import { generateNodeDirectories } from './render.ts';
 
 const CA_VALIDITY_DAYS = 3_650;
 const SECRET_BYTES = 32;
@@ -33,7 +33,7 @@ export interface NewCluster {
   readonly endpoint: string;
   readonly token: string;
   /** Warnings to print for the user. */
-  readonly notes: readonly string[];
+  readonly warnings: readonly string[];
 }
 
 /**
@@ -41,16 +41,16 @@ export interface NewCluster {
  * @throws SettingError
  */
 export async function newCluster(cluster: string, flags: ClusterFlags, workingDirectory: string): Promise<NewCluster> {
-  const nodes = nodesOn(flags, { names: [], addresses: [] });
-  const problem = unreachableByUnit(flags.backup ?? '');
+  const nodes = allocateNodes(flags, { names: [], addresses: [] });
+  const problem = findBackupPathProblem(flags.backup ?? '');
   // Nodes on this machine are usually started by hand for experiments, without systemd.
   if (problem && !nodes.every(({ host }) => isLoopback(host))) throw new SettingError('--backup', problem);
   // `identity` is the private age key that decrypts the backups.
   const [token, identity] = [newToken(), await generateX25519Identity()];
   const document = new Document({
     cluster,
-    secretFile: `./${NAMES.secret}`,
-    emptyNodesWait: emptyNodesWaitOfNewCluster(),
+    secretFile: `./${FILE_NAMES.secret}`,
+    emptyNodesWait: initialEmptyNodesWait(),
     regions: [],
     access: { tokens: [{ name: 'admin', sha256: hashOfToken(token), roles: ['admin'] }] },
     backup: backupSettings(flags, await identityToRecipient(identity)),
@@ -59,36 +59,47 @@ export async function newCluster(cluster: string, flags: ClusterFlags, workingDi
   document.commentBefore =
     ' Written by `meridian init`. After a change, run `meridian render`. Latitude and longitude only place a region on the map.';
   addNodes(document, nodes);
-  const text = textOf(document);
+  const text = formatClusterYaml(document);
   // The cluster file is written as a secret, because it may contain the URL of a webhook.
   const sharedFiles: NewFile[] = [
-    { path: NAMES.cluster, text, mode: 'secret' },
-    { path: NAMES.secret, text: `${randomBytes(SECRET_BYTES).toString('base64url')}\n`, mode: 'secret' },
+    { path: FILE_NAMES.cluster, text, mode: 'secret' },
+    { path: FILE_NAMES.secret, text: `${randomBytes(SECRET_BYTES).toString('base64url')}\n`, mode: 'secret' },
   ];
   if (flags.backupCredentials !== undefined) {
-    const credentials = readNamedFile(
+    const credentials = readConfiguredFile(
       resolve(workingDirectory, flags.backupCredentials),
       'there is no such credentials file',
     );
-    sharedFiles.push({ path: NAMES.backupCredentials, text: credentials.toString(), mode: 'secret' });
+    sharedFiles.push({ path: FILE_NAMES.backupCredentials, text: credentials.toString(), mode: 'secret' });
   }
-  const authority = await newAuthority(`${cluster} root`, CA_VALIDITY_DAYS);
+  const authority = await createCertificateAuthority(`${cluster} root`, CA_VALIDITY_DAYS);
   const { host, port } = nodes[0] as NewNode;
-  const endpoint = `https://${addressOf(host, port)}`;
-  const settings = stringify({ endpoint, 'ca-file': NAMES.root, 'token-file': NAMES.token });
+  const endpoint = `https://${formatAddress(host, port)}`;
+  const settings = stringify({ endpoint, 'ca-file': FILE_NAMES.caCertificate, 'token-file': FILE_NAMES.token });
   const files: NewFile[] = [
     ...sharedFiles,
-    { path: NAMES.token, text: `${token}\n`, mode: 'secret' },
-    { path: NAMES.root, text: authority.certificate },
-    { path: NAMES.rootKey, text: authority.key, mode: 'secret' },
+    { path: FILE_NAMES.token, text: `${token}\n`, mode: 'secret' },
+    { path: FILE_NAMES.caCertificate, text: authority.certificate },
+    { path: FILE_NAMES.caKey, text: authority.key, mode: 'secret' },
     {
-      path: NAMES.settings,
+      path: FILE_NAMES.settings,
       text: `# With these settings, commands in this directory reach the cluster as its administrator.\n${settings}`,
     },
-    ...(flags.backup === undefined ? [] : [{ path: NAMES.backupKey, text: `${identity}\n`, mode: 'secret' } as const]),
+    ...(flags.backup === undefined
+      ? []
+      : [{ path: FILE_NAMES.backupKey, text: `${identity}\n`, mode: 'secret' } as const]),
   ];
-  const { files: nodeFiles, notes } = await render((path) => files.find((file) => file.path === path)?.text, []);
-  return { files: [...files, ...nodeFiles], nodes, endpoint, token, notes: [...notes, ...singleMachineNotice(nodes)] };
+  const { files: nodeFiles, notes } = await generateNodeDirectories(
+    (path) => files.find((file) => file.path === path)?.text,
+    [],
+  );
+  return {
+    files: [...files, ...nodeFiles],
+    nodes,
+    endpoint,
+    token,
+    warnings: [...notes, ...singleMachineNotice(nodes)],
+  };
 }
 
 function singleMachineNotice(nodes: readonly NewNode[]): readonly string[] {
@@ -110,14 +121,14 @@ function backupSettings(
   }
   const machineRole = url.startsWith('s3://') ? { credentials: 'aws' } : {};
   const credentials =
-    backupCredentials === undefined ? machineRole : { credentialsFile: `./${NAMES.backupCredentials}` };
+    backupCredentials === undefined ? machineRole : { credentialsFile: `./${FILE_NAMES.backupCredentials}` };
   return { targets: [{ name: 'main', url, endpoint, ...credentials, publicKey }] };
 }
 
 /**
  * Instructions for starting `newNodes`. `directory` is the cluster directory as the user would type it.
  */
-export function startLines(
+export function startInstructionLines(
   newNodes: readonly HostedNode[],
   allNodes: readonly HostedNode[],
   directory: string,

@@ -3,17 +3,17 @@
 
 import { type Dirent, existsSync, lstatSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { readNamedFile } from '../../config/read-file.ts';
+import { readConfiguredFile } from '../../config/read-file.ts';
 import { SettingError } from '../../config/setting-error.ts';
 
 /** The names of the files in a cluster directory. */
-export const NAMES = {
+export const FILE_NAMES = {
   cluster: 'cluster.yaml',
   secret: 'cluster.secret',
   token: 'admin.token',
-  /** The certificate of the cluster's CA. `rootKey` is its private key. */
-  root: 'ca.pem',
-  rootKey: 'ca.key',
+  /** The certificate of the cluster's CA. `caKey` is its private key. */
+  caCertificate: 'ca.pem',
+  caKey: 'ca.key',
   backupKey: 'backup.key',
   backupCredentials: 'backup.credentials',
   settings: 'meridian.yaml',
@@ -56,14 +56,14 @@ export function replaceFiles(directory: string, files: readonly NewFile[]): void
 /** Reads a file in the cluster directory. Returns `undefined` if it does not exist. */
 export type ReadInDirectory = (path: string) => string | undefined;
 
-export function readerOf(directory: string): ReadInDirectory {
+export function createFileReader(directory: string): ReadInDirectory {
   return (path) =>
     existsSync(join(directory, path))
-      ? readNamedFile(join(directory, path), 'there is no such file').toString()
+      ? readConfiguredFile(join(directory, path), 'there is no such file').toString()
       : undefined;
 }
 
-export function nodeDirectoriesIn(directory: string): readonly string[] {
+export function listNodeDirectories(directory: string): readonly string[] {
   return nodesDirectoryEntries(directory)
     .filter((entry) => entry.isDirectory())
     .map(({ name }) => name);
@@ -71,6 +71,6 @@ export function nodeDirectoriesIn(directory: string): readonly string[] {
 
 /** The top-level entries of the `nodes` directory. */
 export function nodesDirectoryEntries(directory: string): readonly Dirent[] {
-  const nodes = join(directory, NAMES.nodes);
+  const nodes = join(directory, FILE_NAMES.nodes);
   return existsSync(nodes) ? readdirSync(nodes, { withFileTypes: true }) : [];
 }

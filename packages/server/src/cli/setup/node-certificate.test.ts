@@ -1,15 +1,15 @@
 import { X509Certificate } from 'node:crypto';
 import { expect, it } from 'vitest';
-import { newAuthority, newNodeCertificate } from './authority.ts';
-import { certificateFor } from './node-certificate.ts';
+import { createCertificateAuthority, newNodeCertificate } from './authority.ts';
+import { reuseOrIssueCertificate } from './node-certificate.ts';
 
-const [root, former] = [await newAuthority('new', 1), await newAuthority('former', 1)];
-const signer = { roots: former.certificate + root.certificate, key: root.key };
+const [root, former] = [await createCertificateAuthority('new', 1), await createCertificateAuthority('former', 1)];
+const signer = { caCertificates: former.certificate + root.certificate, key: root.key };
 const lasting = (days: number, authority = root) => newNodeCertificate(authority, 'us-1', ['us.example'], days);
 
 it('keeps a certificate that lasts for more than 90 days', async () => {
   const present = await lasting(91);
-  expect(await certificateFor('us-1', 'us.example', present, signer)).toEqual(present);
+  expect(await reuseOrIssueCertificate('us-1', 'us.example', present, signer)).toEqual(present);
 });
 
 it.each([
@@ -18,7 +18,7 @@ it.each([
   ['has a corrupt key', async () => ({ ...(await lasting(91)), key: 'damaged' })],
 ])('renews one that %s, also for clocks that are behind', async (_why, present) => {
   const renewed = new X509Certificate(
-    (await certificateFor('us-1', 'us.example', await present(), signer)).certificate,
+    (await reuseOrIssueCertificate('us-1', 'us.example', await present(), signer)).certificate,
   );
   expect(renewed.verify(new X509Certificate(root.certificate).publicKey)).toBe(true);
   expect([renewed.ca, renewed.checkHost('localhost')]).toEqual([false, 'localhost']);
@@ -27,7 +27,7 @@ it.each([
 });
 
 it('signs nothing with the key of another root', async () => {
-  await expect(certificateFor('us-1', 'us.example', {}, { roots: root.certificate, key: former.key })).rejects.toThrow(
-    'is not the key of a certificate',
-  );
+  await expect(
+    reuseOrIssueCertificate('us-1', 'us.example', {}, { caCertificates: root.certificate, key: former.key }),
+  ).rejects.toThrow('is not the key of a certificate');
 });

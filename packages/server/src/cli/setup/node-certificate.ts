@@ -5,7 +5,7 @@ import { isIP } from 'node:net';
 import { orUndefined } from '@meridian/core/base/or-undefined';
 import { SettingError } from '../../config/setting-error.ts';
 import { type CertificateWithKey, newNodeCertificate } from './authority.ts';
-import { NAMES } from './new-files.ts';
+import { FILE_NAMES } from './new-files.ts';
 
 /** Apple's systems reject a certificate with a longer validity period. */
 const CERTIFICATE_DAYS = 824;
@@ -13,9 +13,9 @@ const CERTIFICATE_DAYS = 824;
 const RENEW_DAYS = 90;
 const DAY_MS = 86_400_000;
 
-/** The CA, in PEM format. `roots` has one or more CA certificates. The private key is needed only for signing. */
+/** The CA's certificates, one or more, in PEM format. The private key is needed only for signing. */
 export interface Signer {
-  readonly roots: string;
+  readonly caCertificates: string;
   readonly key: string | undefined;
 }
 
@@ -24,7 +24,7 @@ export interface Signer {
  * the key or the CA. A renewed certificate keeps the node's key.
  * @throws SettingError
  */
-export async function certificateFor(
+export async function reuseOrIssueCertificate(
   node: string,
   host: string,
   { certificate, key }: Partial<Record<keyof CertificateWithKey, string | undefined>>,
@@ -35,7 +35,7 @@ export async function certificateFor(
     return { certificate, key };
   if (!caCertificate || signer.key === undefined)
     throw new SettingError(
-      NAMES.rootKey,
+      FILE_NAMES.caKey,
       `there is no such file, and ${node} needs a new certificate; put the CA's private key, which signs it, back into the cluster directory`,
     );
   const authority = { certificate: caCertificate.toString(), key: signer.key };
@@ -44,16 +44,16 @@ export async function certificateFor(
 }
 
 /** The CA certificate that matches the CA's private key, or `undefined` if the key is not available. */
-function findCaCertificate({ roots, key }: Signer): X509Certificate | undefined {
+function findCaCertificate({ caCertificates, key }: Signer): X509Certificate | undefined {
   if (key === undefined) return undefined;
-  const all = roots.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
+  const all = caCertificates.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
   const caCertificate = all.find((pem) =>
     orUndefined(() => new X509Certificate(pem).checkPrivateKey(createPrivateKey(key))),
   );
   if (caCertificate === undefined)
     throw new SettingError(
-      NAMES.rootKey,
-      `is not the key of a certificate in ${NAMES.root}; replace it with the private key of the cluster's CA`,
+      FILE_NAMES.caKey,
+      `is not the key of a certificate in ${FILE_NAMES.caCertificate}; replace it with the private key of the cluster's CA`,
     );
   return new X509Certificate(caCertificate);
 }

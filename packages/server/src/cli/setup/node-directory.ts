@@ -6,18 +6,18 @@ import { type Document, parseDocument } from 'yaml';
 import type { ClusterNode } from '../../config/cluster-file.ts';
 import { isLoopback } from '../../config/loopback.ts';
 import { SettingError } from '../../config/setting-error.ts';
-import { databaseOf } from '../../config/store-location.ts';
-import { addressOf, REDIS_PORT_OFFSET, splitAddress } from './hosts.ts';
-import { installText, type NodeInstallation, unitName, unitText } from './install-script.ts';
-import { NAMES, type NewFile, type ReadInDirectory } from './new-files.ts';
-import { certificateFor, type Signer } from './node-certificate.ts';
+import { databaseIdentityOf } from '../../config/store-location.ts';
+import { formatAddress, REDIS_PORT_OFFSET, splitAddress } from './hosts.ts';
+import { installScriptText, type NodeInstallation, systemdUnitName, systemdUnitText } from './install-script.ts';
+import { FILE_NAMES, type NewFile, type ReadInDirectory } from './new-files.ts';
+import { reuseOrIssueCertificate, type Signer } from './node-certificate.ts';
 
 const [CERTIFICATE, KEY] = ['node.pem', 'node.key'];
 const NEW_SETTINGS_HEADER =
   '# The settings of `meridian serve` in this directory. `meridian serve --help` explains them.\n';
 
 /** The cluster-wide inputs from which each node's directory is generated. */
-export interface Sources {
+export interface NodeDirectoryInputs {
   readonly cluster: string;
   readonly signer: Signer;
   /** The URLs of the cluster's backups. */
@@ -36,16 +36,16 @@ export interface Sources {
 export async function nodeFiles(
   node: ClusterNode,
   previousEntry: ClusterNode | undefined,
-  { cluster, signer, backups, shared, read, stores }: Sources,
+  { cluster, signer, backups, shared, read, stores }: NodeDirectoryInputs,
 ): Promise<readonly NewFile[]> {
-  const inDirectory = (path: string): string => `${NAMES.nodes}/${node.name}/${path}`;
+  const inDirectory = (path: string): string => `${FILE_NAMES.nodes}/${node.name}/${path}`;
   const existing = { certificate: read(inDirectory(CERTIFICATE)), key: read(inDirectory(KEY)) };
-  const { certificate, key } = await certificateFor(node.name, splitAddress(node.http).host, existing, signer);
-  const existingSettings = read(inDirectory(NAMES.settings));
+  const { certificate, key } = await reuseOrIssueCertificate(node.name, splitAddress(node.http).host, existing, signer);
+  const existingSettings = read(inDirectory(FILE_NAMES.settings));
   const settings = parseDocument(existingSettings ?? NEW_SETTINGS_HEADER);
   if (settings.errors.length > 0)
     throw new SettingError(
-      inDirectory(NAMES.settings),
+      inDirectory(FILE_NAMES.settings),
       'is not valid YAML; correct it, or delete it to have it generated again',
     );
   const hasMoved =
@@ -54,10 +54,10 @@ export async function nodeFiles(
   if (!keepsSettings) setNameAndAddresses(settings, node);
   const files: NewFile[] = [
     ...shared,
-    { path: NAMES.root, text: signer.roots },
+    { path: FILE_NAMES.caCertificate, text: signer.caCertificates },
     { path: KEY, text: key, mode: 'secret' },
     { path: CERTIFICATE, text: certificate },
-    { path: NAMES.settings, text: keepsSettings ? existingSettings : settings.toString() },
+    { path: FILE_NAMES.settings, text: keepsSettings ? existingSettings : settings.toString() },
   ];
   const listenAddress = settings.get('http-listen');
   const installation: NodeInstallation = {
@@ -67,18 +67,22 @@ export async function nodeFiles(
     files: files.map(({ path }) => path),
     secrets: secretsOfNode(shared),
     backups,
-    directory: databaseOf(node.store) === undefined ? stores.get(node.name) : undefined,
+    storeDirectory: databaseIdentityOf(node.store) === undefined ? stores.get(node.name) : undefined,
   };
   files.push(
-    { path: unitName(installation), text: unitText(installation) },
-    { path: 'install.sh', text: installText(installation), mode: 'program' },
+    { path: systemdUnitName(installation), text: systemdUnitText(installation) },
+    { path: 'install.sh', text: installScriptText(installation), mode: 'program' },
   );
   return files.map((file) => ({ ...file, path: inDirectory(file.path) }));
 }
 
 /** The files that `install.sh` replaces only with `--replace-secrets`. */
 export function secretsOfNode(shared: readonly NewFile[]): readonly string[] {
-  return [...shared.map(({ path }) => path).filter((path) => path !== NAMES.cluster), NAMES.root, KEY];
+  return [
+    ...shared.map(({ path }) => path).filter((path) => path !== FILE_NAMES.cluster),
+    FILE_NAMES.caCertificate,
+    KEY,
+  ];
 }
 
 /**
@@ -90,7 +94,7 @@ function setNameAndAddresses(settings: Document, { name, http, peer }: ClusterNo
     const { host, port } = splitAddress(address);
     // Listen on all interfaces, because the address in the cluster file may belong to a router in front of the machine.
     const everywhere = isIP(host) === 6 ? '::' : '0.0.0.0';
-    return addressOf(isLoopback(host) ? host : everywhere, port + offset);
+    return formatAddress(isLoopback(host) ? host : everywhere, port + offset);
   };
   const nameAndAddresses = {
     node: name,
@@ -98,7 +102,7 @@ function setNameAndAddresses(settings: Document, { name, http, peer }: ClusterNo
     'peer-listen': listenAddress(peer),
     'redis-listen': listenAddress(http, REDIS_PORT_OFFSET),
   };
-  const tls = { 'tls-certificate-file': CERTIFICATE, 'tls-key-file': KEY, 'tls-ca-file': NAMES.root };
+  const tls = { 'tls-certificate-file': CERTIFICATE, 'tls-key-file': KEY, 'tls-ca-file': FILE_NAMES.caCertificate };
   const isNew = !settings.has('node');
   for (const [setting, value] of Object.entries(
     isNew ? { ...nameAndAddresses, ...tls, 'peer-tls': 'require' } : nameAndAddresses,
@@ -108,5 +112,5 @@ function setNameAndAddresses(settings: Document, { name, http, peer }: ClusterNo
 
 function localEndpoint(listenAddress: string): string {
   const { host, port } = splitAddress(listenAddress);
-  return `https://${addressOf(host === '0.0.0.0' || host === '::' ? 'localhost' : host, port)}`;
+  return `https://${formatAddress(host === '0.0.0.0' || host === '::' ? 'localhost' : host, port)}`;
 }

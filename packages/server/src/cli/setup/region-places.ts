@@ -1,8 +1,8 @@
 // Estimates a new region's coordinates from its name, so that it appears in a plausible place on the map.
 
-import { type Coordinates, wanPlace } from '../../config/wan-places.ts';
+import { type Coordinates, findMeasuredRegion } from '../../config/wan-places.ts';
 
-/** Maps common region names to a location that `wanPlace` knows, or that is listed in `OTHER_PLACES`. */
+/** Maps common region names to a location that `findMeasuredRegion` knows, or that is listed in `OTHER_PLACES`. */
 const ALIASES: readonly (readonly [name: RegExp, place: string])[] = [
   [/^(?:us-?west|westus)/, 'us-west'],
   [/^(?:us-?(?:south|central)|centralus)/, 'us-south'],
@@ -18,7 +18,10 @@ const ALIASES: readonly (readonly [name: RegExp, place: string])[] = [
   [/^(?:ap|apac|asia|jp|japan|tokyo)(?![a-z])/, 'ap-northeast'],
 ];
 
-/** Further locations. `wanPlace`, the network emulation's lookup, has only those whose latencies were measured. */
+/**
+ * Further locations. `findMeasuredRegion`, the network emulation's lookup, has only those whose latencies were
+ * measured.
+ */
 const OTHER_PLACES: Readonly<Record<string, Coordinates>> = {
   'us-west': { latitude: 45.52, longitude: -122.68 },
   singapore: { latitude: 1.35, longitude: 103.82 },
@@ -26,8 +29,9 @@ const OTHER_PLACES: Readonly<Record<string, Coordinates>> = {
 };
 
 /** The approximate coordinates of a region with this name. Latitude 0 means unknown. */
-export function placeOfRegion(name: string): Coordinates {
+export function estimateRegionCoordinates(name: string): Coordinates {
   const [, location = ''] = ALIASES.find(([pattern]) => pattern.test(name)) ?? [];
-  const { latitude = 0, longitude = 0 } = wanPlace(name) ?? wanPlace(location) ?? OTHER_PLACES[location] ?? {};
+  const { latitude = 0, longitude = 0 } =
+    findMeasuredRegion(name) ?? findMeasuredRegion(location) ?? OTHER_PLACES[location] ?? {};
   return { latitude, longitude };
 }

@@ -2,8 +2,8 @@ import { resolve } from 'node:path';
 import type { Dependencies } from '../dependencies.ts';
 import { printLine } from '../output/print.ts';
 import { hostScripts, installCommands, removeOutdatedScripts } from './host-script.ts';
-import { NAMES, nodeDirectoriesIn, readerOf, replaceFiles } from './new-files.ts';
-import { type RenderResult, render } from './render.ts';
+import { createFileReader, FILE_NAMES, listNodeDirectories, replaceFiles } from './new-files.ts';
+import { generateNodeDirectories, type RenderResult } from './render.ts';
 
 const UP_TO_DATE = 'The directories of all nodes are up to date.';
 
@@ -12,8 +12,8 @@ export async function renderDirectories(
   flags: { readonly folder: string; readonly json?: boolean },
   dependencies: Dependencies,
 ): Promise<void> {
-  const directory = resolve(dependencies.folder, flags.folder);
-  const rendered = await render(readerOf(directory), nodeDirectoriesIn(directory));
+  const directory = resolve(dependencies.workingDirectory, flags.folder);
+  const rendered = await generateNodeDirectories(createFileReader(directory), listNodeDirectories(directory));
   const { files, installFlags, nodes } = rendered;
   replaceFiles(directory, files);
   const notes = [
@@ -25,7 +25,7 @@ export async function renderDirectories(
   const written = files.map(({ path }) => path);
   if (flags.json) return printLine(dependencies.stdout, JSON.stringify({ written, notes, installFlags }));
   const byDirectory = Map.groupBy(written, (path) =>
-    path.startsWith(`${NAMES.nodes}/`) && path.split('/').length > 2 ? path.split('/', 2).join('/') : '.',
+    path.startsWith(`${FILE_NAMES.nodes}/`) && path.split('/').length > 2 ? path.split('/', 2).join('/') : '.',
   );
   const lines = [...byDirectory].map(([subdirectory, paths]) =>
     subdirectory === '.'

@@ -5,13 +5,13 @@ import { isAbsolute, normalize } from 'node:path';
 import { type Document, isScalar, parseDocument, visit } from 'yaml';
 import { type ClusterFile, findNode, parseClusterFile } from '../../config/cluster-file.ts';
 import { SettingError } from '../../config/setting-error.ts';
-import { textOf } from './cluster-text.ts';
+import { formatClusterYaml } from './cluster-text.ts';
 import { type HostedNode, hostScripts } from './host-script.ts';
 import { splitAddress } from './hosts.ts';
-import { unitName, unreachableByUnit } from './install-script.ts';
-import { NAMES, type NewFile, type ReadInDirectory } from './new-files.ts';
+import { findBackupPathProblem, systemdUnitName } from './install-script.ts';
+import { FILE_NAMES, type NewFile, type ReadInDirectory } from './new-files.ts';
 import { nodeFiles, secretsOfNode } from './node-directory.ts';
-import { editionOf, recordChanges } from './store-editions.ts';
+import { editionOf, recordStoreChanges } from './store-editions.ts';
 
 export interface RenderResult {
   /** The files that are missing or differ. */
@@ -39,22 +39,27 @@ export function readRequired(read: ReadInDirectory, path: string): string {
  * writing anything. `directories` are the names of the existing node directories.
  * @throws SettingError
  */
-export async function render(read: ReadInDirectory, directories: readonly string[]): Promise<RenderResult> {
+export async function generateNodeDirectories(
+  read: ReadInDirectory,
+  directories: readonly string[],
+): Promise<RenderResult> {
   // Each node directory has a copy of the cluster file from the last render. The copy with the highest edition
   // (revision number) is compared with the current file, to record in that file which stores have joined or left.
   const copies = new Map(directories.flatMap((name) => readClusterFileCopy(read, name)));
   const [lastRenderedFile] = [...copies.values()].sort((one, other) => editionOf(other) - editionOf(one));
-  const operatorText = readRequired(read, NAMES.cluster);
-  const [document, operatorFile] = [parseDocument(operatorText), parseClusterFile(NAMES.cluster, operatorText)];
+  const operatorText = readRequired(read, FILE_NAMES.cluster);
+  const [document, operatorFile] = [parseDocument(operatorText), parseClusterFile(FILE_NAMES.cluster, operatorText)];
   const text =
-    lastRenderedFile && recordChanges(document, operatorFile, lastRenderedFile) ? textOf(document) : operatorText;
-  const file = parseClusterFile(NAMES.cluster, text);
-  const clusterFile: NewFile = { path: NAMES.cluster, text, mode: 'secret' };
+    lastRenderedFile && recordStoreChanges(document, operatorFile, lastRenderedFile)
+      ? formatClusterYaml(document)
+      : operatorText;
+  const file = parseClusterFile(FILE_NAMES.cluster, text);
+  const clusterFile: NewFile = { path: FILE_NAMES.cluster, text, mode: 'secret' };
   const shared = [
     clusterFile,
     ...filesNamedIn(document).map((path): NewFile => ({ path, text: readRequired(read, path), mode: 'secret' })),
   ];
-  const signer = { roots: readRequired(read, NAMES.root), key: read(NAMES.rootKey) };
+  const signer = { caCertificates: readRequired(read, FILE_NAMES.caCertificate), key: read(FILE_NAMES.caKey) };
   const stores = new Map(nodesOf(document.toJS() as ClusterFile).map(({ name, store }) => [name, store]));
   const sources = {
     stores,
@@ -82,10 +87,10 @@ export async function render(read: ReadInDirectory, directories: readonly string
       .filter((name) => !findNode(file, name))
       .map(
         (name) =>
-          `${NAMES.cluster} has no node ${name}. Delete ${NAMES.nodes}/${name} once that node has left the cluster.`,
+          `${FILE_NAMES.cluster} has no node ${name}. Delete ${FILE_NAMES.nodes}/${name} once that node has left the cluster.`,
       ),
     ...file.backupTargets.flatMap(({ name, url }) => {
-      const problem = unreachableByUnit(url);
+      const problem = findBackupPathProblem(url);
       return problem ? `Backups to ${name} will fail on nodes installed with install.sh: ${problem}.` : [];
     }),
   ];
@@ -93,12 +98,13 @@ export async function render(read: ReadInDirectory, directories: readonly string
   // Whether an existing file with this name is overwritten in any node directory.
   const isOverwritten = (name: string): boolean =>
     changed.some(
-      ({ path }) => read(path) !== undefined && directories.some((node) => path === `${NAMES.nodes}/${node}/${name}`),
+      ({ path }) =>
+        read(path) !== undefined && directories.some((node) => path === `${FILE_NAMES.nodes}/${node}/${name}`),
     );
   const replacesSecret = secretsOfNode(shared).some(isOverwritten);
-  const replacesUnit = nodes.some(({ name }) => isOverwritten(unitName({ cluster: file.cluster, node: name })));
+  const replacesUnit = nodes.some(({ name }) => isOverwritten(systemdUnitName({ cluster: file.cluster, node: name })));
   const installFlags = [
-    ...(replacesSecret || replacesUnit || isOverwritten(NAMES.cluster) ? ['--restart'] : []),
+    ...(replacesSecret || replacesUnit || isOverwritten(FILE_NAMES.cluster) ? ['--restart'] : []),
     ...(replacesSecret ? ['--replace-secrets'] : []),
   ];
   return { files: changed, notes, installFlags, nodes };
@@ -109,7 +115,12 @@ const nodesOf = ({ regions }: ClusterFile) => regions.flatMap(({ nodes }) => nod
 /** The copy of the cluster file that a node was last given. A corrupt copy is treated as missing. */
 function readClusterFileCopy(read: ReadInDirectory, node: string): readonly [node: string, ClusterFile][] {
   try {
-    return [[node, parseClusterFile(NAMES.cluster, readRequired(read, `${NAMES.nodes}/${node}/${NAMES.cluster}`))]];
+    return [
+      [
+        node,
+        parseClusterFile(FILE_NAMES.cluster, readRequired(read, `${FILE_NAMES.nodes}/${node}/${FILE_NAMES.cluster}`)),
+      ],
+    ];
   } catch (error) {
     if (error instanceof SettingError) return [];
     throw error;
@@ -140,10 +151,10 @@ function updatedCliSettings(
   currentFile: ClusterFile,
   earlierFiles: readonly ClusterFile[],
 ): readonly NewFile[] {
-  const settings = parseDocument(read(NAMES.settings) ?? '');
+  const settings = parseDocument(read(FILE_NAMES.settings) ?? '');
   const hasEndpoint = (file: ClusterFile): boolean =>
     nodesOf(file).some(({ http }) => settings.get('endpoint') === `https://${http}`);
   if (settings.errors.length > 0 || hasEndpoint(currentFile) || !earlierFiles.some(hasEndpoint)) return [];
   settings.set('endpoint', `https://${nodesOf(currentFile)[0]?.http}`);
-  return [{ path: NAMES.settings, text: settings.toString() }];
+  return [{ path: FILE_NAMES.settings, text: settings.toString() }];
 }

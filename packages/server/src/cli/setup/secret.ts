@@ -2,7 +2,7 @@
 
 import { resolve } from 'node:path';
 import { writePrivateFile } from '../../config/private-file.ts';
-import { makeSecret } from '../../config/secret-file.ts';
+import { createSecretFile } from '../../config/secret-file.ts';
 import { hashOfToken, newToken } from '../../config/token-file.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { printLine } from '../output/print.ts';
@@ -12,12 +12,12 @@ export async function secret(
   flags: { readonly token?: boolean },
   dependencies: Dependencies,
 ): Promise<void> {
-  const { stdout, folder: directory } = dependencies;
+  const { stdout, workingDirectory: directory } = dependencies;
   // `cluster.secret` is the default file name. With `--token` it becomes `admin.token`, even if the user typed it,
   // because a token does not belong in the cluster secret's file.
   const path = resolve(directory, flags.token && file === 'cluster.secret' ? 'admin.token' : file);
   if (!flags.token) {
-    makeSecret(path);
+    createSecretFile(path);
     return printLine(stdout, `Wrote ${path}. Copy it to every node of the cluster, and nowhere else.`);
   }
   const token = newToken();

@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander';
 import type { Dependencies } from '../dependencies.ts';
-import { examples } from '../input/options.ts';
+import { formatExamples } from '../input/options.ts';
 
 const NODES_PER_HOST = [
   '--nodes-per-host <N>',
@@ -41,7 +41,7 @@ export function addSetupCommands(root: Command, dependencies: Dependencies): voi
     .option('--json', 'print the paths and the token as JSON')
     .addHelpText(
       'after',
-      examples(
+      formatExamples(
         'meridian init shop && cd shop && meridian serve',
         'meridian init shop --host us=10.0.1.1 --host eu=10.1.1.1 --host ap=10.2.1.1 --backup s3://shop',
       ),
@@ -61,7 +61,7 @@ export function addSetupCommands(root: Command, dependencies: Dependencies): voi
     .option('--json', 'print the new nodes as JSON')
     .addHelpText(
       'after',
-      examples('meridian add-node us-east=10.0.1.2', 'meridian add-node sa-east/a=10.3.1.1 --nodes-per-host 4'),
+      formatExamples('meridian add-node us-east=10.0.1.2', 'meridian add-node sa-east/a=10.3.1.1 --nodes-per-host 4'),
     )
     .action(async (hosts: string[], flags) => (await import('./add-node.ts')).addNode(hosts, flags, dependencies));
 
@@ -73,7 +73,7 @@ export function addSetupCommands(root: Command, dependencies: Dependencies): voi
     )
     .option('--folder <FOLDER>', 'the cluster directory', '.')
     .option('--json', 'print the files that were written as JSON')
-    .addHelpText('after', examples('meridian render', 'meridian render --folder shop'))
+    .addHelpText('after', formatExamples('meridian render', 'meridian render --folder shop'))
     .action(async (flags) => (await import('./render-directories.ts')).renderDirectories(flags, dependencies));
 
   root
@@ -84,7 +84,7 @@ export function addSetupCommands(root: Command, dependencies: Dependencies): voi
     .option('--token', 'generate an admin token instead, for enabling access control')
     .addHelpText(
       'after',
-      examples('meridian secret', 'meridian secret /etc/meridian/shop.secret', 'meridian secret --token'),
+      formatExamples('meridian secret', 'meridian secret /etc/meridian/shop.secret', 'meridian secret --token'),
     )
     .action(async (file: string, flags) => (await import('./secret.ts')).secret(file, flags, dependencies));
 }

@@ -4,11 +4,11 @@
 
 import { type Document, isMap, type YAMLSeq } from 'yaml';
 import type { ClusterFile, ClusterNode } from '../../config/cluster-file.ts';
-import { layoutOf } from '../../config/cluster-layout.ts';
+import { layoutFromClusterFile } from '../../config/cluster-layout.ts';
 
 /** The edition (revision number) of a cluster file. It starts at 1, and each change to the stores adds one. */
 export function editionOf(file: ClusterFile): number {
-  return layoutOf(file).version;
+  return layoutFromClusterFile(file).version;
 }
 
 /**
@@ -16,7 +16,7 @@ export function editionOf(file: ClusterFile): number {
  * were added, removed or resized since `previousFile`. Values written by the operator are preserved. Returns whether
  * anything was written.
  */
-export function recordChanges(document: Document, currentFile: ClusterFile, previousFile: ClusterFile): boolean {
+export function recordStoreChanges(document: Document, currentFile: ClusterFile, previousFile: ClusterFile): boolean {
   const edition = editionOf(previousFile);
   const textBefore = document.toString();
   for (const [regionIndex, { name, nodes, formerStores }] of currentFile.regions.entries()) {

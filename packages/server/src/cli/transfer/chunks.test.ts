@@ -2,7 +2,7 @@ import { Readable } from 'node:stream';
 import type { MeridianClient } from '@meridian/client/client';
 import type { BatchResult } from '@meridian/client/types';
 import { expect, it } from 'vitest';
-import { CHUNK_BYTES_MAX, chunksOf } from './chunks.ts';
+import { CHUNK_BYTES_MAX, groupIntoChunks } from './chunks.ts';
 import { Failures } from './failures.ts';
 import { sendChunk } from './send-chunk.ts';
 
@@ -12,7 +12,14 @@ const rowsOf = (sizes: readonly number[]) =>
 /** Sends two rows to a node that gives these responses, and the last one from then on. */
 async function sent(...responses: (readonly BatchResult[])[]) {
   const client = { batchTexts: async () => (responses.length > 1 ? responses.shift() : responses[0]) };
-  const sending = { written: 0, replaced: 0, expired: 0, inFlightMax: 1, pause: async () => {}, onLimit: () => {} };
+  const sending = {
+    written: 0,
+    replaced: 0,
+    expired: 0,
+    inFlightMax: 1,
+    pause: async () => {},
+    onRateLimited: () => {},
+  };
   const failed = await sendChunk(client as unknown as MeridianClient, rowsOf([1, 1]), sending);
   return { ...sending, failed };
 }
@@ -22,7 +29,7 @@ const UNAVAILABLE = { status: 503, code: 'QUORUM_UNAVAILABLE' };
 it('fills a chunk up to its size, and gives a larger row its own', async () => {
   const rows = Readable.from(rowsOf([CHUNK_BYTES_MAX + 1, CHUNK_BYTES_MAX - 1, 1, 1]));
   const chunks = await Readable.from(
-    chunksOf(
+    groupIntoChunks(
       rows,
       () => 0,
       () => undefined,
@@ -60,6 +67,6 @@ it('prints the first five rows that fail, and counts all', async () => {
     async () => undefined,
     async (line) => void said.push(line),
   );
-  for (let line = 1; line <= 7; line++) await failures.add({ line }, 'BAD', 'no', '');
+  for (let line = 1; line <= 7; line++) await failures.saveAndReport({ line }, 'BAD', 'no', '');
   expect([failures.count, ...said.slice(4)]).toEqual([7, 'line 5: no (BAD)', expect.stringContaining('add --errors')]);
 });

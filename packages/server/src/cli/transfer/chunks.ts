@@ -1,12 +1,12 @@
 import type { BadRow, ImportRow, InputPosition, ReadRow } from './row.ts';
 
 /** A row to import, with its position in the input. */
-export type PlacedRow = InputPosition & ImportRow;
+export type PositionedRow = InputPosition & ImportRow;
 
 export interface ImportChunk {
-  readonly rows: readonly PlacedRow[];
+  readonly rows: readonly PositionedRow[];
   /** The number of source bytes read when the chunk was complete. */
-  readonly end: number;
+  readonly sourceBytesRead: number;
 }
 
 export const CHUNK_ROWS_MAX = 500;
@@ -17,16 +17,16 @@ export const CHUNK_BYTES_MAX = 1024 * 1024;
  * Groups rows into chunks, limited by row count and bytes. Each chunk is sent as one batch request. No chunk contains
  * a key twice, because the operations of a batch are applied in no particular order.
  */
-export async function* chunksOf(
+export async function* groupIntoChunks(
   inputRows: AsyncIterable<ReadRow>,
   bytesRead: () => number,
   onBadRow: (badRow: BadRow) => void | Promise<void>,
 ): AsyncGenerator<ImportChunk, void, void> {
-  let rows: PlacedRow[] = [];
+  let rows: PositionedRow[] = [];
   let keys = new Set<string>();
   let size = 0;
   const finishChunk = (): ImportChunk => {
-    const chunk = { rows, end: bytesRead() };
+    const chunk = { rows, sourceBytesRead: bytesRead() };
     [rows, keys, size] = [[], new Set(), 0];
     return chunk;
   };

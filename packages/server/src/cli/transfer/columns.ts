@@ -1,7 +1,7 @@
 // Decides which columns of a file hold the key, the value and the expiry, for `meridian import`.
 
 import { namesText } from '@meridian/client/reports/figures';
-import { shellWord } from '../output/printable.ts';
+import { quoteForShell } from '../output/printable.ts';
 
 /** Which table columns, or JSON object fields, hold a row's key, value and expiry. */
 export interface Columns {
@@ -24,15 +24,15 @@ const ALL = 'all';
  * Uses the columns named by flags, else `key`, `value`, `ttl` and `expiresAt`. Case is ignored. If there is no `value`
  * column, or with `--value all`, the value is an object of all other columns.
  */
-export function columnsOf(names: readonly string[], flags: ColumnFlags): Columns | { readonly problem: string } {
+export function resolveColumns(names: readonly string[], flags: ColumnFlags): Columns | { readonly problem: string } {
   const key = find(names, flags.key ?? 'key');
   if (key === undefined) {
-    const missingColumnText = `There is no column ${quoted([flags.key ?? 'key'])}. The columns are ${quoted(names)}.`;
+    const missingColumnText = `There is no column ${formatQuotedNames([flags.key ?? 'key'])}. The columns are ${formatQuotedNames(names)}.`;
     // The message suggests the first column as the key, unless a name is a number. The first line may then be data
     // instead of a header, and following the suggestion would lose that row.
     const example = names.some((name) => /^-?\d+([.,]\d+)?$/.test(name)) ? undefined : names[0];
     return {
-      problem: `${missingColumnText} Name the column that holds the keys, for example --key ${shellWord(example ?? 'NAME')}`,
+      problem: `${missingColumnText} Name the column that holds the keys, for example --key ${quoteForShell(example ?? 'NAME')}`,
     };
   }
   const otherColumns = names.filter((name) => name !== key);
@@ -45,14 +45,14 @@ export function columnsOf(names: readonly string[], flags: ColumnFlags): Columns
     return flags.value === ALL
       ? { key, value: undefined }
       : {
-          problem: `There is no column ${quoted([flags.value])}. Give --value one of the columns other than the key: ${quoted(otherColumns)}.`,
+          problem: `There is no column ${formatQuotedNames([flags.value])}. Give --value one of the columns other than the key: ${formatQuotedNames(otherColumns)}.`,
         };
   }
   if (value === undefined) return { key, value };
   const unusedColumns = otherColumns.filter((name) => name !== value && name !== ttl && name !== expiresAt);
   if (unusedColumns.length === 0) return { key, value, ttl, expiresAt };
   return {
-    problem: `The columns ${quoted(unusedColumns)} would be lost. Choose what to store: --value ${shellWord(value)} for that column only, or --value ${ALL} for an object of all columns but the key.`,
+    problem: `The columns ${formatQuotedNames(unusedColumns)} would be lost. Choose what to store: --value ${quoteForShell(value)} for that column only, or --value ${ALL} for an object of all columns but the key.`,
   };
 }
 
@@ -65,7 +65,7 @@ function find(names: readonly string[], wantedName: string): string | undefined 
 const NAMES_SHOWN_MAX = 8;
 
 /** Lists names for a message, such as `"a", "b" and 3 more`. */
-export function quoted(names: readonly string[]): string {
+export function formatQuotedNames(names: readonly string[]): string {
   const texts = names.map((name) => JSON.stringify(name));
   return namesText(texts, NAMES_SHOWN_MAX);
 }

@@ -17,7 +17,7 @@ import { isOpen } from '../output/broken-outputs.ts';
 import { print, printLine, printNotice } from '../output/print.ts';
 import { openForWriting } from './open-for-writing.ts';
 import { NO_PROGRESS, startProgress } from './progress.ts';
-import { parseValueTexts } from './value-texts.ts';
+import { parseKeepingRawValues } from './value-texts.ts';
 
 interface ExportFlags extends ClientFlags {
   readonly prefix?: string;
@@ -50,7 +50,7 @@ export async function exportRows(
     dependencies,
     async (client, receipts) => {
       const written = await (isFile
-        ? toFile(client, resolve(dependencies.folder, file), file, flags, dependencies)
+        ? toFile(client, resolve(dependencies.workingDirectory, file), file, flags, dependencies)
         : writeRows(client, dependencies.stdout, flags, dependencies));
       // A receipt is the metadata of one response. `stalenessMs` bounds the node's replication lag. Null is unknown.
       if (receipts.some(({ stalenessMs }) => stalenessMs === null || stalenessMs > STALENESS_MS_MAX))
@@ -58,7 +58,7 @@ export async function exportRows(
       return written;
     },
     // Keeps each value as its exact JSON text, instead of parsing it.
-    parseValueTexts,
+    parseKeepingRawValues,
   );
   // The reader closed the pipe before the end, so the summary would be wrong.
   if (!isFile && !isOpen(dependencies.stdout)) return;

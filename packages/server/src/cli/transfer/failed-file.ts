@@ -8,7 +8,7 @@ import { openForWriting } from './open-for-writing.ts';
 import type { ImportSource } from './source.ts';
 
 /** A file for rows that could not be written. `import` accepts it as input. */
-export interface FailedFile {
+export interface FailedRowsFile {
   readonly name: string;
   readonly stream: WriteStream;
 }
@@ -20,23 +20,23 @@ const FILES_MAX = 100;
  * Opens the file specified by `--errors`.
  * @throws SettingError if it is the file being imported, which opening for writing would truncate
  */
-export async function namedFile(
+export async function openFailedRowsFile(
   name: string,
-  { file }: ImportSource,
-  { folder: directory }: Dependencies,
-): Promise<FailedFile> {
+  { fileStats }: ImportSource,
+  { workingDirectory: directory }: Dependencies,
+): Promise<FailedRowsFile> {
   const path = resolve(directory, name);
   const existingFile = statSync(path, { throwIfNoEntry: false });
-  if (existingFile && file?.isFile() && existingFile.ino === file.ino && existingFile.dev === file.dev)
+  if (existingFile && fileStats?.isFile() && existingFile.ino === fileStats.ino && existingFile.dev === fileStats.dev)
     throw new SettingError('--errors', 'expected a file other than the one being imported');
   return { name, stream: await openForWriting(path, name) };
 }
 
 /** Creates a file in the working directory, named after the source. Returns `undefined` if that is impossible. */
-export async function newFile(
+export async function createFailedRowsFile(
   source: ImportSource,
-  { folder: directory }: Dependencies,
-): Promise<FailedFile | undefined> {
+  { workingDirectory: directory }: Dependencies,
+): Promise<FailedRowsFile | undefined> {
   const name = `${basename(source.name)}.failed`;
   for (let number = 1; number <= FILES_MAX; number++) {
     const numberedName = number === 1 ? name : `${name}-${number}`;

@@ -1,31 +1,35 @@
 import { finished } from 'node:stream/promises';
 import { print } from '../output/print.ts';
-import type { FailedFile } from './failed-file.ts';
+import type { FailedRowsFile } from './failed-file.ts';
 import type { InputPosition } from './row.ts';
 
 /** Only the first failures are printed. The file has all of them. */
 const FAILURES_SHOWN_MAX = 5;
 
 /** Prints a human-readable line, or with `--json` the fields. */
-export type Say = (line: string, fields?: object) => Promise<void>;
+export type PrintNotice = (line: string, fields?: object) => Promise<void>;
 
 /** Counts, reports and saves the rows that an import could not write. */
 export class Failures {
-  readonly #printNotice: Say;
-  readonly #createFile: () => Promise<FailedFile | undefined>;
-  #file: Promise<FailedFile | undefined> | undefined;
+  readonly #printNotice: PrintNotice;
+  readonly #createFile: () => Promise<FailedRowsFile | undefined>;
+  #file: Promise<FailedRowsFile | undefined> | undefined;
   #reportedCount = 0;
   count = 0;
 
   /** If `file` is undefined, `createFile` creates one at the first call of `ensureFile`. */
-  constructor(file: FailedFile | undefined, createFile: () => Promise<FailedFile | undefined>, printNotice: Say) {
+  constructor(
+    file: FailedRowsFile | undefined,
+    createFile: () => Promise<FailedRowsFile | undefined>,
+    printNotice: PrintNotice,
+  ) {
     this.#file = file && Promise.resolve(file);
     this.#createFile = createFile;
     this.#printNotice = printNotice;
   }
 
   /** Returns the file for failed rows, creating it if necessary. `undefined` if it cannot be created. */
-  ensureFile(): Promise<FailedFile | undefined> {
+  ensureFile(): Promise<FailedRowsFile | undefined> {
     this.#file ??= this.#createFile();
     return this.#file;
   }
@@ -36,7 +40,7 @@ export class Failures {
   }
 
   /** Counts and saves a row, and prints the reason. */
-  async add(position: InputPosition, code: string, detail: string, row: string | undefined): Promise<void> {
+  async saveAndReport(position: InputPosition, code: string, detail: string, row: string | undefined): Promise<void> {
     await this.save(position, code, detail, row);
     if (++this.#reportedCount > FAILURES_SHOWN_MAX) return;
     const { line, item } = position;

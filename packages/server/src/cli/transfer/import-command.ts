@@ -1,9 +1,11 @@
 // Builds the `meridian import` command lines that are suggested in messages.
 
-import { shellWord } from '../output/printable.ts';
+import { quoteForShell } from '../output/printable.ts';
 
-/** The end of a suggested pipeline that converts a file and imports it. `withFlags` appends the user's flags. */
-export const INTO_IMPORT = '| meridian import';
+/**
+ * The end of a suggested pipeline that converts a file and imports it. `addFlagsToSuggestion` appends the user's flags.
+ */
+export const PIPE_TO_IMPORT = '| meridian import';
 
 type ValuesByName = Readonly<Record<string, unknown>>;
 
@@ -33,12 +35,12 @@ export function flagsText(flags: object, env: ValuesByName, file: 'same file' | 
 /** Formats a flag for a command line, with a leading space. `name` is in camel case. Empty if the flag is not set. */
 export function flagText(name: string, value: unknown): string {
   const flag = ` --${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
-  if (typeof value === 'string') return `${flag} ${shellWord(value)}`;
+  if (typeof value === 'string') return `${flag} ${quoteForShell(value)}`;
   return value === true ? flag : '';
 }
 
 /** Adds the flags to the import command in a message, if it contains one. */
-export function withFlags(message: string, flags: string): string {
-  const at = message.lastIndexOf(INTO_IMPORT) + INTO_IMPORT.length;
-  return message.includes(INTO_IMPORT) ? message.slice(0, at) + flags + message.slice(at) : message;
+export function addFlagsToSuggestion(message: string, flags: string): string {
+  const at = message.lastIndexOf(PIPE_TO_IMPORT) + PIPE_TO_IMPORT.length;
+  return message.includes(PIPE_TO_IMPORT) ? message.slice(0, at) + flags + message.slice(at) : message;
 }

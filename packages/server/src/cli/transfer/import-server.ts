@@ -10,15 +10,21 @@ import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { type ConfirmFlags, confirm } from '../input/confirm.ts';
 import { printLine, printNotice } from '../output/print.ts';
 import { startProgress } from './progress.ts';
-import { Bookmark } from './servers/bookmark.ts';
-import { type CopyContext, compare, copy, keysInMeridian, type SourceComparison } from './servers/copy.ts';
+import { CheckpointFile } from './servers/bookmark.ts';
+import {
+  type CopyContext,
+  compareWithSource,
+  copyFromSource,
+  listKeysInMeridian,
+  type SourceComparison,
+} from './servers/copy.ts';
 import { EtcdSource } from './servers/etcd-source.ts';
 import { OtherRegion } from './servers/other-regions.ts';
 import { prune } from './servers/prune.ts';
 import { connectToRedis } from './servers/redis-connection.ts';
 import { RedisSource } from './servers/redis-source.ts';
 import type { ImportRules, ServerSource } from './servers/server-source.ts';
-import { KeyExamples, type SourceSurvey, surveyOf } from './servers/survey.ts';
+import { KeyExamples, type SourceSurvey, surveySource } from './servers/survey.ts';
 
 export interface ServerImportFlags extends ClientFlags, ConfirmFlags {
   readonly prefix?: string;
@@ -59,14 +65,21 @@ export async function importServer(
     const source = await openSource(url, rules, dependencies);
     try {
       const survey = await surveyAndReport(source, flags, dependencies);
-      // The counters and settings shared by all batches. `onLimit` is called when a rate limit rejects a batch.
-      const sending = { written: 0, replaced: 0, expired: 0, inFlightMax, pause: sleep, onLimit: () => {} };
-      const bookmark = new Bookmark(dependencies.folder, [source.identity, client.endpoint, namespace, rules.prefix]);
+      // The counters and settings shared by all batches.
+      const sendState = { written: 0, replaced: 0, expired: 0, inFlightMax, pause: sleep, onRateLimited: () => {} };
+      const bookmark = new CheckpointFile(dependencies.workingDirectory, [
+        source.identity,
+        client.endpoint,
+        namespace,
+        rules.prefix,
+      ]);
       // All regions read the same data from a strong namespace, so only eventual namespaces are compared per region.
       const regions = target?.mode === 'eventual' ? await otherRegions(client, target, flags, dependencies) : [];
-      const copyContext = { source, client, regions: regions ?? [], prefix: rules.prefix, sending };
+      const copyContext = { source, client, otherRegions: regions ?? [], prefix: rules.prefix, sendState };
       // `extra` are Meridian's keys that the source lacks, and `present` counts all its keys in the imported range.
-      const { keys: extra, of: present } = flags.prune ? await keysInMeridian(copyContext, false) : { keys: [], of: 0 };
+      const { keys: extra, of: present } = flags.prune
+        ? await listKeysInMeridian(copyContext, false)
+        : { keys: [], of: 0 };
       if (extra.length > 0)
         await printNotice(
           dependencies.stderr,
@@ -110,10 +123,10 @@ async function otherRegions(
 }
 
 /** A message that names a few of the keys, and a file that lists all of them. */
-function keyListText(keys: readonly string[], what: string, bookmark: Bookmark): string {
+function keyListText(keys: readonly string[], what: string, bookmark: CheckpointFile): string {
   const examples = KeyExamples.of(keys);
   const file = keys.length > examples.names.length ? bookmark.writeKeyList(keys) : undefined;
-  return `${examples.line(what)}.${file ? ` All are in ${file}.` : ''}`;
+  return `${examples.formatLine(what)}.${file ? ` All are in ${file}.` : ''}`;
 }
 
 /** @throws CommandFailure if some keys cannot be migrated, and the user has not accepted that */
@@ -123,10 +136,10 @@ async function surveyAndReport(
   dependencies: Dependencies,
 ): Promise<SourceSurvey> {
   const progress = startProgress(dependencies, 'look', undefined, flags);
-  const survey = await surveyOf(source, (keys) => progress.update(0, keys)).finally(() => progress.stop());
+  const survey = await surveySource(source, (keys) => progress.update(0, keys)).finally(() => progress.stop());
   const { keys, unmovable, obstacles } = survey;
   const head = `${source.name} has ${plural(keys, 'key')}${unmovable > 0 ? `, of which ${countText(unmovable)} cannot move to Meridian:` : '.'}`;
-  for (const line of [head, ...obstacles, ...source.notes()]) await printNotice(dependencies.stderr, line, flags);
+  for (const line of [head, ...obstacles, ...source.notices()]) await printNotice(dependencies.stderr, line, flags);
   if (unmovable > 0 && !flags.skipUnmovable)
     throw new CommandFailure(
       EXIT.failed,
@@ -137,11 +150,11 @@ async function surveyAndReport(
 
 /** Fails if Meridian already has a key of the source. Once clients use Meridian, its values are the newer ones. */
 async function ensureNoExistingKeys(copyContext: CopyContext): Promise<void> {
-  const existingKeys = KeyExamples.of((await keysInMeridian(copyContext, true)).keys);
+  const existingKeys = KeyExamples.of((await listKeysInMeridian(copyContext, true)).keys);
   if (existingKeys.count === 0) return;
   const advice =
     'Nothing was written. Use another --namespace, or a --prefix. To overwrite these keys, add --replace, but only if their values in Meridian are not newer.';
-  throw new CommandFailure(EXIT.failed, `${existingKeys.line('already exist in Meridian')}. ${advice}`);
+  throw new CommandFailure(EXIT.failed, `${existingKeys.formatLine('already exist in Meridian')}. ${advice}`);
 }
 
 interface Plan {
@@ -150,7 +163,7 @@ interface Plan {
   readonly extra: readonly string[];
   /** The number of keys that Meridian has under the import's prefix. Counted only with `--prune`. */
   readonly present: number;
-  readonly bookmark: Bookmark;
+  readonly bookmark: CheckpointFile;
 }
 
 /** Deletes the keys that `--prune` selected, copies the source's keys, compares both sides, and prints the result. */
@@ -160,7 +173,7 @@ async function migrate(
   flags: ServerImportFlags,
   dependencies: Dependencies,
 ): Promise<void> {
-  const { sending } = copyContext;
+  const { sendState } = copyContext;
   const notify = (line: string) => printNotice(dependencies.stderr, line, flags);
   const [startedMs, total, checkpoint] = [performance.now(), survey.keys - survey.unmovable, bookmark.read()];
   if (checkpoint)
@@ -179,10 +192,10 @@ async function migrate(
   // Checkpoints the source's scan cursor (`place`) after each page of keys.
   const onPage = (sourceCursor: string | undefined): void => {
     if (sourceCursor !== undefined)
-      canResume = bookmark.write({ place: sourceCursor, written: writtenBeforeResume + sending.written });
-    progress.update(writtenBeforeResume + sending.written, writtenBeforeResume + sending.written);
+      canResume = bookmark.write({ place: sourceCursor, written: writtenBeforeResume + sendState.written });
+    progress.update(writtenBeforeResume + sendState.written, writtenBeforeResume + sendState.written);
   };
-  const rejected = await copy(copyContext, checkpoint?.place, onPage)
+  const rejected = await copyFromSource(copyContext, checkpoint?.place, onPage)
     .finally(() => progress.stop())
     .catch(async (error: unknown) => {
       if (canResume) await notify('The import stops here. To resume, run the same command in this directory.');
@@ -190,16 +203,16 @@ async function migrate(
     });
   bookmark.remove();
   const tookMs = Math.round(performance.now() - startedMs);
-  for (const [code, keys] of rejected) await notify(keys.line(`were rejected with ${code}`));
+  for (const [code, keys] of rejected) await notify(keys.formatLine(`were rejected with ${code}`));
   progress = startProgress(dependencies, 'compare', total, flags);
-  const comparison = await compare(copyContext, (compared) => progress.update(compared, compared)).finally(() =>
-    progress.stop(),
+  const comparison = await compareWithSource(copyContext, (compared) => progress.update(compared, compared)).finally(
+    () => progress.stop(),
   );
-  const { written, expired } = sending;
+  const { written, expired } = sendState;
   const perSecond = Math.round((written * 1_000) / Math.max(1, tookMs));
   const failed = [...rejected.values()].reduce((sum, { count }) => sum + count, 0);
-  const { compared, differing, onlyHere: keysOnlyInMeridian } = comparison;
-  const laggingRegions = copyContext.regions.filter(({ problem }) => problem !== undefined);
+  const { compared, differing, keysOnlyInMeridian } = comparison;
+  const laggingRegions = copyContext.otherRegions.filter(({ problem }) => problem !== undefined);
   if (flags.json) {
     const summary = {
       written,
@@ -216,15 +229,15 @@ async function migrate(
     };
     await printLine(dependencies.stdout, JSON.stringify(summary));
   } else await notify(`imported ${plural(written, 'key')} in ${durationText(tookMs)}, ${countText(perSecond)}/s`);
-  for (const line of comparisonLines(comparison, copyContext.regions, bookmark)) await notify(line);
+  for (const line of comparisonLines(comparison, copyContext.otherRegions, bookmark)) await notify(line);
   if (failed + differing.count + laggingRegions.length + (flags.prune ? keysOnlyInMeridian.length : 0) > 0)
     throw new CommandFailure(EXIT.failed);
 }
 
 function comparisonLines(
-  { compared, differing, onlyHere: keysOnlyInMeridian }: SourceComparison,
+  { compared, differing, keysOnlyInMeridian }: SourceComparison,
   regions: readonly OtherRegion[],
-  bookmark: Bookmark,
+  bookmark: CheckpointFile,
 ): readonly string[] {
   const laggingRegions = regions.flatMap(({ name, problem }) =>
     problem === undefined
@@ -236,7 +249,9 @@ function comparisonLines(
   const advice =
     'If the source is still being written, stop its writers, and run the command again with --replace, unless clients already write these keys to Meridian.';
   return [
-    ...(differing.count === 0 ? [allEqualLine] : [differing.line('differ between the source and Meridian'), advice]),
+    ...(differing.count === 0
+      ? [allEqualLine]
+      : [differing.formatLine('differ between the source and Meridian'), advice]),
     ...laggingRegions,
     ...(keysOnlyInMeridian.length === 0
       ? []

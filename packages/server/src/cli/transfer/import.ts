@@ -11,18 +11,18 @@ import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { errorLine } from '../failure-text.ts';
 import { printLine, printNotice } from '../output/print.ts';
-import { shellWord } from '../output/printable.ts';
-import { chunksOf, type ImportChunk } from './chunks.ts';
-import { namedFile, newFile } from './failed-file.ts';
+import { quoteForShell } from '../output/printable.ts';
+import { groupIntoChunks, type ImportChunk } from './chunks.ts';
+import { createFailedRowsFile, openFailedRowsFile } from './failed-file.ts';
 import { INVALID_ROW } from './failed-row.ts';
-import { Failures, type Say } from './failures.ts';
+import { Failures, type PrintNotice } from './failures.ts';
 import { type FormatFlags, readRows } from './formats/read-rows.ts';
-import { flagsText, withFlags } from './import-command.ts';
+import { addFlagsToSuggestion, flagsText } from './import-command.ts';
 import type { ServerImportFlags } from './import-server.ts';
 import { startProgress, type TransferProgress } from './progress.ts';
-import { rowText } from './row.ts';
+import { formatImportRow } from './row.ts';
 import { NOT_SENT, type SendState, sendChunk } from './send-chunk.ts';
-import { sourceOf } from './source.ts';
+import { openImportSource } from './source.ts';
 
 interface ImportFlags extends ServerImportFlags, FormatFlags {
   readonly errors?: string;
@@ -32,7 +32,7 @@ interface ImportFlags extends ServerImportFlags, FormatFlags {
 interface Reporters {
   readonly progress: TransferProgress;
   readonly failures: Failures;
-  readonly say: Say;
+  readonly say: PrintNotice;
 }
 
 export async function importRows(
@@ -58,23 +58,25 @@ export async function importRows(
     );
   if (serverOnlyFlag)
     throw new SettingError(serverOnlyFlag, 'applies only to an import from a server, not from a file');
-  const source = await sourceOf(file, dependencies);
+  const source = await openImportSource(file, dependencies);
   try {
     await withClient(flags, dependencies, async (client) => {
-      const withUserFlags = (advice: string) => withFlags(advice, flagsText(flags, dependencies.env, 'same file'));
+      const withUserFlags = (advice: string) =>
+        addFlagsToSuggestion(advice, flagsText(flags, dependencies.env, 'same file'));
       const { rows, notes } = await readRows(source, flags).catch((error: unknown) => {
         throw error instanceof CommandFailure
           ? new CommandFailure(error.exitCode, withUserFlags(error.message))
           : error;
       });
-      const errorsFile = flags.errors === undefined ? undefined : await namedFile(flags.errors, source, dependencies);
+      const errorsFile =
+        flags.errors === undefined ? undefined : await openFailedRowsFile(flags.errors, source, dependencies);
       for (const note of notes) await printNotice(dependencies.stderr, note, flags);
-      const progress = startProgress(dependencies, 'import', source.bytes, flags);
-      const say: Say = (line, fields) =>
+      const progress = startProgress(dependencies, 'import', source.sizeBytes, flags);
+      const say: PrintNotice = (line, fields) =>
         progress.whileHidden(() => printNotice(dependencies.stderr, line, flags, fields));
-      const failures = new Failures(errorsFile, () => newFile(source, dependencies), say);
-      const chunks = chunksOf(rows, source.bytesRead, (badRow) =>
-        failures.add(badRow, INVALID_ROW, withUserFlags(badRow.problem), badRow.text),
+      const failures = new Failures(errorsFile, () => createFailedRowsFile(source, dependencies), say);
+      const chunks = groupIntoChunks(rows, source.bytesRead, (badRow) =>
+        failures.saveAndReport(badRow, INVALID_ROW, withUserFlags(badRow.problem), badRow.text),
       );
       await sendAll(
         client,
@@ -91,15 +93,17 @@ export async function importRows(
 }
 
 /** The initial state of an import, with a handler that notifies the user once if a rate limit slows the import down. */
-function initialState(say: Say): Pick<SendState, 'written' | 'replaced' | 'expired' | 'pause' | 'onLimit'> {
+function initialState(
+  say: PrintNotice,
+): Pick<SendState, 'written' | 'replaced' | 'expired' | 'pause' | 'onRateLimited'> {
   let hasNotified = false;
-  const onLimit = ({ figures: { perSecond } }: MeridianRequestError): void => {
+  const onRateLimited = ({ figures: { perSecond } }: MeridianRequestError): void => {
     if (hasNotified) return;
     hasNotified = true;
     const rate = perSecond === undefined ? 'fewer requests' : `${String(perSecond)} rows per second`;
     void say(`The node's rate limit allows ${rate}. The import continues at this pace.`);
   };
-  return { written: 0, replaced: 0, expired: 0, pause: sleep, onLimit };
+  return { written: 0, replaced: 0, expired: 0, pause: sleep, onRateLimited };
 }
 
 /** Writes all chunks, each as one batch request, and prints the summary. Fails if any row was not written. */
@@ -113,10 +117,10 @@ async function sendAll(
 ): Promise<void> {
   const { progress, failures } = reporters;
   const startedMs = performance.now();
-  const sendOne = async ({ rows, end: inputBytesRead }: ImportChunk): Promise<void> => {
+  const sendOne = async ({ rows, sourceBytesRead: inputBytesRead }: ImportChunk): Promise<void> => {
     const failed = await sendChunk(client, rows, sendState);
     if (failed.some(({ isTemporary }) => isTemporary)) await failures.ensureFile();
-    for (const { row, code, detail } of failed) await failures.add(row, code, detail, rowText(row));
+    for (const { row, code, detail } of failed) await failures.saveAndReport(row, code, detail, formatImportRow(row));
     progress.update(inputBytesRead, sendState.written);
   };
   let fatalFailure: SendFailure<ImportChunk> | undefined;
@@ -165,11 +169,11 @@ async function saveUnwrittenRows(
 ): Promise<void> {
   const file = await failures.ensureFile();
   if (!file) return say('The import stops here. Import everything again to write the rows that are left.');
-  const command = `meridian import ${shellWord(file.name)}${flags}`;
+  const command = `meridian import ${quoteForShell(file.name)}${flags}`;
   await say(`The import stops here. The rows that are left go to ${file.name}: import it to continue, with ${command}`);
   const save = async (chunk: ImportChunk): Promise<void> => {
-    for (const row of chunk.rows) await failures.save(row, NOT_SENT, errorLine(error), rowText(row));
-    progress.update(chunk.end, written);
+    for (const row of chunk.rows) await failures.save(row, NOT_SENT, errorLine(error), formatImportRow(row));
+    progress.update(chunk.sourceBytesRead, written);
   };
   for (const chunk of unwritten) await save(chunk);
   for await (const chunk of chunks) await save(chunk);

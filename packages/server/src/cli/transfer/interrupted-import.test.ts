@@ -62,7 +62,7 @@ describe('an import under a limit on requests', () => {
       replaced: 0,
       expired: 0,
       inFlightMax: 4,
-      onLimit: () => {},
+      onRateLimited: () => {},
       pause: async (ms: number) => {
         pauses.push(ms);
         if (pauses.length === 2) sending.written += 500;

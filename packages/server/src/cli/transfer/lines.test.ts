@@ -1,12 +1,13 @@
 import { Readable } from 'node:stream';
 import { zstdCompressSync } from 'node:zlib';
 import { expect, it } from 'vitest';
-import { rowsOfLines } from './formats/json-rows.ts';
+import { readJsonLineRows } from './formats/json-rows.ts';
 import { readRows } from './formats/read-rows.ts';
 import { ROW_LENGTH_MAX } from './lines.ts';
 
 const row = (key: string) => `{"key":"${key}","value":1}`;
-const rowsIn = (...pieces: readonly string[]) => Readable.from(rowsOfLines(Readable.from(pieces), '', {})).toArray();
+const rowsIn = (...pieces: readonly string[]) =>
+  Readable.from(readJsonLineRows(Readable.from(pieces), '', {})).toArray();
 
 it('counts a line end of Windows once, also if the stream is split in it', async () => {
   expect(await rowsIn(`${row('a')}\r`, '', `\n${row('b')}`)).toMatchObject([{ line: 1 }, { line: 2 }]);

@@ -12,7 +12,7 @@ export interface Line {
 export const ROW_LENGTH_MAX = 64 * 1024 * 1024;
 
 /** Splits at `\n`, `\r\n` and `\r`. */
-export async function* linesOf(pieces: AsyncIterable<string>): AsyncGenerator<Line, void, void> {
+export async function* splitIntoLines(pieces: AsyncIterable<string>): AsyncGenerator<Line, void, void> {
   let fragments: string[] = [];
   let length = 0;
   let number = 0;
@@ -42,7 +42,7 @@ export async function* linesOf(pieces: AsyncIterable<string>): AsyncGenerator<Li
   if (length > 0) yield finishLine();
 }
 
-export function lineEndsIn(text: string): number {
+export function countLineBreaks(text: string): number {
   return text.match(/\r\n?|\n/g)?.length ?? 0;
 }
 
@@ -54,7 +54,7 @@ export function startOfLine(text: string, number: number): number {
 }
 
 /** The text without its first `count` characters. */
-export async function* withoutStart(
+export async function* skipCharacters(
   pieces: AsyncIterable<string> | Iterable<string>,
   count: number,
 ): AsyncGenerator<string, void, void> {

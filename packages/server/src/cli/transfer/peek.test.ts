@@ -11,7 +11,7 @@ it.each([
   [7, 2, 'ab', false],
 ])('looks at up to %i bytes, of which %i are enough, and loses none', async (size, enough, head, isWhole) => {
   const peeked = await peek(stream(), size, ({ length }) => length >= enough);
-  expect([String(peeked.head), peeked.isWhole, await text(peeked.bytes)]).toEqual([head, isWhole, 'abcdef']);
+  expect([String(peeked.head), peeked.isWholeStream, await text(peeked.bytes)]).toEqual([head, isWhole, 'abcdef']);
 });
 
 it('closes the stream if its reader stops early', async () => {

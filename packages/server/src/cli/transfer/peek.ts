@@ -4,7 +4,7 @@ export interface PeekedInput {
   /** The first `size` bytes, or fewer if the stream is shorter. */
   readonly head: Buffer;
   /** True if `head` is the entire stream. */
-  readonly isWhole: boolean;
+  readonly isWholeStream: boolean;
   /** The whole stream, including the head. Can be read only once. */
   readonly bytes: AsyncIterable<Uint8Array>;
 }
@@ -32,7 +32,7 @@ export async function peek(
   }
   return {
     head: Buffer.concat(pieces).subarray(0, size),
-    isWhole: isAtEnd && bufferedBytes <= size,
+    isWholeStream: isAtEnd && bufferedBytes <= size,
     bytes: concatenate(pieces, iterator),
   };
 }

@@ -3,7 +3,7 @@
 import { countText, durationText } from '@meridian/client/reports/figures';
 import type { Dependencies, Output, SignalSource } from '../dependencies.ts';
 import { printNotice } from '../output/print.ts';
-import { progressBar } from '../output/progress-bar.ts';
+import { createSignalSafeBar } from '../output/progress-bar.ts';
 
 export interface TransferProgress {
   /** `done` is the completed amount, in the unit of the total. `rows` is the number of rows so far. */
@@ -37,8 +37,8 @@ function startBar(output: Output, signals: SignalSource, label: string, total: n
     total === undefined
       ? `${label} {rows} rows · {rate}/s · {elapsed}`
       : `${label} {bar} {percentage}% · {rows} rows · {rate}/s · {left} left`;
-  // `single` is the bar itself. `release` removes the signal handlers that `progressBar` installed for it.
-  const { single, release } = progressBar(output, signals, format);
+  // `single` is the bar itself. `release` removes the signal handlers that `createSignalSafeBar` installed for it.
+  const { single, release } = createSignalSafeBar(output, signals, format);
   const computeBarFields = (done: number, rows: number) => {
     const elapsedMs = performance.now() - startedMs;
     // At the end of the file the remaining time is unknown, because rows that were read still have to be written.

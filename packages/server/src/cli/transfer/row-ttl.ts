@@ -1,6 +1,6 @@
 // Parses the expiry of a CSV or JSON row for `meridian import`.
 
-import { secondsOf, TTL_FORMS } from '../input/ttl.ts';
+import { parseTtlSeconds, TTL_FORMS } from '../input/ttl.ts';
 
 /** The fields of an operation that specify when its value expires. If both are set, `ttl` takes precedence. */
 export interface RowTtl {
@@ -12,13 +12,13 @@ export interface RowTtl {
  * The TTL of a row, from its cells or fields. `ttlCell` is seconds, or a text such as `12h`. `expiryCell` is a
  * timestamp. An empty string counts as unset. Timestamps and non-string values are validated by the node.
  */
-export function rowTtl(ttlCell: unknown, expiryCell?: unknown): RowTtl | { readonly problem: string } {
+export function parseRowTtl(ttlCell: unknown, expiryCell?: unknown): RowTtl | { readonly problem: string } {
   const expiresAt = typeof expiryCell === 'string' ? normalizeTime(expiryCell.trim()) : expiryCell;
   if (typeof ttlCell !== 'string') return { ttl: ttlCell, expiresAt };
   const text = ttlCell.trim();
   if (text === '') return { expiresAt };
   // Some programs write whole numbers as 60.0 if the column has empty cells.
-  const ttl = secondsOf(text.replace(/\.0+$/, ''));
+  const ttl = parseTtlSeconds(text.replace(/\.0+$/, ''));
   return ttl === undefined ? { problem: `The "ttl" must be ${TTL_FORMS}, not ${JSON.stringify(text)}.` } : { ttl };
 }
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { parseRow } from './row.ts';
-import { rowTtl } from './row-ttl.ts';
+import { parseRowTtl } from './row-ttl.ts';
 
 it.each([
   ['a key that comes twice', '{"key":"x","value":1,"key":"a"}', {}, 1],
@@ -36,7 +36,7 @@ it.each([
   ['', '2030-01-02 03:04:05 -0530', { expiresAt: '2030-01-02T03:04:05-05:30' }],
   ['', '2030-01-02 03:04:05', { expiresAt: '2030-01-02 03:04:05' }],
 ])('reads the TTL "%s" and the end "%s" as %j', (ttl, end, fields) => {
-  expect(rowTtl(ttl, end)).toEqual(fields);
+  expect(parseRowTtl(ttl, end)).toEqual(fields);
 });
 
 it.each(['key', 'k\\u0065y', '\\u006Bey'])('keeps a row under the prefix if it has a second "%s"', (name) => {

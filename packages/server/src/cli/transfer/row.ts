@@ -6,9 +6,9 @@ import { parseExact } from '@meridian/client/exact-json';
 import { parseJson } from '@meridian/client/parse-json';
 import { textOf } from '@meridian/client/values';
 import { printable } from '../output/printable.ts';
-import { type ColumnFlags, columnsOf } from './columns.ts';
+import { type ColumnFlags, resolveColumns } from './columns.ts';
 import { INVALID_ROW, isFailedRow } from './failed-row.ts';
-import { type RowTtl, rowTtl } from './row-ttl.ts';
+import { parseRowTtl, type RowTtl } from './row-ttl.ts';
 
 /** A validated row. `operation` is the batch operation as JSON text, with the value exactly as it was written. */
 export interface ImportRow {
@@ -82,7 +82,7 @@ export function parseRow(text: string, prefix: string, flags: ColumnFlags = {}):
       problem: `The row has an unknown field ${JSON.stringify(unknownField)}. Remove it, or move it into "value".`,
     };
   const { ttl, expiresAt } = row as RowTtl;
-  const ttlFields = rowTtl(ttl, expiresAt);
+  const ttlFields = parseRowTtl(ttl, expiresAt);
   if ('problem' in ttlFields) return ttlFields;
   const isAcceptedAsIs = extraFields.length === 0 && ttlFields.ttl === ttl && ttlFields.expiresAt === expiresAt;
   return { key: prefix + key, operation: toOperation(row as Record<string, unknown>, isAcceptedAsIs, text, prefix) };
@@ -96,21 +96,21 @@ function jsonProblem(text: string, { message }: Error): string {
 /** Builds a row from an object with custom field names. */
 function parseRowWithCustomFields(text: string, prefix: string, flags: ColumnFlags): ParsedRow {
   const fields = parseExact(text) as Readonly<Record<string, unknown>>;
-  const columns = columnsOf(Object.keys(fields), flags);
+  const columns = resolveColumns(Object.keys(fields), flags);
   if ('problem' in columns) return columns;
   const { [columns.key]: key, ...others } = fields;
   const keyText = typeof key === 'string' ? key : JSON.stringify(key);
   if (typeof key !== 'string' && !/^-?\d/.test(keyText))
     return { problem: `The key in "${columns.key}" must be a string or a number.` };
   if (columns.value === undefined && flags.key === undefined && flags.value === undefined) return { problem: NO_VALUE };
-  const ttlFields = rowTtl(columns.ttl && others[columns.ttl], columns.expiresAt && others[columns.expiresAt]);
+  const ttlFields = parseRowTtl(columns.ttl && others[columns.ttl], columns.expiresAt && others[columns.expiresAt]);
   if ('problem' in ttlFields) return ttlFields;
   const value = JSON.stringify(columns.value === undefined ? others : others[columns.value]);
-  return rowOf(prefix + keyText, { json: value }, ttlFields);
+  return buildImportRow(prefix + keyText, { json: value }, ttlFields);
 }
 
 /** A row with a JSON value, or with text. */
-export function rowOf(
+export function buildImportRow(
   key: string,
   value: { readonly json: string } | { readonly text: string },
   ttlFields: RowTtl,
@@ -151,7 +151,7 @@ function rebuiltOperation(row: Readonly<Record<string, unknown>>, text: string, 
   const content = textValue?.isWellFormed()
     ? textContent(textValue, String(contentType))
     : { value, encoding, contentType };
-  return JSON.stringify({ op: 'put', key: prefix + String(row.key), ...content, ...rowTtl(rest.ttl, expiresAt) });
+  return JSON.stringify({ op: 'put', key: prefix + String(row.key), ...content, ...parseRowTtl(rest.ttl, expiresAt) });
 }
 
 const OPERATION_START = '{"op":"put",';
@@ -162,7 +162,7 @@ function operationWithoutPrefix(text: string): string {
 }
 
 /** The operation as a row that `import` reads. Its key includes the prefix. */
-export function rowText({ operation }: ImportRow): string {
+export function formatImportRow({ operation }: ImportRow): string {
   return `{${operation.slice(OPERATION_START.length)}`;
 }
 

@@ -2,7 +2,7 @@ import type { MeridianClient } from '@meridian/client/client';
 import { MeridianRequestError } from '@meridian/client/errors';
 import { expect, it, vi } from 'vitest';
 import { stub } from '../../node/store/context.testing.ts';
-import type { PlacedRow } from './chunks.ts';
+import type { PositionedRow } from './chunks.ts';
 import { sendChunk } from './send-chunk.ts';
 
 const WRITTEN = { status: 201 };
@@ -18,8 +18,15 @@ it.each([
     .mockResolvedValueOnce([first])
     .mockResolvedValueOnce([second])
     .mockResolvedValueOnce([WRITTEN]);
-  const rows = ['first', 'second'].map((operation) => stub<PlacedRow>({ operation }));
-  const sending = { written: 0, replaced: 0, expired: 0, inFlightMax: 1, pause: async () => {}, onLimit: () => {} };
+  const rows = ['first', 'second'].map((operation) => stub<PositionedRow>({ operation }));
+  const sending = {
+    written: 0,
+    replaced: 0,
+    expired: 0,
+    inFlightMax: 1,
+    pause: async () => {},
+    onRateLimited: () => {},
+  };
   expect(await sendChunk(stub<MeridianClient>({ batchTexts }), rows, sending)).toEqual([]);
   expect(batchTexts.mock.calls.flat()).toEqual([['first', 'second'], ['first'], ['second'], [retried]]);
   expect(sending.written).toBe(2);

@@ -4,10 +4,10 @@ import type { MeridianClient } from '@meridian/client/client';
 import { MeridianRequestError } from '@meridian/client/errors';
 import { isRateLimited, isTemporary, isWorthRetrying, type Pause, RetryPolicy } from '../../bulk/retry-policy.ts';
 import { errorLine } from '../failure-text.ts';
-import type { PlacedRow } from './chunks.ts';
+import type { PositionedRow } from './chunks.ts';
 
 export interface FailedRow {
-  readonly row: PlacedRow;
+  readonly row: PositionedRow;
   readonly code: string;
   readonly detail: string;
   readonly reason?: string | undefined;
@@ -22,7 +22,7 @@ interface Attempt {
   /** The rows that failed permanently. */
   readonly failed: readonly FailedRow[];
   /** The rows to retry, each with the reason of its last failure. */
-  readonly again: readonly FailedRow[];
+  readonly rowsToRetry: readonly FailedRow[];
   /** Why a request failed as a whole. */
   readonly error?: unknown;
 }
@@ -45,7 +45,7 @@ export interface SendState {
   inFlightMax: number;
   readonly pause: Pause;
   /** Called whenever a rate limit rejects a chunk. */
-  readonly onLimit: (error: MeridianRequestError) => void;
+  readonly onRateLimited: (error: MeridianRequestError) => void;
 }
 
 /**
@@ -55,14 +55,14 @@ export interface SendState {
  */
 export async function sendChunk(
   client: MeridianClient,
-  rows: readonly PlacedRow[],
+  rows: readonly PositionedRow[],
   sendState: SendState,
 ): Promise<readonly FailedRow[]> {
   const retryPolicy = new RetryPolicy();
   const failed: FailedRow[] = [];
   let isRetry = false;
   for (let pendingRows = rows; ; ) {
-    const { error, again: rowsToRetry, ...outcome } = await attemptRows(client, pendingRows);
+    const { error, rowsToRetry, ...outcome } = await attemptRows(client, pendingRows);
     // Replacements are not counted on a retry, where a row may just have replaced what its own earlier attempt wrote.
     // An attempt that a rate limit rejected wrote nothing, so the next one still counts as the first.
     if (!isRetry) sendState.replaced += outcome.replaced;
@@ -73,12 +73,12 @@ export async function sendChunk(
     failed.push(...rejected);
     if (rowsToRetry.length === 0) return failed;
     // `undefined` means that the policy gives up.
-    const pauseMs = retryPolicy.after(error, rowsToRetry.length, sendState.written);
+    const pauseMs = retryPolicy.nextDelayMs(error, rowsToRetry.length, sendState.written);
     if (pauseMs === undefined && error !== undefined) throw error;
     if (pauseMs === undefined) return [...failed, ...rowsToRetry];
     if (isRateLimited(error)) {
       sendState.inFlightMax = Math.max(1, Math.floor(sendState.inFlightMax / 2));
-      sendState.onLimit(error);
+      sendState.onRateLimited(error);
     }
     await sendState.pause(pauseMs);
     pendingRows = rowsToRetry.map(({ row }) => row);
@@ -94,7 +94,7 @@ function hasExpired({ code, detail, reason }: FailedRow): boolean {
   return code === 'INVALID_BODY' && detail.startsWith('The time in "expiresAt" has passed');
 }
 
-async function attemptRows(client: MeridianClient, rows: readonly PlacedRow[]): Promise<Attempt> {
+async function attemptRows(client: MeridianClient, rows: readonly PositionedRow[]): Promise<Attempt> {
   const results = await client.batchTexts(rows.map((row) => row.operation)).catch((error: unknown) => {
     if (isTemporary(error)) return { error };
     // A single row may have caused the rejection of the whole batch. `bisectRejectedBatch` finds that row.
@@ -103,7 +103,7 @@ async function attemptRows(client: MeridianClient, rows: readonly PlacedRow[]): 
   });
   if ('error' in results) {
     const failure = { code: NOT_SENT, detail: errorLine(results.error), isTemporary: true };
-    return { replaced: 0, failed: [], again: rows.map((row) => ({ row, ...failure })), ...results };
+    return { replaced: 0, failed: [], rowsToRetry: rows.map((row) => ({ row, ...failure })), ...results };
   }
   if (results instanceof MeridianRequestError) return bisectRejectedBatch(client, rows, results);
   if (results.length !== rows.length)
@@ -124,23 +124,23 @@ async function attemptRows(client: MeridianClient, rows: readonly PlacedRow[]): 
   return {
     replaced: results.filter(({ status }) => status === 200).length,
     failed: failures.filter((one) => !one.isTemporary),
-    again: failures.filter((one) => one.isTemporary),
+    rowsToRetry: failures.filter((one) => one.isTemporary),
   };
 }
 
 /** Sends each half of a rejected batch separately, recursively, to isolate the rows that caused the rejection. */
 async function bisectRejectedBatch(
   client: MeridianClient,
-  rows: readonly PlacedRow[],
+  rows: readonly PositionedRow[],
   error: MeridianRequestError,
 ): Promise<Attempt> {
   const [first, ...others] = rows;
-  if (!first) return { replaced: 0, failed: [], again: [] };
+  if (!first) return { replaced: 0, failed: [], rowsToRetry: [] };
   if (others.length === 0)
     return {
       replaced: 0,
       failed: [{ row: first, code: error.code, detail: error.detail, isTemporary: false }],
-      again: [],
+      rowsToRetry: [],
     };
   const half = Math.ceil(rows.length / 2);
   const left = await attemptRows(client, rows.slice(0, half));
@@ -148,7 +148,7 @@ async function bisectRejectedBatch(
   return {
     replaced: left.replaced + right.replaced,
     failed: [...left.failed, ...right.failed],
-    again: [...left.again, ...right.again],
+    rowsToRetry: [...left.rowsToRetry, ...right.rowsToRetry],
     error: left.error ?? right.error,
   };
 }

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { requireLinux } from '../../../../../test/support/requirements.ts';
-import { sourceOf } from './source.ts';
+import { openImportSource } from './source.ts';
 
 let directory: string;
 beforeEach(() => {
@@ -26,7 +26,9 @@ const openFiles = () =>
 
 it('opens a file when it is read, and closes it afterwards', async () => {
   requireLinux('/proc');
-  const source = await sourceOf('in.ndjson', { folder: directory } as Parameters<typeof sourceOf>[1]);
+  const source = await openImportSource('in.ndjson', { workingDirectory: directory } as Parameters<
+    typeof openImportSource
+  >[1]);
   await sleep(50);
   expect(openFiles()).toEqual([]);
   const parts: Uint8Array[] = [];

@@ -12,20 +12,20 @@ export interface ImportSource {
   /** Can be read only once. */
   readonly content: AsyncIterable<Uint8Array>;
   /** Reopens the content to read it again. Absent for a pipe. */
-  readonly again?: () => AsyncIterable<Uint8Array>;
+  readonly reopen?: () => AsyncIterable<Uint8Array>;
   readonly bytesRead: () => number;
   /** Can also be called during reading. Without it, an open pipe would keep the process alive. */
   readonly close: () => void;
   /** The size, if it is known. */
-  readonly bytes: number | undefined;
-  readonly file?: Stats;
+  readonly sizeBytes: number | undefined;
+  readonly fileStats?: Stats;
 }
 
-export async function sourceOf(
+export async function openImportSource(
   file: string | undefined,
-  { folder: directory, stdin }: Dependencies,
+  { workingDirectory: directory, stdin }: Dependencies,
 ): Promise<ImportSource> {
-  if (file === undefined || file === '-') return { name: 'stdin', ...lazyReader(() => stdin), bytes: undefined };
+  if (file === undefined || file === '-') return { name: 'stdin', ...lazyReader(() => stdin), sizeBytes: undefined };
   const path = resolve(directory, file);
   const stats = await stat(path).catch((error: NodeJS.ErrnoException) => {
     throw new SettingError(
@@ -40,9 +40,9 @@ export async function sourceOf(
   return {
     name: file,
     ...lazyReader(open),
-    ...(stats.isFile() ? { again: open } : {}),
-    bytes: stats.isFile() ? stats.size : undefined,
-    file: stats,
+    ...(stats.isFile() ? { reopen: open } : {}),
+    sizeBytes: stats.isFile() ? stats.size : undefined,
+    fileStats: stats,
   };
 }
 

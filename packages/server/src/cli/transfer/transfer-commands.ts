@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander';
 import type { Dependencies } from '../dependencies.ts';
-import { addKeyOptions, examples } from '../input/options.ts';
+import { addKeyOptions, formatExamples } from '../input/options.ts';
 
 export function addTransferCommands(root: Command, dependencies: Dependencies): void {
   addKeyOptions(
@@ -36,7 +36,7 @@ export function addTransferCommands(root: Command, dependencies: Dependencies): 
     .option('--json', 'print the summary as JSON')
     .addHelpText(
       'after',
-      `${examples(
+      `${formatExamples(
         'meridian import cities.ndjson --namespace places',
         'meridian import customers.csv --key id --prefix customer:',
         'meridian import redis://127.0.0.1:6379 --namespace sessions',
@@ -60,7 +60,7 @@ export function addTransferCommands(root: Command, dependencies: Dependencies): 
     .option('--json', 'print the summary as JSON (with a FILE)')
     .addHelpText(
       'after',
-      examples('meridian export backup.ndjson', 'meridian export --prefix cart: | gzip > carts.ndjson.gz'),
+      formatExamples('meridian export backup.ndjson', 'meridian export --prefix cart: | gzip > carts.ndjson.gz'),
     )
     .action(async (file: string | undefined, flags) =>
       (await import('./export.ts')).exportRows(file, flags, dependencies),

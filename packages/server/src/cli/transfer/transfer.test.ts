@@ -25,13 +25,13 @@ import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { runCommand } from '../command-line.testing.ts';
 import { ServedNode } from '../served-node.testing.ts';
-import { chunksOf } from './chunks.ts';
-import { rowsOfLines } from './formats/json-rows.ts';
-import { decoded, UNREADABLE } from './formats/text-encoding.ts';
-import { linesOf } from './lines.ts';
+import { groupIntoChunks } from './chunks.ts';
+import { readJsonLineRows } from './formats/json-rows.ts';
+import { decodeTextStream, INVALID_BYTE_MARKER } from './formats/text-encoding.ts';
+import { splitIntoLines } from './lines.ts';
 import { startProgress } from './progress.ts';
 import { parseRow } from './row.ts';
-import { parseValueTexts } from './value-texts.ts';
+import { parseKeepingRawValues } from './value-texts.ts';
 
 const HIDE_CURSOR = '\u001b[?25l';
 const SHOW_CURSOR = '\u001b[?25h';
@@ -396,7 +396,7 @@ describe('rows', () => {
           ({ key, value, before, after }) =>
             `{"key":${JSON.stringify(key)},"x":${before},"value":${value},"siblings":[{"value":${after}}],"y":${after}}`,
         );
-        const parsed = parseValueTexts(`{"items":[${page.join(',')}],"cursor":${cursor}}`) as ListPage;
+        const parsed = parseKeepingRawValues(`{"items":[${page.join(',')}],"cursor":${cursor}}`) as ListPage;
         expect(parsed.items.map(({ key, value }) => ({ key, value }))).toEqual(
           items.map(({ key, value }) => ({ key, value })),
         );
@@ -412,7 +412,7 @@ describe('rows', () => {
         fc.constantFrom('\n', '\r\n', '\r'),
         async (lines, size, end) => {
           const bytes = Buffer.from(lines.map((line) => line + end).join(''));
-          const found = await gather(linesOf(decoded(pieces(bytes, size), 'utf-8')));
+          const found = await gather(splitIntoLines(decodeTextStream(pieces(bytes, size), 'utf-8')));
           expect(found).toEqual(lines.map((line, at) => ({ number: at + 1, text: Buffer.from(line).toString() })));
         },
       ),
@@ -421,8 +421,8 @@ describe('rows', () => {
 
   it('that are not valid UTF-8 are marked as unreadable', async () => {
     const bytes = Buffer.from([...Buffer.from('\ufffd\n'), 0x61, 0xff, 0x0a, 0x62]);
-    const found = await gather(linesOf(decoded(pieces(bytes, 9), 'utf-8')));
-    expect(found.map(({ text }) => text)).toEqual(['\ufffd', `a${UNREADABLE}`, 'b']);
+    const found = await gather(splitIntoLines(decodeTextStream(pieces(bytes, 9), 'utf-8')));
+    expect(found.map(({ text }) => text)).toEqual(['\ufffd', `a${INVALID_BYTE_MARKER}`, 'b']);
   });
 
   it('become operations with the same value, and the key with its prefix', () => {
@@ -445,10 +445,10 @@ describe('rows', () => {
     const texts = Array.from({ length: 1_700 }, (_, at) =>
       JSON.stringify({ key: `k${at % 600}`, value: 'x'.repeat(at % 9 === 0 ? 300_000 : 10) }),
     );
-    const text = decoded(pieces(Buffer.from(texts.join('\n')), 65_536), 'utf-8');
+    const text = decodeTextStream(pieces(Buffer.from(texts.join('\n')), 65_536), 'utf-8');
     const chunks = await gather(
-      chunksOf(
-        rowsOfLines(text, '', {}),
+      groupIntoChunks(
+        readJsonLineRows(text, '', {}),
         () => 0,
         () => {},
       ),

@@ -15,7 +15,7 @@ const ITEM_DEPTH = 3;
  * items, or the value of a single entry. Parsing would alter a value: JavaScript moves numeric property names
  * to the front, and drops duplicate names. Other responses are parsed as usual.
  */
-export function parseValueTexts(json: string): unknown {
+export function parseKeepingRawValues(json: string): unknown {
   const parsed: unknown = JSON.parse(json);
   const { items, value } = (parsed ?? {}) as { items?: unknown; value?: unknown };
   if (value !== undefined) return { ...(parsed as object), value: extractRawValues(json, 1)[0] };

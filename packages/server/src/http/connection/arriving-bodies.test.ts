@@ -10,7 +10,7 @@ const sockets: Socket[] = [];
 
 beforeEach(async () => {
   // A client may use half of it: enough for two incomplete values, but not for three.
-  opened = await openHttp({ limits: { arrivingBytesMax: 5 * VALUE_BYTES }, trustedProxies: ['127.0.0.1'] });
+  opened = await openHttp({ limits: { requestBodiesBytesMax: 5 * VALUE_BYTES }, trustedProxies: ['127.0.0.1'] });
   port = (await opened.http.listen('127.0.0.1', 0)).port;
 });
 afterEach(async () => {

@@ -35,10 +35,10 @@ export class SharedBudget {
 
   /** Whether the client may use `bytes` additional bytes. */
   hasRoomFor(client: string, bytes: number): boolean {
-    return bytes <= this.freeFor(client);
+    return bytes <= this.bytesAvailableTo(client);
   }
 
-  freeFor(client: string): number {
+  bytesAvailableTo(client: string): number {
     return this.bytesMax - this.#bytes - this.#usedBy(client);
   }
 
@@ -62,7 +62,7 @@ export class SharedBudget {
  * Limits the memory for request bodies across all connections, from a body's first byte until its response is produced.
  * Closing a connection does not free a body that has fully arrived, because its processing continues.
  */
-export class ArrivingBodies {
+export class RequestBodyBudget {
   readonly #budget: SharedBudget;
   readonly #clientOf: ClientOf;
   readonly #allocations = new Map<IncomingMessage, Allocation>();
@@ -73,9 +73,9 @@ export class ArrivingBodies {
   }
 
   /** The maximum total size of this request's body. While it is the only body, it may use the whole budget. */
-  roomFor(request: IncomingMessage): number {
+  bytesAllowedFor(request: IncomingMessage): number {
     const { client, bytes } = this.#allocations.get(request) ?? { client: this.#clientOf(request), bytes: 0 };
-    return this.#budget.bytes === bytes ? this.#budget.bytesMax : bytes + this.#budget.freeFor(client);
+    return this.#budget.bytes === bytes ? this.#budget.bytesMax : bytes + this.#budget.bytesAvailableTo(client);
   }
 
   /**
@@ -83,7 +83,7 @@ export class ArrivingBodies {
    * @throws RATE_LIMITED
    */
   admit(request: IncomingMessage, bytes: number): void {
-    if (bytes > this.roomFor(request)) throw this.rejection();
+    if (bytes > this.bytesAllowedFor(request)) throw this.budgetExceededError();
     const allocation = this.#allocations.get(request) ?? { client: this.#clientOf(request), bytes: 0 };
     this.#allocations.set(request, allocation);
     this.#budget.take(allocation.client, bytes - allocation.bytes);
@@ -98,7 +98,7 @@ export class ArrivingBodies {
     this.#budget.release(allocation.client, allocation.bytes);
   }
 
-  rejection(): MeridianError {
+  budgetExceededError(): MeridianError {
     const { bytesMax } = this.#budget;
     return new MeridianError(
       'RATE_LIMITED',
@@ -113,7 +113,7 @@ export class ArrivingBodies {
  * client could exhaust memory with reads whose responses it never consumes. Beyond the limit, reads are
  * rejected. Responses to writes are always sent, because they report what was done.
  */
-export class UnsentResponses {
+export class UnsentResponseBudget {
   readonly #budget: SharedBudget;
   readonly #clientOf: ClientOf;
   /**
@@ -149,11 +149,11 @@ export class UnsentResponses {
         { bytes, bytesMax },
       );
     }
-    this.count(response, bytes);
+    this.admitIgnoringLimit(response, bytes);
   }
 
   /** Accounts for a response at a total of `bytes`, regardless of the limit. */
-  count(response: ServerResponse, bytes: number): void {
+  admitIgnoringLimit(response: ServerResponse, bytes: number): void {
     const { socket } = response.req;
     if (bytes < COUNTED_BYTES_MIN || socket.destroyed) return;
     const unsent = this.#unsentOn(socket);

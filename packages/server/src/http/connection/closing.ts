@@ -8,7 +8,7 @@ import { currentResponse, incompleteRequest, replaceClose } from './node-interna
  * `timeoutMs`. If a server closes while the client is still sending, the client's operating system resets the
  * connection and drops the response.
  */
-export function closeWhenSent(socket: Socket, timeoutMs: number): void {
+export function deferCloseUntilRequestEnds(socket: Socket, timeoutMs: number): void {
   replaceClose(socket, (close) => {
     const request = socket.readableEnded ? undefined : incompleteRequest(socket);
     if (!request) {
@@ -18,7 +18,7 @@ export function closeWhenSent(socket: Socket, timeoutMs: number): void {
     socket.end();
     request.once('end', close);
     request.resume();
-    closeWithin(socket, timeoutMs);
+    drainAndCloseWithin(socket, timeoutMs);
   });
 }
 
@@ -26,7 +26,7 @@ export function closeWhenSent(socket: Socket, timeoutMs: number): void {
  * For a connection whose sending side is closed: discards incoming data until the client closes its side too, for at
  * most `timeoutMs`. Otherwise a client that keeps sending would keep the connection open forever.
  */
-export function closeWithin(socket: Socket, timeoutMs: number): void {
+export function drainAndCloseWithin(socket: Socket, timeoutMs: number): void {
   socket.resume();
   const timer = setTimeout(() => socket.destroy(), timeoutMs);
   socket.once('close', () => clearTimeout(timer));

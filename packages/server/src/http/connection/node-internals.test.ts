@@ -19,9 +19,9 @@ import {
   incompleteRequest,
   interceptInput,
   onBecomingCurrent,
-  readMore,
-  releaseInput,
   replaceClose,
+  resumeReading,
+  stopInterceptingInput,
   unsentBytes,
 } from './node-internals.ts';
 import { pause } from './turns.testing.ts';
@@ -148,15 +148,15 @@ it('a socket hands all its input to the method that can be replaced, and stops r
     parts.push(part === null ? null : part.toString());
     return parts.length !== 1;
   });
-  readMore(socket);
+  resumeReading(socket);
   client.write('one');
   await expect.poll(() => parts).toEqual(['one']);
   client.write('two');
   await pause(20);
   expect(parts).toEqual(['one']);
-  readMore(socket);
+  resumeReading(socket);
   await expect.poll(() => parts).toEqual(['one', 'two']);
-  releaseInput(socket);
+  stopInterceptingInput(socket);
   client.end('three');
   expect((await once(socket, 'data')).toString()).toBe('three');
   await once(socket, 'end');
@@ -171,7 +171,7 @@ it('the end of the input is handed over as null', async () => {
       return true;
     });
   });
-  readMore(socket);
+  resumeReading(socket);
   client.end();
   expect(await ended).toBeNull();
 });

@@ -60,7 +60,7 @@ export function replaceClose(socket: Socket, close: (original: () => void) => vo
 
 /**
  * Passes incoming bytes to `onInput`, without the overhead of the socket's readable stream. `null` marks the
- * end. When `onInput` returns `false`, the socket stops reading until `readMore` is called.
+ * end. When `onInput` returns `false`, the socket stops reading until `resumeReading` is called.
  */
 export function interceptInput(socket: Socket, onInput: (part: Buffer | null) => boolean): void {
   socket.push = onInput;
@@ -73,10 +73,10 @@ export function interceptInput(socket: Socket, onInput: (part: Buffer | null) =>
 }
 
 /** Undoes `interceptInput`: incoming data goes through the stream again. */
-export function releaseInput(socket: Socket): void {
+export function stopInterceptingInput(socket: Socket): void {
   delete (socket as Partial<Pick<Socket, 'push'>>).push;
 }
 
-export function readMore(socket: Socket): void {
+export function resumeReading(socket: Socket): void {
   socket._read(0);
 }

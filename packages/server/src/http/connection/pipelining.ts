@@ -4,7 +4,7 @@ import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http
 import type { Socket } from 'node:net';
 import { PIPELINED_MAX, READ_AHEAD_MAX } from '../limits.ts';
 import { currentResponse, onBecomingCurrent } from './node-internals.ts';
-import { isRead } from './plain/plain-request.ts';
+import { isReadRequest } from './plain/plain-request.ts';
 import { PlainResponse } from './plain/plain-response.ts';
 
 const queues = new WeakMap<Socket, PipelineQueue>();
@@ -31,9 +31,9 @@ export function lastPipelined(socket: Socket): PipelinedRequest | undefined {
 }
 
 /** Whether further requests have arrived on the connection of this response. */
-export function isFollowed(response: ServerResponse): boolean {
+export function hasLaterRequests(response: ServerResponse): boolean {
   // The fast path, which bypasses the HTTP server of Node.js, tracks this itself.
-  if (response instanceof PlainResponse) return response.isFollowed;
+  if (response instanceof PlainResponse) return response.hasLaterRequests;
   const last = lastPipelined(response.req.socket);
   return last !== undefined && last.response !== response;
 }
@@ -70,11 +70,11 @@ class PipelineQueue {
 
   enqueue(request: IncomingMessage, response: ServerResponse): void {
     const { last } = this;
-    const haveEarlierReadsBegun = last ? last.hasBegun : isRead(currentResponse(this.#socket)?.req);
+    const haveEarlierReadsBegun = last ? last.hasBegun : isReadRequest(currentResponse(this.#socket)?.req);
     const pipelined = {
       request,
       response,
-      hasBegun: haveEarlierReadsBegun && isRead(request) && this.#waiting.length < READ_AHEAD_MAX,
+      hasBegun: haveEarlierReadsBegun && isReadRequest(request) && this.#waiting.length < READ_AHEAD_MAX,
     };
     this.#waiting.push(pipelined);
     if (this.#waiting.length === PIPELINED_MAX) this.#pause();
@@ -86,14 +86,14 @@ class PipelineQueue {
   #advance(): void {
     const current = this.#waiting.shift() as PipelinedRequest;
     if (this.#isPaused && this.#waiting.length < PIPELINED_MAX / 2) this.#resume();
-    if (!isRead(current.request)) {
+    if (!isReadRequest(current.request)) {
       // A write is dropped if the client has closed its side.
       if (this.#socket.readableEnded) this.#socket.destroySoon();
       else this.#start(current);
       return;
     }
     for (const next of [current, ...this.#waiting.slice(0, READ_AHEAD_MAX)]) {
-      if (!isRead(next.request)) break;
+      if (!isReadRequest(next.request)) break;
       if (!next.hasBegun) this.#start(next);
     }
   }

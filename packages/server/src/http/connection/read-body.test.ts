@@ -4,7 +4,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect, it } from 'vitest';
-import { ArrivingBodies } from './client-memory.ts';
+import { RequestBodyBudget } from './client-memory.ts';
 import { readBody } from './read-body.ts';
 
 setFlagsFromString('--expose-gc');
@@ -27,7 +27,7 @@ function sendParts(request: PassThrough): WeakRef<Buffer> {
 it('a body that arrives in parts is in memory only once', async () => {
   const request = requestOf();
   let body: Buffer | undefined;
-  readBody(request, 2000, new ArrivingBodies(4000, () => 'client'), (_error, bytes) => {
+  readBody(request, 2000, new RequestBodyBudget(4000, () => 'client'), (_error, bytes) => {
     body = bytes;
   });
   const first = sendParts(request);

@@ -2,7 +2,7 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { MeridianError } from '@meridian/core/base/errors';
-import type { ArrivingBodies } from './client-memory.ts';
+import type { RequestBodyBudget } from './client-memory.ts';
 import { PlainRequest } from './plain/plain-request.ts';
 
 type BodyDone = (error: Error | null, body?: Buffer) => void;
@@ -26,7 +26,12 @@ export function markAwaitingContinue(request: IncomingMessage, response: ServerR
  * and without `100 Continue`. A body without a length is rejected when it exceeds the limit. The remainder is discarded as
  * it arrives, until the request's timeout, so that the client can read the response.
  */
-export function readBody(request: IncomingMessage, bytesMax: number, bodyBudget: ArrivingBodies, done: BodyDone): void {
+export function readBody(
+  request: IncomingMessage,
+  bytesMax: number,
+  bodyBudget: RequestBodyBudget,
+  done: BodyDone,
+): void {
   const contentLength = request.headers['content-length'];
   if (contentLength !== undefined && Number(contentLength) > bytesMax) {
     done(tooLarge(bytesMax, Number(contentLength)));
@@ -43,7 +48,7 @@ export function readBody(request: IncomingMessage, bytesMax: number, bodyBudget:
     pendingContinue.response.writeContinue();
   }
   const body = new IncomingBody(bytesMax, bodyBudget, request, done);
-  request.on('data', (part: Buffer) => body.part(part));
+  request.on('data', (part: Buffer) => body.addChunk(part));
   request.on('end', () => body.end());
   // Node emits `close` after an error too, so `error` needs no listener.
   request.on('close', () => body.onClose());
@@ -52,21 +57,21 @@ export function readBody(request: IncomingMessage, bytesMax: number, bodyBudget:
 /** A body that is still arriving. */
 class IncomingBody {
   readonly #bytesMax: number;
-  readonly #bodyBudget: ArrivingBodies;
+  readonly #bodyBudget: RequestBodyBudget;
   readonly #request: IncomingMessage;
   readonly #done: BodyDone;
   #chunks: Buffer[] = [];
   #bytes = 0;
   #isDone = false;
 
-  constructor(bytesMax: number, bodyBudget: ArrivingBodies, request: IncomingMessage, done: BodyDone) {
+  constructor(bytesMax: number, bodyBudget: RequestBodyBudget, request: IncomingMessage, done: BodyDone) {
     this.#bytesMax = bytesMax;
     this.#bodyBudget = bodyBudget;
     this.#request = request;
     this.#done = done;
   }
 
-  part(part: Buffer): void {
+  addChunk(part: Buffer): void {
     if (this.#isDone) return;
     if (this.#bytes + part.length > this.#bytesMax) {
       this.#finish(tooLarge(this.#bytesMax));
@@ -88,7 +93,7 @@ class IncomingBody {
   }
 
   onClose(): void {
-    if (!this.#isDone) this.#finish(connectionLost());
+    if (!this.#isDone) this.#finish(connectionLostError());
   }
 
   #finish(error: Error | null, body?: Buffer): void {
@@ -101,7 +106,7 @@ class IncomingBody {
   }
 }
 
-export function connectionLost(): MeridianError {
+export function connectionLostError(): MeridianError {
   return new MeridianError(
     'INVALID_REQUEST',
     'The connection closed before the whole request body arrived. Send the request again.',

@@ -22,9 +22,14 @@ const log = { debug: ignore, info: ignore, error: ignore, warn: (fields: object)
 let opened: Opened;
 let port: number;
 
-async function listen({ allowsPlain = false, handshakeMs = 5_000, unfinishedMax = 100 } = {}): Promise<TlsPort> {
+async function listen({ allowsPlain = false, handshakeMs = 5_000, pendingHandshakesMax = 100 } = {}): Promise<TlsPort> {
   const files = new CertificateFiles({ paths: own, isForPeers: false, clock: systemClock, log });
-  const limits = { allowsPlain, handshakeMs, unfinishedMax, clientCertificates: 'ignored' } as const;
+  const limits = {
+    allowsPlain,
+    handshakeMs,
+    pendingHandshakesMax: pendingHandshakesMax,
+    clientCertificates: 'ignored',
+  } as const;
   const tls = new TlsPort({ ...limits, files, protocols: ['http/1.1'], clock: systemClock, log });
   opened = await openHttp({ tls });
   port = (await opened.http.listen('127.0.0.1', 0)).port;
@@ -114,11 +119,11 @@ describe('an HTTP port with TLS', () => {
   });
 
   it('closes connections that do not finish their handshake, and the oldest when there are too many', async () => {
-    await listen({ handshakeMs: 300, unfinishedMax: 2 });
+    await listen({ handshakeMs: 300, pendingHandshakesMax: 2 });
     await new RawClient(port).closed();
     await new RawClient(port).send(Buffer.from([22, 3, 1])).closed();
     await opened.http.stop(0);
-    await listen({ handshakeMs: 600_000, unfinishedMax: 2 });
+    await listen({ handshakeMs: 600_000, pendingHandshakesMax: 2 });
     const silent = [new RawClient(port)];
     await new Promise((resolve) => silent[0]?.socket.once('connect', resolve));
     silent.push(new RawClient(port), new RawClient(port));

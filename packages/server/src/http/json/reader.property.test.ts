@@ -2,11 +2,17 @@ import { JsonError } from '@meridian/core/base/json/scanner';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { finish } from './finish.testing.ts';
-import { ALL, type ContainerShape, checkJson as checking, readJson, readLoneValue } from './reader.ts';
+import {
+  type ContainerShape,
+  checkJson as checking,
+  FULL_JSON_SHAPE,
+  readJson,
+  tryReadSimpleEnvelope,
+} from './reader.ts';
 
 const checkJson = (bytes: Uint8Array) => finish(checking(bytes)).result;
-const read = (bytes: Uint8Array) => finish(readJson(bytes, ALL)).result;
-const ENVELOPE: ContainerShape = { members: new Map([['value', 'sent']]), others: ALL };
+const read = (bytes: Uint8Array) => finish(readJson(bytes, FULL_JSON_SHAPE)).result;
+const ENVELOPE: ContainerShape = { members: new Map([['value', 'sent']]), otherMembers: FULL_JSON_SHAPE };
 const readEnvelope = (bytes: Uint8Array) => finish(readJson(bytes, ENVELOPE)).result;
 
 /** Compares with `JSON.parse`. The intended differences (UTF-8, depth, repeated names) have tests of their own. */
@@ -103,7 +109,7 @@ describe('the JSON scanner and reader', () => {
     fc.assert(
       fc.property(fc.oneof(jsonText, nearJson), ends, (text, end) => {
         const body = Buffer.from(`{"value":${text.toWellFormed()}${end}`);
-        const lone = told(() => readLoneValue(body));
+        const lone = told(() => tryReadSimpleEnvelope(body));
         if (lone !== undefined) expect(plain(lone)).toEqual(plain(told(() => readEnvelope(body))));
         if (typeof lone !== 'object') return;
         if ('ttl' in lone) withTtl += 1;

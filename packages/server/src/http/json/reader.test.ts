@@ -1,14 +1,14 @@
 import { PAUSE_BYTES } from '@meridian/core/base/json/scanner';
 import { describe, expect, it } from 'vitest';
 import { finish } from './finish.testing.ts';
-import { ALL, type ContainerShape, type JsonShape, PartError, readJson } from './reader.ts';
+import { type ContainerShape, FULL_JSON_SHAPE, JsonPathError, type JsonShape, readJson } from './reader.ts';
 
-const read = (text: string, shape: JsonShape = ALL) => finish(readJson(Buffer.from(text), shape)).result;
+const read = (text: string, shape: JsonShape = FULL_JSON_SHAPE) => finish(readJson(Buffer.from(text), shape)).result;
 const ENVELOPE: ContainerShape = {
   members: new Map<string, JsonShape>([
     ['value', 'sent'],
     ['ttl', 'plain'],
-    ['siblings', { items: { members: new Map([['context', 'plain']]), others: 'sent' }, isFirstOnly: true }],
+    ['siblings', { items: { members: new Map([['context', 'plain']]), otherMembers: 'sent' }, isFirstOnly: true }],
   ]),
 };
 const BATCH: ContainerShape = { members: new Map([['operations', { items: ENVELOPE, max: 2 }]]) };
@@ -53,7 +53,7 @@ describe('readJson', () => {
       try {
         return read(text, BATCH);
       } catch (error) {
-        if (error instanceof PartError) return [error.path.join('.'), error.field, error.message];
+        if (error instanceof JsonPathError) return [error.path.join('.'), error.field, error.message];
         throw error;
       }
     };
@@ -63,9 +63,9 @@ describe('readJson', () => {
       'has the unknown field "more"',
     ]);
     expect(rejection('{"operations":[{},{},{,')).toEqual(['operations', undefined, 'must not have more than 2 items']);
-    const vector: ContainerShape = { others: 'plain', max: 1 };
+    const vector: ContainerShape = { otherMembers: 'plain', max: 1 };
     expect(() => read('{"a":1,"b":2,', vector)).toThrow('must not have more than 1 fields');
-    const records: ContainerShape = { items: { others: ALL, partsMax: 3 } };
+    const records: ContainerShape = { items: { otherMembers: FULL_JSON_SHAPE, partsMax: 3 } };
     expect(read('[{"a":[1,2]},{"a":[1,2]}]', records)).toHaveLength(2);
     expect(() => read('[{"a":1},{"a":[1,2,{,', records)).toThrow('exceeds the 3 fields and items');
   });
@@ -84,6 +84,6 @@ describe('readJson', () => {
     expect(pausesIn(`{"value":"${large}"}`, ENVELOPE)).toBe(2);
     expect(pausesIn(`{"ttl":"${large}"}`, ENVELOPE)).toBe(2);
     expect(pausesIn(`{"siblings":[1,"${large}"]}`, ENVELOPE)).toBe(2);
-    expect(pausesIn(`[${'{},'.repeat(PAUSE_BYTES)}1]`, ALL)).toBe(2);
+    expect(pausesIn(`[${'{},'.repeat(PAUSE_BYTES)}1]`, FULL_JSON_SHAPE)).toBe(2);
   });
 });

@@ -1,6 +1,6 @@
 // A JSON parser for request bodies. It builds only the parts that the caller's `JsonShape` asks for. Its functions are
-// generators that `yield` periodically on large input, so that other requests can run. `scanner.skip()` moves past one
-// value, and returns false if it paused before the end, in which case it is called again.
+// generators that `yield` periodically on large input, so that other requests can run. `scanner.skipValue()` moves past
+// one value, and returns false if it paused before the end, in which case it is called again.
 // Bytes in this file: 0x22 is `"`, 0x2c `,`, 0x3a `:`, 0x5b `[`, 0x5d `]`, 0x7b `{` and 0x7d `}`.
 
 import { isUtf8 } from 'node:buffer';
@@ -21,7 +21,7 @@ export type JsonShape = 'sent' | 'plain' | ContainerShape;
 export interface ContainerShape {
   readonly members?: ReadonlyMap<string, JsonShape>;
   /** The shape of members with other names. If unset, they are rejected. */
-  readonly others?: JsonShape;
+  readonly otherMembers?: JsonShape;
   readonly items?: JsonShape;
   /** The maximum number of members or items. */
   readonly max?: number;
@@ -31,11 +31,11 @@ export interface ContainerShape {
   readonly isFirstOnly?: boolean;
 }
 
-const recursiveShape: { items?: JsonShape; others?: JsonShape } = {};
+const recursiveShape: { items?: JsonShape; otherMembers?: JsonShape } = {};
 recursiveShape.items = recursiveShape;
-recursiveShape.others = recursiveShape;
+recursiveShape.otherMembers = recursiveShape;
 /** Builds everything. */
-export const ALL: JsonShape = recursiveShape;
+export const FULL_JSON_SHAPE: JsonShape = recursiveShape;
 
 const VALUE_FIELD_PREFIX = Buffer.from('{"value":');
 /** What may follow the value on the fast path, as `JSON.stringify` and Python's `json.dumps` write it. */
@@ -43,18 +43,18 @@ const TTL_SUFFIX = /^, ?"ttl": ?([1-9]\d{0,9})\}$/;
 const TTL_BYTES_MAX = 20;
 
 /** An error about a part of the body. */
-export class PartError extends JsonError {
+export class JsonPathError extends JsonError {
   /** The path of names and indexes to the part. */
   readonly path: (string | number)[] = [];
   /** The name of the unknown field, if that is the error. */
   readonly field: string | undefined;
   /** The fields that are allowed at that path. */
-  readonly known: readonly string[];
+  readonly allowedFields: readonly string[];
 
   constructor(message: string, field?: string, known: Iterable<string> = []) {
     super(message);
     this.field = field;
-    this.known = [...known];
+    this.allowedFields = [...known];
   }
 }
 
@@ -75,7 +75,7 @@ const ROOT_CONTEXT: ReadContext = { depth: 0, limited: { parts: 0, partsMax: Num
 export function* readJson(bytes: Uint8Array, shape: JsonShape): Generator<void, unknown> {
   const scanner = createScanner(bytes);
   const value = yield* readValue(scanner, shape, ROOT_CONTEXT);
-  scanner.end();
+  scanner.expectEnd();
   return value;
 }
 
@@ -84,28 +84,28 @@ export function* readJson(bytes: Uint8Array, shape: JsonShape): Generator<void, 
  * `undefined` for any other body, and for a large body, which must then be read with `readJson`.
  * @throws JsonError
  */
-export function readLoneValue(bytes: Buffer): { readonly value: Buffer; readonly ttl?: number } | undefined {
+export function tryReadSimpleEnvelope(bytes: Buffer): { readonly value: Buffer; readonly ttl?: number } | undefined {
   if (bytes.length < VALUE_FIELD_PREFIX.length || bytes.length > PAUSE_BYTES) return undefined;
   for (let at = 0; at < VALUE_FIELD_PREFIX.length; at++) if (bytes[at] !== VALUE_FIELD_PREFIX[at]) return undefined;
   const scanner = createScanner(bytes, VALUE_FIELD_PREFIX.length);
   scanner.peek();
-  const from = scanner.at;
-  scanner.skip();
-  const value = bytes.subarray(from, scanner.at);
+  const from = scanner.offset;
+  scanner.skipValue();
+  const value = bytes.subarray(from, scanner.offset);
   if (!scanner.takeIf(0x7d)) {
-    if (bytes.length - scanner.at > TTL_BYTES_MAX) return undefined;
-    const ttl = TTL_SUFFIX.exec(bytes.toString('latin1', scanner.at))?.[1];
+    if (bytes.length - scanner.offset > TTL_BYTES_MAX) return undefined;
+    const ttl = TTL_SUFFIX.exec(bytes.toString('latin1', scanner.offset))?.[1];
     return ttl === undefined ? undefined : { value, ttl: Number(ttl) };
   }
-  scanner.end();
+  scanner.expectEnd();
   return { value };
 }
 
 /** Checks that the bytes are one JSON value in UTF-8, and pauses like `readJson`. @throws JsonError */
 export function* checkJson(bytes: Uint8Array): Generator<void, void> {
   const scanner = createScanner(bytes);
-  while (!scanner.skip()) yield;
-  scanner.end();
+  while (!scanner.skipValue()) yield;
+  scanner.expectEnd();
 }
 
 export function* isJson(bytes: Uint8Array): Generator<void, boolean> {
@@ -129,8 +129,8 @@ function createScanner(bytes: Uint8Array, at = 0): Scanner {
 
 function* readValue(scanner: Scanner, shape: JsonShape, context: ReadContext): Generator<void, unknown> {
   if (isContainerToBuild(scanner, shape)) return yield* readContainer(scanner, shape, context);
-  const from = scanner.at;
-  while (!scanner.skip()) yield;
+  const from = scanner.offset;
+  while (!scanner.skipValue()) yield;
   return simpleValue(scanner, from, shape);
 }
 
@@ -138,7 +138,9 @@ function* readValue(scanner: Scanner, shape: JsonShape, context: ReadContext): G
 function isContainerToBuild(scanner: Scanner, shape: JsonShape): shape is ContainerShape {
   const first = scanner.peek();
   if (typeof shape !== 'object') return false;
-  return first === 0x7b ? (shape.members ?? shape.others) !== undefined : first === 0x5b && shape.items !== undefined;
+  return first === 0x7b
+    ? (shape.members ?? shape.otherMembers) !== undefined
+    : first === 0x5b && shape.items !== undefined;
 }
 
 function readContainer(
@@ -157,38 +159,43 @@ function readContainer(
 /** Enforces `partsMax`. Called before each member or item. */
 function countPart({ limited }: ReadContext): void {
   if (++limited.parts > limited.partsMax)
-    throw new PartError(
+    throw new JsonPathError(
       `exceeds the ${limited.partsMax} fields and items that are allowed in total, including nested ones`,
     );
 }
 
 function* readObject(
   scanner: Scanner,
-  { members: memberShapes, others, max = Infinity }: ContainerShape,
+  { members: memberShapes, otherMembers, max = Infinity }: ContainerShape,
   context: ReadContext,
 ): Generator<void, object> {
   // Without a prototype, `__proto__` is a name like any other.
-  const object = (others === undefined ? {} : Object.create(null)) as Record<string, unknown>;
+  const object = (otherMembers === undefined ? {} : Object.create(null)) as Record<string, unknown>;
   if (scanner.takeIf(0x7d)) return object;
   for (let memberCount = 1; ; memberCount++) {
-    // `isDue` is true once enough bytes have been scanned since the last pause.
-    if (scanner.isDue()) yield;
+    // `isPauseDue` is true once enough bytes have been scanned since the last pause.
+    if (scanner.isPauseDue()) yield;
     countPart(context);
     if (scanner.peek() !== 0x22) scanner.take(0x22, 'a member name');
-    const nameFrom = scanner.at;
-    while (!scanner.skip()) yield;
+    const nameFrom = scanner.offset;
+    while (!scanner.skipValue()) yield;
     const name = simpleValue(scanner, nameFrom, 'plain') as string;
-    const shape = memberShapes?.get(name) ?? others;
+    const shape = memberShapes?.get(name) ?? otherMembers;
     if (shape === undefined)
-      throw new PartError(`has the unknown field "${shortened(name)}"`, shortened(name), memberShapes?.keys());
-    if (memberCount > max) throw new PartError(`must not have more than ${max} fields`);
-    if (name in object) throw new JsonError(`has the name ${JSON.stringify(shortened(name))} twice in one object`);
+      throw new JsonPathError(
+        `has the unknown field "${truncateForMessage(name)}"`,
+        truncateForMessage(name),
+        memberShapes?.keys(),
+      );
+    if (memberCount > max) throw new JsonPathError(`must not have more than ${max} fields`);
+    if (name in object)
+      throw new JsonError(`has the name ${JSON.stringify(truncateForMessage(name))} twice in one object`);
     scanner.take(0x3a, 'a colon');
     if (isContainerToBuild(scanner, shape)) {
       object[name] = yield* withErrorPath(name, readContainer(scanner, shape, context));
     } else {
-      const from = scanner.at;
-      while (!scanner.skip()) yield;
+      const from = scanner.offset;
+      while (!scanner.skipValue()) yield;
       object[name] = simpleValue(scanner, from, shape);
     }
     if (scanner.takeIf(0x7d)) return object;
@@ -204,10 +211,10 @@ function* readArray(
   const array: unknown[] = [];
   if (scanner.takeIf(0x5d)) return array;
   for (let index = 0; ; index++) {
-    if (scanner.isDue()) yield;
+    if (scanner.isPauseDue()) yield;
     countPart(context);
-    if (index === max) throw new PartError(`must not have more than ${max} items`);
-    if (index > 0 && isFirstOnly) while (!scanner.skip()) yield;
+    if (index === max) throw new JsonPathError(`must not have more than ${max} items`);
+    if (index > 0 && isFirstOnly) while (!scanner.skipValue()) yield;
     else array.push(yield* withErrorPath(index, readValue(scanner, items, context)));
     if (scanner.takeIf(0x5d)) return array;
     scanner.take(0x2c, 'a comma or the end of the array');
@@ -218,27 +225,29 @@ function* withErrorPath<Value>(name: string | number, reader: Generator<void, Va
   try {
     return yield* reader;
   } catch (error) {
-    if (error instanceof PartError) error.path.unshift(name);
+    if (error instanceof JsonPathError) error.path.unshift(name);
     throw error;
   }
 }
 
 /** The value that was just skipped: a scalar, or an array or object whose contents are not built. */
-function simpleValue({ bytes, at, hasEscapes }: Scanner, from: number, shape: JsonShape): unknown {
-  if (shape === 'sent') return bytes.subarray(from, at);
+function simpleValue({ bytes, offset, hasEscapes }: Scanner, from: number, shape: JsonShape): unknown {
+  if (shape === 'sent') return bytes.subarray(from, offset);
   switch (bytes[from]) {
     case 0x22:
-      return hasEscapes ? JSON.parse(bytes.toString('utf8', from, at)) : bytes.toString('utf8', from + 1, at - 1);
+      return hasEscapes
+        ? JSON.parse(bytes.toString('utf8', from, offset))
+        : bytes.toString('utf8', from + 1, offset - 1);
     case 0x7b:
       return {};
     case 0x5b:
       return [];
     default:
-      return JSON.parse(bytes.toString('latin1', from, at));
+      return JSON.parse(bytes.toString('latin1', from, offset));
   }
 }
 
 /** Truncates a text for an error message. */
-export function shortened(text: string, lengthMax = 60): string {
+export function truncateForMessage(text: string, lengthMax = 60): string {
   return text.length > lengthMax ? `${text.slice(0, lengthMax).toWellFormed()}...` : text;
 }

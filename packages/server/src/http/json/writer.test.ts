@@ -9,7 +9,7 @@ function* written(text: string, pauses: number): Generator<void, JsonWriter> {
   return json;
 }
 
-const textOf = (json: JsonWriter) => json.take().join('');
+const textOf = (json: JsonWriter) => json.finishedParts().join('');
 
 describe('JsonWriter', () => {
   it('adds finished work at once', () => {

@@ -3,9 +3,9 @@
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { JsonError } from '@meridian/core/base/json/scanner';
-import { essenceOf } from '@meridian/core/base/media-types';
+import { bareMediaType } from '@meridian/core/base/media-types';
 import { readJson, withoutByteOrderMark } from '../json/reader.ts';
-import { ENVELOPE } from './body-shapes.ts';
+import { ENVELOPE_SHAPE } from './body-shapes.ts';
 import { ENVELOPE_FIELDS } from './envelope.ts';
 
 const URLENCODED = 'application/x-www-form-urlencoded';
@@ -55,7 +55,7 @@ const MULTIPART_FIELD_NAME = /^content-disposition:.*?[;\s]name="?([^";\r\n]*)/i
  * so that other requests can run.
  * @throws UNSUPPORTED_MEDIA_TYPE
  */
-export function* rejectBareEnvelope(body: Buffer, type: string | undefined): Generator<void, Buffer> {
+export function* rejectMislabeledEnvelope(body: Buffer, type: string | undefined): Generator<void, Buffer> {
   if (!(yield* isMislabeledEnvelope(body, type))) return body;
   const typeDescription = type === undefined ? 'the request has no "Content-Type"' : `its type is "${type}"`;
   throw new MeridianError(
@@ -66,7 +66,7 @@ export function* rejectBareEnvelope(body: Buffer, type: string | undefined): Gen
 
 function* isMislabeledEnvelope(body: Buffer, type: string | undefined): Generator<void, boolean> {
   if (type === undefined || DEFAULT_STRING_TYPES.includes(type)) return yield* isEnvelope(body);
-  const mediaType = essenceOf(type);
+  const mediaType = bareMediaType(type);
   if (mediaType === URLENCODED)
     return (yield* isEnvelope(body)) || UNQUOTED_ENVELOPE.test(body.toString('latin1', 0, 40)) || isEnvelopeForm(body);
   return mediaType === MULTIPART && (yield* isMultipartEnvelope(body));
@@ -94,7 +94,7 @@ function* isMultipartEnvelope(body: Buffer): Generator<void, boolean> {
 function* isEnvelope(body: Buffer): Generator<void, boolean> {
   if (!OBJECT_START.test(body.toString('latin1', 0, 40))) return false;
   try {
-    const envelope = (yield* readJson(withoutByteOrderMark(body), ENVELOPE)) as object;
+    const envelope = (yield* readJson(withoutByteOrderMark(body), ENVELOPE_SHAPE)) as object;
     return areEnvelopeFields(new Set(Object.keys(envelope)));
   } catch (error) {
     if (error instanceof JsonError) return false;

@@ -2,22 +2,38 @@
 
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { JsonError } from '@meridian/core/base/json/scanner';
-import { essenceOf, isInUtf8, JSON_MEDIA } from '@meridian/core/base/media-types';
-import { WRITE_ID } from '@meridian/core/base/write-id';
+import { bareMediaType, isInUtf8, JSON_MEDIA } from '@meridian/core/base/media-types';
+import { WRITE_ID_PARAMETER } from '@meridian/core/base/write-id';
 import type { FastifyContextConfig, FastifyReply, FastifyRequest } from 'fastify';
 import { inTimeSlices } from '../../admission/time-slices.ts';
-import { codingOf } from '../codings.ts';
+import { parseContentEncoding } from '../codings.ts';
 import { PlainRequest } from '../connection/plain/plain-request.ts';
 import { readBody } from '../connection/read-body.ts';
 import type { App, HttpContext } from '../http-context.ts';
-import { ALL, type JsonShape, PartError, readJson, readLoneValue, withoutByteOrderMark } from '../json/reader.ts';
+import {
+  FULL_JSON_SHAPE,
+  JsonPathError,
+  type JsonShape,
+  readJson,
+  tryReadSimpleEnvelope,
+  withoutByteOrderMark,
+} from '../json/reader.ts';
 import { envelopeBytesMax, RESTORE_BYTES_MAX } from '../limits.ts';
-import { rejectBareEnvelope } from './bare-envelope.ts';
+import { rejectMislabeledEnvelope } from './bare-envelope.ts';
 import { BodyDecompressor } from './body-decompressor.ts';
-import { BATCH, CONTEXT, EDIT, ENVELOPE, RECORDS, RECORDS_ADVICE, RESTORE, TRANSACTION } from './body-shapes.ts';
+import {
+  BATCH_SHAPE,
+  DELETE_BODY_SHAPE,
+  EDIT_SHAPE,
+  ENVELOPE_SHAPE,
+  RECORDS_ADVICE,
+  RECORDS_SHAPE,
+  RESTORE_SHAPE,
+  TRANSACTION_SHAPE,
+} from './body-shapes.ts';
 import { fingerprintBody } from './fingerprint.ts';
-import { BYTES_MEDIA, JSON_PATCH_MEDIA, MERGE_PATCH_MEDIA, storedType } from './media.ts';
-import { checkPermissionToSend } from './permission-to-send.ts';
+import { BYTES_MEDIA, contentTypeToStore, JSON_PATCH_MEDIA, MERGE_PATCH_MEDIA } from './media.ts';
+import { checkPermissionBeforeBody } from './permission-to-send.ts';
 import { UnknownNameError } from './unknown-names.ts';
 
 /**
@@ -59,23 +75,23 @@ type BodyDone = (error: Error | null, body?: unknown) => void;
 /** Replaces Fastify's parsers, which accept invalid UTF-8 and start to read before they check the size. */
 export function installBodyParsers(app: App, http: HttpContext): void {
   const { valueBytesMax, batchBytesMax } = http.limits;
-  const envelope = { shape: ENVELOPE, bytesMax: envelopeBytesMax(valueBytesMax) };
+  const envelope = { shape: ENVELOPE_SHAPE, bytesMax: envelopeBytesMax(valueBytesMax) };
   const jsonRules: Readonly<Record<BodyKind, { readonly shape: JsonShape; readonly bytesMax: number }>> = {
     value: envelope,
     envelope,
-    edit: { shape: EDIT, bytesMax: envelope.bytesMax },
-    batch: { shape: BATCH, bytesMax: batchBytesMax },
-    transaction: { shape: TRANSACTION, bytesMax: batchBytesMax },
-    records: { shape: RECORDS, bytesMax: batchBytesMax },
-    restore: { shape: RESTORE, bytesMax: RESTORE_BYTES_MAX },
-    access: { shape: ALL, bytesMax: ACCESS_BYTES_MAX },
-    context: { shape: CONTEXT, bytesMax: envelope.bytesMax },
-    json: { shape: ALL, bytesMax: OTHER_JSON_BYTES_MAX },
+    edit: { shape: EDIT_SHAPE, bytesMax: envelope.bytesMax },
+    batch: { shape: BATCH_SHAPE, bytesMax: batchBytesMax },
+    transaction: { shape: TRANSACTION_SHAPE, bytesMax: batchBytesMax },
+    records: { shape: RECORDS_SHAPE, bytesMax: batchBytesMax },
+    restore: { shape: RESTORE_SHAPE, bytesMax: RESTORE_BYTES_MAX },
+    access: { shape: FULL_JSON_SHAPE, bytesMax: ACCESS_BYTES_MAX },
+    context: { shape: DELETE_BODY_SHAPE, bytesMax: envelope.bytesMax },
+    json: { shape: FULL_JSON_SHAPE, bytesMax: OTHER_JSON_BYTES_MAX },
   };
   const rawValueRule = { shape: undefined, bytesMax: valueBytesMax };
   // The shape `sent` validates the JSON, and keeps its raw bytes.
   const mergePatchRule = { shape: 'sent', bytesMax: valueBytesMax } as const;
-  const decompressor = new BodyDecompressor(http.compressor, http.arriving);
+  const decompressor = new BodyDecompressor(http.compressor, http.bodyBudget);
   app.decorateRequest('bodyFingerprint', 0);
   app.removeAllContentTypeParsers();
   app.addContentTypeParser([...COMMON_TYPES, '*'], (request, _payload, done: BodyDone) => {
@@ -86,10 +102,10 @@ export function installBodyParsers(app: App, http: HttpContext): void {
     }
     const { raw, headers } = request;
     const encoding = headers['content-encoding'];
-    const coding = encoding === undefined ? undefined : codingOf(http.compressor.codings, encoding);
+    const coding = encoding === undefined ? undefined : parseContentEncoding(http.compressor.codings, encoding);
     // Most bodies are short, and the fast path has read them together with their headers, as a `PlainRequest`.
     const completeBody = raw instanceof PlainRequest && coding === undefined ? raw.body : undefined;
-    if (!completeBody || completeBody.length > SHORT_BYTES) checkPermissionToSend(http, request);
+    if (!completeBody || completeBody.length > SHORT_BYTES) checkPermissionBeforeBody(http, request);
     const { shape, bytesMax } = checkIsJson(request, kind)
       ? jsonRules[kind]
       : kind === 'edit'
@@ -99,11 +115,11 @@ export function installBodyParsers(app: App, http: HttpContext): void {
       decode(http, request, completeBody, shape, done);
       return;
     }
-    readBody(raw, bytesMax, http.arriving, (error, bytes) => {
+    readBody(raw, bytesMax, http.bodyBudget, (error, bytes) => {
       if (error) done(error);
       else if (coding === undefined) decode(http, request, bytes as Buffer, shape, done);
       else
-        decompressor.contentOf(raw, bytes as Buffer, coding, bytesMax).then(
+        decompressor.decompress(raw, bytes as Buffer, coding, bytesMax).then(
           (content) => process.nextTick(decode, http, request, content, shape, done),
           (failure: Error) => process.nextTick(done, failure),
         );
@@ -129,14 +145,14 @@ export function allowNoBody(request: FastifyRequest, _reply: FastifyReply, done:
 function checkIsJson(request: FastifyRequest, kind: BodyKind): boolean {
   const { 'content-type': type } = request.headers;
   if (type === JSON_MEDIA || kind === 'context') return true;
-  const mediaType = type === undefined ? undefined : essenceOf(type);
+  const mediaType = type === undefined ? undefined : bareMediaType(type);
   const isJson = mediaType === JSON_MEDIA;
   const isMerge = kind === 'edit' && mediaType === MERGE_PATCH_MEDIA;
   if ((isJson || isMerge) && !isInUtf8(type as string))
     throw new MeridianError('UNSUPPORTED_MEDIA_TYPE', 'JSON must be encoded as UTF-8.');
   if (kind === 'value') {
     // Called only to validate: it throws if the content type cannot be stored with a value.
-    if (!isJson) storedType(type);
+    if (!isJson) contentTypeToStore(type);
   } else if (!isJson && !isMerge) {
     const detail =
       kind === 'edit' && mediaType === JSON_PATCH_MEDIA
@@ -152,24 +168,27 @@ function checkIsJson(request: FastifyRequest, kind: BodyKind): boolean {
  * in time slices, interleaved with other requests.
  */
 function decode(
-  { arriving }: HttpContext,
+  { bodyBudget }: HttpContext,
   request: FastifyRequest,
   bytes: Buffer,
   shape: JsonShape | undefined,
   onDecoded: BodyDone,
 ): void {
   // A client sends the id of a write as a parameter of the `Accept` header.
-  const done = request.headers.accept?.includes(WRITE_ID) ? afterFingerprint(request, bytes, onDecoded) : onDecoded;
+  const done = request.headers.accept?.includes(WRITE_ID_PARAMETER)
+    ? afterFingerprint(request, bytes, onDecoded)
+    : onDecoded;
   const fail = (error: unknown): void => {
     if (!(error instanceof JsonError)) done(error as Error);
     // Earlier releases ignored the body of a DELETE, so a body that cannot hold a context is not an error.
-    else done(shape === CONTEXT ? null : toRequestError(error, shape));
+    else done(shape === DELETE_BODY_SHAPE ? null : toRequestError(error, shape));
   };
   let body: unknown;
   try {
-    if (bytes.length > SHORT_BYTES) arriving.admit(request.raw, bytes.length);
-    if (shape) body = (shape === ENVELOPE ? readLoneValue(bytes) : undefined) ?? parseJsonBody(bytes, shape);
-    else body = inTimeSlices(rejectBareEnvelope(bytes, request.headers['content-type']));
+    if (bytes.length > SHORT_BYTES) bodyBudget.admit(request.raw, bytes.length);
+    if (shape)
+      body = (shape === ENVELOPE_SHAPE ? tryReadSimpleEnvelope(bytes) : undefined) ?? parseJsonBody(bytes, shape);
+    else body = inTimeSlices(rejectMislabeledEnvelope(bytes, request.headers['content-type']));
   } catch (error) {
     fail(error);
     return;
@@ -207,17 +226,17 @@ function parseJsonBody(bytes: Buffer, shape: JsonShape): unknown {
 }
 
 function toRequestError(error: JsonError, shape: JsonShape | undefined): MeridianError {
-  if (!(error instanceof PartError)) return invalidBody(`The body ${error.message}.`);
-  const { path, field, known } = error;
+  if (!(error instanceof JsonPathError)) return invalidBody(`The body ${error.message}.`);
+  const { path, field, allowedFields } = error;
   const part = path.length === 0 ? 'The body' : `"${path.join('.').slice(0, 60)}"`;
   if (field === undefined) return invalidBody(`${part} ${error.message}.`);
   const problem = `${part} ${error.message}.`;
-  return new UnknownNameError({ kind: 'field', name: field, known, problem, hint: HINTS.get(shape) });
+  return new UnknownNameError({ kind: 'field', name: field, known: allowedFields, problem, hint: HINTS.get(shape) });
 }
 
 /** Hints for the error about an unknown field, by body shape. */
 const HINTS: ReadonlyMap<JsonShape | undefined, string> = new Map<JsonShape, string>([
-  [ENVELOPE, 'If it is part of the value, send the value in an envelope: {"value": ...}.'],
-  [EDIT, 'If it is a field of the value, send it in a merge: {"merge": {...}}.'],
-  [RECORDS, RECORDS_ADVICE],
+  [ENVELOPE_SHAPE, 'If it is part of the value, send the value in an envelope: {"value": ...}.'],
+  [EDIT_SHAPE, 'If it is a field of the value, send it in a merge: {"merge": {...}}.'],
+  [RECORDS_SHAPE, RECORDS_ADVICE],
 ]);

@@ -1,5 +1,6 @@
 // The JSON shapes of request bodies, which tell the parser what to build, and within which limits. `'plain'` parses a
-// scalar, and `'sent'` keeps the raw bytes. `others` is the shape of unlisted members. Without it, they are rejected.
+// scalar, and `'sent'` keeps the raw bytes. `otherMembers` is the shape of unlisted members. Without it, they are
+// rejected.
 
 import { TRANSACTION_OPERATIONS_MAX } from '@meridian/core/consensus/transactions/transaction';
 import { LEDGER_ENTRIES_MAX } from '@meridian/core/record/merge/ledger';
@@ -11,7 +12,7 @@ import { ENVELOPE_FIELDS } from './envelope.ts';
  * The maximum number of stores in a version vector, and of siblings, for a record in a request. `SIBLINGS_MAX` is
  * above the limit for writes, because records from earlier releases can have more siblings.
  */
-export const STORES_MAX = 1000;
+export const VECTOR_STORES_MAX = 1000;
 export const SIBLINGS_MAX = 1000;
 
 const scalarFields = (...names: readonly string[]): readonly (readonly [string, JsonShape])[] =>
@@ -22,7 +23,7 @@ const scalarFields = (...names: readonly string[]): readonly (readonly [string, 
  * (`valueContext`) is used, so no objects are built for the others, however many there are.
  */
 const SIBLINGS: ContainerShape = {
-  items: { members: new Map(scalarFields('valueContext')), others: 'sent' },
+  items: { members: new Map(scalarFields('valueContext')), otherMembers: 'sent' },
   isFirstOnly: true,
 };
 /** The value is kept as raw bytes, and so are the fields that a write ignores. */
@@ -32,16 +33,16 @@ const ENVELOPE_MEMBERS = new Map<string, JsonShape>([
   ['siblings', SIBLINGS],
 ]);
 /** An envelope: the JSON object that wraps a value and its options. A read's response can be sent back as one. */
-export const ENVELOPE: ContainerShape = { members: ENVELOPE_MEMBERS };
+export const ENVELOPE_SHAPE: ContainerShape = { members: ENVELOPE_MEMBERS };
 /**
  * A client that puts one of these fields, or `limit`, into the body of a `DELETE` means to restrict the deletion. They
  * have no effect there, so they are parsed in order to be rejected instead of silently ignored.
  */
 export const DRY_RUN_FIELDS = ['dryRun', 'dry_run', 'dry-run', 'dryrun'];
 /** The body of a `DELETE`, such as a read response or one of its siblings. */
-export const CONTEXT: ContainerShape = {
+export const DELETE_BODY_SHAPE: ContainerShape = {
   members: new Map([...scalarFields('context', 'valueContext', 'limit', ...DRY_RUN_FIELDS), ['siblings', SIBLINGS]]),
-  others: 'sent',
+  otherMembers: 'sent',
 };
 
 /** The fields of a partial update. `increment` and `merge` stay raw bytes, so that numbers keep their precision. */
@@ -51,11 +52,11 @@ const EDIT_MEMBERS = new Map<string, JsonShape>([
   ['merge', 'sent'],
 ]);
 /** The body of `PATCH /kv/{key}`. */
-export const EDIT: ContainerShape = { members: EDIT_MEMBERS };
+export const EDIT_SHAPE: ContainerShape = { members: EDIT_MEMBERS };
 
 const OPERATION: ContainerShape = { members: new Map([...ENVELOPE_MEMBERS, ...EDIT_MEMBERS, ...scalarFields('op')]) };
 /** The body of `POST /kv/batch`. `automatic` is set by a client that combines separate calls into one batch. */
-export const BATCH: ContainerShape = {
+export const BATCH_SHAPE: ContainerShape = {
   members: new Map<string, JsonShape>([
     ...scalarFields('automatic'),
     ['operations', { items: OPERATION, max: BATCH_OPERATIONS_MAX }],
@@ -65,7 +66,7 @@ export const BATCH: ContainerShape = {
 const TRANSACTION_OPERATION: ContainerShape = {
   members: new Map([...ENVELOPE_MEMBERS, ...EDIT_MEMBERS, ...scalarFields('op', 'ifMatch', 'ifNoneMatch')]),
 };
-export const TRANSACTION: ContainerShape = {
+export const TRANSACTION_SHAPE: ContainerShape = {
   members: new Map<string, JsonShape>([
     ...scalarFields('forUpdate'),
     ['operations', { items: TRANSACTION_OPERATION, max: TRANSACTION_OPERATIONS_MAX }],
@@ -73,7 +74,7 @@ export const TRANSACTION: ContainerShape = {
 };
 
 /** A version vector: a sequence number per store id. */
-const VECTOR: ContainerShape = { others: 'plain', max: STORES_MAX };
+const VECTOR: ContainerShape = { otherMembers: 'plain', max: VECTOR_STORES_MAX };
 /** A sibling or ledger entry of an exported record. `notes` is metadata that its write recorded for later merges. */
 const VALUE_MEMBERS = new Map<string, JsonShape>([
   ...scalarFields('store', 'sequence', 'timeMs', 'body', 'contentType', 'kind', 'expiresAtMs', 'notes'),
@@ -98,7 +99,7 @@ const RESTORED_KEY_MEMBERS = new Map<string, JsonShape>([
   ['values', RESTORED_VALUES],
 ]);
 /** The body of `POST /admin/restore`. `into` is the target namespace, and `repeated` marks a retry. */
-export const RESTORE: ContainerShape = {
+export const RESTORE_SHAPE: ContainerShape = {
   members: new Map<string, JsonShape>([
     ...scalarFields('into', 'replace', 'repeated'),
     ['records', { items: { members: RESTORED_KEY_MEMBERS }, max: RECORDS_MAX }],
@@ -110,6 +111,6 @@ export const RECORDS_ADVICE =
   'The body must be {"records":[...]}, with the "record" of each change from GET /replicate/changes. To write plain keys and values, use POST /kv/batch. To run anti-entropy between regions now, use POST /replicate/sync.';
 
 /** The body of `POST /replicate/`. */
-export const RECORDS: ContainerShape = {
+export const RECORDS_SHAPE: ContainerShape = {
   members: new Map([['records', { items: { members: RECORD, partsMax: RECORD_PARTS_MAX }, max: RECORDS_MAX }]]),
 };

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { ClientAddresses } from './client.ts';
 
 const addressOf = (trusted: readonly string[], remoteAddress: string | undefined, forwarded?: string) =>
-  new ClientAddresses(trusted).of({
+  new ClientAddresses(trusted).addressOf({
     socket: { remoteAddress },
     headers: forwarded === undefined ? {} : { 'x-forwarded-for': forwarded },
   } as unknown as IncomingMessage);

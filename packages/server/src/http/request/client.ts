@@ -32,7 +32,7 @@ export class RequestIds {
   #count = 0;
 
   /** `request` is omitted for input that could not be parsed as a request. */
-  readonly of = (request?: IncomingMessage): string => {
+  readonly idFor = (request?: IncomingMessage): string => {
     const sentId = request?.headers['x-request-id'];
     if (typeof sentId === 'string' && SAFE_ID.test(sentId)) return sentId;
     this.#count++;
@@ -57,7 +57,7 @@ export class ClientAddresses {
   }
 
   /** The last address in the forwarding chain that is not a trusted proxy. `undefined` if the connection is closed. */
-  of({ socket, headers }: IncomingMessage): string | undefined {
+  addressOf({ socket, headers }: IncomingMessage): string | undefined {
     const { remoteAddress } = socket;
     if (!this.#trustedProxies || remoteAddress === undefined) return remoteAddress;
     const forwarded = headers['x-forwarded-for'];

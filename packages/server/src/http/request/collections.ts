@@ -37,15 +37,15 @@ export function* checkCollection(body: Buffer, collection: Collection): Generato
   if (!scanner.takeIf(BRACE_OPEN)) throw invalidBody(`${rule}.`);
   if (scanner.takeIf(BRACE_CLOSE)) throw invalidBody(`A ${collection} cannot be empty. Delete the key instead.`);
   do {
-    // `isDue` says that it is time to pause. `skip` passes one JSON value, and returns false if it paused within it.
-    if (scanner.isDue()) yield;
+    // `skipValue` passes one JSON value, and returns false if it paused within it.
+    if (scanner.isPauseDue()) yield;
     scanner.peek();
-    const nameStart = scanner.at;
-    while (!scanner.skip()) yield;
-    const shownNameEnd = Math.min(scanner.at, nameStart + NAME_BYTES_SHOWN);
+    const nameStart = scanner.offset;
+    while (!scanner.skipValue()) yield;
+    const shownNameEnd = Math.min(scanner.offset, nameStart + NAME_BYTES_SHOWN);
     scanner.take(COLON, 'a colon');
     if (scanner.peek() !== memberStart)
       throw invalidBody(`${rule}. Change ${body.toString('utf8', nameStart, shownNameEnd)}.`);
-    while (!scanner.skip()) yield;
+    while (!scanner.skipValue()) yield;
   } while (scanner.takeIf(COMMA));
 }

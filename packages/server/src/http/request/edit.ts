@@ -3,12 +3,12 @@
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import type { Edit } from '@meridian/core/record/edits/edit';
 import { inTimeSlices } from '../../admission/time-slices.ts';
-import { checkSteps, stepOf } from './steps.ts';
+import { checkFieldIncrements, parseIncrementAmount } from './steps.ts';
 
 const BRACE_OPEN = 0x7b;
 
 /** A partial update that was validated against its schema. */
-export interface CheckedEdit {
+export interface EditRequestBody {
   /** The raw JSON, so that an increment keeps its precision. */
   readonly increment?: Buffer;
   readonly min?: number;
@@ -28,7 +28,7 @@ export interface CheckedEdit {
  * other requests.
  * @throws INVALID_BODY, VALUE_TOO_LARGE
  */
-export function editOf(body: CheckedEdit, valueBytesMax: number): Edit | Promise<Edit> {
+export function parseEdit(body: EditRequestBody, valueBytesMax: number): Edit | Promise<Edit> {
   const { increment, min, max, merge, create } = body;
   if (body.removeWith !== undefined && merge === undefined)
     throw invalidBody('"removeWith" can only be used with a "merge".');
@@ -43,7 +43,7 @@ export function editOf(body: CheckedEdit, valueBytesMax: number): Edit | Promise
       );
     if (increment[0] === BRACE_OPEN) return inTimeSlices(parseFieldIncrement(increment, body, valueBytesMax));
     if (min !== undefined && max !== undefined && min > max) throw invalidBody('"min" must not be above "max".');
-    return { kind: 'increment', by: stepOf(increment), min, max, ttlMs: ttlMsOf(body) };
+    return { kind: 'increment', by: parseIncrementAmount(increment), min, max, ttlMs: ttlMsOf(body) };
   }
   if (min !== undefined || max !== undefined)
     throw invalidBody('"min" and "max" can only be used with an "increment".');
@@ -59,17 +59,17 @@ export function editOf(body: CheckedEdit, valueBytesMax: number): Edit | Promise
 }
 
 /** `steps` is a JSON object with the amount to add to each field. */
-function* parseFieldIncrement(steps: Buffer, body: CheckedEdit, valueBytesMax: number): Generator<void, Edit> {
+function* parseFieldIncrement(steps: Buffer, body: EditRequestBody, valueBytesMax: number): Generator<void, Edit> {
   if (body.min !== undefined || body.max !== undefined)
     throw invalidBody(
       '"min" and "max" apply only to a key whose value is a number, not to fields. Keep a number with bounds in a key of its own.',
     );
   checkSize('increment', steps, valueBytesMax);
-  yield* checkSteps(steps);
+  yield* checkFieldIncrements(steps);
   return { kind: 'increment-fields', steps, ttlMs: ttlMsOf(body) };
 }
 
-function parseMerge(patch: Buffer, body: CheckedEdit, valueBytesMax: number): Edit {
+function parseMerge(patch: Buffer, body: EditRequestBody, valueBytesMax: number): Edit {
   if (patch[0] !== BRACE_OPEN)
     throw invalidBody('A merge must be a JSON object with the fields to change. To replace the whole value, use PUT.');
   checkSize('merge', patch, valueBytesMax);
@@ -78,7 +78,7 @@ function parseMerge(patch: Buffer, body: CheckedEdit, valueBytesMax: number): Ed
   return { kind: 'merge', patch, removeWith: body.removeWith, create: body.create || undefined, ttlMs: ttlMsOf(body) };
 }
 
-function ttlMsOf({ ttl }: CheckedEdit): number | null | undefined {
+function ttlMsOf({ ttl }: EditRequestBody): number | null | undefined {
   return typeof ttl === 'number' ? ttl * 1000 : ttl;
 }
 

@@ -5,7 +5,7 @@
 import { crc32 } from 'node:zlib';
 import { jsonFingerprint } from '@meridian/core/base/json/fingerprint';
 import { hashOfKey } from '@meridian/core/base/key-map';
-import { essenceOf, JSON_MEDIA } from '@meridian/core/base/media-types';
+import { bareMediaType, JSON_MEDIA } from '@meridian/core/base/media-types';
 import type { FastifyRequest } from 'fastify';
 import { inTimeSlices } from '../../admission/time-slices.ts';
 import { withoutByteOrderMark } from '../json/reader.ts';
@@ -25,7 +25,7 @@ const HEADERS = ['meridian-context', 'meridian-overlap', 'if-match', 'if-none-ma
 
 /** Sets `request.bodyFingerprint`. Large JSON is hashed in time slices, interleaved with other requests. */
 export function fingerprintBody(request: FastifyRequest, bytes: Buffer): void | Promise<void> {
-  const type = essenceOf(request.headers['content-type'] ?? '');
+  const type = bareMediaType(request.headers['content-type'] ?? '');
   const setFingerprint = (hash: number): void => {
     request.bodyFingerprint = hashOfKey(type, hash);
   };
@@ -35,7 +35,7 @@ export function fingerprintBody(request: FastifyRequest, bytes: Buffer): void | 
 }
 
 /** A hash of the method, query, conditions and body. The node compares the namespace and key separately. */
-export function fingerprintOf({ method, query, headers, bodyFingerprint }: FastifyRequest): number {
+export function fingerprintRequest({ method, query, headers, bodyFingerprint }: FastifyRequest): number {
   let hash = hashOfKey(method, bodyFingerprint);
   for (const name of HEADERS) {
     const value = headers[name];

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { wantedForm } from './media.ts';
+import { negotiateResponseForm } from './media.ts';
 
-describe('wantedForm', () => {
+describe('negotiateResponseForm', () => {
   it.each([
     [undefined, 'envelope'],
     ['application/octet-stream;q=0.9, application/json;q=0.1', 'bytes'],
@@ -18,10 +18,10 @@ describe('wantedForm', () => {
     ['application/json, image/png, */*', 'envelope'],
     ['image/gif, */*;q=0.1', 'envelope'],
   ] as const)('chooses the form for %s', (accept, form) => {
-    expect(wantedForm(accept, 'image/png; a=b')).toBe(form);
+    expect(negotiateResponseForm(accept, 'image/png; a=b')).toBe(form);
   });
 
   it.each(['image/gif', '*/*;q=0', 'application/octet-stream;q=0', 'application/json;q=x'])('rejects %s', (accept) => {
-    expect(() => wantedForm(accept, 'image/png')).toThrow(/"Accept" must allow/);
+    expect(() => negotiateResponseForm(accept, 'image/png')).toThrow(/"Accept" must allow/);
   });
 });

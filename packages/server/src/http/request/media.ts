@@ -1,8 +1,8 @@
 // Media types: validation of `Content-Type`, and content negotiation with `Accept`.
 
 import { MeridianError } from '@meridian/core/base/errors';
-import { essenceOf, JSON_MEDIA } from '@meridian/core/base/media-types';
-import { ACCEPT_TICKET } from '@meridian/core/base/write-id';
+import { bareMediaType, JSON_MEDIA } from '@meridian/core/base/media-types';
+import { ACCEPT_REQUESTING_TICKET } from '@meridian/core/base/write-id';
 import { CONTENT_TYPE_LENGTH_MAX } from '../limits.ts';
 
 export const BYTES_MEDIA = 'application/octet-stream';
@@ -13,14 +13,14 @@ export const JSON_PATCH_MEDIA = 'application/json-patch+json';
 
 /**
  * The TypeScript client's `Accept` header asks for JSON and for a *ticket*: a node's permission to retry later writes.
- * Current clients send the value `ACCEPT_TICKET`, and the 0.9.0 client sends the value below.
+ * Current clients send the value `ACCEPT_REQUESTING_TICKET`, and the 0.9.0 client sends the value below.
  */
 const OLDER_ACCEPT_TICKET = 'application/json;write-id=0';
 
 const PRINTABLE = /^[\x20-\x7e]*$/;
 
 /** The type to store with a raw body. @throws UNSUPPORTED_MEDIA_TYPE */
-export function storedType(type: string | undefined): string {
+export function contentTypeToStore(type: string | undefined): string {
   if (type === undefined) return BYTES_MEDIA;
   if (type.length > CONTENT_TYPE_LENGTH_MAX || !PRINTABLE.test(type)) {
     throw new MeridianError(
@@ -42,28 +42,28 @@ export function isMediaType(type: string): boolean {
 }
 
 /** `envelope`: a JSON object with the value and its metadata. `bytes`: only the value, as it is stored. */
-export type WantedForm = 'envelope' | 'bytes';
+export type ResponseForm = 'envelope' | 'bytes';
 
 /**
  * The form in which an `Accept` header requests a value of `type`: the envelope, unless the header
  * prefers the value's own type or `application/octet-stream`.
  * @throws NOT_ACCEPTABLE if the header accepts neither form
  */
-export function wantedForm(accept: string | undefined, type: string): WantedForm {
+export function negotiateResponseForm(accept: string | undefined, type: string): ResponseForm {
   if (accept === undefined || accept === '*/*' || accept === JSON_MEDIA) return 'envelope';
-  if (accept === ACCEPT_TICKET || accept === OLDER_ACCEPT_TICKET) return 'envelope';
+  if (accept === ACCEPT_REQUESTING_TICKET || accept === OLDER_ACCEPT_TICKET) return 'envelope';
   if (accept === BYTES_MEDIA) return 'bytes';
   const envelope = qualityOf(accept, JSON_MEDIA);
   const bytes = Math.max(
     qualityIgnoringCatchAll(accept, BYTES_MEDIA),
-    qualityIgnoringCatchAll(accept, essenceOf(type)),
+    qualityIgnoringCatchAll(accept, bareMediaType(type)),
   );
   if (bytes > envelope) return 'bytes';
   if (envelope > 0) return 'envelope';
   if (qualityOf(accept, BYTES_MEDIA) > 0) return 'bytes';
   throw new MeridianError(
     'NOT_ACCEPTABLE',
-    `The header "Accept" must allow ${JSON_MEDIA} to get the value with its metadata, or ${essenceOf(type)} or ${BYTES_MEDIA} to get its raw bytes.`,
+    `The header "Accept" must allow ${JSON_MEDIA} to get the value with its metadata, or ${bareMediaType(type)} or ${BYTES_MEDIA} to get its raw bytes.`,
   );
 }
 

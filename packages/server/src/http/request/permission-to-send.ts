@@ -4,7 +4,7 @@
 import type { FastifyRequest } from 'fastify';
 import type { RequiredOnAnyKey, RequiredPermission } from '../../node/service/permissions.ts';
 import type { HttpContext } from '../http-context.ts';
-import { keyOf, namespaceOf, serviceOf } from './call.ts';
+import { keyFromPath, namespaceFromPath, serviceForCaller } from './call.ts';
 import { traceIdOf } from './trace-parent.ts';
 
 /**
@@ -12,21 +12,25 @@ import { traceIdOf } from './trace-parent.ts';
  * the body contains. The service checks the exact permissions later.
  * @throws FORBIDDEN, UNAUTHENTICATED, INVALID_KEY
  */
-export function checkPermissionToSend(http: HttpContext, request: FastifyRequest): void {
+export function checkPermissionBeforeBody(http: HttpContext, request: FastifyRequest): void {
   if (http.access.isOpen) return;
-  const service = serviceOf(http, request);
-  const caller = { requestId: request.id, traceId: traceIdOf(request), address: http.addresses.of(request.raw) };
+  const service = serviceForCaller(http, request);
+  const caller = {
+    requestId: request.id,
+    traceId: traceIdOf(request),
+    address: http.clientAddresses.addressOf(request.raw),
+  };
   for (const permission of minimumPermissionsFor(request)) service.checkAhead(permission, caller);
 }
 
 /** The least that the route requires. `somewhereIn` is satisfied by a permission on any key of that namespace. */
 function minimumPermissionsFor(request: FastifyRequest): readonly (RequiredPermission | RequiredOnAnyKey)[] {
   const path = request.routeOptions.url ?? '';
-  const namespace = namespaceOf(request);
+  const namespace = namespaceFromPath(request);
   if (path.endsWith('/kv/*')) {
-    if (request.method === 'DELETE') return [{ verb: 'delete', namespace, key: keyOf(request) }];
+    if (request.method === 'DELETE') return [{ verb: 'delete', namespace, key: keyFromPath(request) }];
     const verbs = request.method === 'PATCH' ? (['read', 'write'] as const) : (['write'] as const);
-    return verbs.map((verb) => ({ verb, namespace, key: keyOf(request) }));
+    return verbs.map((verb) => ({ verb, namespace, key: keyFromPath(request) }));
   }
   // The permission that a prefix deletion needs depends on whether it is a dry run.
   if (request.method === 'DELETE' && /\/kv\/?$/.test(path)) return [{ somewhereIn: namespace }];

@@ -4,25 +4,25 @@
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { JsonError } from '@meridian/core/base/json/scanner';
 import { PATCH_FIELDS_MAX } from '@meridian/core/record/values/merge-json';
-import { type JsonShape, PartError, readJson, shortened } from '../json/reader.ts';
+import { JsonPathError, type JsonShape, readJson, truncateForMessage } from '../json/reader.ts';
 
 /** Far longer than any step that the service accepts. Prevents parsing a number with a million digits. */
 const STEP_LENGTH_MAX = 100;
 const NAME_LENGTH_SHOWN = 120;
 const EXAMPLE = '{"items":{"tea":2}}';
 
-// Tells the JSON reader to accept objects with any member names, nested to any depth: `others` is the shape of every
-// member that a shape does not list by name. The reader throws `PartError` above `partsMax` members in total.
-const nestedObjects: { others?: JsonShape } = {};
-nestedObjects.others = nestedObjects;
-const STEPS: JsonShape = { others: nestedObjects, partsMax: PATCH_FIELDS_MAX };
+// Tells the JSON reader to accept objects with any member names, nested to any depth: `otherMembers` is the shape of
+// every member that a shape does not list by name. The reader throws `JsonPathError` above `partsMax` members in total.
+const nestedObjects: { otherMembers?: JsonShape } = {};
+nestedObjects.otherMembers = nestedObjects;
+const STEPS: JsonShape = { otherMembers: nestedObjects, partsMax: PATCH_FIELDS_MAX };
 
 /**
  * Parses the step of an increment from raw JSON. An integer that a double represents exactly becomes a number, which
  * nodes of all releases accept. Any other step stays text, so that it keeps its precision.
  * @throws INVALID_BODY
  */
-export function stepOf(json: Buffer): number | string {
+export function parseIncrementAmount(json: Buffer): number | string {
   if (!/^[-\d]/.test(json.toString('latin1', 0, 1))) {
     const text = json[0] === 0x22 ? ', not a string' : '';
     throw invalidBody(
@@ -49,11 +49,11 @@ function significantDigits(number: string): string {
  * Pauses with `yield`.
  * @throws INVALID_BODY, VALUE_TOO_LARGE
  */
-export function* checkSteps(json: Buffer): Generator<void, void> {
+export function* checkFieldIncrements(json: Buffer): Generator<void, void> {
   try {
     checkMembers((yield* readJson(json, STEPS)) as object, 'increment');
   } catch (error) {
-    if (error instanceof PartError) {
+    if (error instanceof JsonPathError) {
       const detail = `An increment can change at most ${PATCH_FIELDS_MAX} fields at once. Nothing was written.`;
       throw new MeridianError('VALUE_TOO_LARGE', detail, { fieldsMax: PATCH_FIELDS_MAX });
     }
@@ -65,11 +65,11 @@ function checkMembers(steps: object, path: string): void {
   const members = Object.entries(steps);
   if (members.length === 0)
     throw invalidBody(
-      `"${shortened(path, NAME_LENGTH_SHOWN)}" is an empty object. Name the fields to increment, as in ${EXAMPLE}.`,
+      `"${truncateForMessage(path, NAME_LENGTH_SHOWN)}" is an empty object. Name the fields to increment, as in ${EXAMPLE}.`,
     );
   for (const [name, step] of members) {
     if (typeof step === 'number') continue;
-    const field = shortened(`${path}.${name}`, NAME_LENGTH_SHOWN);
+    const field = truncateForMessage(`${path}.${name}`, NAME_LENGTH_SHOWN);
     if (typeof step !== 'object' || step === null || Array.isArray(step))
       throw invalidBody(`"${field}" must be a number, not ${kindOf(step)}. To set or remove a field, use a "merge".`);
     checkMembers(step, field);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { PARENT_ID, SAMPLED, TRACE_ID } from '../../../../../test/support/collector.ts';
-import { traceParentOf } from './trace-parent.ts';
+import { parseTraceParent } from './trace-parent.ts';
 
 const IDS = `${TRACE_ID}-${PARENT_ID}`;
 
@@ -11,7 +11,7 @@ describe('the header traceparent', () => {
     [`00-${IDS}-02`, false],
     [`cc-${IDS}-01-more-fields`, true],
   ])('is read: %s', (traceparent, isSampled) => {
-    expect(traceParentOf({ headers: { traceparent } })).toEqual({ traceId: TRACE_ID, spanId: PARENT_ID, isSampled });
+    expect(parseTraceParent({ headers: { traceparent } })).toEqual({ traceId: TRACE_ID, spanId: PARENT_ID, isSampled });
   });
 
   it.each([
@@ -25,6 +25,6 @@ describe('the header traceparent', () => {
     SAMPLED.replace(TRACE_ID, '0'.repeat(32)),
     SAMPLED.replace(PARENT_ID, '0'.repeat(16)),
   ])('is ignored: %j', (traceparent) => {
-    expect(traceParentOf({ headers: { traceparent } })).toBeUndefined();
+    expect(parseTraceParent({ headers: { traceparent } })).toBeUndefined();
   });
 });

@@ -11,7 +11,7 @@ const SAMPLED = 1;
 type WithHeaders = Pick<IncomingMessage, 'headers'>;
 
 /** Parses the `traceparent` header. An invalid header is treated as absent, and never fails the request. */
-export function traceParentOf({ headers: { traceparent } }: WithHeaders): TraceParent | undefined {
+export function parseTraceParent({ headers: { traceparent } }: WithHeaders): TraceParent | undefined {
   const match = typeof traceparent === 'string' && TRACE_PARENT.exec(traceparent);
   if (!match) return undefined;
   const [, version, traceId = '', spanId = '', flags = '', furtherFields] = match;
@@ -21,5 +21,5 @@ export function traceParentOf({ headers: { traceparent } }: WithHeaders): TraceP
 }
 
 export function traceIdOf(request: WithHeaders): string | undefined {
-  return traceParentOf(request)?.traceId;
+  return parseTraceParent(request)?.traceId;
 }

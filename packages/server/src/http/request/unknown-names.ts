@@ -1,7 +1,7 @@
 // Builds the errors for unknown fields and parameters, with advice on the correct name or location. An unknown option
 // may be meant as a safeguard, such as a dry run, a condition or a TTL, so the advice never says to omit it.
 import { MeridianError } from '@meridian/core/base/errors';
-import { nearest } from '@meridian/core/base/nearest';
+import { findClosestWord } from '@meridian/core/base/nearest';
 import type { FastifySchema } from 'fastify';
 
 /** The names allowed in one part of a request: its query, headers or body. */
@@ -14,45 +14,45 @@ interface RequestPart {
 /** A concept for which other stores and clients use different names. */
 interface Concept {
   /** Those other names, as normalized by `normalizeName`. */
-  readonly words: RegExp;
+  readonly synonyms: RegExp;
   /** The concept's names in the Meridian calls that support it. */
   readonly names?: readonly string[];
   /** Appended after the advice with the correct name. */
   readonly remark?: string;
   /** The advice for calls that do not support the concept. */
-  readonly otherwise?: string;
+  readonly adviceIfUnsupported?: string;
 }
 
 const CONCEPTS: readonly Concept[] = [
   {
-    words: /^(?:dry|dryrun|preview|simulate|noop|whatif|validateonly)$/,
+    synonyms: /^(?:dry|dryrun|preview|simulate|noop|whatif|validateonly)$/,
     names: ['dryRun'],
-    otherwise: 'This call has no dry run: it always takes effect.',
+    adviceIfUnsupported: 'This call has no dry run: it always takes effect.',
   },
   {
-    words: /^(?:ns|namespace|db|database|bucket|table)$/,
+    synonyms: /^(?:ns|namespace|db|database|bucket|table)$/,
     names: ['namespace'],
-    otherwise: 'A namespace is named in the path, as in /namespaces/NAME/kv/KEY.',
+    adviceIfUnsupported: 'A namespace is named in the path, as in /namespaces/NAME/kv/KEY.',
   },
-  { words: /^(?:consisten.*|level|mode|strong|quorum|linearizable)$/, names: ['mode', 'consistency'] },
+  { synonyms: /^(?:consisten.*|level|mode|strong|quorum|linearizable)$/, names: ['mode', 'consistency'] },
   {
-    words: /^(?:(?:default)?ttl.*|expir.*|exp?|px|lifetime|maxage|timetolive)$/,
+    synonyms: /^(?:(?:default)?ttl.*|expir.*|exp?|px|lifetime|maxage|timetolive)$/,
     names: ['ttl', 'defaultTtl'],
     remark: 'It is a duration in seconds.',
   },
   {
-    words: /^(?:if.*|cas|nx|xx|etag|version|condition.*|prev(?:value|index|exist))$/,
-    otherwise:
+    synonyms: /^(?:if.*|cas|nx|xx|etag|version|condition.*|prev(?:value|index|exist))$/,
+    adviceIfUnsupported:
       'Conditions are "ifMatch" and "ifNoneMatch" in a transaction, and the headers "If-Match" and "If-None-Match" in a single write.',
   },
   {
-    words: /^(?:atomic|transaction|transactional)$/,
-    otherwise: 'To apply several operations atomically, use POST /namespaces/NAME/transaction.',
+    synonyms: /^(?:atomic|transaction|transactional)$/,
+    adviceIfUnsupported: 'To apply several operations atomically, use POST /namespaces/NAME/transaction.',
   },
-  { words: /^(?:pagesize|maxkeys)$/, names: ['limit'] },
-  { words: /^(?:by|amount|delta)$/, names: ['increment'] },
-  { words: /^(?:regions?|replicas)$/, names: ['placement'] },
-  { words: /^quota$/, names: ['quotaBytes'] },
+  { synonyms: /^(?:pagesize|maxkeys)$/, names: ['limit'] },
+  { synonyms: /^(?:by|amount|delta)$/, names: ['increment'] },
+  { synonyms: /^(?:regions?|replicas)$/, names: ['placement'] },
+  { synonyms: /^quota$/, names: ['quotaBytes'] },
 ];
 
 /**
@@ -75,11 +75,11 @@ const namesAllowedInSamePart = (names: readonly string[]): RequestPart => ({
   names,
   advice: (name) => `It is called "${name}" here.`,
 });
-export const inQuery = (names: readonly string[]): RequestPart => ({
+export const namesAllowedInQuery = (names: readonly string[]): RequestPart => ({
   names,
   advice: (name) => `Send it as "${name}" in the query.`,
 });
-export const inHeaders = (names: readonly string[]): RequestPart => ({
+export const namesAllowedInHeaders = (names: readonly string[]): RequestPart => ({
   names,
   advice: (name) => `Send it as the header "${name}".`,
 });
@@ -92,19 +92,19 @@ const namesAllowedInBody = (names: readonly string[]): RequestPart => ({
  * Advice on how to spell an unknown name, or where to send it: for `dry_run`, `Send it as "dryRun" in the query.`
  * Request parts that are listed first are preferred. `undefined` if no part has a similar name.
  */
-export function spellingOf(unknown: string, parts: readonly RequestPart[]): string | undefined {
+export function adviceForUnknownName(unknown: string, parts: readonly RequestPart[]): string | undefined {
   const word = normalizeName(unknown);
   const known = parts.flatMap(({ names, advice }) =>
     names.map((name) => ({ name, word: normalizeName(name), advice })),
   );
   const exactMatch = known.find((one) => one.word === word);
   if (exactMatch) return exactMatch.advice(exactMatch.name);
-  const concept = CONCEPTS.find(({ words }) => words.test(word));
+  const concept = CONCEPTS.find(({ synonyms }) => synonyms.test(word));
   const synonym = known.find(({ name }) => concept?.names?.includes(name));
   if (synonym) return joinSentences(synonym.advice(synonym.name), concept?.remark);
   if (concept) return undefined;
   // Allow only one edit in a short word, because two can make a different word, such as "purge" from "prune".
-  const nearestWord = nearest(
+  const nearestWord = findClosestWord(
     word,
     known.map((one) => one.word),
     word.length > 5 ? 2 : 1,
@@ -132,8 +132,8 @@ export class UnknownNameError extends MeridianError {
     const { kind, name, problem, hint } = unknown;
     const known = withoutIgnored(unknown.known);
     const advice =
-      spellingOf(name, [namesAllowedInSamePart(known), ...otherParts]) ??
-      CONCEPTS.find(({ words }) => words.test(normalizeName(name)))?.otherwise ??
+      adviceForUnknownName(name, [namesAllowedInSamePart(known), ...otherParts]) ??
+      CONCEPTS.find(({ synonyms }) => synonyms.test(normalizeName(name)))?.adviceIfUnsupported ??
       (known.length === 0 ? `It takes no ${kind}s.` : `Its ${kind}s are: ${known.join(', ')}.`);
     super(kind === 'field' ? 'INVALID_BODY' : 'INVALID_PARAMETER', joinSentences(problem, advice, hint), {
       [kind]: name,
@@ -142,12 +142,12 @@ export class UnknownNameError extends MeridianError {
   }
 
   /** The same error, with advice that also considers the route's other request parts. */
-  atRoute({ querystring, body, headers }: FastifySchema = {}): UnknownNameError {
+  withAdviceForRoute({ querystring, body, headers }: FastifySchema = {}): UnknownNameError {
     const otherPart =
       this.#unknown.kind === 'field'
-        ? inQuery(namesIn(querystring))
-        : namesAllowedInBody(withoutIgnored(namesIn(body)));
-    return new UnknownNameError(this.#unknown, [inHeaders(namesIn(headers)), otherPart]);
+        ? namesAllowedInQuery(schemaPropertyNames(querystring))
+        : namesAllowedInBody(withoutIgnored(schemaPropertyNames(body)));
+    return new UnknownNameError(this.#unknown, [namesAllowedInHeaders(schemaPropertyNames(headers)), otherPart]);
   }
 }
 
@@ -157,7 +157,7 @@ interface ObjectSchema {
 }
 
 /** The property names of a schema. For a body with several media types, the property names of its JSON schema. */
-export function namesIn(schema: unknown): readonly string[] {
+export function schemaPropertyNames(schema: unknown): readonly string[] {
   const { properties, content } = (schema ?? {}) as ObjectSchema;
   return Object.keys(properties ?? content?.['application/json']?.schema.properties ?? {});
 }

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { compileValidator, parseQuery, UNDECODABLE } from './validators.ts';
+import { compileValidator, parseQuery, UNDECODABLE_QUERY_MARKER } from './validators.ts';
 
 describe('parseQuery', () => {
   it('reads queries written by URLSearchParams', { tags: 'ci' }, () => {
@@ -17,7 +17,7 @@ describe('parseQuery', () => {
 
   it('marks a query that cannot be decoded, and collects repeated names', () => {
     for (const text of ['%', 'a=%FF', '%C3=1', 'a=é', 'a=%ED%A0%80'])
-      expect(Object.keys(parseQuery(text))).toContain(UNDECODABLE);
+      expect(Object.keys(parseQuery(text))).toContain(UNDECODABLE_QUERY_MARKER);
     expect(parseQuery('a=1&a=2&a=3')).toEqual({ a: ['1', '2', '3'] });
     expect(parseQuery('raw&b=&&c=1=2')).toEqual({ raw: '', b: '', c: '1=2' });
   });

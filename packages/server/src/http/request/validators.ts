@@ -4,8 +4,8 @@
 import { type ErrorCode, invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { orUndefined } from '@meridian/core/base/or-undefined';
 import { Ajv, type ErrorObject, type ValidateFunction } from 'ajv';
-import { shortened } from '../json/reader.ts';
-import { namesIn, UnknownNameError } from './unknown-names.ts';
+import { truncateForMessage } from '../json/reader.ts';
+import { schemaPropertyNames, UnknownNameError } from './unknown-names.ts';
 
 type HttpPart = 'body' | 'querystring' | 'headers' | 'params';
 type Check = (data: unknown) => true | { error: MeridianError };
@@ -36,7 +36,7 @@ const CODES: Readonly<Record<HttpPart, ErrorCode>> = {
 };
 
 /** What Fastify asks to compile: the schema of one part of a route's requests, such as the body or the query. */
-export interface CompiledPart {
+export interface SchemaToCompile {
   readonly schema: unknown;
   readonly httpPart?: string | undefined;
   readonly contentType?: string | undefined;
@@ -46,7 +46,7 @@ export interface CompiledPart {
  * The router does not allow a query parser to throw. So for a malformed query such as `?a=%zz`, `parseQuery` adds a
  * parameter with this name, and validation then rejects the request. No client can send the name.
  */
-export const UNDECODABLE = '\u0000undecodable';
+export const UNDECODABLE_QUERY_MARKER = '\u0000undecodable';
 
 const NON_ASCII = /[\u0080-\uffff]/;
 const EMPTY_QUERY: Record<string, string | string[]> = Object.freeze(Object.create(null) as Record<string, string>);
@@ -55,7 +55,7 @@ const EMPTY_QUERY: Record<string, string | string[]> = Object.freeze(Object.crea
 const checksBySchema = new Map<string, Check>();
 
 /** Compiles a schema for Fastify. `/openapi.json` shows the same schemas. */
-export function compileValidator(part: CompiledPart): Check {
+export function compileValidator(part: SchemaToCompile): Check {
   const key = `${part.httpPart} ${part.contentType} ${JSON.stringify(part.schema)}`;
   const cachedCheck = checksBySchema.get(key);
   if (cachedCheck) return cachedCheck;
@@ -64,7 +64,7 @@ export function compileValidator(part: CompiledPart): Check {
   return check;
 }
 
-function compile({ schema, httpPart, contentType }: CompiledPart): Check {
+function compile({ schema, httpPart, contentType }: SchemaToCompile): Check {
   const part = (httpPart ?? 'body') as HttpPart;
   if (part === 'body' && contentType !== undefined && contentType !== 'application/json') return () => true;
   // The router passes exactly the route's path parameters, as strings. So plain strings need no validation.
@@ -159,7 +159,7 @@ function findNonInteger(data: unknown, numbers: readonly IntegerParameter[]): st
 
 function toValidationError(part: HttpPart, validate: ValidateFunction, data: unknown): MeridianError {
   // Parsing stopped at the undecodable parameter, so Ajv may report later parameters as missing.
-  if (part === 'querystring' && UNDECODABLE in (data as object))
+  if (part === 'querystring' && UNDECODABLE_QUERY_MARKER in (data as object))
     return new MeridianError('INVALID_PARAMETER', 'The query must be percent-encoded UTF-8.');
   const error = validate.errors?.[0];
   if (!error)
@@ -168,15 +168,17 @@ function toValidationError(part: HttpPart, validate: ValidateFunction, data: unk
       'The request does not match the API schema. See /docs for what this call accepts.',
     );
   const unknown =
-    error.keyword === 'additionalProperties' ? shortened(String(error.params.additionalProperty)) : undefined;
+    error.keyword === 'additionalProperties' ? truncateForMessage(String(error.params.additionalProperty)) : undefined;
   if (part !== 'body') return parameterError(part, error, unknown);
   const location =
-    error.instancePath === '' ? 'The body' : `"${shortened(error.instancePath.slice(1).replaceAll('/', '.'))}"`;
+    error.instancePath === ''
+      ? 'The body'
+      : `"${truncateForMessage(error.instancePath.slice(1).replaceAll('/', '.'))}"`;
   if (unknown !== undefined)
     return new UnknownNameError({
       kind: 'field',
       name: unknown,
-      known: namesIn(error.parentSchema),
+      known: schemaPropertyNames(error.parentSchema),
       problem: `${location} has the unknown field "${unknown}".`,
     });
   const hint = error.instancePath === '' && isEnvelope(validate) ? ENVELOPE_HINT : '';
@@ -201,14 +203,14 @@ function parameterError(part: HttpPart, error: ErrorObject, unknown: string | un
     return new UnknownNameError({
       kind: 'parameter',
       name: unknown,
-      known: namesIn(error.parentSchema),
+      known: schemaPropertyNames(error.parentSchema),
       problem: `This call has no parameter "${unknown}".`,
     });
   if (error.keyword === 'required') {
     const missing = String(error.params.missingProperty);
     return new MeridianError(CODES[part], `The parameter "${missing}" is missing.`, { parameter: missing });
   }
-  const name = shortened(error.instancePath.slice(1));
+  const name = truncateForMessage(error.instancePath.slice(1));
   const detail = PARAMETER_MESSAGES.get(error.message) ?? describeAjvError(error);
   return new MeridianError(CODES[part], `"${name}" ${detail}.`, { parameter: name });
 }
@@ -258,7 +260,7 @@ function parseUncached(text: string): Record<string, string | string[]> {
     const name = decode(equals < 0 ? pair : pair.slice(0, equals));
     const value = equals < 0 ? '' : decode(pair.slice(equals + 1));
     if (name === undefined || value === undefined) {
-      query[UNDECODABLE] = '';
+      query[UNDECODABLE_QUERY_MARKER] = '';
       return query;
     }
     const earlierValue = query[name];

@@ -2,19 +2,19 @@ import { TIME_MS_MAX } from '@meridian/core/record/causality/hybrid-clock';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { stub } from '../../node/store/context.testing.ts';
-import { keyHeaders, timeText } from './envelope.ts';
+import { formatIsoTime, keyHeaders } from './envelope.ts';
 
-describe('timeText', () => {
+describe('formatIsoTime', () => {
   it('is what Date would write, for any time a record can have', () => {
     fc.assert(
       fc.property(fc.integer({ min: 0, max: TIME_MS_MAX }), (timeMs) => {
-        expect(timeText(timeMs)).toBe(new Date(timeMs).toISOString());
+        expect(formatIsoTime(timeMs)).toBe(new Date(timeMs).toISOString());
       }),
     );
     for (const timeMs of [
       0, 999, 1000, 256_000, 256_999, 512_000, 1_795_921_200_999, 1_795_921_201_000, 1_795_921_200_500,
     ])
-      expect(timeText(timeMs)).toBe(new Date(timeMs).toISOString());
+      expect(formatIsoTime(timeMs)).toBe(new Date(timeMs).toISOString());
   });
 });
 
@@ -27,7 +27,7 @@ describe('keyHeaders', () => {
     [2_795, true],
     [2_796, false],
   ])('adds a short token only to a long session that leaves room for it: %i characters', (length, isAdded) => {
-    const head = { receipt, session: 's'.repeat(length), addedToSession: () => 'short' };
+    const head = { receipt, session: 's'.repeat(length), sessionDelta: () => 'short' };
     expect(keyHeaders(stub({ headers: {} }), stub(head)).includes('Meridian-Session-Added: short')).toBe(isAdded);
   });
 

@@ -8,12 +8,12 @@ import type { Reidentify, Watch, WatchEvent, WatchSink } from '../../node/servic
 import type { HttpContext } from '../http-context.ts';
 import { binaryText } from '../json/writer.ts';
 import { traceIdOf } from '../request/trace-parent.ts';
-import { eventText, linesOf } from './event-text.ts';
+import { formatEventLines, renderWatchEvent } from './event-text.ts';
 import { publicError, renderProblem } from './problem.ts';
-import { NOT_EMBEDDABLE, pairsOf, sendFailure } from './send.ts';
+import { SAME_ORIGIN_ONLY_HEADER, sendFailure, toNodeHeaderList } from './send.ts';
 
 /** Proxies must neither buffer nor compress the events. nginx needs its own header for that. */
-const HEADERS = `Content-Type: text/event-stream\r\nCache-Control: no-cache, no-store, no-transform\r\nX-Accel-Buffering: no\r\nX-Content-Type-Options: nosniff\r\n${NOT_EMBEDDABLE}`;
+const HEADERS = `Content-Type: text/event-stream\r\nCache-Control: no-cache, no-store, no-transform\r\nX-Accel-Buffering: no\r\nX-Content-Type-Options: nosniff\r\n${SAME_ORIGIN_ONLY_HEADER}`;
 /**
  * Backpressure: a connection accepts no more events while this many bytes wait in memory because the
  * kernel's buffer is full. The limit is higher for TLS, which buffers the latest writes even if the kernel has room.
@@ -53,7 +53,7 @@ export class EventStream implements WatchSink {
   }
 
   /** Attaches the opened watch, so that it is closed when this stream ends. */
-  follow(watch: Watch): void {
+  attachWatch(watch: Watch): void {
     this.#watch = watch;
     if (this.#hasEnded) watch.close();
   }
@@ -73,7 +73,7 @@ export class EventStream implements WatchSink {
     if (!this.#response.headersSent) this.#sendHeaders();
     let text = '';
     for (const [at, event] of events.entries()) {
-      const lines = eventText(event, this.#withValues);
+      const lines = renderWatchEvent(event, this.#withValues);
       if (typeof lines === 'string') text += lines;
       else if (this.#writeLarge(text, lines)) text = '';
       else return;
@@ -87,7 +87,7 @@ export class EventStream implements WatchSink {
     raw.shouldKeepAlive = false;
     raw.writeHead(
       200,
-      pairsOf(
+      toNodeHeaderList(
         `${HEADERS}X-Request-Id: ${this.#requestId}\r\n${this.#isChunked ? 'Transfer-Encoding: chunked\r\n' : ''}`,
       ),
     );
@@ -113,16 +113,16 @@ export class EventStream implements WatchSink {
    * If that budget is exhausted, ends the watch and returns `false`.
    */
   #writeLarge(precedingText: string, lines: Buffer): boolean {
-    const { unsent } = this.#http;
+    const { responseBudget } = this.#http;
     this.#write(precedingText);
     try {
-      unsent.admit(this.#response, lines.length);
+      responseBudget.admit(this.#response, lines.length);
     } catch (error) {
       this.fail(error);
       return false;
     }
     if (this.#isChunked) this.#socket.write(`${lines.length.toString(16)}\r\n`);
-    this.#socket.write(lines, () => unsent.release(this.#response));
+    this.#socket.write(lines, () => responseBudget.release(this.#response));
     if (this.#isChunked) this.#socket.write('\r\n');
     return true;
   }
@@ -139,7 +139,7 @@ export class EventStream implements WatchSink {
       return;
     }
     const error = publicError(thrown);
-    http.spans?.of(raw.req)?.onFailure(requestId, error);
+    http.spans?.openSpanOf(raw.req)?.onFailure(requestId, error);
     if (error.code === 'INTERNAL')
       http.log.error(
         { event: 'http.watch_failed', requestId, traceId: traceIdOf(raw.req), err: thrown },
@@ -147,6 +147,6 @@ export class EventStream implements WatchSink {
       );
     // A client that does not read would keep the connection open, and so delay the node's shutdown.
     if (this.#socket.writableLength > UNSENT_BYTES_MAX.tls || (http.isStopping && !this.hasRoom())) raw.destroy();
-    else raw.end(`${linesOf('error', binaryText(renderProblem(error, requestId)))}\n`, 'latin1');
+    else raw.end(`${formatEventLines('error', binaryText(renderProblem(error, requestId)))}\n`, 'latin1');
   }
 }

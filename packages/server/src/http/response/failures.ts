@@ -5,10 +5,10 @@ import { MeridianError } from '@meridian/core/base/errors';
 import type { FastifyError, FastifyReply, FastifyRequest } from 'fastify';
 import type { App, HttpContext } from '../http-context.ts';
 import { UnknownNameError } from '../request/unknown-names.ts';
-import { ACCEPT_PATCH, headerLine, sendFailure } from './send.ts';
+import { ACCEPT_PATCH_HEADER, headerLine, sendFailure } from './send.ts';
 
 /** Installs handlers that convert Fastify's own errors to Meridian's error responses. */
-export function installFailures(app: App, http: HttpContext, paths: PathMethods): void {
+export function installErrorHandlers(app: App, http: HttpContext, paths: PathMethods): void {
   app.setErrorHandler((error: FastifyError, request, reply) => {
     // Fastify's error for the method QUERY at a path without a route for it.
     if (error.code === 'FST_ERR_ROUTE_MISSING_CONTENT_TYPE') {
@@ -16,9 +16,11 @@ export function installFailures(app: App, http: HttpContext, paths: PathMethods)
       return;
     }
     // If tracing is enabled, records the route in the request's span.
-    http.spans?.of(request.raw)?.onRoute(request);
+    http.spans?.openSpanOf(request.raw)?.onRoute(request);
     const failure =
-      error instanceof UnknownNameError ? error.atRoute(request.routeOptions.schema) : toMeridianError(error);
+      error instanceof UnknownNameError
+        ? error.withAdviceForRoute(request.routeOptions.schema)
+        : toMeridianError(error);
     sendFailure(http, reply.raw, request.id, failure);
   });
   app.setNotFoundHandler((request, reply) => {
@@ -79,13 +81,13 @@ function sendNoRoute(http: HttpContext, request: FastifyRequest, reply: FastifyR
     ? 'This node does not allow requests from pages of other origins. Add the origin of the page to its setting --cors-origins.'
     : `This path does not support the method. Use ${allow}.`;
   const error = new MeridianError('METHOD_NOT_ALLOWED', detail, { allow: methods });
-  const acceptPatchHeader = methods.includes('PATCH') ? ACCEPT_PATCH : '';
+  const acceptPatchHeader = methods.includes('PATCH') ? ACCEPT_PATCH_HEADER : '';
   sendFailure(http, reply.raw, request.id, error, headerLine('Allow', allow) + acceptPatchHeader);
 }
 
 /** The methods that each path supports. The router cannot list them, because it looks up the method first. */
 export class PathMethods {
-  readonly #patterns = new Map<string, { readonly fits: RegExp; readonly methods: Set<string> }>();
+  readonly #patterns = new Map<string, { readonly regex: RegExp; readonly methods: Set<string> }>();
 
   add(url: string, methods: string | readonly string[]): void {
     const path = url.replace(/\/$/, '');
@@ -95,7 +97,7 @@ export class PathMethods {
         .replace(/[.*+?^${}()|[\]\\]/g, '\\$&')
         .replace(/:[a-z]+/g, '[^/]+')
         .replace(/\\\*$/, '.+');
-      pattern = { fits: new RegExp(`^${source}/?$`), methods: new Set() };
+      pattern = { regex: new RegExp(`^${source}/?$`), methods: new Set() };
       this.#patterns.set(path, pattern);
     }
     for (const method of [methods].flat()) pattern.methods.add(method);
@@ -105,7 +107,7 @@ export class PathMethods {
   methodsAt(path: string): readonly string[] {
     const methods = new Set<string>();
     for (const pattern of this.#patterns.values()) {
-      if (pattern.fits.test(path)) for (const method of pattern.methods) methods.add(method);
+      if (pattern.regex.test(path)) for (const method of pattern.methods) methods.add(method);
     }
     return [...methods].sort();
   }

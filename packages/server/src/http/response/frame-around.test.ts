@@ -2,7 +2,7 @@ import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
 import fc from 'fast-check';
 import { decompress } from 'fzstd';
 import { expect, it } from 'vitest';
-import { frameAround } from './frame-around.ts';
+import { wrapZstdFrame } from './frame-around.ts';
 
 /** Pieces that are repeated, so that frames have blocks of all kinds, and refer back. */
 const anyContent = fc
@@ -20,7 +20,7 @@ it('puts texts around the content of any frame, as two decoders agree', () => {
         [constants.ZSTD_c_checksumFlag]: Number(isChecked),
       };
       const stored = { frame: zstdCompressSync(content, { params }), plainBytes: content.length };
-      const parts = frameAround(before.toString('latin1'), stored, after.toString('latin1')).take();
+      const parts = wrapZstdFrame(before.toString('latin1'), stored, after.toString('latin1')).finishedParts();
       const frame = Buffer.concat(parts.map((part) => (typeof part === 'string' ? Buffer.from(part, 'latin1') : part)));
       const expected = Buffer.concat([before, content, after]);
       expect(expected.equals(zstdDecompressSync(frame))).toBe(true);

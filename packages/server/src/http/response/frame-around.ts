@@ -22,7 +22,7 @@ const REPEATED_BYTE = 1;
  * This works for only one value per frame: its compressed blocks can be decoded only from the decoder's initial state.
  * A raw block before them leaves that state unchanged, but another value's compressed blocks would change it.
  */
-export function frameAround(prefix: string, { frame, plainBytes }: Frame, suffix: string): JsonWriter {
+export function wrapZstdFrame(prefix: string, { frame, plainBytes }: Frame, suffix: string): JsonWriter {
   const { first, last, end } = findBlockOffsets(asBuffer(frame));
   const output = new JsonWriter();
   output.ascii(MAGIC + DESCRIPTORS + littleEndian(prefix.length + plainBytes + suffix.length, 4));

@@ -1,12 +1,12 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { expect, it } from 'vitest';
-import { afterNextTurn } from '../../admission/pauses.ts';
+import { afterNextLoopIteration } from '../../admission/pauses.ts';
 import { JSON_HEADERS, openHttp } from '../http.testing.ts';
 import type { HttpContext } from '../http-context.ts';
 import { routeHandler } from './handler.ts';
 
 it('logs a slow request with the status of its response', async () => {
-  const opened = await openHttp({ limits: { slowMs: -1 } });
+  const opened = await openHttp({ limits: { slowRequestMs: -1 } });
   // Only a request that waits is timed, and the node serves a read from its own store without waiting.
   opened.node.gate = Promise.resolve();
   const statusOf = async (method: string, url: string, payload?: string) => {
@@ -29,17 +29,23 @@ it('logs a slow request with the status of its response', async () => {
 });
 
 it.each([
-  { method: 'PUT', wasPaused: true, hasLeft: true, done: ['freed', 'closed'] },
-  { method: 'PUT', wasPaused: true, hasLeft: false, done: ['run'] },
-  { method: 'PUT', wasPaused: false, hasLeft: true, done: ['run'] },
-  { method: 'GET', wasPaused: true, hasLeft: true, done: ['run'] },
-])('drops only a write whose client has left during a pause: %j', async ({ method, wasPaused, hasLeft, done }) => {
-  const steps: string[] = [];
-  const http = { pauses: { wasPaused: () => wasPaused }, arriving: { release: () => steps.push('freed') } };
-  const socket = { destroyed: false, destroy: () => steps.push('closed') };
-  const handle = routeHandler(http as unknown as HttpContext, () => void steps.push('run'));
-  handle({ raw: { method, socket } } as unknown as FastifyRequest, {} as FastifyReply);
-  socket.destroyed = hasLeft;
-  await new Promise<void>((resolve) => afterNextTurn(resolve));
-  expect(steps).toEqual(done);
-});
+  { method: 'PUT', wasRecentlyPaused: true, hasLeft: true, done: ['freed', 'closed'] },
+  { method: 'PUT', wasRecentlyPaused: true, hasLeft: false, done: ['run'] },
+  { method: 'PUT', wasRecentlyPaused: false, hasLeft: true, done: ['run'] },
+  { method: 'GET', wasRecentlyPaused: true, hasLeft: true, done: ['run'] },
+])(
+  'drops only a write whose client has left during a pause: %j',
+  async ({ method, wasRecentlyPaused, hasLeft, done }) => {
+    const steps: string[] = [];
+    const http = {
+      pauses: { wasRecentlyPaused: () => wasRecentlyPaused },
+      bodyBudget: { release: () => steps.push('freed') },
+    };
+    const socket = { destroyed: false, destroy: () => steps.push('closed') };
+    const handle = routeHandler(http as unknown as HttpContext, () => void steps.push('run'));
+    handle({ raw: { method, socket } } as unknown as FastifyRequest, {} as FastifyReply);
+    socket.destroyed = hasLeft;
+    await new Promise<void>((resolve) => afterNextLoopIteration(resolve));
+    expect(steps).toEqual(done);
+  },
+);

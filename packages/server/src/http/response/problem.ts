@@ -3,7 +3,7 @@
 import { ERRORS, type ErrorCode, MeridianError } from '@meridian/core/base/errors';
 import { TransactionFailed } from '../../node/service/transactions.ts';
 
-export const PROBLEM_TYPE = 'application/problem+json';
+export const PROBLEM_CONTENT_TYPE = 'application/problem+json';
 
 /**
  * How long a client should wait if the error's retry advice in `ERRORS` is `later`, and its details have no
@@ -15,7 +15,7 @@ export const RETRY_AFTER_SECONDS = 1;
 const RESERVED_FIELDS = new Set(['type', 'title', 'status', 'code', 'detail', 'requestId']);
 
 /** The stable identifier of an error type. docs/reference/errors.md explains each type. */
-export function problemTypeOf(code: ErrorCode): string {
+export function problemTypeUri(code: ErrorCode): string {
   return `urn:meridian:error:${code}`;
 }
 
@@ -23,7 +23,7 @@ export function problemTypeOf(code: ErrorCode): string {
 export function renderProblem(error: MeridianError, requestId: string): string {
   const kind = ERRORS[error.code];
   const problem: Record<string, unknown> = {
-    type: problemTypeOf(error.code),
+    type: problemTypeUri(error.code),
     title: kind.title,
     status: kind.status,
     code: error.code,

@@ -1,34 +1,35 @@
 // Writes HTTP responses: headers, bodies, compression and errors. Small responses are batched per event loop iteration.
 // Bodies are *binary text*: strings with one character per byte. Two budgets limit the memory that clients can occupy:
-// `http.arriving` for request bodies, which a response releases, and `http.unsent` for responses that are not sent yet.
-// `unsent.admit` throws RATE_LIMITED if that budget is exhausted, whereas `unsent.count` only records the size.
+// `http.bodyBudget` for request bodies, which a response releases, and `http.responseBudget` for responses that are not
+// sent yet. `responseBudget.admit` throws RATE_LIMITED if that budget is exhausted, whereas
+// `responseBudget.admitIgnoringLimit` only records the size.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { ERRORS, type ErrorCode, type MeridianError } from '@meridian/core/base/errors';
 import { inTimeSlices, TURN_WRITTEN_BYTES } from '../../admission/time-slices.ts';
 import { UnknownWrite } from '../../node/service/key-values.ts';
 import type { Coding } from '../../ports/compressor.ts';
-import { codingFor, wantedCodings } from '../codings.ts';
-import { isFollowed } from '../connection/pipelining.ts';
-import { isRead } from '../connection/plain/plain-request.ts';
-import { dateText, PlainResponse } from '../connection/plain/plain-response.ts';
+import { chooseResponseCoding, parseAcceptedCodings } from '../codings.ts';
+import { hasLaterRequests } from '../connection/pipelining.ts';
+import { isReadRequest } from '../connection/plain/plain-request.ts';
+import { formatHttpDate, PlainResponse } from '../connection/plain/plain-response.ts';
 import type { HttpContext } from '../http-context.ts';
 import { binaryText, JsonWriter } from '../json/writer.ts';
 import { traceIdOf } from '../request/trace-parent.ts';
-import { PROBLEM_TYPE, publicError, RETRY_AFTER_SECONDS, renderProblem } from './problem.ts';
+import { PROBLEM_CONTENT_TYPE, publicError, RETRY_AFTER_SECONDS, renderProblem } from './problem.ts';
 
 export const JSON_TYPE = 'application/json; charset=utf-8';
 
 /** The content types that `PATCH /kv/{key}` accepts (RFC 5789, 3.1). */
-export const ACCEPT_PATCH = 'Accept-Patch: application/json, application/merge-patch+json\r\n';
+export const ACCEPT_PATCH_HEADER = 'Accept-Patch: application/json, application/merge-patch+json\r\n';
 
 /**
  * Makes browsers withhold the response from cross-origin pages. If only responses with values had this
  * header, a page could detect whether a key exists.
  */
-export const NOT_EMBEDDABLE = 'Cross-Origin-Resource-Policy: same-origin\r\n';
+export const SAME_ORIGIN_ONLY_HEADER = 'Cross-Origin-Resource-Policy: same-origin\r\n';
 
-const BODY_HEADERS = `X-Content-Type-Options: nosniff\r\nCache-Control: no-store\r\n${NOT_EMBEDDABLE}`;
+const BODY_HEADERS = `X-Content-Type-Options: nosniff\r\nCache-Control: no-store\r\n${SAME_ORIGIN_ONLY_HEADER}`;
 const JSON_HEADERS = `Content-Type: ${JSON_TYPE}\r\n${BODY_HEADERS}`;
 /** Characters that a header value must not have (RFC 9110, 5.5). A line break would start another header. */
 const FORBIDDEN_CHARACTERS = /[^\t\x20-\x7e\x80-\xff]/;
@@ -74,7 +75,7 @@ export function commonHeaders(requestId: string, type: string): string {
 export function send(http: HttpContext, raw: ServerResponse, status: number, headers: string, body?: string): void {
   // `closesConnections` is set once the node is about to stop.
   if (http.closesConnections || (status === 503 && http.isCutOff?.())) closeAfterResponse(http, raw);
-  http.arriving.release(raw.req);
+  http.bodyBudget.release(raw.req);
   const response =
     body === undefined
       ? { http, raw, status, headers, body: '' }
@@ -83,15 +84,15 @@ export function send(http: HttpContext, raw: ServerResponse, status: number, hea
 }
 
 function enqueue(response: QueuedResponse): void {
-  if (queue.push(response) === 1) setImmediate(writeResponses);
+  if (queue.push(response) === 1) setImmediate(flushQueuedResponses);
 }
 
 /** Writes the responses that are ready, which may be before the event loop iteration ends. */
-export function writeResponses(): void {
+export function flushQueuedResponses(): void {
   if (queue.length === 0) return;
   const responses = queue;
   queue = [];
-  const date = dateText(Date.now());
+  const date = formatHttpDate(Date.now());
   let bytes = 0;
   for (const response of responses) {
     const { http, raw, status, headers, body } = response;
@@ -108,27 +109,27 @@ export function writeResponses(): void {
       if (raw instanceof PlainResponse) {
         raw.writeWhole(status, headers, body, date);
       } else {
-        raw.writeHead(status, pairsOf(headers));
+        raw.writeHead(status, toNodeHeaderList(headers));
         raw.end(body, 'latin1');
       }
     } catch (thrown) {
-      abort(http, raw.req, thrown);
+      logAndDestroyConnection(http, raw.req, thrown);
     }
   }
 }
 
 /** Handles a failure that cannot be reported in a response. Closes only this request's connection. */
-export function abort(http: HttpContext, request: IncomingMessage, thrown: unknown): void {
+export function logAndDestroyConnection(http: HttpContext, request: IncomingMessage, thrown: unknown): void {
   http.log.error(
     { event: 'http.request_failed', traceId: traceIdOf(request), err: thrown },
     'a request failed with an internal error; please report this as a bug',
   );
-  http.arriving.release(request);
+  http.bodyBudget.release(request);
   request.socket.destroy();
 }
 
 /** Converts header text to the flat list that Node's `writeHead` takes: name, value, name, value. */
-export function pairsOf(headers: string): string[] {
+export function toNodeHeaderList(headers: string): string[] {
   const lines = headers.split('\r\n').slice(0, -1);
   return lines.flatMap((line) => {
     const end = line.indexOf(': ');
@@ -142,7 +143,7 @@ export function pairsOf(headers: string): string[] {
  * already rejects new requests.
  */
 function closeAfterResponse({ isStopping }: HttpContext, raw: ServerResponse): void {
-  if (isStopping || !isFollowed(raw)) raw.shouldKeepAlive = false;
+  if (isStopping || !hasLaterRequests(raw)) raw.shouldKeepAlive = false;
 }
 
 /**
@@ -150,7 +151,7 @@ function closeAfterResponse({ isStopping }: HttpContext, raw: ServerResponse): v
  * other requests. `deliver` receives the final headers and body.
  * @throws RATE_LIMITED
  */
-export function sendRead(
+export function sendReadResponse(
   http: HttpContext,
   raw: ServerResponse,
   headers: string,
@@ -158,11 +159,11 @@ export function sendRead(
   deliver = sendBody,
 ): void | Promise<void> {
   const { byteLength } = body;
-  http.unsent.admit(raw, byteLength);
+  http.responseBudget.admit(raw, byteLength);
   const bodyOrPromise = finishInTimeSlices(body);
   if (!(bodyOrPromise instanceof Promise)) return sendMaybeCompressed(http, raw, headers, bodyOrPromise, deliver);
   return bodyOrPromise.then((finishedBody) => {
-    http.unsent.count(raw, finishedBody.byteLength);
+    http.responseBudget.admitIgnoringLimit(raw, finishedBody.byteLength);
     return sendMaybeCompressed(http, raw, headers, finishedBody, deliver);
   });
 }
@@ -177,10 +178,10 @@ function sendMaybeCompressed(
 ): void | Promise<void> {
   const { byteLength } = body;
   const accept = raw.req.headers['accept-encoding'];
-  const coding = codingFor(http.compressor.codings, accept, headers, byteLength);
+  const coding = chooseResponseCoding(http.compressor.codings, accept, headers, byteLength);
   if (!coding) return deliver(http, raw, headers, body);
   const sendSmaller = (bytes: Uint8Array | undefined): void => {
-    if (!bytes || (bytes.length >= 0.9 * byteLength && !wantedCodings(accept ?? '').needsCoding))
+    if (!bytes || (bytes.length >= 0.9 * byteLength && !parseAcceptedCodings(accept ?? '').needsCoding))
       deliver(http, raw, headers, body);
     else deliver(http, raw, withContentEncoding(headers, coding), JsonWriter.of(bytes));
   };
@@ -192,8 +193,8 @@ function sendMaybeCompressed(
  * Sends the response to a read whose body is already a zstd frame.
  * @throws RATE_LIMITED
  */
-export function sendFrame(http: HttpContext, raw: ServerResponse, headers: string, frame: JsonWriter): void {
-  http.unsent.admit(raw, frame.byteLength);
+export function sendZstdFrame(http: HttpContext, raw: ServerResponse, headers: string, frame: JsonWriter): void {
+  http.responseBudget.admit(raw, frame.byteLength);
   sendBody(http, raw, withContentEncoding(headers, 'zstd'), frame);
 }
 
@@ -203,7 +204,9 @@ function withContentEncoding(headers: string, coding: Coding): string {
 }
 
 function concatBody(body: JsonWriter): Buffer {
-  return Buffer.concat(body.take().map((part) => (typeof part === 'string' ? Buffer.from(part, 'latin1') : part)));
+  return Buffer.concat(
+    body.finishedParts().map((part) => (typeof part === 'string' ? Buffer.from(part, 'latin1') : part)),
+  );
 }
 
 /** Renders the parts of `body` that were deferred, such as base64 values, interleaved with other requests. */
@@ -213,15 +216,15 @@ export function finishInTimeSlices(body: JsonWriter): JsonWriter | Promise<JsonW
 
 /** Sends a 200 response whose body may consist of large parts. */
 export function sendBody(http: HttpContext, raw: ServerResponse, headers: string, body: JsonWriter): void {
-  const parts = body.take();
+  const parts = body.finishedParts();
   const [firstPart = ''] = parts;
   if (parts.length <= 1 && typeof firstPart === 'string') {
     send(http, raw, 200, headers, firstPart);
     return;
   }
   if (http.closesConnections) closeAfterResponse(http, raw);
-  http.arriving.release(raw.req);
-  raw.writeHead(200, pairsOf(`${headers}Content-Length: ${body.byteLength}\r\n`));
+  http.bodyBudget.release(raw.req);
+  raw.writeHead(200, toNodeHeaderList(`${headers}Content-Length: ${body.byteLength}\r\n`));
   raw.cork();
   for (const part of parts) {
     if (typeof part === 'string') raw.write(part, 'latin1');
@@ -243,7 +246,7 @@ export function sendJson(
   extraHeaders = '',
 ): void {
   const body = binaryText(JSON.stringify(value));
-  if (isRead(raw.req)) http.unsent.admit(raw, body.length);
+  if (isReadRequest(raw.req)) http.responseBudget.admit(raw, body.length);
   send(http, raw, status, commonHeaders(requestId, JSON_TYPE) + extraHeaders, body);
 }
 
@@ -259,9 +262,9 @@ export function sendFailure(
   // `retry` is the advice to clients: `retry` and `later` both invite another attempt, `later` after a delay.
   const { status, retry } = ERRORS[error.code];
   logFailure(http, raw.req, requestId, error, thrown);
-  http.spans?.of(raw.req)?.onFailure(requestId, error);
+  http.spans?.openSpanOf(raw.req)?.onFailure(requestId, error);
   if (raw.headersSent) {
-    http.arriving.release(raw.req);
+    http.bodyBudget.release(raw.req);
     raw.destroy();
     return;
   }
@@ -274,7 +277,7 @@ export function sendFailure(
   }
   const statusHeaders =
     headersForStatus(http, status, raw.req) + (retry === 'later' ? headerLine('Retry-After', delay) : '');
-  const headers = commonHeaders(requestId, PROBLEM_TYPE) + extraHeaders + statusHeaders;
+  const headers = commonHeaders(requestId, PROBLEM_CONTENT_TYPE) + extraHeaders + statusHeaders;
   send(http, raw, status, headers, binaryText(renderProblem(error, requestId)));
 }
 
@@ -290,12 +293,12 @@ function isFromEventSource({ method, url = '', headers }: IncomingMessage): bool
 }
 
 /** Rejects a request that has not reached the router yet. */
-export function reject(
+export function rejectBeforeRouting(
   http: HttpContext,
   request: IncomingMessage,
   response: ServerResponse,
   error: MeridianError,
-  requestId = http.ids.of(request),
+  requestId = http.requestIds.idFor(request),
 ): void {
   // Close the connection to avoid reading the rest of the body needlessly.
   if (!request.complete) response.shouldKeepAlive = false;
@@ -313,7 +316,7 @@ function headersForStatus({ compressor }: HttpContext, status: number, { method,
   // RFC 9110, 15.5.16
   if (otherHeaders['content-encoding'] !== undefined)
     return headerLine('Accept-Encoding', compressor.codings.join(', '));
-  return method === 'PATCH' ? ACCEPT_PATCH : '';
+  return method === 'PATCH' ? ACCEPT_PATCH_HEADER : '';
 }
 
 /** Error codes with a status of 500 or above that do not indicate a problem, and are not logged. */

@@ -7,7 +7,7 @@ import type { Static, TSchema } from 'typebox';
 import type { RequestOptions } from '../../node/service/request.ts';
 import type { Service } from '../../node/service/service.ts';
 import type { App, HttpContext } from '../http-context.ts';
-import { optionsOf, serviceOf } from '../request/call.ts';
+import { parseRequestOptions, serviceForCaller } from '../request/call.ts';
 import { routeHandler } from './handler.ts';
 import { send, sendJson } from './send.ts';
 
@@ -99,7 +99,7 @@ export function jsonRoute<Schema extends FastifySchema>(
         status = 200,
         body,
         headers = '',
-      } = await route.respond(serviceOf(http, request), optionsOf(http, request), request);
+      } = await route.respond(serviceForCaller(http, request), parseRequestOptions(http, request), request);
       if (body === undefined) send(http, reply.raw, status, `X-Request-Id: ${request.id}\r\n${headers}`);
       else sendJson(http, reply.raw, request.id, status, body, headers);
     },

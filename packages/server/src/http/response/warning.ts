@@ -1,6 +1,6 @@
 import type { ServerResponse } from 'node:http';
 import { PlainResponse } from '../connection/plain/plain-response.ts';
-import { addToHead } from './cors.ts';
+import { addHeadersOnWriteHead } from './cors.ts';
 import { headerLine } from './send.ts';
 
 /** Warns the client that part of its request was ignored. Must be called before the response is sent. */
@@ -12,5 +12,5 @@ export function addWarning(response: ServerResponse, warning: string): void {
 export function addHeader(response: ServerResponse, name: string, value: string): void {
   // A `PlainResponse` belongs to Meridian's own HTTP reader. Any other response belongs to Node's.
   if (response instanceof PlainResponse) response.extraHeaders += headerLine(name, value);
-  else addToHead(response, [name, value]);
+  else addHeadersOnWriteHead(response, [name, value]);
 }

@@ -8,11 +8,21 @@ import { TIME_MS_MAX } from '@meridian/core/record/causality/hybrid-clock';
 import { Type } from 'typebox';
 import type { RoleInfo, TokenInfo } from '../../node/service/access.ts';
 import type { App, HttpContext } from '../http-context.ts';
-import { checkBound } from '../request/call.ts';
-import { timeText } from '../response/envelope.ts';
+import { checkKeyRangeBound } from '../request/call.ts';
+import { formatIsoTime } from '../response/envelope.ts';
 import { type JsonOf, jsonRoute } from '../response/typed-route.ts';
 import { emptyResponse, jsonResponse, responses, WRITE_ERRORS } from './responses.ts';
-import { model, NoQuery, nullable, OptionsHeaders, oneOf, strictModel, strictObject, Time, Ttl } from './schemas.ts';
+import {
+  model,
+  NoQuery,
+  nullable,
+  OptionsHeaders,
+  strictModel,
+  strictObject,
+  stringEnum,
+  Time,
+  Ttl,
+} from './schemas.ts';
 
 const ROLES_PER_TOKEN_MAX = 50;
 const GRANTS_MAX = 100;
@@ -34,7 +44,7 @@ const TokenBody = strictModel('TokenSettings', {
   ttl: Type.Optional(nullable(Ttl)),
 });
 const GrantJson = strictModel('Grant', {
-  verbs: Type.Array(oneOf(VERBS), { minItems: 1, maxItems: VERBS.length }),
+  verbs: Type.Array(stringEnum(VERBS), { minItems: 1, maxItems: VERBS.length }),
   namespace: Type.String({
     pattern: NAMESPACE_PATTERN,
     description: 'A namespace name, or a name prefix followed by `*`. `*` alone also covers the cluster as a whole.',
@@ -125,7 +135,7 @@ type RequestedGrant = Omit<Grant, 'prefix'> & { readonly prefix?: string };
 /** Validates the key prefix of each grant. An omitted prefix becomes '', which covers all keys. @throws INVALID_BODY */
 function parseGrants(requestedGrants: readonly RequestedGrant[]): readonly Grant[] {
   const grants = requestedGrants.map(({ verbs, namespace, prefix = '' }) => ({ verbs, namespace, prefix }));
-  for (const { prefix } of grants) checkBound('prefix', prefix, 'INVALID_BODY');
+  for (const { prefix } of grants) checkKeyRangeBound('prefix', prefix, 'INVALID_BODY');
   return grants;
 }
 
@@ -262,7 +272,7 @@ function roleRoutes(app: App, http: HttpContext): void {
 }
 
 function renderToken({ id, name, roles, expiresAtMs }: TokenInfo): JsonOf<typeof Token> {
-  return { id, name, roles, expiresAt: expiresAtMs === null ? null : timeText(expiresAtMs) };
+  return { id, name, roles, expiresAt: expiresAtMs === null ? null : formatIsoTime(expiresAtMs) };
 }
 
 function renderRole({ name, grants }: RoleInfo): JsonOf<typeof Role> {

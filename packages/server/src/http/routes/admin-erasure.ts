@@ -6,7 +6,7 @@ import { Type } from 'typebox';
 import type { App, HttpContext } from '../http-context.ts';
 import { jsonRoute } from '../response/typed-route.ts';
 import { jsonResponse, responses } from './responses.ts';
-import { model, NoQuery, nullable, oneOf, strictModel } from './schemas.ts';
+import { model, NoQuery, nullable, strictModel, stringEnum } from './schemas.ts';
 
 /** What an erasure had to leave in the store. */
 const Unerased = model('Unerased', {
@@ -18,7 +18,7 @@ const Unerased = model('Unerased', {
 });
 
 const ErasureStatus = model('ErasureStatus', {
-  phase: oneOf(['none', 'removing', 'rewriting', 'ended']),
+  phase: stringEnum(['none', 'removing', 'rewriting', 'ended']),
   keysLeft: Type.Integer({ description: 'The number of deleted and expired keys still in the store.' }),
   waitingFor: Type.Array(Type.String(), {
     description: 'The stores that block the removal of deleted and expired keys.',
@@ -56,7 +56,7 @@ export function erasureRoutes(app: App, http: HttpContext): void {
       summary: 'Start erasing the data of deleted and expired keys on this node',
       description: 'Request `remove` on every node. When all nodes have finished, request `erase` on every node.',
       querystring: NoQuery,
-      body: strictModel('ErasureRequest', { step: oneOf(['remove', 'erase']) }),
+      body: strictModel('ErasureRequest', { step: stringEnum(['remove', 'erase']) }),
       response: responses({ 200: jsonResponse('The erasure has started.', ErasureStatus) }),
     },
     respond: async (service, options, request) => ({

@@ -4,7 +4,7 @@ import { Type } from 'typebox';
 import type { App, HttpContext } from '../http-context.ts';
 import { jsonRoute } from '../response/typed-route.ts';
 import { jsonResponse, responses } from './responses.ts';
-import { mapOf, model, NoQuery, nullable, oneOf } from './schemas.ts';
+import { mapOf, model, NoQuery, nullable, stringEnum } from './schemas.ts';
 
 const HistoryPeriod = model('HistoryPeriod', {
   endMs: Type.Integer(),
@@ -21,7 +21,7 @@ const HistoryPeriod = model('HistoryPeriod', {
 });
 const HistoryEvent = model('HistoryEvent', {
   atMs: Type.Integer(),
-  kind: oneOf(['problem', 'recovery', 'change']),
+  kind: stringEnum(['problem', 'recovery', 'change']),
   text: Type.String({ description: 'A human-readable message. Its wording may change.' }),
 });
 const NodeHistory = model('NodeHistory', {

@@ -9,11 +9,11 @@ import { type InspectedValue, PREVIEW_BYTES_MAX } from '../../node/service/inspe
 import type { App, HttpContext } from '../http-context.ts';
 import { jsonRoute } from '../response/typed-route.ts';
 import { jsonResponse, responses } from './responses.ts';
-import { mapOf, model, nullable, oneOf, strictObject, Time } from './schemas.ts';
+import { mapOf, model, nullable, strictObject, stringEnum, Time } from './schemas.ts';
 
 const Value = model('InspectedValue', {
   preview: Type.String({ description: `The first ${PREVIEW_BYTES_MAX} bytes of the value.` }),
-  encoding: oneOf(['utf8', 'base64'], { description: 'The encoding of `preview`.' }),
+  encoding: stringEnum(['utf8', 'base64'], { description: 'The encoding of `preview`.' }),
   isTruncated: Type.Boolean(),
   bytes: Type.Integer({ description: 'The size of the whole value.' }),
   contentType: Type.String(),
@@ -37,7 +37,7 @@ const Copy = model('InspectedCopy', {
 const Replica = model('InspectedReplica', {
   store: Type.String(),
   region: Type.String(),
-  state: oneOf(['current', 'behind', 'concurrent', 'unreachable'], {
+  state: stringEnum(['current', 'behind', 'concurrent', 'unreachable'], {
     description: 'Compared with the replicas that responded.',
   }),
   problem: nullable(Type.String({ description: 'Why the replica is unreachable.' })),
@@ -46,7 +46,7 @@ const Replica = model('InspectedReplica', {
 const Inspection = model('KeyInspection', {
   key: Type.String(),
   namespace: Type.String(),
-  mode: oneOf(['eventual', 'strong']),
+  mode: stringEnum(['eventual', 'strong']),
   partition: Type.Integer(),
   replicas: Type.Array(Replica),
 });

@@ -8,12 +8,12 @@ import type { LayoutStore } from '@meridian/core/cluster/placement/layout';
 import { Type } from 'typebox';
 import type { LayoutResult } from '../../node/service/layout.ts';
 import type { App, HttpContext } from '../http-context.ts';
-import { timeText } from '../response/envelope.ts';
+import { formatIsoTime } from '../response/envelope.ts';
 import { headerLine } from '../response/send.ts';
 import { type JsonOf, type JsonResponse, jsonRoute } from '../response/typed-route.ts';
-import { Phase, regionsOf, WantedLayout } from './layout-schemas.ts';
+import { LayoutPhase, parseRequestedRegions, RequestedLayout } from './layout-schemas.ts';
 import { jsonResponse, responses, WRITE_ERRORS } from './responses.ts';
-import { model, NoQuery, nullable, OptionsHeaders, oneOf, strictModel, Time } from './schemas.ts';
+import { model, NoQuery, nullable, OptionsHeaders, strictModel, stringEnum, Time } from './schemas.ts';
 
 const Store = model('LayoutStore', {
   name: Type.String(),
@@ -25,7 +25,7 @@ const Store = model('LayoutStore', {
 });
 const Layout = model('Layout', {
   version: Type.Integer({ description: 'Increases with each change. Also returned as the `ETag`.' }),
-  phase: Phase,
+  phase: LayoutPhase,
   regions: Type.Array(
     model('LayoutRegion', {
       name: Type.String(),
@@ -108,7 +108,7 @@ export function layoutRoutes(app: App, http: HttpContext): void {
         'bootstraps again, and the other stores receive the writes that only it holds.',
       querystring: NoQuery,
       headers: OptionsHeaders,
-      body: strictModel('Retirement', { action: oneOf(['retire']), store: Type.String() }),
+      body: strictModel('Retirement', { action: stringEnum(['retire']), store: Type.String() }),
       response: responses({ 200: jsonResponse('The store is retired.', Layout, HEADERS) }, [
         ...LayoutErrors,
         ...WRITE_ERRORS,
@@ -134,7 +134,7 @@ function startWithoutPeersRoute(app: App, http: HttpContext): void {
         'For the first node of a new or renamed cluster. Applies only to the current disk of this node, not to a replacement.',
       querystring: NoQuery,
       headers: OptionsHeaders,
-      body: strictModel('LoneStartRequest', { action: oneOf(['alone']) }),
+      body: strictModel('LoneStartRequest', { action: stringEnum(['alone']) }),
       response: responses({ 200: jsonResponse('The node is serving.', LoneStart) }, [
         'LAYOUT_CONFLICT',
         ...WRITE_ERRORS,
@@ -189,7 +189,7 @@ function acceptLossRoute(app: App, http: HttpContext): void {
         'versions of all strong namespaces are raised.',
       querystring: NoQuery,
       headers: OptionsHeaders,
-      body: strictModel('LossAcceptance', { action: oneOf(['accept']) }),
+      body: strictModel('LossAcceptance', { action: stringEnum(['accept']) }),
       response: responses({ 200: jsonResponse('The accepted loss.', AcceptedLoss) }, [
         ...LayoutErrors,
         ...WRITE_ERRORS,
@@ -220,7 +220,7 @@ function putLayoutRoute(app: App, http: HttpContext): void {
           Type.String({ description: 'Required: the `ETag` of the layout that the client has read.' }),
         ),
       }),
-      body: WantedLayout,
+      body: RequestedLayout,
       response: responses({ 202: jsonResponse('The layout change has started.', Layout, HEADERS) }, [
         ...LayoutErrors,
         'CONDITION_FAILED',
@@ -236,7 +236,7 @@ function putLayoutRoute(app: App, http: HttpContext): void {
           `The layout has version ${version}, not ${expectedVersion}. Read it again before you change it.`,
           { version },
         );
-      await service.layout.change(regionsOf(request.body), version, options);
+      await service.layout.change(parseRequestedRegions(request.body), version, options);
       return { ...layoutResponse(await service.layout.agreed(options)), status: 202 };
     },
   });
@@ -264,7 +264,7 @@ function layoutResponse(layout: LayoutResult): JsonResponse<JsonOf<typeof Layout
     })),
     retired: retired.map(({ store, retiredAtMs, returnedAs = null }) => ({
       store,
-      retiredAt: timeText(retiredAtMs),
+      retiredAt: formatIsoTime(retiredAtMs),
       returnedAs,
     })),
     differingNodes,

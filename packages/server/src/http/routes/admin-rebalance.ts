@@ -6,14 +6,20 @@ import type { LayoutPlanResult } from '../../node/service/layout.ts';
 import type { App, HttpContext } from '../http-context.ts';
 import { allowNoBody } from '../request/body-parser.ts';
 import { type JsonOf, jsonRoute } from '../response/typed-route.ts';
-import { ChangeFields, LayoutVersion, regionsOf, Size, WantedLayout } from './layout-schemas.ts';
+import {
+  DataSizeFields,
+  LayoutChangeFields,
+  LayoutVersion,
+  parseRequestedRegions,
+  RequestedLayout,
+} from './layout-schemas.ts';
 import { jsonResponse, responses, WRITE_ERRORS } from './responses.ts';
-import { model, NoQuery, nullable, OptionsHeaders, oneOf, strictModel } from './schemas.ts';
+import { model, NoQuery, nullable, OptionsHeaders, strictModel, stringEnum } from './schemas.ts';
 
 const Replica = model('Replica', { store: Type.String(), region: Type.String() });
 const Balance = nullable(
   model('RegionBalance', {
-    stores: Type.Array(model('StoreSize', { name: Type.String(), ...Size })),
+    stores: Type.Array(model('StoreSize', { name: Type.String(), ...DataSizeFields })),
     aboveShare: Type.Number({
       description: 'How far the fullest store exceeds its capacity-weighted share: 0.05 is 5%.',
     }),
@@ -27,13 +33,16 @@ const Plan = model('LayoutPlan', {
   ),
   version: Type.Integer({ description: 'The layout version that the plan is based on.' }),
   measuredAt: Type.String({ description: 'The store whose contents all key and byte counts are estimated from.' }),
-  moves: Type.Array(model('PlannedMove', { from: Replica, to: Replica, partitions: Type.Integer(), ...Size }), {
-    description: 'The data that stores must receive, and the stores that can supply it.',
-  }),
+  moves: Type.Array(
+    model('PlannedMove', { from: Replica, to: Replica, partitions: Type.Integer(), ...DataSizeFields }),
+    {
+      description: 'The data that stores must receive, and the stores that can supply it.',
+    },
+  ),
   refill: model(
     'PlannedRefill',
     {
-      ...Size,
+      ...DataSizeFields,
       seconds: Type.Integer({
         description:
           'The time until the last store has received its data, at `keysPerSecond` and `bytesPerSecond` per store.',
@@ -83,13 +92,13 @@ const Plan = model('LayoutPlan', {
 
 const RebalanceBody = strictModel('RebalanceCommand', {
   dryRun: Type.Optional(Type.Boolean()),
-  layout: Type.Optional(WantedLayout),
+  layout: Type.Optional(RequestedLayout),
   version: Type.Optional(LayoutVersion),
-  action: Type.Optional(oneOf(['pause', 'resume', 'cancel'])),
+  action: Type.Optional(stringEnum(['pause', 'resume', 'cancel'])),
 });
 
 const tags = ['Administration'];
-const Change = model('LayoutChange', ChangeFields);
+const Change = model('LayoutChange', LayoutChangeFields);
 
 export function rebalanceRoutes(app: App, http: HttpContext): void {
   progressRoute(app, http);
@@ -130,10 +139,14 @@ export function rebalanceRoutes(app: App, http: HttpContext): void {
         return { body: await service.layout.steer(action, options) };
       }
       if (dryRun) {
-        const plan = await service.layout.plan(layout && regionsOf(layout), options);
+        const plan = await service.layout.plan(layout && parseRequestedRegions(layout), options);
         return { body: { summary: summarizePlan(plan, layout !== undefined), ...renderPlan(plan) } };
       }
-      const change = await service.layout.change(layout && regionsOf(layout), requirePlanVersion(body), options);
+      const change = await service.layout.change(
+        layout && parseRequestedRegions(layout),
+        requirePlanVersion(body),
+        options,
+      );
       return { status: change.phase === 'stable' ? 200 : 202, body: change };
     },
   });

@@ -7,10 +7,10 @@ import { invalidBody } from '@meridian/core/base/errors';
 import type { NamespaceId, Sequence, StoreId } from '@meridian/core/base/ids';
 import { FORMER_IDS_MAX } from '@meridian/core/cluster/placement/namespace';
 import { fromApi } from '@meridian/core/cluster/placement/namespace-settings';
-import { decodePast, VERSION_BASE_MAX } from '@meridian/core/consensus/codec/past-codec';
-import type { RegisterPast } from '@meridian/core/consensus/paxos/restored-requests';
+import { decodeRestoredMetadata, VERSION_BASE_MAX } from '@meridian/core/consensus/codec/past-codec';
+import type { RestoredMetadata } from '@meridian/core/consensus/paxos/restored-requests';
 import { IDEMPOTENCY_RECORD_PREFIX } from '@meridian/core/consensus/transactions/idempotency-records';
-import { vectorOf } from '@meridian/core/protocol/vector-entries';
+import { vectorFromWire } from '@meridian/core/protocol/vector-entries';
 import { TIME_MS_MAX } from '@meridian/core/record/causality/hybrid-clock';
 import { type Static, Type } from 'typebox';
 import { checkKey } from '../../admission/check-key.ts';
@@ -20,11 +20,11 @@ import type { App, HttpContext } from '../http-context.ts';
 import { CONTENT_TYPE_LENGTH_MAX, RECORDS_MAX } from '../limits.ts';
 import { allowNoBody } from '../request/body-parser.ts';
 import { SIBLINGS_MAX } from '../request/body-shapes.ts';
-import { namespaceOf } from '../request/call.ts';
+import { namespaceFromPath } from '../request/call.ts';
 import { decodeBase64 } from '../request/envelope.ts';
 import { jsonRoute } from '../response/typed-route.ts';
 import { NamespaceBody } from './namespaces/namespaces.ts';
-import { decodeValue, Vector } from './portable-records.ts';
+import { decodeValue, versionVectorSchema } from './portable-records.ts';
 import { jsonResponse, operationResponses, WRITE_ERRORS } from './responses.ts';
 import { model, NamespaceParams, NoQuery, OptionsHeaders, OptionsQuery, strictModel } from './schemas.ts';
 
@@ -68,7 +68,9 @@ const RestoreBody = strictModel('BackedUpRecords', {
           description: 'For a strong key: its version and idempotency keys, as encoded by `meridian backup`. Base64.',
         }),
       ),
-      includes: Type.Optional(Vector('For a key with partial updates: the writes that its values include.')),
+      includes: Type.Optional(
+        versionVectorSchema('For a key with partial updates: the writes that its values include.'),
+      ),
     }),
     { maxItems: RECORDS_MAX },
   ),
@@ -140,7 +142,7 @@ export function restoreRoutes(app: App, http: HttpContext): void {
     },
     respond: async (service, options, request) => {
       const { formerGeneration = 0, formerVersionBase, formerIds, ...settings } = request.body;
-      const name = namespaceOf(request);
+      const name = namespaceFromPath(request);
       const inBackup = {
         generation: formerGeneration,
         versionBase: formerVersionBase,
@@ -195,7 +197,7 @@ function* decodeRecords(
       key,
       values: decodedValues,
       past: past === undefined ? undefined : parseRegisterPast(past, at),
-      includes: includes && vectorOf(Object.entries(includes) as [StoreId, Sequence][]),
+      includes: includes && vectorFromWire(Object.entries(includes) as [StoreId, Sequence][]),
     });
   }
   return decodedRecords;
@@ -208,10 +210,10 @@ function isIdempotencyRecord(key: string): boolean {
 }
 
 /** @throws INVALID_BODY */
-function parseRegisterPast(text: string, at: number): RegisterPast {
+function parseRegisterPast(text: string, at: number): RestoredMetadata {
   try {
     const bytes = decodeBase64(text);
-    if (bytes) return decodePast(bytes);
+    if (bytes) return decodeRestoredMetadata(bytes);
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;
   }

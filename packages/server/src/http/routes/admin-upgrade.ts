@@ -4,7 +4,7 @@ import { Type } from 'typebox';
 import type { App, HttpContext } from '../http-context.ts';
 import { jsonRoute } from '../response/typed-route.ts';
 import { jsonResponse, responses } from './responses.ts';
-import { model, NoQuery, OptionsHeaders, oneOf, strictModel } from './schemas.ts';
+import { model, NoQuery, OptionsHeaders, strictModel, stringEnum } from './schemas.ts';
 
 export const UpgradeFields = {
   isFinished: Type.Boolean({
@@ -44,7 +44,7 @@ export function upgradeRoutes(app: App, http: HttpContext): void {
         'back to that release.',
       querystring: NoQuery,
       headers: OptionsHeaders,
-      body: strictModel('UpgradeCommand', { action: oneOf(['finish']) }),
+      body: strictModel('UpgradeCommand', { action: stringEnum(['finish']) }),
       response: responses({ 200: jsonResponse('All nodes have confirmed the upgrade.', Upgrade) }, [
         'INVALID_BODY',
         'UPGRADE_NOT_READY',

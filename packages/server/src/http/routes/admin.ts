@@ -10,12 +10,12 @@ import {
   CacheUse,
   Consistency,
   model,
+  NodeProblems,
+  NodeWarnings,
   NoQuery,
   NullableNumber,
   nullable,
-  Problems,
   strictObject,
-  Warnings,
 } from './schemas.ts';
 
 const NodeLoad = model('NodeLoad', {
@@ -42,8 +42,8 @@ const RegionNode = model('NodeStatus', {
   engine: Type.Optional(nullable(Type.String({ description: '`leveldb` or `postgres`. Null if unknown.' }))),
   cache: Type.Optional(nullable(CacheUse)),
   state: Type.Optional(nullable(Type.String({ description: "As in the node's health report. Null if unknown." }))),
-  problems: Problems,
-  warnings: Warnings,
+  problems: NodeProblems,
+  warnings: NodeWarnings,
   unreachable: nullable(Type.Array(Type.String(), { description: 'The stores that this node cannot reach directly.' })),
   troubledLinks: Type.Array(
     model('TroubledLink', {

@@ -2,10 +2,10 @@ import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { namesTag } from '@meridian/core/base/entity-tags';
+import { headerMatchesEtag } from '@meridian/core/base/entity-tags';
 import { MeridianError } from '@meridian/core/base/errors';
 import { orUndefined } from '@meridian/core/base/or-undefined';
-import { wantedCodings } from '../codings.ts';
+import { parseAcceptedCodings } from '../codings.ts';
 import type { App, HttpContext } from '../http-context.ts';
 import { binaryText } from '../json/writer.ts';
 import { headerLine, send } from '../response/send.ts';
@@ -43,16 +43,16 @@ export function consoleRoute(app: App, http: HttpContext): void {
     respond: (_, request, reply) => {
       page ??= readPage(http.corsOrigins.filter((origin) => SAFE_ORIGIN.test(origin)));
       // Over plain HTTP, browsers accept no better compression than gzip.
-      const isGzipped = wantedCodings(request.headers['accept-encoding'] ?? '').codings.includes('gzip');
+      const isGzipped = parseAcceptedCodings(request.headers['accept-encoding'] ?? '').codings.includes('gzip');
       const headers = `${page.headers}ETag: "${page.etag}${isGzipped ? '-gzip' : ''}"\r\nX-Request-Id: ${request.id}\r\n`;
-      if (namesTag(request.headers['if-none-match'] ?? '', page.etag)) {
+      if (headerMatchesEtag(request.headers['if-none-match'] ?? '', page.etag)) {
         send(http, reply.raw, 304, headers);
         return;
       }
       const coding = isGzipped ? 'Content-Encoding: gzip\r\n' : '';
       const type = 'Content-Type: text/html; charset=utf-8\r\n';
       const body = isGzipped ? page.gzipped : page.plain;
-      http.unsent.admit(reply.raw, body.length);
+      http.responseBudget.admit(reply.raw, body.length);
       send(http, reply.raw, 200, headers + type + coding, body);
     },
   });

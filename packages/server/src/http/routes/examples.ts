@@ -15,11 +15,11 @@ interface Example {
   /** Bodies that are not plain JSON, by media type. */
   readonly otherBodies?: Readonly<Record<string, unknown>>;
   /** What the reader must do first, if the example does not work on a new demo cluster. */
-  readonly first?: string;
+  readonly prerequisite?: string;
 }
 
-/** Precedes `first` in the description of a call. */
-export const FIRST_STEP = '**To try the example:**';
+/** Precedes `prerequisite` in the description of a call. */
+export const PREREQUISITE_LABEL = '**To try the example:**';
 
 const TRANSACTION = {
   operations: [
@@ -64,16 +64,16 @@ function keyExamples(suffix: string, user: string, namespace: { ns?: string }): 
     createValue: {
       parameters: namespace,
       body: { key, value: { items: { tea: 1 } } },
-      first: 'If the key exists already, remove it with `DELETE` first.',
+      prerequisite: 'If the key exists already, remove it with `DELETE` first.',
     },
     putValue: { parameters: keyParameters, body: { value }, otherBodies: { '*/*': 'Any bytes' } },
-    getValue: { parameters: keyParameters, first: CREATE_KEY_FIRST },
+    getValue: { parameters: keyParameters, prerequisite: CREATE_KEY_FIRST },
     patchValue: {
       parameters: keyParameters,
       body: { increment: { items: { tea: 1 } } },
       otherBodies: { [MERGE_PATCH_MEDIA]: { items: { milk: 1 } } },
     },
-    deleteValue: { parameters: keyParameters, first: CREATE_KEY_FIRST },
+    deleteValue: { parameters: keyParameters, prerequisite: CREATE_KEY_FIRST },
     listKeys: { parameters: namespace },
     deletePrefix: { parameters: { ...namespace, prefix: 'example:', dryRun: true } },
     batch: {
@@ -85,7 +85,7 @@ function keyExamples(suffix: string, user: string, namespace: { ns?: string }): 
         ],
       },
     },
-    watch: { parameters: namespace, first: 'Use `curl -N`, because this page waits for the response to end.' },
+    watch: { parameters: namespace, prerequisite: 'Use `curl -N`, because this page waits for the response to end.' },
   };
   return Object.fromEntries(Object.entries(examples).map(([id, example]) => [id + suffix, example]));
 }
@@ -96,24 +96,28 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
   ...keyExamples('InNamespace', 'bo', { ns: 'default' }),
   transaction: {
     body: TRANSACTION,
-    first: 'Send it to `/namespaces/{ns}/transaction`, because the namespace `default` is not strong.',
+    prerequisite: 'Send it to `/namespaces/{ns}/transaction`, because the namespace `default` is not strong.',
   },
   transactionInNamespace: {
     parameters: { ns: 'example' },
     body: TRANSACTION,
-    first: 'Create the strong namespace with `PUT /namespaces/{ns}` first.',
+    prerequisite: 'Create the strong namespace with `PUT /namespaces/{ns}` first.',
   },
 
   getNamespace: { parameters: { ns: 'default' } },
   putNamespace: { parameters: { ns: 'example' }, body: { mode: 'strong' } },
-  dropNamespace: { parameters: { ns: 'example' }, first: 'Create the namespace with `PUT` first.' },
-  restoreNamespace: { parameters: { ns: 'example' }, body: {}, first: 'Create the namespace and drop it first.' },
+  dropNamespace: { parameters: { ns: 'example' }, prerequisite: 'Create the namespace with `PUT` first.' },
+  restoreNamespace: {
+    parameters: { ns: 'example' },
+    body: {},
+    prerequisite: 'Create the namespace and drop it first.',
+  },
   getPartitions: { parameters: { ns: 'default' } },
   getLedger: { parameters: { ns: 'default', key: 'example:price' } },
   restoreFromLedger: {
     parameters: { ns: 'example-prices' },
     body: { key: 'example:price', id: 'id-from-the-ledger' },
-    first:
+    prerequisite:
       'Create the namespace with `"conflict": "lww"`, and write the key in two regions at once. Then fill in an `id` from its ledger of overwritten writes.',
   },
 
@@ -127,32 +131,38 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
   // This example has no `If-Match`, because one click would then remove the other stores of a larger demo cluster.
   putLayout: {
     body: { regions: DEMO_REGIONS.map((name) => ({ name, stores: [{ name: `${name}-1` }] })) },
-    first: 'Compare it with `GET /admin/layout`, and set `If-Match` to the `ETag` of that response.',
+    prerequisite: 'Compare it with `GET /admin/layout`, and set `If-Match` to the `ETag` of that response.',
   },
   retireStore: {
     body: { action: 'retire', store: 'name-of-the-lost-store' },
-    first: 'Fill in the name of a store that is down.',
+    prerequisite: 'Fill in the name of a store that is down.',
   },
-  refillStore: { body: { store: 'name-of-the-store' }, first: 'Fill in the name of a store that has lost rows.' },
+  refillStore: {
+    body: { store: 'name-of-the-store' },
+    prerequisite: 'Fill in the name of a store that has lost rows.',
+  },
   acceptLoss: { body: { action: 'accept' } },
   startAlone: { body: { action: 'alone' } },
   finishUpgrade: { body: { action: 'finish' } },
   beginErasure: { body: { step: 'remove' } },
   changeLinks: { body: { heal: true, everywhere: true } },
 
-  createToken: { body: { name: 'example', roles: ['reader'], ttl: 3600 }, first: SECURE_DEMO },
+  createToken: { body: { name: 'example', roles: ['reader'], ttl: 3600 }, prerequisite: SECURE_DEMO },
   revokeToken: {
     parameters: { id: 'id-of-the-token' },
-    first: `${SECURE_DEMO} Create a token, and fill in its \`id\`.`,
+    prerequisite: `${SECURE_DEMO} Create a token, and fill in its \`id\`.`,
   },
   getRole: { parameters: { name: 'reader' } },
-  putRole: { parameters: { name: 'example' }, body: { grants: GRANTS }, first: SECURE_DEMO },
-  deleteRole: { parameters: { name: 'example' }, first: `${SECURE_DEMO} Create the role with \`PUT\` first.` },
-  restoreAccess: { body: { roles: [{ name: 'example-restored', grants: GRANTS }], tokens: [] }, first: SECURE_DEMO },
+  putRole: { parameters: { name: 'example' }, body: { grants: GRANTS }, prerequisite: SECURE_DEMO },
+  deleteRole: { parameters: { name: 'example' }, prerequisite: `${SECURE_DEMO} Create the role with \`PUT\` first.` },
+  restoreAccess: {
+    body: { roles: [{ name: 'example-restored', grants: GRANTS }], tokens: [] },
+    prerequisite: SECURE_DEMO,
+  },
 
   startBackup: {
     body: { target: 'file:///tmp/example-meridian-backup' },
-    first: 'Choose another directory if an earlier demo has used this one.',
+    prerequisite: 'Choose another directory if an earlier demo has used this one.',
   },
   prepareRestore: { parameters: { ns: 'example-restored' }, body: { mode: 'eventual' } },
   restoreRecords: {
@@ -168,9 +178,11 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
  * share a schema.
  */
 export function addExample(operation: OpenApiOperation): void {
-  const { parameters, body, otherBodies, first } = EXAMPLES[operation.operationId?.replace(/Head$/, '') ?? ''] ?? {};
+  const { parameters, body, otherBodies, prerequisite } =
+    EXAMPLES[operation.operationId?.replace(/Head$/, '') ?? ''] ?? {};
   for (const parameter of operation.parameters ?? []) parameter.example = parameters?.[parameter.name];
   for (const [type, media] of Object.entries(operation.requestBody?.content ?? {}))
     media.example = type === JSON_MEDIA ? body : otherBodies?.[type];
-  if (first) operation.description = `${operation.description ?? ''}\n\n${FIRST_STEP} ${first}`.trimStart();
+  if (prerequisite)
+    operation.description = `${operation.description ?? ''}\n\n${PREREQUISITE_LABEL} ${prerequisite}`.trimStart();
 }

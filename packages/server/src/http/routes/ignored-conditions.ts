@@ -5,7 +5,7 @@
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import type { FastifyContextConfig, FastifyRequest, RouteOptions } from 'fastify';
 import { DRY_RUN_FIELDS } from '../request/body-shapes.ts';
-import { namesIn } from '../request/unknown-names.ts';
+import { schemaPropertyNames } from '../request/unknown-names.ts';
 import { addWarning } from '../response/warning.ts';
 
 declare module 'fastify' {
@@ -60,7 +60,7 @@ const READ_METHODS: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS']);
 export function rejectIgnoredConditions(route: RouteOptions): void {
   if ([route.method].flat().every((method) => READ_METHODS.has(method))) return;
   const { handler, schema, config = {} } = route;
-  const declaredHeaders = namesIn(schema?.headers);
+  const declaredHeaders = schemaPropertyNames(schema?.headers);
   const undeclaredConditions = Object.entries(CONDITIONS)
     .filter(([name]) => !declaredHeaders.includes(name))
     .map(([name, isHarmless]) => ({ name, header: name.toLowerCase(), isHarmless }));
@@ -68,7 +68,9 @@ export function rejectIgnoredConditions(route: RouteOptions): void {
   // `context` is the optional body of a DELETE, and `json` a general JSON body. Their schemas may allow unknown
   // fields, and so would not reject a `dryRun` field.
   const mayAllowUnknownFields = config.body === 'context' || config.body === 'json';
-  const fields = mayAllowUnknownFields ? DRY_RUN_FIELDS.filter((name) => !namesIn(schema?.body).includes(name)) : [];
+  const fields = mayAllowUnknownFields
+    ? DRY_RUN_FIELDS.filter((name) => !schemaPropertyNames(schema?.body).includes(name))
+    : [];
   route.handler = function (request, reply) {
     for (const { name, header, isHarmless } of undeclaredConditions) {
       const value = request.headers[header];
@@ -90,8 +92,8 @@ function notSupported(parameter: string, config: FastifyContextConfig): Meridian
 }
 
 function dryRunAdvice({ schema }: RouteOptions): string {
-  if (namesIn(schema?.querystring).includes('dryRun')) return 'Send it as "dryRun" in the query.';
-  return namesIn(schema?.body).includes('dryRun')
+  if (schemaPropertyNames(schema?.querystring).includes('dryRun')) return 'Send it as "dryRun" in the query.';
+  return schemaPropertyNames(schema?.body).includes('dryRun')
     ? 'Send it as "dryRun" in the body.'
     : 'This call does not support dry runs.';
 }

@@ -5,20 +5,20 @@ import { NAME_PATTERN } from '@meridian/core/base/ids';
 import { CHANGE_PHASES } from '@meridian/core/cluster/placement/layout-phases';
 import { type Static, Type } from 'typebox';
 import type { RequestedRegion } from '../../node/service/layout.ts';
-import { model, nullable, oneOf, strictModel } from './schemas.ts';
+import { model, nullable, strictModel, stringEnum } from './schemas.ts';
 
-export const Phase = oneOf(['stable', ...CHANGE_PHASES], {
+export const LayoutPhase = stringEnum(['stable', ...CHANGE_PHASES], {
   description: '`stable`: no change is in progress. The other values are the phases of a change, in order.',
 });
 
-export const Size = { keys: Type.Integer(), bytes: Type.Integer() };
+export const DataSizeFields = { keys: Type.Integer(), bytes: Type.Integer() };
 
 /** The progress of a layout change. */
-export const ChangeFields = {
+export const LayoutChangeFields = {
   version: nullable(
     Type.Integer({ description: 'The version of `/admin/layout`; `null` until the nodes have agreed on a layout.' }),
   ),
-  phase: Phase,
+  phase: LayoutPhase,
   isPaused: Type.Boolean(),
   isCancelled: Type.Boolean({ description: 'The cluster is reverting to the layout from before the change.' }),
   reason: Type.Optional(
@@ -26,11 +26,11 @@ export const ChangeFields = {
   ),
   step: Type.Integer({ description: 'The number of the current phase. 0 if no change is in progress.' }),
   steps: Type.Integer({ description: 'The total number of phases.' }),
-  copied: model('DataSize', Size, {
+  copied: model('DataSize', DataSizeFields, {
     description: 'The data that stores have received so far and did not hold before.',
   }),
   planned: nullable(
-    model('DataSize', Size, {
+    model('DataSize', DataSizeFields, {
       description:
         'The data that stores must receive according to the plan. `null` if there was no plan, or the change ' +
         'is being reverted.',
@@ -59,7 +59,7 @@ const Correction = Type.Number({
     'If omitted, an existing store keeps its factor.',
 });
 
-export const WantedLayout = model(
+export const RequestedLayout = model(
   'WantedLayout',
   {
     regions: Type.Array(
@@ -99,7 +99,7 @@ const NAME = new RegExp(NAME_PATTERN);
  * Converts a requested layout to the regions that the layout service takes, and fills in defaults.
  * @throws INVALID_BODY for a name that is not valid in a cluster file
  */
-export function regionsOf({ regions }: Static<typeof WantedLayout>): readonly RequestedRegion[] {
+export function parseRequestedRegions({ regions }: Static<typeof RequestedLayout>): readonly RequestedRegion[] {
   const namedItems = regions.flatMap((region) => [
     region,
     ...region.stores,

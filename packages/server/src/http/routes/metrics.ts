@@ -3,11 +3,11 @@
 import { type Static, Type } from 'typebox';
 import type { App, HttpContext } from '../http-context.ts';
 import { binaryText } from '../json/writer.ts';
-import { optionsOf, serviceOf } from '../request/call.ts';
+import { parseRequestOptions, serviceForCaller } from '../request/call.ts';
 import { commonHeaders, JSON_TYPE, send } from '../response/send.ts';
 import { rawRoute } from '../response/typed-route.ts';
 import { jsonResponse, responses } from './responses.ts';
-import { CacheUse, mapOf, model, NoQuery, NullableNumber, nullable, oneOf, strictObject } from './schemas.ts';
+import { CacheUse, mapOf, model, NoQuery, NullableNumber, nullable, strictObject, stringEnum } from './schemas.ts';
 
 const tags = ['Administration'];
 
@@ -49,7 +49,7 @@ export type MetricsSummary = Static<typeof MetricsSummary>;
 
 const MetricsQuery = strictObject({
   format: Type.Optional(
-    oneOf(['series', 'summary'], {
+    stringEnum(['series', 'summary'], {
       description:
         '`summary` returns rates, latency, errors, lag, keys and memory. `series`, the default, returns every metric.',
     }),
@@ -70,7 +70,7 @@ export function metricsRoutes(app: App, http: HttpContext): void {
       }),
     },
     respond: async (_, request, reply) => {
-      serviceOf(http, request).permit('monitor', optionsOf(http, request));
+      serviceForCaller(http, request).permit('monitor', parseRequestOptions(http, request));
       const text = await http.metrics.text();
       send(http, reply.raw, 200, commonHeaders(request.id, http.metrics.contentType), binaryText(text));
     },
@@ -89,12 +89,12 @@ export function metricsRoutes(app: App, http: HttpContext): void {
       }),
     },
     respond: async (_, request, reply) => {
-      serviceOf(http, request).permit('monitor', optionsOf(http, request));
+      serviceForCaller(http, request).permit('monitor', parseRequestOptions(http, request));
       const { format = 'series' } = request.query;
       const body = await http.metrics.json(format);
       // The summary is indented, because people read it in a terminal.
       const text = binaryText(format === 'summary' ? `${JSON.stringify(body, null, 2)}\n` : JSON.stringify(body));
-      http.unsent.admit(reply.raw, text.length);
+      http.responseBudget.admit(reply.raw, text.length);
       send(http, reply.raw, 200, commonHeaders(request.id, JSON_TYPE), text);
     },
   });

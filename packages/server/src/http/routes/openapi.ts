@@ -98,7 +98,7 @@ export function openApiRoute(app: App, http: HttpContext): void {
     schema: { hide: true, querystring: NoQuery },
     respond: async (_, request, reply) => {
       text ??= binaryText(JSON.stringify(app.swagger()));
-      http.unsent.admit(reply.raw, text.length);
+      http.responseBudget.admit(reply.raw, text.length);
       send(http, reply.raw, 200, commonHeaders(request.id, JSON_TYPE), text);
     },
   });

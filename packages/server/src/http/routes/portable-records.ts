@@ -7,20 +7,20 @@ import { Type } from 'typebox';
 import { checkKey } from '../../admission/check-key.ts';
 import type { PortableRecord } from '../../node/service/replication.ts';
 import { CONTENT_TYPE_LENGTH_MAX, RECORDS_MAX } from '../limits.ts';
-import { RECORDS_ADVICE, SIBLINGS_MAX, STORES_MAX } from '../request/body-shapes.ts';
-import { checkStored, decodeBase64 } from '../request/envelope.ts';
-import { type CompiledPart, compileValidator } from '../request/validators.ts';
-import { mapOf, nullable, oneOf, strictModel, strictObject } from './schemas.ts';
+import { RECORDS_ADVICE, SIBLINGS_MAX, VECTOR_STORES_MAX } from '../request/body-shapes.ts';
+import { checkValueIfJson, decodeBase64 } from '../request/envelope.ts';
+import { compileValidator, type SchemaToCompile } from '../request/validators.ts';
+import { mapOf, nullable, strictModel, strictObject, stringEnum } from './schemas.ts';
 
 const Sequence = Type.Integer({ minimum: 1, maximum: Number.MAX_SAFE_INTEGER });
 const Instant = Type.Integer({ minimum: 0, maximum: TIME_MS_MAX, description: 'Milliseconds since the Unix epoch.' });
 const STORE_PATTERN = '^[A-Za-z0-9._-]{3,200}$';
 
-export const Vector = (description: string) =>
+export const versionVectorSchema = (description: string) =>
   mapOf(Sequence, {
     title: 'VersionVector',
     description,
-    maxProperties: STORES_MAX,
+    maxProperties: VECTOR_STORES_MAX,
     propertyNames: { pattern: STORE_PATTERN },
   });
 /** The fields of one stored value. `store` and `sequence` are the dot of the write that created it. */
@@ -31,14 +31,14 @@ const SIBLING = {
   body: nullable(Type.String({ description: 'Base64.' })),
   contentType: Type.String({ maxLength: CONTENT_TYPE_LENGTH_MAX, pattern: '^[ -~]*$' }),
   kind: Type.Optional(
-    oneOf(['part', 'overwrite', 'lifetime'], {
+    stringEnum(['part', 'overwrite', 'lifetime'], {
       description:
         'The sibling belongs to a counter, or sets a new TTL for other siblings. `body` then has a special ' +
         'format.',
     }),
   ),
   expiresAtMs: nullable(Instant),
-  session: Type.Optional(Vector("The writes that the writer's session had seen.")),
+  session: Type.Optional(versionVectorSchema("The writes that the writer's session had seen.")),
 };
 const PortableSibling = strictModel('PortableSibling', {
   ...SIBLING,
@@ -55,12 +55,12 @@ const PortableLedgerEntry = strictModel('PortableLedgerEntry', {
   hiddenAtMs: Instant,
   keepUntilMs: Instant,
 });
-export const Portable = strictModel(
+export const PortableRecordSchema = strictModel(
   'PortableRecord',
   {
     namespace: Type.String({ minLength: 1, maxLength: 200 }),
     key: Type.String(),
-    vector: Vector('For each store, the highest sequence that the record includes.'),
+    vector: versionVectorSchema('For each store, the highest sequence that the record includes.'),
     siblings: Type.Array(PortableSibling, { maxItems: SIBLINGS_MAX }),
     ledger: Type.Optional(
       Type.Array(PortableLedgerEntry, {
@@ -83,18 +83,18 @@ export const Portable = strictModel(
 );
 
 /** The body of `POST /replicate/`. */
-export const PortableRecords = strictModel('PortableRecords', {
-  records: Type.Array(Portable, { maxItems: RECORDS_MAX }),
+export const PortableRecordsBody = strictModel('PortableRecords', {
+  records: Type.Array(PortableRecordSchema, { maxItems: RECORDS_MAX }),
 });
 const AnyRecords = strictObject({ records: Type.Array(Type.Unknown(), { maxItems: RECORDS_MAX }) });
 
-const checkSchema = compileValidator({ schema: Portable, httpPart: 'body' });
+const checkSchema = compileValidator({ schema: PortableRecordSchema, httpPart: 'body' });
 
 /**
  * Compiles the route's schemas, but leaves the records to `checkRecords`: validating them all at once
  * could block the event loop for too long.
  */
-export function compileExceptRecords(part: CompiledPart): ReturnType<typeof compileValidator> {
+export function compileValidatorExceptRecords(part: SchemaToCompile): ReturnType<typeof compileValidator> {
   return compileValidator(part.httpPart === 'body' ? { ...part, schema: AnyRecords } : part);
 }
 
@@ -151,6 +151,6 @@ export function* decodeValue(
       { bytes: body.length, bytesMax: valueBytesMax },
     );
   }
-  yield* checkStored(body, contentType, location);
+  yield* checkValueIfJson(body, contentType, location);
   return body;
 }

@@ -8,7 +8,12 @@ import { allowNoBody } from '../request/body-parser.ts';
 import { RECORDS_ADVICE } from '../request/body-shapes.ts';
 import { checkRegion } from '../request/call.ts';
 import { jsonRoute } from '../response/typed-route.ts';
-import { checkRecords, compileExceptRecords, Portable, PortableRecords } from './portable-records.ts';
+import {
+  checkRecords,
+  compileValidatorExceptRecords,
+  PortableRecordSchema,
+  PortableRecordsBody,
+} from './portable-records.ts';
 import { jsonResponse, operationResponses, responses, WRITE_ERRORS } from './responses.ts';
 import { model, OptionsHeaders, OptionsQuery, strictModel, strictObject } from './schemas.ts';
 
@@ -30,7 +35,7 @@ const SyncCounts = model('SyncResult', {
 });
 const Changes = model('ChangePage', {
   store: Type.String(),
-  changes: Type.Array(model('ChangedRecord', { sequence: Type.Integer(), record: Portable })),
+  changes: Type.Array(model('ChangedRecord', { sequence: Type.Integer(), record: PortableRecordSchema })),
   upTo: Type.Integer({ description: 'Pass this as `since` in the next request.' }),
   isComplete: Type.Boolean({ description: 'Whether there are no further changes.' }),
 });
@@ -42,7 +47,7 @@ export function replicationRoutes(app: App, http: HttpContext): void {
     method: 'POST',
     url: '/replicate/',
     config: { body: 'records', isIdempotent: true },
-    validatorCompiler: compileExceptRecords,
+    validatorCompiler: compileValidatorExceptRecords,
     preValidation: ({ body }, _reply, done) =>
       done(
         Array.isArray((body as { records?: unknown } | null)?.records)
@@ -61,7 +66,7 @@ export function replicationRoutes(app: App, http: HttpContext): void {
         '`503 REPLICA_UNAVAILABLE` while the store is unreachable.',
       querystring: OptionsQuery,
       headers: OptionsHeaders,
-      body: PortableRecords,
+      body: PortableRecordsBody,
       response: operationResponses({ 200: jsonResponse('The result of the merge.', MergeCounts) }, [
         'INVALID_KEY',
         'NAMESPACE_CONFLICT',

@@ -38,7 +38,7 @@ it.each<Asked & { readonly call: `${keyof Service}.${string}`; readonly with: re
     headers: { 'meridian-context': 'header', 'meridian-overlap': 'refuse-region', 'meridian-turn': 'mine' },
     body: { context: 'body' },
     call: 'keyValues.delete',
-    with: ['default', 'k', 'header', { rejectsOverlap: 'region', turn: 'mine' }],
+    with: ['default', 'k', 'header', { rejectsOverlap: 'region', reservationName: 'mine' }],
   },
   {
     request: 'POST /kv/',
@@ -68,7 +68,7 @@ it.each<Asked & { readonly call: `${keyof Service}.${string}`; readonly with: re
     request: 'GET /kv/k?wait=10m',
     headers: { 'if-none-match': '"a-raw",'.repeat(9) },
     call: 'watches.readWhenChanged',
-    with: ['default', 'k', { waitMs: 600_000, tags: new Array(8).fill('a') }],
+    with: ['default', 'k', { waitMs: 600_000, knownEtags: new Array(8).fill('a') }],
   },
   {
     request: 'POST /namespaces/shop/transaction',

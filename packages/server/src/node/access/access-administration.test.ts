@@ -162,7 +162,7 @@ describe('a token that a node does not know', () => {
   const identify = async (cluster: TestCluster, node: string, secret: string) => {
     const identity = await cluster.node(node).access.identify(`Bearer ${secret}`);
     if (identity.service) return 'accepted';
-    return cluster.node(node).access.refuse(identity, { requestId: 'r' }).code;
+    return cluster.node(node).access.rejectCredentials(identity, { requestId: 'r' }).code;
   };
   const UNKNOWN = `mrd_${'x'.repeat(43)}`;
 

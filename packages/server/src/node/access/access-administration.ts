@@ -2,14 +2,14 @@ import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
 import { ALL_GRANTS, BUILT_IN_ROLES, type Grant } from '@meridian/core/cluster/access/grants';
 import {
-  ACCESS_NAME,
+  ACCESS_DEFINITION_NAME,
   type AccessDefinition,
   NO_ACCESS_DEFINITION,
   type StoredToken,
 } from '@meridian/core/cluster/definitions/access-definition';
 import type { Sha256 } from '../../ports/digest.ts';
 import type { Random } from '../../ports/random.ts';
-import { type DefinitionRegisters, isUnknown } from '../namespaces/definition-registers.ts';
+import { type DefinitionRegisters, isOutcomeUnknown } from '../namespaces/definition-registers.ts';
 import { ROLES_MAX, TOKENS_MAX } from '../runtime/limits.ts';
 import type { AccessService, RoleInfo, TokenInfo } from '../service/access.ts';
 import type { RequestOptions } from '../service/request.ts';
@@ -48,7 +48,7 @@ export class AccessAdministration implements AccessService {
    * @throws QUORUM_UNAVAILABLE
    */
   async refresh(timeoutMs: number): Promise<void> {
-    await this.#definitions.refresh(ACCESS_NAME, { requestId: 'tokens', level: 'strong', timeoutMs });
+    await this.#definitions.refresh(ACCESS_DEFINITION_NAME, { requestId: 'tokens', level: 'strong', timeoutMs });
   }
 
   /**
@@ -96,7 +96,7 @@ export class AccessAdministration implements AccessService {
     await this.#change(options, (current) => {
       return this.#validate({ ...current, tokens: [...current.tokens, token] }, [token]);
     }).catch((error: unknown) => {
-      throw isUnknown(error) ? tokenOutcomeUnknown(token, error) : error;
+      throw isOutcomeUnknown(error) ? tokenOutcomeUnknown(token, error) : error;
     });
     return { token: toTokenInfo(token), secret };
   }
@@ -203,7 +203,7 @@ export class AccessAdministration implements AccessService {
     // there that would still work after access control is enabled.
     if (!this.#rules)
       throw conflict('This cluster has no access control. Add the section "access" to the cluster file first.');
-    await this.#definitions.change(ACCESS_NAME, options, (current = NO_ACCESS_DEFINITION) =>
+    await this.#definitions.change(ACCESS_DEFINITION_NAME, options, (current = NO_ACCESS_DEFINITION) =>
       change({ ...current, tokens: this.#unexpiredTokens(current) }),
     );
   }

@@ -15,7 +15,7 @@ export function unauthenticated(): MeridianError {
  * The error for a token that may be valid, but cannot be verified at the moment. It is not
  * `UNAUTHENTICATED`, because clients treat that as final and discard the token.
  */
-export function uncheckable(): MeridianError {
+export function tokenUnverifiable(): MeridianError {
   return new MeridianError(
     'REPLICA_UNAVAILABLE',
     'This node cannot check the token at the moment, so nothing was done. Try again later, or ask another node.',

@@ -1,4 +1,4 @@
-import { withoutTokens } from '@meridian/core/base/bearer-token';
+import { maskTokens } from '@meridian/core/base/bearer-token';
 import type { AccessMode } from '@meridian/core/cluster/access/access-rules';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
@@ -43,7 +43,7 @@ export class AccessLog {
   }
 
   /** Logs a rejected request. The requested key is omitted, because some applications have secrets in their keys. */
-  rejected(
+  logRejection(
     client: string,
     { requestId, traceId, address }: Caller,
     permission?: Pick<RequiredPermission, 'verb' | 'namespace'>,
@@ -81,7 +81,7 @@ export class AccessLog {
     return this.#rejections.get('') ?? { client: 'others', address: undefined, count: LINES_MAX };
   }
 
-  now(): string {
+  isoTimestamp(): string {
     // biome-ignore lint/style/noRestrictedGlobals: it only formats the time of the Clock port
     return new Date(this.#clock.wallMs()).toISOString();
   }
@@ -120,5 +120,5 @@ export class AccessLog {
 
 /** Makes text from a client safe to log: masks tokens, truncates it, and replaces everything but visible ASCII characters. */
 export function sanitizeForLog<Text extends string | undefined>(text: Text): Text {
-  return (text && withoutTokens(text).slice(0, LOGGED_TEXT_MAX).replaceAll(UNSAFE_CHARACTERS, '?')) as Text;
+  return (text && maskTokens(text).slice(0, LOGGED_TEXT_MAX).replaceAll(UNSAFE_CHARACTERS, '?')) as Text;
 }

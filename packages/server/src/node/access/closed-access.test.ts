@@ -27,7 +27,7 @@ function accessWith(rules: Partial<AccessRules>, jwtVerifier?: JwtVerifier): Clo
 
 it('prefers a role of the cluster file to a created one of the same name', async () => {
   const access = accessWith({ roles: new Map([['clerk', writing('shop')]]) });
-  access.learn({ tokens: [tokenOf('a')], roles: [{ name: 'clerk', grants: writing('bank') }] });
+  access.setApiTokensAndRoles({ tokens: [tokenOf('a')], roles: [{ name: 'clerk', grants: writing('bank') }] });
   const { service } = await access.identify('Bearer a');
   expect(['shop', 'bank'].map((name) => service?.mayChange(name, 'key'))).toEqual([true, false]);
 });
@@ -36,7 +36,7 @@ it('revokes a permission from a connection with a certificate when its role lose
   const access = accessWith({ certificates: [{ subject: 'CN=till', roles: ['clerk'] }] });
   const certificate = { names: ['CN=till'], expiresAtMs: Infinity };
   for (const namespace of ['shop', 'bank']) {
-    access.learn({ tokens: [], roles: [{ name: 'clerk', grants: writing(namespace) }] });
+    access.setApiTokensAndRoles({ tokens: [], roles: [{ name: 'clerk', grants: writing(namespace) }] });
     expect((await access.identify(undefined, certificate)).service?.mayChange('shop', 'key')).toBe(
       namespace === 'shop',
     );
@@ -54,7 +54,7 @@ it.each(['during', 'after'])('verifies a JWT again if the keys of its issuer cha
   const valid = { rule: { rolesClaim: 'roles' }, claims: {}, expiresAtMs: Infinity };
   const verify = vi.fn().mockResolvedValueOnce(valid).mockResolvedValue({ problem: 'unknown key' });
   const onKeysChange = vi.fn<JwtVerifier['onKeysChange']>();
-  const access = accessWith({}, { verify, onKeysChange, unavailable: () => [], reloadKeys() {}, stop() {} });
+  const access = accessWith({}, { verify, onKeysChange, unavailableIssuers: () => [], reloadKeys() {}, stop() {} });
   const first = access.identify('Bearer a.b.c');
   if (when === 'after') await first;
   onKeysChange.mock.lastCall?.[0]();
@@ -70,8 +70,8 @@ it('lists the tokens that have yet to expire, the earliest first', () => {
     tokenOf('over', EPOCH_MS),
     tokenOf('soon', EPOCH_MS + 1),
   ];
-  access.learn({ tokens, roles: [] });
-  expect(access.tokenEnds().map(({ id }) => id)).toEqual(['soon', 'late']);
+  access.setApiTokensAndRoles({ tokens, roles: [] });
+  expect(access.tokenExpiries().map(({ id }) => id)).toEqual(['soon', 'late']);
 });
 
 it.each([

@@ -1,12 +1,12 @@
 import { BoundedMap } from '@meridian/core/base/bounded-map';
 import type { MeridianError } from '@meridian/core/base/errors';
 import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
-import { claimedRoles } from '@meridian/core/cluster/access/claimed-roles';
+import { rolesFromJwtClaims } from '@meridian/core/cluster/access/claimed-roles';
 import { BUILT_IN_ROLES, type Grant } from '@meridian/core/cluster/access/grants';
 import { permissionsOf } from '@meridian/core/cluster/access/permissions';
 import {
   type AccessDefinition,
-  CREATED_TOKEN,
+  CREATED_TOKEN_PATTERN,
   NO_ACCESS_DEFINITION,
 } from '@meridian/core/cluster/definitions/access-definition';
 import type { ClientCertificate } from '../../ports/client-certificates.ts';
@@ -17,7 +17,7 @@ import type { Log } from '../../ports/log.ts';
 import type { TokenExpiry } from '../../ports/machine.ts';
 import type { Caller } from '../service/request.ts';
 import type { Identity, Service, ServiceAccess } from '../service/service.ts';
-import { unauthenticated, uncheckable } from './access-errors.ts';
+import { tokenUnverifiable, unauthenticated } from './access-errors.ts';
 import { AccessLog, sanitizeForLog } from './access-log.ts';
 import { guardedService } from './guarded-service.ts';
 
@@ -99,11 +99,11 @@ export class ClosedAccess implements ServiceAccess {
         : this.#identityWithoutPermissions(ANONYMOUS);
     this.#unknownIdentity = this.#identityWithoutPermissions(UNKNOWN);
     dependencies.jwtVerifier?.onKeysChange(() => this.#clearCaches());
-    this.learn(NO_ACCESS_DEFINITION);
+    this.setApiTokensAndRoles(NO_ACCESS_DEFINITION);
   }
 
   /** Replaces the tokens and roles that were created through the API. Those in the cluster file are always kept. */
-  learn({ tokens, roles }: AccessDefinition): void {
+  setApiTokensAndRoles({ tokens, roles }: AccessDefinition): void {
     // The cluster file's roles come last, so that they override a role of the same name that was created through another node's API.
     this.#roles = new Map([...roles.map(({ name, grants }) => [name, grants] as const), ...this.#rules.roles]);
     this.#clientsByTokenHash = new Map();
@@ -119,7 +119,7 @@ export class ClosedAccess implements ServiceAccess {
   }
 
   /** The tokens that are currently valid and have an expiry time, earliest first. */
-  tokenEnds(): readonly TokenExpiry[] {
+  tokenExpiries(): readonly TokenExpiry[] {
     const nowMs = this.#dependencies.clusterClock.wallMs();
     return this.#apiTokens
       .flatMap(({ id, name, expiresAtMs }) =>
@@ -164,7 +164,7 @@ export class ClosedAccess implements ServiceAccess {
       return client;
     }
     // The token has the format of those created through the API, so this node may not have learned it yet.
-    if (CREATED_TOKEN.test(token)) return this.#identifyAfterRefresh(token);
+    if (CREATED_TOKEN_PATTERN.test(token)) return this.#identifyAfterRefresh(token);
     const { jwtVerifier } = this.#dependencies;
     return jwtVerifier && JWT.test(token) ? this.#identifyByJwt(token, jwtVerifier) : this.#unknownIdentity;
   }
@@ -245,7 +245,7 @@ export class ClosedAccess implements ServiceAccess {
     const subject = typeof claims.sub === 'string' ? sanitizeForLog(claims.sub) : '?';
     const client = this.#createClient(
       `jwt ${subject} (issuer ${rule.issuer})`,
-      claimedRoles(rule, claims),
+      rolesFromJwtClaims(rule, claims),
       expiresAtMs,
     );
     clientsByHeader.set(`Bearer ${token}`, client);
@@ -258,9 +258,9 @@ export class ClosedAccess implements ServiceAccess {
   }
 
   /** Logs the rejection of a client without valid credentials, and returns the error to send. */
-  refuse({ name, isUnchecked }: Identity, caller: Caller): MeridianError {
-    this.#log.rejected(name, caller);
-    return isUnchecked ? uncheckable() : unauthenticated();
+  rejectCredentials({ name, isUnchecked }: Identity, caller: Caller): MeridianError {
+    this.#log.logRejection(name, caller);
+    return isUnchecked ? tokenUnverifiable() : unauthenticated();
   }
 
   stop(): void {
@@ -272,5 +272,11 @@ export class ClosedAccess implements ServiceAccess {
 /** Access to a cluster whose file has no `access` section: every client gets the unguarded service. */
 export function openAccess(service: Service): ServiceAccess {
   const anybody = { name: ANONYMOUS, service };
-  return { isOpen: true, publicService: service, identify: () => anybody, refuse: unauthenticated, stop: () => {} };
+  return {
+    isOpen: true,
+    publicService: service,
+    identify: () => anybody,
+    rejectCredentials: unauthenticated,
+    stop: () => {},
+  };
 }

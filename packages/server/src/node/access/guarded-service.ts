@@ -16,7 +16,7 @@ import { INSPECTION_PERMISSIONS } from '../service/inspection.ts';
 import { KEY_VALUE_PERMISSIONS, LISTING_PERMISSIONS, SESSION_PERMISSIONS } from '../service/key-values.ts';
 import { LAYOUT_PERMISSIONS } from '../service/layout.ts';
 import { DROP_PERMISSIONS, LEDGER_PERMISSIONS, NAMESPACE_PERMISSIONS } from '../service/namespaces.ts';
-import { asFailure } from '../service/outcome.ts';
+import { toError } from '../service/outcome.ts';
 import type {
   Guard,
   PermissionRule,
@@ -58,9 +58,12 @@ export interface GuardedClient {
 }
 
 /** The names of the sub-services of `Service`: the members whose methods handle clients' calls. */
-export type ServicePart = Exclude<keyof Service, 'node' | 'region' | 'client' | 'permit' | 'checkAhead' | 'mayChange'>;
+export type SubServiceName = Exclude<
+  keyof Service,
+  'node' | 'region' | 'client' | 'permit' | 'checkAhead' | 'mayChange'
+>;
 
-export const PERMISSIONS: { readonly [Name in ServicePart]: PermissionRules<Service[Name]> } = {
+export const PERMISSIONS: { readonly [Name in SubServiceName]: PermissionRules<Service[Name]> } = {
   keyValues: KEY_VALUE_PERMISSIONS,
   severalKeys: SEVERAL_KEYS_PERMISSIONS,
   transactions: TRANSACTION_PERMISSIONS,
@@ -100,13 +103,13 @@ export function guardedService(service: Service, client: GuardedClient, mode: Ac
     ([part, rules]: [string, Readonly<Record<string, PermissionRule>>]) => {
       const calls = Object.entries(rules).map(([call, rule]) => [
         call,
-        guard.guarded(service, part as ServicePart, call, rule),
+        guard.guardMethod(service, part as SubServiceName, call, rule),
       ]);
       return [part, Object.fromEntries(calls)];
     },
   );
   return {
-    ...(Object.fromEntries(subServices) as Pick<Service, ServicePart>),
+    ...(Object.fromEntries(subServices) as Pick<Service, SubServiceName>),
     node: service.node,
     region: service.region,
     client: client.isAuthenticated ? client : undefined,
@@ -136,11 +139,12 @@ class ClientGuard implements Guard {
    * request. Each part of the rule is optional:
    * - `check` runs before the call, and `checkEach` checks each item of a list separately;
    * - `guardArguments` adds checks to the callbacks among the arguments;
-   * - `show` filters the result down to what the client may see;
-   * - `act` names the call in the audit log, and `target` is the index of the argument that names what it changes.
+   * - `filterResult` filters the result down to what the client may see;
+   * - `auditAction` names the call in the audit log, and `auditTargetIndex` is the index of the argument that names
+   *   what it changes.
    */
-  guarded(service: Service, part: ServicePart, call: string, rule: PermissionRule): ServiceMethod {
-    const { check, checkEach, guardArguments, show, act, target } = rule;
+  guardMethod(service: Service, part: SubServiceName, call: string, rule: PermissionRule): ServiceMethod {
+    const { check, checkEach, guardArguments, filterResult, auditAction, auditTargetIndex } = rule;
     return (...args) => {
       const caller = args.at(-1) as Caller;
       check?.(this, caller, ...(args as never[]));
@@ -149,11 +153,11 @@ class ClientGuard implements Guard {
         return this.#callWithPermittedItems(checkEach, (subService[call] as ServiceMethod).bind(subService), args);
       const guardedArgs = guardArguments?.(this, caller, ...(args as never[])) ?? args;
       const result: unknown = Reflect.apply(subService[call] as ServiceMethod, subService, guardedArgs);
-      if (show) return show(this, result as never);
-      if (act === undefined) return result;
-      const actionName = typeof act === 'string' ? act : act(...(args as never[]));
+      if (filterResult) return filterResult(this, result as never);
+      if (auditAction === undefined) return result;
+      const actionName = typeof auditAction === 'string' ? auditAction : auditAction(...(args as never[]));
       if (actionName === undefined) return result;
-      const targetName = target === undefined ? undefined : (args[target] as string | undefined);
+      const targetName = auditTargetIndex === undefined ? undefined : (args[auditTargetIndex] as string | undefined);
       return this.#logOutcome(actionName, targetName, caller, result as Promise<unknown>);
     };
   }
@@ -170,7 +174,7 @@ class ClientGuard implements Guard {
         checkEach(this, caller, namespace, item);
         return undefined;
       } catch (thrown) {
-        return asFailure(thrown);
+        return toError(thrown);
       }
     });
     const permittedItems = items.filter((_item, at) => !rejections[at]);
@@ -189,7 +193,7 @@ class ClientGuard implements Guard {
   }
 
   /** Whether the client may know that this namespace exists. */
-  sees({ name }: { readonly name: string }): boolean {
+  maySeeNamespace({ name }: { readonly name: string }): boolean {
     return this.mode === 'log' || allowsAnythingIn(this.#client.permissions, name);
   }
 
@@ -221,7 +225,7 @@ class ClientGuard implements Guard {
     if (!isAllowed) this.#reject(permission, caller, alwaysEnforce);
   }
 
-  checkAnythingIn(namespace: string, caller: Caller): void {
+  checkAnyPermissionIn(namespace: string, caller: Caller): void {
     if (!allowsAnythingIn(this.#client.permissions, namespace))
       this.#reject({ verb: 'read', namespace }, caller, false);
   }
@@ -240,7 +244,7 @@ class ClientGuard implements Guard {
   }
 
   #reject(permission: RequiredPermission, caller: Caller, alwaysEnforce: boolean): void {
-    this.#log.rejected(this.#client.name, caller, permission);
+    this.#log.logRejection(this.#client.name, caller, permission);
     if (this.mode === 'enforce' || alwaysEnforce)
       throw this.#client.isAuthenticated ? forbidden(permission) : unauthenticated();
   }
@@ -253,7 +257,7 @@ class ClientGuard implements Guard {
     pendingResult: Promise<unknown>,
   ): Promise<unknown> {
     let outcome = 'done';
-    const beganAt = this.#log.now();
+    const beganAt = this.#log.isoTimestamp();
     try {
       return await pendingResult;
     } catch (error) {

@@ -9,7 +9,7 @@ async function startEmpty(cluster: TestCluster): Promise<() => void> {
   cluster.wipe('eu-1');
   for (const peer of ['us-1', 'ap-1']) cluster.split('eu-1', peer);
   await cluster.start('eu-1');
-  const rejection = { reason: 'no such node', isStranger: true };
+  const rejection = { reason: 'no such node', isNotInPeerLayout: true };
   return () => cluster.member('eu-1').process?.transport.handler?.onRejected?.('us-1' as NodeName, rejection);
 }
 

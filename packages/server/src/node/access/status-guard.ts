@@ -1,7 +1,7 @@
 import type { NodeStatus } from '@meridian/core/cluster/node-status';
 import { notInLayout } from '../runtime/errors.ts';
 import type { Service } from '../service/service.ts';
-import { PERMISSIONS, type ServiceMethod, type ServicePart } from './guarded-service.ts';
+import { PERMISSIONS, type ServiceMethod, type SubServiceName } from './guarded-service.ts';
 
 /** Which sub-services need the cluster's data. The others always respond, so that an operator can diagnose and fix problems. */
 const NEEDS_DATA = {
@@ -29,9 +29,11 @@ const NEEDS_DATA = {
   erasure: false,
   backups: false,
   access: false,
-} as const satisfies Record<ServicePart, boolean>;
+} as const satisfies Record<SubServiceName, boolean>;
 
-type DataSubServiceName = { [Name in ServicePart]: (typeof NEEDS_DATA)[Name] extends true ? Name : never }[ServicePart];
+type DataSubServiceName = {
+  [Name in SubServiceName]: (typeof NEEDS_DATA)[Name] extends true ? Name : never;
+}[SubServiceName];
 
 /**
  * Wraps the service, so that each call that needs data fails with REPLICA_UNAVAILABLE while the node may not read,
@@ -41,7 +43,7 @@ export function guardedByStatus<FullService extends Service>(
   service: FullService,
   status: NodeStatus,
 ): Omit<FullService, DataSubServiceName> & Pick<Service, DataSubServiceName> {
-  const guardedMethod = (part: ServicePart, call: string): ServiceMethod => {
+  const guardedMethod = (part: SubServiceName, call: string): ServiceMethod => {
     const target = service[part];
     return (...args) => {
       // The method is looked up on each call, because the simulator replaces it to observe calls.
@@ -51,7 +53,7 @@ export function guardedByStatus<FullService extends Service>(
       return Promise.reject(notInLayout(status));
     };
   };
-  const subServices = (Object.keys(NEEDS_DATA) as ServicePart[])
+  const subServices = (Object.keys(NEEDS_DATA) as SubServiceName[])
     .filter((part) => NEEDS_DATA[part])
     .map((part) => [
       part,

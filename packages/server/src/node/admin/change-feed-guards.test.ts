@@ -3,7 +3,7 @@ import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { describe, expect, it, vi } from 'vitest';
 import type { RemovedKeys } from '../gc/removed-keys.ts';
-import { defaultUnknown } from '../namespaces/namespace-errors.ts';
+import { defaultNotYetKnownError } from '../namespaces/namespace-errors.ts';
 import { storedKey, stub } from '../store/context.testing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { ChangeFeed } from './change-feed.ts';
@@ -19,22 +19,27 @@ const row = (sequence: number, namespace = 'default') => ({
 function feedOf(rows: readonly object[], removed: readonly object[] = [], isDefaultWithheld = false) {
   const live = [{ name: 'default' }, { name: 'shop' }];
   const get = (name: string) => live.find((one) => one.name === name);
-  const [onCorrupt, noticed, after] = [vi.fn(), vi.fn(), vi.fn().mockReturnValue(removed)];
+  const [onCorrupt, detectMissedRemovals, listAfter] = [vi.fn(), vi.fn(), vi.fn().mockReturnValue(removed)];
   let now = 0;
   const feed = new ChangeFeed(
     stub<NodeContext>({
       store: { changes: vi.fn().mockResolvedValue({ rows, upTo: 9, isComplete: true }) },
-      catalog: { isDefaultWithheld, get, held: () => live, byId: (id) => get(namespaceNameOf(id)) ?? { name: 'shop' } },
-      localStore: { onCorrupt, removedFrom: () => ({ upTo: 7 }) },
+      catalog: {
+        isDefaultWithheld,
+        get,
+        retainedNamespaces: () => live,
+        byId: (id) => get(namespaceNameOf(id)) ?? { name: 'shop' },
+      },
+      localStore: { onCorrupt, removalSummaryOf: () => ({ upTo: 7 }) },
       valueCompressor: { synchronous: {} },
     }),
-    stub<RemovedKeys>({ now: () => ++now, noticed, after }),
+    stub<RemovedKeys>({ nextLogicalTime: () => ++now, detectMissedRemovals, listAfter }),
   );
   const read = async (since = 0, limit = 10, namespace?: string) => {
     const { changes, upTo, isComplete } = await feed.after(since, limit, namespace);
     return [changes.map(({ sequence }) => sequence), upTo, isComplete];
   };
-  return { read, onCorrupt, noticed, after };
+  return { read, onCorrupt, noticed: detectMissedRemovals, after: listAfter };
 }
 
 describe('the change feed', () => {
@@ -70,5 +75,5 @@ describe('the change feed', () => {
   });
 
   it('is rejected until the node knows the default namespace', () =>
-    expect(feedOf([], [], true).read()).rejects.toThrow(defaultUnknown().message));
+    expect(feedOf([], [], true).read()).rejects.toThrow(defaultNotYetKnownError().message));
 });

@@ -1,15 +1,15 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { type NamespaceId, NO_SEQUENCE, namespaceIdOf, plainKeyOf, type Sequence } from '@meridian/core/base/ids';
 import { isIdempotencyRecordKey } from '@meridian/core/consensus/transactions/idempotency-records';
-import { plainBytesIn } from '@meridian/core/record/view/key-parts';
-import { decodeStored, isReadable } from '@meridian/core/replication/stored-record';
+import { uncompressedRecordSize } from '@meridian/core/record/view/key-parts';
+import { decodeRowAsRecord, isReadable } from '@meridian/core/replication/stored-record';
 import type { StoredRow } from '../../ports/store.ts';
 import type { Gc } from '../gc/gc.ts';
-import { defaultUnknown, namespaceNotFound } from '../namespaces/namespace-errors.ts';
+import { defaultNotYetKnownError, namespaceNotFound } from '../namespaces/namespace-errors.ts';
 import type { ChangeService, ChangesResult } from '../service/replication.ts';
 import type { NodeContext } from '../store/context.ts';
-import { asMeridianError, corruptRecord } from '../store/store-errors.ts';
-import { toPortable } from './portable-record.ts';
+import { corruptRecordError, rethrowAsMeridianError } from '../store/store-errors.ts';
+import { toPortableRecord } from './portable-record.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'localStore' | 'valueCompressor' | 'store'>;
 
@@ -56,19 +56,19 @@ export class ChangeFeed implements ChangeService {
     const { store, catalog } = this.#context;
     // The catalog is the store's list of namespaces. It withholds the namespace `default` until it knows whether the
     // cluster has changed that namespace, for example by a restore.
-    if (catalog.isDefaultWithheld) throw defaultUnknown();
+    if (catalog.isDefaultWithheld) throw defaultNotYetKnownError();
     if (namespaceName !== undefined && !catalog.get(namespaceName))
       throw namespaceNotFound(namespaceName, catalog.restorable());
     const sinceSequence = since as Sequence;
     this.#reportUnobservedRemovals();
-    const now = this.#removedKeys.now();
+    const now = this.#removedKeys.nextLogicalTime();
     // A reader at sequence 0 starts now. An untracked reader may have started at any time.
     const readerStartTime =
       sinceSequence === NO_SEQUENCE ? now : (this.#readers.get(sinceSequence) ?? Number.NEGATIVE_INFINITY);
     const page = await store
       .changes(sinceSequence, { rowsMax: limit, bytesMax: CHANGES_BYTES_MAX })
-      .catch(asMeridianError);
-    const removed = this.#removedKeys.after(sinceSequence, readerStartTime);
+      .catch(rethrowAsMeridianError);
+    const removed = this.#removedKeys.listAfter(sinceSequence, readerStartTime);
     if (!removed) throw changesForgottenError();
     const rows = mergeRemovedKeys(
       page.rows,
@@ -89,10 +89,10 @@ export class ChangeFeed implements ChangeService {
    */
   #reportUnobservedRemovals(): void {
     const { catalog, localStore } = this.#context;
-    // `held` lists the namespaces whose data is kept, including dropped ones that can still be restored.
-    for (const { id } of catalog.held()) {
-      const removed = localStore.removedFrom(id);
-      if (removed) this.#removedKeys.noticed(removed.upTo);
+    // `retainedNamespaces` lists the namespaces whose data is kept, including dropped ones that can still be restored.
+    for (const { id } of catalog.retainedNamespaces()) {
+      const removed = localStore.removalSummaryOf(id);
+      if (removed) this.#removedKeys.detectMissedRemovals(removed.upTo);
     }
   }
 
@@ -120,17 +120,17 @@ export class ChangeFeed implements ChangeService {
         continue;
       if (!isReadable(record)) {
         localStore.onCorrupt(key);
-        throw corruptRecord(key);
+        throw corruptRecordError(key);
       }
-      const decoded = decodeStored(record);
+      const decoded = decodeRowAsRecord(record);
       if (!decoded) continue;
       // A record with partial updates (`decoded.changes`) has two forms: as stored, and with the updates applied.
       bytes += decoded.changes
-        ? 2 * plainBytesIn(decoded) + PARTIAL_UPDATE_WEIGHT * decoded.changes.bytes
-        : plainBytesIn(decoded);
+        ? 2 * uncompressedRecordSize(decoded) + PARTIAL_UPDATE_WEIGHT * decoded.changes.bytes
+        : uncompressedRecordSize(decoded);
       changes.push({
         sequence,
-        record: toPortable(name, plainKeyOf(key), decoded, valueCompressor.synchronous.decompress),
+        record: toPortableRecord(name, plainKeyOf(key), decoded, valueCompressor.synchronous.decompress),
       });
     }
     return { changes, read: rows.length };

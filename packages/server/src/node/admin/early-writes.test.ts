@@ -6,7 +6,7 @@ import { manualClock, SILENT_LOG, storedKey, stub } from '../store/context.testi
 import { onStore } from '../store/store.testing.ts';
 import { EarlyWrites } from './early-writes.ts';
 import { portableRecord } from './portable-record.testing.ts';
-import { fromPortable } from './portable-record.ts';
+import { parsePortableRecord } from './portable-record.ts';
 
 it('keeps the early writes for the next start if the node stops while it carries them over', () =>
   onStore(async ({ store, clock, time }) => {
@@ -22,7 +22,7 @@ it('keeps the early writes for the next start if the node stops while it carries
         }),
         stub({}),
       );
-    const isKept = () => start().needs(namespaceIdFor('default', 1));
+    const isKept = () => start().needsRowsOf(namespaceIdFor('default', 1));
     const stopped = start();
     await stopped.recordWriter();
     stopped.job.run();
@@ -54,7 +54,7 @@ function storeWith(setup: Partial<typeof NEW_STORE>) {
     portableRecord('own', 'us.early', 1),
     portableRecord('deleted', 'us.early', 2, { siblings: [] }),
     portableRecord('replicated', 'eu.other', 1),
-  ].map((one) => ({ key: storedKey(one.key), record: encodeRecord(fromPortable(one)) }));
+  ].map((one) => ({ key: storedKey(one.key), record: encodeRecord(parsePortableRecord(one)) }));
   const [importRecords, log] = [vi.fn().mockResolvedValue({}), recordedLog()];
   const early = new EarlyWrites(
     stub({
@@ -95,8 +95,8 @@ it.each([
 ])('tracks the ids of a new store that has not met its cluster: %o', async (setup, writers) => {
   const { early, state } = storeWith(setup);
   await early.recordWriter();
-  expect([state.writers, early.needs(BUILT_IN)]).toEqual([writers, writers !== '']);
-  expect(early.needs(namespaceIdFor('other', 1))).toBe(false);
+  expect([state.writers, early.needsRowsOf(BUILT_IN)]).toEqual([writers, writers !== '']);
+  expect(early.needsRowsOf(namespaceIdFor('other', 1))).toBe(false);
 });
 
 it.each([
@@ -108,7 +108,7 @@ it.each([
 ])('imports nothing, and keeps early writes only while their fate is open: %o', async (setup, isKept) => {
   const { early, importRecords, tick } = storeWith({ writers: 'us.early', ...setup });
   await tick();
-  expect([early.needs(BUILT_IN), importRecords.mock.calls, early.problems()]).toEqual([isKept, [], []]);
+  expect([early.needsRowsOf(BUILT_IN), importRecords.mock.calls, early.problems()]).toEqual([isKept, [], []]);
 });
 
 it.each([
@@ -125,7 +125,7 @@ it('neither imports nor warns if it has no early writes', async () => {
   const { early, rows, importRecords, log, tick } = storeWith(RESTORED);
   rows.shift();
   await tick();
-  expect([early.needs(BUILT_IN), importRecords.mock.calls, log.lines]).toEqual([false, [], []]);
+  expect([early.needsRowsOf(BUILT_IN), importRecords.mock.calls, log.lines]).toEqual([false, [], []]);
 });
 
 it('imports nothing after the node has stopped', async () => {
@@ -140,8 +140,8 @@ it('reports a failed import until a retry succeeds', async () => {
   const { early, importRecords, settle, tick } = storeWith(RESTORED);
   importRecords.mockRejectedValueOnce(new Error('full'));
   await tick();
-  expect([early.needs(BUILT_IN), early.problems().length]).toEqual([true, 1]);
+  expect([early.needsRowsOf(BUILT_IN), early.problems().length]).toEqual([true, 1]);
   early.job.run();
   await settle();
-  expect([early.needs(BUILT_IN), early.problems().length]).toEqual([false, 0]);
+  expect([early.needsRowsOf(BUILT_IN), early.problems().length]).toEqual([false, 0]);
 });

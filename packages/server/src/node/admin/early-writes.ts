@@ -5,13 +5,13 @@ import { EMPTY_VECTOR, sequenceIn } from '@meridian/core/record/causality/versio
 import { decodeRecord } from '@meridian/core/record/codec/record-codec';
 import { shownValues } from '@meridian/core/record/view/whole-values';
 import type { StoredRow } from '../../ports/store.ts';
-import { Job, WHOLE_STORE_MS } from '../runtime/job.ts';
+import { FULL_SCAN_BEHIND_AFTER_MS, Job } from '../runtime/job.ts';
 import { publicReason } from '../runtime/public-reason.ts';
 import type { ImportService, PortableRecord } from '../service/replication.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
-import { pagesOf } from '../store/rows/pages.ts';
-import { toPortable } from './portable-record.ts';
+import { scanNamespacePages } from '../store/rows/pages.ts';
+import { toPortableRecord } from './portable-record.ts';
 
 type Dependencies = Pick<
   NodeContext,
@@ -47,7 +47,7 @@ export class EarlyWrites {
       name: 'early-writes',
       isDue: () => this.#mustRecordWriter || (this.#writerIds.length > 0 && this.#canFinish),
       pass: () => (this.#mustRecordWriter ? this.recordWriter() : this.#finish()),
-      behindAfterMs: WHOLE_STORE_MS,
+      behindAfterMs: FULL_SCAN_BEHIND_AFTER_MS,
     });
   }
 
@@ -61,7 +61,7 @@ export class EarlyWrites {
   }
 
   /** Whether the rows of a dropped namespace are still needed. */
-  needs(id: NamespaceId): boolean {
+  needsRowsOf(id: NamespaceId): boolean {
     return id === BUILT_IN && this.#writerIds.length > 0;
   }
 
@@ -109,7 +109,7 @@ export class EarlyWrites {
   async #carryOver(): Promise<void> {
     const { store, log } = this.#context;
     let keys = 0;
-    for await (const rows of pagesOf(store, BUILT_IN, PAGE)) {
+    for await (const rows of scanNamespacePages(store, BUILT_IN, PAGE)) {
       if (this.job.isStopped) return;
       const records = rows.flatMap((row) => this.#recordToImport(row) ?? []);
       if (records.length === 0) continue;
@@ -152,6 +152,6 @@ export class EarlyWrites {
       }));
     if (siblings.length === 0) return undefined;
     const vector = new Map([[store, (lastEarlySequence + siblings.length - 1) as Sequence]]);
-    return toPortable(DEFAULT_NAMESPACE, plainKeyOf(key), { vector, siblings, ledger: [] }, decompress);
+    return toPortableRecord(DEFAULT_NAMESPACE, plainKeyOf(key), { vector, siblings, ledger: [] }, decompress);
   }
 }

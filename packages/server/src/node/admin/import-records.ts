@@ -23,9 +23,9 @@ import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 import { scheduleComparisons } from '../store/metadata/comparison-schedule.ts';
 import type { RowToMerge } from '../store/rows/merge-rows.ts';
-import { type SentRows, sendRows } from '../store/rows/send-rows.ts';
-import { asMeridianError } from '../store/store-errors.ts';
-import { fromPortable } from './portable-record.ts';
+import { type SendRowsResult, sendRows } from '../store/rows/send-rows.ts';
+import { rethrowAsMeridianError } from '../store/store-errors.ts';
+import { parsePortableRecord } from './portable-record.ts';
 
 type Dependencies = Pick<
   NodeContext,
@@ -44,7 +44,7 @@ interface RowGroup {
 }
 
 /** `applied` counts the rows that changed a replica, and `concurrent` those of them whose key now has a conflict. */
-interface ImportCounts extends SentRows {
+interface ImportCounts extends SendRowsResult {
   /** The number of rows that no replica has confirmed. */
   readonly unconfirmed: number;
   /** Replicas that may lack rows that this store has. */
@@ -83,7 +83,7 @@ export class RecordImport implements ImportService {
           'Records cannot be imported into a strong namespace, because its values are chosen by consensus. Write its keys one by one.',
           { namespace: namespace.name },
         );
-      const record = fromPortable(portable);
+      const record = parsePortableRecord(portable);
       collectSequences(record, highestSequences);
       const key = recordKey(namespace.id, portable.key);
       importedRecords.push({ key, record });
@@ -96,7 +96,7 @@ export class RecordImport implements ImportService {
     }
     await this.#rejectFutureWrites(highestSequences, options);
     for (const [namespace, writes] of writesByNamespace) {
-      const rejection = await this.#quotaCheck.rejectionOf(namespace, writes, options);
+      const rejection = await this.#quotaCheck.checkWrites(namespace, writes, options);
       if (rejection) throw rejection;
     }
     await Promise.all(importedRecords.map(({ key, record }) => this.#rejectMisplacedDots(key, record)));
@@ -144,14 +144,14 @@ export class RecordImport implements ImportService {
   async #rejectMisplacedDots(key: RecordKey, { siblings, changes }: VersionedRecord): Promise<void> {
     const { catalog, appliedSequences, localStore } = this.#context;
     if (!catalog.isHeldHere(key)) return;
-    // The record's values, and its CRDT entries (`changes.ofKey`).
-    const entries = [...siblings.filter(({ body }) => body !== null), ...(changes?.ofKey ?? [])];
-    const alreadyMerged = entries.filter(({ dot }) => appliedSequences.appliedOf(dot.store) >= dot.sequence);
+    // The record's values, and its CRDT entries (`changes.keyLevelChanges`).
+    const entries = [...siblings.filter(({ body }) => body !== null), ...(changes?.keyLevelChanges ?? [])];
+    const alreadyMerged = entries.filter(({ dot }) => appliedSequences.appliedSequenceOf(dot.store) >= dot.sequence);
     if (alreadyMerged.length === 0) return;
     const bytes = await localStore.readBytes(key);
     const localVector = bytes
       ? decodeVector(bytes)
-      : (localStore.removedFrom(namespaceIdOf(key))?.seen ?? EMPTY_VECTOR);
+      : (localStore.removalSummaryOf(namespaceIdOf(key))?.seen ?? EMPTY_VECTOR);
     const misplacedEntry = alreadyMerged.find(({ dot }) => !covers(localVector, dot));
     if (misplacedEntry === undefined) return;
     const { store, sequence } = misplacedEntry.dot;
@@ -173,10 +173,10 @@ export class RecordImport implements ImportService {
   ): Promise<Sequence | undefined> {
     const { peers, calls, appliedSequences } = this.#context;
     if (store === this.#context.store.id) return this.#latestLocalSequence(requiredSequence);
-    const peer = peers.ofStore(storeNameOf(store));
+    const peer = peers.bestNodeOfStore(storeNameOf(store));
     if (!peer || (peer.storeId !== undefined && peer.storeId !== store)) return undefined;
     const knownSequence = Math.max(
-      appliedSequences.appliedOf(store),
+      appliedSequences.appliedSequenceOf(store),
       peer.storeId === store ? peer.sequence : 0,
     ) as Sequence;
     if (knownSequence >= requiredSequence) return knownSequence;
@@ -206,7 +206,7 @@ export class RecordImport implements ImportService {
    */
   async #latestLocalSequence(requiredSequence: Sequence): Promise<Sequence> {
     const { store } = this.#context;
-    if (store.sequence < requiredSequence) await store.shared?.refresh().catch(asMeridianError);
+    if (store.sequence < requiredSequence) await store.shared?.refresh().catch(rethrowAsMeridianError);
     return store.sequence;
   }
 
@@ -220,7 +220,7 @@ export class RecordImport implements ImportService {
       const missing: StoreName[] = [];
       for (const { store } of catalog.replicas(row.key)) {
         if (store === self.store) continue;
-        const peer = peers.ofStore(store);
+        const peer = peers.bestNodeOfStore(store);
         if (peer && peers.isLive(peer)) others.push(peer);
         else missing.push(store);
       }
@@ -233,7 +233,7 @@ export class RecordImport implements ImportService {
   }
 
   /** Whether an import is in progress, so that some replicas may have imported records that others still lack. */
-  get isSpreading(): boolean {
+  get isImporting(): boolean {
     return this.#importsInProgress > 0;
   }
 
@@ -323,7 +323,7 @@ function addCounts(left: ImportCounts, right: ImportCounts): ImportCounts {
  */
 function collectSequences(record: VersionedRecord, highestSequences: Map<StoreId, Sequence>): void {
   const siblings = [...record.siblings, ...record.ledger.map(({ sibling }) => sibling)];
-  const sessions = [...siblings, ...(record.changes?.ofKey ?? [])].flatMap((one) =>
+  const sessions = [...siblings, ...(record.changes?.keyLevelChanges ?? [])].flatMap((one) =>
     'session' in one ? one.session : [],
   );
   for (const vector of [record.vector, ...sessions]) {

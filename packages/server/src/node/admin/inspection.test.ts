@@ -5,7 +5,7 @@ import { onCluster, optionsOf } from '../cluster.testing.ts';
 import { manualClock, stub } from '../store/context.testing.ts';
 import { Inspection } from './inspection.ts';
 import { portableRecord } from './portable-record.testing.ts';
-import { fromPortable } from './portable-record.ts';
+import { parsePortableRecord } from './portable-record.ts';
 
 it('inspects the replica on a node that is too old to describe it', () =>
   onCluster(
@@ -33,7 +33,7 @@ it.each([
   ['is not a known peer', { store: 'gone' }, UNREACHABLE],
   ['is down', { store: 'eu' }, UNREACHABLE],
 ])('describes a replica that %s', async (_name, setup, expected) => {
-  const valid = encodeRecord(fromPortable(portableRecord('k', 'us.first', 1)));
+  const valid = encodeRecord(parsePortableRecord(portableRecord('k', 'us.first', 1)));
   const { store, row, namespace } = { store: 'us', row: valid, namespace: {}, ...setup };
   const inspection = new Inspection(
     stub({
@@ -41,7 +41,7 @@ it.each([
       clock: { ...manualClock(), timer: () => () => {} },
       catalog: { holders: () => [{ store }], partitionIn: () => 0, byId: () => namespace },
       peers: {
-        ofStore: (name) => (name === 'eu' ? { node: 'eu-1' } : undefined),
+        bestNodeOfStore: (name) => (name === 'eu' ? { node: 'eu-1' } : undefined),
         isLive: (peer) => peer?.node !== 'eu-1',
       },
       localStore: { readBytes: async () => row },

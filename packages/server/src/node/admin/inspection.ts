@@ -1,8 +1,8 @@
 import { namespaceIdOf, type RecordKey, recordKey, type StoreName, storeNameOf } from '@meridian/core/base/ids';
-import { withStates } from '@meridian/core/base/replica-states';
+import { withReplicaStates } from '@meridian/core/base/replica-states';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
-import { isBlank } from '@meridian/core/consensus/paxos/register';
+import { isPlaceholder } from '@meridian/core/consensus/paxos/register';
 import {
   DESCRIBE,
   DESCRIBED_VALUES_MAX,
@@ -12,26 +12,26 @@ import {
   fetchResult,
 } from '@meridian/core/protocol/calls';
 import { DESCRIBE_SINCE } from '@meridian/core/protocol/protocol';
-import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
+import { vectorFromWire, vectorToWire } from '@meridian/core/protocol/vector-entries';
 import { EMPTY_RECORD } from '@meridian/core/record/entries/record';
 import { shownValues } from '@meridian/core/record/view/whole-values';
-import { decodeStored, isReadable } from '@meridian/core/replication/stored-record';
+import { decodeRowAsRecord, isReadable } from '@meridian/core/replication/stored-record';
 import { CallFailed } from '../cluster/calls.ts';
 import type { CallHandlers } from '../cluster/handlers.ts';
-import { seenValue, type ValueReader, viewOptionsOf } from '../kv/seen-values.ts';
+import { toSeenValue, type ValueReader, viewOptionsOf } from '../kv/seen-values.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import { publicReason } from '../runtime/public-reason.ts';
-import { within } from '../runtime/timing.ts';
+import { withTimeout } from '../runtime/timing.ts';
 import {
   type InspectedCopy,
   type InspectionService,
   type KeyInspection,
   PREVIEW_BYTES_MAX,
 } from '../service/inspection.ts';
-import type { SeenValue } from '../service/key-values.ts';
+import type { ReturnedValue } from '../service/key-values.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
-import { corruptRecord } from '../store/store-errors.ts';
+import { corruptRecordError } from '../store/store-errors.ts';
 import type { Strong } from '../strong/strong.ts';
 
 type Dependencies = ValueReader & Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'localStore' | 'peers' | 'self'>;
@@ -49,9 +49,9 @@ export class Inspection implements InspectionService {
   readonly calls: CallHandlers<typeof DESCRIBE> = { [DESCRIBE]: ([, key]) => this.#describeLocal(key) };
   readonly #context: Dependencies;
   readonly #namespaces: Namespaces;
-  readonly #registers: Strong['view'];
+  readonly #registers: Strong['visibleRegister'];
 
-  constructor(context: Dependencies, namespaces: Namespaces, registers: Strong['view']) {
+  constructor(context: Dependencies, namespaces: Namespaces, registers: Strong['visibleRegister']) {
     this.#registers = registers;
     this.#context = context;
     this.#namespaces = namespaces;
@@ -85,7 +85,7 @@ export class Inspection implements InspectionService {
       namespace: namespace.name,
       mode: namespace.mode,
       partition,
-      replicas: withStates(await Promise.all(replicas)),
+      replicas: withReplicaStates(await Promise.all(replicas)),
     };
   }
 
@@ -97,8 +97,8 @@ export class Inspection implements InspectionService {
     const { calls, clock, peers, self } = this.#context;
     const waitMs = Math.min(WAIT_MS_MAX, timeoutMs);
     const unreachableError = () => new CallFailed(`${self.node} cannot reach it`, false);
-    if (store === self.store) return within(clock, waitMs, this.#describeLocal(key), unreachableError);
-    const peer = peers.ofStore(store);
+    if (store === self.store) return withTimeout(clock, waitMs, this.#describeLocal(key), unreachableError);
+    const peer = peers.bestNodeOfStore(store);
     if (!peer || !peers.isLive(peer)) throw unreachableError();
     if ((peer.protocol ?? 0) >= DESCRIBE_SINCE)
       return calls.call(peer.node, requestId, waitMs, [DESCRIBE, key], describeResult);
@@ -115,17 +115,17 @@ export class Inspection implements InspectionService {
     const { catalog, valueCompressor } = this.#context;
     const namespace = catalog.byId(namespaceIdOf(key));
     if (!row || !namespace || namespace === 'dropped') return NO_RECORD;
-    if (!isReadable(row)) throw corruptRecord(key);
-    // A register's stored row may not yet show that its latest value is committed. For a local row, `ofBytes` adds what
-    // this node knows about that.
-    const record = decodeStored(isLocal ? this.#registers.ofBytes(key, row) : row) ?? EMPTY_RECORD;
+    if (!isReadable(row)) throw corruptRecordError(key);
+    // A register's stored row may not yet show that its latest value is committed. For a local row, `visibleBytes` adds
+    // what this node knows about that.
+    const record = decodeRowAsRecord(isLocal ? this.#registers.visibleBytes(key, row) : row) ?? EMPTY_RECORD;
     const liveValues = shownValues(record, viewOptionsOf(this.#context, namespace, record));
     const values = [];
     // Values are decompressed one at a time, and only a copy of the first bytes is kept, because each may be megabytes in size.
     for (const value of liveValues.slice(0, DESCRIBED_VALUES_MAX)) {
       const writer = value.writer ?? value.dot.store;
-      const [decompressedValue] = await valueCompressor.decompress([seenValue(this.#context, value, writer)]);
-      const { body, contentType, timeMs, expiresAtMs } = decompressedValue as SeenValue;
+      const [decompressedValue] = await valueCompressor.decompress([toSeenValue(this.#context, value, writer)]);
+      const { body, contentType, timeMs, expiresAtMs } = decompressedValue as ReturnedValue;
       values.push([
         new Uint8Array(body.subarray(0, PREVIEW_BYTES_MAX)),
         body.length,
@@ -136,7 +136,7 @@ export class Inspection implements InspectionService {
       ] as const);
     }
     return [
-      vectorEntries(record.vector),
+      vectorToWire(record.vector),
       // A write is pending if a strong key's register has accepted a version above its committed one.
       highestAcceptedVersion(row) > Math.max(0, ...record.vector.values()),
       liveValues.length,
@@ -145,7 +145,7 @@ export class Inspection implements InspectionService {
   }
 
   #toInspectedCopy({ mode }: Namespace, [entries, hasPendingWrite, valueCount, values]: DescribeResult): InspectedCopy {
-    const vector = vectorOf(entries);
+    const vector = vectorFromWire(entries);
     return {
       clock: mode === 'strong' ? {} : Object.fromEntries(vector),
       version: mode === 'strong' ? Math.max(0, ...vector.values()) : null,
@@ -167,5 +167,5 @@ function highestAcceptedVersion(row: Uint8Array): number {
   const value = (accepted ?? committed)?.value;
   // If a transaction has placed an intent on the key, `next` is the value that the transaction would write.
   const latest = value?.markers?.intent?.next ?? value;
-  return latest && !isBlank(latest) ? latest.version : 0;
+  return latest && !isPlaceholder(latest) ? latest.version : 0;
 }

@@ -24,10 +24,10 @@ it('counts neither deleted keys, idempotency records nor namespaces, also right 
 it('follows the number of records while a namespace is not scanned', () => {
   let size = { keys: 0, isComplete: false };
   const count = new KeyCount({
-    catalog: { held: () => [{ id: 'a' }], layout: { rows: 1 }, rowsOfDefault: 1 },
+    catalog: { retainedNamespaces: () => [{ id: 'a' }], layout: { storedRowCount: 1 }, defaultDefinitionRowCount: 1 },
     storeChunks: { usage: () => size },
   } as never);
-  const keysAt = (records: number) => count.read({ records } as StoreMetrics);
+  const keysAt = (records: number) => count.countKeys({ records } as StoreMetrics);
   expect(keysAt(12)).toBe(10);
   size = { keys: 2, isComplete: true };
   expect(keysAt(103)).toBe(2);
@@ -41,7 +41,11 @@ it.each([
 ])('a status request rescans only a small store: it has %i records', async (records, scans) => {
   const scanStale = vi.fn(async () => {});
   const clock = { ...manualClock(), timer: () => () => {} };
-  const context = { clock, catalog: { held: () => [{ id: 'a' }] }, storeChunks: { of: () => ({ scanStale }) } };
+  const context = {
+    clock,
+    catalog: { retainedNamespaces: () => [{ id: 'a' }] },
+    storeChunks: { chunksOf: () => ({ scanStale }) },
+  };
   await new KeyCount(stub(context)).refresh(stub({ records }));
   expect(scanStale).toHaveBeenCalledTimes(scans);
 });

@@ -1,5 +1,5 @@
 import type { StoreMetrics } from '../../ports/store.ts';
-import { within } from '../runtime/timing.ts';
+import { withTimeout } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'storeChunks'>;
@@ -27,20 +27,20 @@ export class KeyCount {
   }
 
   /** The number of records. It excludes the catalog's rows for the layout and `default`, so that an empty cluster reports zero. */
-  records({ records }: StoreMetrics): number {
-    const { layout, rowsOfDefault } = this.#context.catalog;
-    return records - layout.rows - rowsOfDefault;
+  countRecords({ records }: StoreMetrics): number {
+    const { layout, defaultDefinitionRowCount } = this.#context.catalog;
+    return records - layout.storedRowCount - defaultDefinitionRowCount;
   }
 
   /**
    * The number of keys. Until every namespace has been scanned, such as during a layout change, it is
    * estimated from the number of records.
    */
-  read(metrics: StoreMetrics): number {
+  countKeys(metrics: StoreMetrics): number {
     const { catalog, storeChunks } = this.#context;
-    const records = this.records(metrics);
-    // `held` lists the namespaces whose data is kept, including dropped ones that can still be restored.
-    const sizes = catalog.held().map(({ id }) => storeChunks.usage(id));
+    const records = this.countRecords(metrics);
+    // `retainedNamespaces` lists the namespaces whose data is kept, including dropped ones that can still be restored.
+    const sizes = catalog.retainedNamespaces().map(({ id }) => storeChunks.usage(id));
     if (sizes.some(({ isComplete }) => !isComplete)) return Math.max(0, records - this.#nonUserRecords);
     const keys = sizes.reduce((sum, size) => sum + size.keys, 0);
     this.#nonUserRecords = Math.max(0, records - keys);
@@ -53,7 +53,7 @@ export class KeyCount {
     this.#recounting ??= this.#recount().finally(() => {
       this.#recounting = undefined;
     });
-    await within(this.#context.clock, RECOUNT_WAIT_MS, this.#recounting, () => new Error('late')).catch(
+    await withTimeout(this.#context.clock, RECOUNT_WAIT_MS, this.#recounting, () => new Error('late')).catch(
       () => undefined,
     );
   }
@@ -61,6 +61,6 @@ export class KeyCount {
   async #recount(): Promise<void> {
     const { catalog, clock, storeChunks } = this.#context;
     const untilMs = clock.monotonicMs() + RECOUNT_FOR_MS;
-    for (const { id } of catalog.held()) await storeChunks.of(id)?.scanStale(untilMs);
+    for (const { id } of catalog.retainedNamespaces()) await storeChunks.chunksOf(id)?.scanStale(untilMs);
   }
 }

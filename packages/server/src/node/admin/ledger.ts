@@ -3,20 +3,20 @@ import { MeridianError } from '@meridian/core/base/errors';
 import { recordKey, type StoreId } from '@meridian/core/base/ids';
 import { dotText } from '@meridian/core/record/causality/dot';
 import { EMPTY_VECTOR, join, sequenceIn, type VersionVector } from '@meridian/core/record/causality/version-vector';
-import { isLive, lastTimeOf } from '@meridian/core/record/entries/record';
+import { isLive, latestWriteTimeMs } from '@meridian/core/record/entries/record';
 import { PUT_PARTY } from '@meridian/core/record/objects/shown-object';
 import { hiddenValues, needsNewDot } from '@meridian/core/record/view/hidden-values';
-import { isOutermostOf } from '@meridian/core/record/view/losing-party';
-import { ShownKey } from '@meridian/core/record/view/shown-key';
+import { isMainLosingVersionOf } from '@meridian/core/record/view/losing-party';
+import { KeyView } from '@meridian/core/record/view/shown-key';
 import type { WholeValue } from '@meridian/core/record/view/whole-values';
 import { type SessionToken, tokenAfterRead } from '@meridian/core/replication/quorums/session';
 import type { RecordReads } from '../eventual/record-reads.ts';
 import type { KeyValues } from '../kv/key-values.ts';
-import { seenValue, type ValueReader, viewOptionsOf } from '../kv/seen-values.ts';
+import { toSeenValue, type ValueReader, viewOptionsOf } from '../kv/seen-values.ts';
 import type { Tokens } from '../kv/tokens.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
-import { begin } from '../runtime/deadline.ts';
-import type { KeyWriteResult, SeenValue } from '../service/key-values.ts';
+import { startRequest } from '../runtime/deadline.ts';
+import type { KeyWriteResult, ReturnedValue } from '../service/key-values.ts';
 import type { LedgerResult, LedgerService } from '../service/namespaces.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -78,11 +78,16 @@ export class Ledger implements LedgerService {
       (entry) => entry === allEntries.find((other) => isSameValue(entry.sibling, other.sibling)),
     );
     const storedValues = entries.map(({ sibling }) =>
-      seenValue(this.#context, sibling, (sibling.version && sibling.writer) ?? sibling.dot.store),
+      toSeenValue(this.#context, sibling, (sibling.version && sibling.writer) ?? sibling.dot.store),
     );
     const values = await this.#context.valueCompressor.decompress(storedValues, options.onDecompress);
-    const items = entries.map(({ id, hiddenAtMs }, at) => ({ id, key, value: values[at] as SeenValue, hiddenAtMs }));
-    return { items, session: token.size === 0 ? '' : this.#tokens.session(token) };
+    const items = entries.map(({ id, hiddenAtMs }, at) => ({
+      id,
+      key,
+      value: values[at] as ReturnedValue,
+      hiddenAtMs,
+    }));
+    return { items, session: token.size === 0 ? '' : this.#tokens.signSession(token) };
   }
 
   async restore(namespaceName: string, key: string, id: string, options: RequestOptions): Promise<KeyWriteResult> {
@@ -95,13 +100,13 @@ export class Ledger implements LedgerService {
         { key },
       );
     const [decompressedValue] = await this.#context.valueCompressor.decompress([
-      seenValue(this.#context, entry.sibling, entry.sibling.dot.store),
+      toSeenValue(this.#context, entry.sibling, entry.sibling.dot.store),
     ]);
-    const { body, contentType, expiresAtMs } = decompressedValue as SeenValue;
+    const { body, contentType, expiresAtMs } = decompressedValue as ReturnedValue;
     const value = { body, contentType, ttlSeconds: this.#secondsLeft(expiresAtMs) };
     return this.#keyValues.put(namespaceName, key, value, undefined, {
       ...options,
-      session: this.#tokens.session(token),
+      session: this.#tokens.signSession(token),
     });
   }
 
@@ -110,19 +115,19 @@ export class Ledger implements LedgerService {
    * includes everything that the session has seen.
    */
   async #readLedger(namespaceName: string, plainKey: string, options: RequestOptions): Promise<FoundLedger> {
-    const token = this.#tokens.openSession(options.session);
+    const token = this.#tokens.decodeSession(options.session);
     const namespace = await this.#namespaces.find(namespaceName, options);
     if (namespace.conflict !== 'lww') return { entries: [], token };
     const key = recordKey(namespace.id, plainKey);
-    const { record } = await this.#reads.read(key, token, begin(this.#context.clock, options));
+    const { record } = await this.#reads.read(key, token, startRequest(this.#context.clock, options));
     if (!record) return { entries: [], token };
     const wallMs = this.#context.clusterClock.wallMs();
-    const keyView = new ShownKey(record, { ...viewOptionsOf(this.#context, namespace, record), nowMs: wallMs });
+    const keyView = new KeyView(record, { ...viewOptionsOf(this.#context, namespace, record), nowMs: wallMs });
     const storedEntries = record.ledger
       .filter(({ sibling, keepUntilMs }) => keepUntilMs > wallMs && isLive(sibling, wallMs))
       .map(({ sibling, hiddenAtMs }) => ({ id: dotText(sibling.dot), sibling: sibling as WholeValue, hiddenAtMs }));
     // The winner's time, or the time of the latest write if the record has partial updates (`changes`).
-    const hiddenAtMs = record.changes ? lastTimeOf(record) : keyView.parts.siblings[0]?.timeMs;
+    const hiddenAtMs = record.changes ? latestWriteTimeMs(record) : keyView.parts.siblings[0]?.timeMs;
     const hiddenEntries = hiddenValues(keyView).map((sibling) => ({
       id: hiddenValueId(keyView, sibling),
       sibling,
@@ -154,13 +159,13 @@ export class Ledger implements LedgerService {
  * - `~within` if the conflict is inside a nested object that has itself lost a conflict;
  * - `~1`, `~2` and so on for the number of enclosing fields in which the same writer has also lost.
  * If the losing writer is the put that stored the object (`PUT_PARTY`), the id of its main version has that put's dot
- * (`version.of`).
+ * (`version.baseDot`).
  */
-function hiddenValueId(key: ShownKey, value: WholeValue): string {
+function hiddenValueId(key: KeyView, value: WholeValue): string {
   const { dot, version, timeMs } = value;
   if (!version || !needsNewDot(key, value)) return dotText(dot);
   const { loser } = version;
-  const parts = [dotText(isOutermostOf(PUT_PARTY, loser) ? version.of : dot), timeMs];
+  const parts = [dotText(isMainLosingVersionOf(PUT_PARTY, loser) ? version.baseDot : dot), timeMs];
   if (loser?.isInLostObject) parts.push('within');
   if (loser?.depth) parts.push(loser.depth);
   return parts.join('~');

@@ -2,7 +2,7 @@
 
 import type { ReportedLoad, ReportedStorage } from '@meridian/core/protocol/extra-fields';
 import type { ProcessLoad } from '../../ports/machine.ts';
-import { type CacheUse, cacheUseOf, type NodeLoad } from '../service/status.ts';
+import { type CacheUse, type NodeLoad, withHitRate } from '../service/status.ts';
 
 /** Messages contain only integers, so the rate is sent per minute. */
 export function encodeLoad(load: ProcessLoad | undefined, bytesFree: number | null | undefined): ReportedLoad {
@@ -31,7 +31,7 @@ export function decodeStorage(reported: ReportedStorage | undefined): {
   const [engine, cache] = reported;
   if (!cache) return { engine, cache };
   const [reads, hits] = cache;
-  return { engine, cache: cacheUseOf({ reads, hits }) };
+  return { engine, cache: withHitRate({ reads, hits }) };
 }
 
 /** Rounds to a non-negative integer. Returns `null` for an unknown or unrepresentable value. */

@@ -1,12 +1,12 @@
 import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
-import { compressedValue } from '@meridian/core/record/values/compressed-value';
+import { encodeCompressedValue } from '@meridian/core/record/values/compressed-value';
 import { NO_COMPRESSION } from '@meridian/core/record/values/compressed-value.testing';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
 import type { PortableRecord } from '../service/replication.ts';
 import { GONE, portableRecord } from './portable-record.testing.ts';
-import { fromPortable, toPortable } from './portable-record.ts';
+import { parsePortableRecord, toPortableRecord } from './portable-record.ts';
 
 const sibling = fc.record({
   store: fc.constantFrom('us-1.abcd', 'eu.1.wxyz', 'a-b_c.9999'),
@@ -34,9 +34,11 @@ describe('a portable record', () => {
   it('converts back to the same record, whatever the order of its values', () => {
     fc.assert(
       fc.property(portable, (given) => {
-        const record = fromPortable(given);
-        const again = fromPortable(
-          JSON.parse(JSON.stringify(toPortable('default', 'key', record, NO_COMPRESSION.decompress))) as PortableRecord,
+        const record = parsePortableRecord(given);
+        const again = parsePortableRecord(
+          JSON.parse(
+            JSON.stringify(toPortableRecord('default', 'key', record, NO_COMPRESSION.decompress)),
+          ) as PortableRecord,
         );
         expect(encodeRecord(again)).toEqual(encodeRecord(record));
         expect(encodeRecord(decodeRecord(encodeRecord(record)))).toEqual(encodeRecord(record));
@@ -47,7 +49,9 @@ describe('a portable record', () => {
   it('is rejected if it breaks an invariant', async () => {
     const good = { store: 'us-1.abcd', sequence: 1, timeMs: 1, body: '', contentType: 'x/y', expiresAtMs: null };
     const rejected = (siblings: readonly object[], vector: object = { 'us-1.abcd': 1 }) =>
-      codeOf(Promise.resolve().then(() => fromPortable({ namespace: 'n', key: 'k', vector, siblings } as never)));
+      codeOf(
+        Promise.resolve().then(() => parsePortableRecord({ namespace: 'n', key: 'k', vector, siblings } as never)),
+      );
     expect(await rejected([good])).toBe('no error');
     for (const wrong of [
       { sequence: 2 },
@@ -113,7 +117,7 @@ describe('a portable record', () => {
 describe('the stored form in a portable record', () => {
   const plain = portableRecord('key', GONE, 1);
   const withStored = (more: object, seen = plain.vector) => {
-    const record = fromPortable(plain);
+    const record = parsePortableRecord(plain);
     return {
       ...plain,
       vector: seen,
@@ -123,7 +127,7 @@ describe('the stored form in a portable record', () => {
   const withValue = (more: object) => ({ ...plain, siblings: [{ ...plain.siblings[0]!, ...more }] });
 
   it('gives the same record', () => {
-    expect(fromPortable(withStored({}))).toEqual(fromPortable(plain));
+    expect(parsePortableRecord(withStored({}))).toEqual(parsePortableRecord(plain));
   });
 
   it.each([
@@ -134,13 +138,13 @@ describe('the stored form in a portable record', () => {
     ['a session with an invalid store', withStored({ session: new Map([['?', 1]]) })],
     [
       'a compressed value, which may expand to any size',
-      withStored(compressedValue({ contentType: 'a/b', plainBytes: 9, frame: Uint8Array.of(1) })),
+      withStored(encodeCompressedValue({ contentType: 'a/b', plainBytes: 9, frame: Uint8Array.of(1) })),
     ],
     ['metadata with further bytes', withValue({ notes: 'AAA=' })],
     ['an unknown kind', withValue({ kind: 'other' })],
     ['a body that is not of its kind', withValue({ kind: 'part' })],
   ])('is rejected with %s', (_name, given) => {
-    expect(() => fromPortable(given)).toThrow(expect.objectContaining({ code: 'INVALID_BODY' }));
+    expect(() => parsePortableRecord(given)).toThrow(expect.objectContaining({ code: 'INVALID_BODY' }));
   });
 });
 
@@ -149,5 +153,5 @@ it('a portable record keeps its ledger and its sessions', () => {
   const given = portableRecord('key', GONE, 2, {
     ledger: [{ ...lost!, session: { [GONE]: 1 }, hiddenAtMs: 2, keepUntilMs: 3 }],
   });
-  expect(toPortable('default', 'key', fromPortable(given), NO_COMPRESSION.decompress)).toEqual(given);
+  expect(toPortableRecord('default', 'key', parsePortableRecord(given), NO_COMPRESSION.decompress)).toEqual(given);
 });

@@ -9,7 +9,7 @@ import { TIME_MS_MAX } from '@meridian/core/record/causality/hybrid-clock';
 import { covers, sameVector, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { checkChanges } from '@meridian/core/record/entries/check-changes';
-import { changesIn } from '@meridian/core/record/entries/crdt-table';
+import { decodePageChanges } from '@meridian/core/record/entries/crdt-table';
 import {
   compareSiblings,
   type LedgerEntry,
@@ -17,17 +17,17 @@ import {
   type VersionedRecord,
 } from '@meridian/core/record/entries/record';
 import {
-  checkKind,
+  checkInternalSibling,
+  decodeOverwrite,
+  encodeOverwrite,
   isCompressed,
-  isPlain,
+  isOrdinarySibling,
   LIFETIME,
   OVERWRITE,
-  overwriteBody,
-  overwriteIn,
-  plainOf,
   SUBTOTAL,
+  unwrapOverwrite,
 } from '@meridian/core/record/legacy/sibling-kinds';
-import { compareEntries } from '@meridian/core/record/merge/ledger';
+import { compareLedgerEntries } from '@meridian/core/record/merge/ledger';
 import { type Decompress, decompressed } from '@meridian/core/record/values/compressed-value';
 import { isValidJson } from '@meridian/core/record/values/json-members';
 import { shownValues } from '@meridian/core/record/view/whole-values';
@@ -54,7 +54,7 @@ function typeOfKind(kind: PortableSibling['kind']): string {
  * Converts a record to its JSON form. Values that are stored compressed are decompressed. Siblings cannot express the
  * CRDT entries of partial updates (`changes`), so a record with such entries is also included in binary form, as `stored`.
  */
-export function toPortable(
+export function toPortableRecord(
   namespace: string,
   key: string,
   record: VersionedRecord,
@@ -74,7 +74,7 @@ export function toPortable(
 
 /** The values with partial updates applied, including expired values, plus the tombstones. */
 function siblingsForReaders(record: VersionedRecord, decompress: Decompress): readonly Sibling[] {
-  const tombstones = record.siblings.map(plainOf).filter(({ body }) => body === null);
+  const tombstones = record.siblings.map(unwrapOverwrite).filter(({ body }) => body === null);
   // At time 0, no value has expired yet.
   const values = shownValues(record, { nowMs: 0, isLww: false, decompress });
   return [...values, ...tombstones.map((tombstone) => ({ ...tombstone, expiresAtMs: null }))];
@@ -88,7 +88,7 @@ function decompressedRecord(record: VersionedRecord, decompress: Decompress): Ve
 
 function decompressedSibling(sibling: Sibling, decompress: Decompress): Sibling {
   if (sibling.contentType !== OVERWRITE) return decompressed(sibling, decompress);
-  return { ...sibling, body: overwriteBody(decompressed(overwriteIn(sibling), decompress)) };
+  return { ...sibling, body: encodeOverwrite(decompressed(decodeOverwrite(sibling), decompress)) };
 }
 
 function portableSibling({ dot, timeMs, body, contentType, expiresAtMs, session, causal }: Sibling): PortableSibling {
@@ -97,7 +97,7 @@ function portableSibling({ dot, timeMs, body, contentType, expiresAtMs, session,
     sequence: dot.sequence,
     timeMs,
     body: body === null ? null : body.toBase64(),
-    ...(isPlain({ contentType }) ? { contentType } : { contentType: '', kind: KINDS.get(contentType) }),
+    ...(isOrdinarySibling({ contentType }) ? { contentType } : { contentType: '', kind: KINDS.get(contentType) }),
     expiresAtMs,
     ...(session.size === 0 ? {} : { session: Object.fromEntries(session) }),
     ...(causal && { notes: encodeCausalMetadata(causal, timeMs) }),
@@ -130,7 +130,7 @@ function parseCausalMetadata(text: string, timeMs: number): CausalMetadata {
  * Parses and validates the JSON form of a record.
  * @throws INVALID_BODY if it breaks an invariant of `VersionedRecord`
  */
-export function fromPortable(portable: PortableRecord): VersionedRecord {
+export function parsePortableRecord(portable: PortableRecord): VersionedRecord {
   const vector = parseVector(portable.vector);
   if (portable.stored !== undefined) return parseStoredRecord(parseBase64Body(portable.stored), vector);
   const siblings = portable.siblings.map((sibling) => parseSibling(sibling, vector)).sort(compareSiblings);
@@ -142,7 +142,7 @@ export function fromPortable(portable: PortableRecord): VersionedRecord {
         keepUntilMs: checkTime(entry.keepUntilMs),
       }),
     )
-    .sort(compareEntries);
+    .sort(compareLedgerEntries);
   const dots = [...siblings, ...ledger.map(({ sibling }) => sibling)].map(({ dot }) => `${dot.store}:${dot.sequence}`);
   if (new Set(dots).size < dots.length)
     throw invalidBody(
@@ -156,14 +156,14 @@ function parseStoredRecord(bytes: Uint8Array, vector: VersionVector): VersionedR
     const record = decodeRecord(bytes);
     if (record.changes) checkChanges(record.changes, vector);
     const siblings = [...record.siblings, ...record.ledger.map(({ sibling }) => sibling)];
-    const timestampedEntries = [...siblings, ...changesIn(record.changes?.pages ?? [])];
+    const timestampedEntries = [...siblings, ...decodePageChanges(record.changes?.pages ?? [])];
     for (const entry of timestampedEntries) {
       checkTime(entry.timeMs, VALUE_TIME_MS_MAX);
       if ('session' in entry) parseVector(Object.fromEntries(entry.session));
     }
     if (
       sameVector(record.vector, vector) &&
-      siblings.every((sibling) => isImportable(sibling) && matchesContentType(plainOf(sibling)))
+      siblings.every((sibling) => isImportable(sibling) && matchesContentType(unwrapOverwrite(sibling)))
     )
       return record;
   } catch (error) {
@@ -228,7 +228,7 @@ function parseSibling(portable: PortableSibling, vector: VersionVector): Sibling
 
 function isImportable(sibling: Sibling): boolean {
   try {
-    checkKind(sibling);
+    checkInternalSibling(sibling);
     // Clients may not import compressed values, because stored values are decompressed without a limit on their size.
     return !isCompressed(sibling);
   } catch (error) {

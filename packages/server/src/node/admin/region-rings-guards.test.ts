@@ -1,14 +1,14 @@
 import { ALL_PARTITIONS as ALL } from '@meridian/core/cluster/placement/partition';
 import { expect, it } from 'vitest';
 import { stub } from '../store/context.testing.ts';
-import { regionRingsOf } from './region-rings.ts';
+import { listPartitionsByStore } from './region-rings.ts';
 
 it('names one owner per region, and only the stores that a layout change affects as moving', () => {
   const stores = ['kept', 'old', 'new'].map((name) => ({ name, region: 'us' }));
-  const replicasAt = (_namespace: unknown, _partition: unknown, side: unknown) =>
+  const replicasOfPartition = (_namespace: unknown, _partition: unknown, side: unknown) =>
     ['kept', side === 'before' ? 'old' : 'new'].map((store) => ({ store, region: 'us' }));
-  const { regions } = regionRingsOf(
-    stub({ catalog: { replicasAt }, placement: { layout: { regions: [{ stores }] } } }),
+  const { regions } = listPartitionsByStore(
+    stub({ catalog: { replicasOfPartition }, placement: { layout: { regions: [{ stores }] } } }),
     stub({}),
   );
   expect(regions[0]?.stores).toEqual([

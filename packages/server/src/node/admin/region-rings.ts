@@ -15,11 +15,11 @@ type PartitionLists = Record<Exclude<keyof RingStore, 'name'>, number[]>;
  * Lists a namespace's partitions per store, grouped by region, for operators. During a layout change, the result covers
  * the stores of both layouts.
  */
-export function regionRingsOf(
+export function listPartitionsByStore(
   { catalog, placement }: Pick<NodeContext, 'catalog' | 'placement'>,
   namespace: Namespace,
 ): RegionRings {
-  const layouts = catalog.change?.layouts ?? [placement.layout];
+  const layouts = catalog.layoutChange?.layouts ?? [placement.layout];
   const stores = new Map(
     layouts
       .flatMap(({ regions }) => regions.flatMap((region) => region.stores))
@@ -30,8 +30,8 @@ export function regionRingsOf(
   );
   for (const partition of ALL_PARTITIONS) {
     const add = (store: StoreName, list: keyof PartitionLists) => stores.get(store)?.lists[list].push(partition);
-    const oldReplicas = catalog.replicasAt(namespace, partition, 'before');
-    const newReplicas = catalog.replicasAt(namespace, partition, 'after');
+    const oldReplicas = catalog.replicasOfPartition(namespace, partition, 'before');
+    const newReplicas = catalog.replicasOfPartition(namespace, partition, 'after');
     for (const [at, { store, region }] of newReplicas.entries()) {
       add(store, 'held');
       if (newReplicas[at - 1]?.region !== region) add(store, 'owned');

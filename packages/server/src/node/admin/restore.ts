@@ -4,8 +4,8 @@ import { type NamespaceId, NO_SEQUENCE, plainKeyOf, type RecordKey, recordKey } 
 import { type BackedUpNamespace, withRestoreTarget } from '@meridian/core/cluster/definitions/namespace-changes';
 import { DEFAULT_DEFINITION, namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/cluster/placement/namespace';
-import type { RegisterPast } from '@meridian/core/consensus/paxos/restored-requests';
-import { type Context, NOTHING_SEEN } from '@meridian/core/record/causality/context';
+import type { RestoredMetadata } from '@meridian/core/consensus/paxos/restored-requests';
+import { type Context, EMPTY_CONTEXT } from '@meridian/core/record/causality/context';
 import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { DELETE } from '@meridian/core/record/mutation';
 import type { TypedBytes } from '@meridian/core/record/values/compressed-value';
@@ -14,10 +14,10 @@ import type { StrongKeyValues } from '../kv/strong-key-values.ts';
 import { Tokens } from '../kv/tokens.ts';
 import { withTtl } from '../kv/ttl.ts';
 import type { DefinitionRegisters } from '../namespaces/definition-registers.ts';
-import { invalidName, isNamespaceName, namespaceNotFound } from '../namespaces/namespace-errors.ts';
-import { ensureKnownToAll } from '../namespaces/new-settings.ts';
-import { ensureLasting, ensurePlacement } from '../namespaces/placement-checks.ts';
-import { begin, type RunningRequest } from '../runtime/deadline.ts';
+import { invalidNameError, isNamespaceName, namespaceNotFound } from '../namespaces/namespace-errors.ts';
+import { ensureAllNodesSupport } from '../namespaces/new-settings.ts';
+import { ensureValidPlacement, ensureWillHaveReplicas } from '../namespaces/placement-checks.ts';
+import { type RunningRequest, startRequest } from '../runtime/deadline.ts';
 import type {
   RestoreCounts,
   RestoredRecord,
@@ -27,7 +27,7 @@ import type {
 } from '../service/backups.ts';
 import type { KeyValueService } from '../service/key-values.ts';
 import type { NamespaceChange } from '../service/namespaces.ts';
-import { resultOf } from '../service/outcome.ts';
+import { unwrapOutcome } from '../service/outcome.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { Clocks, NodeContext } from '../store/context.ts';
 import type { KeyWrite } from '../store/writes/next-record.ts';
@@ -82,9 +82,9 @@ export class Restore implements RestoreService {
     inBackup: BackedUpNamespace,
     options: RequestOptions,
   ): Promise<NamespaceId> {
-    if (!isNamespaceName(name)) throw invalidName(name);
-    if (settings.placement !== undefined) ensurePlacement(settings.placement, this.#context);
-    await ensureKnownToAll(settings, this.#context, options);
+    if (!isNamespaceName(name)) throw invalidNameError(name);
+    if (settings.placement !== undefined) ensureValidPlacement(settings.placement, this.#context);
+    await ensureAllNodesSupport(settings, this.#context, options);
     const nowMs = this.#context.clusterClock.wallMs();
     const definition = await this.#collaborators.definitions.change(name, options, (found) => {
       const previousDefinition = found ?? (name === DEFAULT_NAMESPACE ? DEFAULT_DEFINITION : undefined);
@@ -92,7 +92,7 @@ export class Restore implements RestoreService {
       // A definition's `kept` lists the hidden namespaces of this name, and ends with the one just prepared. Check that
       // its placement stays valid. Its `generation` distinguishes its id from those of earlier namespaces of this name.
       const { placement } = changed.kept?.at(-1) ?? changed;
-      ensureLasting(placement, this.#context);
+      ensureWillHaveReplicas(placement, this.#context);
       return changed;
     });
     return namespaceIdFor(name, definition.kept?.at(-1)?.generation ?? 0);
@@ -174,8 +174,8 @@ export class Restore implements RestoreService {
       if (isWritten ? writesValuesTogether : !(mayBePartlyWritten && outcomes[at] === 'kept')) return;
       for (const value of isWritten ? record.others : await this.#unwrittenValues(namespace, record, options)) {
         const stored = await this.#context.valueCompressor.compress(value);
-        const write = this.#buildWrite(recordKey(namespace.id, record.key), value, stored, NOTHING_SEEN, 'put');
-        await this.#write([write], begin(clock, options));
+        const write = this.#buildWrite(recordKey(namespace.id, record.key), value, stored, EMPTY_CONTEXT, 'put');
+        await this.#write([write], startRequest(clock, options));
         outcomes[at] = 'written';
       }
     };
@@ -186,7 +186,7 @@ export class Restore implements RestoreService {
   /** Applies the writes, and returns for each whether it changed anything. */
   async #write(writes: readonly KeyWrite[], request: RunningRequest): Promise<readonly boolean[]> {
     const outcomes = await this.#collaborators.recordWrites.writeEach(writes, request);
-    return outcomes.map((outcome) => resultOf(outcome).sequence !== NO_SEQUENCE);
+    return outcomes.map((outcome) => unwrapOutcome(outcome).sequence !== NO_SEQUENCE);
   }
 
   #isLive({ id, name }: Namespace): boolean {
@@ -206,7 +206,7 @@ export class Restore implements RestoreService {
     const isLive = this.#isLive(namespace);
     const awaitedVectors = records.map(({ includes }) => (isLive ? includes : undefined));
     const immediateWrites = firstValueWrites.filter((_write, at) => !awaitedVectors[at]);
-    const written = await this.#write(immediateWrites, begin(this.#context.clock, options));
+    const written = await this.#write(immediateWrites, startRequest(this.#context.clock, options));
     let next = 0;
     return Promise.all(
       firstValueWrites.map(async (write, at) => {
@@ -228,10 +228,10 @@ export class Restore implements RestoreService {
     write: KeyWrite,
     options: RequestOptions,
   ): Promise<Outcome> {
-    const request = begin(this.#context.clock, { ...options, level: 'session' });
+    const request = startRequest(this.#context.clock, { ...options, level: 'session' });
     try {
       // Wait with a read first, because a forwarded write that timed out while waiting would have an unknown outcome.
-      const [session, timeoutMs] = [this.#tokens.session(includes), Math.ceil(options.timeoutMs / 2)];
+      const [session, timeoutMs] = [this.#tokens.signSession(includes), Math.ceil(options.timeoutMs / 2)];
       await this.#collaborators.keyValues.get(name, plainKeyOf(write.key), {
         ...options,
         level: 'session',
@@ -304,14 +304,19 @@ export class Restore implements RestoreService {
   async #restoreIdempotencyKeys(
     namespace: Namespace,
     key: string,
-    past: RegisterPast,
+    past: RestoredMetadata,
     options: RequestOptions,
   ): Promise<void> {
     const write = { key: recordKey(namespace.id, key), mutation: DELETE, context: undefined, session: EMPTY_VECTOR };
     // The delete carries `past` into the register. `sawNoValue` makes it fail if the key has a value.
-    const originalRequest = { asked: DELETE, sawNoValue: true, refusal: undefined, past };
+    const originalRequest = { sentMutation: DELETE, sawNoValue: true, deferredRejection: undefined, past };
     try {
-      await this.#collaborators.strong.write(namespace, write, originalRequest, begin(this.#context.clock, options));
+      await this.#collaborators.strong.write(
+        namespace,
+        write,
+        originalRequest,
+        startRequest(this.#context.clock, options),
+      );
     } catch (error) {
       if (!(error instanceof MeridianError && error.code === 'CONDITION_FAILED')) throw error;
     }
@@ -326,9 +331,19 @@ export class Restore implements RestoreService {
     const kind = replaces ? 'put' : 'create';
     const stored = await this.#context.valueCompressor.compress(value);
     const write = this.#buildWrite(recordKey(namespace.id, key), value, stored, undefined, kind);
-    const originalRequest = { asked: { kind, value }, sawNoValue: false, refusal: undefined, past } as const;
+    const originalRequest = {
+      sentMutation: { kind, value },
+      sawNoValue: false,
+      deferredRejection: undefined,
+      past,
+    } as const;
     try {
-      await this.#collaborators.strong.write(namespace, write, originalRequest, begin(this.#context.clock, options));
+      await this.#collaborators.strong.write(
+        namespace,
+        write,
+        originalRequest,
+        startRequest(this.#context.clock, options),
+      );
       return 'written';
     } catch (error) {
       if (error instanceof MeridianError && error.code === 'KEY_EXISTS') return 'kept';

@@ -12,7 +12,7 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'hashes' | 'peers' | 'placemen
  * Explains a key's placement, for `/ring`. Lists the key's replicas in the order in which this node queries them, each
  * with the reason for its position.
  */
-export function ringOf(context: Dependencies, namespace: Namespace, plainKey: string): RingResult {
+export function describeKeyPlacement(context: Dependencies, namespace: Namespace, plainKey: string): RingResult {
   const { catalog, hashes, peers, placement, self } = context;
   const key: RecordKey = recordKey(namespace.id, plainKey);
   const partition = partitionOf(hashes.text, key, namespace.partitionBy);

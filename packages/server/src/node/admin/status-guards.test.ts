@@ -11,12 +11,12 @@ it.each([
   ['a reachable store has', { hasPeer: true }, false],
   ['only an unreachable store has', { hasPeer: true, isLive: false }, true],
 ])('the health of the cluster depends on lost rows: %s lost some', (_name, setup, isHealthy) => {
-  const { hasOwn, hasPeer, isLive } = { hasOwn: false, hasPeer: false, isLive: true, ...setup };
+  const { hasOwn: includesThisStore, hasPeer, isLive } = { hasOwn: false, hasPeer: false, isLive: true, ...setup };
   const status = new Status(
     stub({
       clock: manualClock(),
       status: { isReady: true, isStoreWorking: true },
-      incompleteStores: { hasOwn, has: () => hasPeer },
+      incompleteStores: { includesThisStore, has: () => hasPeer },
       peers: { all: () => [{ storeId: 'eu.1' }].values(), isLive: () => isLive, otherStores: () => [] },
     }),
     stub({}),
@@ -34,8 +34,8 @@ it.each([
     stub({
       clock: { ...manualClock(), timer: () => () => {} },
       store: { metrics: async () => ({ records: 1 }) },
-      catalog: { held: () => [{ id: 'a' }], layout: { rows: 0 }, rowsOfDefault: 0 },
-      storeChunks: { of: () => ({ scanStale }), usage: () => ({ keys: 1, isComplete: true }) },
+      catalog: { retainedNamespaces: () => [{ id: 'a' }], layout: { storedRowCount: 0 }, defaultDefinitionRowCount: 0 },
+      storeChunks: { chunksOf: () => ({ scanStale }), usage: () => ({ keys: 1, isComplete: true }) },
     }),
     stub({}),
     'test',

@@ -2,13 +2,13 @@ import type { NodeName, Sequence } from '@meridian/core/base/ids';
 import { flag, type ValueOf } from '@meridian/core/base/shape';
 import type { LayoutNode } from '@meridian/core/cluster/placement/layout';
 import { PARTITIONS, type Partition } from '@meridian/core/cluster/placement/partition';
-import type { Size } from '@meridian/core/cluster/placement/plan/placement-groups';
+import type { DataSize } from '@meridian/core/cluster/placement/plan/placement-groups';
 import { STATUS } from '@meridian/core/protocol/calls';
 import {
   EXTRA,
-  extraOf,
   type ReportedLoad,
   type ReportedStorage,
+  readExtraField,
   storageStatusResult,
 } from '@meridian/core/protocol/extra-fields';
 import { sequenceIn } from '@meridian/core/record/causality/version-vector';
@@ -20,7 +20,7 @@ import { troubledLinks } from '../cluster/troubled-links.ts';
 import type { LayoutManager } from '../layout/layout.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import type { StreamSender } from '../replication/sender.ts';
-import { roundMs, within } from '../runtime/timing.ts';
+import { roundMs, withTimeout } from '../runtime/timing.ts';
 import type { LayoutChangeStatus } from '../service/layout.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type {
@@ -39,12 +39,12 @@ import type {
   StoreUsage,
 } from '../service/status.ts';
 import type { NodeContext } from '../store/context.ts';
-import { type ProblemSources, problemsOf } from '../store/health/problems.ts';
-import { warningsOf } from '../store/health/warnings.ts';
+import { listNodeProblems, type ProblemSources } from '../store/health/problems.ts';
+import { listSetupWarnings } from '../store/health/warnings.ts';
 import { KeyCount } from './key-count.ts';
 import { decodeLoad, decodeStorage, encodeLoad, encodeStorage } from './node-load.ts';
-import { regionRingsOf } from './region-rings.ts';
-import { ringOf } from './ring.ts';
+import { listPartitionsByStore } from './region-rings.ts';
+import { describeKeyPlacement } from './ring.ts';
 
 type Dependencies = ProblemSources &
   Pick<
@@ -77,7 +77,7 @@ const NAMESPACES_SHOWN = 20;
 /** `/health/` lists a namespace as near its quota once it uses this fraction of the quota. */
 const NEAR_QUOTA = 0.8;
 
-interface NodeStats extends Size {
+interface NodeStats extends DataSize {
   readonly load?: ReportedLoad | undefined;
   readonly storage?: ReportedStorage | undefined;
 }
@@ -89,7 +89,7 @@ export interface StatusSources {
   readonly namespaces: Namespaces;
   readonly layoutAgreement: LayoutManager['agreement'];
   /** The garbage collection of deleted and expired keys. */
-  readonly removal: () => GcHealth;
+  readonly gcHealth: () => GcHealth;
   /** The state of the leases that allow local reads of strong namespaces. */
   readonly localReads: () => Health['localReads'];
   readonly backups: () => readonly BackupHealth[];
@@ -102,8 +102,8 @@ export class Status implements StatusService {
   readonly calls: CallHandlers<typeof STATUS> = {
     [STATUS]: (_call, _from, request) =>
       this.#onStatus({
-        wantsLoad: extraOf(request, EXTRA.wantsLoad, flag),
-        wantsStorage: extraOf(request, EXTRA.wantsStorage, flag),
+        wantsLoad: readExtraField(request, EXTRA.wantsLoad, flag),
+        wantsStorage: readExtraField(request, EXTRA.wantsStorage, flag),
       }),
   };
   readonly #context: Dependencies;
@@ -114,7 +114,7 @@ export class Status implements StatusService {
   /** The name of the storage engine, as the store last reported it. */
   #engine = 'unknown';
   /** The keys and bytes that each node last reported for its store. */
-  readonly #lastHeld = new Map<NodeName, Size>();
+  readonly #lastHeld = new Map<NodeName, DataSize>();
 
   constructor(context: Dependencies, sources: StatusSources, version: string) {
     this.#context = context;
@@ -148,7 +148,7 @@ export class Status implements StatusService {
     const lagMs = this.#sources.sender.lagMs(peer.node);
     if (lagMs !== undefined) return Math.round(lagMs);
     if (peer.storeId === undefined) return null;
-    const claim = Math.max(...peers.nodesOf(peer.storeName).map(({ applied }) => sequenceIn(applied, store.id)));
+    const claim = Math.max(...peers.nodesOf(peer.storeName).map(({ claims }) => sequenceIn(claims, store.id)));
     return Math.round(this.#sources.sender.lagOfClaimMs(claim as Sequence));
   }
 
@@ -163,9 +163,9 @@ export class Status implements StatusService {
   /** Whether this store and a majority of all stores work, and no reachable store is known to have lost rows. */
   isClusterHealthy(): boolean {
     const { incompleteStores, peers } = this.#context;
-    // A store is *incomplete* if rows have vanished from it. `hasOwn` says that this node's store is.
+    // A store is *incomplete* if rows have vanished from it. `includesThisStore` says that this node's store is.
     const lacksRows = (peer: Peer): boolean => peers.isLive(peer) && incompleteStores.has(peer.storeId);
-    if (incompleteStores.hasOwn || [...peers.all()].some(lacksRows)) return false;
+    if (incompleteStores.includesThisStore || [...peers.all()].some(lacksRows)) return false;
     const others = peers.otherStores().map(([store]) => peers.isStoreServing(store));
     const workingCount = others.filter((isServing) => isServing).length + 1;
     return this.isReady() && this.#context.status.isStoreWorking && 2 * workingCount > others.length + 1;
@@ -173,8 +173,8 @@ export class Status implements StatusService {
 
   /** Whether this node is in the cluster's layout. The other nodes may have removed it while it was down. */
   isMember(): boolean {
-    // `isStranger`: no peer is connected, and at least one has rejected this node as not in its layout.
-    return this.#context.status.mayRead && !this.#context.peers.isStranger;
+    // `isUnknownToCluster`: no peer is connected, and at least one has rejected this node as not in its layout.
+    return this.#context.status.mayRead && !this.#context.peers.isUnknownToCluster;
   }
 
   async health(): Promise<Health> {
@@ -200,8 +200,8 @@ export class Status implements StatusService {
         name: self.store,
         engine: this.#engine,
         sequence: store.sequence,
-        keys: metrics ? this.#keyCount.read(metrics) : null,
-        records: metrics ? this.#keyCount.records(metrics) : null,
+        keys: metrics ? this.#keyCount.countKeys(metrics) : null,
+        records: metrics ? this.#keyCount.countRecords(metrics) : null,
         bytesUsed: metrics?.bytesUsed ?? null,
         bytesFree: metrics?.bytesFree ?? null,
         isFilled: bootstrap.isBootstrapped(),
@@ -216,8 +216,8 @@ export class Status implements StatusService {
       removal: this.#gcHealth(),
       backups: this.#sources.backups(),
       jobs: this.#sources.jobs(),
-      problems: problemsOf(this.#context),
-      warnings: warningsOf(this.#context),
+      problems: listNodeProblems(this.#context),
+      warnings: listSetupWarnings(this.#context),
       access: 'open',
     };
   }
@@ -236,7 +236,7 @@ export class Status implements StatusService {
     const { catalog, storeChunks } = this.#context;
     const namespaces = names.flatMap((name) => {
       const namespace = catalog.get(name);
-      const list = namespace && storeChunks.of(namespace.id)?.list;
+      const list = namespace && storeChunks.chunksOf(namespace.id)?.list;
       return list?.isScanned ? [{ name, keys: list.keys, expiring: list.expiring }] : [];
     });
     return { namespaces, mayMonitor: true };
@@ -249,7 +249,7 @@ export class Status implements StatusService {
   }
 
   #gcHealth(): GcHealth {
-    const { waitingKeys, waitingBytes, waitingFor } = this.#sources.removal();
+    const { waitingKeys, waitingBytes, waitingFor } = this.#sources.gcHealth();
     return { waitingKeys, waitingBytes, waitingFor };
   }
 
@@ -258,14 +258,16 @@ export class Status implements StatusService {
     return {
       ...this.#sources.layoutChange(),
       differingNodes: this.#sources.layoutAgreement.differingNodes(),
-      retired: layout.away().map(({ store }) => store),
+      retired: layout.absentRetiredStores().map(({ store }) => store),
     };
   }
 
   /** The store's statistics. `undefined` if the store does not respond in time, such as when its database is down. */
   async storeMetrics(): Promise<StoreMetrics | undefined> {
     const { store, clock } = this.#context;
-    const metrics = await within(clock, METRICS_TIMEOUT_MS, store.metrics(), storeTimeoutError).catch(() => undefined);
+    const metrics = await withTimeout(clock, METRICS_TIMEOUT_MS, store.metrics(), storeTimeoutError).catch(
+      () => undefined,
+    );
     this.#engine = metrics?.engine ?? this.#engine;
     return metrics;
   }
@@ -312,7 +314,7 @@ export class Status implements StatusService {
         )
       : undefined;
     const size: NodeStats | undefined = stats === 'late' ? undefined : stats;
-    const problems = isSelf ? problemsOf(this.#context) : (reachable && peer?.problems) || [];
+    const problems = isSelf ? listNodeProblems(this.#context) : (reachable && peer?.problems) || [];
     return {
       name: node.name,
       http: node.http,
@@ -330,7 +332,7 @@ export class Status implements StatusService {
         stats === 'late' && problems.length === 0
           ? [`it did not respond to ${self.node} in time: a link may be saturated`]
           : problems,
-      warnings: isSelf ? warningsOf(this.#context) : (reachable && peer?.warnings) || [],
+      warnings: isSelf ? listSetupWarnings(this.#context) : (reachable && peer?.warnings) || [],
       unreachable: isSelf ? peers.unreachableStores() : (peer?.layout?.unreachable ?? null),
       troubledLinks: troubled.map(([to, fullForSeconds, via]) => ({ to, fullForSeconds, via })),
     };
@@ -361,10 +363,10 @@ export class Status implements StatusService {
     return this.#ownStats(metrics);
   }
 
-  #ownStats(metrics: StoreMetrics): Size & { readonly load: ReportedLoad; readonly storage: ReportedStorage } {
+  #ownStats(metrics: StoreMetrics): DataSize & { readonly load: ReportedLoad; readonly storage: ReportedStorage } {
     const load = this.#context.processLoad?.();
     return {
-      keys: this.#keyCount.read(metrics),
+      keys: this.#keyCount.countKeys(metrics),
       bytes: bytesOfData(metrics),
       load: encodeLoad(load, metrics.bytesFree),
       storage: encodeStorage(metrics.engine, load),
@@ -391,18 +393,18 @@ export class Status implements StatusService {
     const { catalog, self } = this.#context;
     const namespace = catalog.get(name) ?? (await this.#sources.namespaces.find(name, options));
     const isHeld = (_none: unknown, partition: number): boolean =>
-      catalog.replicasAt(namespace, partition as Partition).some(({ store }) => store === self.store);
+      catalog.replicasOfPartition(namespace, partition as Partition).some(({ store }) => store === self.store);
     const { id, partitionBy = 'key' } = namespace;
     return { id, partitionBy, region: self.region, held: Array.from({ length: PARTITIONS }, isHeld) };
   }
 
   async rings(namespace: string, options: RequestOptions): Promise<RegionRings> {
-    return regionRingsOf(this.#context, await this.#sources.namespaces.find(namespace, options));
+    return listPartitionsByStore(this.#context, await this.#sources.namespaces.find(namespace, options));
   }
 
   async ring(namespaceName: string, key: string): Promise<RingResult> {
     const options = { requestId: 'ring', level: 'eventual', timeoutMs: RING_TIMEOUT_MS } as const;
-    return ringOf(this.#context, await this.#sources.namespaces.find(namespaceName, options), key);
+    return describeKeyPlacement(this.#context, await this.#sources.namespaces.find(namespaceName, options), key);
   }
 }
 

@@ -1,14 +1,14 @@
 import { BACKUP, type BackupCall, type BackupResult, backupResult } from '@meridian/core/protocol/calls';
-import type { BackupPlace, BackupSchedule } from '../../ports/backup-target.ts';
+import type { BackupDestination, BackupSchedule } from '../../ports/backup-target.ts';
 import type { BackupStatus, StoreBackup, TargetBackup } from '../service/backups.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
-import { unscheduled } from './backup-checks.ts';
-import { isCovered } from './copy-sidecars.ts';
-import { NO_CUT } from './copy-state.ts';
-import { areEnoughFor } from './enough-stores.ts';
+import { namespacesWithoutSchedule } from './backup-checks.ts';
+import { targetCoversPlacement } from './copy-sidecars.ts';
+import { NO_CUT_PROBLEM } from './copy-state.ts';
+import { storesCoverNamespaces } from './enough-stores.ts';
 
-type Dependencies = ClusterView & Pick<NodeContext, 'calls'> & Parameters<typeof areEnoughFor>[2];
+type Dependencies = ClusterView & Pick<NodeContext, 'calls'> & Parameters<typeof storesCoverNamespaces>[2];
 type OnCall = (call: BackupCall) => readonly BackupResult[];
 
 /**
@@ -26,7 +26,7 @@ export class AllStores {
     this.#callSelf = callSelf;
   }
 
-  start({ target, publicKey }: BackupPlace, options: RequestOptions): Promise<BackupStatus> {
+  start({ target, publicKey }: BackupDestination, options: RequestOptions): Promise<BackupStatus> {
     return this.#callAllNodes([BACKUP, target, publicKey ?? null], options);
   }
 
@@ -35,7 +35,7 @@ export class AllStores {
     // Query again if a store lacks a cut (a snapshot that is consistent across stores): it may have
     // responded just before the last store reported its part of the cut.
     const targetsWithoutCut = new Set(
-      status.stores.flatMap(({ target, problem }) => (problem === NO_CUT ? [target] : [])),
+      status.stores.flatMap(({ target, problem }) => (problem === NO_CUT_PROBLEM ? [target] : [])),
     );
     for (const { target, state } of status.stores) if (state === 'running') targetsWithoutCut.delete(target);
     return targetsWithoutCut.size > 0 ? this.#callAllNodes([BACKUP, null, null], options) : status;
@@ -65,7 +65,7 @@ export class AllStores {
     );
     const respondingStores = new Set(stores.map(({ store }) => store));
     const missing = peers.otherStores().flatMap(([store]) => (respondingStores.has(store) ? [] : [store]));
-    const uncovered = unscheduled(this.#context, this.#schedules);
+    const uncovered = namespacesWithoutSchedule(this.#context, this.#schedules);
     const targets = [...new Set(stores.flatMap(({ target }) => target ?? []))].map((one) =>
       this.#targetStatus(one, stores),
     );
@@ -84,13 +84,15 @@ export class AllStores {
     const completeAtMsOf = (store: string) =>
       all.find((one) => one.store === store && one.target === target)?.completeAtMs;
     const region = this.#schedules.find(({ name }) => name === target)?.region;
-    const namespaces = catalog.all().filter(({ placement }) => isCovered(region, placement));
+    const namespaces = catalog.all().filter(({ placement }) => targetCoversPlacement(region, placement));
     // 0 or `false` means that there is no restore point: a store has no finished copy, or too few stores responded.
     const atMs =
-      areEnoughFor(namespaces, stores, this.#context) &&
+      storesCoverNamespaces(namespaces, stores, this.#context) &&
       Math.min(...[...stores].map((one) => completeAtMsOf(one) ?? 0));
     const backedUpStores = new Set([...stores].filter(completeAtMsOf));
-    const lacking = atMs ? [] : namespaces.filter((one) => !areEnoughFor([one], backedUpStores, this.#context));
+    const lacking = atMs
+      ? []
+      : namespaces.filter((one) => !storesCoverNamespaces([one], backedUpStores, this.#context));
     return { target, restorableAtMs: atMs || null, lacking: lacking.map(({ name }) => name) };
   }
 }

@@ -2,10 +2,10 @@ import { PROBLEM_LENGTH_MAX } from '@meridian/core/protocol/extra-fields';
 import type { BackupSchedule } from '../../ports/backup-target.ts';
 import type { BackupHealth } from '../service/status.ts';
 import type { NodeContext } from '../store/context.ts';
-import { isCovered } from './copy-sidecars.ts';
-import type { Copy } from './copy-state.ts';
+import { targetCoversPlacement } from './copy-sidecars.ts';
+import type { CopyRun } from './copy-state.ts';
 import type { DueCopies } from './due-copies.ts';
-import { strongAmong } from './enough-stores.ts';
+import { filterStrongNamespaces } from './enough-stores.ts';
 
 /** A problem message lists at most this many namespaces. */
 const NAMES_MAX = 5;
@@ -21,15 +21,15 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'self'>;
 interface BackupState {
   readonly schedules: readonly BackupSchedule[];
   /** The latest *copy* (backup run) of this store to each *target* (directory or bucket), by the target's name. */
-  readonly copies: ReadonlyMap<string, Copy>;
+  readonly copies: ReadonlyMap<string, CopyRun>;
   /** The targets whose scheduled copy should be running, and has not finished. */
   readonly due: DueCopies;
   /** The targets whose latest copy of this store is newer than their last usable cut. */
   readonly dueCuts: DueCopies;
   /** Whether this node makes its store's backups. Of the nodes that share a store, only one does. */
-  isDoneHere(): boolean;
+  isTaskAssignedHere(): boolean;
   /** The time of the latest restore point, or `null` if there is none. */
-  restorableAtMs(copy: Copy | undefined): number | null;
+  restorableAtMs(copy: CopyRun | undefined): number | null;
   maintenanceProblems(target: string): readonly string[];
 }
 
@@ -49,7 +49,7 @@ export class BackupChecks {
    * store, only the node that copies it has this information.
    */
   health(): readonly BackupHealth[] {
-    if (!this.#state.isDoneHere()) return [];
+    if (!this.#state.isTaskAssignedHere()) return [];
     const nowMs = this.#context.clusterClock.wallMs();
     const names = new Set([...this.#state.schedules.map(({ name }) => name), ...this.#state.copies.keys()]);
     return [...names].map((target) => {
@@ -65,18 +65,18 @@ export class BackupChecks {
    * clone, writes as this store. In these messages, "it" is this node.
    */
   problems(): readonly string[] {
-    if (!this.#state.isDoneHere()) return [];
+    if (!this.#state.isTaskAssignedHere()) return [];
     return [
-      ...[...this.#state.copies.values()].flatMap(({ writers }) => writers.problem ?? []),
+      ...[...this.#state.copies.values()].flatMap(({ writerWatch }) => writerWatch.problem ?? []),
       ...this.#problemsOfSchedules(),
     ];
   }
 
   /** Risks in backups that are working. They fail no health check. */
   warnings(): readonly string[] {
-    if (!this.#state.isDoneHere()) return [];
+    if (!this.#state.isTaskAssignedHere()) return [];
     return [...this.#state.copies.values()].flatMap(
-      ({ problem, writers }) => (!problem && writers.warning?.slice(0, PROBLEM_LENGTH_MAX)) || [],
+      ({ problem, writerWatch }) => (!problem && writerWatch.warning?.slice(0, PROBLEM_LENGTH_MAX)) || [],
     );
   }
 
@@ -91,7 +91,7 @@ export class BackupChecks {
       if (!reason) return this.#state.maintenanceProblems(name);
       return `its copy in the backup ${name} is late: ${reason}${this.#affectedNamespacesSuffix(schedule, reason === LATE_CUT)}`;
     });
-    const uncovered = this.uncovered();
+    const uncovered = this.uncoveredNamespaces();
     if (uncovered.length === 0) return targetProblems;
     return [
       ...targetProblems,
@@ -105,15 +105,19 @@ export class BackupChecks {
    */
   #affectedNamespacesSuffix({ region }: BackupSchedule, isOnlyCut = false): string {
     const { catalog, self } = this.#context;
-    const names = (isOnlyCut ? strongAmong(catalog.all()) : catalog.all())
-      .filter(({ placement }) => isCovered(region, placement) && isCovered(self.region, placement))
+    const names = (isOnlyCut ? filterStrongNamespaces(catalog.all()) : catalog.all())
+      .filter(
+        ({ placement }) => targetCoversPlacement(region, placement) && targetCoversPlacement(self.region, placement),
+      )
       .map(({ name }) => name);
     return names.length > 0 ? ` (this affects ${formatNames(names)})` : '';
   }
 
   /** The targets in the cluster file whose copy of this store is overdue. */
-  late(): readonly string[] {
-    return this.#state.schedules.filter((one) => this.whyLate(one) && this.#state.isDoneHere()).map(({ name }) => name);
+  lateTargets(): readonly string[] {
+    return this.#state.schedules
+      .filter((one) => this.whyLate(one) && this.#state.isTaskAssignedHere())
+      .map(({ name }) => name);
   }
 
   /** The reason why this schedule's copy is late, or `undefined` if it is not. */
@@ -123,23 +127,24 @@ export class BackupChecks {
     const restorableAtMs = this.#state.restorableAtMs(copy);
     // The restore point differs from the end of the latest copy only if that copy still lacks a usable cut.
     const isCutLate =
-      restorableAtMs !== copy?.completeAtMs && this.#state.dueCuts.isOld(schedule, ageOf(restorableAtMs));
+      restorableAtMs !== copy?.completeAtMs &&
+      this.#state.dueCuts.isRestorePointTooOld(schedule, ageOf(restorableAtMs));
     return this.#state.due.whyLate(schedule, ageOf(copy?.completeAtMs)) ?? (isCutLate ? LATE_CUT : undefined);
   }
 
   /** The namespaces that no target covers. Empty if the cluster file has no targets. */
-  uncovered(): readonly string[] {
-    return this.#state.schedules.length === 0 ? [] : unscheduled(this.#context, this.#state.schedules);
+  uncoveredNamespaces(): readonly string[] {
+    return this.#state.schedules.length === 0 ? [] : namespacesWithoutSchedule(this.#context, this.#state.schedules);
   }
 }
 
 /** The names of the namespaces that none of these schedules copies. */
-export function unscheduled(
+export function namespacesWithoutSchedule(
   { catalog }: Pick<NodeContext, 'catalog'>,
   schedules: readonly BackupSchedule[],
 ): readonly string[] {
   return catalog
     .all()
-    .filter(({ placement }) => !schedules.some(({ region }) => isCovered(region, placement)))
+    .filter(({ placement }) => !schedules.some(({ region }) => targetCoversPlacement(region, placement)))
     .map(({ name }) => name);
 }

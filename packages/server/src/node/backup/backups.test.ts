@@ -4,12 +4,12 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import type { SimulatedServer } from '../../../../../test/simulation/ports/simulated-database.ts';
 import { BackupTargetError, type BackupWriter } from '../../ports/backup-target.ts';
 import { REPAIRED_METADATA } from '../../ports/store.ts';
-import { isWhole, pointAt } from '../../restore/points/restore-point.ts';
+import { findRestorePointAt, hasAllSegments } from '../../restore/points/restore-point.ts';
 import { onCluster, optionsOf, type TestCluster } from '../cluster.testing.ts';
 import { manualClock, SILENT_LOG, stub } from '../store/context.testing.ts';
 import { Backups } from './backups.ts';
 import { listBackup } from './listing.ts';
-import { segmentRows } from './segment.ts';
+import { decodeSegmentRows } from './segment.ts';
 import { WriterWatch } from './writer-watch.ts';
 
 it('resumes a copy that was cut off, and gets further with each attempt', { tags: 'ci' }, () =>
@@ -31,11 +31,11 @@ it('resumes a copy that was cut off, and gets further with each attempt', { tags
       expect(kinds.length).toBeLessThan(20);
     }
     expect(kinds.join()).toMatch(/^(keys,){4,}end$/);
-    const [point] = pointAt((await listBackup(target)).segments, Number.MAX_SAFE_INTEGER);
-    expect(point && isWhole(point)).toBe(true);
+    const [point] = findRestorePointAt((await listBackup(target)).segments, Number.MAX_SAFE_INTEGER);
+    expect(point && hasAllSegments(point)).toBe(true);
     expect(point?.segments).toHaveLength(kinds.length);
     const rows = point?.segments.flatMap(({ object }) => [
-      ...segmentRows(target.objects.get(object.name) as Uint8Array),
+      ...decodeSegmentRows(target.objects.get(object.name) as Uint8Array),
     ]);
     expect(rows?.map(({ key }) => plainKeyOf(key))).toEqual(expect.arrayContaining(keys));
   }),
@@ -53,7 +53,9 @@ it('begins again if the target is emptied during a copy', () =>
     await cluster.node('us-1').service.backups.start({ target: 'file:///backups' }, optionsOf());
     await cluster.settle();
     expect(written).toBeGreaterThan(3);
-    expect(pointAt((await listBackup(target)).segments, Number.MAX_SAFE_INTEGER).map(isWhole)).toEqual([true]);
+    expect(
+      findRestorePointAt((await listBackup(target)).segments, Number.MAX_SAFE_INTEGER).map(hasAllSegments),
+    ).toEqual([true]);
   }));
 
 /** Writes these keys and takes a backup. Returns how many full copies the target has then. */
@@ -128,14 +130,10 @@ it('tells the client why a place is rejected, and takes no place of another clus
       code: 'INVALID_BODY',
       message: 'It is taken.',
     });
-  expect(writers.map(({ maySucceed }) => maySucceed)).toEqual([false, true]);
-  expect((['us.new', 'us.old', 'us.damaged', 'eu.a', 'eu.foreign'] as StoreId[]).map(writers[0]!.knows)).toEqual([
-    true,
-    true,
-    true,
-    true,
-    false,
-  ]);
+  expect(writers.map(({ mayTakeOver }) => mayTakeOver)).toEqual([false, true]);
+  expect(
+    (['us.new', 'us.old', 'us.damaged', 'eu.a', 'eu.foreign'] as StoreId[]).map(writers[0]!.isOfSameCluster),
+  ).toEqual([true, true, true, true, false]);
 });
 
 it.each([
@@ -153,7 +151,7 @@ it.each([
 it.each([
   ['for a status request', {}, 1],
   ['for no status request while its disk may have been replaced', { mayWrite: false }, 0],
-  ['for no status request if another node makes the backups', { isDoneHere: false }, 0],
+  ['for no status request if another node makes the backups', { isTaskAssignedHere: false }, 0],
   ['for no status request while a requested backup runs', { hasEnded: false }, 0],
   ['for no request to start a backup', { target: 'other' }, 0],
   ['periodically while it knows of one', { isPeriodic: true, problem: 'a clone' }, 1],
@@ -166,18 +164,18 @@ it.each([
 ])('a node looks for second writers %s', async (_name, setup, checks) => {
   const usual = {
     mayWrite: true,
-    isDoneHere: true,
+    isTaskAssignedHere: true,
     hasEnded: true,
     isPeriodic: false,
     target: null,
     problem: undefined,
   };
-  const { mayWrite, isDoneHere, hasEnded, isPeriodic, target, problem } = { ...usual, ...setup };
+  const { mayWrite, isTaskAssignedHere, hasEnded, isPeriodic, target, problem } = { ...usual, ...setup };
   const recheck = vi.spyOn(WriterWatch.prototype, 'recheck').mockResolvedValue();
   vi.spyOn(WriterWatch.prototype, 'problem', 'get').mockReturnValue(problem);
   onTestFinished(() => void vi.restoreAllMocks());
   const clock = { ...manualClock(), timer: () => () => {} };
-  const linkOwner = { isDoneHere: () => true };
+  const linkOwner = { isTaskAssignedHere: () => true };
   const backups = new Backups(
     stub({
       clock,
@@ -193,7 +191,7 @@ it.each([
   );
   backups.onCall([BACKUP, 'main', null]);
   await new Promise((resolve) => setImmediate(resolve));
-  linkOwner.isDoneHere = () => isDoneHere;
+  linkOwner.isTaskAssignedHere = () => isTaskAssignedHere;
   if (isPeriodic) backups.onStart();
   else await backups.calls[BACKUP]([BACKUP, target, null], stub('us-2'), stub([]), stub({}));
   expect(recheck).toHaveBeenCalledTimes(checks);

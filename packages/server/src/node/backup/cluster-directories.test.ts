@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { BackupTarget } from '../../ports/backup-target.ts';
-import { clusterNumbersIn, targetOfCluster } from './cluster-directories.ts';
+import { listClusterNumbers, targetOfCluster } from './cluster-directories.ts';
 
 function placeWith(names: Set<string>): BackupTarget {
   return {
@@ -18,8 +18,8 @@ it('finds the clusters of a place, the latest first, and ignores other objects',
   const names = ['2/stores/a', '10/meridian-backup.json', '11/notes.txt', '012/stores/a'].map(
     (name) => `clusters/${name}`,
   );
-  expect(await clusterNumbersIn(placeWith(new Set(names)))).toEqual([10, 2, 1]);
-  expect(await clusterNumbersIn(placeWith(new Set()))).toEqual([1]);
+  expect(await listClusterNumbers(placeWith(new Set(names)))).toEqual([10, 2, 1]);
+  expect(await listClusterNumbers(placeWith(new Set()))).toEqual([1]);
 });
 
 it('keeps a later cluster away from the objects of the first', async () => {

@@ -10,15 +10,15 @@ const FIRST_CLUSTER = 1;
 const LATER_CLUSTERS = 'clusters/';
 
 /** Parses an object's name: `clusters/2/stores/...` gives 2. `undefined` for objects of no later cluster. */
-export function clusterNumberOf(name: string): number | undefined {
+export function parseClusterNumber(name: string): number | undefined {
   const number = /^clusters\/([1-9]\d*)\/(?:stores\/|meridian-backup\.json$)/.exec(name)?.[1];
   return number === undefined ? undefined : Number(number);
 }
 
 /** The numbers of the clusters that may have objects in this location, latest first. The first cluster is always included. */
-export async function clusterNumbersIn(location: BackupTarget): Promise<readonly number[]> {
+export async function listClusterNumbers(location: BackupTarget): Promise<readonly number[]> {
   const numbers = new Set([FIRST_CLUSTER]);
-  for await (const { name } of location.list(LATER_CLUSTERS)) numbers.add(clusterNumberOf(name) ?? FIRST_CLUSTER);
+  for await (const { name } of location.list(LATER_CLUSTERS)) numbers.add(parseClusterNumber(name) ?? FIRST_CLUSTER);
   return [...numbers].sort((a, b) => b - a);
 }
 

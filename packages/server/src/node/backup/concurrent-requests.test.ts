@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
 import { BackupTargetError } from '../../ports/backup-target.ts';
 import { stub } from '../store/context.testing.ts';
-import { readIfThere, readInOrder } from './concurrent-requests.ts';
+import { readIfExists, readSegmentsInOrder } from './concurrent-requests.ts';
 import type { Segment } from './listing.ts';
 
 it.each([
@@ -16,7 +16,7 @@ it.each([
     return new Uint8Array();
   };
   const segments = Array.from({ length: 50 }, () => stub<Segment>({ object: { name: 'a', bytes } }));
-  for await (const [, stored] of readInOrder(target, segments)) {
+  for await (const [, stored] of readSegmentsInOrder(target, segments)) {
     open -= 1;
     if (stored) read += 1;
   }
@@ -26,5 +26,5 @@ it.each([
 it('does not take an object for missing because the target fails', async () => {
   const target = new SimulatedTarget();
   target.read = () => Promise.reject(new BackupTargetError('UNREACHABLE', 'It is away.'));
-  await expect(readIfThere(target, 'a')).rejects.toThrow('It is away.');
+  await expect(readIfExists(target, 'a')).rejects.toThrow('It is away.');
 });

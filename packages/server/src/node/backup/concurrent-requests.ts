@@ -13,7 +13,7 @@ const BYTES_AHEAD_MAX = 32 * 1024 * 1024;
  * exists.
  * @throws BackupTargetError
  */
-export async function* readInOrder(
+export async function* readSegmentsInOrder(
   target: BackupTarget,
   segments: readonly Segment[],
 ): AsyncGenerator<readonly [Segment, Uint8Array | undefined]> {
@@ -27,7 +27,7 @@ export async function* readInOrder(
     ) {
       const next = segments[requestedCount] as Segment;
       // A segment that was extracted from an archive already has its bytes, in `stored`.
-      const reading = next.stored ? Promise.resolve(next.stored) : readIfThere(target, next.object.name);
+      const reading = next.stored ? Promise.resolve(next.stored) : readIfExists(target, next.object.name);
       // Avoid an unhandled rejection. The error is thrown when this read is awaited.
       reading.catch(() => undefined);
       prefetched.push(reading);
@@ -39,7 +39,7 @@ export async function* readInOrder(
 }
 
 /** @throws BackupTargetError other than NOT_FOUND */
-export function readIfThere(target: BackupTarget, name: string): Promise<Uint8Array | undefined> {
+export function readIfExists(target: BackupTarget, name: string): Promise<Uint8Array | undefined> {
   return target.read(name).catch((error: unknown) => {
     if (error instanceof BackupTargetError && error.problem === 'NOT_FOUND') return undefined;
     throw error;

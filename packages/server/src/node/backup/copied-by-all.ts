@@ -4,8 +4,8 @@
 import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
 import type { BackupSchedule } from '../../ports/backup-target.ts';
 import type { NodeContext } from '../store/context.ts';
-import type { Copy } from './copy-state.ts';
-import { unfinishedCopies } from './own-segments.ts';
+import type { CopyRun } from './copy-state.ts';
+import { unfinishedChainEnds } from './own-segments.ts';
 import type { Renewal } from './renewal.ts';
 
 const NO_LIMIT = Number.MAX_SAFE_INTEGER as Sequence;
@@ -20,7 +20,7 @@ const RESUME_MS_MAX = 600_000;
 interface CopyingState {
   readonly schedules: readonly BackupSchedule[];
   /** The latest *copy* (backup run) to each *target* (directory or bucket), by the target's name. */
-  readonly copies: ReadonlyMap<string, Copy>;
+  readonly copies: ReadonlyMap<string, CopyRun>;
   /** The weekly full copies that are in progress, by target. Each runs alongside the target's incremental copies. */
   readonly renewals: ReadonlyMap<string, Renewal>;
   /** When the node started. */
@@ -28,7 +28,7 @@ interface CopyingState {
 }
 
 /** The sequence up to which the store has been copied by all backups that tombstone removal still waits for. */
-export function copiedByAll(
+export function sequenceCopiedByAllBackups(
   { clusterClock, store }: Pick<NodeContext, 'clusterClock' | 'store'>,
   { schedules, copies, renewals, startedAtMs }: CopyingState,
 ): Sequence {
@@ -45,7 +45,7 @@ export function copiedByAll(
     if (isWorking && copiedUpTo < upTo) upTo = copiedUpTo as Sequence;
   }
   // `beganAt` is the store's sequence when the interrupted copy started, and `atMs` is the time of its last file.
-  for (const { target, atMs, beganAt } of unfinishedCopies(store)) {
+  for (const { target, atMs, beganAt } of unfinishedChainEnds(store)) {
     const isManual = !schedules.some(({ name }) => name === target);
     if (isManual && Math.abs(nowMs - atMs) < RESUME_MS_MAX && beganAt < upTo) upTo = beganAt;
   }

@@ -1,8 +1,13 @@
 import type { StoreId } from '@meridian/core/base/ids';
 import { orUndefined } from '@meridian/core/base/or-undefined';
-import { folderOf, obsoleteSegments, type SegmentName, segmentsOf } from '@meridian/core/protocol/backup-names';
+import {
+  chainDirectoryOf,
+  obsoleteSegments,
+  type SegmentName,
+  segmentPrefixFor,
+} from '@meridian/core/protocol/backup-names';
 import type { BackupTarget } from '../../ports/backup-target.ts';
-import { readIfThere } from './concurrent-requests.ts';
+import { readIfExists } from './concurrent-requests.ts';
 import type { BackupListing } from './listing.ts';
 
 /*
@@ -18,7 +23,7 @@ type ChainId = Pick<SegmentName, 'store' | 'copy' | 'epoch'>;
  * The settings with which a chain was made. A chain with neither setting has no settings sidecar, nor
  * does a chain that release 0.3.0 started.
  */
-export interface CopySettings {
+export interface ChainSettings {
   readonly publicKey?: string | undefined;
   /** The chain has only the namespaces that had replicas in this region. */
   readonly region?: string | undefined;
@@ -27,24 +32,27 @@ export interface CopySettings {
 /**
  * Whether a namespace with this placement may be copied to a backup target in `region`. A target without a region takes every namespace.
  */
-export function isCovered(region: string | undefined, placement: 'all' | Readonly<Record<string, number>>): boolean {
+export function targetCoversPlacement(
+  region: string | undefined,
+  placement: 'all' | Readonly<Record<string, number>>,
+): boolean {
   return region === undefined || placement === 'all' || (placement[region] ?? 0) > 0;
 }
 
-const settingsSidecarName = (chain: ChainId): string => `${folderOf(chain)}settings.json`;
+const settingsSidecarName = (chain: ChainId): string => `${chainDirectoryOf(chain)}settings.json`;
 
 /** `meridian backup verify` writes this sidecar if it finds the chain corrupt. The store then starts a new chain. */
-export const corruptionName = (chain: ChainId): string => `${folderOf(chain)}damaged`;
+export const corruptionSidecarName = (chain: ChainId): string => `${chainDirectoryOf(chain)}damaged`;
 
 /**
  * A store writes this sidecar if it starts the chain because its disk has no record of how the previous chain ended, as
  * after a rollback to a snapshot. The two chains may then hold diverging histories: a *fork*.
  */
-export const forkName = (chain: ChainId): string => `${folderOf(chain)}forked`;
+export const forkSidecarName = (chain: ChainId): string => `${chainDirectoryOf(chain)}forked`;
 
 /** The numbers of the store's chains that have a `forked` sidecar, including chains that never got a segment. */
-export function forksOf(store: StoreId, { notes: sidecars }: BackupListing): readonly number[] {
-  const directory = segmentsOf(store);
+export function findForkedChains(store: StoreId, { sidecars }: BackupListing): readonly number[] {
+  const directory = segmentPrefixFor(store);
   return [...sidecars]
     .filter((name) => name.startsWith(directory) && name.endsWith('/forked'))
     .map((name) => Number.parseInt(name.slice(directory.length), 10));
@@ -54,20 +62,21 @@ export function forksOf(store: StoreId, { notes: sidecars }: BackupListing): rea
  * Flags the store `id` as *incomplete*: it has lost rows. Every store adds this sidecar to its own chain. Recording the
  * loss in the next segment would not be enough: a restore to a time before the loss was detected does not read it.
  */
-export const incompleteName = (chain: ChainId, id: StoreId): string => `${folderOf(chain)}incomplete.${id}`;
+export const incompleteSidecarName = (chain: ChainId, id: StoreId): string =>
+  `${chainDirectoryOf(chain)}incomplete.${id}`;
 
 const parseIncompleteStoreId = (name: string) => /\/incomplete\.([^/]+)$/.exec(name)?.[1] as StoreId | undefined;
 
 /** The ids of the stores that the sidecars flag as having lost rows. */
-export function incompleteIn({ notes: sidecars }: BackupListing): ReadonlySet<StoreId> {
+export function findIncompleteStores({ sidecars }: BackupListing): ReadonlySet<StoreId> {
   return new Set([...sidecars].flatMap((name) => parseIncompleteStoreId(name) ?? []));
 }
 
 /** @throws BackupTargetError */
-export async function writeSettings(
+export async function writeChainSettings(
   target: BackupTarget,
   chain: ChainId,
-  { publicKey, region }: CopySettings,
+  { publicKey, region }: ChainSettings,
 ): Promise<void> {
   if (publicKey === undefined && region === undefined) return;
   await target.write(settingsSidecarName(chain), Buffer.from(`${JSON.stringify({ publicKey, region })}\n`));
@@ -77,28 +86,28 @@ export async function writeSettings(
  * Reads a chain's settings. A corrupt sidecar is treated as missing.
  * @throws BackupTargetError
  */
-export async function settingsOf(
+export async function readChainSettings(
   target: BackupTarget,
   chain: ChainId,
-  { notes: sidecars }: BackupListing,
-): Promise<CopySettings> {
+  { sidecars }: BackupListing,
+): Promise<ChainSettings> {
   const bytes = sidecars.has(settingsSidecarName(chain))
-    ? await readIfThere(target, settingsSidecarName(chain))
+    ? await readIfExists(target, settingsSidecarName(chain))
     : undefined;
   return orUndefined(() => Object(JSON.parse(Buffer.from(bytes ?? []).toString()))) ?? {};
 }
 
 /** The names of the objects that no restore point since `fromMs` needs, in the order in which to remove them. */
 export function namesToPrune(listing: BackupListing, fromMs: number): readonly string[] {
-  const [{ segments, packed, notes: sidecars }, incompleteStoreIds] = [listing, [...incompleteIn(listing)]];
+  const [{ segments, packed, sidecars }, incompleteStoreIds] = [listing, [...findIncompleteStores(listing)]];
   // `packed` segments are duplicates of segments that have been combined into an archive.
   const obsolete = obsoleteSegments([...segments, ...packed], fromMs);
-  const chains = new Map(obsolete.map((segment) => [folderOf(segment), segment]));
+  const chains = new Map(obsolete.map((segment) => [chainDirectoryOf(segment), segment]));
   const theirSidecars = [...chains.values()].flatMap((chain) => [
     settingsSidecarName(chain),
-    corruptionName(chain),
-    forkName(chain),
-    ...incompleteStoreIds.map((id) => incompleteName(chain, id)),
+    corruptionSidecarName(chain),
+    forkSidecarName(chain),
+    ...incompleteStoreIds.map((id) => incompleteSidecarName(chain, id)),
   ]);
   return [...obsolete.map(({ object }) => object.name), ...theirSidecars.filter((name) => sidecars.has(name))];
 }

@@ -3,24 +3,24 @@
 
 import { NO_SEQUENCE } from '@meridian/core/base/ids';
 import type { BackupResult } from '@meridian/core/protocol/calls';
-import type { Backup, BackupPlace, BackupSchedule } from '../../ports/backup-target.ts';
+import type { Backup, BackupDestination, BackupSchedule } from '../../ports/backup-target.ts';
 import type { Random } from '../../ports/random.ts';
-import type { PassEnd } from '../runtime/job.ts';
+import type { PassResult } from '../runtime/job.ts';
 import type { CopyProgress } from './copy-store.ts';
 import type { OwnSegment } from './own-segments.ts';
-import { ReadAhead } from './read-ahead.ts';
+import { CutBuffer } from './read-ahead.ts';
 import { StoredCuts } from './stored-cuts.ts';
 import { WriterWatch } from './writer-watch.ts';
 
 /** For this long after a backup request, a store that has fulfilled it reports `done`, even during a later copy. */
 const REPORT_DONE_FOR_MS = 600_000;
 /** The problem of a finished copy that lacks a *cut*: a snapshot across stores, needed to restore transactions. */
-export const NO_CUT = 'too few stores have ended their copies together';
+export const NO_CUT_PROBLEM = 'too few stores have ended their copies together';
 
 /** The state of the latest copy of this store to one target. */
-export interface Copy {
+export interface CopyRun {
   /** The target's address and encryption key. */
-  readonly place: BackupPlace;
+  readonly place: BackupDestination;
   /** `undefined` for a target that is backed up only on request. */
   readonly schedule: BackupSchedule | undefined;
   state: 'running' | 'done' | 'failed';
@@ -28,7 +28,7 @@ export interface Copy {
    * Whether another backup to this target was requested while this copy was running. The running copy
    * then continues until it includes the writes made before that request.
    */
-  isAskedAgain: boolean;
+  isRequestedAgain: boolean;
   /**
    * Whether this copy was started only for a cut (a snapshot that is consistent across stores). Such a
    * copy does not affect the schedule, and triggers no further cut.
@@ -38,11 +38,11 @@ export interface Copy {
   /** When a backup to this target was last requested, or 0. */
   requestedAtMs: number;
   /** Buffers the rows that were read for a cut, until they are uploaded. */
-  readonly ahead: ReadAhead;
+  readonly cutBuffer: CutBuffer;
   /** Tracks which cuts enough stores have uploaded. */
-  readonly stored: StoredCuts;
+  readonly storedCuts: StoredCuts;
   /** Detects another machine, such as a clone, that writes to the target as this store. */
-  readonly writers: WriterWatch;
+  readonly writerWatch: WriterWatch;
   /** The names of the objects in the target's current chain that each flag a store as having lost rows. */
   incompleteSidecars: readonly string[];
   progress: CopyProgress;
@@ -55,49 +55,54 @@ export interface Copy {
   /** Whether the previous copy failed, and no upload has succeeded since. */
   isTargetFailing: boolean;
   /** The last segment of the latest finished copy. */
-  last: OwnSegment | undefined;
+  lastSegment: OwnSegment | undefined;
   /** The open target of a schedule. It is cached, so that credentials are not fetched for each copy. */
-  backup: Backup | undefined;
+  openedBackup: Backup | undefined;
   /** Why the copy failed. A retry keeps this until it uploads a segment or ends. */
   problem: string | null;
   /** Resolves when the copy has ended, with its problem, if any, and the pause before the next scheduled copy. */
-  ended: Promise<PassEnd>;
+  completion: Promise<PassResult>;
 }
 
 /** Creates the state of a new copy, which inherits what the previous copy knows about the target. */
-export function nextCopy(
+export function createCopyRun(
   context: ConstructorParameters<typeof WriterWatch>[0] & ConstructorParameters<typeof StoredCuts>[0],
-  { place, schedule, isForCut }: Pick<Copy, 'place' | 'schedule' | 'isForCut'>,
-  previous: Copy | undefined,
+  { place, schedule, isForCut }: Pick<CopyRun, 'place' | 'schedule' | 'isForCut'>,
+  previous: CopyRun | undefined,
   random: Random,
-): Copy {
+): CopyRun {
   const { records = 0, bytes = 0 } = (isForCut && previous?.progress) || {};
   return {
     place,
     schedule,
     state: 'running',
-    isAskedAgain: false,
+    isRequestedAgain: false,
     isForCut,
     problem: previous?.problem ?? null,
     startedAtMs: context.clusterClock.wallMs(),
     requestedAtMs: previous?.requestedAtMs ?? 0,
-    ahead: previous?.ahead ?? new ReadAhead(),
-    stored: previous?.stored ?? new StoredCuts(context, place.target),
-    writers: previous?.writers ?? new WriterWatch(context, random, place.target),
+    cutBuffer: previous?.cutBuffer ?? new CutBuffer(),
+    storedCuts: previous?.storedCuts ?? new StoredCuts(context, place.target),
+    writerWatch: previous?.writerWatch ?? new WriterWatch(context, random, place.target),
     incompleteSidecars: previous?.incompleteSidecars ?? [],
     progress: { upTo: previous?.progress.upTo ?? NO_SEQUENCE, records, bytes, share: 0 },
     completeAtMs: previous?.completeAtMs ?? null,
     checkedAtMs: previous?.checkedAtMs ?? 0,
     uploadedAtMs: previous?.uploadedAtMs ?? 0,
     isTargetFailing: previous?.state === 'failed',
-    last: place.publicKey === previous?.place.publicKey ? previous?.last : undefined,
-    backup: place.publicKey === previous?.place.publicKey ? previous?.backup : undefined,
-    ended: Promise.resolve({}),
+    lastSegment: place.publicKey === previous?.place.publicKey ? previous?.lastSegment : undefined,
+    openedBackup: place.publicKey === previous?.place.publicKey ? previous?.openedBackup : undefined,
+    completion: Promise.resolve({}),
   };
 }
 
 /** The status that a node reports for a copy. `isAwaited` means that a request or a cut for the target is still in progress. */
-export function resultOf(copy: Copy, restorableAtMs: number | null, isAwaited: boolean, nowMs: number): BackupResult {
+export function toBackupResult(
+  copy: CopyRun,
+  restorableAtMs: number | null,
+  isAwaited: boolean,
+  nowMs: number,
+): BackupResult {
   const { place, progress, completeAtMs, requestedAtMs } = copy;
   // The requested backup has no usable cut yet, so the restore point is still older than the request.
   const lacksCut = restorableAtMs !== completeAtMs && (restorableAtMs ?? 0) < requestedAtMs;
@@ -105,7 +110,7 @@ export function resultOf(copy: Copy, restorableAtMs: number | null, isAwaited: b
   // hardly ever report `done` at the same time.
   const isFulfilled = !lacksCut && !copy.problem && nowMs - requestedAtMs < REPORT_DONE_FOR_MS;
   // A finished copy without a cut counts as running while the stores are still telling each other about their uploads.
-  const hasEnded = copy.state === 'done' ? !(lacksCut && copy.stored.isNotifying) : isFulfilled;
+  const hasEnded = copy.state === 'done' ? !(lacksCut && copy.storedCuts.isNotifying) : isFulfilled;
   const state = copy.state === 'failed' ? 'failed' : hasEnded && !isAwaited ? 'done' : 'running';
   const { records, bytes, share } = progress;
   if (state !== 'done') {
@@ -113,6 +118,6 @@ export function resultOf(copy: Copy, restorableAtMs: number | null, isAwaited: b
     return [state, place.target, copy.startedAtMs, restorableAtMs, records, bytes, thousandths, copy.problem];
   }
   // The store is read for a cut before the copy that uploads it starts.
-  const startedAtMs = Math.min(copy.startedAtMs, copy.last?.atMs ?? copy.startedAtMs);
-  return [state, place.target, startedAtMs, restorableAtMs, records, bytes, 1_000, lacksCut ? NO_CUT : null];
+  const startedAtMs = Math.min(copy.startedAtMs, copy.lastSegment?.atMs ?? copy.startedAtMs);
+  return [state, place.target, startedAtMs, restorableAtMs, records, bytes, 1_000, lacksCut ? NO_CUT_PROBLEM : null];
 }

@@ -6,12 +6,12 @@ import { keyRow, namespaceRow } from '../../restore/segments.testing.ts';
 import { stub } from '../store/context.testing.ts';
 import { newMetrics } from '../store/context.ts';
 import { onStore, type StoreAlone } from '../store/store.testing.ts';
-import { forksOf } from './copy-sidecars.ts';
+import { findForkedChains } from './copy-sidecars.ts';
 import { type CopyOptions, copyStore } from './copy-store.ts';
-import { copiesOf, listBackup } from './listing.ts';
+import { groupByChain, listBackup } from './listing.ts';
 import { CommitThrottle } from './pace.ts';
-import { ReadAhead } from './read-ahead.ts';
-import { type BackupRow, segmentRows } from './segment.ts';
+import { CutBuffer } from './read-ahead.ts';
+import { type BackupRow, decodeSegmentRows } from './segment.ts';
 
 const HOUR_MS = 3_600_000;
 const PLACEMENTS = new Map([
@@ -24,7 +24,7 @@ function sceneOf(alone: StoreAlone, target = new SimulatedTarget()) {
   const { store, clock } = alone;
   const layout = { epoch: 0, isChanging: false };
   const removed = { upTo: 0 };
-  const upgrade = { isOn: (): boolean => true };
+  const upgrade = { isEnabled: (): boolean => true };
   const lostKeys = { hasAny: false };
   const context = stub<Parameters<typeof copyStore>[0]>({
     store,
@@ -33,25 +33,25 @@ function sceneOf(alone: StoreAlone, target = new SimulatedTarget()) {
     upgrade,
     metrics: newMetrics(),
     lostKeys,
-    localStore: { removedFrom: () => removed },
+    localStore: { removalSummaryOf: () => removed },
     catalog: {
       layout,
-      held: () => [{ id: 'here.1' }],
+      retainedNamespaces: () => [{ id: 'here.1' }],
       byId: (id) => (PLACEMENTS.has(id) ? { placement: PLACEMENTS.get(id)! } : 'dropped'),
     },
   });
   const copy = async (options: Partial<CopyOptions> = {}) => {
     const { end } = await copyStore(context, target, {
       targetName: 'main',
-      last: undefined,
+      lastSegment: undefined,
       progress: { upTo: NO_SEQUENCE, records: 0, bytes: 0, share: 0 },
       throttle: new CommitThrottle(context),
       hurryAfterMs: 0,
       isTargetFailing: false,
       onUploaded: () => {},
-      onCovered: () => {},
+      onLatestBackupTime: () => {},
       onTransacted: () => {},
-      ahead: new ReadAhead(),
+      cutBuffer: new CutBuffer(),
       bytesPerSecond: undefined,
       limits: { segmentBytes: 1_000, page: { rowsMax: 100, bytesMax: 1_000 } },
       ensureMayContinue: () => {},
@@ -77,12 +77,14 @@ function sceneOf(alone: StoreAlone, target = new SimulatedTarget()) {
     await expect(copy()).rejects.toThrow('no answer');
     target.onWrite = onWrite;
   };
-  const copies = async () => copiesOf((await listBackup(target)).segments);
+  const copies = async () => groupByChain((await listBackup(target)).segments);
   /** The keys of the rows in the latest copy. */
   const keys = async () =>
     (await copies())
       .at(-1)!
-      .flatMap(({ object }) => [...segmentRows(target.objects.get(object.name)!)].map(({ key }) => plainKeyOf(key)));
+      .flatMap(({ object }) =>
+        [...decodeSegmentRows(target.objects.get(object.name)!)].map(({ key }) => plainKeyOf(key)),
+      );
   return { ...alone, target, layout, removed, upgrade, lostKeys, copy, write, writeMany, interrupt, copies, keys };
 }
 
@@ -95,7 +97,7 @@ describe('the copy of a store', () => {
     [5, true],
   ])('has format %i where a finished upgrade is %s', (format, isFinished) =>
     onScene(async ({ write, copy, target, upgrade }) => {
-      upgrade.isOn = () => isFinished;
+      upgrade.isEnabled = () => isFinished;
       await write(keyRow('here', 'a'));
       expect(target.objects.get(segmentName(await copy()))?.[0]).toBe(format);
     }),
@@ -111,7 +113,7 @@ describe('the copy of a store', () => {
       );
       await copy({ region: 'us' });
       const rows = (await listBackup(target)).segments.flatMap(({ object }) => [
-        ...segmentRows(target.objects.get(object.name)!),
+        ...decodeSegmentRows(target.objects.get(object.name)!),
       ]);
       expect(rows.map(({ key }) => plainKeyOf(key))).toEqual(['private', 'allowed']);
     }));
@@ -128,10 +130,10 @@ describe('the copy of a store', () => {
   ])('%s if %s', (expected, _name, change) =>
     onScene(async (scene) => {
       await scene.write(keyRow('here', 'a'));
-      const last = await scene.copy();
+      const lastSegment = await scene.copy();
       await scene.write(keyRow('here', 'b'));
       await change(scene);
-      expect((await scene.copy({ last })).after === 0 ? 'begins again' : 'goes on').toBe(expected);
+      expect((await scene.copy({ lastSegment })).after === 0 ? 'begins again' : 'goes on').toBe(expected);
     }),
   );
 
@@ -142,22 +144,22 @@ describe('the copy of a store', () => {
       expect(target.objects.size).toBe(0);
     }));
 
-  it.each(['check', 'enter'] as const)('begins again if a clone is found in it during the step "%s"', (step) =>
+  it.each(['check', 'ensureLogEntry'] as const)('begins again if a clone is found in it during the step "%s"', (step) =>
     onScene(async ({ write, copy }) => {
       await write(keyRow('here', 'a'));
-      const last = await copy();
-      if (step === 'enter') await write(keyRow('here', 'b'));
+      const lastSegment = await copy();
+      if (step === 'ensureLogEntry') await write(keyRow('here', 'b'));
       let taken: number | undefined;
       const writers = {
         check: async () => {},
-        enter: async () => {},
+        ensureLogEntry: async () => {},
         [step]: async () => {
-          taken = last.copy;
+          taken = lastSegment.copy;
         },
         onSegment: () => {},
-        avoids: (one: { copy: number }) => one.copy === taken,
+        wasUsedByRival: (one: { copy: number }) => one.copy === taken,
       };
-      expect((await copy({ last, writers: stub(writers) })).copy).toBeGreaterThan(last.copy);
+      expect((await copy({ lastSegment, writerWatch: stub(writers) })).copy).toBeGreaterThan(lastSegment.copy);
     }),
   );
 
@@ -170,13 +172,13 @@ describe('the copy of a store', () => {
 
   it('shows once an hour that an idle store is still backed up', () =>
     onScene(async ({ copy, clock, target }) => {
-      const last = await copy();
+      const lastSegment = await copy();
       for (const [hours, objects] of [
         [0.99, 1],
         [1, 2],
       ] as const) {
         clock.offsetMs = hours * HOUR_MS;
-        await copy({ last });
+        await copy({ lastSegment });
         expect(target.objects.size).toBe(objects);
       }
     }));
@@ -192,7 +194,7 @@ describe('the copy of a store', () => {
   it('writes nothing under an id that the store has given up meanwhile', () =>
     onScene(async ({ store, copy, target }) => {
       target.encode = (segment) => store.renewId().then(() => segment);
-      await expect(copy()).rejects.toThrow('new id');
+      await expect(copy()).rejects.toThrow("the store's id changed");
       expect(target.objects.size).toBe(0);
     }));
 });
@@ -258,9 +260,9 @@ describe('a store continues only its own copy', () => {
   it.each([{ isFull: true }, { failureShare: 1 }])('also on a disk with %o', (fault) =>
     onScene(async ({ copy, copies, disk, clock }) => {
       Object.assign(disk, fault);
-      const last = await copy();
+      const lastSegment = await copy();
       clock.offsetMs = HOUR_MS;
-      await copy(disk.isFull ? {} : { last });
+      await copy(disk.isFull ? {} : { lastSegment });
       expect((await copies()).map(({ length }) => length)).toEqual([2]);
     }),
   );
@@ -271,9 +273,9 @@ describe('a target that ends otherwise than the store remembers', () => {
     onScene(async ({ copy, writeMany, target, keys }) => {
       await copy();
       await writeMany('key', 1);
-      const last = await copy();
-      target.objects.delete(segmentName(last));
-      await copy({ last });
+      const lastSegment = await copy();
+      target.objects.delete(segmentName(lastSegment));
+      await copy({ lastSegment });
       expect(await keys()).toEqual(['key999']);
     }));
 
@@ -283,7 +285,7 @@ describe('a target that ends otherwise than the store remembers', () => {
       layout.epoch = 1;
       for (clock.offsetMs = 1; clock.offsetMs < 10; clock.offsetMs++) await interrupt(0);
       await copy();
-      expect(forksOf(store.id, await listBackup(target))).toEqual([]);
+      expect(findForkedChains(store.id, await listBackup(target))).toEqual([]);
     }));
 });
 

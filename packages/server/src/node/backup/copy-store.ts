@@ -3,19 +3,25 @@
 // old one continues. A *cut* is a snapshot that is consistent across stores.
 
 import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
-import { backupFormatWith, folderOf, segmentName } from '@meridian/core/protocol/backup-names';
+import { backupFormatToWrite, chainDirectoryOf, segmentName } from '@meridian/core/protocol/backup-names';
 import { NULL_FIELDS_SINCE } from '@meridian/core/protocol/protocol';
 import type { Backup, BackupTarget } from '../../ports/backup-target.ts';
 import { sleep } from '../runtime/timing.ts';
 import type { Clocks, NodeContext } from '../store/context.ts';
-import { untracedRemovalMs } from '../store/metadata/removed-summaries.ts';
-import { forkName, writeSettings } from './copy-sidecars.ts';
-import { type CopySearch, canBeContinued, findCopy, hasRemovedSince, isUpToDate } from './find-copy.ts';
-import { isChain, listBackup } from './listing.ts';
+import { readUntracedRemovalAtMs } from '../store/metadata/removed-summaries.ts';
+import { forkSidecarName, writeChainSettings } from './copy-sidecars.ts';
+import {
+  type ChainSearch,
+  canBeContinued,
+  findChainToContinue,
+  hasRemovedUncopiedTombstones,
+  isUpToDate,
+} from './find-copy.ts';
+import { hasNoGaps, listBackup } from './listing.ts';
 import { isAheadOfDisk, type OwnSegment, recordSegments } from './own-segments.ts';
 import { type CommitThrottle, CopyPace, type PaceOptions } from './pace.ts';
-import { pagesToCopy, type ReadFrom, readAll, resumePositionAfter } from './pages-to-copy.ts';
-import type { ReadAhead, ReadPlace } from './read-ahead.ts';
+import { fullBackupStart, pagesToCopy, type ReadStart, resumePositionAfter } from './pages-to-copy.ts';
+import type { ChainReadPosition, CutBuffer } from './read-ahead.ts';
 import { type ReadOptions, type ReadSegment, readSegment, SEGMENT_LIMITS } from './read-segment.ts';
 import type { Summarize } from './summarize-store.ts';
 
@@ -30,19 +36,19 @@ export interface CopyProgress {
   share: number;
 }
 
-export interface CopyOptions extends CopySearch, ReadOptions, Pick<PaceOptions, 'hurryAfterMs' | 'isTargetFailing'> {
+export interface CopyOptions extends ChainSearch, ReadOptions, Pick<PaceOptions, 'hurryAfterMs' | 'isTargetFailing'> {
   readonly throttle: CommitThrottle;
   /** The name or URL of the target, under which the store records its last segments. */
   readonly targetName: string;
   /** The last segment of the previous run, if this process made it. Otherwise the target is listed to find it. */
-  readonly last: OwnSegment | undefined;
+  readonly lastSegment: OwnSegment | undefined;
   readonly progress: CopyProgress;
   /** Builds the summary of the store's state with which a complete backup ends. */
   readonly summarize?: Summarize | undefined;
   /** Called when a segment has been uploaded. */
   readonly onUploaded: () => void;
   /** Buffers the segments that were read for a cut. They are uploaded before the store is read any further. */
-  readonly ahead: ReadAhead;
+  readonly cutBuffer: CutBuffer;
   readonly bytesPerSecond: number | undefined;
 }
 
@@ -53,7 +59,7 @@ export interface CopyOptions extends CopySearch, ReadOptions, Pick<PaceOptions, 
 interface ChainStart extends Pick<OwnSegment, 'store' | 'copy' | 'epoch' | 'beganAt'> {
   /** The segment after which the chain continues. `undefined` for a new chain. */
   readonly before: OwnSegment | undefined;
-  readonly from: ReadFrom;
+  readonly from: ReadStart;
 }
 
 /**
@@ -66,18 +72,25 @@ export async function copyStore(
   backup: Backup,
   options: CopyOptions,
 ): Promise<{ readonly end: OwnSegment; readonly completeAtMs: number }> {
-  const { last, ahead, throttle, hurryAfterMs, isTargetFailing, limits: { page } = SEGMENT_LIMITS } = options;
+  const {
+    lastSegment,
+    cutBuffer,
+    throttle,
+    hurryAfterMs,
+    isTargetFailing,
+    limits: { page } = SEGMENT_LIMITS,
+  } = options;
   await prepareToRead(context);
   const start = await chooseStart(context, backup.target, options);
-  // `writers` logs in the target which process writes each chain. That reveals a clone that writes as this store.
-  await options.writers?.enter(backup.target, start.before ?? { ...start, upTo: NO_SEQUENCE, atMs: 0 });
-  if (last && start.before === last && !ahead.isWaiting && isUpToDate(last, context))
-    return { end: last, completeAtMs: context.clusterClock.wallMs() };
+  // `writerWatch` logs in the target which process writes each chain. That reveals a clone that writes as this store.
+  await options.writerWatch?.ensureLogEntry(backup.target, start.before ?? { ...start, upTo: NO_SEQUENCE, atMs: 0 });
+  if (lastSegment && start.before === lastSegment && !cutBuffer.hasBufferedCut && isUpToDate(lastSegment, context))
+    return { end: lastSegment, completeAtMs: context.clusterClock.wallMs() };
   const pace = new CopyPace(context, throttle, { page, hurryAfterMs, isTargetFailing, isUrgent: false });
   const end = await addSegments(context, backup, start, pace, options).finally(() => pace.end());
   if (end) return { end, completeAtMs: end.atMs };
   // The chain has become unusable, so start again by listing the target.
-  return copyStore(context, backup, { ...options, last: undefined });
+  return copyStore(context, backup, { ...options, lastSegment: undefined });
 }
 
 /**
@@ -87,7 +100,7 @@ export async function copyStore(
  */
 export async function* readForCut(
   context: Dependencies,
-  place: ReadPlace,
+  place: ChainReadPosition,
   options: CopyOptions,
 ): AsyncGenerator<ReadSegment> {
   const { page } = options.limits ?? SEGMENT_LIMITS;
@@ -119,7 +132,7 @@ async function prepareToRead({ lostKeys, store }: Dependencies): Promise<void> {
 
 function createSegmentReader(
   context: Dependencies,
-  from: ReadFrom,
+  from: ReadStart,
   pace: CopyPace,
   options: CopyOptions,
   isFirst = false,
@@ -131,29 +144,39 @@ function createSegmentReader(
 /** Decides where to start: after the last segment of a chain that can be continued, or else with a new chain. */
 async function chooseStart(context: Dependencies, target: BackupTarget, options: CopyOptions): Promise<ChainStart> {
   const { store, clusterClock, catalog } = context;
-  const { last, writers } = options;
+  const { lastSegment, writerWatch } = options;
   // Check that the last segment still exists, because somebody may have emptied the target.
-  const [lastExists] = await Promise.all([last && target.has(segmentName(last)), writers?.check(target)]);
-  const isContinuation = last && lastExists && !writers?.avoids(last) && canBeContinued(last, context);
-  const { latest, usable } = isContinuation ? { latest: last, usable: last } : await findCopy(context, target, options);
+  const [lastExists] = await Promise.all([
+    lastSegment && target.has(segmentName(lastSegment)),
+    writerWatch?.check(target),
+  ]);
+  const isContinuation =
+    lastSegment && lastExists && !writerWatch?.wasUsedByRival(lastSegment) && canBeContinued(lastSegment, context);
+  const { latest, usable } = isContinuation
+    ? { latest: lastSegment, usable: lastSegment }
+    : await findChainToContinue(context, target, options);
   const resumeFrom = usable && (await resumePositionAfter(store, usable));
   if (resumeFrom) return { ...usable, before: usable, from: resumeFrom };
   // A new chain is numbered by its start time. If a clock was wrong, the number is raised above the previous chain's.
   // It is also raised above the time at which the store last removed values without a tombstone, because such a
   // removal makes all earlier chains unusable.
-  let copy = Math.max(clusterClock.wallMs(), 1 + (latest?.copy ?? 0), 1 + untracedRemovalMs(store));
-  while (writers?.avoids({ store: store.id, copy })) copy += 1;
+  let copy = Math.max(clusterClock.wallMs(), 1 + (latest?.copy ?? 0), 1 + readUntracedRemovalAtMs(store));
+  while (writerWatch?.wasUsedByRival({ store: store.id, copy })) copy += 1;
   const newCopy = { store: store.id, copy, epoch: catalog.layout.epoch, beganAt: store.sequence };
-  await writeSettings(target, newCopy, options);
+  await writeChainSettings(target, newCopy, options);
   // If the target's latest segment is unknown to this disk, the store's history has *forked*, as after a rollback to a
   // snapshot. That is recorded in the target for restores. There are two exceptions: during an upgrade, release 0.6.0
   // may have written the segment, and during a renewal, the old chain keeps growing.
-  const mayBeFork = latest && context.upgrade.isOn(NULL_FIELDS_SINCE) && options.replaces === undefined;
+  const mayBeFork = latest && context.upgrade.isEnabled(NULL_FIELDS_SINCE) && options.replacedChainNumber === undefined;
   if (mayBeFork && isAheadOfDisk(store, options.targetName, latest))
-    await target.write(forkName(newCopy), Buffer.from(`${segmentName(latest)}\n`));
+    await target.write(forkSidecarName(newCopy), Buffer.from(`${segmentName(latest)}\n`));
   // If a scan in key order could not be resumed, the new chain is read in sequence order. That is slower, but can
   // always be resumed.
-  return { ...newCopy, before: undefined, from: latest?.isByKey ? { after: NO_SEQUENCE } : readAll(newCopy.beganAt) };
+  return {
+    ...newCopy,
+    before: undefined,
+    from: latest?.isByKey ? { after: NO_SEQUENCE } : fullBackupStart(newCopy.beganAt),
+  };
 }
 
 /** Appends segments to a chain. Returns the last segment, or `undefined` if the chain has become unusable. */
@@ -166,9 +189,9 @@ async function addSegments(
 ): Promise<OwnSegment | undefined> {
   const { store, clock } = context;
   const { target } = backup;
-  const { progress, bytesPerSecond, ensureMayContinue, ahead } = options;
+  const { progress, bytesPerSecond, ensureMayContinue, cutBuffer } = options;
   const start = { store: id, copy, upTo: before?.upTo ?? NO_SEQUENCE };
-  const segments = ahead.segments(start, createSegmentReader(context, from, pace, options, !before?.isEnd), pace);
+  const segments = cutBuffer.segments(start, createSegmentReader(context, from, pace, options, !before?.isEnd), pace);
   progress.upTo = before && !before.isByKey ? before.upTo : NO_SEQUENCE;
   // One segment is uploaded while the next is read.
   let writing: Promise<void> | undefined;
@@ -187,9 +210,9 @@ async function addSegments(
     const name: OwnSegment = { store: id, copy, epoch, beganAt, after, ...range, atMs, isEnd, ...(cut && { cut }) };
     const { rows, bytes } = segment;
     recentSegments = [...recentSegments.slice(-2), name];
-    const format = backupFormatWith((since) => context.upgrade.isOn(since));
+    const format = backupFormatToWrite((since) => context.upgrade.isEnabled(since));
     const [encodedBytes] = await Promise.all([
-      backup.encode(segment.take(format)),
+      backup.encode(segment.finish(format)),
       recordSegments(store, options.targetName, recentSegments),
     ]);
     if (writing) await pace.waitFor(isWriting ? writing : undefined);
@@ -200,10 +223,10 @@ async function addSegments(
       );
     // Abandon the chain if the store has removed tombstones that it lacks. Most removals wait for a running backup.
     // The exceptions are removals that started earlier, and those made by anti-entropy repair.
-    if (hasRemovedSince({ copy, beganAt, upTo: after }, context)) return undefined;
+    if (hasRemovedUncopiedTombstones({ copy, beganAt, upTo: after }, context)) return undefined;
     // Also abandon it if another machine, such as a clone, has written to it.
-    if (options.writers?.avoids(name)) return undefined;
-    options.writers?.onSegment(name);
+    if (options.writerWatch?.wasUsedByRival(name)) return undefined;
+    options.writerWatch?.onSegment(name);
     const uploaded = target.write(segmentName(name), encodedBytes).then(() => {
       progress.upTo = upTo ?? progress.upTo;
       progress.share = share;
@@ -230,6 +253,6 @@ async function addSegments(
 }
 
 async function isChainUnbroken(target: BackupTarget, end: OwnSegment): Promise<boolean> {
-  const { segments } = await listBackup(target, folderOf(end));
-  return segments.length > 0 && isChain(segments);
+  const { segments } = await listBackup(target, chainDirectoryOf(end));
+  return segments.length > 0 && hasNoGaps(segments);
 }

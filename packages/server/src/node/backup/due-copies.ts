@@ -40,11 +40,13 @@ export class DueCopies {
     const due = this.#due.get(schedule.name);
     if (due && this.#clock.monotonicMs() - due.movedAtMs > STALLED_MS)
       return `nothing has reached the target for over ${STALLED_MS / 1_000} seconds`;
-    return this.isOld(schedule, ageMs) ? 'a full copy is still running, or the target is too slow' : undefined;
+    return this.isRestorePointTooOld(schedule, ageMs)
+      ? 'a full copy is still running, or the target is too slow'
+      : undefined;
   }
 
   /** Whether a copy has been due for longer than the grace period, and the last restore point is too old. */
-  isOld({ name, everyMs }: BackupSchedule, ageMs: number | undefined): boolean {
+  isRestorePointTooOld({ name, everyMs }: BackupSchedule, ageMs: number | undefined): boolean {
     const nowMs = this.#clock.monotonicMs();
     const dueForMs = nowMs - (this.#due.get(name)?.sinceMs ?? nowMs);
     return dueForMs >= GRACE_MS && (ageMs ?? dueForMs) > Math.max(INTERVALS_MAX * everyMs, AGE_MS_MAX);

@@ -1,11 +1,11 @@
 import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
-import { firstMsOf, folderOf, type SegmentName, segmentsOf } from '@meridian/core/protocol/backup-names';
+import { chainDirectoryOf, firstMsOf, type SegmentName, segmentPrefixFor } from '@meridian/core/protocol/backup-names';
 import type { BackupTarget } from '../../ports/backup-target.ts';
 import type { NodeContext } from '../store/context.ts';
-import { untracedRemovalMs } from '../store/metadata/removed-summaries.ts';
-import { type CopySettings, corruptionName, settingsOf } from './copy-sidecars.ts';
-import { type BackupListing, copiesOf, isChain, listBackup } from './listing.ts';
-import { asOwn, type OwnSegment } from './own-segments.ts';
+import { readUntracedRemovalAtMs } from '../store/metadata/removed-summaries.ts';
+import { type ChainSettings, corruptionSidecarName, readChainSettings } from './copy-sidecars.ts';
+import { type BackupListing, groupByChain, hasNoGaps, listBackup } from './listing.ts';
+import { matchOwnSegment, type OwnSegment } from './own-segments.ts';
 import type { WriterWatch } from './writer-watch.ts';
 
 /*
@@ -23,16 +23,16 @@ const RENEWAL_LEAD_MS = 12 * 3_600_000;
 /** If the store has not changed for this long, an empty segment is written, to show that backups are still running. */
 const QUIET_MS_MAX = 3_600_000;
 
-export interface CopySearch extends CopySettings {
+export interface ChainSearch extends ChainSettings {
   /** If set, only a chain with a higher number than this is continued. */
-  readonly replaces?: number;
+  readonly replacedChainNumber?: number;
   /** Knows which chains to avoid, because another machine, such as a clone, has written to them. */
-  readonly writers?: WriterWatch;
+  readonly writerWatch?: WriterWatch;
   /** Called as soon as the target has been listed, with the time of this store's latest backup there, or `null`. */
-  readonly onCovered: (untilMs: number | null) => void;
+  readonly onLatestBackupTime: (untilMs: number | null) => void;
 }
 
-export interface FoundCopy {
+export interface FoundChain {
   /** The last segment of the store's latest chain. */
   readonly latest: SegmentName | undefined;
   /** The segment after which the store may continue the chain. */
@@ -40,17 +40,21 @@ export interface FoundCopy {
 }
 
 /** @throws BackupTargetError */
-export async function findCopy(context: Dependencies, target: BackupTarget, search: CopySearch): Promise<FoundCopy> {
+export async function findChainToContinue(
+  context: Dependencies,
+  target: BackupTarget,
+  search: ChainSearch,
+): Promise<FoundChain> {
   const { store, clusterClock } = context;
-  const listing = await listBackup(target, segmentsOf(store.id));
+  const listing = await listBackup(target, segmentPrefixFor(store.id));
   const nowMs = clusterClock.wallMs();
-  const segments = listing.segments.filter((segment) => !search.writers?.avoids(segment));
-  const chains = copiesOf(segments);
+  const segments = listing.segments.filter((segment) => !search.writerWatch?.wasUsedByRival(segment));
+  const chains = groupByChain(segments);
   // A complete chain is preferred to its unfinished replacement, because it provides a restore point immediately.
   const completeChain = chains.findLast((chain) => chain.some(({ isEnd }) => isEnd));
   const endSegments = segments.filter(({ isEnd, atMs }) => isEnd && atMs <= nowMs);
   const hasRestorePoint = endSegments.length > 0 && completeChain && isIntact(completeChain, listing);
-  search.onCovered(hasRestorePoint ? endSegments.reduce((last, { atMs }) => Math.max(last, atMs), 0) : null);
+  search.onLatestBackupTime(hasRestorePoint ? endSegments.reduce((last, { atMs }) => Math.max(last, atMs), 0) : null);
   const newestChain = chains.at(-1);
   if (!newestChain) return { latest: undefined, usable: undefined };
   // Another node of the store may have added segments while the target was listed.
@@ -58,7 +62,7 @@ export async function findCopy(context: Dependencies, target: BackupTarget, sear
   const latest = lastSegmentOf(newestChain);
   for (const chain of new Set([completeChain ?? newestChain, newestChain])) {
     const usable = await findContinuableEnd(context, target, listing, chain, search);
-    if (usable && usable.copy > (search.replaces ?? 0)) return { latest, usable };
+    if (usable && usable.copy > (search.replacedChainNumber ?? 0)) return { latest, usable };
   }
   return { latest, usable: undefined };
 }
@@ -67,13 +71,13 @@ export async function findCopy(context: Dependencies, target: BackupTarget, sear
  * Whether the chain that contains this segment is intact. Lists only that chain.
  * @throws BackupTargetError
  */
-export async function isStillIntact(target: BackupTarget, segment: SegmentName): Promise<boolean> {
-  const listing = await listBackup(target, folderOf(segment));
+export async function isChainStillIntact(target: BackupTarget, segment: SegmentName): Promise<boolean> {
+  const listing = await listBackup(target, chainDirectoryOf(segment));
   return listing.segments.length > 0 && isIntact(listing.segments, listing);
 }
 
-function isIntact(chain: readonly SegmentName[], { notes: sidecars }: BackupListing): boolean {
-  return isChain(chain) && !sidecars.has(corruptionName(lastSegmentOf(chain)));
+function isIntact(chain: readonly SegmentName[], { sidecars }: BackupListing): boolean {
+  return hasNoGaps(chain) && !sidecars.has(corruptionSidecarName(lastSegmentOf(chain)));
 }
 
 export function isDueForRenewal({ copy }: SegmentName, nowMs: number): boolean {
@@ -93,15 +97,15 @@ async function findContinuableEnd(
   target: BackupTarget,
   listing: BackupListing,
   chain: readonly SegmentName[],
-  { publicKey, region }: CopySettings,
+  { publicKey, region }: ChainSettings,
 ): Promise<OwnSegment | undefined> {
-  const last = asOwn(context.store, lastSegmentOf(chain));
+  const last = matchOwnSegment(context.store, lastSegmentOf(chain));
   const nowMs = context.clusterClock.wallMs();
   // Judge the age by the segments' times. The chain's number is too high if a clock was ahead when this chain, or any
   // earlier one, was started.
   const isOld = chain.some((segment) => nowMs - firstMsOf(segment) > COPY_AGAIN_MS);
   if (!last || isOld || !isIntact(chain, listing)) return undefined;
-  const settings = await settingsOf(target, last, listing);
+  const settings = await readChainSettings(target, last, listing);
   const hasSameSettings = settings.publicKey === publicKey && settings.region === region;
   return hasSameSettings && canBeContinued(last, context) ? last : undefined;
 }
@@ -119,7 +123,7 @@ export function canBeContinued(last: OwnSegment, context: Dependencies): boolean
   if (clusterClock.wallMs() - last.copy > COPY_AGAIN_MS) return false;
   // `epoch` is the layout's version. A layout change moves keys between stores, so a new chain starts after it.
   const { isChanging, epoch } = catalog.layout;
-  return (epoch === last.epoch || isChanging) && !hasRemovedSince(last, context);
+  return (epoch === last.epoch || isChanging) && !hasRemovedUncopiedTombstones(last, context);
 }
 
 /**
@@ -128,17 +132,17 @@ export function canBeContinued(last: OwnSegment, context: Dependencies): boolean
  * `upTo` is the sequence that the chain has reached, and `beganAt` the store's sequence when it started. An *untraced*
  * removal drops values without a tombstone, so it invalidates every chain that started earlier.
  */
-export function hasRemovedSince(
+export function hasRemovedUncopiedTombstones(
   { upTo, copy, beganAt }: Pick<OwnSegment, 'upTo' | 'copy' | 'beganAt'>,
   context: Dependencies,
 ): boolean {
-  return removedUpTo(context) > Math.max(upTo, beganAt) || untracedRemovalMs(context.store) >= copy;
+  return removedUpTo(context) > Math.max(upTo, beganAt) || readUntracedRemovalAtMs(context.store) >= copy;
 }
 
 /** The highest sequence of any tombstone that the store has removed. */
 function removedUpTo({ catalog, localStore }: Dependencies): Sequence {
-  return catalog.held().reduce((upTo, { id }) => {
-    const removed = localStore.removedFrom(id)?.upTo ?? NO_SEQUENCE;
+  return catalog.retainedNamespaces().reduce((upTo, { id }) => {
+    const removed = localStore.removalSummaryOf(id)?.upTo ?? NO_SEQUENCE;
     return Math.max(removed, upTo) as Sequence;
   }, NO_SEQUENCE);
 }

@@ -1,6 +1,6 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
-import { BUSY, leadCut, PREPARE_MS } from './lead-cut.ts';
+import { BUSY_REMARK, leadCut, PREPARE_MS } from './lead-cut.ts';
 
 /** Leads a cut of two nodes. The calls in `lost` get no response, once for each time that they are listed. */
 async function cut(lost: string[], lastCuts: Record<string, string> = {}, callMs = 0) {
@@ -50,7 +50,7 @@ it.each([
   let left = times;
   const held = await leadCut(
     ['a', 'b'] as NodeName[],
-    async (node, step) => (node === 'b' && step === 'prepare' && left-- > 0 ? [false, BUSY] : [true, null]),
+    async (node, step) => (node === 'b' && step === 'prepare' && left-- > 0 ? [false, BUSY_REMARK] : [true, null]),
     () => 0,
     (nodes) => nodes.length >= needed,
   );

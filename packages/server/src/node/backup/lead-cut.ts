@@ -25,7 +25,7 @@ const RELEASE_CALL_MS = 1_000;
  * A response to `prepare` has a text field, `remark`. It is this value if the store is unprepared only because its part
  * of an earlier cut has not been uploaded yet.
  */
-export const BUSY = 'busy';
+export const BUSY_REMARK = 'busy';
 
 /** Asks a node to perform one step of the cut. Resolves with `undefined` after a timeout or an error. */
 export type CallStep = (node: NodeName, step: CutStep, timeoutMs: number) => Promise<CutResult | undefined>;
@@ -76,7 +76,7 @@ async function prepare(
   const ready = nodes.filter((_node, at) => isDone(responses[at]));
   const prepareAgain = (askedNodes: readonly NodeName[]) =>
     prepare(askedNodes, call, nowMs, areEnough, repeatsLeft - 1);
-  const busy = nodes.filter((_node, at) => responses[at]?.[cutResult.field.remark] === BUSY);
+  const busy = nodes.filter((_node, at) => responses[at]?.[cutResult.field.remark] === BUSY_REMARK);
   // A cut of too few stores would keep those stores busy while the others get ready, so the two groups
   // might never be ready at the same time.
   if (busy.length > 0 && !areEnough(ready))

@@ -2,7 +2,12 @@
 // segments) and *sidecars* (all other objects). A *chain* is one store's series of segments: a full backup, followed by
 // incremental ones. Each segment covers the store's sequences from `after` to `upTo`.
 
-import { covers, folderOf, parseSegmentName, type SegmentName } from '@meridian/core/protocol/backup-names';
+import {
+  chainDirectoryOf,
+  parseSegmentName,
+  type SegmentName,
+  segmentCovers,
+} from '@meridian/core/protocol/backup-names';
 import type { BackupObject, BackupTarget } from '../../ports/backup-target.ts';
 
 export interface Segment extends SegmentName {
@@ -24,7 +29,7 @@ export interface BackupListing {
   /** Objects that a pack also contains, but that have not been removed yet. */
   readonly packed: readonly Segment[];
   /** The names of all other objects, such as a chain's settings. */
-  readonly notes: ReadonlySet<string>;
+  readonly sidecars: ReadonlySet<string>;
 }
 
 /**
@@ -36,18 +41,18 @@ export async function listBackup(target: BackupTarget, prefix = 'stores/'): Prom
   const objects = new Map<string, BackupObject>();
   for await (const object of target.list(prefix)) objects.set(object.name, object);
   const listing = classifyObjects(objects.values());
-  if (copiesOf(listing.segments).every(isChain)) return listing;
+  if (groupByChain(listing.segments).every(hasNoGaps)) return listing;
   for await (const object of target.list(prefix)) objects.set(object.name, object);
   return classifyObjects([...objects.values()].sort((a, b) => (a.name < b.name ? -1 : 1)));
 }
 
 /** Groups segments by the chain that they belong to. */
-export function copiesOf<One extends SegmentName>(segments: readonly One[]): readonly (readonly One[])[] {
-  return [...Map.groupBy(segments, folderOf).values()];
+export function groupByChain<One extends SegmentName>(segments: readonly One[]): readonly (readonly One[])[] {
+  return [...Map.groupBy(segments, chainDirectoryOf).values()];
 }
 
 /** Whether these segments of one chain have no gap: each starts where an earlier segment ends. */
-export function isChain(segments: readonly SegmentName[]): boolean {
+export function hasNoGaps(segments: readonly SegmentName[]): boolean {
   return firstAfterGap(segments) === undefined;
 }
 
@@ -70,20 +75,20 @@ function classifyObjects(objects: Iterable<BackupObject>): BackupListing {
   }
   const segments: Segment[] = [];
   const packed: Segment[] = [];
-  for (const chain of copiesOf(all)) {
+  for (const chain of groupByChain(all)) {
     const packs = chain.filter(({ pack }) => pack);
-    const redundant = new Set(chain.filter((segment) => packs.some((pack) => holds(pack, segment))));
+    const redundant = new Set(chain.filter((segment) => packs.some((pack) => packSupersedes(pack, segment))));
     const redundantSegments = [...redundant];
     for (const segment of chain) {
       const originals =
-        segment.pack && !redundant.has(segment) ? redundantSegments.filter((one) => holds(segment, one)) : [];
+        segment.pack && !redundant.has(segment) ? redundantSegments.filter((one) => packSupersedes(segment, one)) : [];
       (redundant.has(segment) ? packed : segments).push(originals.length > 0 ? { ...segment, originals } : segment);
     }
   }
-  return { segments, packed, notes: sidecars };
+  return { segments, packed, sidecars };
 }
 
 /** Whether the pack makes this segment, or smaller pack, of the same chain redundant. */
-export function holds(pack: SegmentName, segment: SegmentName): boolean {
-  return (pack.pack?.segments ?? 0) > (segment.pack?.segments ?? 1) && covers(pack, segment);
+export function packSupersedes(pack: SegmentName, segment: SegmentName): boolean {
+  return (pack.pack?.segments ?? 0) > (segment.pack?.segments ?? 1) && segmentCovers(pack, segment);
 }

@@ -10,8 +10,11 @@ import { redundantOriginals, runsToPack, writePack } from './pack-segments.ts';
 const AT_MS = Date.UTC(2026, 0, 2);
 const periods = { shortMs: 1_000, longMs: 10_000 };
 
-function maintain(target: SimulatedTarget, { isAgreed = true, ensureMayContinue = () => {} } = {}): Promise<void> {
-  const clusterClock = { wallMs: () => AT_MS + 60_000, isAgreed };
+function maintain(
+  target: SimulatedTarget,
+  { knowsMajorityOfClocks = true, ensureMayContinue = () => {} } = {},
+): Promise<void> {
+  const clusterClock = { wallMs: () => AT_MS + 60_000, knowsMajorityOfClocks: knowsMajorityOfClocks };
   return maintainBackup(stub({ clusterClock, self: { store: 'us' } }), target, {
     keepMs: 30_000,
     periods,
@@ -44,7 +47,7 @@ describe('a node that prunes a backup', () => {
 
   it('removes nothing while its clock may be wrong, or once it has to stop', async () => {
     const target = await oldCopies();
-    await maintain(target, { isAgreed: false });
+    await maintain(target, { knowsMajorityOfClocks: false });
     await expect(
       maintain(target, {
         ensureMayContinue: () => {

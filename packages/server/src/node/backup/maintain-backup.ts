@@ -1,12 +1,12 @@
 import type { StoreName } from '@meridian/core/base/ids';
-import { segmentsOf } from '@meridian/core/protocol/backup-names';
+import { segmentPrefixFor } from '@meridian/core/protocol/backup-names';
 import type { BackupTarget } from '../../ports/backup-target.ts';
 import type { NodeContext } from '../store/context.ts';
 import { removeAll } from './concurrent-requests.ts';
 import { namesToPrune } from './copy-sidecars.ts';
 import { listBackup, type Segment } from './listing.ts';
 import { type PackPeriods, redundantOriginals, runsToPack, writePack } from './pack-segments.ts';
-import { unlessDenied, WriterLog } from './writer-log.ts';
+import { ignoreAccessDenied, WriterLog } from './writer-log.ts';
 
 type Dependencies = Pick<NodeContext, 'clusterClock' | 'peers' | 'self' | 'store'>;
 
@@ -39,7 +39,7 @@ export async function maintainBackup(
   const listing = await listBackup(target, `stores/${context.self.store}.`);
   // Prune only once a majority of the cluster's clocks is known: if this node's clock is far ahead, all objects look
   // old.
-  const pruned = new Set(context.clusterClock.isAgreed ? namesToPrune(listing, nowMs - keepMs) : []);
+  const pruned = new Set(context.clusterClock.knowsMajorityOfClocks ? namesToPrune(listing, nowMs - keepMs) : []);
   const isKept = ({ object }: Segment): boolean => !pruned.has(object.name);
   let removalError: unknown;
   const remove = async (names: readonly string[]): Promise<void> => {
@@ -55,7 +55,7 @@ export async function maintainBackup(
       .then((log) =>
         removeAll(target, log.namesToPrune(listing.segments.filter(isKept), nowMs - keepMs), ensureMayContinue),
       )
-      .catch(unlessDenied);
+      .catch(ignoreAccessDenied);
   // An interrupted earlier pass may have left objects that are already in a pack (its `originals`).
   for (const pack of listing.segments)
     if (pack.originals && !removalError && isKept(pack)) await remove(namesOf(await redundantOriginals(target, pack)));
@@ -70,12 +70,15 @@ export async function maintainBackup(
 const namesOf = (segments: readonly Segment[]): readonly string[] => segments.map(({ object }) => object.name);
 
 /** The live stores that have no object in the target. Their nodes either do not copy to it, or resolve its URL to a different location. */
-export async function storesNotIn(target: BackupTarget, { peers, store }: Dependencies): Promise<readonly StoreName[]> {
+export async function findStoresMissingFrom(
+  target: BackupTarget,
+  { peers, store }: Dependencies,
+): Promise<readonly StoreName[]> {
   const missing = new Set<StoreName>();
   for (const peer of peers.all()) {
     if (!peers.isLive(peer) || !peer.storeId || peer.storeId === store.id) continue;
     missing.add(peer.storeName);
-    for await (const _object of target.list(segmentsOf(peer.storeId))) {
+    for await (const _object of target.list(segmentPrefixFor(peer.storeId))) {
       missing.delete(peer.storeName);
       break;
     }

@@ -1,8 +1,8 @@
 import type { StoreName } from '@meridian/core/base/ids';
 import type { BackupSchedule, BackupTarget } from '../../ports/backup-target.ts';
-import { Job, type PassEnd } from '../runtime/job.ts';
+import { Job, type PassResult } from '../runtime/job.ts';
 import type { NodeContext } from '../store/context.ts';
-import { maintainBackup, storesNotIn } from './maintain-backup.ts';
+import { findStoresMissingFrom, maintainBackup } from './maintain-backup.ts';
 import type { PackPeriods } from './pack-segments.ts';
 
 type Dependencies = Pick<NodeContext, 'clock' | 'clusterClock' | 'log' | 'peers' | 'self' | 'store'>;
@@ -14,7 +14,7 @@ const OTHER_STORES_WAIT_MS = 60_000;
 
 interface MaintenanceOptions {
   /** Whether this node makes its store's backups. Of the nodes that share a store, only one does. */
-  readonly isDoneHere: () => boolean;
+  readonly isTaskAssignedHere: () => boolean;
   readonly ensureMayContinue: () => void;
   readonly periods: PackPeriods | undefined;
 }
@@ -35,14 +35,14 @@ export class BackupMaintenance {
   #missing: readonly StoreName[] = [];
 
   constructor(context: Dependencies, schedule: BackupSchedule, options: MaintenanceOptions) {
-    const { isDoneHere, ensureMayContinue, periods = PERIODS } = options;
+    const { isTaskAssignedHere, ensureMayContinue, periods = PERIODS } = options;
     this.#context = context;
     this.#schedule = schedule;
     this.#ensureMayContinue = ensureMayContinue;
     this.#periods = periods;
     this.job = new Job(context, {
       name: `backup-pruning:${schedule.name}`,
-      isDue: isDoneHere,
+      isDue: isTaskAssignedHere,
       retryMs: { min: Math.min(periods.shortMs, OTHER_STORES_WAIT_MS), max: periods.shortMs },
       // The backup stays intact without maintenance, and the node may deliberately lack the permission to remove objects.
       isOptional: true,
@@ -65,9 +65,9 @@ export class BackupMaintenance {
     this.job.run(() => this.#pass(target));
   }
 
-  async #pass(target: BackupTarget): Promise<PassEnd> {
+  async #pass(target: BackupTarget): Promise<PassResult> {
     const [{ keepMs }, periods] = [this.#schedule, this.#periods];
-    const absentStores = await storesNotIn(target, this.#context);
+    const absentStores = await findStoresMissingFrom(target, this.#context);
     this.#missing = absentStores.filter((store) => this.#unseen.includes(store));
     this.#unseen = absentStores;
     await maintainBackup(this.#context, target, { keepMs, periods, ensureMayContinue: this.#ensureMayContinue });

@@ -20,7 +20,7 @@ const SEGMENTS_PER_TARGET_MAX = 6;
 const SEGMENTS_TOTAL_MAX = 16 * SEGMENTS_PER_TARGET_MAX;
 
 /** What is needed to continue a chain after one of its segments. */
-export interface CopyPlace {
+export interface ChainResumeState {
   /** The store's sequence when the chain started. */
   readonly beganAt: Sequence;
   /**
@@ -31,13 +31,13 @@ export interface CopyPlace {
   readonly landmarks?: readonly Sequence[] | undefined;
 }
 
-export type OwnSegment = SegmentName & CopyPlace;
+export type OwnSegment = SegmentName & ChainResumeState;
 
 /**
  * `copy` is the chain's number. The segment ends at the sequence `upTo`, was read at `atMs`, and `isEnd` if it reached
  * the store's last row.
  */
-interface RecordedSegment extends CopyPlace, Pick<SegmentName, 'copy' | 'upTo' | 'atMs' | 'isEnd'> {
+interface RecordedSegment extends ChainResumeState, Pick<SegmentName, 'copy' | 'upTo' | 'atMs' | 'isEnd'> {
   readonly target: string;
 }
 
@@ -50,7 +50,7 @@ const isSameSegment = (a: Identity, b: Identity): boolean =>
   a.copy === b.copy && a.upTo === b.upTo && a.atMs === b.atMs;
 
 /** Adds the recorded resume state to a segment. Returns `undefined` unless the segment is one of this disk's last. */
-export function asOwn(store: MetadataReader, segment: SegmentName): OwnSegment | undefined {
+export function matchOwnSegment(store: MetadataReader, segment: SegmentName): OwnSegment | undefined {
   const found = readRecordedSegments(store).findLast((one) => isSameSegment(one, segment));
   return found && { ...segment, beganAt: found.beganAt, landmarks: found.landmarks };
 }
@@ -61,13 +61,13 @@ export function asOwn(store: MetadataReader, segment: SegmentName): OwnSegment |
  */
 export function isAheadOfDisk(store: MetadataReader, target: string, segment: SegmentName): boolean {
   return (
-    !asOwn(store, segment) &&
+    !matchOwnSegment(store, segment) &&
     !readRecordedSegments(store).some((one) => one.target === target && one.atMs > segment.atMs)
   );
 }
 
 /** The last segment for each target whose chain has not reached its end. */
-export function unfinishedCopies(store: MetadataReader): readonly RecordedSegment[] {
+export function unfinishedChainEnds(store: MetadataReader): readonly RecordedSegment[] {
   return [...new Map(readRecordedSegments(store).map((one) => [one.target, one])).values()].filter(
     ({ isEnd }) => !isEnd,
   );
@@ -100,7 +100,7 @@ export async function recordSegments(store: Store, target: string, segments: rea
       ];
       const metadata = new Map([[SEGMENTS_ENTRY, JSON.stringify(kept.slice(-SEGMENTS_TOTAL_MAX))]]);
       // `leadsToRemoval` lets this update succeed on a full disk.
-      return { writes: [], notes: metadata, leadsToRemoval: true, result: undefined };
+      return { writes: [], metadataEntries: metadata, leadsToRemoval: true, result: undefined };
     });
   } catch (error) {
     if (!(error instanceof StoreFullError || error instanceof StoreFailedError)) throw error;

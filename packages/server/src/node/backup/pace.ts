@@ -4,7 +4,7 @@
 
 import type { CancelTimer } from '../../ports/clock.ts';
 import type { PageLimits, StoredRow } from '../../ports/store.ts';
-import { restAfter, yieldToOthers } from '../runtime/timing.ts';
+import { pauseForElapsedTime, yieldToOthers } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 
 type Dependencies = Pick<NodeContext, 'clock' | 'metrics' | 'store'>;
@@ -69,10 +69,10 @@ export class CommitThrottle {
 
   remove(pace: CopyPace): void {
     this.#paces.delete(pace);
-    this.releaseIfFree();
+    this.resumeIfCaughtUp();
   }
 
-  releaseIfFree(): void {
+  resumeIfCaughtUp(): void {
     if (this.#cancelPause && !this.#isAnyCopyBehind) this.#resumeCommits();
   }
 
@@ -172,12 +172,12 @@ export class CopyPace {
     return { rowsMax: Math.ceil(rowsFactor * rowsMax), bytesMax: Math.ceil(factor * bytesMax) };
   }
 
-  restAfter(rows: readonly StoredRow[]): Promise<void> {
+  pauseAfterPage(rows: readonly StoredRow[]): Promise<void> {
     const { clock } = this.#context;
     this.#debt = Math.max(DEBT.min, this.#debt - this.#sizeInPages(rows));
-    this.#throttle.releaseIfFree();
+    this.#throttle.resumeIfCaughtUp();
     if (!this.#yieldsToClients) return yieldToOthers(clock);
-    return restAfter(clock, Math.max(this.#pageBeganAtMs, clock.monotonicMs() - PAGE_PAUSE_MS_MAX));
+    return pauseForElapsedTime(clock, Math.max(this.#pageBeganAtMs, clock.monotonicMs() - PAGE_PAUSE_MS_MAX));
   }
 
   /** Waits for the upload of the previous segment, once the next segment is ready. `upload` is `undefined` if it has already finished. */
@@ -186,7 +186,7 @@ export class CopyPace {
     const readyAtMs = clock.monotonicMs();
     if (upload) {
       this.#isLimitedByTarget = true;
-      this.#throttle.releaseIfFree();
+      this.#throttle.resumeIfCaughtUp();
       await upload;
     }
     const nowMs = clock.monotonicMs();

@@ -1,4 +1,4 @@
-import { folderOf, parseSegmentName } from '@meridian/core/protocol/backup-names';
+import { chainDirectoryOf, parseSegmentName } from '@meridian/core/protocol/backup-names';
 import { createTar } from 'nanotar';
 import type { Segment } from './listing.ts';
 
@@ -22,20 +22,20 @@ export function bytesInPack({ object, pack }: Segment): number {
 }
 
 /** The tar blocks that represent a segment, or all segments of a smaller pack, in a pack. */
-export function blocksOf(segment: StoredSegment): Uint8Array {
+export function toTarBlocks(segment: StoredSegment): Uint8Array {
   const { object, stored, pack, atMs } = segment;
-  const name = object.name.slice(folderOf(segment).length);
+  const name = object.name.slice(chainDirectoryOf(segment).length);
   const file = pack ? stored : createTar([{ name, data: stored, attrs: { mtime: atMs, mode: '600' } }]);
   return file.subarray(0, bytesInPack(segment));
 }
 
-export function packOf(blocks: readonly Uint8Array[]): Uint8Array {
+export function buildPack(blocks: readonly Uint8Array[]): Uint8Array {
   return Buffer.concat([...blocks, new Uint8Array(END_BYTES)]);
 }
 
 /** The segments in a pack. If the pack is corrupt, there are fewer than its name states. */
-export function segmentsOfPack(pack: StoredSegment): readonly StoredSegment[] {
-  const directory = folderOf(pack);
+export function unpackSegments(pack: StoredSegment): readonly StoredSegment[] {
+  const directory = chainDirectoryOf(pack);
   return parseTarFiles(pack.stored).flatMap(({ name: file, data }) => {
     const name = parseSegmentName(directory + file);
     return name ? [Object.assign(name, { object: { name: directory + file, bytes: data.length }, stored: data })] : [];
@@ -43,8 +43,8 @@ export function segmentsOfPack(pack: StoredSegment): readonly StoredSegment[] {
 }
 
 /** Whether a pack contains all its segments and nothing else. Otherwise it would make the rest of a larger pack unreadable. */
-export function isIntact(pack: StoredSegment): boolean {
-  const segments = segmentsOfPack(pack);
+export function isPackIntact(pack: StoredSegment): boolean {
+  const segments = unpackSegments(pack);
   const bytes = segments.reduce((sum, segment) => sum + bytesInPack(segment), END_BYTES);
   return segments.length === pack.pack?.segments && bytes === pack.stored.length;
 }

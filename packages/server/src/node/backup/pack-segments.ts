@@ -4,9 +4,9 @@
 import { sameBytes } from '@meridian/core/base/bytes';
 import { firstMsOf, type SegmentName, segmentName } from '@meridian/core/protocol/backup-names';
 import { type BackupTarget, BackupTargetError } from '../../ports/backup-target.ts';
-import { readInOrder } from './concurrent-requests.ts';
-import { copiesOf, type Segment } from './listing.ts';
-import { blocksOf, bytesInPack, isIntact, packOf, segmentsOfPack } from './pack-file.ts';
+import { readSegmentsInOrder } from './concurrent-requests.ts';
+import { groupByChain, type Segment } from './listing.ts';
+import { buildPack, bytesInPack, isPackIntact, toTarBlocks, unpackSegments } from './pack-file.ts';
 
 /**
  * The periods whose segments are packed together, once the period is over. Normally, each hour's segments become one
@@ -35,7 +35,7 @@ export function runsToPack(
     return endOf(longMs) <= nowMs ? endOf(longMs) : endOf(shortMs);
   };
   const runs: Segment[][] = [];
-  for (const chain of copiesOf(segments)) {
+  for (const chain of groupByChain(segments)) {
     let [run, bytes]: [Segment[], number] = [[], 0];
     for (const segment of chain.slice(0, -1)) {
       // Only segments that reached the store's last row (`isEnd`), and so are restore points, are packed.
@@ -61,11 +61,12 @@ export function runsToPack(
  */
 export async function writePack(target: BackupTarget, run: readonly Segment[]): Promise<boolean> {
   const blocks: Uint8Array[] = [];
-  for await (const [segment, stored] of readInOrder(target, run)) {
-    if (stored?.length !== segment.object.bytes || (segment.pack && !isIntact({ ...segment, stored }))) return false;
-    blocks.push(blocksOf({ ...segment, stored }));
+  for await (const [segment, stored] of readSegmentsInOrder(target, run)) {
+    if (stored?.length !== segment.object.bytes || (segment.pack && !isPackIntact({ ...segment, stored })))
+      return false;
+    blocks.push(toTarBlocks({ ...segment, stored }));
   }
-  const [name, bytes] = [segmentName(nameOfPack(run)), packOf(blocks)];
+  const [name, bytes] = [segmentName(nameOfPack(run)), buildPack(blocks)];
   await target.write(name, bytes);
   if (sameBytes(await target.read(name), bytes)) return true;
   await target.remove(name);
@@ -81,13 +82,13 @@ export async function writePack(target: BackupTarget, run: readonly Segment[]): 
  * @throws BackupTargetError
  */
 export async function redundantOriginals(target: BackupTarget, pack: Segment): Promise<readonly Segment[]> {
-  const members = segmentsOfPack({ ...pack, stored: await target.read(pack.object.name) });
+  const members = unpackSegments({ ...pack, stored: await target.read(pack.object.name) });
   if (members.length !== pack.pack?.segments) return [];
   const packedBytesByName = new Map(members.map(({ object, stored }) => [object.name, stored]));
   const redundant: Segment[] = [];
-  for await (const [segment, stored] of readInOrder(target, pack.originals ?? [])) {
+  for await (const [segment, stored] of readSegmentsInOrder(target, pack.originals ?? [])) {
     if (!stored) continue;
-    const contained = segment.pack ? segmentsOfPack({ ...segment, stored }) : [{ ...segment, stored }];
+    const contained = segment.pack ? unpackSegments({ ...segment, stored }) : [{ ...segment, stored }];
     // If any segment differs from the pack's version of it, nothing is safe to remove.
     if (contained.some((one) => !sameBytes(packedBytesByName.get(one.object.name) ?? one.stored, one.stored)))
       return [];

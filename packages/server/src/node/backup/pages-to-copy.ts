@@ -4,7 +4,7 @@
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import type { RowPage, Store, StoredRow } from '../../ports/store.ts';
 import type { NodeContext } from '../store/context.ts';
-import { above } from '../store/rows/pages.ts';
+import { smallestKeyAfter } from '../store/rows/pages.ts';
 import type { OwnSegment } from './own-segments.ts';
 import type { CopyPace } from './pace.ts';
 
@@ -24,7 +24,7 @@ export interface PageToCopy {
 
 const [FIRST_KEY, BEYOND_ALL_KEYS] = ['\0', '\u{10ffff}'] as [RecordKey, RecordKey];
 
-export interface ReadFrom {
+export interface ReadStart {
   /** The rows above this sequence are read in sequence order. */
   readonly after: Sequence;
   /**
@@ -35,18 +35,18 @@ export interface ReadFrom {
 }
 
 /** The start position of a full copy of a store that is at this sequence. */
-export const readAll = (sequence: Sequence): ReadFrom => ({ after: sequence, key: FIRST_KEY });
+export const fullBackupStart = (sequence: Sequence): ReadStart => ({ after: sequence, key: FIRST_KEY });
 
 /**
  * The position at which a copy resumes after this segment. `undefined` if the segment was read in key
  * order, and all its landmarks (rows recorded as resume points) have changed.
  */
-export async function resumePositionAfter(store: Store, segment: OwnSegment): Promise<ReadFrom | undefined> {
+export async function resumePositionAfter(store: Store, segment: OwnSegment): Promise<ReadStart | undefined> {
   if (!segment.isByKey) return { after: segment.upTo };
   for (const sequence of segment.landmarks ?? []) {
     const [row] = (await store.changes((sequence - 1) as Sequence, { rowsMax: 1, bytesMax: 1 })).rows;
     // Continue the scan after this row's key. Then read the changes since the copy started, at sequence `beganAt`.
-    if (row?.sequence === sequence) return { after: segment.beganAt, key: above(row.key) };
+    if (row?.sequence === sequence) return { after: segment.beganAt, key: smallestKeyAfter(row.key) };
   }
   return undefined;
 }
@@ -54,7 +54,7 @@ export async function resumePositionAfter(store: Store, segment: OwnSegment): Pr
 /** Yields the rows of this node's store, a page at a time. */
 export async function* pagesToCopy(
   context: Dependencies,
-  { after, key }: ReadFrom,
+  { after, key }: ReadStart,
   pace: CopyPace,
 ): AsyncGenerator<PageToCopy, never> {
   const { store, clusterClock } = context;
@@ -66,7 +66,7 @@ export async function* pagesToCopy(
     const page = await store.changes(upTo, pace.beginPage());
     upTo = page.upTo;
     yield { rows: page.rows, upTo, atMs, isEnd: page.isComplete, share: upTo / Math.max(1, store.sequence) };
-    await pace.restAfter(page.rows);
+    await pace.pauseAfterPage(page.rows);
   }
 }
 
@@ -90,9 +90,9 @@ async function* pagesByKey(
     const { rows, isComplete } = await scanning;
     const last = isComplete ? undefined : rows.at(-1);
     if (last) {
-      await pace.restAfter(rows);
+      await pace.pauseAfterPage(rows);
       // Prefetch the next page while this page is processed.
-      scanning = scan(above(last.key));
+      scanning = scan(smallestKeyAfter(last.key));
     }
     rowCount += rows.length;
     const [atMs, share] = [clusterClock.wallMs(), rowCount / Math.max(records, rowCount + 1)];

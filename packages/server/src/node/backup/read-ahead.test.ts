@@ -2,7 +2,7 @@ import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
 import { stub } from '../store/context.testing.ts';
 import type { CopyPace } from './pace.ts';
-import { ReadAhead } from './read-ahead.ts';
+import { CutBuffer } from './read-ahead.ts';
 import type { ReadSegment } from './read-segment.ts';
 
 const PACE = stub<CopyPace>({ end: () => {}, waitFor: async () => {} });
@@ -17,16 +17,16 @@ async function allOf(segments: AsyncIterable<ReadSegment>): Promise<readonly Rea
 
 /** A copy has read the store up to 5. A cut reads it up to 7, while the next copy is reading it up to 9. Returns what that copy gets. */
 async function copiedFrom(start: ReturnType<typeof placeAt>, bytesOfCut = 1) {
-  const ahead = new ReadAhead();
+  const ahead = new CutBuffer();
   await allOf(ahead.segments(placeAt(0), async () => endAt(5), PACE));
   async function* ofCut() {
     yield endAt(7, bytesOfCut);
   }
-  const cut = () => ahead.read(0, ofCut, async () => 'id');
+  const cut = () => ahead.bufferCut(0, ofCut, async () => 'id');
   if (start.upTo !== 5 || start.copy !== 1) await cut();
   const readNext = async () => (start.upTo === 5 && start.copy === 1 ? cut() : Promise.resolve()).then(() => endAt(9));
   const segments = await allOf(ahead.segments(start, readNext, PACE));
-  expect([ahead.isWaiting, ahead.place?.upTo]).toEqual([false, segments.at(-1)?.upTo]);
+  expect([ahead.hasBufferedCut, ahead.position?.upTo]).toEqual([false, segments.at(-1)?.upTo]);
   return segments.map(({ upTo, cut: id }) => [upTo, id]);
 }
 

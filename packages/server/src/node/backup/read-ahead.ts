@@ -15,17 +15,17 @@ const BUFFER_BYTES_MAX = 64 * 1024 * 1024;
  * How far the store has been read: up to the sequence `upTo`, for the chain of segments with the number `copy`. Not all
  * of that may have been uploaded yet. `cut` is the id of the cut that ends there, if any.
  */
-export type ReadPlace = Pick<SegmentName, 'store' | 'copy' | 'upTo' | 'cut'>;
+export type ChainReadPosition = Pick<SegmentName, 'store' | 'copy' | 'upTo' | 'cut'>;
 
 /**
  * Called when the store has been read to its end. Resolves with the cut's id once the cut has unblocked the store's
  * transactions, or with `undefined` if the store is not in the cut after all.
  */
-export type OnRead = () => Promise<string | undefined>;
+export type OnReadToEnd = () => Promise<string | undefined>;
 
 interface BufferedCut {
   /** The read position at which the cut's segments begin. */
-  readonly after: ReadPlace;
+  readonly after: ChainReadPosition;
   readonly sinceMs: number;
   /** `undefined` if the store could not be read to its end. */
   readonly segments: Promise<readonly ReadSegment[] | undefined>;
@@ -36,21 +36,21 @@ interface BufferedCut {
  * buffers what the copy has not read yet, and the copy uploads these segments next. One cut can be buffered while the
  * previous cut is being uploaded.
  */
-export class ReadAhead {
-  #position: ReadPlace | undefined;
+export class CutBuffer {
+  #position: ChainReadPosition | undefined;
   #bufferedCut: BufferedCut | undefined;
 
   /** The read position. `undefined` until a copy has reached the end of the store. */
-  get place(): ReadPlace | undefined {
+  get position(): ChainReadPosition | undefined {
     return this.#position;
   }
 
   /** The time since which a cut's segments have been waiting for the copy to consume them. */
-  get waitingSinceMs(): number | undefined {
+  get bufferedSinceMs(): number | undefined {
     return this.#bufferedCut?.sinceMs;
   }
 
-  get isWaiting(): boolean {
+  get hasBufferedCut(): boolean {
     return this.#bufferedCut !== undefined;
   }
 
@@ -63,7 +63,11 @@ export class ReadAhead {
    * Reads to the end of the store, and then calls `onRead`. Does nothing if there is no read position,
    * or if another cut is buffered. Never fails.
    */
-  async read(nowMs: number, readRest: (place: ReadPlace) => AsyncIterable<ReadSegment>, onRead: OnRead): Promise<void> {
+  async bufferCut(
+    nowMs: number,
+    readRest: (place: ChainReadPosition) => AsyncIterable<ReadSegment>,
+    onRead: OnReadToEnd,
+  ): Promise<void> {
     if (!this.#position || this.#bufferedCut) return;
     const segments = readToEnd(readRest(this.#position), onRead).catch(() => undefined);
     this.#bufferedCut = { after: this.#position, sinceMs: nowMs, segments };
@@ -72,7 +76,7 @@ export class ReadAhead {
 
   /** Yields the segments of a copy that continues from `start`: those from `readNext`, until a cut has read the rest. */
   async *segments(
-    start: ReadPlace,
+    start: ChainReadPosition,
     readNext: () => Promise<ReadSegment>,
     pace: CopyPace,
   ): AsyncGenerator<ReadSegment, void> {
@@ -107,7 +111,7 @@ export class ReadAhead {
 
 async function readToEnd(
   readRest: AsyncIterable<ReadSegment>,
-  onRead: OnRead,
+  onRead: OnReadToEnd,
 ): Promise<readonly ReadSegment[] | undefined> {
   const segments: ReadSegment[] = [];
   let bytes = 0;

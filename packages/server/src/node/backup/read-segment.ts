@@ -4,10 +4,10 @@ import { namespaceIdOf, type RecordKey, type Sequence } from '@meridian/core/bas
 import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import type { PageLimits } from '../../ports/store.ts';
 import type { NodeContext } from '../store/context.ts';
-import { isCovered } from './copy-sidecars.ts';
+import { targetCoversPlacement } from './copy-sidecars.ts';
 import type { PackPeriods } from './pack-segments.ts';
 import type { PageToCopy } from './pages-to-copy.ts';
-import { isTransacted, SegmentWriter } from './segment.ts';
+import { SegmentWriter, wasRowInTransaction } from './segment.ts';
 import type { StoreSummary } from './segment-summary.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog'>;
@@ -64,7 +64,7 @@ export async function readSegment(
     for (const row of rows) {
       if (!belongsInTarget(region, row.key, context)) continue;
       segment.add(row);
-      if (isTransacted(row.record)) onTransacted();
+      if (wasRowInTransaction(row.record)) onTransacted();
     }
     const lastRow = rows.at(-1);
     if (lastRow) pageEnds.push(lastRow.sequence);
@@ -81,5 +81,5 @@ function belongsInTarget(region: string | undefined, key: RecordKey, { catalog }
   if (region === undefined || isInCatalog(key)) return true;
   const namespace = catalog.byId(namespaceIdOf(key));
   if (!namespace || namespace === 'dropped') return false;
-  return isCovered(region, namespace.placement);
+  return targetCoversPlacement(region, namespace.placement);
 }

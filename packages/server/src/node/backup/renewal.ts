@@ -3,7 +3,7 @@ import type { Backup } from '../../ports/backup-target.ts';
 import { type CopyOptions, type CopyProgress, copyStore } from './copy-store.ts';
 import { canBeContinued } from './find-copy.ts';
 import type { OwnSegment } from './own-segments.ts';
-import { ReadAhead } from './read-ahead.ts';
+import { CutBuffer } from './read-ahead.ts';
 
 /**
  * The weekly full backup of a store to a scheduled target. It starts a new *chain*: a full backup, followed by
@@ -16,10 +16,10 @@ export class Renewal {
    * The last segment (file) of the old chain, which the scheduled backups keep extending. If they can no longer extend
    * it, they start a new chain themselves, and the renewal is aborted.
    */
-  old: OwnSegment;
+  oldChainEnd: OwnSegment;
 
   constructor(old: OwnSegment) {
-    this.old = old;
+    this.oldChainEnd = old;
   }
 
   /**
@@ -27,24 +27,24 @@ export class Renewal {
    * @throws the same errors as `copyStore`
    */
   async run(context: Parameters<typeof copyStore>[0], backup: Backup, options: CopyOptions): Promise<void> {
-    const { copy: oldChainNumber } = this.old;
+    const { copy: oldChainNumber } = this.oldChainEnd;
     await copyStore(context, backup, {
       ...options,
       // The store records the new chain's segments under this name, apart from those of the old chain.
       targetName: `${options.targetName} (next)`,
-      replaces: oldChainNumber,
+      replacedChainNumber: oldChainNumber,
       progress: this.progress,
       // The renewal has its own, unused, buffer for cross-store snapshots, and always yields to clients.
-      ahead: new ReadAhead(),
+      cutBuffer: new CutBuffer(),
       hurryAfterMs: Number.POSITIVE_INFINITY,
       // Its progress does not affect the reported age of the backup.
-      onCovered: () => {},
+      onLatestBackupTime: () => {},
       onUploaded: () => {},
       ensureMayContinue: () => {
         options.ensureMayContinue();
         // Judge the old chain as if it had all writes, so that mere lag does not abort the renewal.
-        const caughtUp = { ...this.old, upTo: context.store.sequence };
-        if (this.old.copy !== oldChainNumber || !canBeContinued(caughtUp, context))
+        const caughtUp = { ...this.oldChainEnd, upTo: context.store.sequence };
+        if (this.oldChainEnd.copy !== oldChainNumber || !canBeContinued(caughtUp, context))
           throw new Error(
             'the weekly full backup was cancelled, because the regular scheduled backup is starting a full backup anyway; no action is needed',
           );

@@ -59,14 +59,14 @@ async function targetAfter(regions: typeof THREE_REGIONS, story: (cluster: TestC
 }
 
 async function keysIn(backup: TestCluster['simulated']['backups'], more = {}, name = 'default'): Promise<string[]> {
-  const { rows, check } = await readBackup(
+  const { rows, checkNamespace } = await readBackup(
     { backup, nowMs: FAR_FUTURE_MS, scratchDirectory: tmpdir(), ...more },
     () => true,
     SILENT,
   );
   try {
     const namespace = (await rows.namespaces()).find((one) => one.name === name)!;
-    await check(namespace);
+    await checkNamespace(namespace);
     return (await allOf(rows.keys(namespace))).map(({ key }) => key);
   } finally {
     await rows.close();
@@ -133,7 +133,9 @@ describe('a scheduled backup', () => {
       async (cluster) => {
         const { backups } = cluster.simulated;
         backups.corrupt.add(namesIn(cluster).findLast(parseSegmentName)!);
-        expect((await verifyBackup(backups, SILENT)).damage).toMatchObject([{ store: 'us-1', isReported: true }]);
+        expect((await verifyBackup(backups, SILENT)).corruptCopies).toMatchObject([
+          { store: 'us-1', isReported: true },
+        ]);
       },
     ],
     [

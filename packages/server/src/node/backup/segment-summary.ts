@@ -12,7 +12,7 @@ import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-c
 import type { Hashes } from '../../ports/hash.ts';
 
 /** What a store records about the tombstones that were removed from one namespace. */
-export interface Removals {
+export interface NamespaceRemovals {
   /** A version vector of the writes in the removed records, capped at the store's claims when the read began. */
   readonly seen: readonly (readonly [StoreId, Sequence])[];
   /**
@@ -25,14 +25,14 @@ export interface Removals {
   /** Whether this disk has removed any tombstones itself. A new disk inherits these values from its peers. */
   readonly isOwn: boolean;
   /**
-   * The most recently removed registers: `keys` has the `shortHashOf` of every removed register whose round was above
+   * The most recently removed registers: `keys` has the `shortKeyHash` of every removed register whose round was above
    * `aboveRound`. Releases up to 0.7.0 omit this field.
    */
   readonly latest?: { readonly aboveRound: number; readonly keys: readonly number[] } | undefined;
 }
 
 /** A hash that is too short to reveal the key. A collision only makes a restore report a possible risk. */
-export const shortHashOf = (hashes: Hashes, key: RecordKey): number => Number(BigInt.asUintN(24, hashes.text(key)));
+export const shortKeyHash = (hashes: Hashes, key: RecordKey): number => Number(BigInt.asUintN(24, hashes.text(key)));
 
 /** The content of a summary, which is stored as JSON. */
 export interface StoreSummary {
@@ -45,7 +45,7 @@ export interface StoreSummary {
   /** For each store id, the sequence up to which this store had merged that store's writes. */
   readonly claims: Readonly<Record<string, Sequence>>;
   /** By namespace id. */
-  readonly removed: Readonly<Record<string, Removals>>;
+  readonly removed: Readonly<Record<string, NamespaceRemovals>>;
   /**
    * The known events in which stores lost data. `mark` is an upper bound on the namespaces' base versions (from which
    * their keys' version numbers start) when the loss was detected. Rollbacks are omitted, because the writes that they

@@ -1,18 +1,18 @@
 import { BACKUP_FORMAT, FIRST_BACKUP_FORMAT } from '@meridian/core/protocol/backup-names';
 import { expect, it } from 'vitest';
 import { storedKey } from '../store/context.testing.ts';
-import { SegmentWriter, segmentRows, UnknownSegmentFormat } from './segment.ts';
+import { decodeSegmentRows, SegmentWriter, UnknownSegmentFormat } from './segment.ts';
 
 it('reads segments of every known format, and rejects others', () => {
   const row = { key: storedKey('größe'), record: Uint8Array.of(1, 2) };
   const writer = new SegmentWriter();
   writer.add(row);
   for (const format of [FIRST_BACKUP_FORMAT, BACKUP_FORMAT])
-    expect([...segmentRows(writer.take(format))]).toEqual([row]);
+    expect([...decodeSegmentRows(writer.finish(format))]).toEqual([row]);
   for (const format of [FIRST_BACKUP_FORMAT - 1, BACKUP_FORMAT + 1])
-    expect(() => [...segmentRows(writer.take(format))]).toThrow(UnknownSegmentFormat);
+    expect(() => [...decodeSegmentRows(writer.finish(format))]).toThrow(UnknownSegmentFormat);
 });
 
 it('restores no corrupt key under another name', () => {
-  expect(() => [...segmentRows(Uint8Array.of(BACKUP_FORMAT, 1, 0xff, 0))]).toThrow('not UTF-8');
+  expect(() => [...decodeSegmentRows(Uint8Array.of(BACKUP_FORMAT, 1, 0xff, 0))]).toThrow('not UTF-8');
 });

@@ -54,7 +54,7 @@ export class SegmentWriter {
   }
 
   /** Returns the segment. The format is passed only at this point, because an upgrade may have finished while the rows were being read. */
-  take(format = BACKUP_FORMAT): Uint8Array {
+  finish(format = BACKUP_FORMAT): Uint8Array {
     const bytes = this.#writer.view();
     bytes[0] = format;
     return bytes;
@@ -62,7 +62,10 @@ export class SegmentWriter {
 }
 
 /** The rows of a segment, in the order in which they were written. @throws MalformedBytes, UnknownSegmentFormat */
-export function* segmentRows(bytes: Uint8Array, onSummary?: (summary: StoreSummary) => void): Generator<BackupRow> {
+export function* decodeSegmentRows(
+  bytes: Uint8Array,
+  onSummary?: (summary: StoreSummary) => void,
+): Generator<BackupRow> {
   const reader = new ByteReader(bytes);
   const format = reader.uint8();
   if (format < FIRST_BACKUP_FORMAT || format > BACKUP_FORMAT) throw new UnknownSegmentFormat(format);
@@ -93,7 +96,7 @@ export class UnknownSegmentFormat extends Error {
 }
 
 /** Whether this is the row of a key that has been in a transaction. `false` for a corrupt row. */
-export function isTransacted(record: Uint8Array): boolean {
+export function wasRowInTransaction(record: Uint8Array): boolean {
   try {
     return isRegisterBytes(record) && wasInTransaction(record);
   } catch (error) {

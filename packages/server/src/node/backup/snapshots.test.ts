@@ -6,7 +6,7 @@ import { SeededRandom } from '../../../../../test/simulation/ports/seeded-random
 import type { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
 import { onCluster, optionsOf, type Regions, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import { listBackup } from './listing.ts';
-import { segmentsOfPack } from './pack-file.ts';
+import { unpackSegments } from './pack-file.ts';
 import { isSureOf, restored } from './snapshots.testing.ts';
 
 const ACCOUNTS = ['a', 'b', 'c', 'd', 'e', 'f'];
@@ -40,7 +40,7 @@ async function cutTimesIn(target: SimulatedTarget): Promise<readonly number[]> {
   const times = new Map<string, number>();
   for (const one of (await listBackup(target)).segments)
     for (const { cut, atMs } of one.pack
-      ? segmentsOfPack({ ...one, stored: await target.read(one.object.name) })
+      ? unpackSegments({ ...one, stored: await target.read(one.object.name) })
       : [one])
       if (cut) times.set(cut, Math.max(atMs, times.get(cut) ?? 0));
   return [...times.values()].sort((a, b) => a - b);

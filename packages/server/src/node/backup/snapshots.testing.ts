@@ -8,13 +8,13 @@ const SILENT = { warn: async () => {}, progress: () => ({ update: () => {}, stop
 
 /** Whether a restore is sure of the keys of `bank` with this prefix. @throws RestoreRejected */
 export async function isSureOf(backup: SimulatedTarget, prefix: string, allowsMissing = false): Promise<boolean> {
-  const { rows, check } = await readBackup(
+  const { rows, checkNamespace } = await readBackup(
     { backup, allowsMissing, nowMs: FAR_FUTURE_MS, scratchDirectory: tmpdir() },
     (_namespace, key) => key.startsWith(prefix),
     SILENT,
   );
   try {
-    return await check((await rows.namespaces()).find(({ name }) => name === 'bank')!);
+    return await checkNamespace((await rows.namespaces()).find(({ name }) => name === 'bank')!);
   } finally {
     await rows.close();
   }

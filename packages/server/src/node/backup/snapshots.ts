@@ -9,12 +9,17 @@
 import { compareKeys, type NodeName } from '@meridian/core/base/ids';
 import { HOLD_MS_MAX } from '@meridian/core/protocol/backup-names';
 import { CUT, type CutCall, type CutResult, cutResult } from '@meridian/core/protocol/calls';
-import { isDoneWithin, within } from '../runtime/timing.ts';
+import { pollUntil, withTimeout } from '../runtime/timing.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
-import { expectHolds, hold, release, wasEverHeld } from '../store/metadata/backup-holds.ts';
-import { areEnoughFor, strongAmong } from './enough-stores.ts';
-import { BUSY, type CallStep, leadCut, PREPARE_MS } from './lead-cut.ts';
-import type { OnRead, ReadPlace } from './read-ahead.ts';
+import {
+  hasEverHadBackupHold,
+  placeBackupHold,
+  recordBackupHoldsInUse,
+  releaseBackupHold,
+} from '../store/metadata/backup-holds.ts';
+import { filterStrongNamespaces, storesCoverNamespaces } from './enough-stores.ts';
+import { BUSY_REMARK, type CallStep, leadCut, PREPARE_MS } from './lead-cut.ts';
+import type { ChainReadPosition, OnReadToEnd } from './read-ahead.ts';
 import { STORED_ACK, type StoredCuts } from './stored-cuts.ts';
 
 type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'clusterClock' | 'hashes'>;
@@ -36,28 +41,29 @@ const WRITES_IN_HOLD_MAX = 500;
  * Whether this store can join a cut. `copying`: its copy has not yet reached the end of the store. `busy`: its part of
  * an earlier cut has not been uploaded yet. `ready`: the copy has the store's writes up to the sequence `upTo`.
  */
-export type Readiness = { readonly state: 'copying' | 'busy' | 'unable' } | ({ readonly state: 'ready' } & ReadPlace);
+export type CutReadiness =
+  { readonly state: 'copying' | 'busy' | 'unable' } | ({ readonly state: 'ready' } & ChainReadPosition);
 
 /** The interface through which cuts control the backups of this node's store. */
 export interface CutCopies {
   /** The interval of scheduled backups to the target, or 0 if it has no schedule. */
-  everyMs(target: string): number;
-  readiness(target: string): Readiness;
+  backupIntervalMs(target: string): number;
+  readiness(target: string): CutReadiness;
   /** Starts a copy, unless one is running. */
   catchUp(target: string): void;
   /** Reads the rest of the store into memory, calls `onRead` if that succeeded, and then starts the upload. */
-  read(target: string, onRead: OnRead): Promise<void>;
+  read(target: string, onRead: OnReadToEnd): Promise<void>;
   /** The record of which stores have uploaded their parts of the recent cuts. */
-  stored(target: string): StoredCuts | undefined;
+  storedCuts(target: string): StoredCuts | undefined;
 }
 
 /** The state of this store's participation in one cut, from the `copy` step until the release. */
 interface Participation {
   readonly id: string;
   /** Resolves with whether the store was read to its end. */
-  readonly read: PromiseWithResolvers<boolean>;
+  readonly wasRead: PromiseWithResolvers<boolean>;
   /** Resolves with whether the hold lasted until the leader released it, and the leader included this store. */
-  readonly lasted: PromiseWithResolvers<boolean>;
+  readonly holdLasted: PromiseWithResolvers<boolean>;
 }
 
 /** A cut that this node leads. `members` resolves with the nodes whose stores are in it. */
@@ -90,18 +96,18 @@ export class BackupSnapshots {
   }
 
   /** Called when a backup reads a key that has been in a transaction. From then on, backups need cuts. */
-  readonly onTransacted = (): void => {
-    const wereNeeded = this.areNeeded;
+  readonly onTransactionSeen = (): void => {
+    const wereNeeded = this.needsCuts;
     this.#hasSeenTransactions = true;
     // Persist that cuts are needed, because after a restart no copy reads this row again. A failure is
     // ignored: a store that accepts no writes cannot be held either.
-    if (!wereNeeded && this.areNeeded) expectHolds(this.#context.store).catch(() => undefined);
+    if (!wereNeeded && this.needsCuts) recordBackupHoldsInUse(this.#context.store).catch(() => undefined);
   };
 
   /** Cuts are needed once there have been transactions, unless the cluster has a single store, whose backups are consistent anyway. */
-  get areNeeded(): boolean {
+  get needsCuts(): boolean {
     const { store, peers } = this.#context;
-    return (this.#hasSeenTransactions || wasEverHeld(store)) && peers.otherStores().length > 0;
+    return (this.#hasSeenTransactions || hasEverHadBackupHold(store)) && peers.otherStores().length > 0;
   }
 
   /** Whether a requested backup to this target is still waiting for its cut. */
@@ -113,7 +119,7 @@ export class BackupSnapshots {
    * Asks the leader for a cut, if cuts are needed. A scheduled backup can reuse a recent cut, but one that `isRequested` needs a new cut.
    */
   requestCut(target: string, isRequested: boolean): void {
-    if (!this.areNeeded) return;
+    if (!this.needsCuts) return;
     const lead = async (): Promise<void> => {
       for (let attemptsLeft = isRequested ? ATTEMPTS_MAX : 1; attemptsLeft > 0; attemptsLeft--) {
         const [leader = this.#context.self.node] = this.#liveNodes();
@@ -144,7 +150,7 @@ export class BackupSnapshots {
       case 'prepare':
         return this.#prepare(target);
       case 'hold':
-        await hold(store, id, clusterClock.wallMs());
+        await placeBackupHold(store, id, clusterClock.wallMs());
         return [true, null];
       case 'copy':
         return [await this.#copy(target, id), null];
@@ -162,43 +168,43 @@ export class BackupSnapshots {
   async #prepare(target: string): Promise<CutResult> {
     const { clock, store } = this.#context;
     const requiredSequence = store.sequence - WRITES_IN_HOLD_MAX;
-    await isDoneWithin(clock, PREPARE_MS, () => {
+    await pollUntil(clock, PREPARE_MS, () => {
       const readiness = this.#copies.readiness(target);
       if (readiness.state !== 'ready') return readiness.state === 'unable';
       if (readiness.upTo < requiredSequence) this.#copies.catchUp(target);
       return readiness.upTo >= requiredSequence;
     });
     const readiness = this.#copies.readiness(target);
-    if (readiness.state !== 'ready') return [false, readiness.state === 'busy' ? BUSY : null];
+    if (readiness.state !== 'ready') return [false, readiness.state === 'busy' ? BUSY_REMARK : null];
     return [true, (readiness.upTo === store.sequence && readiness.cut) || null];
   }
 
   /** Reads this store for a cut. Returns whether it has read its last page within `HOLD_MS_MAX`. */
   async #copy(target: string, id: string): Promise<boolean> {
-    const part: Participation = { id, read: Promise.withResolvers(), lasted: Promise.withResolvers() };
-    const onRead: OnRead = async () => {
-      part.read.resolve(true);
-      return (await this.#resultWithin(HOLD_MS_MAX, part.lasted.promise)) ? part.id : undefined;
+    const part: Participation = { id, wasRead: Promise.withResolvers(), holdLasted: Promise.withResolvers() };
+    const onRead: OnReadToEnd = async () => {
+      part.wasRead.resolve(true);
+      return (await this.#resultWithin(HOLD_MS_MAX, part.holdLasted.promise)) ? part.id : undefined;
     };
-    this.#participations.get(target)?.lasted.resolve(false);
+    this.#participations.get(target)?.holdLasted.resolve(false);
     this.#participations.set(target, part);
-    void this.#copies.read(target, onRead).then(() => part.read.resolve(false));
-    return (await this.#resultWithin(HOLD_MS_MAX, part.read.promise)) ?? false;
+    void this.#copies.read(target, onRead).then(() => part.wasRead.resolve(false));
+    return (await this.#resultWithin(HOLD_MS_MAX, part.wasRead.promise)) ?? false;
   }
 
   /** A peer reports that it has uploaded its part of a cut. Responds whether this store has uploaded its part too. */
   #onStored(from: NodeName, target: string, id: string): CutResult {
     const { peers } = this.#context;
-    const [peer, stored] = [peers.get(from), this.#copies.stored(target)];
+    const [peer, stored] = [peers.get(from), this.#copies.storedCuts(target)];
     return [Boolean(peer && !peers.isRetired(peer) && stored?.onPeerStored(peer.storeName, id)), STORED_ACK];
   }
 
   async #release(target: string, id: string, isIncluded: boolean): Promise<boolean> {
-    const hasLasted = await release(this.#context.store, id);
+    const hasLasted = await releaseBackupHold(this.#context.store, id);
     const part = this.#participations.get(target);
     if (part?.id !== id) return false;
     this.#participations.delete(target);
-    part.lasted.resolve(hasLasted && isIncluded);
+    part.holdLasted.resolve(hasLasted && isIncluded);
     return hasLasted;
   }
 
@@ -210,7 +216,7 @@ export class BackupSnapshots {
     const { clock } = this.#context;
     const last = this.#led.get(target);
     const isRecent =
-      last && clock.monotonicMs() - last.askedAtMs < CUT_INTERVAL_FRACTION_MIN * this.#copies.everyMs(target);
+      last && clock.monotonicMs() - last.askedAtMs < CUT_INTERVAL_FRACTION_MIN * this.#copies.backupIntervalMs(target);
     if (isRecent && !isRequested && (await last.members).includes(from)) return last.members;
     const previousCut = this.#led.get(target);
     if (previousCut && !previousCut.hasBegun) return previousCut.members;
@@ -237,7 +243,7 @@ export class BackupSnapshots {
   #areEnough(members: readonly NodeName[]): boolean {
     const { catalog, peers, self } = this.#context;
     const stores = new Set(members.map((node) => (node === self.node ? self.store : peers.get(node)?.storeName)));
-    return areEnoughFor(strongAmong(catalog.all()), stores, this.#context);
+    return storesCoverNamespaces(filterStrongNamespaces(catalog.all()), stores, this.#context);
   }
 
   /** Makes a unique id for a cut from the time and a hash of this node's name. */
@@ -261,7 +267,7 @@ export class BackupSnapshots {
 
   /** Resolves with the result of `work`, or with `undefined` if `work` fails or times out. */
   #resultWithin<Result>(timeoutMs: number, work: Promise<Result>): Promise<Result | undefined> {
-    return within(
+    return withTimeout(
       this.#context.clock,
       timeoutMs,
       work,

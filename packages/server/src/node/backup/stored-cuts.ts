@@ -1,10 +1,10 @@
 import type { StoreName } from '@meridian/core/base/ids';
-import { type SegmentName, segmentsOf } from '@meridian/core/protocol/backup-names';
+import { type SegmentName, segmentPrefixFor } from '@meridian/core/protocol/backup-names';
 import { CUT, cutResult } from '@meridian/core/protocol/calls';
 import type { BackupTarget } from '../../ports/backup-target.ts';
 import { sleep } from '../runtime/timing.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
-import { areEnoughFor, strongAmong } from './enough-stores.ts';
+import { filterStrongNamespaces, storesCoverNamespaces } from './enough-stores.ts';
 import { listBackup } from './listing.ts';
 
 type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'lifecycle'>;
@@ -71,7 +71,7 @@ export class StoredCuts {
    * If the given segment (the last uploaded backup file) ends at a cut, records this store's part and notifies the
    * peers. Call it after the upload, and again periodically, because messages can be lost.
    */
-  onCopied({ cut, atMs }: SegmentName, target: BackupTarget): void {
+  onSegmentUploaded({ cut, atMs }: SegmentName, target: BackupTarget): void {
     const isNew = cut !== this.#lastUploadedCutId;
     if (cut === undefined || (!isNew && (this.isNotifying || this.#cuts.get(cut)?.isUsable))) return;
     this.#lastUploadedCutId = cut;
@@ -99,7 +99,11 @@ export class StoredCuts {
     for (const old of [...this.#cuts.keys()].slice(0, -CUTS_MAX)) this.#cuts.delete(old);
     cut.stores.add(store);
     cut.atMs = atMs ?? cut.atMs;
-    cut.isUsable ||= areEnoughFor(strongAmong(this.#context.catalog.held()), cut.stores, this.#context);
+    cut.isUsable ||= storesCoverNamespaces(
+      filterStrongNamespaces(this.#context.catalog.retainedNamespaces()),
+      cut.stores,
+      this.#context,
+    );
     if (cut.isUsable) this.#usableAtMs = Math.max(this.#usableAtMs ?? 0, cut.atMs);
     return cut;
   }
@@ -118,7 +122,7 @@ export class StoredCuts {
         cutResult,
       );
       if (peerHasUploaded) this.#add(id, storeName);
-      if (text !== STORED_ACK && storeId) oldReleaseDirectories.set(storeName, segmentsOf(storeId));
+      if (text !== STORED_ACK && storeId) oldReleaseDirectories.set(storeName, segmentPrefixFor(storeId));
     };
     const search = async ([store, directory]: readonly [StoreName, string]): Promise<void> => {
       const { segments } = await listBackup(target, directory);

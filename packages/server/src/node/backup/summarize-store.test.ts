@@ -3,7 +3,7 @@ import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-def
 import { expect, it } from 'vitest';
 import { stub } from '../store/context.testing.ts';
 import type { NodeContext } from '../store/context.ts';
-import { summarizerOf } from './summarize-store.ts';
+import { createSummarizer } from './summarize-store.ts';
 
 it('tells a restore of lost disks, but of no rollback, even if release 0.6.0 has passed that on as a loss', () => {
   const clock = { wallMs: () => 0, monotonicMs: () => 0 };
@@ -12,11 +12,11 @@ it('tells a restore of lost disks, but of no rollback, even if release 0.6.0 has
     clusterClock: clock,
     store: {},
     bootstrap: { isBootstrapped: () => true },
-    catalog: { held: () => [] },
-    appliedSequences: { allClaims: () => new Map() },
+    catalog: { retainedNamespaces: () => [] },
+    appliedSequences: { claimsIncludingOwn: () => new Map() },
     losses: { known: [{ mark: 1 }, { mark: 2, isRollback: true }, { mark: 2 }] },
   });
-  const summarize = summarizerOf(context)(true);
+  const summarize = createSummarizer(context)(true);
   expect(summarize().losses).toEqual([{ mark: 1 }]);
 });
 
@@ -32,15 +32,15 @@ it.each([
     hashes: { text: () => 0x12_34_56_78n },
     store: { ...(shared && { shared }), metadataEntry: () => '9 1' },
     localStore: {
-      removedFrom: () => undefined,
-      removedRegisters: { of: () => ({ aboveRound: 3, keys: [recordKey(id, 'cart')] }) },
+      removalSummaryOf: () => undefined,
+      removedRegisters: { listForNamespace: () => ({ aboveRound: 3, keys: [recordKey(id, 'cart')] }) },
     },
     bootstrap: { isBootstrapped: () => true },
-    catalog: { held: () => [{ id }] },
-    appliedSequences: { allClaims: () => new Map() },
+    catalog: { retainedNamespaces: () => [{ id }] },
+    appliedSequences: { claimsIncludingOwn: () => new Map() },
     losses: { known: [] },
   });
-  expect(summarizerOf(context)(isFirst)().removed[id]).toEqual({
+  expect(createSummarizer(context)(isFirst)().removed[id]).toEqual({
     seen: [],
     coversDeletes: true,
     round: 9,

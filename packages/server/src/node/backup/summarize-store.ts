@@ -6,8 +6,8 @@ import type { NamespaceId } from '@meridian/core/base/ids';
 import { rollbackMarks } from '@meridian/core/cluster/definitions/loss';
 import { descends, EMPTY_VECTOR, meet } from '@meridian/core/record/causality/version-vector';
 import type { NodeContext } from '../store/context.ts';
-import { floorOfNamespace } from '../store/metadata/register-floors.ts';
-import { type Removals, type StoreSummary, shortHashOf } from './segment-summary.ts';
+import { readNamespaceFloor } from '../store/metadata/register-floors.ts';
+import { type NamespaceRemovals, type StoreSummary, shortKeyHash } from './segment-summary.ts';
 
 type Dependencies = Pick<
   NodeContext,
@@ -22,19 +22,19 @@ type Dependencies = Pick<
 export type Summarize = (isFirst: boolean) => () => StoreSummary;
 
 /** Call this when the node starts: it captures the store's id and sequence at that time, which each summary reports. */
-export function summarizerOf(context: Dependencies): Summarize {
+export function createSummarizer(context: Dependencies): Summarize {
   const { bootstrap, catalog, clock, clusterClock, appliedSequences, localStore, losses, store } = context;
   const [{ id, sequence }, startedMs, startedAtMs] = [store, clock.monotonicMs(), clock.wallMs()];
   return (isFirst) => {
     // The backup is guaranteed to contain only the writes that were merged before it started.
-    const [claims, wasBootstrapped] = [appliedSequences.allClaims(), bootstrap.isBootstrapped()];
+    const [claims, wasBootstrapped] = [appliedSequences.claimsIncludingOwn(), bootstrap.isBootstrapped()];
     return () => {
-      const removed: Record<string, Removals> = {};
-      for (const namespace of catalog.held()) {
+      const removed: Record<string, NamespaceRemovals> = {};
+      for (const namespace of catalog.retainedNamespaces()) {
         // `seen` covers the writes of the removed records. `upTo` is the highest local sequence that was removed, or 0.
-        const { seen = EMPTY_VECTOR, upTo = 0 } = localStore.removedFrom(namespace.id) ?? {};
+        const { seen = EMPTY_VECTOR, upTo = 0 } = localStore.removalSummaryOf(namespace.id) ?? {};
         // An upper bound on the Paxos rounds of the removed registers, or 0 if none was removed.
-        const { round } = floorOfNamespace(store, namespace.id);
+        const { round } = readNamespaceFloor(store, namespace.id);
         if (seen.size === 0 && round === 0) continue;
         const latest = isFirst ? latestRemovals(context, namespace.id) : undefined;
         removed[namespace.id] = {
@@ -66,8 +66,8 @@ export function summarizerOf(context: Dependencies): Summarize {
 }
 
 /** Hashes of the keys of all removed registers whose Paxos round was above `aboveRound`. */
-function latestRemovals({ hashes, localStore, store }: Dependencies, id: NamespaceId): Removals['latest'] {
+function latestRemovals({ hashes, localStore, store }: Dependencies, id: NamespaceId): NamespaceRemovals['latest'] {
   // If several nodes share the store, no list is made: this process does not know what the others have removed.
-  const known = store.shared ? undefined : localStore.removedRegisters.of(id);
-  return known && { aboveRound: known.aboveRound, keys: known.keys.map((key) => shortHashOf(hashes, key)) };
+  const known = store.shared ? undefined : localStore.removedRegisters.listForNamespace(id);
+  return known && { aboveRound: known.aboveRound, keys: known.keys.map((key) => shortKeyHash(hashes, key)) };
 }

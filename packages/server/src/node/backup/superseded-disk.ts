@@ -1,8 +1,8 @@
 // Keeps a replaced or rolled-back disk from writing to its store's backup.
 
 import type { BackupTarget } from '../../ports/backup-target.ts';
-import { OLD_COPY_HELLOS_MS } from '../runtime/limits.ts';
-import { isDoneWithin } from '../runtime/timing.ts';
+import { ROLLBACK_HELLO_WAIT_MS } from '../runtime/limits.ts';
+import { pollUntil } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { listBackup } from './listing.ts';
 import { isAheadOfDisk } from './own-segments.ts';
@@ -13,7 +13,7 @@ type Dependencies = Pick<NodeContext, 'clock' | 'self' | 'status' | 'store'>;
  * How long to wait before reporting that this disk was replaced. A disk that was merely rolled back, and that reaches
  * its peers, is allowed to accept writes within this time, and so causes no error.
  */
-const WRITABLE_WAIT_MS_MAX = 2 * OLD_COPY_HELLOS_MS;
+const WRITABLE_WAIT_MS_MAX = 2 * ROLLBACK_HELLO_WAIT_MS;
 
 /** Whether another disk has backed up this store since this disk last did. @throws BackupTargetError */
 export async function isSuperseded(
@@ -47,7 +47,7 @@ export async function ensureNotReplaced(
 ): Promise<void> {
   const { clock, status } = context;
   if (status.mayWrite || !(await isSuperseded(context, target, targetName))) return;
-  if (await isDoneWithin(clock, WRITABLE_WAIT_MS_MAX, () => status.mayWrite)) return;
+  if (await pollUntil(clock, WRITABLE_WAIT_MS_MAX, () => status.mayWrite)) return;
   throw new Error(
     "another disk has backed up this store more recently, so this node's disk may be outdated and is not backed up; stop this machine if it was replaced, or else connect it to its peers",
   );

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
 import { BackupTargetError } from '../../ports/backup-target.ts';
 import { stub } from '../store/context.testing.ts';
-import { isAfter, isWriterEntry, unlessDenied, WriterLog } from './writer-log.ts';
+import { ignoreAccessDenied, isAfter, isWriterEntry, WriterLog } from './writer-log.ts';
 
 /** An entry's name has its time, id, parent and rival, and then the copy, sequence and time from which it continues. */
 const [ROOT, OWN, CLONE, REPORT] = [
@@ -22,9 +22,9 @@ function logOf(...names: string[]): Promise<WriterLog> {
 }
 
 it('ignores a denied request, but no other failure', () => {
-  expect(unlessDenied(new BackupTargetError('DENIED', 'no'))).toBeUndefined();
+  expect(ignoreAccessDenied(new BackupTargetError('DENIED', 'no'))).toBeUndefined();
   for (const error of [new BackupTargetError('FULL', 'no'), Object.assign(new Error('no'), { problem: 'DENIED' })])
-    expect(() => unlessDenied(error)).toThrow(error);
+    expect(() => ignoreAccessDenied(error)).toThrow(error);
 });
 
 it('tells entries and exclusions from other objects', async () => {
@@ -78,7 +78,7 @@ it.each([
   ['us@clone', ['excluded-1-clone-r']],
   ['us@root', []],
 ])('can exclude either writer of a conflict, but no other: %s', async (writer, names) => {
-  expect((await logOf(...CONFLICT)).namesToExclude(writer)).toEqual(names.map(inFolder));
+  expect((await logOf(...CONFLICT)).exclusionObjectNames(writer)).toEqual(names.map(inFolder));
 });
 
 it.each([
@@ -86,7 +86,7 @@ it.each([
   ['4-r-own-clone-2-6-2', [true]],
   ['4-r-own-clone-3-6-2', []],
 ])('calls a copy contested if both writers used it, and mixed if both added to it: %s', async (report, expected) => {
-  expect((await logOf(ROOT, OWN, CLONE, report)).contested().map(({ isMixed }) => isMixed)).toEqual(expected);
+  expect((await logOf(ROOT, OWN, CLONE, report)).contestedPositions().map(({ isMixed }) => isMixed)).toEqual(expected);
 });
 
 it.each([

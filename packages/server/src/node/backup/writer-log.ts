@@ -33,7 +33,7 @@ export interface WriterEntry {
   readonly rival: string | undefined;
   readonly atMs: number;
   /** The position from which the writer continues. */
-  readonly after: CopyEnd;
+  readonly continuesFrom: CopyEnd;
 }
 
 /** The first entries of two branches that were written concurrently. */
@@ -53,13 +53,13 @@ const conflictKey = (conflict: Conflict): string =>
     .join();
 
 /** A `catch` handler that ignores a denied request. Credentials created for releases up to 0.8.0 may not cover the log. */
-export function unlessDenied(error: unknown): undefined {
+export function ignoreAccessDenied(error: unknown): undefined {
   if (error instanceof BackupTargetError && error.problem === 'DENIED') return undefined;
   throw error;
 }
 
-export function entryName({ id, parent = NO_ID, rival = NO_ID, atMs, after }: WriterEntry): string {
-  return `${WRITERS_PREFIX}${after.store}/${[atMs, id, parent, rival, after.copy, after.upTo, after.atMs].join('-')}`;
+export function formatWriterEntryName({ id, parent = NO_ID, rival = NO_ID, atMs, continuesFrom }: WriterEntry): string {
+  return `${WRITERS_PREFIX}${continuesFrom.store}/${[atMs, id, parent, rival, continuesFrom.copy, continuesFrom.upTo, continuesFrom.atMs].join('-')}`;
 }
 
 export const isWriterEntry = (name: string): boolean => ENTRY_PATTERN.test(name) || EXCLUSION_PATTERN.test(name);
@@ -72,12 +72,17 @@ function parseEntry(name: string): WriterEntry | undefined {
     parent: parent === NO_ID ? undefined : parent,
     rival: rival === NO_ID ? undefined : rival,
     atMs: Number(atMs),
-    after: { store: store as StoreId, copy: Number(copy), upTo: Number(upTo) as Sequence, atMs: Number(afterMs) },
+    continuesFrom: {
+      store: store as StoreId,
+      copy: Number(copy),
+      upTo: Number(upTo) as Sequence,
+      atMs: Number(afterMs),
+    },
   };
 }
 
 /** The name that operators see for the branch that starts with this entry. */
-export const writerName = ({ id, after }: WriterEntry): string => `${storeNameOf(after.store)}@${id}`;
+export const writerName = ({ id, continuesFrom }: WriterEntry): string => `${storeNameOf(continuesFrom.store)}@${id}`;
 
 export const copyKey = ({ store, copy }: Pick<CopyEnd, 'store' | 'copy'>): string => `${store}/${copy}`;
 
@@ -160,13 +165,13 @@ export class WriterLog {
    * The names of the objects to create in order to exclude `writer`. Each report of a conflict gets its own
    * exclusion, because older reports are pruned first.
    */
-  namesToExclude(writer: string): readonly string[] {
+  exclusionObjectNames(writer: string): readonly string[] {
     const number = 1 + (this.#exclusions.at(-1)?.number ?? 0);
-    return this.entries.flatMap(({ id, rival, after }) => {
+    return this.entries.flatMap(({ id, rival, continuesFrom }) => {
       const side = rival && this.#forkOf(id, rival)?.map(writerName).indexOf(writer);
       // `side` is 0 if `writer` is the branch that made this report, and 1 if it is the rival's branch.
       if (side !== 0 && side !== 1) return [];
-      return `${WRITERS_PREFIX}${after.store}/excluded-${number}-${(side === 0 ? [id, rival] : [rival, id]).join('-')}`;
+      return `${WRITERS_PREFIX}${continuesFrom.store}/excluded-${number}-${(side === 0 ? [id, rival] : [rival, id]).join('-')}`;
     });
   }
 
@@ -174,11 +179,11 @@ export class WriterLog {
    * The positions at which two writers began to share a copy. For example, B is appending to copy 1 when its clone C
    * continues copy 1 from sequence 40. The position is then (copy 1, 40). With `isMixed`, B has gone beyond 40 too.
    */
-  contested(): readonly (CopyEnd & { readonly isMixed: boolean })[] {
-    return this.entries.flatMap(({ rival, after }) => {
-      const rivalStart = this.#byId.get(rival)?.after;
-      return rivalStart && copyKey(rivalStart) === copyKey(after)
-        ? { ...rivalStart, isMixed: isAfter(after, rivalStart) }
+  contestedPositions(): readonly (CopyEnd & { readonly isMixed: boolean })[] {
+    return this.entries.flatMap(({ rival, continuesFrom }) => {
+      const rivalStart = this.#byId.get(rival)?.continuesFrom;
+      return rivalStart && copyKey(rivalStart) === copyKey(continuesFrom)
+        ? { ...rivalStart, isMixed: isAfter(continuesFrom, rivalStart) }
         : [];
     });
   }
@@ -189,9 +194,11 @@ export class WriterLog {
    */
   namesToPrune(kept: readonly SegmentName[], fromMs: number): readonly string[] {
     const copies = new Set(kept.map(copyKey));
-    const firstNeeded = this.entries.findIndex(({ atMs, after }) => atMs >= fromMs || copies.has(copyKey(after)));
+    const firstNeeded = this.entries.findIndex(
+      ({ atMs, continuesFrom }) => atMs >= fromMs || copies.has(copyKey(continuesFrom)),
+    );
     const pruned = this.entries.slice(0, Math.max(0, firstNeeded));
     const exclusions = this.#exclusions.filter(({ ids }) => pruned.some(({ id }) => ids.includes(id)));
-    return [...pruned.map(entryName), ...exclusions.map(({ name }) => name)];
+    return [...pruned.map(formatWriterEntryName), ...exclusions.map(({ name }) => name)];
   }
 }

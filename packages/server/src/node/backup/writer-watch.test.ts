@@ -26,10 +26,10 @@ it('continues from an entry that reached the target although its write failed, u
     });
     const after = { store: store.id, copy: 1, upTo: NO_SEQUENCE, atMs: 0 };
     await watch.check(target);
-    await expect(watch.enter(target, after)).rejects.toBeInstanceOf(BackupTargetError);
+    await expect(watch.ensureLogEntry(target, after)).rejects.toBeInstanceOf(BackupTargetError);
     await time.sleep(1_000);
     await watch.check(target);
-    await watch.enter(target, after);
+    await watch.ensureLogEntry(target, after);
 
     const log = await WriterLog.read(target);
     expect(log.entries).toHaveLength(2);
@@ -44,7 +44,7 @@ async function writer({ isShared = false } = {}) {
   const [metadata, clock, log] = [new Map<string, string>(), manualClock(100), recordedLog()];
   const metadataEntry = (name: string) => metadata.get(name);
   const updateFirst = vi.fn().mockImplementation(async (plan) => {
-    for (const [name, value] of plan({ metadataEntry }).notes) metadata.set(name, value);
+    for (const [name, value] of plan({ metadataEntry }).metadataEntries) metadata.set(name, value);
   });
   const refresh = vi.fn(async () => {});
   const store = { id: 'us.1', metadataEntry, queue: { updateFirst }, ...(isShared && { shared: { refresh } }) };
@@ -68,7 +68,11 @@ it('reports a clone once, and avoids its copy even after it is excluded', async 
   await watch.check(target);
   expect(await entries()).toHaveLength(2);
   await see('excluded-1-clone-own1');
-  expect([watch.problem, watch.avoids(endOf(1)), watch.avoids(endOf(2))]).toEqual([undefined, true, false]);
+  expect([watch.problem, watch.wasUsedByRival(endOf(1)), watch.wasUsedByRival(endOf(2))]).toEqual([
+    undefined,
+    true,
+    false,
+  ]);
   expect(log.lines).toMatchObject([{ event: 'backup.second_writer' }]);
 });
 
@@ -78,14 +82,14 @@ it.each([
 ])('does not take %s for a clone', async (_name, name) => {
   const { watch, see } = await writer();
   await see(name);
-  expect([watch.problem, watch.avoids(endOf(1))]).toEqual([undefined, false]);
+  expect([watch.problem, watch.wasUsedByRival(endOf(1))]).toEqual([undefined, false]);
 });
 
 it('does not take another node of its store for a clone', async () => {
   const { watch, metadata, refresh, see } = await writer({ isShared: true });
   refresh.mockImplementation(async () => void metadata.set('backup-writers', '[["nightly","twin"]]'));
   await see('100-twin-0-0-1-0-0');
-  expect([watch.problem, watch.avoids(endOf(1))]).toEqual([undefined, false]);
+  expect([watch.problem, watch.wasUsedByRival(endOf(1))]).toEqual([undefined, false]);
 });
 
 it.each([
@@ -101,12 +105,12 @@ it.each([
 
 it('adds one entry per copy, and reports how far it had got in the copy that a clone took', async () => {
   const { watch, target, see, entries } = await writer();
-  for (const copy of [1, 1, 2]) await watch.enter(target, endOf(copy));
+  for (const copy of [1, 1, 2]) await watch.ensureLogEntry(target, endOf(copy));
   for (const end of [endOf(1, 7), endOf(3)]) watch.onSegment(end);
-  await watch.enter(target, endOf(3));
+  await watch.ensureLogEntry(target, endOf(3));
   await see();
   const own = (await entries()).filter(({ id }) => id !== 'clone');
-  expect(own.map(({ after }) => after)).toEqual([endOf(1), endOf(2), endOf(3), endOf(1, 7)]);
+  expect(own.map(({ continuesFrom }) => continuesFrom)).toEqual([endOf(1), endOf(2), endOf(3), endOf(1, 7)]);
 });
 
 it.each([
@@ -127,7 +131,7 @@ it.each(['list', 'write'])('warns while it may not %s the log, and adds its entr
   const { watch, target, entries } = await writer();
   target.denied = { [operation]: 'writers/' };
   await watch.check(target);
-  await watch.enter(target, endOf(1));
+  await watch.ensureLogEntry(target, endOf(1));
   await watch.check(target);
   expect([watch.warning, target.objects.size]).toEqual([
     expect.stringContaining(`permission to ${operation} objects under writers/`),
@@ -135,7 +139,7 @@ it.each(['list', 'write'])('warns while it may not %s the log, and adds its entr
   ]);
   target.denied = {};
   await watch.check(target);
-  await watch.enter(target, endOf(1));
+  await watch.ensureLogEntry(target, endOf(1));
   expect([watch.warning, await entries()]).toMatchObject([undefined, [{ id: 'own1' }]]);
 });
 
@@ -145,7 +149,7 @@ it.each([StoreFullError, StoreFailedError])(
     const { watch, target, updateFirst, see } = await writer();
     updateFirst.mockRejectedValueOnce(Object.create(prototype));
     await see();
-    expect([watch.avoids(endOf(1)), target.objects.size]).toEqual([true, 1]);
+    expect([watch.wasUsedByRival(endOf(1)), target.objects.size]).toEqual([true, 1]);
     await watch.check(target);
     expect(watch.problem).toContain('us@clone');
   },
@@ -154,5 +158,5 @@ it.each([StoreFullError, StoreFailedError])(
 it('does not hide an unexpected error of the store', async () => {
   const { watch, target, updateFirst } = await writer();
   updateFirst.mockRejectedValueOnce(new Error('unexpected'));
-  await expect(watch.enter(target, endOf(1))).rejects.toThrow('unexpected');
+  await expect(watch.ensureLogEntry(target, endOf(1))).rejects.toThrow('unexpected');
 });

@@ -7,8 +7,8 @@ import {
   type Conflict,
   type CopyEnd,
   copyKey,
-  entryName,
-  unlessDenied,
+  formatWriterEntryName,
+  ignoreAccessDenied,
   type WriterEntry,
   WriterLog,
   writerName,
@@ -82,7 +82,7 @@ export class WriterWatch {
   }
 
   /** Whether a second writer has used this copy. */
-  avoids(copy: Pick<CopyEnd, 'store' | 'copy'>): boolean {
+  wasUsedByRival(copy: Pick<CopyEnd, 'store' | 'copy'>): boolean {
     return this.#avoided.has(copyKey(copy));
   }
 
@@ -111,7 +111,7 @@ export class WriterWatch {
    * Adds a log entry for a copy, unless this process already has one. Call it before segments are added to the copy.
    * @throws BackupTargetError
    */
-  async enter(target: BackupTarget, after: CopyEnd): Promise<void> {
+  async ensureLogEntry(target: BackupTarget, after: CopyEnd): Promise<void> {
     // Without read access to the log, an entry could not reference its parent.
     if (this.#endOf(after) || this.#deniedOperation === 'list') return;
     await this.#enqueue(async () => {
@@ -138,7 +138,7 @@ export class WriterWatch {
   async #check(target: BackupTarget): Promise<void> {
     const { store, self, clock } = this.#context;
     const startedMs = clock.monotonicMs();
-    const log = await WriterLog.read(target, self.store).catch(unlessDenied);
+    const log = await WriterLog.read(target, self.store).catch(ignoreAccessDenied);
     if (!log) {
       [this.#deniedOperation, this.#rivals] = ['list', []];
       return;
@@ -154,11 +154,12 @@ export class WriterWatch {
       this.#seen = new Set(log.entries.map(({ id }) => id));
     }
     const rivals = this.#newRivalEntriesIn(log, this.#firstCheck.ms);
-    this.#avoided = new Set([...this.#avoided, ...rivals.map(({ after }) => copyKey(after))]);
+    this.#avoided = new Set([...this.#avoided, ...rivals.map(({ continuesFrom }) => copyKey(continuesFrom))]);
     const noCopy = { store: store.id, copy: 0, upTo: NO_SEQUENCE, atMs: 0 };
-    // Report each rival in a new log entry. An entry's `after` is the position from which its writer continues a copy.
-    for (const { id, after } of rivals)
-      if (!(await this.#addLogEntry(target, this.#endOf(after) ?? this.#ends.at(-1) ?? noCopy, id))) return;
+    // Report each rival in a new log entry. An entry's `continuesFrom` is the position from which its writer continues
+    // a copy.
+    for (const { id, continuesFrom } of rivals)
+      if (!(await this.#addLogEntry(target, this.#endOf(continuesFrom) ?? this.#ends.at(-1) ?? noCopy, id))) return;
     const updatedLog = rivals.length > 0 ? await WriterLog.read(target, self.store) : log;
     // An entry that appears only in the second listing is evaluated by the next check.
     const ownIds = this.#ownIds.filter((id) => updatedLog.entries.some((entry) => entry.id === id));
@@ -189,8 +190,8 @@ export class WriterWatch {
     const rivalCopies = conflicts
       .map(rivalBranchOf)
       .flatMap((first) => log.branchOf(first))
-      .map(({ after }) => after);
-    this.#avoided = new Set([...rivalCopies, ...log.contested()].map(copyKey));
+      .map(({ continuesFrom }) => continuesFrom);
+    this.#avoided = new Set([...rivalCopies, ...log.contestedPositions()].map(copyKey));
     const previous = this.problem;
     const unresolved = conflicts.filter((conflict) => {
       const [excluded] = log.resolutionOf(conflict) ?? [];
@@ -217,7 +218,7 @@ export class WriterWatch {
    * Adds an entry to the log. Returns false if the store accepts no writes, or the target denies the
    * write. The backup matters more, so it continues without the entry.
    */
-  async #addLogEntry(target: BackupTarget, after: CopyEnd, rival?: string): Promise<boolean> {
+  async #addLogEntry(target: BackupTarget, continuesFrom: CopyEnd, rival?: string): Promise<boolean> {
     const { store, clusterClock } = this.#context;
     if (this.#pendingId === undefined || this.#seen.has(this.#pendingId)) this.#pendingId = this.#random.id(ID_LENGTH);
     const id = this.#pendingId;
@@ -228,7 +229,7 @@ export class WriterWatch {
         const kept = [...all.filter((one) => one !== oldest), [this.#targetName, id]].slice(-IDS_TOTAL_MAX);
         return {
           writes: [],
-          notes: new Map([[WRITERS_ENTRY, JSON.stringify(kept)]]),
+          metadataEntries: new Map([[WRITERS_ENTRY, JSON.stringify(kept)]]),
           // This lets the update succeed on a full disk.
           leadsToRemoval: true,
           result: undefined,
@@ -238,8 +239,16 @@ export class WriterWatch {
       if (error instanceof StoreFullError || error instanceof StoreFailedError) return false;
       throw error;
     }
-    const entry = { id, parent: this.#lastWrittenEntryId(), rival, atMs: Math.floor(clusterClock.wallMs()), after };
-    const isWritten = await target.write(entryName(entry), Buffer.from('\n')).then(() => true, unlessDenied);
+    const entry = {
+      id,
+      parent: this.#lastWrittenEntryId(),
+      rival,
+      atMs: Math.floor(clusterClock.wallMs()),
+      continuesFrom,
+    };
+    const isWritten = await target
+      .write(formatWriterEntryName(entry), Buffer.from('\n'))
+      .then(() => true, ignoreAccessDenied);
     this.#deniedOperation = isWritten ? undefined : 'write';
     if (!isWritten) return false;
     this.#seen = new Set([...this.#seen, id]);

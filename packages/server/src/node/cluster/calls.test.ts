@@ -17,10 +17,10 @@ function setUp(handler: RequestHandler = () => Promise.resolve([1, 2, 3])) {
   const sent: Message[] = [];
   const state = { isUp: true, takes: (_message: Message) => true };
   const links = {
-    transfer: (_to: NodeName, message: Message) => {
+    sendTracked: (_to: NodeName, message: Message) => {
       const isTaken = state.isUp && state.takes(message);
       if (isTaken) sent.push(message);
-      return isTaken ? { isMoving: false, cancel: () => false } : undefined;
+      return isTaken ? { isPending: false, cancel: () => false } : undefined;
     },
     isUp: () => state.isUp,
     send: () => state.isUp,

@@ -2,7 +2,7 @@
 
 import { type Figures, isErrorCode, MeridianError } from '@meridian/core/base/errors';
 import type { NodeName } from '@meridian/core/base/ids';
-import { ensure, type Shape } from '@meridian/core/base/shape';
+import { requireShape, type Shape } from '@meridian/core/base/shape';
 import {
   type Call,
   type CallKind,
@@ -30,9 +30,9 @@ import {
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import type { Transfer } from '../links/bulk-sender.ts';
 import type { Links } from '../links/links.ts';
-import { FLOW, trafficOfCall } from '../links/traffic.ts';
+import { FLOW, trafficCategoryOfCall } from '../links/traffic.ts';
 import type { WritePermit } from '../runtime/deadline.ts';
-import { CALLS_PENDING_MAX, SUSPECT_MS } from '../runtime/limits.ts';
+import { CALLS_PENDING_MAX, PEER_TIMEOUT_MS } from '../runtime/limits.ts';
 import type { Sleeps } from '../runtime/sleeps.ts';
 import type { Traffic } from '../service/status.ts';
 import type { MessageHandlers } from './handlers.ts';
@@ -80,7 +80,7 @@ interface Pending {
   readonly hasPermit: boolean;
   transfer: Transfer | undefined;
   /** Whether the request was in transit when the current timeout started. */
-  wasMoving: boolean;
+  wasInTransit: boolean;
   readonly resolve: (result: unknown) => void;
   readonly reject: (error: Error) => void;
   cancelTimer: CancelTimer;
@@ -175,7 +175,7 @@ export class Calls {
   }
 
   /** Whether this node is executing a peer's call. */
-  get isWorking(): boolean {
+  get isExecutingCall(): boolean {
     return this.#executingCount > 0;
   }
 
@@ -208,7 +208,7 @@ export class Calls {
       timeout,
       hasPermit: permits !== undefined,
       transfer: undefined,
-      wasMoving: false,
+      wasInTransit: false,
       resolve,
       reject,
       cancelTimer,
@@ -222,25 +222,25 @@ export class Calls {
         ...fields,
         [EXTRA.permit, permits.issue(Math.min(timeoutMs, forwarding?.permit?.leftMs() ?? timeoutMs))],
       ];
-    pending.transfer = this.#links.transfer(
+    pending.transfer = this.#links.sendTracked(
       to,
       fields.length === 0 ? request : withExtras(request, fields),
-      trafficOfCall(call),
+      trafficCategoryOfCall(call),
     );
-    pending.wasMoving = pending.transfer?.isMoving ?? false;
+    pending.wasInTransit = pending.transfer?.isPending ?? false;
     if (!pending.transfer) {
       const reason = this.#links.isUp(to)
         ? `too much data is queued for the link to ${to}; check the network's bandwidth`
         : `the node ${to} is not connected; check that node and the network`;
       this.#settle(id)?.reject(new CallFailed(reason, false));
     }
-    return ensure(result, await promise);
+    return requireShape(result, await promise);
   }
 
   #onTimeout(id: number, timeoutMs: number): void {
     const pending = this.#pending.get(id) as Pending;
     if (this.#mayStillCome(pending)) {
-      pending.wasMoving = pending.transfer?.isMoving ?? false;
+      pending.wasInTransit = pending.transfer?.isPending ?? false;
       pending.cancelTimer = this.#clock.timer(timeoutMs, () => this.#onTimeout(id, timeoutMs));
       return;
     }
@@ -249,12 +249,12 @@ export class Calls {
   }
 
   /** Whether a sliding timeout restarts, because the request or its response may still be in transit. */
-  #mayStillCome({ to, sentAtMs, timeout, transfer, wasMoving }: Pending): boolean {
+  #mayStillCome({ to, sentAtMs, timeout, transfer, wasInTransit }: Pending): boolean {
     if (typeof timeout === 'number' || this.#clock.monotonicMs() - sentAtMs >= SLIDING_TIMEOUT_MS_MAX) return false;
     const isWanted = timeout.isWanted?.() ?? true;
-    if (wasMoving && (isWanted || transfer?.hasBegun)) return true;
+    if (wasInTransit && (isWanted || transfer?.hasBegun)) return true;
     // Responses from the peer are still arriving, and this call's response may be among them.
-    return isWanted && this.#links.isArriving(to, FLOW.answers);
+    return isWanted && this.#links.isArriving(to, FLOW.responses);
   }
 
   #settle(id: number): Pending | undefined {
@@ -289,21 +289,21 @@ export class Calls {
       const fail = (): void => this.#settle(id)?.reject(new CallFailed(reason, wasSent));
       // Fail a forwarded write only once its permit has expired. Until then the peer may still apply the write, unaware
       // that the connection is gone.
-      if (hasPermit && wasSent) this.#clock.timer(SUSPECT_MS, fail);
+      if (hasPermit && wasSent) this.#clock.timer(PEER_TIMEOUT_MS, fail);
       else fail();
     }
   }
 
   /**
-   * Called for a peer that has sent nothing for `SUSPECT_MS`. Fails the calls that have waited at least
+   * Called for a peer that has sent nothing for `PEER_TIMEOUT_MS`. Fails the calls that have waited at least
    * that long, instead of letting them run into their full timeout.
    */
-  giveUp(node: NodeName): void {
+  failCallsToSilentPeer(node: NodeName): void {
     const nowMs = this.#clock.monotonicMs();
     for (const [id, { to, sentAtMs }] of this.#pending) {
-      if (to !== node || nowMs - sentAtMs < SUSPECT_MS) continue;
-      this.#permits.get(node)?.onGivenUp(id);
-      this.#fail(id, `the node ${node} has sent nothing for ${SUSPECT_MS} ms; check that node and the network`);
+      if (to !== node || nowMs - sentAtMs < PEER_TIMEOUT_MS) continue;
+      this.#permits.get(node)?.onCallAbandoned(id);
+      this.#fail(id, `the node ${node} has sent nothing for ${PEER_TIMEOUT_MS} ms; check that node and the network`);
     }
   }
 
@@ -337,9 +337,9 @@ export class Calls {
     // applies to Paxos: the rejection of a proposal must prove that the replica has not accepted it before.
     if ((isForwardedWrite(call) || call[KIND] === REGISTER) && this.#isDuplicate(from, id)) return;
     const untilMs = this.#clock.monotonicMs() + timeoutMs;
-    const traffic = trafficOfCall(call);
+    const traffic = trafficCategoryOfCall(call);
     this.#executingCount++;
-    const permit = isForwardedWrite(call) ? this.#permits.get(from)?.of(request) : undefined;
+    const permit = isForwardedWrite(call) ? this.#permits.get(from)?.permitOfRequest(request) : undefined;
     this.#handler(from, request, permit).then(
       (result) => {
         this.#executingCount--;
@@ -363,13 +363,13 @@ export class Calls {
   }
 
   #trySend(to: NodeName, response: CallResponse, traffic: Traffic): boolean {
-    const transfer = this.#links.transfer(to, response, traffic);
-    if (transfer?.isMoving) this.#responses.set(`${to} ${response[RESPONSE_FIELD.id]}`, transfer);
+    const transfer = this.#links.sendTracked(to, response, traffic);
+    if (transfer?.isPending) this.#responses.set(`${to} ${response[RESPONSE_FIELD.id]}`, transfer);
     return transfer !== undefined;
   }
 
   onTick(): void {
-    for (const [name, { isMoving }] of this.#responses) if (!isMoving) this.#responses.delete(name);
+    for (const [name, { isPending }] of this.#responses) if (!isPending) this.#responses.delete(name);
   }
 
   /** Sends a response, and retries until the link accepts it, the peer disconnects, or the call has timed out. */

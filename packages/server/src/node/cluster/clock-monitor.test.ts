@@ -4,7 +4,7 @@ import { ClockMonitor } from './clock-monitor.ts';
 
 it('logs once that the clock is wrong, and once that it is right again', () => {
   const [log, ownAheadMs] = [recordedLog(), vi.fn()];
-  const monitor = new ClockMonitor({ log, clusterClock: { ownAheadMs } as never });
+  const monitor = new ClockMonitor({ log, clusterClock: { localClockSkewMs: ownAheadMs } as never });
   for (const aheadMs of [0, -9_000, -9_001, 0, 0]) {
     ownAheadMs.mockReturnValue(aheadMs);
     monitor.onTick();

@@ -17,7 +17,7 @@ export class ClockMonitor {
 
   onTick(): void {
     const { clusterClock, log } = this.#context;
-    const aheadMs = clusterClock.ownAheadMs();
+    const aheadMs = clusterClock.localClockSkewMs();
     if ((aheadMs !== 0) === this.#isWrong) return;
     this.#isWrong = !this.#isWrong;
     if (this.#isWrong)

@@ -38,7 +38,7 @@ export class ClusterClock implements WallClock {
   }
 
   /** How far this node's own clock is ahead of the cluster's; negative if it is behind. 0 if it is within `ERROR_MS_MAX`. */
-  ownAheadMs(): number {
+  localClockSkewMs(): number {
     const ownMs = this.#clock.wallMs();
     return Math.floor(ownMs) - this.#correctedTimeMs(ownMs);
   }
@@ -52,7 +52,7 @@ export class ClusterClock implements WallClock {
   }
 
   /** Whether this node knows a majority of the cluster's clocks. Until then, `wallMs` may be its own clock, however wrong that is. */
-  get isAgreed(): boolean {
+  get knowsMajorityOfClocks(): boolean {
     return 2 * this.#knownCount >= this.#peers.count;
   }
 

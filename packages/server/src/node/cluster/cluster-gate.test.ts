@@ -11,10 +11,12 @@ const PEER = 'eu-1' as NodeName;
 it.each([
   ['before the verdict', false, 1],
   ['only after the verdict if its store has another cluster name', true, 0],
-])('a node is notified of a new connection once, and %s', async (_name, hasOtherName, timesBeforeVerdict) => {
+])('a node is notified of a new connection once, and %s', async (_name, hasNameMismatch, timesBeforeVerdict) => {
   const [start, onUp] = [vi.fn(), vi.fn()];
   const gate = new ClusterGate(stub({ start, isUp: () => true, send: () => true }));
-  gate.setMembership(stub({ hasOtherName, origin: {}, update: () => false, meet: () => {}, verdictOn: () => 'same' }));
+  gate.setMembership(
+    stub({ hasNameMismatch, origin: {}, update: () => false, recordPeerOrigin: () => {}, verdictOn: () => 'same' }),
+  );
   await gate.start(stub({ onUp }));
   const wire: TransportHandler = start.mock.lastCall?.[0];
   wire.onUp(PEER, PROTOCOL_VERSION);
@@ -29,21 +31,21 @@ const origin = (wantsReply = false) => stub<Message>([ORIGIN, null, 'shop', [], 
 const heartbeat = (kind: number = PING) => [kind, 0, 'eu.2', 0, true, [['ap.1', 1]], 0, false] as unknown as Message;
 
 /** A gate with one connection. The peer gets the `verdict` once its origin is known. */
-function connect({ verdict = 'same', version = PROTOCOL_VERSION, isStarted = true, hasOtherName = false } = {}) {
+function connect({ verdict = 'same', version = PROTOCOL_VERSION, isStarted = true, hasNameMismatch = false } = {}) {
   const [start, send, isUp] = [vi.fn(), vi.fn().mockReturnValue(true), vi.fn(() => true)];
-  const [meet, onRejected, update] = [vi.fn(), vi.fn(), vi.fn(() => false)];
+  const [recordPeerOrigin, onRejected, update] = [vi.fn(), vi.fn(), vi.fn(() => false)];
   const node = { onUp: vi.fn(), onDown: vi.fn(), onMessage: vi.fn(), onPartialMessage: vi.fn(), onRejected: vi.fn() };
   const gate = new ClusterGate(stub({ start, isUp, send }));
   gate.setMembership(
     stub({
-      hasOtherName,
+      hasNameMismatch,
       origin: {},
       update,
-      meet,
+      recordPeerOrigin,
       onRejected,
       forget: () => {},
       originOfOlderRelease: (storeIds) => ({ storeIds }),
-      verdictOn: () => (meet.mock.calls.length > 0 ? verdict : undefined),
+      verdictOn: () => (recordPeerOrigin.mock.calls.length > 0 ? verdict : undefined),
     }),
   );
   void (isStarted ? gate.start(node) : gate.listen());
@@ -52,7 +54,7 @@ function connect({ verdict = 'same', version = PROTOCOL_VERSION, isStarted = tru
   const receive = (...messages: Message[]) => {
     for (const message of messages) wire.onMessage(PEER, message);
   };
-  return { gate, wire, node, send, isUp, meet, update, onRejected, receive };
+  return { gate, wire, node, send, isUp, meet: recordPeerOrigin, update, onRejected, receive };
 }
 
 it('holds back up to 256 messages of a peer until it is admitted', () => {
@@ -130,7 +132,7 @@ it.each([
   ['no other message of an older release', OLD_VERSION, DATA, false],
   ['no ping of a release that sends origins', PROTOCOL_VERSION, heartbeat(), false],
 ])('a store with another cluster name judges a peer by %s', (_name, version, message, isJudged) => {
-  const { meet, receive } = connect({ version, hasOtherName: true });
+  const { meet, receive } = connect({ version, hasNameMismatch: true });
   receive(message);
   expect(meet.mock.calls).toEqual(isJudged ? [[PEER, { storeIds: ['eu.2', 'ap.1'] }]] : []);
 });

@@ -16,7 +16,7 @@ const BUFFERED_MAX = 256;
 /** A connection whose incoming messages are not delivered to the node. */
 interface Unadmitted {
   /** The buffered messages, which are delivered if the peer is admitted. */
-  readonly held: Message[];
+  readonly bufferedMessages: Message[];
   /** Whether the node has been notified that the connection is up, and may send on it. */
   isUp: boolean;
 }
@@ -102,9 +102,9 @@ export class ClusterGate extends WrappedTransport {
   }
 
   #onUp(node: NodeName, version: number): void {
-    const isUp = this.#handler !== undefined && !this.#membership.hasOtherName;
+    const isUp = this.#handler !== undefined && !this.#membership.hasNameMismatch;
     this.#versions.set(node, version);
-    this.#unadmitted.set(node, { held: [], isUp });
+    this.#unadmitted.set(node, { bufferedMessages: [], isUp });
     this.#sendOrigin(node, false);
     if (!isUp) return;
     this.#handler?.onUp(node, version);
@@ -126,7 +126,7 @@ export class ClusterGate extends WrappedTransport {
       this.#handler?.onMessage(from, message);
       return;
     }
-    if (unadmitted.held.length < BUFFERED_MAX) unadmitted.held.push(message);
+    if (unadmitted.bufferedMessages.length < BUFFERED_MAX) unadmitted.bufferedMessages.push(message);
     if (!this.#handler && message[KIND] === PING)
       this.earlyReports.set(from, {
         storeId: message[PING_FIELD.storeId],
@@ -140,7 +140,7 @@ export class ClusterGate extends WrappedTransport {
 
   #onOrigin(node: NodeName, origin: StoreOrigin): void {
     if (!this.#versions.has(node)) return;
-    this.#membership.meet(node, origin);
+    this.#membership.recordPeerOrigin(node, origin);
     this.#applyVerdicts();
   }
 
@@ -162,12 +162,12 @@ export class ClusterGate extends WrappedTransport {
     if (!unadmitted || !this.#handler) return;
     this.#unadmitted.delete(node);
     if (!unadmitted.isUp) this.#handler.onUp(node, version);
-    for (const message of unadmitted.held) this.#handler.onMessage(node, message);
+    for (const message of unadmitted.bufferedMessages) this.#handler.onMessage(node, message);
   }
 
   #reject(node: NodeName): void {
     const wasUp = this.#isOpen(node);
-    this.#unadmitted.set(node, { held: [], isUp: false });
+    this.#unadmitted.set(node, { bufferedMessages: [], isUp: false });
     if (wasUp) this.#handler?.onDown(node, 'the stores belong to different clusters');
   }
 

@@ -35,7 +35,7 @@ export class CurrentPlacement extends PlacementTable {
   }
 
   /** Adopts an agreed layout. `before` and `after` are the regions of the old and the new layout. */
-  follow({ before, after, phase, isCancelled }: RunningLayout): void {
+  adoptLayout({ before, after, phase, isCancelled }: RunningLayout): void {
     const tables = [before, after].map((regions) => [JSON.stringify(regions), regions] as const);
     this.#tables = new Map(
       tables.map(([text, regions]) => [text, this.#tables.get(text) ?? this.#buildTable(regions)]),
@@ -56,11 +56,14 @@ export class CurrentPlacement extends PlacementTable {
   }
 
   /** Builds the table for another layout, starting from the current table. */
-  override continuedBy(layout: Layout, hash: Hash64): Coroutine<PlacementTable> {
-    return (this.#stableTable ?? this.#byName).continuedBy(layout, hash);
+  override deriveTableFor(layout: Layout, hash: Hash64): Coroutine<PlacementTable> {
+    return (this.#stableTable ?? this.#byName).deriveTableFor(layout, hash);
   }
 
-  /** The replicas that serve a partition. For a namespace that may be moving to another placement, use `Catalog.replicasAt` instead. */
+  /**
+   * The replicas that serve a partition. For a namespace that may be moving to another placement, use
+   * `Catalog.replicasOfPartition` instead.
+   */
   override replicas(placement: Placement, partition: Partition): readonly Replica[] {
     return this.#stableTable?.replicas(placement, partition) ?? this.change!.replicas({ placement }, partition);
   }

@@ -1,6 +1,6 @@
 import type { RegionName } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
-import { SUSPECT_MS } from '../runtime/limits.ts';
+import { PEER_TIMEOUT_MS } from '../runtime/limits.ts';
 import { isCutOff } from './cut-off.ts';
 
 const LOST = {
@@ -12,7 +12,7 @@ const LOST = {
   isOnOwnStore: false,
 };
 const FAR = { region: 'eu' };
-const WITNESS = { receivedAtMs: SUSPECT_MS + 1, layout: { unreachable: ['other'] } };
+const WITNESS = { receivedAtMs: PEER_TIMEOUT_MS + 1, layout: { unreachable: ['other'] } };
 
 it.each<[string, boolean, readonly object[]]>([
   ['both other nodes of its region', true, [{}, {}]],
@@ -22,10 +22,10 @@ it.each<[string, boolean, readonly object[]]>([
   ['its region, but not another', false, [{}, {}, {}, { ...FAR, isReached: true }]],
   ['only nodes of its own database', false, [{ isOnOwnStore: true }, { isOnOwnStore: true }]],
   ['two nodes, of which one is retired', false, [{}, { isRetired: true }]],
-  ['two nodes, of which one has said that it stops', false, [{}, { isLeaving: true }]],
+  ['two nodes, of which one has said that it stops', false, [{}, { isShuttingDown: true }]],
   ['two nodes, of which one had lost the other before', false, [{}, WITNESS]],
   ['two nodes, of which one still reached the other', true, [{}, { ...WITNESS, layout: undefined }]],
-  ['two nodes at nearly the same time', true, [{}, { ...WITNESS, receivedAtMs: SUSPECT_MS }]],
+  ['two nodes at nearly the same time', true, [{}, { ...WITNESS, receivedAtMs: PEER_TIMEOUT_MS }]],
 ])('a node that has lost %s is cut off: %s', (_what, expected, others) => {
   const all = others.map((other) => ({ ...LOST, ...other }));
   const peers = {

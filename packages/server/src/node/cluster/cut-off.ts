@@ -1,5 +1,5 @@
 import type { RegionName } from '@meridian/core/base/ids';
-import { SUSPECT_MS } from '../runtime/limits.ts';
+import { PEER_TIMEOUT_MS } from '../runtime/limits.ts';
 import type { Peer } from './peer.ts';
 import type { Peers } from './peers.ts';
 
@@ -28,11 +28,11 @@ export function isCutOff(peers: Peers, region: RegionName): boolean {
  * B's report is not required.
  */
 function hadGoneBefore(peers: Peers, peer: Peer): boolean {
-  const { isLeaving, receivedAtMs, storeName } = peer;
+  const { isShuttingDown, receivedAtMs, storeName } = peer;
   const isShared = peers.sharesStore(peer) || peers.nodesOf(storeName).length > 1;
   const isWitness = (other: Peer): boolean =>
     !peers.isResponding(other) &&
-    other.receivedAtMs - receivedAtMs > SUSPECT_MS &&
+    other.receivedAtMs - receivedAtMs > PEER_TIMEOUT_MS &&
     (other.layout?.unreachable.includes(storeName) === true || isShared);
-  return isLeaving || [...peers.all()].some(isWitness);
+  return isShuttingDown || [...peers.all()].some(isWitness);
 }

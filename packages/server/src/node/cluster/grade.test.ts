@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
-import { Grading } from './grade.ts';
+import { GradeTracker } from './grade.ts';
 
 const DELAYS_MS: Record<string, number> = { s: 100, S: 300 };
 
 /** Each character is a tick: `s` a small delay, `S` a large one, `x` an outage. The result has the grade after each. */
 function gradesOf(ticks: string): string {
-  const grading = new Grading(100);
+  const grading = new GradeTracker(100);
   const grades = ticks.split('').map((tick) => {
     grading.onTick(DELAYS_MS[tick] ?? 0, tick === 'x' ? 1 : 0);
     return grading.grade;

@@ -1,7 +1,7 @@
 // Grades: the health ratings by which nodes route work around slow disks, links and peers.
 
 /** How well a component (a node, its disk or a link) performs. A higher grade is worse. */
-export type Grade = typeof WELL | typeof SLOW | typeof VERY_SLOW | typeof AWAY;
+export type Grade = typeof WELL | typeof SLOW | typeof VERY_SLOW | typeof UNAVAILABLE;
 
 export const WELL = 0;
 /** The component's work is routed to others wherever that affects only speed. */
@@ -9,7 +9,7 @@ export const SLOW = 1;
 /** The component is the last choice, even after a replica in another region, which may lack the latest writes. */
 export const VERY_SLOW = 2;
 /** The component is down, has missed a ping, or reports that it is not serving. */
-export const AWAY = 3;
+export const UNAVAILABLE = 3;
 
 /** A component that adds this much latency is slower than a trip to another continent. */
 const VERY_SLOW_MS = 300;
@@ -26,12 +26,12 @@ const STABLE_TICKS = 5;
 /** A problem is reported to operators once it has lasted this long after being detected. */
 const LASTING_TICKS = 10;
 
-export function worse(one: Grade, other: Grade): Grade {
+export function worseGrade(one: Grade, other: Grade): Grade {
   return one > other ? one : other;
 }
 
 /** Reads a grade that a peer has sent. */
-export function gradeIn(reportedGrade: number): Grade {
+export function parseReportedGrade(reportedGrade: number): Grade {
   return Math.min(reportedGrade, VERY_SLOW) as Grade;
 }
 
@@ -39,7 +39,7 @@ export function gradeIn(reportedGrade: number): Grade {
  * Grades one component by its performance in the last few seconds. Time is measured in ticks, which do
  * not advance while this process is paused.
  */
-export class Grading {
+export class GradeTracker {
   readonly #slowMs: number;
   readonly #slow = new StrikeCounter();
   readonly #verySlow = new StrikeCounter();
@@ -55,7 +55,7 @@ export class Grading {
     return this.#tick < this.#slow.untilTick ? SLOW : WELL;
   }
 
-  get isLasting(): boolean {
+  get hasLastingProblem(): boolean {
     return this.grade !== WELL && this.#slow.lastedTicks >= LASTING_TICKS;
   }
 

@@ -31,7 +31,7 @@ it.each<[string, (monitor: LinkMonitor) => void, Grade]>([
   [
     'announced restarts',
     (monitor) => {
-      monitor.excuse();
+      monitor.discardCurrentTick();
       monitor.onUp();
     },
     WELL,

@@ -1,5 +1,5 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import { Grading } from './grade.ts';
+import { GradeTracker } from './grade.ts';
 
 /** A response that is this late indicates a lost packet or a CPU-starved process. The queueing delay of a saturated link is shorter. */
 export const LATE_MS = 100;
@@ -14,7 +14,7 @@ const ROUND_TRIPS_KEPT = 12;
  * or stalled bulk data counts as a *strike*, and repeated strikes downgrade the link.
  */
 export class LinkMonitor {
-  grading = new Grading(LATE_MS);
+  grading = new GradeTracker(LATE_MS);
   /** Whether the peer is in another region. */
   readonly #isOtherRegion: boolean;
   #roundTripsMs: number[] = [];
@@ -30,7 +30,7 @@ export class LinkMonitor {
   }
 
   /** The shortest of the latest round trips. */
-  get shortestMs(): number {
+  get shortestRttMs(): number {
     return Math.min(...this.#roundTripsMs);
   }
 
@@ -45,7 +45,7 @@ export class LinkMonitor {
   }
 
   /** Discards what has happened since the last tick, such as for a peer that has announced its shutdown. */
-  excuse(): void {
+  discardCurrentTick(): void {
     [this.#wasWorking, this.#lateMs] = [false, 0];
   }
 
@@ -53,13 +53,13 @@ export class LinkMonitor {
   onRoute(via: NodeName | null): void {
     if (via === this.#via) return;
     this.#via = via;
-    this.grading = new Grading(LATE_MS);
-    this.excuse();
+    this.grading = new GradeTracker(LATE_MS);
+    this.discardCurrentTick();
   }
 
   onRoundTrip(ms: number): void {
     if (this.#roundTripsMs.push(ms) > ROUND_TRIPS_KEPT) this.#roundTripsMs.shift();
-    this.#lateMs = Math.max(this.#lateMs, ms - (this.#isOtherRegion ? this.shortestMs : 0));
+    this.#lateMs = Math.max(this.#lateMs, ms - (this.#isOtherRegion ? this.shortestRttMs : 0));
   }
 
   onTick(isWorking: boolean, isBulkStuck: boolean): void {

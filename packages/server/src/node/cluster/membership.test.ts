@@ -30,7 +30,7 @@ function start(setup: Setup = {}) {
   const layout = { ...rest.layout, isRetiredAndAway: (name: string) => name === retired };
   const [refresh, onConfirmed, record] = [vi.fn(async () => {}), vi.fn(async () => {}), vi.fn()];
   const update = vi.fn().mockImplementation(async (_keys, plan) => {
-    Object.assign(metadata, Object.fromEntries(plan().notes));
+    Object.assign(metadata, Object.fromEntries(plan().metadataEntries));
   });
   const store = { id: 'us.1', positions: new Map(), metadataEntry: (name: string) => metadata[name], update };
   const membership = new Membership(
@@ -40,7 +40,7 @@ function start(setup: Setup = {}) {
       peers: {
         get: (node) => (others.includes(node) ? { node } : undefined),
         otherStores: () => others.map((node) => [node, [{ node, storeName: node }]] as const),
-        sharingStore: () => sharing.map((node) => ({ node, storeName: 'us' })),
+        nodesSharingOwnStore: () => sharing.map((node) => ({ node, storeName: 'us' })),
       },
       rejections: { record },
       isNeverBootstrapped: () => isNew,
@@ -53,7 +53,7 @@ function start(setup: Setup = {}) {
   membership.start(onConfirmed);
   const meet = (node: string, origin: object = {}) => {
     const usual = { id: 'one', name: 'shop', formerNames: [], isBlank: false, storeIds: [`${node}.1`] };
-    membership.meet(node as NodeName, stub<StoreOrigin>({ ...usual, ...origin }));
+    membership.recordPeerOrigin(node as NodeName, stub<StoreOrigin>({ ...usual, ...origin }));
     membership.update();
   };
   const tick = async () => void (await Promise.resolve(membership.update()));
@@ -107,13 +107,13 @@ describe('a store with another name than the cluster file', () => {
     ['no peers', { others: [] }, false],
   ])('waits for confirmation if a peer can give it: there are %s', (_name, setup, isBarred) => {
     const { membership, log } = start({ ...MISNAMED, ...setup });
-    expect(membership.isBarred).toBe(isBarred);
+    expect(membership.mustRejectRequests).toBe(isBarred);
     expect(log.lines).toMatchObject([{ event: 'cluster.name_mismatch' }]);
   });
 
   it('is the only kind that waits or warns', async () => {
     const { membership, log, onConfirmed } = start();
-    expect([membership.isBarred, log.lines]).toEqual([false, []]);
+    expect([membership.mustRejectRequests, log.lines]).toEqual([false, []]);
     await membership.confirm();
     expect(onConfirmed).not.toHaveBeenCalled();
   });
@@ -121,10 +121,10 @@ describe('a store with another name than the cluster file', () => {
   it('serves after one store has confirmed it, and takes the new name after all have', async () => {
     const { membership, metadata, onConfirmed, meet, tick } = start(MISNAMED);
     meet('a', { name: 'old' });
-    expect([membership.isUnconfirmed, membership.isBarred]).toEqual([false, true]);
+    expect([membership.isUnconfirmed, membership.mustRejectRequests]).toEqual([false, true]);
     await tick();
     meet('b', { name: 'old' });
-    expect([membership.isBarred, metadata.cluster]).toEqual([false, 'old']);
+    expect([membership.mustRejectRequests, metadata.cluster]).toEqual([false, 'old']);
     meet('c', { name: 'old' });
     expect(metadata).toEqual({ [ID]: 'one', cluster: 'shop', [FORMER]: 'old' });
     expect(onConfirmed).toHaveBeenCalledOnce();
@@ -133,7 +133,10 @@ describe('a store with another name than the cluster file', () => {
   it.each([false, true])('is renamed by blank stores only if that is allowed: %s', (blanksConfirmRename) => {
     const { membership, meet } = start({ ...MISNAMED, others: ['a'], blanksConfirmRename });
     meet('a', BLANK);
-    expect([!membership.hasOtherName, !membership.isUnconfirmed]).toEqual([blanksConfirmRename, blanksConfirmRename]);
+    expect([!membership.hasNameMismatch, !membership.isUnconfirmed]).toEqual([
+      blanksConfirmRename,
+      blanksConfirmRename,
+    ]);
   });
 
   it('is not confirmed by a node that shares it, if there are other stores', () => {
@@ -146,7 +149,10 @@ describe('a store with another name than the cluster file', () => {
     const { membership, meet } = start(MISNAMED);
     meet('a', FOREIGN);
     meet('b', { name: 'old' });
-    expect([membership.isUnconfirmed, membership.bothClusters()]).toEqual([true, 'old [one], not shop [two]']);
+    expect([membership.isUnconfirmed, membership.describeClusterMismatch()]).toEqual([
+      true,
+      'old [one], not shop [two]',
+    ]);
   });
 
   it('is not written to before it is confirmed', async () => {
@@ -179,7 +185,7 @@ describe('a peer of another cluster', () => {
   ])('stops this node only if this store is probably the wrong one: %s', (_name, origins, isBarred) => {
     const { membership, meet } = start({ others: ['0', '1', '2', '3'] });
     for (const [at, origin] of origins.entries()) meet(String(at), origin);
-    expect([membership.isBarred, membership.problems().length === 0]).toEqual([isBarred, isBarred]);
+    expect([membership.mustRejectRequests, membership.problems().length === 0]).toEqual([isBarred, isBarred]);
   });
 
   it('is logged once', () => {

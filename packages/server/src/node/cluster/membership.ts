@@ -1,11 +1,11 @@
 import type { NodeName, StoreId } from '@meridian/core/base/ids';
 import {
-  adopted,
   type ClusterIdentity,
   clusterText,
   isSameCluster,
-  renamed,
+  mergeClusterIdentity,
   type StoreOrigin,
+  withClusterName,
 } from '@meridian/core/cluster/cluster-identity';
 import type { KnownLayout } from '@meridian/core/cluster/definitions/known-layout';
 import { ORIGIN_IDS_MAX } from '@meridian/core/protocol/messages';
@@ -95,9 +95,9 @@ export class Membership {
     const { nameInFile, layout, log } = this.#dependencies;
     if (this.#isBlank) this.#identity = { id: null, name: nameInFile, formerNames: [] };
     this.#identity = { ...this.#identity, id: this.id ?? layout.clusterId ?? null };
-    this.isUnconfirmed = this.hasOtherName && this.#witnesses().length > 0;
+    this.isUnconfirmed = this.hasNameMismatch && this.#witnesses().length > 0;
     this.#onConfirmed = onConfirmed;
-    if (this.hasOtherName)
+    if (this.hasNameMismatch)
       log.warn(
         { event: 'cluster.name_mismatch', store: this.#identity.name, file: nameInFile },
         'the cluster name in the store differs from the one in the cluster file; unless you are renaming the cluster, check that this node has the right store',
@@ -114,7 +114,7 @@ export class Membership {
   }
 
   /** Whether the node must reject requests. After a confirmation, that lasts until the node has finished starting. */
-  get isBarred(): boolean {
+  get mustRejectRequests(): boolean {
     return this.isUnconfirmed || this.#isResuming || this.isOutvoted;
   }
 
@@ -123,7 +123,7 @@ export class Membership {
   }
 
   /** Whether the cluster name in the store differs from the name in the cluster file. */
-  get hasOtherName(): boolean {
+  get hasNameMismatch(): boolean {
     return this.#identity.name !== this.#dependencies.nameInFile;
   }
 
@@ -147,11 +147,11 @@ export class Membership {
   }
 
   /** Records and evaluates the origin that a peer has sent. */
-  meet(node: NodeName, origin: StoreOrigin): void {
+  recordPeerOrigin(node: NodeName, origin: StoreOrigin): void {
     const { store, peers } = this.#dependencies;
     // A peer that should share this store reports another store id. That peer waits to learn whether this node still
     // reaches its database. Query the database now, because an idle node would not notice that the database is gone.
-    if (origin.storeIds[0] !== store.id && peers.sharingStore().some((peer) => peer.node === node))
+    if (origin.storeIds[0] !== store.id && peers.nodesSharingOwnStore().some((peer) => peer.node === node))
       store.shared?.refresh().catch(() => undefined);
     this.#origins.set(node, origin);
     this.#classifyPeer(node, origin);
@@ -190,20 +190,21 @@ export class Membership {
     if (this.id === null && layout.clusterId) this.#identity = { ...this.#identity, id: layout.clusterId };
     const mayRename = blanksConfirmRename || !this.isUnconfirmed;
     // A majority would not be enough: two wrong disks out of three would adopt this cluster's name.
-    if (this.hasOtherName && mayRename && this.isUnanimous) this.#identity = renamed(this.#identity, nameInFile);
+    if (this.hasNameMismatch && mayRename && this.isUnanimous)
+      this.#identity = withClusterName(this.#identity, nameInFile);
     const text = JSON.stringify([this.#isBlank, this.id, this.#identity.name, this.#identity.formerNames]);
     const isChanged = text !== this.#announcedIdentity;
     this.#announcedIdentity = text;
     if (isChanged) for (const [node, origin] of this.#origins) this.#classifyPeer(node, origin);
     this.#countVotes();
-    if (!this.hasOtherName || (this.#hasWitnessAgreed && !this.isOutvoted)) void this.confirm();
+    if (!this.hasNameMismatch || (this.#hasWitnessAgreed && !this.isOutvoted)) void this.confirm();
     this.#checkStoredName();
     if (!this.isUnconfirmed) this.#save();
     return isChanged;
   }
 
   /** Describes this store's cluster, and the cluster in which its node runs. */
-  bothClusters(): string {
+  describeClusterMismatch(): string {
     const { nameInFile } = this.#dependencies;
     const other = [...this.#foreignOrigins.values()].find(({ name }) => name === nameInFile);
     return `${clusterText(this.#identity)}, not ${other ? clusterText(other) : nameInFile}`;
@@ -223,7 +224,7 @@ export class Membership {
    */
   #checkStoredName(): void {
     const { store, nameInFile, clock, log } = this.#dependencies;
-    if (!store.shared || this.#isBlank || this.hasOtherName) return;
+    if (!store.shared || this.#isBlank || this.hasNameMismatch) return;
     if (clock.monotonicMs() - this.#sharedDatabaseAtMs >= FOREIGN_USE_MS) this.#sharedDatabaseProblem = undefined;
     const stored = store.metadataEntry(CLUSTER_ENTRY) ?? nameInFile;
     this.#wasNameStored ||= stored === nameInFile;
@@ -245,7 +246,7 @@ export class Membership {
     const ownOrigin = this.origin;
     if (isSameCluster(ownOrigin, origin, nameInFile)) {
       this.#foreignOrigins.delete(node);
-      this.#identity = adopted(ownOrigin, origin, nameInFile);
+      this.#identity = mergeClusterIdentity(ownOrigin, origin, nameInFile);
       this.#hasJoinedCluster ||= !origin.isBlank;
       return;
     }
@@ -276,7 +277,7 @@ export class Membership {
     const witnesses = this.#witnesses();
     const agreeingStoreCount = storeCount(
       witnesses.filter(
-        ({ node }) => this.verdictOn(node) === 'same' && !(this.hasOtherName && this.#origins.get(node)?.isBlank),
+        ({ node }) => this.verdictOn(node) === 'same' && !(this.hasNameMismatch && this.#origins.get(node)?.isBlank),
       ),
     );
     // A store that contradicts its own cluster file is no evidence against this store.
@@ -284,7 +285,8 @@ export class Membership {
       witnesses.filter(({ node }) => this.#foreignOrigins.get(node)?.name === this.#dependencies.nameInFile),
     );
     this.#hasWitnessAgreed ||= agreeingStoreCount > 0;
-    this.isOutvoted = opposingStoreCount > (this.hasOtherName || !this.#hasWitnessAgreed ? 0 : agreeingStoreCount + 1);
+    this.isOutvoted =
+      opposingStoreCount > (this.hasNameMismatch || !this.#hasWitnessAgreed ? 0 : agreeingStoreCount + 1);
   }
 
   /**
@@ -294,7 +296,7 @@ export class Membership {
   #witnesses(): readonly Peer[] {
     const { peers, layout } = this.#dependencies;
     const others = peers.otherStores().flatMap(([name, nodes]) => (layout.isRetiredAndAway(name) ? [] : nodes));
-    return others.length > 0 ? others : peers.sharingStore();
+    return others.length > 0 ? others : peers.nodesSharingOwnStore();
   }
 
   #save(): void {
@@ -305,7 +307,7 @@ export class Membership {
     if (id !== null && store.metadataEntry(CLUSTER_ID_METADATA) === undefined) metadata.set(CLUSTER_ID_METADATA, id);
     if (formerNames.some((former) => !stored.includes(former))) metadata.set(FORMER_NAMES_ENTRY, formerNames.join(' '));
     // Another node of a shared store may have renamed the cluster, which this node must not undo.
-    const isOutdated = this.hasOtherName && stored.includes(name) && !metadata.has(FORMER_NAMES_ENTRY);
+    const isOutdated = this.hasNameMismatch && stored.includes(name) && !metadata.has(FORMER_NAMES_ENTRY);
     if (store.metadataEntry(CLUSTER_ENTRY) !== name && !isOutdated) metadata.set(CLUSTER_ENTRY, name);
     if (metadata.size === 0 || this.#isSaving) return;
     this.#isSaving = true;
@@ -313,7 +315,7 @@ export class Membership {
     const end = (): void => {
       this.#isSaving = false;
     };
-    store.update([], () => ({ writes: [], notes: metadata, result: undefined })).then(end, end);
+    store.update([], () => ({ writes: [], metadataEntries: metadata, result: undefined })).then(end, end);
   }
 }
 

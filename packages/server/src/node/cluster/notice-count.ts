@@ -1,4 +1,4 @@
-import { UNFLAGGED_MS } from '../runtime/limits.ts';
+import { CHOSEN_VALUE_DELAY_MS_MAX } from '../runtime/limits.ts';
 
 /**
  * Detects lost notices on one connection. A *notice* is the message by which a proposer tells a replica that Paxos has
@@ -29,9 +29,9 @@ export class NoticeCount {
 
   /**
    * Whether this node may still lack the value of a lost notice at `atMs`. Replication delivers the value too, but up
-   * to `UNFLAGGED_MS` later.
+   * to `CHOSEN_VALUE_DELAY_MS_MAX` later.
    */
   hasGapAt(atMs: number): boolean {
-    return atMs < this.#gapAtMs + UNFLAGGED_MS;
+    return atMs < this.#gapAtMs + CHOSEN_VALUE_DELAY_MS_MAX;
   }
 }

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { PING_MS } from '../runtime/limits.ts';
 import { onStore } from '../store/store.testing.ts';
-import { Grading, WELL } from './grade.ts';
+import { GradeTracker, WELL } from './grade.ts';
 import { LATE_MS } from './link-monitor.ts';
 import { PauseMonitor } from './pause-monitor.ts';
 
@@ -12,7 +12,7 @@ it.each([
   ['runs only just in time for each tick', Array<number>(8).fill(PING_MS - 1), true],
 ])('judges a process that %s', (_what, pausesMs, isDoubted) =>
   onStore(async ({ clock, time }) => {
-    const grading = new Grading(LATE_MS);
+    const grading = new GradeTracker(LATE_MS);
     const monitor = new PauseMonitor(clock, grading);
     monitor.onTick();
     for (const ms of pausesMs) {

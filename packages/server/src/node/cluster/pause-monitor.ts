@@ -1,6 +1,6 @@
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import { PING_MS } from '../runtime/limits.ts';
-import type { Grading } from './grade.ts';
+import type { GradeTracker } from './grade.ts';
 
 /** Each tick (ping interval) sets one test timer. Its delay grows by this much per tick, modulo the tick's length. */
 const OFFSET_STEP_MS = 191;
@@ -16,13 +16,13 @@ const OUTAGE_MS = 1_000;
  */
 export class PauseMonitor {
   readonly #clock: Clock;
-  readonly #grading: Grading;
+  readonly #grading: GradeTracker;
   #offsetMs = 0;
   #lateMs = 0;
   #tickDueMs = Number.POSITIVE_INFINITY;
   #cancelTimer: CancelTimer | undefined;
 
-  constructor(clock: Clock, grading: Grading) {
+  constructor(clock: Clock, grading: GradeTracker) {
     this.#clock = clock;
     this.#grading = grading;
   }

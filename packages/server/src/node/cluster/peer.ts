@@ -7,7 +7,7 @@ import {
   type StoreName,
 } from '@meridian/core/base/ids';
 import type { LayoutNode } from '@meridian/core/cluster/placement/layout';
-import { type Size, ZERO_SIZE } from '@meridian/core/cluster/placement/plan/placement-groups';
+import { type DataSize, ZERO_SIZE } from '@meridian/core/cluster/placement/plan/placement-groups';
 import type { AnnouncedLinks, AnnouncedRollback } from '@meridian/core/protocol/extra-fields';
 import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { ClaimReport } from '@meridian/core/replication/gc';
@@ -29,19 +29,19 @@ export class Peer {
   readonly http: string;
   isUp = false;
   readonly link: LinkMonitor;
-  reportedGrades: ReportedGrades = ALL_WELL;
+  reportedGrades: ReportedGrades = ALL_HEALTHY;
   /** Whether the peer reports a slow link within its region. */
-  hasBadNearLink = false;
-  /** The nodes to which the peer reports slow links (`Standing.slowLinks`). */
+  hasBadLinkInRegion = false;
+  /** The nodes to which the peer reports slow links (`OwnHealth.slowLinks`). */
   slowLinks: readonly NodeName[] = [];
   /**
    * The monotonic time of the last sign that the peer's store may be deciding keys. One sign is that it announced a
    * read-modify-write to this node. The other is that it reported healthy links, because it may then decide silently.
    */
-  decidingAtMs = Number.NEGATIVE_INFINITY;
+  lastSeenDecidingAtMs = Number.NEGATIVE_INFINITY;
   /** The node state in the peer's last ping, such as `serving` or `stalled`. */
   state: string | undefined;
-  /** The problems that the peer reports for operators, as formatted by `problemsOf`. */
+  /** The problems that the peer reports for operators, as formatted by `listNodeProblems`. */
   problems: readonly string[] = [];
   warnings: readonly string[] = [];
   /** The peer's links that are saturated, or relayed through a third node. */
@@ -61,7 +61,7 @@ export class Peer {
   sequence: Sequence = NO_SEQUENCE;
   isBootstrapped = false;
   /** The id of the peer's store, if the peer reports that the store was retired and is back with a disk that has never been bootstrapped. */
-  neverBootstrappedAs: StoreId | undefined;
+  neverBootstrappedStoreId: StoreId | undefined;
   /** Whether the peer's last ping reported that its store is being bootstrapped onto an empty disk, or after corruption. */
   lacksFormerData = false;
   /** What the peer's last ping reported about a rollback of its store (`Bootstrap.rollback`). */
@@ -71,7 +71,7 @@ export class Peer {
   /** Whether the peer can reach its own store. A node may be up, but cut off from its database or waiting for a stalled disk. */
   isServing = true;
   /** Whether the only reason that the peer is not serving is that it is stopping. */
-  isLeaving = false;
+  isShuttingDown = false;
   /** Whether the peer's store is a database, which may have a cache. */
   isStoreShared = false;
   /**
@@ -83,12 +83,12 @@ export class Peer {
   /** The sequence up to which all other stores have acknowledged the writes of the peer's store (`storeId`). */
   deliveredTo = NO_SEQUENCE;
   /** The claims of the peer's store: how far it has merged the writes of each other store. */
-  applied: VersionVector = EMPTY_VECTOR;
+  claims: VersionVector = EMPTY_VECTOR;
   /**
    * The peer's store promises not to extend the TTL of values that had expired by this time. 0 means no promise
-   * (`ExpiryPromise.pastMs`). This field, `sequence` and `applied` always come from the same message of the peer.
+   * (`ExpiryPromise.pastMs`). This field, `sequence` and `claims` always come from the same message of the peer.
    */
-  promisedPastMs = 0;
+  expiryPromiseMs = 0;
   /**
    * The monotonic time at which this node sent the latest ping to which the peer has responded. Any
    * message that arrives after that response was sent after this time.
@@ -100,21 +100,22 @@ export class Peer {
    */
   reportedAtMs = Number.NEGATIVE_INFINITY;
   /** The monotonic time as of which this store is known to have every write of the peer's store. `undefined` if none is known. */
-  freshAtMs: number | undefined;
+  caughtUpAsOfMs: number | undefined;
   /** The monotonic time since which this store has been caught up with the peer's store without interruption. */
-  freshSinceMs?: number | undefined;
+  caughtUpSinceMs?: number | undefined;
   /** The monotonic time of the last sign that the peer's store decides keys in place of this store (`node/eventual/handover.ts`). */
-  rivalAtMs = Number.NEGATIVE_INFINITY;
+  lastSeenAsRivalAtMs = Number.NEGATIVE_INFINITY;
   /** The monotonic time at which the peer last connected. */
-  upAtMs = Number.NEGATIVE_INFINITY;
+  connectedAtMs = Number.NEGATIVE_INFINITY;
   /**
    * The monotonic time as of which this store is known to have every chosen register value of the peer's store. It can lag behind
-   * `freshAtMs`, the equivalent for other writes, because replication may send a value up to `UNFLAGGED_MS` after consensus chose
-   * it. So a store that has merged the peer's whole replication stream may still lack the value.
+   * `caughtUpAsOfMs`, the equivalent for other writes, because replication may send a value up to
+   * `CHOSEN_VALUE_DELAY_MS_MAX` after consensus chose it. So a store that has merged the peer's whole replication
+   * stream may still lack the value.
    */
-  registersFreshAtMs: number | undefined;
+  registersCaughtUpAsOfMs: number | undefined;
   /** Whether the peer has recently had a value chosen whose notice it could not send, or whose notice was lost. */
-  hasUnannounced = false;
+  hasUndeliveredNotices = false;
   /**
    * Whether this node may have missed one of the peer's notices, and the peer has not since reported
    * that it replicates all chosen values.
@@ -140,9 +141,9 @@ export class Peer {
   /** Whether the peer's disk, or this node's, was declared lost. The two nodes then exchange only pings. */
   isFenced = false;
   /** The progress of the peer's store in an online layout change. */
-  progress: LayoutProgress = NO_PROGRESS;
+  layoutProgress: LayoutProgress = NO_PROGRESS;
   /** The keys and bytes that the peer's store has received in the current layout change. */
-  copied: Size = ZERO_SIZE;
+  copied: DataSize = ZERO_SIZE;
 
   constructor({ name, region, store, http }: LayoutNode, isOtherRegion: boolean) {
     this.link = new LinkMonitor(isOtherRegion);
@@ -153,7 +154,7 @@ export class Peer {
   }
 }
 
-/** The grades that a peer last reported for itself (`Standing`), and for its link to this node. */
+/** The grades that a peer last reported for itself (`OwnHealth`), and for its link to this node. */
 export interface ReportedGrades {
   /** How long a commit takes on the peer's store. */
   readonly commitMs: number;
@@ -165,7 +166,7 @@ export interface ReportedGrades {
   readonly isLasting: boolean;
 }
 
-export const ALL_WELL: ReportedGrades = { commitMs: 0, disk: WELL, links: WELL, link: WELL, isLasting: false };
+export const ALL_HEALTHY: ReportedGrades = { commitMs: 0, disk: WELL, links: WELL, link: WELL, isLasting: false };
 
 /**
  * Whether, as far as one node knows, stores may differ in a way that no replication stream fixes. A
@@ -193,7 +194,7 @@ export const NO_PROGRESS: LayoutProgress = { epoch: 0, isDone: true };
 /** What a node reports about the layout. */
 export interface PeerLayout {
   /** The fingerprint of the layout in its cluster file. */
-  readonly file: number;
+  readonly fileFingerprint: number;
   /** The stores that the node cannot reach. */
   readonly unreachable: readonly StoreName[];
 }
@@ -210,9 +211,9 @@ export interface PeerVersions {
 }
 
 /** The claims of a peer's store as of its last report: how far it had merged the writes of each store, including its own. */
-export function claimsOf({ storeId: id, sequence, applied, promisedPastMs }: Peer): ClaimReport | undefined {
+export function lastClaimReport({ storeId: id, sequence, claims, expiryPromiseMs }: Peer): ClaimReport | undefined {
   if (id === undefined) return undefined;
-  return { id, claims: new Map([...applied, [id, sequence]]), pastMs: promisedPastMs };
+  return { id, claims: new Map([...claims, [id, sequence]]), pastMs: expiryPromiseMs };
 }
 
 /**

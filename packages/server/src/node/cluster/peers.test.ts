@@ -4,7 +4,7 @@ import { HELLO, PING } from '@meridian/core/protocol/messages';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import { describe, expect, it } from 'vitest';
 import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
-import { PING_MS, SUSPECT_MS } from '../runtime/limits.ts';
+import { PEER_TIMEOUT_MS, PING_MS } from '../runtime/limits.ts';
 import type { Peer } from './peer.ts';
 import { Peers } from './peers.ts';
 
@@ -59,12 +59,12 @@ describe('the peers of a node', () => {
 
   it('say that this node is a stranger if one does not know its name, and no other is connected', () => {
     const { peers, peer, meet } = peersOfUs();
-    peer('eu-1').rejection = { reason: 'wrong secret', isStranger: false };
-    expect(peers.isStranger).toBe(false);
-    peer('eu-2').rejection = { reason: 'no such node', isStranger: true };
-    expect(peers.isStranger).toBe(true);
+    peer('eu-1').rejection = { reason: 'wrong secret', isNotInPeerLayout: false };
+    expect(peers.isUnknownToCluster).toBe(false);
+    peer('eu-2').rejection = { reason: 'no such node', isNotInPeerLayout: true };
+    expect(peers.isUnknownToCluster).toBe(true);
     meet('eu-3');
-    expect(peers.isStranger).toBe(false);
+    expect(peers.isUnknownToCluster).toBe(false);
   });
 
   it('are not suspected for a silence in which this node was paused, but for a longer one', async () => {
@@ -87,7 +87,7 @@ describe('the peers of a node', () => {
 
   it('know whether any node has sent a hello, and whether all have sent a hello and a ping', () => {
     const { peers, peer, meet } = peersOfUs();
-    const known = () => [peers.hasAnyHello, peers.areAllMet];
+    const known = () => [peers.hasAnyHello, peers.hasHelloAndPingFromAll];
     expect(known()).toEqual([false, false]);
     meet('eu-1');
     expect(known()).toEqual([true, false]);
@@ -107,7 +107,7 @@ describe('a peer', () => {
     expect(peers.isLive(eu)).toBe(false);
     meet('eu-1');
     expect(peers.isLive(eu)).toBe(true);
-    await passMs(SUSPECT_MS - 1);
+    await passMs(PEER_TIMEOUT_MS - 1);
     expect(peers.isLive(eu)).toBe(true);
     await passMs(1);
     expect([peers.isLive(eu), peers.isStoreLive(eu.storeName)]).toEqual([false, false]);
@@ -132,7 +132,7 @@ describe('a peer', () => {
     expect(eu).toMatchObject({ storeId: STORE, sequence: 3, isBootstrapped: true });
     const claims: VersionVector = new Map([[OTHER, 4 as Sequence]]);
     peers.recordPing(eu, [PING, 1, STORE, 8 as Sequence, false, [...claims], 0, true]);
-    expect(eu).toMatchObject({ storeId: STORE, sequence: 8, isBootstrapped: false, applied: claims });
+    expect(eu).toMatchObject({ storeId: STORE, sequence: 8, isBootstrapped: false, claims });
   });
 });
 
@@ -140,21 +140,24 @@ describe('a store that several nodes serve', () => {
   it('is reached through a live node, else through the first', async () => {
     const { peers, peer, meet, passMs } = peersOfUs();
     const store = 'eu-2' as StoreName;
-    expect(peers.ofStore(store)?.node).toBe('eu-2');
+    expect(peers.bestNodeOfStore(store)?.node).toBe('eu-2');
     meet('eu-3');
-    expect([peers.ofStore(store)?.node, peers.isStoreLive(store)]).toEqual(['eu-3', true]);
+    expect([peers.bestNodeOfStore(store)?.node, peers.isStoreLive(store)]).toEqual(['eu-3', true]);
     meet('eu-2');
-    expect(peers.ofStore(store)?.node).toBe('eu-2');
+    expect(peers.bestNodeOfStore(store)?.node).toBe('eu-2');
     // Its database responds to the other node, but not to this one.
     peers.recordPing(peer('eu-2'), [PING, 1, peer('eu-2').storeId as StoreId, 5 as Sequence, true, [], 0, false]);
-    expect(peers.ofStore(store)?.node).toBe('eu-3');
+    expect(peers.bestNodeOfStore(store)?.node).toBe('eu-3');
     peers.recordPing(peer('eu-3'), [PING, 1, peer('eu-3').storeId as StoreId, 5 as Sequence, true, [], 0, false]);
-    expect([peers.ofStore(store)?.node, peers.isStoreLive(store)]).toEqual(['eu-2', true]);
+    expect([peers.bestNodeOfStore(store)?.node, peers.isStoreLive(store)]).toEqual(['eu-2', true]);
     peer('eu-2').isUp = false;
-    expect([peers.ofStore(store)?.node, peers.isStoreLive(store)]).toEqual(['eu-3', true]);
-    await passMs(SUSPECT_MS);
-    expect([peers.ofStore(store)?.node, peers.isStoreLive(store)]).toEqual(['eu-2', false]);
-    expect([peers.ofStore('xx-1' as StoreName), peers.isStoreLive('xx-1' as StoreName)]).toEqual([undefined, false]);
+    expect([peers.bestNodeOfStore(store)?.node, peers.isStoreLive(store)]).toEqual(['eu-3', true]);
+    await passMs(PEER_TIMEOUT_MS);
+    expect([peers.bestNodeOfStore(store)?.node, peers.isStoreLive(store)]).toEqual(['eu-2', false]);
+    expect([peers.bestNodeOfStore('xx-1' as StoreName), peers.isStoreLive('xx-1' as StoreName)]).toEqual([
+      undefined,
+      false,
+    ]);
   });
 });
 
@@ -188,21 +191,21 @@ describe('the age of what this store has of a peer', () => {
     const eu = peer('eu-1');
     const appliedUpTo = (applied: number) => (store: StoreId) => (store === STORE ? applied : 0) as Sequence;
     meet('eu-1', STORE, 5);
-    peers.refresh(eu, appliedUpTo(5));
-    expect(eu.freshAtMs).toBeUndefined();
+    peers.updateCaughtUpTimes(eu, appliedUpTo(5));
+    expect(eu.caughtUpAsOfMs).toBeUndefined();
     await passMs(1_000);
     peers.recordRoundTrip(eu, 100);
     await passMs(300);
     peers.recordPing(eu, [PING, 1, STORE, 5 as Sequence, true, [], 0, true]);
-    peers.refresh(eu, appliedUpTo(4));
-    expect(eu.freshAtMs).toBeUndefined();
+    peers.updateCaughtUpTimes(eu, appliedUpTo(4));
+    expect(eu.caughtUpAsOfMs).toBeUndefined();
     await passMs(500);
-    peers.refresh(eu, appliedUpTo(5));
-    expect(eu.freshAtMs).toBe(900);
+    peers.updateCaughtUpTimes(eu, appliedUpTo(5));
+    expect(eu.caughtUpAsOfMs).toBe(900);
     // Behind again: it stays as fresh as it was.
     peers.recordPing(eu, [PING, 1, STORE, 6 as Sequence, true, [], 0, true]);
-    peers.refresh(eu, appliedUpTo(5));
-    expect(eu.freshAtMs).toBe(900);
+    peers.updateCaughtUpTimes(eu, appliedUpTo(5));
+    expect(eu.caughtUpAsOfMs).toBe(900);
   });
 
   it('does not count a report that waited while this process was paused', async () => {
@@ -213,8 +216,8 @@ describe('the age of what this store has of a peer', () => {
     peers.recordRoundTrip(eu, 100);
     await passMs(60_000);
     peers.recordPing(eu, [PING, 2, STORE, 5 as Sequence, true, [], 0, true]);
-    peers.refresh(eu, () => 5 as Sequence);
-    expect(eu.freshAtMs).toBe(900);
+    peers.updateCaughtUpTimes(eu, () => 5 as Sequence);
+    expect(eu.caughtUpAsOfMs).toBe(900);
   });
 
   it("counts what any node of the peer's store has reported", async () => {
@@ -225,10 +228,10 @@ describe('the age of what this store has of a peer', () => {
     meet('eu-3', shared, 8);
     const applied = () => 9 as Sequence;
     await passMs(1_000);
-    for (const name of ['eu-2', 'eu-3']) peers.refresh(peer(name), applied);
-    expect([peer('eu-2').freshAtMs, peer('eu-3').freshAtMs]).toEqual([undefined, undefined]);
-    peers.refresh(peer('eu-3'), () => 10 as Sequence);
-    expect(peer('eu-3').freshAtMs).toBe(0);
+    for (const name of ['eu-2', 'eu-3']) peers.updateCaughtUpTimes(peer(name), applied);
+    expect([peer('eu-2').caughtUpAsOfMs, peer('eu-3').caughtUpAsOfMs]).toEqual([undefined, undefined]);
+    peers.updateCaughtUpTimes(peer('eu-3'), () => 10 as Sequence);
+    expect(peer('eu-3').caughtUpAsOfMs).toBe(0);
   });
 
   it('is unknown once the peer has another store', () => {
@@ -236,9 +239,9 @@ describe('the age of what this store has of a peer', () => {
     const eu = peer('eu-1');
     peers.recordRoundTrip(eu, 0);
     meet('eu-1', STORE, 5);
-    peers.refresh(eu, () => 5 as Sequence);
-    expect(eu.freshAtMs).toBeDefined();
+    peers.updateCaughtUpTimes(eu, () => 5 as Sequence);
+    expect(eu.caughtUpAsOfMs).toBeDefined();
     meet('eu-1', OTHER, 0);
-    expect(eu.freshAtMs).toBeUndefined();
+    expect(eu.caughtUpAsOfMs).toBeUndefined();
   });
 });

@@ -3,9 +3,9 @@ import { describe, expect, it } from 'vitest';
 import type { ConnectionRejection } from '../../ports/transport.ts';
 import { codeOf, onCluster, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 
-const UNKNOWN: ConnectionRejection = { reason: 'no such node', isStranger: true };
-const SECRET: ConnectionRejection = { reason: 'wrong secret', isStranger: false, isOfSettings: true };
-const SILENT: ConnectionRejection = { reason: 'it sends nothing', isStranger: false };
+const UNKNOWN: ConnectionRejection = { reason: 'no such node', isNotInPeerLayout: true };
+const SECRET: ConnectionRejection = { reason: 'wrong secret', isNotInPeerLayout: false, isSettingsMismatch: true };
+const SILENT: ConnectionRejection = { reason: 'it sends nothing', isNotInPeerLayout: false };
 
 /** Partitions `node` from the `peers`, and tells it why, as its transport would. */
 function reject(

@@ -38,7 +38,7 @@ export class Rejections {
     const all = [...this.#peers.all()];
     const connectedCount = all.filter(({ isUp }) => isUp).length;
     const rejections = all.flatMap(({ isUp, rejection }) => (!isUp && isPersistent(rejection) ? rejection : []));
-    if (rejections.filter(({ isStranger }) => isStranger).length > connectedCount) return true;
+    if (rejections.filter(({ isNotInPeerLayout }) => isNotInPeerLayout).length > connectedCount) return true;
     return rejections.length > connectedCount && (2 * rejections.length > all.length + 1 || !this.#peers.hasAnyHello);
   }
 
@@ -47,14 +47,14 @@ export class Rejections {
    * bootstrapped peer is connected. A single rejection is enough, however many other empty stores accept this node,
    * because empty stores that accept each other would look like a new cluster.
    */
-  get ofEmptyStore(): ConnectionRejection | undefined {
+  get rejectionOfEmptyStore(): ConnectionRejection | undefined {
     if ([...this.#peers.all()].some(({ isUp, isBootstrapped }) => isUp && isBootstrapped)) return undefined;
     const rejections = [...this.#remembered.values()];
-    return rejections.find(({ isStranger }) => isStranger) ?? rejections[0];
+    return rejections.find(({ isNotInPeerLayout }) => isNotInPeerLayout) ?? rejections[0];
   }
 }
 
 /** Whether the cause is that this node is not in the peer's layout, or that their settings are incompatible. */
 function isPersistent(rejection: ConnectionRejection | undefined): rejection is ConnectionRejection {
-  return rejection !== undefined && (rejection.isStranger || rejection.isOfSettings === true);
+  return rejection !== undefined && (rejection.isNotInPeerLayout || rejection.isSettingsMismatch === true);
 }

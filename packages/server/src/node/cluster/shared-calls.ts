@@ -35,29 +35,29 @@ interface Requester {
 /** A kind of call that has one form for a single operation, and another for a batch. */
 interface Sharable<Operation, Result> {
   /** The call for a single operation, and the shape of its result. */
-  readonly alone: (operation: Operation) => readonly [Call, Extras];
+  readonly singleCall: (operation: Operation) => readonly [Call, Extras];
   readonly result: Shape<Result>;
   /** The call for a batch, and the shape of its results. `null` stands for an operation that was not executed. */
-  readonly together: (operations: readonly Operation[]) => Call;
+  readonly batchCall: (operations: readonly Operation[]) => Call;
   readonly results: Shape<readonly (Result | null)[]>;
 }
 
 const READS: Sharable<RecordKey, ReadResult> = {
-  alone: (key) => [[READ, key, null], []],
+  singleCall: (key) => [[READ, key, null], []],
   result: readResult,
-  together: (keys) => [READ_MANY, keys],
+  batchCall: (keys) => [READ_MANY, keys],
   results: readManyResult,
 };
 
 const WRITES: Sharable<readonly [WriteCall, Extras], EditedWriteResult> = {
-  alone: (write) => write,
+  singleCall: (write) => write,
   result: editedWriteResult,
-  together: (writes) => [WRITE_MANY, writes],
+  batchCall: (writes) => [WRITE_MANY, writes],
   results: writeManyResult,
 };
 
 interface Member<Operation, Result> {
-  readonly question: Operation;
+  readonly operation: Operation;
   readonly requester: Requester;
   readonly resolve: (result: Result | Promise<Result>) => void;
   readonly reject: (error: unknown) => void;
@@ -101,7 +101,7 @@ class SharedCalls<Operation, Result> {
   /** @throws the same errors as `Calls.call` */
   ask(peer: Peer, operation: Operation, requester: Requester): Promise<Result> {
     const { members } = this.#groupFor(peer, requester);
-    return new Promise((resolve, reject) => void members.push({ question: operation, requester, resolve, reject }));
+    return new Promise((resolve, reject) => void members.push({ operation, requester, resolve, reject }));
   }
 
   #groupFor(peer: Peer, { deadline: { atMs, timeoutMs } }: Requester): Group<Operation, Result> {
@@ -122,7 +122,7 @@ class SharedCalls<Operation, Result> {
   #send({ peer, members, atMs }: Group<Operation, Result>): void {
     const first = members[0] as Member<Operation, Result>;
     if (members.length === 1) {
-      first.resolve(this.#askAlone(peer, first.question, first.requester));
+      first.resolve(this.#askAlone(peer, first.operation, first.requester));
       return;
     }
     const pendingCount = this.#pendingCounts.get(peer) ?? 0;
@@ -136,12 +136,12 @@ class SharedCalls<Operation, Result> {
     }
     this.#pendingCounts.set(peer, pendingCount + members.length);
     const end = (): void => void this.#pendingCounts.set(peer, (this.#pendingCounts.get(peer) ?? 0) - members.length);
-    const call = this.#kind.together(members.map(({ question: operation }) => operation));
+    const call = this.#kind.batchCall(members.map(({ operation }) => operation));
     const leftMs = Math.max(0, atMs - this.#clock.monotonicMs());
     this.#calls.call(peer.node, first.requester.requestId, leftMs, call, this.#kind.results).then(
       (results) => {
         end();
-        for (const [at, { question: operation, requester, resolve }] of members.entries())
+        for (const [at, { operation, requester, resolve }] of members.entries())
           resolve(results[at] ?? this.#askAlone(peer, operation, requester));
       },
       (error: unknown) => {
@@ -152,12 +152,12 @@ class SharedCalls<Operation, Result> {
   }
 
   #askAlone({ node }: Peer, operation: Operation, { requestId, deadline }: Requester): Promise<Result> {
-    const [call, extras] = this.#kind.alone(operation);
+    const [call, extras] = this.#kind.singleCall(operation);
     return this.#calls.call(node, requestId, deadline.leftMs, call, this.#kind.result, extras);
   }
 }
 
 /** Creates a node's batchers for reads and writes. */
-export function sharedCallsOf(calls: Calls, clock: Clock) {
+export function createSharedCalls(calls: Calls, clock: Clock) {
   return { reads: new SharedCalls(READS, calls, clock), writes: new SharedCalls(WRITES, calls, clock) };
 }

@@ -1,6 +1,6 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import { UNANSWERED_MS } from '../runtime/limits.ts';
-import { type Grade, Grading, SLOW, VERY_SLOW, WELL, worse } from './grade.ts';
+import { ONE_WAY_LINK_TIMEOUT_MS } from '../runtime/limits.ts';
+import { type Grade, GradeTracker, SLOW, VERY_SLOW, WELL, worseGrade } from './grade.ts';
 import { LATE_MS } from './link-monitor.ts';
 import type { Peer } from './peer.ts';
 
@@ -12,16 +12,16 @@ const MEDIAN_FACTOR = 3;
 
 /** The grade of the link to a peer. It is the worse of the grades measured at its two ends, so both ends agree on it. */
 export function linkGradeOf({ link, reportedGrades, isUp }: Peer): Grade {
-  return worse(link.grading.grade, isUp ? reportedGrades.link : WELL);
+  return worseGrade(link.grading.grade, isUp ? reportedGrades.link : WELL);
 }
 
 /**
  * This node's own health compared with the other nodes, which its pings report. All nodes then route around
  * the same node, which they would not if each relied only on its own observations.
  */
-export class Standing {
-  readonly disk = new Grading(LATE_COMMIT_MS);
-  readonly processor = new Grading(LATE_MS);
+export class OwnHealth {
+  readonly disk = new GradeTracker(LATE_COMMIT_MS);
+  readonly processor = new GradeTracker(LATE_MS);
   /** Whether the latest commits were late. Probe writes then check whether that continues. */
   isCommitLate = false;
   /** The grade of most of this node's links, or of its CPU, whose delays affect all links. */
@@ -30,19 +30,19 @@ export class Standing {
    * Whether this node has a bad link to a peer in its region, and that peer does not blame itself. A replica at
    * neither end of the link is then preferred for coordinating read-modify-writes.
    */
-  hasBadNearLink = false;
+  hasBadLinkInRegion = false;
   /**
    * The peers at the other end of this node's bad links, unless this node attributes the problem to
    * itself. They get no read leases, because this node's writes would have to wait for those lease holders.
    */
   slowLinks: readonly NodeName[] = [];
   /** Until when other nodes may believe that this node responds slowly. Infinite while it actually does. */
-  lateUntilMs = Number.NEGATIVE_INFINITY;
-  /** Like `lateUntilMs`, but for any reason that another node may have to route around this node. */
-  doubtedUntilMs = Number.NEGATIVE_INFINITY;
+  mayAppearSlowUntilMs = Number.NEGATIVE_INFINITY;
+  /** Like `mayAppearSlowUntilMs`, but for any reason that another node may have to route around this node. */
+  mayBeAvoidedUntilMs = Number.NEGATIVE_INFINITY;
 
   get grade(): Grade {
-    return worse(this.disk.grade, this.links);
+    return worseGrade(this.disk.grade, this.links);
   }
 
   /** Grades this store's disk on each tick, relative to the other stores. If all are equally slow, none is avoided. */
@@ -70,14 +70,14 @@ export class Standing {
       this.links !== WELL && peers.some((peer) => linkGradeOf(peer) !== WELL && peer.reportedGrades.links === WELL);
     if (areMostLinksAtLeast(VERY_SLOW)) this.links = VERY_SLOW;
     else this.links = areMostLinksAtLeast(SLOW) || isRecovering ? SLOW : WELL;
-    this.links = worse(this.links, processor);
-    // Peers may go on believing in a problem for `UNANSWERED_MS` after it has ended.
+    this.links = worseGrade(this.links, processor);
+    // Peers may go on believing in a problem for `ONE_WAY_LINK_TIMEOUT_MS` after it has ended.
     const peersBelieveUntilMs = (isOngoing: boolean, ms: number): number =>
-      isOngoing ? Number.POSITIVE_INFINITY : Math.min(ms, nowMs + UNANSWERED_MS);
+      isOngoing ? Number.POSITIVE_INFINITY : Math.min(ms, nowMs + ONE_WAY_LINK_TIMEOUT_MS);
     const slowLinks = peers.filter((peer) => linkGradeOf(peer) !== WELL).map(({ node }) => node);
     this.slowLinks = this.links === WELL ? slowLinks : [];
     const mayBeAvoided = this.grade !== WELL || slowLinks.length > 0;
-    this.lateUntilMs = peersBelieveUntilMs(this.links !== WELL, this.lateUntilMs);
-    this.doubtedUntilMs = peersBelieveUntilMs(mayBeAvoided, this.doubtedUntilMs);
+    this.mayAppearSlowUntilMs = peersBelieveUntilMs(this.links !== WELL, this.mayAppearSlowUntilMs);
+    this.mayBeAvoidedUntilMs = peersBelieveUntilMs(mayBeAvoided, this.mayBeAvoidedUntilMs);
   }
 }

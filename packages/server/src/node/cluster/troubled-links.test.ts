@@ -5,7 +5,7 @@ import { troubledLinks } from './troubled-links.ts';
 function troubledAmong(all: readonly { node: string; isUp?: boolean; fullForMs?: number; via?: string }[]) {
   const peers = { all: () => all.map((peer) => ({ isUp: true, ...peer })) };
   const links = {
-    troubleOf: (name: string) => ({ fullForMs: 0, via: null, ...all.find(({ node }) => node === name) }),
+    healthOf: (name: string) => ({ fullForMs: 0, via: null, ...all.find(({ node }) => node === name) }),
   };
   return troubledLinks({ peers, links } as never);
 }

@@ -9,7 +9,7 @@ import type { Peers } from './peers.ts';
 export function troubledLinks({ links, peers }: { readonly links: Links; readonly peers: Peers }): AnnouncedLinks {
   const troubled: AnnouncedLinks[number][] = [];
   for (const { node, isUp } of peers.all()) {
-    const { fullForMs, via } = links.troubleOf(node);
+    const { fullForMs, via } = links.healthOf(node);
     if (isUp && (fullForMs > 0 || via)) troubled.push([node, Math.round(fullForMs / 1_000), via]);
   }
   return troubled.slice(0, TROUBLED_LINKS_MAX);

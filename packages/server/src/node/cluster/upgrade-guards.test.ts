@@ -56,8 +56,10 @@ describe('finishing an upgrade', () => {
     onStore(async (alone) => {
       const { upgrade } = await upgrading(alone);
       await upgrade.start();
-      await upgrade.ensureOn(FORMER, 'It works', optionsOf());
-      await expect(upgrade.ensureOn(NEWEST, 'It works', optionsOf())).rejects.toThrow('once the upgrade is finished');
+      await upgrade.ensureEnabled(FORMER, 'It works', optionsOf());
+      await expect(upgrade.ensureEnabled(NEWEST, 'It works', optionsOf())).rejects.toThrow(
+        'once the upgrade is finished',
+      );
     }));
 
   it.each([{ isLive: false }, { protocol: FORMER }])('changes nothing while a peer has %j', (situation) =>
@@ -74,7 +76,7 @@ describe('finishing an upgrade', () => {
       const { upgrade, peer, required } = await upgrading(alone);
       await upgrade.start();
       await expect(upgrade.finish(optionsOf())).rejects.toThrow('eu-1 did not confirm it');
-      expect([required(), upgrade.isOn(NEWEST)]).toEqual([[NEWEST, NEWEST], false]);
+      expect([required(), upgrade.isEnabled(NEWEST)]).toEqual([[NEWEST, NEWEST], false]);
       peer.versions.needed = NEWEST;
       expect(await upgrade.finish(optionsOf())).toMatchObject({ isFinished: true });
     }));

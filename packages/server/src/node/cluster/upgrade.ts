@@ -7,9 +7,9 @@ import type { Log } from '../../ports/log.ts';
 import type { Store } from '../../ports/store.ts';
 import { PROTOCOL_METADATA, StoreFailedError, StoreFullError } from '../../ports/store.ts';
 import type { Transport } from '../../ports/transport.ts';
-import { begin, Deadline, type RunningRequest } from '../runtime/deadline.ts';
+import { Deadline, type RunningRequest, startRequest } from '../runtime/deadline.ts';
 import { PING_MS } from '../runtime/limits.ts';
-import { inBackground, isDoneWithin, sleep } from '../runtime/timing.ts';
+import { inBackground, pollUntil, sleep } from '../runtime/timing.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { UpgradeService, UpgradeStatus } from '../service/status.ts';
 import type { Peer } from './peer.ts';
@@ -96,7 +96,7 @@ export class Upgrade implements UpgradeService {
     const { store, transport, log } = this.#dependencies;
     const isOld = Math.max(this.#storedVersions.madeBy, this.#storedVersions.needed) < PROTOCOL_VERSION_MIN;
     if (isOld) await this.#rejectOldCluster();
-    while (!this.isOn(PROTOCOL_VERSION_MIN)) {
+    while (!this.isEnabled(PROTOCOL_VERSION_MIN)) {
       await store.requireVersion(PROTOCOL_VERSION_MIN);
       // Another node of a shared store may be doing the same, or be further ahead. Its metadata entry must not be reverted.
       const needed = Math.max(this.#storedVersions.needed, PROTOCOL_VERSION_MIN);
@@ -113,7 +113,7 @@ export class Upgrade implements UpgradeService {
     if (
       this.#otherNodes().length === 0 &&
       this.#storedVersions.madeBy >= this.#newestVersion &&
-      !this.isOn(this.#newestVersion)
+      !this.isEnabled(this.#newestVersion)
     )
       await this.#enable(this.#newestVersion);
     transport.requireVersion(this.#storedVersions.needed);
@@ -146,7 +146,7 @@ export class Upgrade implements UpgradeService {
   }
 
   /** Whether features that need this protocol version may be used. */
-  isOn(version: number): boolean {
+  isEnabled(version: number): boolean {
     return this.#storedVersions.neededByAll >= version;
   }
 
@@ -155,12 +155,12 @@ export class Upgrade implements UpgradeService {
    * request with its deadline.
    * @throws UPGRADE_NOT_READY. Its message begins with `allowedAction`: what the features will make possible
    */
-  async ensureOn(version: number, allowedAction: string, options: RequestOptions): Promise<RunningRequest> {
+  async ensureEnabled(version: number, allowedAction: string, options: RequestOptions): Promise<RunningRequest> {
     const { clock } = this.#dependencies;
-    const request = begin(clock, options);
-    const isDecided = (): boolean => this.isOn(version) || !this.#isEnabling(version);
-    if (!isDecided()) await isDoneWithin(clock, Math.min(NEW_CLUSTER_MS_MAX, request.deadline.leftMs), isDecided);
-    if (this.isOn(version)) return request;
+    const request = startRequest(clock, options);
+    const isDecided = (): boolean => this.isEnabled(version) || !this.#isEnabling(version);
+    if (!isDecided()) await pollUntil(clock, Math.min(NEW_CLUSTER_MS_MAX, request.deadline.leftMs), isDecided);
+    if (this.isEnabled(version)) return request;
     const waitingFor = this.#nodesBehind(version);
     const missing = waitingFor.length > 0 ? ` Missing: ${waitingFor.join(', ')}.` : '';
     const condition = this.#isEnabling(version)
@@ -181,7 +181,7 @@ export class Upgrade implements UpgradeService {
   }
 
   /** Whether no store known to this node was created by a program older than this version. */
-  mayBeMadeSince(version: number): boolean {
+  knowsNoStoreOlderThan(version: number): boolean {
     return this.#oldestCreatingVersion(this.#peersWithKnownVersions()) >= version;
   }
 
@@ -193,21 +193,21 @@ export class Upgrade implements UpgradeService {
   }
 
   /** The versions of this program and its store, which every ping reports to the peers. */
-  announced(): AnnouncedVersions {
+  announcedVersions(): AnnouncedVersions {
     return [this.#dependencies.program, this.#storedVersions.madeBy, this.#storedVersions.needed];
   }
 
   /** Enables the features that the peer reports as enabled in the whole cluster, as far as this program supports them. */
   onPing({ versions }: Peer): void {
     const version = Math.min(versions?.neededByAll ?? 0, this.#newestVersion);
-    if (!this.isOn(version)) this.#updateInBackground(() => this.#enable(version));
+    if (!this.isEnabled(version)) this.#updateInBackground(() => this.#enable(version));
     // Running the tick early shortens the time in which a new cluster writes by the rules of the previous release.
     else this.onTick();
   }
 
   /** Called every `PING_MS`. Raises this store's required version to the version that the other stores require. */
   onTick(): void {
-    if (this.isOn(this.#newestVersion)) return;
+    if (this.isEnabled(this.#newestVersion)) return;
     const others = this.#otherNodes();
     const { madeBy, needed } = this.#storedVersions;
     const oldest = Math.min(madeBy, ...others.map(({ versions }) => versions?.madeBy ?? madeBy));
@@ -216,7 +216,7 @@ export class Upgrade implements UpgradeService {
       this.#newestVersion,
     );
     const neededByAll = Math.min(needed, ...others.map(versionRequiredBy), this.#newestVersion);
-    if (!this.isOn(neededByAll)) this.#updateInBackground(() => this.#enable(neededByAll));
+    if (!this.isEnabled(neededByAll)) this.#updateInBackground(() => this.#enable(neededByAll));
     else if (versionToRequire > needed) this.#updateInBackground(() => this.#require(versionToRequire));
     // Adopt the oldest `madeBy`. Otherwise an upgrade that replaces all disks one by one would look like a
     // new cluster, and finish by itself.
@@ -233,7 +233,7 @@ export class Upgrade implements UpgradeService {
 
   status(): UpgradeStatus {
     const isFinished =
-      this.isOn(this.#newestVersion) ||
+      this.isEnabled(this.#newestVersion) ||
       this.#oldestCreatingVersion(this.#peersWithKnownVersions()) >= this.#newestVersion;
     return {
       version: this.#dependencies.program,
@@ -260,7 +260,7 @@ export class Upgrade implements UpgradeService {
     const { clock } = this.#dependencies;
     const { waitingFor, isFinished } = this.status();
     if (isFinished) {
-      await this.ensureOn(
+      await this.ensureEnabled(
         this.#newestVersion,
         'This cluster has no upgrade to finish. It enables all features',
         options,
@@ -276,7 +276,7 @@ export class Upgrade implements UpgradeService {
         "This node could not record the upgrade in its store. Fix the cause that the node's log reports, and try again.",
       );
     });
-    for (this.onTick(); !this.isOn(this.#newestVersion); this.onTick()) {
+    for (this.onTick(); !this.isEnabled(this.#newestVersion); this.onTick()) {
       if (deadline.isOver) throw this.#unconfirmedError();
       await sleep(clock, PING_MS / 10);
     }

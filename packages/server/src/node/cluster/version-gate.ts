@@ -1,5 +1,5 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import { announcedVersions, EXTRA, extraOf } from '@meridian/core/protocol/extra-fields';
+import { announcedVersions, EXTRA, readExtraField } from '@meridian/core/protocol/extra-fields';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { HELLO, type Message, PING } from '@meridian/core/protocol/messages';
 import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
@@ -10,8 +10,8 @@ import { WrappedTransport } from './wrapped-transport.ts';
 const UNFINISHED_UPGRADE: ConnectionRejection = {
   reason:
     'its upgrade to 0.6.0 is not finished. Run 0.6.0 on all nodes, this one last, and then "meridian upgrade finish"',
-  isStranger: false,
-  isOfSettings: true,
+  isNotInPeerLayout: false,
+  isSettingsMismatch: true,
 };
 
 /** A node of 0.6.0 that is connected, but not admitted. */
@@ -67,7 +67,7 @@ export class VersionGate extends WrappedTransport {
 
   #admitOrReject(node: NodeName, waiting: UnadmittedPeer, ping: Message, handler: TransportHandler): void {
     // The peer is ready if 0.6.0 created its store (`madeBy`), or if its store already requires 0.6.0 (`needed`).
-    const [, madeBy = 0, needed = 0] = extraOf(ping, EXTRA.versions, announcedVersions) ?? [];
+    const [, madeBy = 0, needed = 0] = readExtraField(ping, EXTRA.versions, announcedVersions) ?? [];
     if (Math.max(madeBy, needed) >= PROTOCOL_VERSION_MIN) {
       this.#waiting.delete(node);
       if (waiting.isRejected) handler.onRejected?.(node, undefined);

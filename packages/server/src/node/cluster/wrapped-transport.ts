@@ -19,8 +19,8 @@ export abstract class WrappedTransport implements Transport {
   }
 
   /** The third node through which messages to `node` are relayed, if any. */
-  detourTo(node: NodeName): NodeName | undefined {
-    return this.inner.detourTo(node);
+  relayTo(node: NodeName): NodeName | undefined {
+    return this.inner.relayTo(node);
   }
 
   get newestVersion(): number {
@@ -32,8 +32,8 @@ export abstract class WrappedTransport implements Transport {
   }
 
   /** Updates the set of nodes to connect to, after a layout change. */
-  follow(nodes: readonly TransportNode[]): void {
-    this.inner.follow(nodes);
+  setNodes(nodes: readonly TransportNode[]): void {
+    this.inner.setNodes(nodes);
   }
 
   requireVersion(version: number): void {

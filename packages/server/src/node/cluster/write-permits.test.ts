@@ -26,7 +26,7 @@ describe.each([
     const leftAfter = (tookMs: number): number => {
       const request = withExtras(UNDATED, [[EXTRA.permit, sender.issue(1_000)]]);
       time.nowMs += tookMs;
-      return receiver.of(request).leftMs();
+      return receiver.permitOfRequest(request).leftMs();
     };
     return { time, receiver, ping, leftAfter };
   }
@@ -60,7 +60,7 @@ describe.each([
   it('counts from the arrival if none was sent, and ends with the connection', () => {
     const { time, receiver } = connect();
     time.nowMs = 60_000;
-    const permit = receiver.of(UNDATED);
+    const permit = receiver.permitOfRequest(UNDATED);
     time.nowMs += 4_000;
     expect(permit.leftMs()).toBe(950);
     receiver.close();

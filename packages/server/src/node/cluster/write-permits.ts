@@ -2,16 +2,16 @@ import {
   announcedMonotonic,
   EXTRA,
   type Extras,
-  extraOf,
   type PermitRenewal,
   permitRenewal,
+  readExtraField,
   type SentPermit,
   sentPermit,
 } from '@meridian/core/protocol/extra-fields';
 import type { Ping, Pong, Request } from '@meridian/core/protocol/messages';
 import type { Clock } from '../../ports/clock.ts';
 import type { WritePermit } from '../runtime/deadline.ts';
-import { SUSPECT_MS } from '../runtime/limits.ts';
+import { PEER_TIMEOUT_MS } from '../runtime/limits.ts';
 import type { Sleeps } from '../runtime/sleeps.ts';
 
 // A forwarded write must not be applied after its sender has given up on it, because it could then overwrite later
@@ -33,9 +33,9 @@ const SLEEP_MS_MIN = 500;
  * (docs/internals/placement.md). One instance serves both directions of one connection. All times are on the
  * receiver's monotonic clock, which the sender knows from pings. A delay only makes a write look older.
  *
- * The sender (`Calls`) promises to wait for `SUSPECT_MS` (two seconds) after sending a write, and after each ping to
- * which it responds, unless the write times out first. So if the receiver pings at 10 s and gets a pong, the permit is
- * good until almost 12 s. Once the sender has abandoned a write, all its later pongs say so.
+ * The sender (`Calls`) promises to wait for `PEER_TIMEOUT_MS` (two seconds) after sending a write, and after each ping
+ * to which it responds, unless the write times out first. So if the receiver pings at 10 s and gets a pong, the permit
+ * is good until almost 12 s. Once the sender has abandoned a write, all its later pongs say so.
  */
 export class WritePermits {
   readonly #clock: Clock;
@@ -60,7 +60,7 @@ export class WritePermits {
 
   /** Returns the fields for the pong. */
   onPing(ping: Ping): Extras {
-    const peerClockMs = extraOf(ping, EXTRA.monotonic, announcedMonotonic);
+    const peerClockMs = readExtraField(ping, EXTRA.monotonic, announcedMonotonic);
     if (peerClockMs === undefined) return [];
     this.#samplesMs = [peerClockMs - this.#clock.monotonicMs(), ...this.#samplesMs].slice(0, PINGS_KEPT);
     this.#aheadMs = Math.max(...this.#samplesMs);
@@ -68,13 +68,13 @@ export class WritePermits {
   }
 
   onPong(pong: Pong): void {
-    const [pingedAtMs = 0, abandonedCallId = 0] = extraOf(pong, EXTRA.permit, permitRenewal) ?? [];
+    const [pingedAtMs = 0, abandonedCallId = 0] = readExtraField(pong, EXTRA.permit, permitRenewal) ?? [];
     this.#renewedAtMs = Math.max(this.#renewedAtMs, pingedAtMs);
     this.#givenUpThere = Math.max(this.#givenUpThere, abandonedCallId);
   }
 
   /** Records that this node has abandoned the call with this id, and all earlier calls. */
-  onGivenUp(id: number): void {
+  onCallAbandoned(id: number): void {
     this.#givenUpHere = Math.max(this.#givenUpHere, id);
   }
 
@@ -89,9 +89,9 @@ export class WritePermits {
   }
 
   /** The permit of a write that has just arrived. A read-only transaction carries no permit, so its time counts from now. */
-  of(request: Request): WritePermit {
+  permitOfRequest(request: Request): WritePermit {
     const [, id, , timeoutMs] = request;
-    const sent = extraOf(request, EXTRA.permit, sentPermit);
+    const sent = readExtraField(request, EXTRA.permit, sentPermit);
     const nowMs = this.#clock.monotonicMs();
     const sentAtMs = sent ? Math.min(nowMs, sent[sentPermit.field.sentAtMs] ?? this.#openedAtMs) : nowMs;
     const endMs = sentAtMs + USABLE_FRACTION * (sent?.[sentPermit.field.validMs] ?? timeoutMs);
@@ -102,7 +102,7 @@ export class WritePermits {
         isOver = true;
       },
       leftMs: () => {
-        const renewedUntilMs = sent ? Math.max(sentAtMs, this.#renewedAtMs) + USABLE_FRACTION * SUSPECT_MS : endMs;
+        const renewedUntilMs = sent ? Math.max(sentAtMs, this.#renewedAtMs) + USABLE_FRACTION * PEER_TIMEOUT_MS : endMs;
         const atMs = this.#clock.monotonicMs();
         const leftMs = Math.min(endMs, renewedUntilMs) - atMs;
         // After a suspension, only a write that follows the response to a new ping is known to be fresh.

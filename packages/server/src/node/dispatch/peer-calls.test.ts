@@ -1,5 +1,5 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import { LAYOUT_NAME } from '@meridian/core/cluster/definitions/layout-definition';
+import { LAYOUT_DEFINITION_NAME } from '@meridian/core/cluster/definitions/layout-definition';
 import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
 import { encodeQuestions } from '@meridian/core/consensus/codec/register-question-codec';
 import * as asked from '@meridian/core/protocol/calls';
@@ -21,7 +21,7 @@ import { permitExpired } from '../runtime/errors.ts';
 import { storedKey } from '../store/context.testing.ts';
 
 const KEY = storedKey('key');
-const LAYOUT = definitionKey(LAYOUT_NAME);
+const LAYOUT = definitionKey(LAYOUT_DEFINITION_NAME);
 const ANSWERED = 'answered';
 const REJECTED = 'REPLICA_UNAVAILABLE';
 const QUERY = encodeQuestions([{ kind: 'query', members: [] }]);

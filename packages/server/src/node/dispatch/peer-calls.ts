@@ -3,7 +3,7 @@ import { type NodeName, namespaceIdOf, type RecordKey } from '@meridian/core/bas
 import { flag } from '@meridian/core/base/shape';
 import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import * as rpc from '@meridian/core/protocol/calls';
-import { EXTRA, extraOf, requestEpoch, sentPermit } from '@meridian/core/protocol/extra-fields';
+import { EXTRA, readExtraField, requestEpoch, sentPermit } from '@meridian/core/protocol/extra-fields';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { REQUEST_FIELD, type Request } from '@meridian/core/protocol/messages';
 import { isForwardedWrite } from '../cluster/calls.ts';
@@ -12,15 +12,15 @@ import type { LayoutManager } from '../layout/layout.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import { Deadline, type WritePermit } from '../runtime/deadline.ts';
 import { permitExpired } from '../runtime/errors.ts';
-import { SUSPECT_MS } from '../runtime/limits.ts';
+import { PEER_TIMEOUT_MS } from '../runtime/limits.ts';
 import type { NodeContext } from '../store/context.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'lifecycle' | 'peers' | 'self' | 'sleeps'>;
 
 interface Collaborators {
   /** Compares a peer's layout with this node's, and exchanges the newer one. */
-  readonly layoutNews: LayoutManager['news'];
-  readonly namespaces: Pick<Namespaces, 'learnOf'>;
+  readonly layoutNews: LayoutManager['propagation'];
+  readonly namespaces: Pick<Namespaces, 'learnNamespaceOfKey'>;
 }
 
 const NO_KEYS: readonly RecordKey[] = [];
@@ -65,7 +65,7 @@ export class PeerCalls {
     const call = request[REQUEST_FIELD.call];
     // A stopping node serves only calls marked `isDeciding`. They come from the replica that takes over this store's
     // read-modify-writes, and so needs this store's last commits.
-    if (this.#context.lifecycle.isStopping && !extraOf(request, EXTRA.isDeciding, flag))
+    if (this.#context.lifecycle.isStopping && !readExtraField(request, EXTRA.isDeciding, flag))
       return Promise.reject(
         new MeridianError('SHUTTING_DOWN', `The node ${this.#context.self.node} is stopping. Try another node.`),
       );
@@ -78,7 +78,7 @@ export class PeerCalls {
       );
     if (permit?.leftMs() === 0 || this.#mayBeAbandoned(from, request)) return Promise.reject(permitExpired());
     // The epoch numbers the phases of layout changes. It is 0 while nodes still place keys by their cluster files.
-    const epoch = extraOf(request, EXTRA.epoch, requestEpoch) ?? 0;
+    const epoch = readExtraField(request, EXTRA.epoch, requestEpoch) ?? 0;
     if (epoch !== this.#context.catalog.layout.epoch && dependsOnLayout(call))
       return this.#onOtherEpoch(from, request, epoch, permit);
     if (epoch === 0 && this.#context.peers.get(from)?.hasDifferentPlacement && dependsOnLayout(call))
@@ -97,13 +97,13 @@ export class PeerCalls {
    */
   #mayBeAbandoned(from: NodeName, request: Request): boolean {
     const call = request[REQUEST_FIELD.call];
-    if (!isForwardedWrite(call) || extraOf(request, EXTRA.permit, sentPermit)?.[sentPermit.field.sentAtMs])
+    if (!isForwardedWrite(call) || readExtraField(request, EXTRA.permit, sentPermit)?.[sentPermit.field.sentAtMs])
       return false;
     const { clock, peers, sleeps } = this.#context;
-    const [peer, ms] = [peers.get(from), Math.min(request[REQUEST_FIELD.timeoutMs], SUSPECT_MS)];
+    const [peer, ms] = [peers.get(from), Math.min(request[REQUEST_FIELD.timeoutMs], PEER_TIMEOUT_MS)];
     if (!peer) return false;
-    const lastContactMs = Math.max(peer.ackedPingSentAtMs, peer.upAtMs);
-    return peers.mayBeOld(peer, ms) || sleeps.sleptSinceMs(lastContactMs, clock.monotonicMs()) >= ms;
+    const lastContactMs = Math.max(peer.ackedPingSentAtMs, peer.connectedAtMs);
+    return peers.mayHaveWaitedUnread(peer, ms) || sleeps.sleptSinceMs(lastContactMs, clock.monotonicMs()) >= ms;
   }
 
   /**
@@ -114,9 +114,9 @@ export class PeerCalls {
     const { layoutNews } = this.#collaborators;
     // If the caller is in a later phase of the layout change, learn that phase first, because this store must know a phase before it makes
     // Paxos promises or reports anything in that phase.
-    if (layoutNews.fitOf(from, epoch) === 'ahead')
-      await layoutNews.learnFrom(from, request[REQUEST_FIELD.timeoutMs]).catch(() => undefined);
-    const fit = layoutNews.fitOf(from, epoch);
+    if (layoutNews.comparePhase(from, epoch) === 'ahead')
+      await layoutNews.fetchLayoutFrom(from, request[REQUEST_FIELD.timeoutMs]).catch(() => undefined);
+    const fit = layoutNews.comparePhase(from, epoch);
     if (fit === 'fits') return this.#dispatch(from, request, permit);
     if (fit === 'behind') layoutNews.sendLayoutTo(from);
     throw new MeridianError(
@@ -135,7 +135,7 @@ export class PeerCalls {
     // wrongly report that it has no data.
     const isPaxosBatch = call[KIND] === rpc.REGISTER;
     const lookups = unknownKeys.map((key) => {
-      const learning = this.#collaborators.namespaces.learnOf(key, requestId, timeoutMs);
+      const learning = this.#collaborators.namespaces.learnNamespaceOfKey(key, requestId, timeoutMs);
       // In a batch of Paxos messages, a failed lookup of one namespace must not fail the keys of the others.
       return isPaxosBatch ? learning.catch(() => undefined) : learning;
     });
@@ -153,14 +153,14 @@ export class PeerCalls {
       case rpc.DIGESTS:
       case rpc.INSPECT:
       case rpc.RESOLVE:
-        return catalog.knows(call[KEY]) ? NO_KEYS : [call[KEY]];
+        return catalog.knowsNamespaceOf(call[KEY]) ? NO_KEYS : [call[KEY]];
       case rpc.REGISTER:
       case rpc.READ_STEP:
         return this.#oneKeyPerUnknownNamespace(call[KEYS]);
       case rpc.WRITE_STEP:
         return this.#oneKeyPerUnknownNamespace(call[rpc.WRITE_STEP_FIELD.accesses].map(([[, key]]) => key));
       case rpc.MERGE:
-        return call[rpc.MERGE_FIELD.rows].filter(([key]) => !catalog.knows(key)).map(([key]) => key);
+        return call[rpc.MERGE_FIELD.rows].filter(([key]) => !catalog.knowsNamespaceOf(key)).map(([key]) => key);
       default:
         return NO_KEYS;
     }
@@ -169,8 +169,10 @@ export class PeerCalls {
   /** Picks one key from each namespace that this node does not know. */
   #oneKeyPerUnknownNamespace(keys: readonly RecordKey[]): readonly RecordKey[] {
     const { catalog } = this.#context;
-    if (keys.every((key) => catalog.knows(key))) return NO_KEYS;
-    return [...new Map(keys.filter((key) => !catalog.knows(key)).map((key) => [namespaceIdOf(key), key])).values()];
+    if (keys.every((key) => catalog.knowsNamespaceOf(key))) return NO_KEYS;
+    return [
+      ...new Map(keys.filter((key) => !catalog.knowsNamespaceOf(key)).map((key) => [namespaceIdOf(key), key])).values(),
+    ];
   }
 
   /**

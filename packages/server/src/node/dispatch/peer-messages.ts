@@ -1,9 +1,9 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import { EXTRA, extraOf, requestEpoch } from '@meridian/core/protocol/extra-fields';
+import { EXTRA, readExtraField, requestEpoch } from '@meridian/core/protocol/extra-fields';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import * as wire from '@meridian/core/protocol/messages';
 import type { ConnectionRejection, TransportHandler } from '../../ports/transport.ts';
-import { AWAY } from '../cluster/grade.ts';
+import { UNAVAILABLE } from '../cluster/grade.ts';
 import type { MessageHandler, MessageHandlers } from '../cluster/handlers.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { Heartbeat } from '../heartbeat/heartbeat.ts';
@@ -18,7 +18,7 @@ type Dependencies = Pick<NodeContext, 'calls' | 'lifecycle' | 'log' | 'peers' | 
 interface Collaborators {
   readonly heartbeat: Pick<Heartbeat, 'onUp' | 'onDown'>;
   /** Compares a peer's layout with this node's, and exchanges the newer one. */
-  readonly layoutNews: LayoutManager['news'];
+  readonly layoutNews: LayoutManager['propagation'];
   /** Tells replicas which values Paxos has chosen. */
   readonly notices: Strong['notices'];
   readonly sender: Replication['sender'];
@@ -88,7 +88,7 @@ export class PeerMessages implements TransportHandler {
 
   gradeOf(node: NodeName): number {
     const peer = this.#context.peers.get(node);
-    return peer ? this.#context.peers.gradeOf(peer) : AWAY;
+    return peer ? this.#context.peers.gradeOf(peer) : UNAVAILABLE;
   }
 
   onPartialMessage(from: NodeName): void {
@@ -113,10 +113,10 @@ export class PeerMessages implements TransportHandler {
   #mayFollow(from: NodeName, message: wire.Follow): boolean {
     const { layoutNews } = this.#collaborators;
     // The epoch numbers the phases of layout changes. `fit` says whether the peer is behind, ahead or compatible.
-    const fit = layoutNews.fitOf(from, extraOf(message, EXTRA.epoch, requestEpoch) ?? 0);
+    const fit = layoutNews.comparePhase(from, readExtraField(message, EXTRA.epoch, requestEpoch) ?? 0);
     if (fit === 'behind') layoutNews.sendLayoutTo(from);
     if (fit === 'ahead')
-      inBackground(this.#context.log, 'learning the layout', layoutNews.learnFrom(from, LAYOUT_FETCH_MS));
+      inBackground(this.#context.log, 'learning the layout', layoutNews.fetchLayoutFrom(from, LAYOUT_FETCH_MS));
     return fit === 'fits';
   }
 
@@ -130,7 +130,7 @@ export class PeerMessages implements TransportHandler {
       return;
     }
     if (peer.isFenced && !isHeartbeat(message[KIND])) return;
-    if (isReply(message[KIND])) peers.replied(peer);
+    if (isReply(message[KIND])) peers.recordReply(peer);
     // With `FOLLOW`, a peer subscribes to this store's replication stream.
     if (message[KIND] === wire.FOLLOW) {
       this.#collaborators.notices.onPeerReconnected();

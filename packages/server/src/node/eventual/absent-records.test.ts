@@ -1,11 +1,11 @@
 import { statusWith } from '@meridian/core/cluster/node-status.testing';
 import { ABSENT } from '@meridian/core/protocol/calls';
-import { vectorEntries } from '@meridian/core/protocol/vector-entries';
+import { vectorToWire } from '@meridian/core/protocol/vector-entries';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { dot, record, sibling, vector } from '@meridian/core/record/entries/record.testing';
 import { expect, it, vi } from 'vitest';
 import { putRow, storedKey, stub } from '../store/context.testing.ts';
-import { RemovedSummaries, untracedRemovalMs } from '../store/metadata/removed-summaries.ts';
+import { RemovedSummaries, readUntracedRemovalAtMs } from '../store/metadata/removed-summaries.ts';
 import { onStore, type StoreAlone } from '../store/store.testing.ts';
 import { AbsentRecords } from './absent-records.ts';
 
@@ -24,9 +24,9 @@ function absentAt({ store, clock }: StoreAlone, before = {}, during = {}): Absen
       store,
       clusterClock: clock,
       storeChunks: { onRemoved: () => {} },
-      appliedSequences: { allClaims: () => vector({ 'eu.a': 1 }) },
+      appliedSequences: { claimsIncludingOwn: () => vector({ 'eu.a': 1 }) },
       localStore: { readAllBytes, update: store.update.bind(store), removedSummaries: new RemovedSummaries() },
-      catalog: { isHeldHere: () => facts.isHeld, isArriving: () => facts.isArriving },
+      catalog: { isHeldHere: () => facts.isHeld, mayLackAfterLayoutChange: () => facts.isArriving },
       status: statusWith(() => ({ isBootstrapped: facts.isBootstrapped })),
     }),
   );
@@ -54,7 +54,7 @@ it.each([
     const { store } = alone;
     await putRow(store, key, encodeRecord(record([held])));
     await absentAt(alone).remove([key], vector({ 'eu.a': 1 }));
-    expect([!(await store.get(key)), untracedRemovalMs(store) > 0]).toEqual([isRemoved, isRemoved]);
+    expect([!(await store.get(key)), readUntracedRemovalAtMs(store) > 0]).toEqual([isRemoved, isRemoved]);
   }),
 );
 
@@ -70,7 +70,7 @@ it.each([
   const update = vi.fn().mockResolvedValue(new Set());
   const call = async (source: string) => [
     source,
-    source === 'is bootstrapping' ? [] : vectorEntries(vector({ 'eu.a': 1 })),
+    source === 'is bootstrapping' ? [] : vectorToWire(vector({ 'eu.a': 1 })),
     [source === 'lacks it' || source === 'has lost rows'],
   ];
   const absent = new AbsentRecords(
@@ -82,6 +82,6 @@ it.each([
       catalog: { replicas: () => sources.flatMap((store) => (store === 'is no replica' ? [] : { store })) },
     }),
   );
-  await absent.removeCopied(stub(sources.map((name) => ({ node: name, storeName: name }))), [key], stub({}));
+  await absent.removeIfGoneAtSources(stub(sources.map((name) => ({ node: name, storeName: name }))), [key], stub({}));
   expect(update.mock.calls.length > 0).toBe(isRemoved);
 });

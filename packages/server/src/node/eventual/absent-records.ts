@@ -1,16 +1,16 @@
 import { namespaceIdOf, type RecordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
 import { decodeBallots, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { ABSENT, type AbsentCall, type AbsentResult, absentResult } from '@meridian/core/protocol/calls';
-import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
+import { vectorFromWire, vectorToWire } from '@meridian/core/protocol/vector-entries';
 import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { decodeRecord, encodeRecord, isDeadAt } from '@meridian/core/record/codec/record-codec';
-import { withoutRemoved } from '@meridian/core/replication/gc';
-import { deadFromMs } from '@meridian/core/replication/stored-record';
+import { withoutCollectedByPeer } from '@meridian/core/replication/gc';
+import { collectableFromMs } from '@meridian/core/replication/stored-record';
 import type { RecordWrite, UpdateDecision, UpdateView } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
-import { removedOf, untracedRemoval } from '../store/metadata/removed-summaries.ts';
+import { summarizeRemovedRows, untracedRemovalEntry } from '../store/metadata/removed-summaries.ts';
 
 type Dependencies = Pick<
   NodeContext,
@@ -59,19 +59,23 @@ export class AbsentRecords {
     const { store, catalog, localStore, appliedSequences } = this.#context;
     const { id } = store;
     // A store is *counted* (in quorums) if it is bootstrapped and known to have lost no writes.
-    const wasCounted = this.#context.status.isCounted;
-    const claims = appliedSequences.allClaims();
-    const mustBeHere = keys.map((key) => catalog.isHeldHere(key) && !catalog.isArriving(key));
+    const wasCounted = this.#context.status.countsTowardQuorum;
+    const claims = appliedSequences.claimsIncludingOwn();
+    const mustBeHere = keys.map((key) => catalog.isHeldHere(key) && !catalog.mayLackAfterLayoutChange(key));
     const localRows = await localStore.readAllBytes(keys);
     const areAbsent = keys.map((_key, at) => mustBeHere[at] === true && holdsNothing(localRows[at]));
     // Check that the database was not rolled back. If it has lost commits, it lacks records that were never deleted.
     await store.shared?.refresh();
-    const canVouch = wasCounted && this.#context.status.isCounted && store.id === id;
-    return [id, canVouch ? vectorEntries(claims) : [], areAbsent];
+    const canVouch = wasCounted && this.#context.status.countsTowardQuorum && store.id === id;
+    return [id, canVouch ? vectorToWire(claims) : [], areAbsent];
   }
 
   /** Asks a peer which of these keys it lacks. @throws CallFailed, MeridianError */
-  async ask({ node }: Peer, keys: readonly RecordKey[], { requestId, timeoutMs }: RequestOptions): Promise<Absence> {
+  async queryAbsentKeys(
+    { node }: Peer,
+    keys: readonly RecordKey[],
+    { requestId, timeoutMs }: RequestOptions,
+  ): Promise<Absence> {
     const [id, entries, areAbsent] = await this.#context.calls.call(
       node,
       requestId,
@@ -79,7 +83,7 @@ export class AbsentRecords {
       [ABSENT, keys],
       absentResult,
     );
-    return { id, claims: vectorOf(entries), keys: keys.filter((_key, at) => areAbsent[at] === true) };
+    return { id, claims: vectorFromWire(entries), keys: keys.filter((_key, at) => areAbsent[at] === true) };
   }
 
   /**
@@ -88,7 +92,11 @@ export class AbsentRecords {
    * has a tombstone has sent it with the copied data.
    * @throws CallFailed, MeridianError
    */
-  async removeCopied(sources: readonly Peer[], keys: readonly RecordKey[], options: RequestOptions): Promise<void> {
+  async removeIfGoneAtSources(
+    sources: readonly Peer[],
+    keys: readonly RecordKey[],
+    options: RequestOptions,
+  ): Promise<void> {
     const { catalog, incompleteStores } = this.#context;
     const removableKeys = new Set(keys);
     const absences: Absence[] = [];
@@ -97,7 +105,7 @@ export class AbsentRecords {
         catalog.replicas(key).some(({ store }) => store === peer.storeName),
       );
       if (askedKeys.length === 0) continue;
-      const absence = await this.ask(peer, askedKeys, options);
+      const absence = await this.queryAbsentKeys(peer, askedKeys, options);
       if (absence.claims.size === 0) continue;
       const absent = new Set(absence.keys);
       for (const key of askedKeys) if (!absent.has(key)) removableKeys.delete(key);
@@ -137,10 +145,10 @@ export class AbsentRecords {
       const bytes = view.record(at);
       if (bytes === undefined || isRegisterBytes(bytes)) return [];
       const record = decodeRecord(bytes);
-      const remainder = withoutRemoved(record, claims);
+      const remainder = withoutCollectedByPeer(record, claims);
       if (remainder === record) return [];
       // Backups and watchers may still need to read a deleted or expired record, so it is left to regular garbage collection.
-      if ((deadFromMs(bytes) ?? Number.POSITIVE_INFINITY) <= nowMs) {
+      if ((collectableFromMs(bytes) ?? Number.POSITIVE_INFINITY) <= nowMs) {
         leftToGc.push(key);
         return [];
       }
@@ -149,9 +157,11 @@ export class AbsentRecords {
     });
     // Update the store's summary of what it has removed. Also record the time of this *untraced* removal, one without a
     // tombstone, which incremental backups cannot see.
-    const metadata = new Map(localStore.removedSummaries.after(view, removedOf(removed, catalog)));
-    if (writes.length > 0) metadata.set(...untracedRemoval(nowMs));
-    return { writes, notes: metadata, result: new Set([...leftToGc, ...removed.map(({ key }) => key)]) };
+    const metadata = new Map(
+      localStore.removedSummaries.entriesAfterRemoval(view, summarizeRemovedRows(removed, catalog)),
+    );
+    if (writes.length > 0) metadata.set(...untracedRemovalEntry(nowMs));
+    return { writes, metadataEntries: metadata, result: new Set([...leftToGc, ...removed.map(({ key }) => key)]) };
   }
 
   /**
@@ -161,13 +171,13 @@ export class AbsentRecords {
    */
   withoutDeleted(
     key: RecordKey,
-    record: Parameters<typeof withoutRemoved>[0] | undefined,
+    record: Parameters<typeof withoutCollectedByPeer>[0] | undefined,
     claims: VersionVector = EMPTY_VECTOR,
-  ): ReturnType<typeof withoutRemoved> {
+  ): ReturnType<typeof withoutCollectedByPeer> {
     const namespace = this.#context.catalog.byId(namespaceIdOf(key));
     const isEventual = namespace !== undefined && namespace !== 'dropped' && namespace.mode === 'eventual';
     if (!record || !isEventual || claims.size === 0) return record;
-    const remainder = withoutRemoved(record, claims);
+    const remainder = withoutCollectedByPeer(record, claims);
     // If partial updates (`changes`) remain of a deleted or expired record, leave the record unchanged. Without the TTL
     // that expired it, they could become visible again.
     return remainder?.changes && remainder !== record && isDeadAt(record, this.#context.clusterClock.wallMs())

@@ -29,11 +29,25 @@ it.each([
   ['does not wait behind a queue', { queuedBytes: 1 }, false],
 ])('a write %s', (_title, changes, isConfirmed) =>
   onStore(async ({ clock }) => {
-    const { isBootstrapped, peerEpoch, file, isCarried, queuedBytes, origin, claim, epochAtClaim } = {
+    const {
+      isBootstrapped,
+      peerEpoch,
+      file: fileFingerprint,
+      isCarried,
+      queuedBytes,
+      origin,
+      claim,
+      epochAtClaim,
+    } = {
       ...USUAL,
       ...changes,
     };
-    const peer = stub<Peer>({ storeName: 'eu', isBootstrapped, progress: { epoch: peerEpoch }, layout: { file } });
+    const peer = stub<Peer>({
+      storeName: 'eu',
+      isBootstrapped,
+      layoutProgress: { epoch: peerEpoch },
+      layout: { fileFingerprint },
+    });
     const [layout, replicas] = [{ epoch: 0 }, [{ store: 'eu', region: 'eu' }]];
     const claims = new AwaitedClaims(
       stub({
@@ -44,9 +58,15 @@ it.each([
         bootstrap: { isBootstrapped: () => true },
         catalog: { layout, replicas: () => replicas },
         links: { queuedBytes: () => queuedBytes },
-        peers: { own: {}, isStoreLive: () => true, ofStore: () => peer, gradeOf: () => WELL, rttMs: () => 1 },
+        peers: {
+          ownHealth: {},
+          isStoreLive: () => true,
+          bestNodeOfStore: () => peer,
+          gradeOf: () => WELL,
+          rttMs: () => 1,
+        },
       }),
-      { carries: () => isCarried, hurry() {} },
+      { carries: () => isCarried, sendBatchNow() {} },
     );
     const waiting = claims.wait(stub({ store: 'us.a', sequence: 5, bytes: 1, replicas, needed: 1, leftMs: 2_000 }));
     layout.epoch = epochAtClaim;

@@ -3,7 +3,7 @@ import type { Replica } from '@meridian/core/cluster/placement/by-distance';
 import type { CancelTimer } from '../../ports/clock.ts';
 import type { Peer } from '../cluster/peer.ts';
 import { FLOW } from '../links/traffic.ts';
-import { hedgeDelayFor, liveReplicas } from '../routing/peer-reads.ts';
+import { hedgeDelayFor, liveReplicaPeers } from '../routing/peer-reads.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
 
 type Dependencies = ClusterView &
@@ -14,11 +14,11 @@ export interface OwnStreams {
   /** Whether the peer's stream has sent the write with this sequence, or will send it in its next batch. */
   carries(peer: Peer, sequence: Sequence): boolean;
   /** Sends the next batch immediately. */
-  hurry(peer: Peer): void;
+  sendBatchNow(peer: Peer): void;
 }
 
 /** A write of this store that is already durable locally. */
-export interface ClaimedWrite {
+export interface UnconfirmedWrite {
   readonly key: RecordKey;
   readonly store: StoreId;
   readonly sequence: Sequence;
@@ -32,7 +32,7 @@ export interface ClaimedWrite {
 }
 
 interface Waiter {
-  readonly write: ClaimedWrite;
+  readonly write: UnconfirmedWrite;
   /** The layout's phase number when the wait began. */
   readonly epoch: number;
   readonly confirmed: Peer[];
@@ -63,10 +63,11 @@ export class AwaitedClaims {
   }
 
   /** Resolves with enough peers that have the write on disk. If it returns or resolves with `undefined`, the record must be sent by RPC. */
-  wait(write: ClaimedWrite): Promise<readonly Peer[] | undefined> | undefined {
+  wait(write: UnconfirmedWrite): Promise<readonly Peer[] | undefined> | undefined {
     const { catalog, store, bootstrap, clock, links } = this.#context;
-    if (catalog.change || store.shared || write.store !== store.id || !bootstrap.isBootstrapped()) return undefined;
-    const peers = liveReplicas(this.#context, write.key).filter((peer) => this.#canConfirm(peer, write));
+    if (catalog.layoutChange || store.shared || write.store !== store.id || !bootstrap.isBootstrapped())
+      return undefined;
+    const peers = liveReplicaPeers(this.#context, write.key).filter((peer) => this.#canConfirm(peer, write));
     const farthestNeededPeer = peers[write.needed - 1];
     // The *hedge delay* is how long to wait for a peer before trying another way.
     if (!farthestNeededPeer || write.leftMs < (1 + TRIES_LEFT_MIN) * hedgeDelayFor(farthestNeededPeer))
@@ -88,19 +89,19 @@ export class AwaitedClaims {
         // The list of an unresponsive peer must not retain writes that other peers have confirmed.
         while (waiters[0] && !waiters[0].end) waiters.shift();
         waiters.push(waiter);
-        if (at < write.needed) this.#streams.hurry(peer);
+        if (at < write.needed) this.#streams.sendBatchNow(peer);
       });
     });
   }
 
-  #canConfirm(peer: Peer, write: ClaimedWrite): boolean {
+  #canConfirm(peer: Peer, write: UnconfirmedWrite): boolean {
     const { replicas, sequence } = write;
     // Prefer an RPC, which overtakes the stream data that is queued for the link.
     if (write.bytes <= LARGE_BYTES && this.#context.links.queuedBytes(peer.node, FLOW.stream) > 0) return false;
     const { epoch } = this.#context.catalog.layout;
-    if (!peer.isBootstrapped || peer.progress.epoch !== epoch) return false;
+    if (!peer.isBootstrapped || peer.layoutProgress.epoch !== epoch) return false;
     // Until the first online change, each node places keys by its own cluster file.
-    if (epoch === 0 && peer.layout?.file !== this.#context.layoutFingerprint) return false;
+    if (epoch === 0 && peer.layout?.fileFingerprint !== this.#context.layoutFingerprint) return false;
     return replicas.some(({ store }) => store === peer.storeName) && this.#streams.carries(peer, sequence);
   }
 

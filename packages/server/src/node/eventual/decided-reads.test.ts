@@ -6,16 +6,16 @@ import { dot, record, sibling, vector } from '@meridian/core/record/entries/reco
 import { expect, it, vi } from 'vitest';
 import { WELL } from '../cluster/grade.ts';
 import { optionsOf } from '../cluster.testing.ts';
-import { begin } from '../runtime/deadline.ts';
+import { startRequest } from '../runtime/deadline.ts';
 import { manualClock, storedKey, stub } from '../store/context.testing.ts';
-import { DecidedReads } from './decided-reads.ts';
+import { DeciderReads } from './decided-reads.ts';
 
 /** A node without a replica. The decider responds after 10 ms, and a read at the level of the request finds another write. */
 function besideDecider() {
   const clock = { ...manualClock(), monotonicMs: () => 10 * call.mock.calls.length, timer: () => () => {} };
   const call = vi.fn().mockResolvedValue(['eu.a', 5, [encodeRecord(record([sibling(dot('eu.a', 1))]))]]);
   const [read, end] = [vi.fn().mockResolvedValue({ record: record([sibling(dot('ap.a', 1))]) }), vi.fn()];
-  const reads = new DecidedReads(
+  const reads = new DeciderReads(
     stub({
       clock,
       calls: { call },
@@ -23,9 +23,9 @@ function besideDecider() {
       self: { store: 'us', region: 'us' },
       catalog: { replicas: () => [{ store: 'eu', region: 'eu' }], isReplicaHere: () => false },
       peers: {
-        own: {},
+        ownHealth: {},
         isStoreServing: () => true,
-        ofStore: () => ({ node: 'eu' }),
+        bestNodeOfStore: () => ({ node: 'eu' }),
         gradeOf: () => WELL,
         rttMs: () => 1,
       },
@@ -33,7 +33,7 @@ function besideDecider() {
     stub({ read }),
     stub({ end }),
   );
-  return { reads, call, end, request: { ...begin(clock, optionsOf()), turn: 'mine' } };
+  return { reads, call, end, request: { ...startRequest(clock, optionsOf()), reservationName: 'mine' } };
 }
 
 it('a result of the decider ages on its way, and a higher level adds to it', async () => {

@@ -3,18 +3,18 @@ import { READ_STEP, type ReadStepCall, type ReadStepResult, readStepResult } fro
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { mergeRecords } from '@meridian/core/record/merge/merge';
 import type { SessionToken } from '@meridian/core/replication/quorums/session';
-import { decodeStored } from '@meridian/core/replication/stored-record';
+import { decodeRowAsRecord } from '@meridian/core/replication/stored-record';
 import type { Peer } from '../cluster/peer.ts';
 import { forwardHedgeDelayFor } from '../routing/forward.ts';
 import type { ReadOutcome } from '../routing/outcomes.ts';
-import { hopTo } from '../routing/peer-reads.ts';
-import { hedged } from '../routing/replica-reads.ts';
+import { finishedHop } from '../routing/peer-reads.ts';
+import { runHedged } from '../routing/replica-reads.ts';
 import type { Deadline, RunningRequest } from '../runtime/deadline.ts';
-import { noneInTime, noReplicaHere, noReplicaReached } from '../runtime/errors.ts';
+import { noReplicaHere, noReplicaReached, noReplicaRespondedInTime } from '../runtime/errors.ts';
 import type { HedgedAttempt } from '../runtime/timing.ts';
-import { ensureStepBytes, NotAtomic, stepTooLarge } from '../service/several-keys.ts';
+import { checkStepBytesLimit, NotAtomic, stepTooLarge } from '../service/several-keys.ts';
 import type { NodeContext } from '../store/context.ts';
-import { type DeciderContext, hasChoiceOfDecider, routeOf } from './deciders.ts';
+import { type DeciderContext, hasChoiceOfDecider, routeToDecider } from './deciders.ts';
 import type { KeyReservations } from './key-reservations.ts';
 import { catchUpWithNeighbours, mayLagNeighbours } from './neighbours.ts';
 import { NO_TOKEN, type RecordReads } from './record-reads.ts';
@@ -36,7 +36,7 @@ type ByteCounter = ((bytes: number) => void) | undefined;
  * Between nodes, such a read is a `READ_STEP` call (a *step* is an atomic operation on several keys). The call can also
  * take a reservation on its keys or, if it has no keys, end a reservation.
  */
-export class DecidedReads {
+export class DeciderReads {
   readonly #context: Dependencies;
   readonly #reads: RecordReads;
   readonly #reservations: KeyReservations;
@@ -49,7 +49,7 @@ export class DecidedReads {
 
   /** Reads one key. The result includes the decider's record, and whatever the consistency level guarantees. */
   read(key: RecordKey, token: SessionToken, request: RunningRequest): ReadOutcome | Promise<ReadOutcome> {
-    const { level, turn: reservation } = request;
+    const { level, reservationName: reservation } = request;
     // The decider is needed for a reservation, or if a region has several replicas and the level is below `quorum`.
     const needsDecider =
       reservation !== undefined || (hasChoiceOfDecider(this.#context, key) && !countsAllRegions(level));
@@ -97,7 +97,7 @@ export class DecidedReads {
   ): void {
     const { calls } = this.#context;
     this.#reservations.end(reservation);
-    const [peer] = keys.length > 0 ? routeOf(this.#context, keys).peers : [];
+    const [peer] = keys.length > 0 ? routeToDecider(this.#context, keys).peers : [];
     if (peer)
       calls.call(peer.node, requestId, timeoutMs, [READ_STEP, [], reservation], readStepResult).catch(() => undefined);
   }
@@ -112,14 +112,20 @@ export class DecidedReads {
     if (reservation !== null && keys.length === 0) this.#reservations.end(reservation);
     if (!keys.every((key) => catalog.isReplicaHere(key))) throw noReplicaHere();
     const { timeoutMs } = deadline;
-    const request = { requestId, level: 'eventual', timeoutMs, deadline, turn: reservation ?? undefined } as const;
-    if (reservation !== null && keys.length > 0 && peers.sharingStore().some(({ node }) => node === from)) {
+    const request = {
+      requestId,
+      level: 'eventual',
+      timeoutMs,
+      deadline,
+      reservationName: reservation ?? undefined,
+    } as const;
+    if (reservation !== null && keys.length > 0 && peers.nodesSharingOwnStore().some(({ node }) => node === from)) {
       // The caller shares this store, and reads the database itself.
-      await this.#reservations.takeHere(reservation, keys, request);
+      await this.#reservations.takeOnThisNode(reservation, keys, request);
       return [localStore.storeId, null, []];
     }
     try {
-      const found = await this.#readHere(keys, request, keys.length === 1 ? undefined : ensureStepBytes, true);
+      const found = await this.#readHere(keys, request, keys.length === 1 ? undefined : checkStepBytesLimit, true);
       const records = found.map(({ record }) => (record ? encodeRecord(record) : null));
       return [localStore.storeId, found[0]?.stalenessMs ?? null, records];
     } catch (error) {
@@ -134,17 +140,18 @@ export class DecidedReads {
     request: RunningRequest,
     countBytes: ByteCounter,
   ): Outcomes | Promise<Outcomes> {
-    // The route lists the peers to try, in order. With `endsHere`, this store is tried last.
-    const { peers, endsHere } = routeOf(this.#context, keys);
-    if (endsHere && peers.length === 0) return this.#readHere(keys, request, countBytes);
+    // The route lists the peers to try, in order. With `endsAtLocalStore`, this store is tried last.
+    const { peers, endsAtLocalStore } = routeToDecider(this.#context, keys);
+    if (endsAtLocalStore && peers.length === 0) return this.#readHere(keys, request, countBytes);
     const attempts: HedgedAttempt<Outcomes | null>[] = peers.map((peer) => ({
       hedgeDelayMs: forwardHedgeDelayFor(peer),
       run: () => this.#readAtPeer(peer, keys, request, countBytes),
     }));
-    if (endsHere) attempts.push({ hedgeDelayMs: 0, run: async () => await this.#readHere(keys, request, countBytes) });
+    if (endsAtLocalStore)
+      attempts.push({ hedgeDelayMs: 0, run: async () => await this.#readHere(keys, request, countBytes) });
     if (attempts.length === 0)
       throw noReplicaReached(this.#context.catalog.replicas(keys[0] as RecordKey), 'Nothing was read.');
-    return hedged(this.#context, attempts, request.deadline, noneInTime).then(
+    return runHedged(this.#context, attempts, request.deadline, noReplicaRespondedInTime).then(
       (found) => found ?? Promise.reject(stepTooLarge()),
     );
   }
@@ -156,7 +163,7 @@ export class DecidedReads {
     countBytes: ByteCounter,
   ): Promise<Outcomes | null> {
     const { calls, clock } = this.#context;
-    const { requestId, deadline, turn: reservation = null } = request;
+    const { requestId, deadline, reservationName: reservation = null } = request;
     const startedAtMs = clock.monotonicMs();
     const result = await calls.call(
       peer.node,
@@ -169,11 +176,11 @@ export class DecidedReads {
     if (!result) return null;
     const [store, peerStalenessMs, records] = result;
     countBytes?.(records.reduce((sum, bytes) => sum + (bytes?.length ?? 0), 0));
-    const hops = [hopTo(this.#context, peer, startedAtMs)];
+    const hops = [finishedHop(this.#context, peer, startedAtMs)];
     const stalenessMs =
       peerStalenessMs === null ? null : peerStalenessMs + Math.ceil(clock.monotonicMs() - startedAtMs);
     const served = { node: peer.node, region: peer.region, store, asked: 1, answered: 1, hops, rounds: 1, stalenessMs };
-    return records.map((bytes) => ({ ...served, record: bytes ? decodeStored(bytes) : undefined }));
+    return records.map((bytes) => ({ ...served, record: bytes ? decodeRowAsRecord(bytes) : undefined }));
   }
 
   /**
@@ -192,7 +199,7 @@ export class DecidedReads {
       const found = this.#reads.read(keys[0] as RecordKey, NO_TOKEN, request);
       return found instanceof Promise ? found.then((later) => [later]) : [found];
     };
-    const { turn: reservation } = request;
+    const { reservationName: reservation } = request;
     const laggingKeys = keys.filter((key) => mayLagNeighbours(this.#context, key));
     if (keys.length === 0 || (reservation === undefined && laggingKeys.length === 0)) return read();
     const prepare = async (): Promise<void> => {

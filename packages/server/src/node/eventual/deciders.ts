@@ -1,9 +1,9 @@
 import { namespaceIdOf, type RecordKey, type RegionName } from '@meridian/core/base/ids';
 import { sortFew } from '@meridian/core/base/sort-few';
-import { preferenceList, type Replica, shareRegion } from '@meridian/core/cluster/placement/by-distance';
-import { AWAY, VERY_SLOW } from '../cluster/grade.ts';
+import { anyTwoShareRegion, preferenceList, type Replica } from '@meridian/core/cluster/placement/by-distance';
+import { UNAVAILABLE, VERY_SLOW } from '../cluster/grade.ts';
 import type { Peer } from '../cluster/peer.ts';
-import { compareRegions } from '../routing/by-grade.ts';
+import { compareByGradeAndDistance } from '../routing/by-grade.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
 import { isDatabaseStalled } from './stalled-database.ts';
 
@@ -19,22 +19,26 @@ export type DeciderContext = ClusterView & Pick<NodeContext, 'bootstrap' | 'hash
 export interface Route {
   readonly peers: readonly Peer[];
   /** Whether this node's own store is tried last, after the peers. */
-  readonly endsHere: boolean;
+  readonly endsAtLocalStore: boolean;
 }
 
 /** Whether the key has several replicas in some region. Otherwise its nearest replica is its decider. */
 export function hasChoiceOfDecider({ catalog }: Pick<NodeContext, 'catalog'>, key: RecordKey): boolean {
-  return catalog.hasRegionOfSeveralStores && shareRegion(catalog.replicas(key));
+  return catalog.hasRegionOfSeveralStores && anyTwoShareRegion(catalog.replicas(key));
 }
 
 /** The other stores of this region that may decide a key. During a layout change, these are the key's old and new replicas. */
 export function neighboursOf({ catalog, self }: DeciderContext, key: RecordKey): readonly Replica[] {
-  if (!catalog.hasRegionOfSeveralStores && !catalog.change) return [];
+  if (!catalog.hasRegionOfSeveralStores && !catalog.layoutChange) return [];
   return catalog.holders(key).filter(({ store, region }) => region === self.region && store !== self.store);
 }
 
 /** The replicas of a key in one region, in the order in which they decide. */
-export function decidersIn(context: DeciderContext, key: RecordKey, region: RegionName): readonly Replica[] {
+export function replicasInDeciderOrder(
+  context: DeciderContext,
+  key: RecordKey,
+  region: RegionName,
+): readonly Replica[] {
   const { catalog, placement, hashes } = context;
   const replicas = catalog.replicas(key).filter((replica) => replica.region === region);
   if (replicas.length < 2) return replicas;
@@ -50,49 +54,52 @@ export function decidersIn(context: DeciderContext, key: RecordKey, region: Regi
 }
 
 /** Whether keys of one namespace have the same decider while all stores are up. */
-export function haveOneDecider(context: DeciderContext, keys: readonly RecordKey[]): boolean {
+export function haveSameDecider(context: DeciderContext, keys: readonly RecordKey[]): boolean {
   const [region] = regionsByDistance(context, keys[0] as RecordKey);
-  const stores = new Set(keys.map((key) => region && decidersIn(context, key, region)[0]?.store));
+  const stores = new Set(keys.map((key) => region && replicasInDeciderOrder(context, key, region)[0]?.store));
   return stores.size === 1;
 }
 
 /** The stores that hold all these keys, the current decider first. The local region comes first, then the others by distance. */
-export function routeOf(context: DeciderContext, keys: readonly RecordKey[]): Route {
+export function routeToDecider(context: DeciderContext, keys: readonly RecordKey[]): Route {
   const { catalog, peers, self } = context;
   const first = keys[0] as RecordKey;
   const replicaLists = [...new Set(keys.map((key) => catalog.replicas(key)))];
   const holders = regionsByDistance(context, first).flatMap((region, distance) =>
-    decidersIn(context, first, region)
+    replicasInDeciderOrder(context, first, region)
       .filter(({ store }) => replicaLists.every((replicas) => replicas.some((replica) => replica.store === store)))
       .map(({ store }) => ({ store, distance })),
   );
-  // A *grade* rates a store's health, and higher is worse. `AWAY` is the worst: the store is unavailable.
-  const ownGrade = context.status.isStoreReachable && !isDatabaseStalled(context) ? peers.own.grade : AWAY;
+  // A *grade* rates a store's health, and higher is worse. `UNAVAILABLE` is the worst: the store is unavailable.
+  const ownGrade = context.status.isStoreReachable && !isDatabaseStalled(context) ? peers.ownHealth.grade : UNAVAILABLE;
   // Unavailable stores come last, and the others by their region's distance. Within a region, fit stores come first,
   // best grade first.
   const ranked = holders
     .filter(({ store }) => store === self.store || peers.isStoreServing(store, holders.length === 1))
     .map(({ store, distance }) => {
-      const peer = store === self.store ? undefined : peers.ofStore(store);
+      const peer = store === self.store ? undefined : peers.bestNodeOfStore(store);
       const grade = peer ? peers.gradeOf(peer) : ownGrade;
       // Within a grade, a replica with a bad link in its region comes last, because its updates would wait for that link.
-      const rank = grade + ((peer ?? peers.own).hasBadNearLink ? 0.5 : 0);
+      const rank = grade + ((peer ?? peers.ownHealth).hasBadLinkInRegion ? 0.5 : 0);
       const isUnfit = peer ? !peer.isBootstrapped || peers.isRetired(peer) : !isFitHere(context);
       return { peer, grade, rank, distance, isUnfit: Number(isUnfit) };
     })
-    .sort((one, other) => compareRegions(one, other, VERY_SLOW) || one.isUnfit - other.isUnfit || one.rank - other.rank)
+    .sort(
+      (one, other) =>
+        compareByGradeAndDistance(one, other, VERY_SLOW) || one.isUnfit - other.isUnfit || one.rank - other.rank,
+    )
     .map(({ peer }) => peer);
   // `undefined` stands for this node's own store, at which the route ends.
   const here = ranked.indexOf(undefined);
-  return { peers: (here < 0 ? ranked : ranked.slice(0, here)) as Peer[], endsHere: here >= 0 };
+  return { peers: (here < 0 ? ranked : ranked.slice(0, here)) as Peer[], endsAtLocalStore: here >= 0 };
 }
 
 /**
- * Whether this node's store is fit to decide keys. An unresponsive database is not considered here, because `routeOf`
- * includes that in the store's grade (its health rating).
+ * Whether this node's store is fit to decide keys. An unresponsive database is not considered here, because
+ * `routeToDecider` includes that in the store's grade (its health rating).
  */
 function isFitHere({ bootstrap, status }: DeciderContext): boolean {
-  return bootstrap.isBootstrapped() && status.isStoreFit;
+  return bootstrap.isBootstrapped() && status.isStoreFitToCoordinate;
 }
 
 function regionsByDistance({ catalog, peers, self }: DeciderContext, key: RecordKey): readonly RegionName[] {

@@ -20,15 +20,15 @@ it.each<[string, Partial<typeof BEHIND>, number, boolean]>([
         clock,
         status: {},
         store: { shared: {} },
-        appliedSequences: { appliedOf: () => applied },
-        peers: { isStoreServing: () => isServing, ofStore: () => ({ storeId }) },
+        appliedSequences: { appliedSequenceOf: () => applied },
+        peers: { isStoreServing: () => isServing, bestNodeOfStore: () => ({ storeId }) },
       }),
     );
     for (const sequence of [5, 3]) diverted.record(stub({ served: { store: 'eu.a' }, sequence }));
     await diverted.wait(new Deadline(clock, 9_000));
     expect(time.nowMs).toBe(waitedMs);
     await time.sleep(laterMs);
-    expect(diverted.areMissing).toBe(areMissing);
+    expect(diverted.areMissingLocally).toBe(areMissing);
   }),
 );
 
@@ -40,8 +40,8 @@ function afterDiverting({ clock }: StoreAlone, isStoreStalled: boolean) {
       clock,
       status: facts,
       store: { shared: {} },
-      appliedSequences: { appliedOf: () => facts.applied },
-      peers: { isStoreServing: () => facts.isServing, ofStore: () => ({ storeId: 'eu.a' }) },
+      appliedSequences: { appliedSequenceOf: () => facts.applied },
+      peers: { isStoreServing: () => facts.isServing, bestNodeOfStore: () => ({ storeId: 'eu.a' }) },
     }),
   );
   const divert = (sequence: number) => diverted.record(stub({ served: { store: 'eu.a' }, sequence }));
@@ -65,7 +65,7 @@ it('does not give up on diverted writes while the database is stalled', () =>
     const { diverted } = afterDiverting(alone, true);
     await diverted.wait(new Deadline(alone.clock, 9_000));
     await alone.time.sleep(20_000);
-    expect(diverted.areMissing).toBe(true);
+    expect(diverted.areMissingLocally).toBe(true);
   }));
 
 it.each([

@@ -38,7 +38,7 @@ export class DivertedWrites {
   }
 
   /** Whether the database lacks a diverted write that can still arrive. Forgets those that have arrived or cannot. */
-  get areMissing(): boolean {
+  get areMissingLocally(): boolean {
     if (this.#last.size === 0) return false;
     const { clock, appliedSequences, peers } = this.#context;
     // The time limit is meant for a slow link, so it restarts after another stall.
@@ -46,16 +46,16 @@ export class DivertedWrites {
     const isLate = this.#givesUpAtMs !== undefined && clock.monotonicMs() > this.#givesUpAtMs;
     for (const [store, lastSequence] of this.#last) {
       const isReached =
-        peers.isStoreServing(storeNameOf(store)) && peers.ofStore(storeNameOf(store))?.storeId === store;
-      if (isLate || !isReached || appliedSequences.appliedOf(store) >= lastSequence) this.#last.delete(store);
+        peers.isStoreServing(storeNameOf(store)) && peers.bestNodeOfStore(storeNameOf(store))?.storeId === store;
+      if (isLate || !isReached || appliedSequences.appliedSequenceOf(store) >= lastSequence) this.#last.delete(store);
     }
     if (this.#last.size === 0) this.#givesUpAtMs = undefined;
     return this.#last.size > 0;
   }
 
-  /** Like `areMissing`, but only if some of the writes were diverted because of a stall. */
+  /** Like `areMissingLocally`, but only if some of the writes were diverted because of a stall. */
   get areMissingAfterStall(): boolean {
-    return this.#isAfterStall && this.areMissing;
+    return this.#isAfterStall && this.areMissingLocally;
   }
 
   /**
@@ -75,7 +75,7 @@ export class DivertedWrites {
       this.#runningPoll = undefined;
     });
     return deadline
-      .share(1 / 2)
+      .subDeadline(1 / 2)
       .race(
         this.#runningPoll,
         () =>
@@ -94,8 +94,8 @@ export class DivertedWrites {
     const { appliedSequences, clock } = this.#context;
     const awaitedSequences = [...this.#last];
     while (
-      this.areMissing &&
-      awaitedSequences.some(([store, lastSequence]) => appliedSequences.appliedOf(store) < lastSequence)
+      this.areMissingLocally &&
+      awaitedSequences.some(([store, lastSequence]) => appliedSequences.appliedSequenceOf(store) < lastSequence)
     ) {
       if (deadline.isOver) throw storeUnreachable();
       await sleep(clock, POLL_MS);
@@ -105,6 +105,6 @@ export class DivertedWrites {
   async #poll(): Promise<void> {
     const { clock } = this.#context;
     const untilMs = clock.monotonicMs() + WAIT_MS;
-    while (this.areMissing && clock.monotonicMs() < untilMs) await sleep(clock, POLL_MS);
+    while (this.areMissingLocally && clock.monotonicMs() < untilMs) await sleep(clock, POLL_MS);
   }
 }

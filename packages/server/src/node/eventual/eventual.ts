@@ -7,7 +7,7 @@ import type { CallHandlers } from '../cluster/handlers.ts';
 import type { NodeContext } from '../store/context.ts';
 import { AbsentRecords } from './absent-records.ts';
 import type { AwaitedClaims } from './awaited-claims.ts';
-import { DecidedReads } from './decided-reads.ts';
+import { DeciderReads } from './decided-reads.ts';
 import { DivertedWrites } from './diverted-writes.ts';
 import { KeyReservations } from './key-reservations.ts';
 import { ReadBeforeWrite } from './read-before-write.ts';
@@ -17,7 +17,7 @@ import { RecordWrites } from './record-writes.ts';
 type Dependencies = Pick<
   NodeContext,
   // The store, and the data that it may lack.
-  | ('store' | 'localStore' | 'storeChunks' | 'askToWrite')
+  | ('store' | 'localStore' | 'storeChunks' | 'waitUntilWritable')
   | ('appliedSequences' | 'bootstrap' | 'catchUp' | 'incompleteStores' | 'lostKeys' | 'status')
   // The other replicas, and the means of reaching them.
   | ('self' | 'catalog' | 'placement' | 'peers' | 'calls' | 'sharedCalls')
@@ -30,14 +30,14 @@ interface Collaborators {
   readonly awaitedClaims: AwaitedClaims;
   /**
    * Prepares a stored row for a peer that reads it. This node may know that Paxos has chosen a strong key's value
-   * before the row on disk says so. `ofBytes` adds that fact.
+   * before the row on disk says so. `visibleBytes` adds that fact.
    */
-  readonly view: { ofBytes(key: RecordKey, bytes: Uint8Array): Uint8Array };
+  readonly view: { visibleBytes(key: RecordKey, bytes: Uint8Array): Uint8Array };
 }
 
 export interface Eventual {
   readonly recordReads: RecordReads;
-  readonly decidedReads: DecidedReads;
+  readonly deciderReads: DeciderReads;
   readonly recordWrites: RecordWrites;
   readonly absentRecords: AbsentRecords;
   readonly calls: CallHandlers<
@@ -51,15 +51,15 @@ export function buildEventual(context: Dependencies, { awaitedClaims, view }: Co
   const absentRecords = new AbsentRecords(context);
   // Tracks the writes that went to other regions while this node's database was unavailable.
   const diverted = new DivertedWrites(context);
-  const recordReads = new RecordReads(context, absentRecords, diverted, (key, bytes) => view.ofBytes(key, bytes));
+  const recordReads = new RecordReads(context, absentRecords, diverted, (key, bytes) => view.visibleBytes(key, bytes));
   const reservations = new KeyReservations(context);
   // Reads a key at its *decider*, the replica that serializes the key's read-modify-writes in a region.
-  const decidedReads = new DecidedReads(context, recordReads, reservations);
+  const deciderReads = new DeciderReads(context, recordReads, reservations);
   const readBeforeWrite = new ReadBeforeWrite(context, recordReads, absentRecords);
   const recordWrites = new RecordWrites(context, readBeforeWrite, awaitedClaims, reservations, diverted);
   return {
     recordReads,
-    decidedReads,
+    deciderReads,
     recordWrites,
     absentRecords,
     calls: {
@@ -67,7 +67,7 @@ export function buildEventual(context: Dependencies, { awaitedClaims, view }: Co
       [READ]: (call, _from, _request, deadline) => recordReads.onCall(call, deadline),
       [READ_MANY]: ([, keys]) => recordReads.onManyCall(keys),
       [READ_STEP]: (call, from, request, deadline) =>
-        decidedReads.onCall(from, call, request[REQUEST_FIELD.requestId], deadline),
+        deciderReads.onCall(from, call, request[REQUEST_FIELD.requestId], deadline),
       [WRITE]: (call, from, request, deadline) => recordWrites.onCall(from, request, call, deadline),
       [WRITE_MANY]: (call, _from, request, deadline) => recordWrites.onManyCall(request, call, deadline),
       [WRITE_STEP]: (call, from, request, deadline) => recordWrites.onStepCall(from, request, call, deadline),

@@ -2,21 +2,27 @@ import { MeridianError } from '@meridian/core/base/errors';
 import { type NodeName, type RecordKey, type StoreId, storeNameOf } from '@meridian/core/base/ids';
 import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
 import { EXTRA } from '@meridian/core/protocol/extra-fields';
-import type { RowEntries } from '@meridian/core/protocol/message-fields';
-import { NOTHING_SEEN } from '@meridian/core/record/causality/context';
+import type { WireRows } from '@meridian/core/protocol/message-fields';
+import { EMPTY_CONTEXT } from '@meridian/core/record/causality/context';
 import type { VersionedRecord } from '@meridian/core/record/entries/record';
 import { hasNewerWriteAt } from '@meridian/core/record/merge/update';
-import { hasUnseenFieldOf } from '@meridian/core/record/write/unseen-writes';
-import { decodeStored, isReadable } from '@meridian/core/replication/stored-record';
+import { hasUnseenFieldChangeBy } from '@meridian/core/record/write/unseen-writes';
+import { decodeRowAsRecord, isReadable } from '@meridian/core/replication/stored-record';
 import { CallFailed } from '../cluster/calls.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { RunningRequest } from '../runtime/deadline.ts';
-import { SUSPECT_MS } from '../runtime/limits.ts';
+import { PEER_TIMEOUT_MS } from '../runtime/limits.ts';
 import { sleep } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
-import { changedSinceRead, hasWrittenSince, type KeyAccess } from '../store/writes/next-record.ts';
-import { type DeciderContext, decidersIn, neighboursOf } from './deciders.ts';
-import { FETCH_MS, mayLagNeighbours, mergeFetched, untilNeighboursAreMet, withoutLate } from './neighbours.ts';
+import { changedSinceReadError, hasWrittenSince, type KeyAccess } from '../store/writes/next-record.ts';
+import { type DeciderContext, neighboursOf, replicasInDeciderOrder } from './deciders.ts';
+import {
+  mayLagNeighbours,
+  mergeFetched,
+  NEIGHBOUR_FETCH_TIMEOUT_MS,
+  untilNeighboursConnect,
+  withoutSlowNeighbours,
+} from './neighbours.ts';
 
 type Dependencies = DeciderContext &
   Pick<NodeContext, 'calls' | 'clock' | 'clusterClock' | 'lifecycle' | 'localStore' | 'sleeps'>;
@@ -29,7 +35,7 @@ type Dependencies = DeciderContext &
 interface AnnouncedUpdate {
   readonly keys: readonly RecordKey[];
   /** Set if the update must restart: a neighbour has announced one of the same keys, or has not responded. */
-  isOvertaken: boolean;
+  mustRestart: boolean;
 }
 
 /** The timeout for a neighbour that is unlikely to be deciding, and may never respond: it has a stalled disk, no database or bad links. */
@@ -77,23 +83,23 @@ export class Handover {
     const keys = accesses.map(({ key }) => key);
     const accessWithRead = accesses.find(dependsOnRead);
     while (keys.some((key) => mayLagNeighbours(this.#context, key))) {
-      const announced = { keys, isOvertaken: false };
+      const announced = { keys, mustRestart: false };
       this.#announced.add(announced);
       try {
-        if (!(await this.#announce(keys, request))) announced.isOvertaken = true;
+        if (!(await this.#announce(keys, request))) announced.mustRestart = true;
         await this.#rejectIfStale(accesses);
       } finally {
         this.#announced.delete(announced);
       }
-      if (!announced.isOvertaken) break;
-      if (accessWithRead) throw changedSinceRead(accessWithRead.key);
+      if (!announced.mustRestart) break;
+      if (accessWithRead) throw changedSinceReadError(accessWithRead.key);
       // Any other write has nothing to reread, so it is only announced again. The delay keeps two such writes from colliding every time.
       await sleep(clock, REANNOUNCE_MS * this.#rankAmongNeighbours(keys));
       if (request.deadline.leftMs < request.timeoutMs / 4) throw announcementFailedError();
     }
     // The next decider may have taken over as soon as this node announced its shutdown.
     if (lifecycle.isStopping && this.#neighboursOf(keys).length > 0)
-      throw accessWithRead ? changedSinceRead(accessWithRead.key) : stoppingError();
+      throw accessWithRead ? changedSinceReadError(accessWithRead.key) : stoppingError();
     const committing = commitWrite();
     this.#committing.add(committing);
     return await committing.finally(() => this.#committing.delete(committing));
@@ -111,7 +117,7 @@ export class Handover {
     this.#recordRival(from, keys);
     const announcedKeys = new Set(keys);
     for (const announced of this.#announced)
-      if (announced.keys.some((key) => announcedKeys.has(key))) announced.isOvertaken = true;
+      if (announced.keys.some((key) => announcedKeys.has(key))) announced.mustRestart = true;
     return Promise.allSettled(this.#committing);
   }
 
@@ -123,25 +129,27 @@ export class Handover {
   #recordRival(from: NodeName, keys: readonly RecordKey[]): void {
     const { clock, peers, self } = this.#context;
     const peer = peers.get(from);
-    if (peer) peer.decidingAtMs = clock.monotonicMs();
-    if (peer && keys.some((key) => decidersIn(this.#context, key, self.region)[0]?.store === self.store))
-      for (const node of peers.nodesOf(peer.storeName)) node.rivalAtMs = clock.monotonicMs();
+    if (peer) peer.lastSeenDecidingAtMs = clock.monotonicMs();
+    if (peer && keys.some((key) => replicasInDeciderOrder(this.#context, key, self.region)[0]?.store === self.store))
+      for (const node of peers.nodesOf(peer.storeName)) node.lastSeenAsRivalAtMs = clock.monotonicMs();
   }
 
   #neighboursOf(keys: readonly RecordKey[]): readonly Peer[] {
     const { peers } = this.#context;
     const stores = new Set(keys.flatMap((key) => neighboursOf(this.#context, key).map(({ store }) => store)));
     return [...stores]
-      .flatMap((store) => peers.ofStore(store) ?? [])
-      .filter((peer) => peers.isLive(peer) && !peers.isQuiet(peer) && !peers.isRetired(peer));
+      .flatMap((store) => peers.bestNodeOfStore(store) ?? [])
+      .filter((peer) => peers.isLive(peer) && !peers.isPingOverdue(peer) && !peers.isRetired(peer));
   }
 
   /** Returns whether every neighbour that may be deciding has responded. If a neighbour is down, the next attempt skips it. */
   async #announce(keys: readonly RecordKey[], request: RunningRequest): Promise<boolean> {
     const { calls, clock } = this.#context;
     let haveAllResponded = true;
-    const ask = ({ node }: Peer, isAwaited: boolean): Promise<RowEntries> => {
-      const timeoutMs = Math.ceil(Math.min(isAwaited ? FETCH_MS : SHORT_FETCH_TIMEOUT_MS, request.deadline.leftMs / 4));
+    const ask = ({ node }: Peer, isAwaited: boolean): Promise<WireRows> => {
+      const timeoutMs = Math.ceil(
+        Math.min(isAwaited ? NEIGHBOUR_FETCH_TIMEOUT_MS : SHORT_FETCH_TIMEOUT_MS, request.deadline.leftMs / 4),
+      );
       return calls
         .call(node, request.requestId, timeoutMs, [FETCH, keys], fetchResult, [[EXTRA.isDeciding, true]])
         .catch((error: unknown) => {
@@ -149,16 +157,16 @@ export class Handover {
           return [];
         });
     };
-    await untilNeighboursAreMet(this.#context, keys, request);
+    await untilNeighboursConnect(this.#context, keys, request);
     const neighbours = this.#neighboursOf(keys);
     // Slow neighbours that have announced nothing recently are not deciding, and may be omitted.
-    const possibleDeciders = withoutLate(this.#context, neighbours, keys);
+    const possibleDeciders = withoutSlowNeighbours(this.#context, neighbours, keys);
     const responses = neighbours.flatMap((peer) => {
-      const { isServing, isLeaving, upAtMs } = peer;
-      if (possibleDeciders.includes(peer)) return ask(peer, isServing || isLeaving);
+      const { isServing, isShuttingDown, connectedAtMs } = peer;
+      if (possibleDeciders.includes(peer)) return ask(peer, isServing || isShuttingDown);
       // A reconnected neighbour may have decided alone while it was cut off. But a bad link reconnects all
       // the time, so use the short timeout.
-      return clock.monotonicMs() - upAtMs <= SUSPECT_MS ? ask(peer, false) : [];
+      return clock.monotonicMs() - connectedAtMs <= PEER_TIMEOUT_MS ? ask(peer, false) : [];
     });
     await mergeFetched(this.#context, await Promise.all(responses), request);
     return haveAllResponded;
@@ -172,18 +180,18 @@ export class Handover {
     const { clusterClock, localStore, peers, self } = this.#context;
     const accessesWithRead = accesses.filter(dependsOnRead);
     const records = await localStore.readAllBytes(accessesWithRead.map(({ key }) => key));
-    for (const [at, { key, update, rejectsOverlap, context = NOTHING_SEEN }] of accessesWithRead.entries()) {
+    for (const [at, { key, update, rejectsOverlap, context = EMPTY_CONTEXT }] of accessesWithRead.entries()) {
       const bytes = records[at];
-      const record = bytes && isReadable(bytes) ? decodeStored(bytes) : undefined;
+      const record = bytes && isReadable(bytes) ? decodeRowAsRecord(bytes) : undefined;
       // `update` marks a read-modify-write. Otherwise the client has asked, with `rejectsOverlap`, that its write be
       // rejected if there are writes that it has not seen.
       const hasUnseenWriteFrom = (store: StoreId): boolean =>
-        peers.ofStore(storeNameOf(store))?.region === self.region &&
+        peers.bestNodeOfStore(storeNameOf(store))?.region === self.region &&
         (update
           ? hasWrittenSince(record, context, store)
           : hasNewerWriteAt(store, record as VersionedRecord, context, clusterClock.wallMs()) ||
-            (rejectsOverlap === 'region' && hasUnseenFieldOf(store, record as VersionedRecord, context)));
-      if ([...(record?.vector.keys() ?? [])].some(hasUnseenWriteFrom)) throw changedSinceRead(key);
+            (rejectsOverlap === 'region' && hasUnseenFieldChangeBy(store, record as VersionedRecord, context)));
+      if ([...(record?.vector.keys() ?? [])].some(hasUnseenWriteFrom)) throw changedSinceReadError(key);
     }
   }
 }

@@ -1,7 +1,7 @@
 import { statusWith } from '@meridian/core/cluster/node-status.testing';
 import { describe, expect, it } from 'vitest';
 import { codeOf, optionsOf } from '../cluster.testing.ts';
-import { begin } from '../runtime/deadline.ts';
+import { startRequest } from '../runtime/deadline.ts';
 import { storedKey, stub } from '../store/context.testing.ts';
 import { onStore, type StoreAlone } from '../store/store.testing.ts';
 import { KeyReservations } from './key-reservations.ts';
@@ -11,9 +11,9 @@ function turnsAt({ clock }: StoreAlone, isVerified = true) {
     new KeyReservations(stub({ clock, status: statusWith(() => ({ isVerified })) })),
     storedKey('a'),
   ];
-  const request = (more = {}) => begin(clock, optionsOf({ timeoutMs: 9_000, ...more }));
+  const request = (more = {}) => startRequest(clock, optionsOf({ timeoutMs: 9_000, ...more }));
   return {
-    take: () => turns.takeHere('mine', [key], request()),
+    take: () => turns.takeOnThisNode('mine', [key], request()),
     /** Resolves with the time of the write, unless it has an error. */
     write: (more = {}, error?: Error) =>
       turns.whenUnreserved([{ key }], request(more), async () => [error ?? clock.monotonicMs()]),
@@ -42,7 +42,7 @@ describe('a reservation on a key', () => {
     onStore(async (alone) => {
       const { take, write } = turnsAt(alone);
       await take();
-      await write({ turn: 'mine' }, error);
+      await write({ reservationName: 'mine' }, error);
       expect(await write()).toEqual([untilMs]);
     }),
   );

@@ -15,7 +15,7 @@ interface Reservation {
   readonly keys: readonly RecordKey[];
   cancelTimer: CancelTimer;
   /** The other nodes of this store that were asked for the same reservation. */
-  siblings?: readonly NodeName[];
+  otherNodes?: readonly NodeName[];
 }
 
 /** A reservation expires this long after its last read, because its node may have failed. */
@@ -48,9 +48,9 @@ export class KeyReservations {
   async take(name: string, keys: readonly RecordKey[], request: RunningRequest): Promise<void> {
     const { peers, self } = this.#context;
     // Here `siblings` are not values, but the other healthy nodes that share this store.
-    const siblings = peers.sharingStore().flatMap((peer) => (peers.gradeOf(peer) === WELL ? peer.node : []));
+    const siblings = peers.nodesSharingOwnStore().flatMap((peer) => (peers.gradeOf(peer) === WELL ? peer.node : []));
     for (const node of [self.node, ...siblings].sort()) {
-      if (node === self.node) await this.takeHere(name, keys, request);
+      if (node === self.node) await this.takeOnThisNode(name, keys, request);
       else
         await this.#reserveAtNode(
           node,
@@ -60,7 +60,7 @@ export class KeyReservations {
         );
     }
     const reservation = this.#reservations.get(name);
-    if (reservation) reservation.siblings = siblings;
+    if (reservation) reservation.otherNodes = siblings;
   }
 
   /** Requests a reservation from another node of this store. With no keys, ends the reservation. */
@@ -71,7 +71,7 @@ export class KeyReservations {
   }
 
   /** Like `take`, but only on this node. */
-  takeHere(name: string, keys: readonly RecordKey[], { deadline }: RunningRequest): Promise<void> {
+  takeOnThisNode(name: string, keys: readonly RecordKey[], { deadline }: RunningRequest): Promise<void> {
     const timer = (): CancelTimer => this.#context.clock.timer(RESERVATION_MS, () => this.end(name));
     const existing = this.#reservations.get(name);
     // Extend an existing reservation, unless it is too old or for other keys. In that case, end it and queue again, so
@@ -100,7 +100,7 @@ export class KeyReservations {
           resolve();
         });
       this.#locks
-        .hold({ namespace: '', isExclusive: true, timeoutMs: deadline.leftMs }, keys, untilEnded)
+        .withLocks({ namespace: '', isExclusive: true, timeoutMs: deadline.leftMs }, keys, untilEnded)
         .catch(reject);
     });
   }
@@ -110,7 +110,7 @@ export class KeyReservations {
     this.#reservations.delete(name);
     reservation?.cancelTimer();
     reservation?.unlock();
-    for (const node of reservation?.siblings ?? []) void this.#reserveAtNode(node, name, [], RESERVATION_MS);
+    for (const node of reservation?.otherNodes ?? []) void this.#reserveAtNode(node, name, [], RESERVATION_MS);
   }
 
   /**
@@ -119,7 +119,7 @@ export class KeyReservations {
    */
   whenUnreserved<Result>(
     writes: readonly { readonly key: RecordKey }[],
-    { turn: reservation, deadline }: RunningRequest,
+    { reservationName: reservation, deadline }: RunningRequest,
     store: () => Promise<readonly Result[]>,
   ): Promise<readonly Result[]> {
     if (this.#reservations.size === 0) return store();
@@ -129,7 +129,7 @@ export class KeyReservations {
         return results;
       });
     const keys = writes.map(({ key }) => key);
-    return this.#locks.hold({ namespace: '', isExclusive: false, timeoutMs: deadline.leftMs }, keys, async () => {
+    return this.#locks.withLocks({ namespace: '', isExclusive: false, timeoutMs: deadline.leftMs }, keys, async () => {
       if (deadline.isOver) throw tooManyWaiting();
       if (!this.#context.status.mayWrite) throw notReadyToWrite();
       return await store();

@@ -1,7 +1,7 @@
 import { statusWith } from '@meridian/core/cluster/node-status.testing';
 import { expect, it } from 'vitest';
 import { storedKey, stub } from '../store/context.testing.ts';
-import { mayHaveMissed } from './missed-writes.ts';
+import { mayHaveMissedWrites } from './missed-writes.ts';
 
 const RETURNED = {
   isBehind: true,
@@ -25,9 +25,9 @@ it.each([
 ])('a store that was away %s', (_title, changes, fetches) => {
   const { isBehind, mode, isReplica, isStalled, replicaIn, peerIn, isAwaited } = { ...RETURNED, ...changes };
   const self = { store: 'own', region: 'us' };
-  const context = stub<Parameters<typeof mayHaveMissed>[0]>({
+  const context = stub<Parameters<typeof mayHaveMissedWrites>[0]>({
     self,
-    catchUp: { isBehind, awaits: () => isAwaited },
+    catchUp: { isBehind, delaysReadinessFor: () => isAwaited },
     status: statusWith(() => (isStalled ? { store: 'stalled' } : {})),
     catalog: {
       byId: () => ({ mode }),
@@ -36,5 +36,5 @@ it.each([
     },
     peers: { otherStores: () => [['third', [{ region: peerIn }]]] },
   });
-  expect(mayHaveMissed(context, storedKey('a'))).toBe(fetches);
+  expect(mayHaveMissedWrites(context, storedKey('a'))).toBe(fetches);
 });

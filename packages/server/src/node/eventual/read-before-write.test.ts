@@ -18,7 +18,7 @@ it.each<[string, Partial<typeof LOST>, string[]]>([
   ['merges nothing if the replica lacks the key too', { isAtPeer: false }, ['asked']],
   ['does not bring back a key that was removed during the read', { isRemovedMeanwhile: true }, ['asked', 'asked']],
 ])('before a write, a store %s', async (_name, given, expected) => {
-  const { hasOwn, isHere, isAtPeer, isRemovedMeanwhile } = { ...LOST, ...given };
+  const { hasOwn: includesThisStore, isHere, isAtPeer, isRemovedMeanwhile } = { ...LOST, ...given };
   const events: string[] = [];
   const clock = stub<Clock>({ monotonicMs: () => 0, timer: () => vi.fn() });
   let removed: object | undefined;
@@ -34,8 +34,8 @@ it.each<[string, Partial<typeof LOST>, string[]]>([
       store: {},
       catchUp: {},
       self: { store: 'us', region: 'us' },
-      incompleteStores: { hasOwn },
-      lostKeys: { has: () => false },
+      incompleteStores: { includesThisStore },
+      lostKeys: { mayBeLost: () => false },
       bootstrap: { isBootstrapped: () => true },
       sharedCalls: { reads: { ask } },
       catalog: { byId: () => undefined, replicas: () => [{ store: 'eu', region: 'eu' }] },
@@ -43,11 +43,11 @@ it.each<[string, Partial<typeof LOST>, string[]]>([
         rttMs: () => 1,
         gradeOf: () => WELL,
         isStoreLive: () => true,
-        ofStore: () => ({ isBootstrapped: true }),
+        bestNodeOfStore: () => ({ isBootstrapped: true }),
       },
       localStore: {
         read: async () => (isHere ? RECORD : undefined),
-        removedFrom: () => removed,
+        removalSummaryOf: () => removed,
         merge: vi.fn().mockImplementation(async () => events.push('merged')),
       },
     }),
@@ -57,5 +57,5 @@ it.each<[string, Partial<typeof LOST>, string[]]>([
   const write = stub<KeyAccess>({ key: storedKey('k') });
   const request = stub<RunningRequest>({ level: 'eventual', deadline: new Deadline(clock, 1_000) });
   await readBefore.read(write, request);
-  expect([readBefore.isNeeded(write, request), events]).toEqual([hasOwn, expected]);
+  expect([readBefore.isNeeded(write, request), events]).toEqual([includesThisStore, expected]);
 });

@@ -1,30 +1,30 @@
 import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
-import { BY_DOT, type Context, coveringVector } from '@meridian/core/record/causality/context';
+import { type Context, coveringVector, SELECT_BY_DOT } from '@meridian/core/record/causality/context';
 import { covers, descends, EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { dependsOnPresence } from '@meridian/core/record/mutation';
 import type { ReadOutcome } from '../routing/outcomes.ts';
-import { readBootstrapped } from '../routing/replica-reads.ts';
+import { readFromBootstrappedReplica } from '../routing/replica-reads.ts';
 import type { RunningRequest } from '../runtime/deadline.ts';
 import type { NodeContext } from '../store/context.ts';
-import { storeWithin } from '../store/health/readiness.ts';
+import { withSharedStoreTimeout } from '../store/health/readiness.ts';
 import type { KeyAccess } from '../store/writes/next-record.ts';
 import type { AbsentRecords } from './absent-records.ts';
-import { fetchMissed, mayHaveMissed } from './missed-writes.ts';
+import { fetchMissedWrites, mayHaveMissedWrites } from './missed-writes.ts';
 import { type QuorumContext, readQuorum } from './quorum-reads.ts';
 import type { RecordReads } from './record-reads.ts';
 
 type Dependencies = QuorumContext & Pick<NodeContext, 'appliedSequences' | 'catchUp' | 'lifecycle'>;
 
-export interface ReadBefore extends Pick<ReadOutcome, 'rounds' | 'hops'> {
+export interface PriorRead extends Pick<ReadOutcome, 'rounds' | 'hops'> {
   /**
    * The key's version vector as read from a majority. Set only at level strong, for changes such as a create or a delete, whose outcome
    * depends on whether the key has a value.
    */
-  readonly majority?: VersionVector | undefined;
+  readonly majorityVector?: VersionVector | undefined;
 }
 
-export const NOTHING_READ: ReadBefore = { rounds: 0, hops: [] };
+export const NOTHING_READ: PriorRead = { rounds: 0, hops: [] };
 
 /**
  * How long a put waits for versions that the client has seen and this store lacks. They are usually in flight. After
@@ -65,34 +65,37 @@ export class ReadBeforeWrite {
   isNeeded(write: KeyAccess, request: RunningRequest): boolean {
     if (!this.#context.bootstrap.isBootstrapped()) return true;
     // This store is known to have lost rows.
-    if (this.#context.incompleteStores.hasOwn) return true;
-    if (mayHaveMissed(this.#context, write.key)) return true;
+    if (this.#context.incompleteStores.includesThisStore) return true;
+    if (mayHaveMissedWrites(this.#context, write.key)) return true;
     if (mustReadMajority(write, request) || this.#lacksSession(write, request)) return true;
     const { key, mutation, context } = write;
     if (!context || !mutation) return false;
     if (mutation.kind === 'edit') return Boolean(write.rejectsOverlap);
-    // `own` is an earlier write by the same client, which the context's vector does not cover.
-    return context.own !== undefined || needsAllPartialUpdates(context) || this.#isLastWriterWins(key);
+    // `extraDot` is an earlier write by the same client, which the context's vector does not cover.
+    return context.extraDot !== undefined || needsAllPartialUpdates(context) || this.#isLastWriterWins(key);
   }
 
-  async read(write: KeyAccess, request: RunningRequest): Promise<ReadBefore> {
+  async read(write: KeyAccess, request: RunningRequest): Promise<PriorRead> {
     const { key } = write;
-    if (mayHaveMissed(this.#context, key)) await fetchMissed(this.#context, [key], request);
-    const lostRowRead = this.#context.incompleteStores.hasOwn ? await this.#fetchLostRow(key, request) : undefined;
+    if (mayHaveMissedWrites(this.#context, key)) await fetchMissedWrites(this.#context, [key], request);
+    const lostRowRead = this.#context.incompleteStores.includesThisStore
+      ? await this.#fetchLostRow(key, request)
+      : undefined;
     const current = await this.#readCurrent(write, request);
     if (current) await this.#merge(key, current, request);
-    // `mergedBefore` is set if a replica had merged these writes and yet has no record, so their values were deleted.
-    if (current?.mergedBefore && !this.#context.bootstrap.isBootstrapped())
-      await storeWithin(
+    // `claimsBeforeRead` is set if a replica had merged these writes and yet has no record, so their values were
+    // deleted.
+    if (current?.claimsBeforeRead && !this.#context.bootstrap.isBootstrapped())
+      await withSharedStoreTimeout(
         this.#context,
         request.deadline.leftMs,
-        this.#absentRecords.remove([key], current.mergedBefore),
+        this.#absentRecords.remove([key], current.claimsBeforeRead),
       );
     const contextRead = await this.#fetchContextVersions(write, request);
     return {
       rounds: (lostRowRead?.rounds ?? 0) + (current?.rounds ?? 0) + (contextRead?.rounds ?? 0),
       hops: [...(lostRowRead?.hops ?? []), ...(current?.hops ?? []), ...(contextRead?.hops ?? [])],
-      majority: isDecidedByMajority(write, request) ? (current?.record?.vector ?? EMPTY_VECTOR) : undefined,
+      majorityVector: isDecidedByMajority(write, request) ? (current?.record?.vector ?? EMPTY_VECTOR) : undefined,
     };
   }
 
@@ -102,15 +105,16 @@ export class ReadBeforeWrite {
    */
   async #fetchLostRow(key: RecordKey, request: RunningRequest): Promise<ReadOutcome | undefined> {
     const { localStore } = this.#context;
-    const inTime = <Result>(work: Promise<Result>) => storeWithin(this.#context, request.deadline.leftMs, work);
+    const inTime = <Result>(work: Promise<Result>) =>
+      withSharedStoreTimeout(this.#context, request.deadline.leftMs, work);
     if (await inTime(localStore.read(key))) return undefined;
     const id = namespaceIdOf(key);
-    const removedBefore = localStore.removedFrom(id);
-    const found = await readBootstrapped(this.#context, { key, token: null, request });
+    const removedBefore = localStore.removalSummaryOf(id);
+    const found = await readFromBootstrappedReplica(this.#context, { key, token: null, request });
     if (!found?.record) return found;
     const row = { key, bytes: encodeRecord(found.record) };
     // The key may have been deleted and garbage-collected while the response was in flight. Only a new read can determine that.
-    if (localStore.removedFrom(id) !== removedBefore) return this.#fetchLostRow(key, request);
+    if (localStore.removalSummaryOf(id) !== removedBefore) return this.#fetchLostRow(key, request);
     await inTime(localStore.merge([row], true));
     return found;
   }
@@ -127,7 +131,7 @@ export class ReadBeforeWrite {
     if (this.#lacksSession(write, request)) return this.#reads.read(key, session, request);
     return this.#context.bootstrap.isBootstrapped()
       ? undefined
-      : readBootstrapped(this.#context, { key, token: null, request });
+      : readFromBootstrappedReplica(this.#context, { key, token: null, request });
   }
 
   /** Fetches and merges the versions that the client's context includes and this store lacks, if the write needs them. */
@@ -139,27 +143,31 @@ export class ReadBeforeWrite {
     const isEdit = mutation?.kind === 'edit';
     if (!context || (isEdit && !rejectsOverlap)) return undefined;
     const needsAll = isEdit || needsAllPartialUpdates(context);
-    if (!(context.own || needsAll || isLastWriterWins)) return undefined;
-    const localRecord = await storeWithin(this.#context, request.deadline.leftMs, this.#context.localStore.read(key));
+    if (!(context.extraDot || needsAll || isLastWriterWins)) return undefined;
+    const localRecord = await withSharedStoreTimeout(
+      this.#context,
+      request.deadline.leftMs,
+      this.#context.localStore.read(key),
+    );
     const localVector = localRecord?.vector ?? EMPTY_VECTOR;
     const contextVector = coveringVector(context);
     const lacksValues = isLastWriterWins
       ? !descends(localVector, contextVector)
-      : !!context.own && !covers(localVector, context.own);
+      : !!context.extraDot && !covers(localVector, context.extraDot);
     if (!lacksValues && (!needsAll || descends(localVector, contextVector))) return undefined;
     // Without the missing versions a delete must fail, because it cannot remove them. A put proceeds, and becomes their sibling.
     return mutation?.kind === 'delete' && lacksValues
       ? this.#fetch(key, context, request)
-      : this.catchUp(key, context, request);
+      : this.catchUpWithContext(key, context, request);
   }
 
   /** Merges the versions that a context includes into this store, if they can be fetched quickly. Never rejects. */
-  catchUp(key: RecordKey, context: Context, request: RunningRequest): Promise<ReadOutcome | undefined> {
+  catchUpWithContext(key: RecordKey, context: Context, request: RunningRequest): Promise<ReadOutcome | undefined> {
     return this.#fetch(key, context, request, CONTEXT_WAIT_MS).catch(() => undefined);
   }
 
   async #fetch(key: RecordKey, context: Context, request: RunningRequest, waitMs?: number): Promise<ReadOutcome> {
-    const deadline = request.deadline.share(1 / 2, waitMs);
+    const deadline = request.deadline.subDeadline(1 / 2, waitMs);
     const read = await this.#reads.read(key, coveringVector(context), { ...request, level: 'session', deadline });
     await this.#merge(key, read, request);
     return read;
@@ -168,7 +176,7 @@ export class ReadBeforeWrite {
   async #merge(key: RecordKey, { record }: ReadOutcome, { deadline }: RunningRequest): Promise<void> {
     if (!record) return;
     const merged = this.#context.localStore.merge([{ key, bytes: encodeRecord(record) }]);
-    await storeWithin(this.#context, deadline.leftMs, merged);
+    await withSharedStoreTimeout(this.#context, deadline.leftMs, merged);
   }
 
   #lacksSession({ key, session }: KeyAccess, { level }: RunningRequest): boolean {
@@ -185,8 +193,8 @@ export class ReadBeforeWrite {
  * Whether this store needs all partial updates that the client has seen: the client has read counters in fields, or
  * replaces only one of several conflicting values.
  */
-function needsAllPartialUpdates({ fieldTotals, shownAs }: Context): boolean {
-  return fieldTotals !== undefined || shownAs === BY_DOT;
+function needsAllPartialUpdates({ fieldTotals, valueSelector }: Context): boolean {
+  return fieldTotals !== undefined || valueSelector === SELECT_BY_DOT;
 }
 
 function mustReadMajority({ mutation }: KeyAccess, { level }: RunningRequest): boolean {

@@ -19,7 +19,7 @@ export function repairReplicas(
   const bytes = encodeRecord(read.merged);
   for (const store of stale) {
     metrics.readRepairs += 1;
-    const peer = peers.ofStore(store);
+    const peer = peers.bestNodeOfStore(store);
     const repaired =
       store === self.store
         ? localStore.merge([{ key, bytes }])

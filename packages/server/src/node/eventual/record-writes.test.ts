@@ -19,7 +19,7 @@ const STALLED = {
   isStoreWorking: false,
   isEuStalled: false,
   euRejectsWith: 'STORE_FULL' as ErrorCode,
-  areMissing: false,
+  areMissingLocally: false,
   areMissingAfterStall: false,
   willArrive: true,
 };
@@ -54,7 +54,7 @@ function nodeWith(given: Partial<typeof STALLED>) {
         gradeOf: () => WELL,
         isStoreServing: () => true,
         sharesStore: ({ storeName }) => storeName === 'us',
-        ofStore: (name) => ({
+        bestNodeOfStore: (name) => ({
           node: name,
           storeName: name,
           isStoreShared: true,
@@ -66,13 +66,13 @@ function nodeWith(given: Partial<typeof STALLED>) {
     stub({}),
     stub({ whenUnreserved: () => tryAt('here', 'OUTCOME_UNKNOWN') }),
     stub({
-      get areMissing() {
-        return facts.areMissing;
+      get areMissingLocally() {
+        return facts.areMissingLocally;
       },
       areMissingAfterStall: facts.areMissingAfterStall,
       wait: async () => {
         events.push('short wait');
-        facts.areMissing = !facts.willArrive;
+        facts.areMissingLocally = !facts.willArrive;
       },
       untilArrived: async () => {
         events.push('wait');
@@ -90,7 +90,7 @@ it.each<[string, Partial<typeof STALLED>, string[]]>([
   ['does not fall back ahead of its diverted writes', { willArrive: false }, ['eu', 'wait']],
   ['does not fall back once a write has failed there', { isStoreWritable: false }, ['eu']],
   ['diverts nothing to another stalled database', { isEuStalled: true }, ['here']],
-  ['follows its diverted writes even there', { isEuStalled: true, areMissing: true }, ['eu', 'wait', 'here']],
+  ['follows its diverted writes even there', { isEuStalled: true, areMissingLocally: true }, ['eu', 'wait', 'here']],
   ['diverts nothing if its store is embedded', { isShared: false }, ['here']],
 ])('a node whose store is stalled %s', async (_name, given, expected) => {
   const { writes, request, events } = nodeWith(given);
@@ -100,10 +100,10 @@ it.each<[string, Partial<typeof STALLED>, string[]]>([
 
 it.each<[string, Partial<typeof STALLED>, string[]]>([
   ['runs at once if no write is diverted', {}, ['here']],
-  ['waits for diverted writes', { areMissing: true }, ['short wait', 'here']],
-  ['fails if they are late', { areMissing: true, willArrive: false }, ['short wait']],
-  ['waits until its deadline after a stall', { areMissing: true, areMissingAfterStall: true }, ['wait', 'here']],
-  ['fails at once if the database is down', { areMissing: true, isStoreReachable: false }, []],
+  ['waits for diverted writes', { areMissingLocally: true }, ['short wait', 'here']],
+  ['fails if they are late', { areMissingLocally: true, willArrive: false }, ['short wait']],
+  ['waits until its deadline after a stall', { areMissingLocally: true, areMissingAfterStall: true }, ['wait', 'here']],
+  ['fails at once if the database is down', { areMissingLocally: true, isStoreReachable: false }, []],
 ])('an atomic operation %s', async (_name, given, expected) => {
   const { writes, request, events } = nodeWith(given);
   await expect(async () => writes.writeTogether([WRITE], request, () => {})).rejects.toThrow(MeridianError);

@@ -18,13 +18,18 @@ import { CallFailed } from '../cluster/calls.ts';
 import { VERY_SLOW } from '../cluster/grade.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { Peers } from '../cluster/peers.ts';
-import type { Served } from '../routing/outcomes.ts';
+import type { ServedBy } from '../routing/outcomes.ts';
 import type { RunningRequest } from '../runtime/deadline.ts';
-import { outcomeUnknown, quorumUnavailable, requiredBeyond, whyMissing } from '../runtime/errors.ts';
+import {
+  explainMissingReplicas,
+  outcomeUnknown,
+  quorumUnavailable,
+  requiredReplicasToReport,
+} from '../runtime/errors.ts';
 import { firstSuccess, roundMs } from '../runtime/timing.ts';
 import type { Hop } from '../service/key-values.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
-import { isReachable, storeWithin } from '../store/health/readiness.ts';
+import { isReplicaReachable, withSharedStoreTimeout } from '../store/health/readiness.ts';
 import type { LocalWriteResult } from '../store/writes/next-record.ts';
 import type { AwaitedClaims } from './awaited-claims.ts';
 
@@ -38,7 +43,7 @@ export interface WriteToReplicate {
   readonly bytes: Uint8Array;
   readonly replicas: readonly Replica[];
   /** Replicas that are known to have the record on disk. */
-  readonly durable: readonly StoreName[];
+  readonly durableStores: readonly StoreName[];
   readonly quorum: Quorum;
   /** The number of this message round within the request, for the receipt, which tells the client how it was served. */
   readonly round: number;
@@ -56,14 +61,14 @@ export interface StoredWrite {
   readonly key: RecordKey;
   readonly stored: LocalWriteResult;
   /** How the request has been served so far: by which node, and with how many replicas and messages. */
-  readonly served: Served;
+  readonly served: ServedBy;
   /** Whether the quorum is taken over the replicas of all regions, rather than those of this region. */
-  readonly isEverywhere: boolean;
+  readonly isGlobalQuorum: boolean;
   readonly request: RunningRequest;
 }
 
 /** The replicas that can confirm a write, and the quorum of them that must. */
-export interface Confirmers {
+export interface ConfirmingReplicas {
   readonly replicas: readonly Replica[];
   readonly quorum: Quorum;
 }
@@ -73,17 +78,17 @@ export interface Confirmers {
  * region and too few of them are up and responsive, replicas in other regions stand in for the missing ones.
  * @throws QUORUM_UNAVAILABLE
  */
-export function confirmersOf(
+export function chooseConfirmingReplicas(
   context: Dependencies,
   key: RecordKey,
   replicas: readonly Replica[],
   isEverywhere: boolean,
-): Confirmers {
+): ConfirmingReplicas {
   const quorum = context.catalog.quorum(replicas);
   if (quorum.required <= 1) return { replicas, quorum };
   // For a write that needs only a majority within this region, this store counts even while it is being bootstrapped.
   const isUp = ({ store }: Replica): boolean =>
-    (store === context.self.store && !isEverywhere) || isReachable(context, store, quorum.required);
+    (store === context.self.store && !isEverywhere) || isReplicaReachable(context, store, quorum.required);
   const isResponsive = ({ store }: Replica): boolean =>
     isEverywhere || store === context.self.store || context.peers.gradeOfStore(store) !== VERY_SLOW;
   if (hasQuorum(quorum, replicas, (replica) => isUp(replica) && isResponsive(replica))) return { replicas, quorum };
@@ -94,12 +99,12 @@ export function confirmersOf(
     quorum,
     replicas.length - missing.length,
     missing,
-    whyMissing(context, 'Nothing was written.'),
+    explainMissingReplicas(context, 'Nothing was written.'),
   );
 }
 
 /** Requires the same number of confirmations, but accepts them from the key's replicas in any region. */
-function withStandIns({ catalog }: Dependencies, key: RecordKey, { required }: Quorum): Confirmers {
+function withStandIns({ catalog }: Dependencies, key: RecordKey, { required }: Quorum): ConfirmingReplicas {
   return { replicas: catalog.replicas(key), quorum: { required } };
 }
 
@@ -107,12 +112,12 @@ function withStandIns({ catalog }: Dependencies, key: RecordKey, { required }: Q
  * Replicates a locally durable write, and resolves once a quorum has it on disk.
  * @throws OUTCOME_UNKNOWN, QUORUM_UNAVAILABLE
  */
-export async function replicateStored(
+export async function replicateStoredWrite(
   context: Dependencies,
   claims: AwaitedClaims,
   write: StoredWrite,
-  { replicas, quorum }: Confirmers,
-): Promise<Served> {
+  { replicas, quorum }: ConfirmingReplicas,
+): Promise<ServedBy> {
   const { catalog } = context;
   let { served } = write;
   if (quorum.required > 1) {
@@ -122,7 +127,10 @@ export async function replicateStored(
   }
   // If a layout change has meanwhile given the key other replicas (the old ones are no longer "in force"), replicate to
   // the new quorum too, because a later read may query only the new replicas.
-  for (let asked = replicas, needed = quorum; write.isEverywhere && !catalog.isInForce(write.key, asked, needed); ) {
+  for (
+    let asked = replicas, needed = quorum;
+    write.isGlobalQuorum && !catalog.isQuorumStillValid(write.key, asked, needed);
+  ) {
     asked = catalog.replicas(write.key);
     needed = catalog.quorum(asked);
     served = await replicateOnce(context, write, served, asked, needed);
@@ -139,7 +147,7 @@ function awaitStreams(
   { key, stored: { store, sequence, bytes }, served, request: { deadline } }: StoredWrite,
   replicas: readonly Replica[],
   quorum: Quorum,
-): Promise<Served | undefined> | undefined {
+): Promise<ServedBy | undefined> | undefined {
   // Without a sequence, nothing new was stored. `layouts` is set if a layout change requires two majorities.
   if (sequence === undefined || quorum.layouts) return undefined;
   const startedAtMs = deadline.spentMs;
@@ -171,10 +179,11 @@ function awaitStreams(
 }
 
 /** Replicates by RPC. For a quorum within a region, other regions are also tried once the region's own replicas have failed or are slow. */
-function replicateByRpc(context: Dependencies, write: StoredWrite, confirmers: Confirmers): Promise<Served> {
-  const ask = ({ replicas, quorum }: Confirmers) => replicateOnce(context, write, write.served, replicas, quorum);
+function replicateByRpc(context: Dependencies, write: StoredWrite, confirmers: ConfirmingReplicas): Promise<ServedBy> {
+  const ask = ({ replicas, quorum }: ConfirmingReplicas) =>
+    replicateOnce(context, write, write.served, replicas, quorum);
   const withOtherRegions = withStandIns(context, write.key, confirmers.quorum);
-  if (write.isEverywhere || withOtherRegions.replicas.length <= confirmers.replicas.length) return ask(confirmers);
+  if (write.isGlobalQuorum || withOtherRegions.replicas.length <= confirmers.replicas.length) return ask(confirmers);
   const hedgeDelayMs = Math.min(REGION_HEDGE_DELAY_MS, write.request.deadline.leftMs / 4);
   return firstSuccess(
     context.clock,
@@ -184,18 +193,18 @@ function replicateByRpc(context: Dependencies, write: StoredWrite, confirmers: C
 
 async function replicateOnce(
   context: Dependencies,
-  { key, stored, isEverywhere, request }: StoredWrite,
-  served: Served,
+  { key, stored, isGlobalQuorum, request }: StoredWrite,
+  served: ServedBy,
   replicas: readonly Replica[],
   quorum: Quorum,
-): Promise<Served> {
+): Promise<ServedBy> {
   const { self, status } = context;
   const round = served.rounds + 1;
   const { write, hops } = await replicateWrite(context, {
     key,
     bytes: stored.bytes as Uint8Array,
     replicas,
-    durable: isEverywhere && !status.mayVote ? [] : [self.store],
+    durableStores: isGlobalQuorum && !status.mayVote ? [] : [self.store],
     quorum,
     round,
     request,
@@ -209,7 +218,7 @@ async function replicateOnce(
 }
 
 function notConfirmedError({ quorum, durable }: QuorumWrite, missing: readonly Replica[]): MeridianError {
-  const required = requiredBeyond(quorum, durable.size);
+  const required = requiredReplicasToReport(quorum, durable.size);
   const missingRegions = regionsOf(missing);
   const summary = `${durable.size} of ${required} required replicas confirmed the write. Not confirmed by: ${missingRegions.join(', ')}.`;
   return outcomeUnknown(summary, { required, reached: durable.size, missingRegions });
@@ -230,7 +239,7 @@ export function replicateWrite(context: Dependencies, input: WriteToReplicate): 
     replicas.map(({ store }) => store),
     input.quorum,
   );
-  for (const store of input.durable) write = addDurable(write, store);
+  for (const store of input.durableStores) write = addDurable(write, store);
   return new Promise((resolve) => {
     const onOutcome = (next: QuorumWrite): void => {
       write = next;
@@ -254,7 +263,11 @@ export function replicateWrite(context: Dependencies, input: WriteToReplicate): 
       if (write.durable.has(store)) continue;
       if (store === self.store && !context.status.mayVote) onOutcome(addWriteFailure(write, store));
       else if (store === self.store)
-        trackMerge(store, storeWithin(context, deadline.leftMs, localStore.merge([{ key, bytes }])), () => undefined);
+        trackMerge(
+          store,
+          withSharedStoreTimeout(context, deadline.leftMs, localStore.merge([{ key, bytes }])),
+          () => undefined,
+        );
       else
         trackMerge(store, mergeAt(context, store, input), ({ node, region }) => {
           const ms = roundMs(clock.monotonicMs() - startedAtMs);
@@ -275,7 +288,7 @@ async function mergeAt(
 ): Promise<Peer> {
   const triedPeers = new Set<Peer>();
   let failure: unknown;
-  for (let peer = peers.ofStore(store); peer; peer = findUntriedNode(peers, store, triedPeers)) {
+  for (let peer = peers.bestNodeOfStore(store); peer; peer = findUntriedNode(peers, store, triedPeers)) {
     triedPeers.add(peer);
     try {
       await calls.call(peer.node, request.requestId, request.deadline.leftMs, [MERGE, [[key, bytes]]], mergeResult);

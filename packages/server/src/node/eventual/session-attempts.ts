@@ -2,8 +2,8 @@ import type { StoreId, StoreName } from '@meridian/core/base/ids';
 import { coversSession, SETTLED, type SessionToken } from '@meridian/core/replication/quorums/session';
 import type { Peer } from '../cluster/peer.ts';
 import type { ReadOutcome } from '../routing/outcomes.ts';
-import { liveReplicas } from '../routing/peer-reads.ts';
-import { attemptAt, type ReplicaRead } from '../routing/replica-reads.ts';
+import { liveReplicaPeers } from '../routing/peer-reads.ts';
+import { hedgedReadAttempt, type ReplicaRead } from '../routing/replica-reads.ts';
 import type { HedgedAttempt } from '../runtime/timing.ts';
 
 /**
@@ -19,20 +19,20 @@ const NEAR_WAIT_MS = 10;
  * their pings, because the last ping may predate the session's latest writes. Among the near replicas, and among the
  * distant ones, those that are known to cover the session come first.
  */
-export function sessionAttempts(
-  context: Parameters<typeof attemptAt>[0],
+export function planSessionReadAttempts(
+  context: Parameters<typeof hedgedReadAttempt>[0],
   read: ReplicaRead,
   token: SessionToken,
 ): HedgedAttempt<ReadOutcome>[] {
   const holders = context.catalog.holders(read.key);
   const holdsKey = (name: StoreName): boolean => holders.some(({ store }) => store === name);
   const covers = (peer: Peer): boolean => coversSession((id) => reportedSequence(peer, id), token, holdsKey);
-  const live = liveReplicas(context, read.key);
+  const live = liveReplicaPeers(context, read.key);
   // A replica in this region that is ordered after a distant replica is very slow or incomplete, and keeps its position.
   const firstFar = live.findIndex(({ region }) => region !== context.self.region);
   const nearReplicas = firstFar < 0 ? live : live.slice(0, firstFar);
   const distantReplicas = live.slice(nearReplicas.length);
-  const attempt = (peer: Peer) => attemptAt(context, peer, read);
+  const attempt = (peer: Peer) => hedgedReadAttempt(context, peer, read);
   const briefAttempt = (peer: Peer) => ({ ...attempt(peer), hedgeDelayMs: 1.5 * (peer.rttMs ?? 0) + NEAR_WAIT_MS });
   return [
     ...nearReplicas.filter(covers).map(attempt),
@@ -49,5 +49,5 @@ export function sessionAttempts(
  */
 function reportedSequence(peer: Peer, id: StoreId): number {
   if (id === SETTLED) return Number(peer.isBootstrapped);
-  return id === peer.storeId ? peer.sequence : (peer.applied.get(id) ?? 0);
+  return id === peer.storeId ? peer.sequence : (peer.claims.get(id) ?? 0);
 }

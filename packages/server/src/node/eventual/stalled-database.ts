@@ -2,7 +2,7 @@
 
 import type { RecordKey } from '@meridian/core/base/ids';
 import { hasStalledDatabase, type Peer } from '../cluster/peer.ts';
-import { targetsOf } from '../routing/forward.ts';
+import { forwardingTargets } from '../routing/forward.ts';
 import type { NodeContext } from '../store/context.ts';
 
 /** Whether this node's database serves reads, but takes seconds per commit. See docs/internals/slow-parts.md. */
@@ -14,6 +14,8 @@ export function isDatabaseStalled({ status, store }: Pick<NodeContext, 'status' 
  * The nodes that can accept a key's writes in place of a stalled database, best first. The other nodes of that
  * database cannot, even if they have not noticed the stall: they would wait for the same lock.
  */
-export function standInsFor(context: Parameters<typeof targetsOf>[0], key: RecordKey): readonly Peer[] {
-  return [...targetsOf(context, key)].filter((peer) => !context.peers.sharesStore(peer) && !hasStalledDatabase(peer));
+export function findStandInNodes(context: Parameters<typeof forwardingTargets>[0], key: RecordKey): readonly Peer[] {
+  return [...forwardingTargets(context, key)].filter(
+    (peer) => !context.peers.sharesStore(peer) && !hasStalledDatabase(peer),
+  );
 }

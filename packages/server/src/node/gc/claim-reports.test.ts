@@ -18,19 +18,19 @@ it.each<[string, Partial<typeof WELL>, number | undefined]>([
     storeName: 'eu',
     storeId: 'eu.a',
     sequence: 5,
-    applied: vector({}),
-    promisedPastMs: 9,
+    claims: vector({}),
+    expiryPromiseMs: 9,
     isBootstrapped,
   };
   const reports = new ClaimReports(
     stub({
-      peers: { otherStores: () => [['eu']], ofStore: () => peer, isStoreLive: () => true },
-      appliedSequences: { allClaims: () => vector({ 'eu.a': merged }) },
+      peers: { otherStores: () => [['eu']], bestNodeOfStore: () => peer, isStoreLive: () => true },
+      appliedSequences: { claimsIncludingOwn: () => vector({ 'eu.a': merged }) },
     }),
     stub({ comparedAt: () => vector({ 'eu.a': compared }), pendingStores: () => pending }),
   );
   reports.onTick();
-  expect(reports.of('eu' as StoreName)?.pastMs).toBe(pastMs);
+  expect(reports.latestUsableReport('eu' as StoreName)?.pastMs).toBe(pastMs);
 });
 
 it.each([
@@ -42,25 +42,27 @@ it.each([
     storeName: 'eu',
     storeId: 'eu.a',
     sequence: 5,
-    applied: vector({ 'ap.a': 3 }),
-    promisedPastMs: 9,
+    claims: vector({ 'ap.a': 3 }),
+    expiryPromiseMs: 9,
     isBootstrapped: true,
   };
-  const ap = { ...eu, storeName: 'ap', storeId: 'ap.a', applied: vector({}) };
+  const ap = { ...eu, storeName: 'ap', storeId: 'ap.a', claims: vector({}) };
   const reports = new ClaimReports(
     stub({
       catalog: { layout: { isRetiredAndAway: () => isRetired } },
       peers: {
         otherStores: () => [['eu'], ['ap']],
-        ofStore: (name) => (name === 'eu' ? eu : ap),
+        bestNodeOfStore: (name) => (name === 'eu' ? eu : ap),
         isStoreLive: (name) => name === 'eu',
       },
-      appliedSequences: { allClaims: () => vector({ 'eu.a': 5, 'ap.a': 2 }) },
+      appliedSequences: { claimsIncludingOwn: () => vector({ 'eu.a': 5, 'ap.a': 2 }) },
     }),
     stub({ comparedAt: () => undefined, pendingStores: () => [] }),
   );
   reports.onTick();
-  expect(reports.of('eu' as StoreName, replicas.map((store) => ({ store })) as never)?.pastMs).toBe(pastMs);
+  expect(reports.latestUsableReport('eu' as StoreName, replicas.map((store) => ({ store })) as never)?.pastMs).toBe(
+    pastMs,
+  );
 });
 
 it('a report that counted while one store was down does not count for its keys once another is down instead', () => {
@@ -68,8 +70,8 @@ it('a report that counted while one store was down does not count for its keys o
     storeName: name,
     storeId: `${name}.a`,
     sequence: 0,
-    applied: vector({ 'ap.a': 3 }),
-    promisedPastMs: 9,
+    claims: vector({ 'ap.a': 3 }),
+    expiryPromiseMs: 9,
     isBootstrapped: true,
   });
   let down = 'ap';
@@ -78,14 +80,14 @@ it('a report that counted while one store was down does not count for its keys o
       catalog: { layout: { isRetiredAndAway: () => false } },
       peers: {
         otherStores: () => [['eu'], ['ap'], ['sa'], ['unseen']],
-        ofStore: (name) => (name === 'unseen' ? undefined : peerOf(name)),
+        bestNodeOfStore: (name) => (name === 'unseen' ? undefined : peerOf(name)),
         isStoreLive: (name) => name !== down,
       },
-      appliedSequences: { allClaims: () => vector({ 'ap.a': 2 }) },
+      appliedSequences: { claimsIncludingOwn: () => vector({ 'ap.a': 2 }) },
     }),
     stub({ comparedAt: () => undefined, pendingStores: () => [] }),
   );
-  const pastMsFor = (store: string) => reports.of('eu' as StoreName, stub([{ store }]))?.pastMs;
+  const pastMsFor = (store: string) => reports.latestUsableReport('eu' as StoreName, stub([{ store }]))?.pastMs;
   reports.onTick();
   expect(pastMsFor('sa')).toBe(9);
   down = 'sa';

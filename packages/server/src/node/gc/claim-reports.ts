@@ -1,8 +1,8 @@
 import { type Sequence, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import type { Replica } from '@meridian/core/cluster/placement/by-distance';
 import { EMPTY_VECTOR, join, sameVector, type VersionVector } from '@meridian/core/record/causality/version-vector';
-import { addReport, type ClaimReport, NO_REPORTS, type Reports } from '@meridian/core/replication/gc';
-import { claimsOf, type Peer } from '../cluster/peer.ts';
+import { addReport, type ClaimReport, NO_REPORTS, type PeerClaimReports } from '@meridian/core/replication/gc';
+import { lastClaimReport, type Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../store/context.ts';
 
 type Dependencies = Pick<NodeContext, 'appliedSequences' | 'catalog' | 'peers'>;
@@ -34,11 +34,11 @@ interface Comparisons {
 export class ClaimReports {
   readonly #context: Dependencies;
   readonly #comparisons: Comparisons;
-  readonly #reports = new Map<StoreName, Reports>();
+  readonly #reports = new Map<StoreName, PeerClaimReports>();
   /** A vector that treats all writes of the stores that are down as merged. */
   #down = EMPTY_VECTOR;
   /** Like `#reports`, but ignoring the writes of the stores that are down. Valid for keys with no replica there. */
-  readonly #reportsIgnoringDown = new Map<StoreName, Reports>();
+  readonly #reportsIgnoringDown = new Map<StoreName, PeerClaimReports>();
 
   constructor(context: Dependencies, comparisons: Comparisons) {
     this.#context = context;
@@ -48,14 +48,14 @@ export class ClaimReports {
   /** Called every `PING_MS`. */
   onTick(): void {
     const { peers, appliedSequences } = this.#context;
-    const claims = appliedSequences.allClaims();
+    const claims = appliedSequences.claimsIncludingOwn();
     const storesAwaitingComparison = this.#comparisons.pendingStores();
     const down = this.#downStores();
     if (!sameVector(down, this.#down)) this.#reportsIgnoringDown.clear();
     this.#down = down;
     const ignoringDown = join(claims, down);
     for (const [store] of peers.otherStores()) {
-      const peer = peers.ofStore(store);
+      const peer = peers.bestNodeOfStore(store);
       if (!peer) continue;
       const awaitsComparison = storesAwaitingComparison.includes(store);
       this.#update(this.#reports, peer, claims, awaitsComparison);
@@ -70,19 +70,29 @@ export class ClaimReports {
   #downStores(): VersionVector {
     const { catalog, peers } = this.#context;
     const isDown = (name: StoreName): boolean => !peers.isStoreLive(name) && !catalog.layout.isRetiredAndAway(name);
-    const ids = peers.otherStores().flatMap(([name]) => (isDown(name) && peers.ofStore(name)?.storeId) || []);
+    const ids = peers.otherStores().flatMap(([name]) => (isDown(name) && peers.bestNodeOfStore(name)?.storeId) || []);
     return new Map(ids.map((id) => [id, ALL_WRITES]));
   }
 
-  #update(reports: Map<StoreName, Reports>, peer: Peer, ownClaims: VersionVector, awaitsComparison: boolean): void {
+  #update(
+    reports: Map<StoreName, PeerClaimReports>,
+    peer: Peer,
+    ownClaims: VersionVector,
+    awaitsComparison: boolean,
+  ): void {
     reports.set(
       peer.storeName,
       this.#withLatestReport(reports.get(peer.storeName) ?? NO_REPORTS, peer, ownClaims, awaitsComparison),
     );
   }
 
-  #withLatestReport(earlierReports: Reports, peer: Peer, ownClaims: VersionVector, awaitsComparison: boolean): Reports {
-    const report = claimsOf(peer);
+  #withLatestReport(
+    earlierReports: PeerClaimReports,
+    peer: Peer,
+    ownClaims: VersionVector,
+    awaitsComparison: boolean,
+  ): PeerClaimReports {
+    const report = lastClaimReport(peer);
     // Discard the progress reports of a store that is being bootstrapped, because it may still receive records that the other
     // stores have removed.
     if (!report || !peer.isBootstrapped) return NO_REPORTS;
@@ -99,10 +109,10 @@ export class ClaimReports {
    * on. A report qualifies once this store has merged the same writes. `undefined` if no report qualifies
    * yet. If the question is about a specific key, pass its `replicas`.
    */
-  of(store: StoreName, replicas?: readonly Replica[]): ClaimReport | undefined {
-    const ignoringDown = replicas && this.#reportsIgnoringDown.get(store)?.counted;
+  latestUsableReport(store: StoreName, replicas?: readonly Replica[]): ClaimReport | undefined {
+    const ignoringDown = replicas && this.#reportsIgnoringDown.get(store)?.usable;
     const hasNoDownReplica =
       ignoringDown && [...this.#down.keys()].every((id) => replicas.every((one) => one.store !== storeNameOf(id)));
-    return hasNoDownReplica ? ignoringDown : this.#reports.get(store)?.counted;
+    return hasNoDownReplica ? ignoringDown : this.#reports.get(store)?.usable;
   }
 }

@@ -7,10 +7,10 @@ import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { sequenceIn, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { decodeVector } from '@meridian/core/record/codec/record-codec';
 import { allowsRemoval } from '@meridian/core/replication/gc';
-import { deadFromMs } from '@meridian/core/replication/stored-record';
+import { collectableFromMs } from '@meridian/core/replication/stored-record';
 import type { StoredRow } from '../../ports/store.ts';
 import type { NodeContext } from '../store/context.ts';
-import { recordedPromise } from '../store/metadata/expiry-promise-entry.ts';
+import { readExpiryPromise } from '../store/metadata/expiry-promise-entry.ts';
 import type { ClaimReports } from './claim-reports.ts';
 
 type Dependencies = Pick<NodeContext, 'appliedSequences' | 'catalog' | 'peers' | 'self' | 'store'>;
@@ -23,25 +23,25 @@ export interface RemovableRow extends StoredRow {
 /** A deleted or expired row that cannot be removed yet. */
 export interface WaitingRow extends StoredRow {
   /** The replicas that have not yet reported all writes of the row, or not yet given an expiry promise for it. */
-  readonly waitsFor: readonly StoreName[];
+  readonly blockingStores: readonly StoreName[];
   /**
    * Whether the row depends on a lost disk's write that this store may have missed. That is the case if
    * the row's version vector exceeds this store's claim for that disk.
    */
-  readonly hasLostWrite?: boolean;
+  readonly needsLostDiskWrite?: boolean;
 }
 
 /**
  * Divides deleted and expired rows into those that may be removed and those that must wait. It skips Paxos registers, which
  * `RegisterGc` handles, and rows of dropped namespaces, which are purged separately.
  */
-export function sortDeadRows(
+export function classifyDeadRows(
   { catalog, store, appliedSequences, self, peers }: Dependencies,
   reports: ClaimReports,
   rows: readonly StoredRow[],
 ) {
-  const ownClaims = appliedSequences.allClaims();
-  const ownReport = { id: store.id, claims: ownClaims, pastMs: recordedPromise(store).pastMs };
+  const ownClaims = appliedSequences.claimsIncludingOwn();
+  const ownReport = { id: store.id, claims: ownClaims, pastMs: readExpiryPromise(store).pastMs };
   const isLostDisk = (id: StoreId) =>
     id !== store.id && peers.nodesOf(storeNameOf(id)).every(({ storeId }) => storeId !== id);
   const hasLostWrite = (vector: VersionVector) =>
@@ -53,16 +53,23 @@ export function sortDeadRows(
     if (isRegisterBytes(row.record) || !namespace || namespace === 'dropped') continue;
     const vector = decodeVector(row.record);
     // 0 for a deleted row, which needs no expiry promise.
-    const expiryMs = deadFromMs(row.record) ?? Number.POSITIVE_INFINITY;
+    const expiryMs = collectableFromMs(row.record) ?? Number.POSITIVE_INFINITY;
     // A store that is down delays removal only of the keys that it holds, so `reports` needs the key's replicas. Pass
     // all of them, even a retired one: if it was retired a moment ago, `reports` may still treat it as down.
     const replicas = catalog.replicas(row.key);
-    const waitsFor = catalog
+    const blockingStores = catalog
       .replicasRequiredForGc(row.key)
       .map(({ store: name }) => name)
-      .filter((name) => !allowsRemoval(name === self.store ? ownReport : reports.of(name, replicas), vector, expiryMs));
-    if (waitsFor.length === 0) removable.push({ ...row, vector });
-    else waiting.push({ ...row, waitsFor, hasLostWrite: hasLostWrite(vector) });
+      .filter(
+        (name) =>
+          !allowsRemoval(
+            name === self.store ? ownReport : reports.latestUsableReport(name, replicas),
+            vector,
+            expiryMs,
+          ),
+      );
+    if (blockingStores.length === 0) removable.push({ ...row, vector });
+    else waiting.push({ ...row, blockingStores, needsLostDiskWrite: hasLostWrite(vector) });
   }
   return { removable, waiting };
 }

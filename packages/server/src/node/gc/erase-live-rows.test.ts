@@ -4,7 +4,7 @@ import { ballot, proposal, state } from '@meridian/core/consensus/paxos/register
 import { expect, it } from 'vitest';
 import { putRow, storedKey, stub } from '../store/context.testing.ts';
 import { onStore } from '../store/store.testing.ts';
-import { eraseLiveRows } from './erase-live-rows.ts';
+import { eraseHiddenDataInLiveRows } from './erase-live-rows.ts';
 
 it('names the keys that may keep an old value, and the unfinished restores', () =>
   onStore(async ({ store, clock }) => {
@@ -19,7 +19,7 @@ it('names the keys that may keep an old value, and the unfinished restores', () 
       restorable: () => [{ name: 'dropped' }, { name: 'restored', isFilling: true as const }],
     };
     const erase = (isStopping: boolean) =>
-      eraseLiveRows(
+      eraseHiddenDataInLiveRows(
         {
           store,
           clock,

@@ -5,13 +5,13 @@ import { plainKeyOf, type Sequence } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
-import { ShownKey } from '@meridian/core/record/view/shown-key';
-import { mayHaveHiddenData, withoutReplaced } from '@meridian/core/record/write/erase-replaced';
-import { deadFromMs, isReadable } from '@meridian/core/replication/stored-record';
+import { KeyView } from '@meridian/core/record/view/shown-key';
+import { blankReplacedFields, mayHaveHiddenData } from '@meridian/core/record/write/erase-replaced';
+import { collectableFromMs, isReadable } from '@meridian/core/replication/stored-record';
 import type { StoredRow } from '../../ports/store.ts';
-import type { Unerased } from '../service/erasure.ts';
+import type { UnerasedData } from '../service/erasure.ts';
 import type { NodeContext } from '../store/context.ts';
-import { pagesOf } from '../store/rows/pages.ts';
+import { scanNamespacePages } from '../store/rows/pages.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'lifecycle' | 'store' | 'valueCompressor'>;
 
@@ -24,12 +24,12 @@ const KEYS_NAMED_MAX = 100;
  * Blanks the replaced fields of all keys, and reports the keys that still store data that no read
  * returns. `startSequence` is the sequence at which the erasure started.
  */
-export async function eraseLiveRows(context: Dependencies, startSequence: Sequence): Promise<Unerased> {
+export async function eraseHiddenDataInLiveRows(context: Dependencies, startSequence: Sequence): Promise<UnerasedData> {
   const { catalog, clock, lifecycle, store } = context;
-  const keys: Unerased['keys'][number][] = [];
+  const keys: UnerasedData['keys'][number][] = [];
   let keyCount = 0;
   for (const namespace of catalog.all())
-    for await (const rows of pagesOf(store, namespace.id, PAGE, clock)) {
+    for await (const rows of scanNamespacePages(store, namespace.id, PAGE, clock)) {
       if (lifecycle.isStopping)
         throw new Error(
           'the erasure was interrupted, because the node is stopping; run "meridian erase" again after its restart',
@@ -49,12 +49,13 @@ async function erasePage(
   startSequence: Sequence,
 ): Promise<readonly StoredRow[]> {
   const viewOptions = { nowMs: clusterClock.wallMs(), isLww: conflict === 'lww', decompress: synchronous.decompress };
-  const readersViewOf = (bytes: Uint8Array) => new ShownKey(decodeRecord(bytes), viewOptions);
+  const readersViewOf = (bytes: Uint8Array) => new KeyView(decodeRecord(bytes), viewOptions);
   const hasHiddenData = ({ record, sequence }: StoredRow): boolean => {
     if (!isReadable(record)) return true;
     if (isRegisterBytes(record)) return sequence <= startSequence && hasTwoValues(record);
     return (
-      (deadFromMs(record) ?? Number.POSITIVE_INFINITY) > viewOptions.nowMs && mayHaveHiddenData(readersViewOf(record))
+      (collectableFromMs(record) ?? Number.POSITIVE_INFINITY) > viewOptions.nowMs &&
+      mayHaveHiddenData(readersViewOf(record))
     );
   };
   const rowsWithHiddenData = rows.filter(hasHiddenData);
@@ -64,7 +65,8 @@ async function erasePage(
     const existingRows = rowsWithHiddenData.flatMap((row, at) => {
       const bytes = view.record(at);
       if (!bytes) return [];
-      const erased = !isRegisterBytes(bytes) && isReadable(bytes) && withoutReplaced(readersViewOf(bytes), synchronous);
+      const erased =
+        !isRegisterBytes(bytes) && isReadable(bytes) && blankReplacedFields(readersViewOf(bytes), synchronous);
       return { ...row, record: erased ? encodeRecord(erased) : bytes, isChanged: Boolean(erased) };
     });
     return {

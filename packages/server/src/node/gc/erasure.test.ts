@@ -12,7 +12,7 @@ function erasureAt(
   eraseNow = (): Promise<void> => Promise.reject(new Error('no room')),
   isChanging = false,
 ) {
-  const keptRows = { isWaived: false };
+  const retention = { isSuspended: false };
   const erasure = new Erasure(
     stub({
       store,
@@ -21,18 +21,18 @@ function erasureAt(
       lifecycle: {},
       log: SILENT_LOG,
       peers: { isStoreLive: () => isPeerLive, otherStores: () => [] },
-      catalog: { layout: { isChanging }, all: () => [], dropped: () => [], restorable: () => [] },
+      catalog: { layout: { isChanging }, all: () => [], droppedNamespaceIds: () => [], restorable: () => [] },
     }),
     stub({
-      keptRows,
-      removal: { metrics: () => ({ waitingFor: [{ store: 'eu' }] }) },
-      markerSweep: { watchPresent: () => () => true },
-      chosenFlags: { watchPresent: () => () => true },
+      retention,
+      collector: { metrics: () => ({ waitingFor: [{ store: 'eu' }] }) },
+      markerSweep: { trackCurrentBacklog: () => () => true },
+      chosenFlags: { trackCurrentBacklog: () => () => true },
       purge: {},
       leftoverBytes: { eraseNow },
     }),
   );
-  return { erasure, keptRows };
+  return { erasure, retention: retention };
 }
 
 describe('an erasure', () => {
@@ -63,12 +63,12 @@ describe('an erasure', () => {
   ])('gives up after %i ms if the store that it waits for is live: %s', (waitMs, isLive) =>
     onStore(async (alone) => {
       await putRow(alone.store, storedKey('a'), encodeRecord(record([sibling(dot('us.a', 1), 1, { body: null })])));
-      const { erasure, keptRows } = erasureAt(alone, isLive);
+      const { erasure, retention } = erasureAt(alone, isLive);
       await erasure.begin('remove');
       await alone.time.sleep(waitMs);
-      expect([erasure.status().phase, keptRows.isWaived]).toEqual(['removing', true]);
+      expect([erasure.status().phase, retention.isSuspended]).toEqual(['removing', true]);
       await alone.time.sleep(2_000);
-      expect([erasure.status(), keptRows.isWaived]).toMatchObject([
+      expect([erasure.status(), retention.isSuspended]).toMatchObject([
         { phase: 'ended', keysLeft: 1, waitingFor: ['eu'] },
         false,
       ]);

@@ -4,17 +4,17 @@ import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { TIME_MS_MAX } from '@meridian/core/record/causality/hybrid-clock';
 import { sequenceIn } from '@meridian/core/record/causality/version-vector';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
-import { deadFromMs, decodeStored, unseenFromMs } from '@meridian/core/replication/stored-record';
-import type { DeadPlace, RecordWrite, StoredRow } from '../../ports/store.ts';
+import { collectableFromMs, decodeRowAsRecord, hiddenFromReadsAtMs } from '@meridian/core/replication/stored-record';
+import type { DeadRowCursor, RecordWrite, StoredRow } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { Purge } from '../namespaces/purge.ts';
-import { Job, type PassEnd, WHOLE_STORE_MS } from '../runtime/job.ts';
-import { restAfter, sleep } from '../runtime/timing.ts';
+import { FULL_SCAN_BEHIND_AFTER_MS, Job, type PassResult } from '../runtime/job.ts';
+import { pauseForElapsedTime, sleep } from '../runtime/timing.ts';
 import type { ErasureService, ErasureStatus, ErasureStep } from '../service/erasure.ts';
 import type { NodeContext } from '../store/context.ts';
-import { eraseLiveRows } from './erase-live-rows.ts';
+import { eraseHiddenDataInLiveRows } from './erase-live-rows.ts';
 import type { GarbageCollector } from './garbage-collector.ts';
-import type { KeptRows } from './kept-rows.ts';
+import type { RowRetention } from './kept-rows.ts';
 
 type Dependencies = Pick<
   NodeContext,
@@ -22,15 +22,15 @@ type Dependencies = Pick<
 >;
 
 interface Collaborators {
-  readonly keptRows: KeptRows;
-  readonly removal: GarbageCollector;
+  readonly retention: RowRetention;
+  readonly collector: GarbageCollector;
   /**
-   * Removes the markers (such as intents) that transactions leave on strong keys. `watchPresent` takes a snapshot of
-   * the work that is pending now, and returns a function that says whether all of that work has been done.
+   * Removes the markers (such as intents) that transactions leave on strong keys. `trackCurrentBacklog` takes a
+   * snapshot of the work that is pending now, and returns a function that says whether all of that work has been done.
    */
-  readonly markerSweep: { watchPresent(): () => boolean };
-  /** Records in a strong key's row that Paxos has chosen its value. `watchPresent` works as above. */
-  readonly chosenFlags: { watchPresent(): () => boolean };
+  readonly markerSweep: { trackCurrentBacklog(): () => boolean };
+  /** Records in a strong key's row that Paxos has chosen its value. `trackCurrentBacklog` works as above. */
+  readonly chosenFlags: { trackCurrentBacklog(): () => boolean };
   /** Deletes the rows of dropped namespaces. */
   readonly purge: Purge;
   /** Rewrites the store's files, which still contain the bytes of removed rows. */
@@ -82,12 +82,12 @@ export class Erasure implements ErasureService {
       name: 'erasure',
       isDue: () => this.#pendingSteps > 0,
       backlog: () => (this.#pendingSteps > 0 ? this.#state.keysLeft : 0),
-      behindAfterMs: WHOLE_STORE_MS,
+      behindAfterMs: FULL_SCAN_BEHIND_AFTER_MS,
     });
   }
 
   status(): ErasureStatus {
-    const waitingFor = this.#state.keysLeft === 0 ? [] : this.#collaborators.removal.metrics().waitingFor;
+    const waitingFor = this.#state.keysLeft === 0 ? [] : this.#collaborators.collector.metrics().waitingFor;
     const hasOwnFiles = this.#context.store.eraseRemoved !== undefined;
     return {
       ...this.#state,
@@ -100,12 +100,12 @@ export class Erasure implements ErasureService {
 
   async begin(step: ErasureStep): Promise<ErasureStatus> {
     if (this.#pendingSteps++ === 0) this.#state = { phase: 'removing', keysLeft: 0, problem: null };
-    this.#lastStep = this.#lastStep.then(() => this.job.track(() => this.#runStep(step)));
+    this.#lastStep = this.#lastStep.then(() => this.job.runItem(() => this.#runStep(step)));
     // Omit the key names, because only `status` checks who may see them.
     return { ...this.status(), unerased: undefined };
   }
 
-  async #runStep(step: ErasureStep): Promise<PassEnd> {
+  async #runStep(step: ErasureStep): Promise<PassResult> {
     const problem = await this.#eraseAndFindProblems(step).catch((error: unknown) => (error as Error).message);
     this.#state = { ...this.#state, problem, phase: --this.#pendingSteps === 0 ? 'ended' : 'removing' };
     if (problem !== null)
@@ -116,26 +116,26 @@ export class Erasure implements ErasureService {
   /** Runs a step as far as possible. Returns the reason why the erasure is incomplete, or `null`. */
   async #eraseAndFindProblems(step: ErasureStep): Promise<string | null> {
     const { catalog, store } = this.#context;
-    const { keptRows, leftoverBytes, purge } = this.#collaborators;
+    const { retention, leftoverBytes, purge } = this.#collaborators;
     await store.shared?.refresh();
     const startSequence = store.sequence;
     const problems = catalog.layout.isChanging ? ['the layout is changing'] : [];
     // Suspend the retention period of deleted and expired rows, so that garbage collection may remove them now.
-    keptRows.isWaived = true;
+    retention.isSuspended = true;
     try {
       await this.#waitForFormerValuesToGo();
       const behind = await this.#waitForReplication();
       if (behind.length > 0) problems.push(`this node's writes have not reached ${behind.join(', ')}`);
-      for (const id of catalog.dropped()) await purge.removeAll(id);
+      for (const id of catalog.droppedNamespaceIds()) await purge.removeAll(id);
       await this.#waitForRowRemoval();
     } finally {
-      keptRows.isWaived = false;
+      retention.isSuspended = false;
     }
     if (step === 'erase') {
       this.#state = { ...this.#state, phase: 'rewriting' };
-      const unerased = await eraseLiveRows(this.#context, startSequence);
+      const unerased = await eraseHiddenDataInLiveRows(this.#context, startSequence);
       this.#state = { ...this.#state, unerased };
-      store.shared?.forgetRows();
+      store.shared?.clearRowCache();
       await leftoverBytes.eraseNow();
       const copies = (await store.olderCopies?.()) ?? [];
       if (copies.length > 0)
@@ -153,7 +153,7 @@ export class Erasure implements ErasureService {
   async #waitForFormerValuesToGo(): Promise<void> {
     const { clock } = this.#context;
     for (const backlog of [this.#collaborators.markerSweep, this.#collaborators.chosenFlags]) {
-      const [isBacklogDone, endMs] = [backlog.watchPresent(), clock.monotonicMs() + MARKER_WAIT_MS];
+      const [isBacklogDone, endMs] = [backlog.trackCurrentBacklog(), clock.monotonicMs() + MARKER_WAIT_MS];
       while (!isBacklogDone() && clock.monotonicMs() < endMs) await sleep(clock, POLL_INTERVAL_MS);
     }
   }
@@ -165,7 +165,7 @@ export class Erasure implements ErasureService {
   async #waitForReplication(): Promise<readonly StoreName[]> {
     const { catalog, clock, lifecycle, peers, store } = this.#context;
     const [{ id, sequence }, startedAtMs] = [store, clock.monotonicMs()];
-    const hasAllWrites = ({ applied }: Peer) => sequenceIn(applied, id) >= sequence;
+    const hasAllWrites = ({ claims }: Peer) => sequenceIn(claims, id) >= sequence;
     for (;;) {
       const behind = peers
         .otherStores()
@@ -186,10 +186,11 @@ export class Erasure implements ErasureService {
     // First pass, over all rows that are deleted or have a TTL: drop ledgers, and find how long tombstones must stay.
     let responsesUntilMs = 0;
     await this.#forEachDeadPage(TIME_MS_MAX, (rows) => {
-      // `unseenFromMs` is 0 for a deleted row. A deleted register keeps its responses for retries until `deadFromMs`.
+      // `hiddenFromReadsAtMs` is 0 for a deleted row. A deleted register keeps its responses for retries until
+      // `collectableFromMs`.
       for (const { record } of rows)
-        if (isRegisterBytes(record) && unseenFromMs(record) === 0)
-          responsesUntilMs = Math.max(responsesUntilMs, deadFromMs(record) ?? 0);
+        if (isRegisterBytes(record) && hiddenFromReadsAtMs(record) === 0)
+          responsesUntilMs = Math.max(responsesUntilMs, collectableFromMs(record) ?? 0);
       return this.#dropLedgers(rows, atMs);
     });
     this.#responsesUntilMs = responsesUntilMs > atMs ? responsesUntilMs : null;
@@ -201,9 +202,10 @@ export class Erasure implements ErasureService {
       await this.#forEachDeadPage(atMs, async (rows) => {
         // The catalog holds no client data, and keeps its rows.
         const clientRows = rows.filter(({ key }) => !isInCatalog(key));
-        // Count the rows from before this wait, and all expired rows. `deadFromMs` is the expiry time, or 0 if deleted.
+        // Count the rows from before this wait, and all expired rows. `collectableFromMs` is the expiry time, or 0 if
+        // deleted.
         keysLeft += clientRows.filter(
-          ({ sequence, record }) => sequence <= startSequence || deadFromMs(record) !== 0,
+          ({ sequence, record }) => sequence <= startSequence || collectableFromMs(record) !== 0,
         ).length;
       });
       this.#state = { ...this.#state, keysLeft };
@@ -221,7 +223,7 @@ export class Erasure implements ErasureService {
   /** Pages through the rows that are deleted, or expire by `atMs`. */
   async #forEachDeadPage(atMs: number, onPage: (rows: readonly StoredRow[]) => Promise<void>): Promise<void> {
     const { clock, lifecycle, store } = this.#context;
-    let position: DeadPlace | undefined;
+    let position: DeadRowCursor | undefined;
     do {
       if (lifecycle.isStopping)
         throw new Error(
@@ -231,7 +233,7 @@ export class Erasure implements ErasureService {
       const page = await store.deadRows(atMs, position, PAGE);
       await onPage(page.rows);
       position = page.next;
-      await restAfter(clock, startedAtMs);
+      await pauseForElapsedTime(clock, startedAtMs);
     } while (position !== undefined);
   }
 
@@ -253,8 +255,8 @@ export class Erasure implements ErasureService {
 
 /** The record without its ledger. `undefined` unless the record has a ledger, and no value at that time. */
 function withoutLedger(bytes: Uint8Array | undefined, atMs: number): Uint8Array | undefined {
-  const record = bytes && !isRegisterBytes(bytes) ? decodeStored(bytes) : undefined;
+  const record = bytes && !isRegisterBytes(bytes) ? decodeRowAsRecord(bytes) : undefined;
   if (!record || record.ledger.length === 0) return undefined;
   const ledgerlessRecord = encodeRecord({ ...record, ledger: [] });
-  return (deadFromMs(ledgerlessRecord) ?? Number.POSITIVE_INFINITY) <= atMs ? ledgerlessRecord : undefined;
+  return (collectableFromMs(ledgerlessRecord) ?? Number.POSITIVE_INFINITY) <= atMs ? ledgerlessRecord : undefined;
 }

@@ -161,7 +161,7 @@ describe('the promise not to prolong expired values', () => {
       cluster.passes = (from, _to, message) => {
         if (from !== 'ap-1' || message[KIND] !== PING) return true;
         const extras = message.at(-1) as unknown as [number, unknown][];
-        extras.splice(0, extras.length, ...extras.filter(([tag]) => tag !== EXTRA.promise));
+        extras.splice(0, extras.length, ...extras.filter(([tag]) => tag !== EXTRA.expiryPromise));
         return true;
       };
       await put(cluster, 'us-1', 'session', 5);
@@ -204,30 +204,30 @@ describe('the promise not to prolong expired values', () => {
 });
 
 describe('a store whose peer has promised more', () => {
-  const WELL = { nowMs: 60_000, isAgreed: true, isBootstrapped: true, isUpToDate: true };
+  const WELL = { nowMs: 60_000, knowsMajorityOfClocks: true, isBootstrapped: true, isUpToDate: true };
 
   it.each<[string, Partial<typeof WELL>, number]>([
     ['promises as much', {}, 9_000],
     ['promises nothing that a slower clock may still show', { nowMs: 10_000 }, 7_000],
-    ['waits until the time of the cluster is known', { isAgreed: false }, 0],
+    ['waits until the time of the cluster is known', { knowsMajorityOfClocks: false }, 0],
     ['waits until it is bootstrapped', { isBootstrapped: false }, 0],
     ['waits until it knows that it has lost no writes', { isUpToDate: false }, 0],
   ])('%s', (_name, given, pastMs) =>
     onStore(async ({ store, clock, time }) => {
-      const { nowMs, isAgreed, isBootstrapped, isUpToDate } = { ...WELL, ...given };
+      const { nowMs, knowsMajorityOfClocks, isBootstrapped, isUpToDate } = { ...WELL, ...given };
       const promises = new ExpiryPromises(
         stub({
           store,
           clock,
           log: SILENT_LOG,
-          clusterClock: { isAgreed, wallMs: () => nowMs },
+          clusterClock: { knowsMajorityOfClocks, wallMs: () => nowMs },
           status: statusWith(() => ({ isBootstrapped, isVerified: isUpToDate })),
-          peers: { all: () => [{ promisedPastMs: 9_000 }].values() },
+          peers: { all: () => [{ expiryPromiseMs: 9_000 }].values() },
         }),
       );
       promises.job.onTick();
       await time.sleep(1_000);
-      expect(promises.pastMs).toBe(pastMs);
+      expect(promises.promisedPastMs).toBe(pastMs);
     }),
   );
 });

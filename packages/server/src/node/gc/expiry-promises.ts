@@ -1,9 +1,9 @@
-import { afterClockWentBack, type ExpiryPromise } from '@meridian/core/replication/expiry-promise';
+import { type ExpiryPromise, lowerExpiryPromise } from '@meridian/core/replication/expiry-promise';
 import type { UpdateView } from '../../ports/store.ts';
 import { Job } from '../runtime/job.ts';
 import { EXPIRED_KEPT_MS } from '../runtime/limits.ts';
 import type { NodeContext } from '../store/context.ts';
-import { promiseEntry, recordedPromise } from '../store/metadata/expiry-promise-entry.ts';
+import { encodeExpiryPromiseEntry, readExpiryPromise } from '../store/metadata/expiry-promise-entry.ts';
 
 type Dependencies = Pick<NodeContext, 'clock' | 'clusterClock' | 'log' | 'peers' | 'status' | 'store'>;
 
@@ -27,40 +27,40 @@ export class ExpiryPromises {
   }
 
   /** This store's expiry promise, as saved on disk: the store will never extend the TTL of a value that had expired by this time. */
-  get pastMs(): number {
-    return recordedPromise(this.#context.store).pastMs;
+  get promisedPastMs(): number {
+    return readExpiryPromise(this.#context.store).pastMs;
   }
 
   /**
    * The current upper limit for this store's expiry promise. It is `EXPIRED_KEPT_MS` in the past, so that even a node with a
    * slower clock has stopped returning the values that the promise covers. It is 0 while the cluster time is unknown.
    */
-  get dueMs(): number {
+  get expiryCutoffMs(): number {
     const { clusterClock } = this.#context;
-    return clusterClock.isAgreed ? clusterClock.wallMs() - EXPIRED_KEPT_MS : 0;
+    return clusterClock.knowsMajorityOfClocks ? clusterClock.wallMs() - EXPIRED_KEPT_MS : 0;
   }
 
   /**
    * Keeps this store's expiry promise in step with its peers, which need it to remove expired records.
-   * Raises the promised time to the highest of any peer, but not beyond `dueMs`. If the promised time is
+   * Raises the promised time to the highest of any peer, but not beyond `expiryCutoffMs`. If the promised time is
    * in the future because the clock was set back, lowers it instead.
    */
   #alignWithPeers(): Promise<void> {
-    return this.#isPromiseInFuture ? this.#lowerTo(this.dueMs) : this.raiseTo(this.#targetPastMs);
+    return this.#isPromiseInFuture ? this.#lowerTo(this.expiryCutoffMs) : this.raiseTo(this.#targetPastMs);
   }
 
   #isDue(): boolean {
     const { clusterClock, status } = this.#context;
-    if (!clusterClock.isAgreed || !status.mayVote) return false;
-    return this.#isPromiseInFuture || this.#targetPastMs > this.pastMs;
+    if (!clusterClock.knowsMajorityOfClocks || !status.mayVote) return false;
+    return this.#isPromiseInFuture || this.#targetPastMs > this.promisedPastMs;
   }
 
   get #isPromiseInFuture(): boolean {
-    return this.pastMs > this.#context.clusterClock.wallMs();
+    return this.promisedPastMs > this.#context.clusterClock.wallMs();
   }
 
   get #targetPastMs(): number {
-    return Math.min(this.#highestPeerPromiseMs(), this.dueMs);
+    return Math.min(this.#highestPeerPromiseMs(), this.expiryCutoffMs);
   }
 
   /**
@@ -69,7 +69,7 @@ export class ExpiryPromises {
    * @throws StoreFailedError
    */
   async raiseTo(pastMs: number): Promise<void> {
-    if (pastMs <= this.pastMs) return;
+    if (pastMs <= this.promisedPastMs) return;
     await this.#updatePromise((currentPromise) =>
       pastMs > currentPromise.pastMs ? { ...currentPromise, pastMs } : undefined,
     );
@@ -86,13 +86,13 @@ export class ExpiryPromises {
 
   #lowerTo(pastMs: number): Promise<void> {
     return this.#updatePromise((currentPromise, view) =>
-      pastMs < currentPromise.pastMs ? afterClockWentBack(currentPromise, pastMs, view.applied) : undefined,
+      pastMs < currentPromise.pastMs ? lowerExpiryPromise(currentPromise, pastMs, view.claims) : undefined,
     );
   }
 
   #highestPeerPromiseMs(): number {
     let highestMs = 0;
-    for (const { promisedPastMs } of this.#context.peers.all()) highestMs = Math.max(highestMs, promisedPastMs);
+    for (const { expiryPromiseMs } of this.#context.peers.all()) highestMs = Math.max(highestMs, expiryPromiseMs);
     return highestMs;
   }
 
@@ -101,10 +101,10 @@ export class ExpiryPromises {
     change: (currentPromise: ExpiryPromise, view: UpdateView) => ExpiryPromise | undefined,
   ): Promise<void> {
     return this.#context.store.update([], (view) => {
-      const newPromise = change(recordedPromise(view), view);
+      const newPromise = change(readExpiryPromise(view), view);
       return {
         writes: [],
-        notes: newPromise ? promiseEntry(newPromise) : new Map(),
+        metadataEntries: newPromise ? encodeExpiryPromiseEntry(newPromise) : new Map(),
         leadsToRemoval: true,
         result: undefined,
       };

@@ -8,7 +8,7 @@ import { dot, record, sibling, vector } from '@meridian/core/record/entries/reco
 import { describe, expect, it } from 'vitest';
 import { codeOf, layoutOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import { beginChange, untilStable } from '../layout/rebalance/changing-cluster.testing.ts';
-import { FIRST_HELLO_MS, REMOVED_LISTED_MS } from '../runtime/limits.ts';
+import { REMOVED_KEY_RETENTION_MS, STARTUP_HELLO_WAIT_MS } from '../runtime/limits.ts';
 import { putRow, SILENT_LOG, storedKey, stub } from '../store/context.testing.ts';
 import { RemovedSummaries } from '../store/metadata/removed-summaries.ts';
 import { onStore, type StoreAlone } from '../store/store.testing.ts';
@@ -194,7 +194,7 @@ describe('deleted and expired records', () => {
       cluster.member('ap-1').disk = copy;
       await cluster.start('ap-1');
       // By then it has found that it is older than the others remember.
-      await cluster.time.sleep(FIRST_HELLO_MS);
+      await cluster.time.sleep(STARTUP_HELLO_WAIT_MS);
       for (let seconds = 0; seconds < 20; seconds++) {
         for (const node of NODES) expect(await cluster.get(node, 'key-3')).toEqual([]);
         await cluster.time.sleep(1_000);
@@ -224,7 +224,7 @@ describe('the change feed', () => {
       expect(held(cluster, ['us-1'])).toEqual([['kept']]);
       const later = await node.service.changeFeed.after(upTo, 100, 'default');
       expect(later.changes.map(({ record }) => [record.key, record.siblings])).toEqual([['gone', []]]);
-      await cluster.time.sleep(REMOVED_LISTED_MS);
+      await cluster.time.sleep(REMOVED_KEY_RETENTION_MS);
       expect(await codeOf(node.service.changeFeed.after(upTo, 100, undefined))).toBe('CHANGES_FORGOTTEN');
       expect((await node.service.changeFeed.after(later.upTo, 100, undefined)).changes).toEqual([]);
       const first = await node.service.changeFeed.after(0, 1, undefined);
@@ -283,24 +283,24 @@ describe('a pass over the only replica', () => {
           replicasRequiredForGc: () => [{ store: 'us-1' }],
         },
         status: statusWith(() => ({ isBootstrapped: facts.isBootstrapped, isVerified: facts.isUpToDate })),
-        appliedSequences: { allClaims: () => vector({ [store.id]: store.sequence }) },
+        appliedSequences: { claimsIncludingOwn: () => vector({ [store.id]: store.sequence }) },
         localStore: { removedSummaries: new RemovedSummaries() },
         storeChunks: { onRemoved: () => {} },
       }),
       stub({
         everyMs: 1_000,
         mayRemoveUpTo: () => facts.backedUp,
-        linkOwner: { isDoneHere: () => true },
-        throttle: { release: () => {} },
-        promises: { dueMs: 0 },
+        linkOwner: { isTaskAssignedHere: () => true },
+        throttle: { endLocalThrottling: () => {} },
+        promises: { expiryCutoffMs: 0 },
         removedKeys: { add: () => {} },
-        keptRows: {
-          sample: () => {},
-          has: () => ++facts.read > 0 && facts.isKept,
-          waitOf: (rows) => ({ slackMs: 0, isOver: () => rows.length > 0 && !facts.isKept }),
+        retention: {
+          sampleSequence: () => {},
+          isRetained: () => ++facts.read > 0 && facts.isKept,
+          remainingRetention: (rows) => ({ slackMs: 0, isOver: () => rows.length > 0 && !facts.isKept }),
         },
         registerGc: {
-          removeFrom: async () => {
+          removeEligible: async () => {
             await facts.afterScan();
             return { left: [], removed: 0, failed: 0, onTheirWay: 0 };
           },

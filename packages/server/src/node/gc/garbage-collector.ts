@@ -3,24 +3,31 @@ import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-defini
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { descends, sameVector } from '@meridian/core/record/causality/version-vector';
 import { decodeVector, encodeRecord } from '@meridian/core/record/codec/record-codec';
-import { deadFromMs } from '@meridian/core/replication/stored-record';
-import type { DeadPage, DeadPlace, RecordWrite, StoredRow, UpdateDecision, UpdateView } from '../../ports/store.ts';
+import { collectableFromMs } from '@meridian/core/replication/stored-record';
+import type {
+  DeadRowCursor,
+  DeadRowPage,
+  RecordWrite,
+  StoredRow,
+  UpdateDecision,
+  UpdateView,
+} from '../../ports/store.ts';
 import type { LinkOwner } from '../replication/link-owner.ts';
-import { Job, type PassEnd } from '../runtime/job.ts';
+import { Job, type PassResult } from '../runtime/job.ts';
 import { WRITES_PENDING_MAX } from '../runtime/limits.ts';
-import { restAfter } from '../runtime/timing.ts';
+import { pauseForElapsedTime } from '../runtime/timing.ts';
 import type { RemovalMetrics } from '../service/status.ts';
 import type { Clocks, ClusterView, NodeContext } from '../store/context.ts';
-import { removedOf } from '../store/metadata/removed-summaries.ts';
+import { summarizeRemovedRows } from '../store/metadata/removed-summaries.ts';
 import type { ClaimReports } from './claim-reports.ts';
-import { type RemovableRow, sortDeadRows, type WaitingRow } from './dead-rows.ts';
+import { classifyDeadRows, type RemovableRow, type WaitingRow } from './dead-rows.ts';
 import type { ExpiryPromises } from './expiry-promises.ts';
-import type { KeptRows, KeptWait } from './kept-rows.ts';
-import { confirmOverdue } from './overdue-rows.ts';
+import type { RemainingRetention, RowRetention } from './kept-rows.ts';
+import { findRemovableOverdueRows } from './overdue-rows.ts';
 import type { RegisterGc } from './register-gc.ts';
 import type { RemovedKeys } from './removed-keys.ts';
 import { WaitingPages } from './waiting-pages.ts';
-import { WaitingRows } from './waiting-rows.ts';
+import { WaitingRowCounts } from './waiting-rows.ts';
 import type { WriteThrottle } from './write-throttle.ts';
 
 type Dependencies = ClusterView &
@@ -59,13 +66,13 @@ const REMOVAL_TASK = 'removal';
 /** The counters of one garbage collection pass. */
 interface Pass {
   readonly startedAtMs: number;
-  readonly waiting: WaitingRows;
+  readonly waiting: WaitingRowCounts;
   /** The number of rows that were removed, or will be removable within seconds (`onTheirWay`, for registers). */
-  useful: number;
+  usefulRows: number;
   /** The number of rows that were read but not removed, and that the next pass must read again. */
-  futile: number;
+  rowsToReread: number;
   /** The number of registers that were due for removal, but whose removal failed. */
-  failed: number;
+  failedRemovals: number;
 }
 
 interface Collaborators {
@@ -73,7 +80,7 @@ interface Collaborators {
   readonly reports: ClaimReports;
   readonly promises: ExpiryPromises;
   readonly removedKeys: RemovedKeys;
-  readonly keptRows: KeptRows;
+  readonly retention: RowRetention;
   readonly registerGc: RegisterGc;
   readonly linkOwner: LinkOwner;
   /** The highest sequence that may be removed. Later rows have not been copied to a backup yet, and the backup needs their tombstones. */
@@ -87,7 +94,7 @@ interface Collaborators {
  * Invariants:
  * - A record is removed only when every replica has merged all its writes (`replication/gc.ts`), never by age alone.
  * - An expired record also needs every replica's promise not to extend its TTL (`replication/expiry-promise.ts`).
- * - A row is retained for its namespace's `keepDeletedSeconds` (`KeptRows`).
+ * - A row is retained for its namespace's `keepDeletedSeconds` (`RowRetention`).
  * - Nothing is removed while this store is being bootstrapped or the layout is changing.
  * Later passes skip rows with a long wait ahead: for their retention period, for a backup, or for a store that is down (`WaitingPages`).
  */
@@ -97,7 +104,7 @@ export class GarbageCollector {
   readonly #collaborators: Collaborators;
   readonly #skippedDeletedPages = new WaitingPages();
   readonly #skippedExpiredPages = new WaitingPages();
-  #waiting = new WaitingRows();
+  #waiting = new WaitingRowCounts();
   #removedCount = 0;
   /** The start time of the last pass that completed its work. Everything that was due before then has been handled. */
   #doneUpToMs: number;
@@ -127,9 +134,15 @@ export class GarbageCollector {
     };
   }
 
-  async #runPassAndChoosePause(): Promise<PassEnd> {
+  async #runPassAndChoosePause(): Promise<PassResult> {
     const { clock } = this.#context;
-    const pass = { startedAtMs: clock.monotonicMs(), waiting: new WaitingRows(), useful: 0, futile: 0, failed: 0 };
+    const pass = {
+      startedAtMs: clock.monotonicMs(),
+      waiting: new WaitingRowCounts(),
+      usefulRows: 0,
+      rowsToReread: 0,
+      failedRemovals: 0,
+    };
     let pauseMs: number | undefined;
     try {
       await this.#runPass(pass);
@@ -139,7 +152,7 @@ export class GarbageCollector {
       return { isUnfinished, pauseMs };
     } finally {
       // Writers are throttled only while passes run back to back.
-      if (pauseMs !== 0) this.#collaborators.throttle.release();
+      if (pauseMs !== 0) this.#collaborators.throttle.endLocalThrottling();
     }
   }
 
@@ -151,17 +164,18 @@ export class GarbageCollector {
   }
 
   async #runPass(pass: Pass): Promise<void> {
-    const isAssignedHere = this.#collaborators.linkOwner.isDoneHere(REMOVAL_TASK);
+    const isAssignedHere = this.#collaborators.linkOwner.isTaskAssignedHere(REMOVAL_TASK);
     if (isAssignedHere && this.#mayRemove()) {
-      this.#collaborators.keptRows.sample();
+      this.#collaborators.retention.sampleSequence();
       const lastDeletedPageStart = await this.#scanSection(this.#skippedDeletedPages, 0, undefined, pass);
-      // Rows that had expired by `dueMs` may be removed. It is 0 while the cluster time is unknown.
-      const { dueMs } = this.#collaborators.promises;
-      if (dueMs > 0) await this.#scanSection(this.#skippedExpiredPages, dueMs, lastDeletedPageStart, pass);
+      // Rows that had expired by `expiryCutoffMs` may be removed. It is 0 while the cluster time is unknown.
+      const { expiryCutoffMs } = this.#collaborators.promises;
+      if (expiryCutoffMs > 0)
+        await this.#scanSection(this.#skippedExpiredPages, expiryCutoffMs, lastDeletedPageStart, pass);
     } else if (isAssignedHere && (await this.#hasDeadRows())) return; // Removal is blocked, so let the lag grow.
     this.#waiting = pass.waiting;
     // The lag grows only if most removals failed. A few always fail, because clients write the keys again.
-    if (pass.failed <= pass.useful) this.#doneUpToMs = pass.startedAtMs;
+    if (pass.failedRemovals <= pass.usefulRows) this.#doneUpToMs = pass.startedAtMs;
   }
 
   async #hasDeadRows(): Promise<boolean> {
@@ -185,31 +199,31 @@ export class GarbageCollector {
   async #scanSection(
     skippedPages: WaitingPages,
     atMs: number,
-    from: DeadPlace | undefined,
+    from: DeadRowCursor | undefined,
     pass: Pass,
-  ): Promise<DeadPlace | undefined> {
+  ): Promise<DeadRowCursor | undefined> {
     const { clock, store } = this.#context;
     skippedPages.beginPass();
     let [position, rowsMax] = [from, PAGE.rowsMax];
     while (this.#mayRemove()) {
-      const [startedAtMs, sequenceBefore, usefulBefore] = [clock.monotonicMs(), store.sequence, pass.useful];
+      const [startedAtMs, sequenceBefore, usefulBefore] = [clock.monotonicMs(), store.sequence, pass.usefulRows];
       position = skippedPages.skip(position, pass.waiting);
       const page = skippedPages.trim(await this.#readPage(atMs, position, rowsMax));
       // The scan of expired rows starts at the last page of deleted rows. Filter out the deleted rows, whose
-      // `deadFromMs` is 0, because this pass has already handled them.
-      const rows = atMs === 0 ? page.rows : page.rows.filter(({ record }) => deadFromMs(record) !== 0);
-      const { waiting, mayBeDue } = await this.#removePage(rows, atMs, pass);
-      pass.waiting.join(waiting);
+      // `collectableFromMs` is 0, because this pass has already handled them.
+      const rows = atMs === 0 ? page.rows : page.rows.filter(({ record }) => collectableFromMs(record) !== 0);
+      const { waiting, mayBeDue: needsRescan } = await this.#removePage(rows, atMs, pass);
+      pass.waiting.addCounts(waiting);
       if (page.next === undefined) break;
-      if (mayBeDue) skippedPages.add({ after: position, next: page.next, rows: waiting, mayBeDue });
+      if (needsRescan) skippedPages.add({ after: position, next: page.next, rows: waiting, needsRescan });
       position = page.next;
-      const isBehind = clock.monotonicMs() - pass.startedAtMs > BEHIND_MS && pass.useful > usefulBefore;
+      const isBehind = clock.monotonicMs() - pass.startedAtMs > BEHIND_MS && pass.usefulRows > usefulBefore;
       const { min, max } = ROWS_WHEN_BEHIND;
       rowsMax = isBehind ? Math.min(Math.max(min, 2 * (store.sequence - sequenceBefore)), max) : PAGE.rowsMax;
       if (isBehind) continue;
       const workMs =
         rows.length * (rows.some(({ record }) => isRegisterBytes(record)) ? WORK_MS.register : WORK_MS.record);
-      await restAfter(clock, Math.max(startedAtMs, clock.monotonicMs() - workMs));
+      await pauseForElapsedTime(clock, Math.max(startedAtMs, clock.monotonicMs() - workMs));
     }
     return position;
   }
@@ -222,45 +236,54 @@ export class GarbageCollector {
     rows: readonly StoredRow[],
     atMs: number,
     pass: Pass,
-  ): Promise<{ readonly waiting: WaitingRows; readonly mayBeDue?: () => boolean }> {
-    const { keptRows, promises } = this.#collaborators;
+  ): Promise<{ readonly waiting: WaitingRowCounts; readonly mayBeDue?: () => boolean }> {
+    const { retention, promises } = this.#collaborators;
     const upTo = this.#collaborators.mayRemoveUpTo();
     // `retained` rows are still within their retention period, and `old` rows are past it.
-    const byAge = Map.groupBy(rows, (row) => keptRows.has(row));
+    const byAge = Map.groupBy(rows, (row) => retention.isRetained(row));
     const [retained, old] = [byAge.get(true) ?? [], byAge.get(false) ?? []];
     const backedUp = old.filter(({ sequence }) => sequence <= upTo);
     // An expired row may be removed only after every replica, this store included, has promised not to extend its TTL. The other
     // replicas raise their promises to match, and a later pass removes the rows that are waiting for them.
-    // This store's promise so far covers the rows that had expired by `pastMs`.
-    const { pastMs } = promises;
-    if (backedUp.some(({ record }) => !isRegisterBytes(record) && (deadFromMs(record) ?? 0) > pastMs))
+    // This store's promise so far covers the rows that had expired by `promisedPastMs`.
+    const { promisedPastMs } = promises;
+    if (backedUp.some(({ record }) => !isRegisterBytes(record) && (collectableFromMs(record) ?? 0) > promisedPastMs))
       await promises.raiseTo(atMs);
     const { left: blockedRows, isDone } = await this.#removeEligible(backedUp, atMs, pass);
     const notBackedUp = old.filter(({ sequence }) => sequence > upTo);
-    const waiting = new WaitingRows();
-    waiting.add([...retained, ...notBackedUp].map((row) => ({ ...row, waitsFor: [] })));
+    const waiting = new WaitingRowCounts();
+    waiting.add([...retained, ...notBackedUp].map((row) => ({ ...row, blockingStores: [] })));
     waiting.add(blockedRows);
     // The blocked rows have a long wait ahead if each needs a lost disk's write, or a store that is down.
-    const isStuck = blockedRows.every((row) => row.hasLostWrite || row.waitsFor.some((name) => this.#isDown(name)));
+    const isStuck = blockedRows.every(
+      (row) => row.needsLostDiskWrite || row.blockingStores.some((name) => this.#isDown(name)),
+    );
     if (!isDone || !isStuck) {
-      pass.futile += blockedRows.length;
+      pass.rowsToReread += blockedRows.length;
       return { waiting };
     }
-    const downStores = [...new Set(blockedRows.flatMap(({ waitsFor }) => waitsFor))].filter((name) =>
+    const downStores = [...new Set(blockedRows.flatMap(({ blockingStores }) => blockingStores))].filter((name) =>
       this.#isDown(name),
     );
     const firstNotBackedUp = notBackedUp.reduce(
       (first, { sequence }) => Math.min(first, sequence),
       Number.POSITIVE_INFINITY,
     );
-    return { waiting, mayBeDue: this.#createRescanTest(keptRows.waitOf(retained), downStores, firstNotBackedUp) };
+    return {
+      waiting,
+      mayBeDue: this.#createRescanTest(retention.remainingRetention(retained), downStores, firstNotBackedUp),
+    };
   }
 
   /**
    * Returns a test of whether a skipped page must be scanned again, because what its rows waited for may have happened.
    * This is a separate method, so that the returned closure does not keep the page's rows in memory.
    */
-  #createRescanTest(retained: KeptWait, downStores: readonly StoreName[], firstNotBackedUp: number): () => boolean {
+  #createRescanTest(
+    retained: RemainingRetention,
+    downStores: readonly StoreName[],
+    firstNotBackedUp: number,
+  ): () => boolean {
     const { catalog, clock } = this.#context;
     const { fingerprint } = catalog;
     const rescanAtMs = clock.monotonicMs() + Math.max(RESCAN_AFTER_MS, retained.slackMs);
@@ -277,7 +300,7 @@ export class GarbageCollector {
    * larger page, because removing a page's registers costs a round trip to all replicas. Registers within
    * their retention period do not enlarge a page, because each pass rereads the last page.
    */
-  async #readPage(atMs: number, position: DeadPlace | undefined, rowsMax: number): Promise<DeadPage> {
+  async #readPage(atMs: number, position: DeadRowCursor | undefined, rowsMax: number): Promise<DeadRowPage> {
     const { store } = this.#context;
     const rows: StoredRow[] = [];
     let bytes = 0;
@@ -288,7 +311,7 @@ export class GarbageCollector {
       rows.push(...page.rows);
       for (const { record } of page.rows) bytes += record.length;
       next = page.next;
-      if (page.rows.some((row) => isRegisterBytes(row.record) && !this.#collaborators.keptRows.has(row)))
+      if (page.rows.some((row) => isRegisterBytes(row.record) && !this.#collaborators.retention.isRetained(row)))
         rowsWanted = Math.max(rowsWanted, REGISTERS_AT_ONCE);
     } while (next !== undefined && rows.length < rowsWanted && bytes < PAGE.bytesMax);
     return { rows, next };
@@ -301,15 +324,20 @@ export class GarbageCollector {
     pass: Pass,
   ): Promise<{ readonly left: readonly WaitingRow[]; readonly isDone: boolean }> {
     const registers = rows.filter(({ record }) => isRegisterBytes(record));
-    const registerOutcome = await this.#collaborators.registerGc.removeFrom(registers, () => this.#mayRemove());
+    const registerOutcome = await this.#collaborators.registerGc.removeEligible(registers, () => this.#mayRemove());
     this.#removedCount += registerOutcome.removed;
-    pass.failed += registerOutcome.failed;
-    const classified = sortDeadRows(this.#context, this.#collaborators.reports, rows);
-    const confirmed = await confirmOverdue(this.#context, this.#collaborators.reports, classified.waiting, atMs);
+    pass.failedRemovals += registerOutcome.failed;
+    const classified = classifyDeadRows(this.#context, this.#collaborators.reports, rows);
+    const confirmed = await findRemovableOverdueRows(
+      this.#context,
+      this.#collaborators.reports,
+      classified.waiting,
+      atMs,
+    );
     const removable = [...classified.removable, ...confirmed];
     const confirmedKeys = new Set(confirmed.map(({ key }) => key));
     const left = [...classified.waiting.filter(({ key }) => !confirmedKeys.has(key)), ...registerOutcome.left];
-    pass.useful += registerOutcome.removed + registerOutcome.onTheirWay + removable.length;
+    pass.usefulRows += registerOutcome.removed + registerOutcome.onTheirWay + removable.length;
     const removals: Promise<boolean>[] = [];
     for (let at = 0; at < removable.length; at += REMOVAL_BATCH_ROWS)
       removals.push(this.#removeRecords(removable.slice(at, at + REMOVAL_BATCH_ROWS), atMs));
@@ -338,25 +366,29 @@ export class GarbageCollector {
     rows: readonly RemovableRow[],
     atMs: number,
   ): UpdateDecision<readonly RemovableRow[]> {
-    const { applied, store } = view;
+    const { claims, store } = view;
     if (store !== this.#context.store.id || !this.#mayRemove()) return { writes: [], result: [] };
     const removed = rows.filter(({ vector }, at) => {
       const bytes = view.record(at);
-      if (bytes === undefined || (deadFromMs(bytes) ?? Number.POSITIVE_INFINITY) > atMs) return false;
-      return sameVector(decodeVector(bytes), vector) && descends(applied, vector);
+      if (bytes === undefined || (collectableFromMs(bytes) ?? Number.POSITIVE_INFINITY) > atMs) return false;
+      return sameVector(decodeVector(bytes), vector) && descends(claims, vector);
     });
     const writes = removed.map(({ key }): RecordWrite => ({ key, record: null }));
-    const summary = removedOf(
-      removed.map((row) => ({ ...row, expiredAtMs: deadFromMs(row.record) })),
+    const summary = summarizeRemovedRows(
+      removed.map((row) => ({ ...row, expiredAtMs: collectableFromMs(row.record) })),
       this.#context.catalog,
     );
-    // Update the metadata entries (`notes`) that summarize, per namespace, which records this store has removed.
-    const notes = this.#context.localStore.removedSummaries.after(view, summary, this.#context.clusterClock.wallMs());
-    return { writes, notes, result: removed };
+    // Update the metadata entries that summarize, per namespace, which records this store has removed.
+    const metadataEntries = this.#context.localStore.removedSummaries.entriesAfterRemoval(
+      view,
+      summary,
+      this.#context.clusterClock.wallMs(),
+    );
+    return { writes, metadataEntries, result: removed };
   }
 }
 
 /** Whether the pass achieved enough, compared with the rows that it read in vain, to keep the normal interval. */
-function isWorthwhile({ useful, futile }: Pass): boolean {
-  return useful >= futile / 4;
+function isWorthwhile({ usefulRows, rowsToReread }: Pass): boolean {
+  return usefulRows >= rowsToReread / 4;
 }

@@ -10,21 +10,21 @@ import type { LinkOwner } from '../replication/link-owner.ts';
 import type { BackgroundTask } from '../runtime/background-task.ts';
 import { REMOVE_EVERY_MS, TOMBSTONES_KEPT_MS } from '../runtime/limits.ts';
 import type { RemoveAbsent } from '../store/bootstrap/bootstrap.ts';
-import { hasReadRenewedStore } from '../store/bootstrap/sources.ts';
+import { mayHaveReadRolledBackPeer } from '../store/bootstrap/sources.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { Strong } from '../strong/strong.ts';
 import { ClaimReports } from './claim-reports.ts';
 import { Erasure } from './erasure.ts';
 import { ExpiryPromises } from './expiry-promises.ts';
 import { GarbageCollector } from './garbage-collector.ts';
-import { KeptRows } from './kept-rows.ts';
+import { RowRetention } from './kept-rows.ts';
 import { RegisterGc } from './register-gc.ts';
-import { handleRemovedCall, learnRemovals } from './removed-elsewhere.ts';
+import { adoptPeerRemovals, handleRemovedCall } from './removed-elsewhere.ts';
 import { RemovedKeys } from './removed-keys.ts';
-import { TombstoneQuestions } from './tombstone-questions.ts';
+import { TombstoneRemovalProtocol } from './tombstone-questions.ts';
 import { WriteThrottle } from './write-throttle.ts';
 
-export { adoptPeerFloors } from './removed-elsewhere.ts';
+export { adoptPeerRemovalSummaries } from './removed-elsewhere.ts';
 export type { KeyEffect } from './throttle-period.ts';
 
 type Dependencies = Pick<
@@ -53,8 +53,8 @@ interface Collaborators {
    * intents. `knownStores` has the current id of each store.
    */
   readonly strong: Pick<Strong, 'proposer' | 'chosenFlags' | 'markerSweep' | 'knownStores'>;
-  /** Anti-entropy. `pending` has the scheduled comparisons, and `lostClaims` tracks the writes of lost disks. */
-  readonly repair: Pick<Repair, 'pending' | 'lostClaims' | 'compareInBootstrap'>;
+  /** Anti-entropy. `claimsOfLostStores` tracks the writes of lost disks. */
+  readonly repair: Pick<Repair, 'pendingComparisons' | 'claimsOfLostStores' | 'compareInBootstrap'>;
   /** Picks the node that collects garbage, if several nodes share the store. */
   readonly linkOwner: LinkOwner;
   /** The sequence up to which all backups have copied the store. They need the later tombstones. */
@@ -67,14 +67,14 @@ interface Collaborators {
 
 export interface Gc {
   readonly erasure: Pick<Erasure, 'begin' | 'status'>;
-  readonly removal: Pick<GarbageCollector, 'metrics'>;
+  readonly collector: Pick<GarbageCollector, 'metrics'>;
   /** Throttles the creation of new keys while garbage collection is behind. Heartbeats carry its reports. */
   readonly throttle: Pick<
     WriteThrottle,
-    'isThrottling' | 'indexesToThrottle' | 'take' | 'refund' | 'report' | 'onReport'
+    'isThrottling' | 'indexesToThrottle' | 'acquireAllowance' | 'refund' | 'report' | 'onReport'
   >;
   /** The recently removed keys, for the change feed. */
-  readonly removedKeys: Pick<RemovedKeys, 'now' | 'after' | 'noticed'>;
+  readonly removedKeys: Pick<RemovedKeys, 'nextLogicalTime' | 'listAfter' | 'detectMissedRemovals'>;
   /** During a bootstrap, removes the keys that the other replicas have already garbage-collected. */
   readonly removeAbsent: RemoveAbsent;
   readonly calls: CallHandlers<typeof TOMBSTONES | typeof REMOVED>;
@@ -92,29 +92,29 @@ export function buildGc(context: Dependencies, collaborators: Collaborators, opt
   const promises = new ExpiryPromises(context);
   // Which writes the other stores have merged. A tombstone stays until every replica has it.
   const reports = new ClaimReports(context, {
-    comparedAt: repair.lostClaims.comparedAt,
-    pendingStores: () => repair.pending.pendingStores(),
+    comparedAt: repair.claimsOfLostStores.claimsAtLastComparison,
+    pendingStores: () => repair.pendingComparisons.pendingStores(),
   });
   const removedKeys = new RemovedKeys(clock);
   // Asks the other replicas of a strong key whether its tombstone may be removed.
-  const questions = new TombstoneQuestions(context, knownStores);
-  const registerGc = new RegisterGc(context, { throttle, proposer, chosenFlags, questions, removedKeys, keptMs });
-  const keptRows = new KeptRows(context, options.keepDeletedMs ?? KEEP_DELETED_SECONDS_DEFAULT * 1_000);
-  const removal = new GarbageCollector(context, {
+  const removalProtocol = new TombstoneRemovalProtocol(context, knownStores);
+  const registerGc = new RegisterGc(context, { throttle, proposer, chosenFlags, removalProtocol, removedKeys, keptMs });
+  const retention = new RowRetention(context, options.keepDeletedMs ?? KEEP_DELETED_SECONDS_DEFAULT * 1_000);
+  const collector = new GarbageCollector(context, {
     throttle,
     reports,
     promises,
     removedKeys,
-    keptRows,
+    retention,
     registerGc,
     linkOwner,
     mayRemoveUpTo: collaborators.backedUpTo,
     everyMs,
   });
-  const erasure = new Erasure(context, { keptRows, removal, markerSweep, chosenFlags, purge, leftoverBytes });
+  const erasure = new Erasure(context, { retention, collector, markerSweep, chosenFlags, purge, leftoverBytes });
   return {
     erasure,
-    removal,
+    collector,
     throttle,
     removedKeys,
     async removeAbsent(hadDataBefore, mayFinishWithout) {
@@ -122,15 +122,15 @@ export function buildGc(context: Dependencies, collaborators: Collaborators, opt
       // So does a disk that started empty, if it may have copied such values from a retired or rolled-back store.
       const mayHaveCopiedDeleted =
         [...peers.all()].some(({ storeName }) => catalog.layout.wasRetired(storeName)) ||
-        hasReadRenewedStore(context.store);
+        mayHaveReadRolledBackPeer(context.store);
       if (hadDataBefore || mayHaveCopiedDeleted) await repair.compareInBootstrap();
-      await learnRemovals(context, mayFinishWithout);
+      await adoptPeerRemovals(context, mayFinishWithout);
       await promises.adoptHighestPromise();
     },
     calls: {
-      [TOMBSTONES]: (call) => questions.onTombstones(call),
+      [TOMBSTONES]: (call) => removalProtocol.handleRemovalRequest(call),
       [REMOVED]: (call, from) => handleRemovedCall(context, call, peers.get(from)?.protocol),
     },
-    tasks: { claimReports: reports, expiryPromises: promises.job, removal: removal.job, erasure: erasure.job },
+    tasks: { claimReports: reports, expiryPromises: promises.job, removal: collector.job, erasure: erasure.job },
   };
 }

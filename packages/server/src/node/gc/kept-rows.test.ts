@@ -4,7 +4,7 @@ import { dot, record, sibling } from '@meridian/core/record/entries/record.testi
 import { describe, expect, it } from 'vitest';
 import type { StoredRow } from '../../ports/store.ts';
 import { manualClock, SILENT_LOG, storedKey, stub } from '../store/context.testing.ts';
-import { KeptRows } from './kept-rows.ts';
+import { RowRetention } from './kept-rows.ts';
 
 const HOUR_MS = 3_600_000;
 const rowOf = (sequence: number, expiresAtMs: number | null = null) =>
@@ -22,11 +22,11 @@ function scene() {
     metadataEntry: (name: string) => notes.get(name),
     setMetadataEntry: async (name: string, text: string) => void notes.set(name, text),
   };
-  const [disk, catalog] = [{ isFull: false }, { held: () => [namespace], byId: () => namespace }];
+  const [disk, catalog] = [{ isFull: false }, { retainedNamespaces: () => [namespace], byId: () => namespace }];
   const status = statusWith(() => (disk.isFull ? { lastWrite: 'no-room' } : {}));
   const start = () => {
-    const kept = new KeptRows(stub({ clock, clusterClock: clock, store, status, catalog, log: SILENT_LOG }), 0);
-    kept.sample();
+    const kept = new RowRetention(stub({ clock, clusterClock: clock, store, status, catalog, log: SILENT_LOG }), 0);
+    kept.sampleSequence();
     return kept;
   };
   return { clock, store, disk, start, kept: start() };
@@ -40,22 +40,22 @@ describe('a dead row that is kept for watchers', () => {
     const { clock, start } = scene();
     clock.nowMs = untilMs - 1;
     const kept = start();
-    const wait = kept.waitOf([row]);
-    expect([kept.has(row), wait.isOver()]).toEqual([true, false]);
+    const wait = kept.remainingRetention([row]);
+    expect([kept.isRetained(row), wait.isOver()]).toEqual([true, false]);
     clock.nowMs = untilMs;
-    expect([kept.has(row), wait.isOver(), kept.has(rowOf(2))]).toEqual([false, true, true]);
+    expect([kept.isRetained(row), wait.isOver(), kept.isRetained(rowOf(2))]).toEqual([false, true, true]);
   });
 
   it('goes at once if the disk is full', () => {
     const { kept, disk } = scene();
     disk.isFull = true;
-    expect(kept.has(rowOf(1))).toBe(false);
+    expect(kept.isRetained(rowOf(1))).toBe(false);
   });
 
   it('is not taken for an older row that had its sequence before the database was restored', () => {
     const { kept, clock, store } = scene();
     [store.sequence, clock.nowMs] = [0, HOUR_MS];
-    kept.sample();
-    expect(kept.has(rowOf(1))).toBe(true);
+    kept.sampleSequence();
+    expect(kept.isRetained(rowOf(1))).toBe(true);
   });
 });

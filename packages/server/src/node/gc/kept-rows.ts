@@ -1,7 +1,7 @@
 import { type NamespaceId, NO_SEQUENCE, namespaceIdOf, type Sequence } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
-import { deadFromMs } from '@meridian/core/replication/stored-record';
+import { collectableFromMs } from '@meridian/core/replication/stored-record';
 import type { StoredRow } from '../../ports/store.ts';
 import { inBackground } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -34,7 +34,7 @@ interface Age {
 }
 
 /** The remaining retention of a set of rows. */
-export interface KeptWait {
+export interface RemainingRetention {
   /** How much longer than their retention period the rows may stay. */
   readonly slackMs: number;
   isOver(): boolean;
@@ -46,9 +46,9 @@ export interface KeptWait {
  * A row has a sequence, but no arrival time. So this class periodically *samples* the store's sequence with the time,
  * and estimates a row's age from those samples.
  */
-export class KeptRows {
+export class RowRetention {
   /** Suspends retention. Set while the store erases its deleted keys at an operator's request. */
-  isWaived = false;
+  isSuspended = false;
   readonly #context: Dependencies;
   readonly #defaultMs: number;
   /** Oldest first. */
@@ -61,7 +61,7 @@ export class KeptRows {
   }
 
   /** Records the store's current sequence. Call before each pass. */
-  sample(): void {
+  sampleSequence(): void {
     const { store, clusterClock, clock, catalog, log } = this.#context;
     const nowMs = clusterClock.wallMs();
     // Drop samples that lie in the future, because the clock has gone back or the database has been restored.
@@ -71,7 +71,7 @@ export class KeptRows {
     if (validSamples.at(-1)?.[SEQUENCE] !== store.sequence) validSamples.push([nowMs, store.sequence]);
     this.#samples = thinOutSamples(validSamples, nowMs);
     const isDue = clock.monotonicMs() - this.#storedAtMs >= STORED_EVERY_MS;
-    if (!isDue || catalog.held().every((namespace) => this.#keepMs(namespace) <= STORED_EVERY_MS)) return;
+    if (!isDue || catalog.retainedNamespaces().every((namespace) => this.#keepMs(namespace) <= STORED_EVERY_MS)) return;
     this.#storedAtMs = clock.monotonicMs();
     inBackground(
       log,
@@ -81,7 +81,7 @@ export class KeptRows {
   }
 
   /** Whether the row is still within its retention period. */
-  has(row: StoredRow): boolean {
+  isRetained(row: StoredRow): boolean {
     return this.#isRetained(ageOf(row));
   }
 
@@ -89,7 +89,7 @@ export class KeptRows {
    * Returns the wait until the first of these rows may be removed. It checks only the first row of each namespace, so
    * `rows` must be in the order of `Store.deadRows`.
    */
-  waitOf(rows: readonly StoredRow[]): KeptWait {
+  remainingRetention(rows: readonly StoredRow[]): RemainingRetention {
     const byNamespace = Map.groupBy(rows, ({ key }) => namespaceIdOf(key));
     const firstRowAges = [...byNamespace.values()].map(([first]) => ageOf(first as StoredRow));
     const keepMs = firstRowAges.length === 0 ? 0 : Math.min(...firstRowAges.map(({ id }) => this.#keepMsOf(id)));
@@ -100,7 +100,7 @@ export class KeptRows {
     const keepMs = this.#keepMsOf(id);
     if (keepMs === 0) return false;
     // An erasure or a full disk overrides retention, although watchers that miss a deletion must then start over.
-    if (this.isWaived || this.#context.status.isStoreFull) return false;
+    if (this.isSuspended || this.#context.status.isStoreFull) return false;
     const sinceMs = this.#context.clusterClock.wallMs() - keepMs;
     // The row is retained if it arrived after `sinceMs`, as far as the samples show, or expired after that time.
     if (sequence > (this.#samples?.findLast(([atMs]) => atMs <= sinceMs)?.[SEQUENCE] ?? NO_SEQUENCE)) return true;
@@ -118,7 +118,11 @@ export class KeptRows {
 }
 
 function ageOf({ key, sequence, record }: StoredRow): Age {
-  return { id: namespaceIdOf(key), sequence, expiredAtMs: isRegisterBytes(record) ? 0 : (deadFromMs(record) ?? 0) };
+  return {
+    id: namespaceIdOf(key),
+    sequence,
+    expiredAtMs: isRegisterBytes(record) ? 0 : (collectableFromMs(record) ?? 0),
+  };
 }
 
 /** Drops each sample whose neighbours are close together, relative to their age. So old samples are sparser. */

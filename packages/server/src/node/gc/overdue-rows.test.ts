@@ -2,17 +2,17 @@ import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { dot, record, sibling, vector } from '@meridian/core/record/entries/record.testing';
 import { expect, it } from 'vitest';
 import { storedKey, stub } from '../store/context.testing.ts';
-import { confirmOverdue } from './overdue-rows.ts';
+import { findRemovableOverdueRows } from './overdue-rows.ts';
 
 const expiredAt = (expiresAtMs: number, sequence = 1) =>
   encodeRecord(record([sibling(dot('us.a', sequence), 1, { expiresAtMs })]));
 const key = storedKey('a');
 const WELL = {
-  dueMs: 16_000,
+  expiryCutoffMs: 16_000,
   isLive: true,
   isBootstrapped: true,
   storeId: 'eu.a',
-  promisedPastMs: 1_000,
+  expiryPromiseMs: 1_000,
   claimed: 1,
   fetch: async () => [[key, expiredAt(1_000)]],
 };
@@ -22,19 +22,19 @@ it.each<[string, string, Partial<typeof WELL>]>([
   ['goes', 'has removed it', { fetch: async () => [] }],
   ['stays', 'has prolonged it', { fetch: async () => [[key, expiredAt(99_000, 2)]] }],
   ['stays', 'does not respond', { fetch: () => Promise.reject(new Error('late')) }],
-  ['stays', 'has not promised', { promisedPastMs: 999 }],
+  ['stays', 'has not promised', { expiryPromiseMs: 999 }],
   ['stays', 'has not got it yet', { claimed: 0 }],
   ['stays', 'has another disk now', { storeId: 'eu.b' }],
   ['stays', 'is being bootstrapped', { isBootstrapped: false }],
   ['stays', 'is down', { isLive: false }],
-  ['stays', 'may still agree in the usual way', { dueMs: 15_999 }],
+  ['stays', 'may still agree in the usual way', { expiryCutoffMs: 15_999 }],
 ])('an expired row %s on a full disk if the other replica %s', async (expected, _name, given) => {
-  const { dueMs, isLive, claimed, fetch, ...peer } = { ...WELL, ...given };
-  const removable = await confirmOverdue(
-    stub({ peers: { ofStore: () => peer, isLive: () => isLive }, calls: { call: fetch } }),
-    stub({ of: () => ({ id: 'eu.a', claims: vector({ 'us.a': claimed }) }) }),
-    [stub({ key, record: expiredAt(1_000), waitsFor: ['eu'] })],
-    dueMs,
+  const { expiryCutoffMs, isLive, claimed, fetch, ...peer } = { ...WELL, ...given };
+  const removable = await findRemovableOverdueRows(
+    stub({ peers: { bestNodeOfStore: () => peer, isLive: () => isLive }, calls: { call: fetch } }),
+    stub({ latestUsableReport: () => ({ id: 'eu.a', claims: vector({ 'us.a': claimed }) }) }),
+    [stub({ key, record: expiredAt(1_000), blockingStores: ['eu'] })],
+    expiryCutoffMs,
   );
   expect(removable.length > 0 ? 'goes' : 'stays').toBe(expected);
 });

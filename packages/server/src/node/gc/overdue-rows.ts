@@ -2,7 +2,7 @@ import type { RecordKey, StoreName } from '@meridian/core/base/ids';
 import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
 import { descends } from '@meridian/core/record/causality/version-vector';
 import { decodeVector } from '@meridian/core/record/codec/record-codec';
-import { deadFromMs } from '@meridian/core/replication/stored-record';
+import { collectableFromMs } from '@meridian/core/replication/stored-record';
 import type { NodeContext } from '../store/context.ts';
 import type { ClaimReports } from './claim-reports.ts';
 import type { RemovableRow, WaitingRow } from './dead-rows.ts';
@@ -25,7 +25,7 @@ const TIMEOUT_MS = 10_000;
  * and checks that the replica has no write to the key that this store lacks.
  * `dueMs` is the cutoff for normal removal, which applies to the rows that had expired by then.
  */
-export async function confirmOverdue(
+export async function findRemovableOverdueRows(
   context: Dependencies,
   reports: ClaimReports,
   waiting: readonly WaitingRow[],
@@ -34,10 +34,10 @@ export async function confirmOverdue(
   const overdue = waiting
     .filter(({ record }) => expiryMsOf(record) > 0 && expiryMsOf(record) <= dueMs - OVERDUE_MS)
     .map((row) => ({ ...row, vector: decodeVector(row.record) }))
-    .filter((row) => row.waitsFor.every((store) => hasPromised(context, reports, store, row)));
+    .filter((row) => row.blockingStores.every((store) => hasPromised(context, reports, store, row)));
   const possiblyChanged = new Set<RecordKey>();
-  for (const store of new Set(overdue.flatMap(({ waitsFor }) => waitsFor))) {
-    const rowsToCheck = overdue.filter(({ waitsFor }) => waitsFor.includes(store));
+  for (const store of new Set(overdue.flatMap(({ blockingStores }) => blockingStores))) {
+    const rowsToCheck = overdue.filter(({ blockingStores }) => blockingStores.includes(store));
     for (const key of await fetchPossiblyChangedKeys(context, store, rowsToCheck)) possiblyChanged.add(key);
   }
   return overdue.filter(({ key }) => !possiblyChanged.has(key));
@@ -45,15 +45,15 @@ export async function confirmOverdue(
 
 /** When the record's last value expires. 0 if the record is deleted. */
 function expiryMsOf(record: Uint8Array): number {
-  return deadFromMs(record) ?? Number.POSITIVE_INFINITY;
+  return collectableFromMs(record) ?? Number.POSITIVE_INFINITY;
 }
 
 /** Whether `store` is known to have merged all writes of the row, and has promised in its latest ping not to extend the row's TTL. */
 function hasPromised({ peers }: Dependencies, reports: ClaimReports, store: StoreName, row: RemovableRow): boolean {
-  const peer = peers.ofStore(store);
-  const report = reports.of(store);
+  const peer = peers.bestNodeOfStore(store);
+  const report = reports.latestUsableReport(store);
   if (!peer || !report || !peers.isLive(peer) || !peer.isBootstrapped || peer.storeId !== report.id) return false;
-  return descends(report.claims, row.vector) && peer.promisedPastMs >= expiryMsOf(row.record);
+  return descends(report.claims, row.vector) && peer.expiryPromiseMs >= expiryMsOf(row.record);
 }
 
 /**
@@ -66,7 +66,7 @@ async function fetchPossiblyChangedKeys(
   rows: readonly RemovableRow[],
 ): Promise<readonly RecordKey[]> {
   const keys = rows.map(({ key }) => key);
-  const peer = peers.ofStore(store);
+  const peer = peers.bestNodeOfStore(store);
   const response =
     peer &&
     (await calls

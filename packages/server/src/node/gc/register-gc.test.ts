@@ -5,7 +5,7 @@ import type { ProposerId } from '@meridian/core/consensus/paxos/ballot';
 import { applied, ballot, proposal, state, value } from '@meridian/core/consensus/paxos/register.testing';
 import { describe, expect, it } from 'vitest';
 import { codeOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
-import { chosenRow } from '../namespaces/chosen-rows.ts';
+import { buildChosenValueRow } from '../namespaces/chosen-rows.ts';
 import { putRow, storedKey, stub } from '../store/context.testing.ts';
 import { RemovedRegisters } from '../store/metadata/removed-registers.ts';
 import { RemovedSummaries } from '../store/metadata/removed-summaries.ts';
@@ -35,7 +35,7 @@ async function proposedAgain(cluster: TestCluster, node: string, proposer: Propo
   await store?.update(rows, (view) => ({
     writes: rows.map((key, at) => {
       const { accepted } = decodeRegister(view.record(at) as Uint8Array);
-      return { key, record: chosenRow(key, { round: 1_000, proposer }, accepted?.value ?? null).bytes };
+      return { key, record: buildChosenValueRow(key, { round: 1_000, proposer }, accepted?.value ?? null).bytes };
     }),
     result: undefined,
   }));
@@ -164,7 +164,7 @@ describe('a tombstone of a strong key', () => {
     const chosen = { ballot: ballot(1), value: value(1, { body: null, ...more }) };
     return state(ballot(2), chosen, chosen);
   };
-  const WELL = { row: deleted(), agrees: true, mayRemove: true, disk: 'eu.a', isAgreed: true };
+  const WELL = { row: deleted(), agrees: true, mayRemove: true, disk: 'eu.a', knowsMajorityOfClocks: true };
   const remembering = (timeMs: number) =>
     deleted({ timeMs, requests: [applied('id', 1, { timeMs, writer: value(1).writer })] });
 
@@ -173,7 +173,7 @@ describe('a tombstone of a strong key', () => {
     ['stays', 'one rejects', { agrees: false }, {}],
     ['goes', 'its idempotency key is old', { row: remembering(1) }, {}],
     ['stays', 'its idempotency key is recent', { row: remembering(Date.UTC(2026, 0, 1)) }, {}],
-    ['stays', 'its idempotency key may only seem old', { row: remembering(1), isAgreed: false }, {}],
+    ['stays', 'its idempotency key may only seem old', { row: remembering(1), knowsMajorityOfClocks: false }, {}],
     ['stays', 'a value is accepted meanwhile', {}, { row: state(ballot(2), proposal(2)) }],
     ['stays', 'a write begins meanwhile', {}, { row: { ...deleted(), promised: ballot(3) } }],
     ['stays', 'a replica gets a new disk meanwhile', {}, { disk: 'eu.b' }],
@@ -181,7 +181,7 @@ describe('a tombstone of a strong key', () => {
   ])('%s if %s', (expected, _name, before, meanwhile) =>
     onStore(async ({ store, clock }) => {
       const facts = { ...WELL, ...before };
-      const ask = async () => {
+      const requestAgreement = async () => {
         await putRow(store, key, encodeRegister(Object.assign(facts, meanwhile).row));
         return [facts.agrees ? 2 : undefined];
       };
@@ -190,7 +190,7 @@ describe('a tombstone of a strong key', () => {
         stub({
           store,
           clock,
-          clusterClock: { isAgreed: facts.isAgreed, wallMs: () => clock.wallMs() },
+          clusterClock: { knowsMajorityOfClocks: facts.knowsMajorityOfClocks, wallMs: () => clock.wallMs() },
           self: {},
           peers: { isStoreLive: () => true },
           links: { isArrivingFromAny: () => false },
@@ -208,14 +208,14 @@ describe('a tombstone of a strong key', () => {
           throttle: { onPage: () => {} },
           chosenFlags: { onRow: () => {} },
           removedKeys: { add: () => {} },
-          questions: { membersOf: () => [{ id: facts.disk }], ask },
+          removalProtocol: { membersOf: () => [{ id: facts.disk }], requestAgreement },
         }),
       );
       await putRow(store, key, encodeRegister(facts.row));
-      const pass = async () => (await gc.removeFrom([(await store.getRow(key))!], () => facts.mayRemove)).removed;
+      const pass = async () => (await gc.removeEligible([(await store.getRow(key))!], () => facts.mayRemove)).removed;
       // The first pass only records the age of the row.
       expect([await pass(), await pass()]).toEqual([0, expected === 'goes' ? 1 : 0]);
-      const isListed = removedRegisters.of(namespaceIdOf(key))?.keys.includes(key) ?? false;
+      const isListed = removedRegisters.listForNamespace(namespaceIdOf(key))?.keys.includes(key) ?? false;
       expect(isListed).toBe(expected === 'goes' && facts.row.accepted !== undefined);
     }),
   );

@@ -7,15 +7,15 @@ import {
   type StoreName,
 } from '@meridian/core/base/ids';
 import { decodeRegister } from '@meridian/core/consensus/codec/register-codec';
-import { rememberedUntilMs } from '@meridian/core/consensus/paxos/applied-requests';
+import { retainForRetriesUntilMs } from '@meridian/core/consensus/paxos/applied-requests';
 import { type Ballot, sameBallot } from '@meridian/core/consensus/paxos/ballot';
-import { type Floor, floorFor, highestFloor } from '@meridian/core/consensus/paxos/floor';
+import { type Floor, floorNeededToRemove, highestFloor } from '@meridian/core/consensus/paxos/floor';
 import type { Members } from '@meridian/core/consensus/paxos/messages';
 import {
   type Proposal,
+  proposalAsRecord,
   type RegisterState,
   type RegisterValue,
-  registerRecord,
 } from '@meridian/core/consensus/paxos/register';
 import { floorAfterRemoval, removableProposal } from '@meridian/core/consensus/paxos/removal';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
@@ -25,12 +25,12 @@ import { FLOW } from '../links/traffic.ts';
 import { Deadline } from '../runtime/deadline.ts';
 import { inParallel } from '../runtime/timing.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
-import { countedRemoval, floorOfNamespace, raisedFloor } from '../store/metadata/register-floors.ts';
-import { removedOf } from '../store/metadata/removed-summaries.ts';
+import { entriesToCountRemoval, entriesToRaiseFloor, readNamespaceFloor } from '../store/metadata/register-floors.ts';
+import { summarizeRemovedRows } from '../store/metadata/removed-summaries.ts';
 import type { Strong } from '../strong/strong.ts';
 import type { WaitingRow } from './dead-rows.ts';
 import type { RemovedKeys } from './removed-keys.ts';
-import type { TombstoneQuestions } from './tombstone-questions.ts';
+import type { TombstoneRemovalProtocol } from './tombstone-questions.ts';
 import type { WriteThrottle } from './write-throttle.ts';
 
 type Dependencies = ClusterView & Pick<NodeContext, 'clock' | 'clusterClock' | 'links' | 'localStore' | 'storeChunks'>;
@@ -95,7 +95,7 @@ interface Collaborators {
   readonly throttle: WriteThrottle;
   readonly proposer: Strong['proposer'];
   readonly chosenFlags: Strong['chosenFlags'];
-  readonly questions: TombstoneQuestions;
+  readonly removalProtocol: TombstoneRemovalProtocol;
   readonly removedKeys: RemovedKeys;
   /** The minimum time for which a tombstone is retained. */
   readonly keptMs: number;
@@ -125,7 +125,7 @@ export class RegisterGc {
    * `onTheirWay` counts the rows that will be removable within seconds: new tombstones, including those just created from expired values.
    * `failed` counts the rows for which the request to the replicas did not succeed.
    */
-  async removeFrom(
+  async removeEligible(
     rows: readonly StoredRow[],
     mayRemove: () => boolean,
   ): Promise<Outcome & { readonly onTheirWay: number; readonly failed: number }> {
@@ -152,7 +152,7 @@ export class RegisterGc {
       const isTooRecent =
         row.sequence > (state.accepted ? this.#pastRetention.upTo : promisesUpTo) ||
         (tombstone?.value && this.#holdsRetryResults(tombstone.value));
-      if (isTooRecent || (state.accepted && !tombstone)) left.push({ ...row, waitsFor: [] });
+      if (isTooRecent || (state.accepted && !tombstone)) left.push({ ...row, blockingStores: [] });
       else addToGroup(groups, this.#storesOf(row.key), { row, state, ballot: tombstone?.ballot });
     }
     const reachableGroups = [...groups.values()].filter(({ stores }) => this.#downStoresOf(stores).length === 0);
@@ -165,7 +165,7 @@ export class RegisterGc {
     const unremoved = outcomes.flatMap((outcome) => outcome.left);
     return {
       left: [...left, ...unremoved],
-      failed: failed + unremoved.filter(({ waitsFor }) => waitsFor.length === 0).length,
+      failed: failed + unremoved.filter(({ blockingStores }) => blockingStores.length === 0).length,
       removed: outcomes.reduce((sum, { removed }) => sum + removed, 0),
       onTheirWay: replaced + recentTombstones,
     };
@@ -174,8 +174,8 @@ export class RegisterGc {
   /** Whether the tombstone must stay, because it stores the results of requests that clients may still retry. */
   #holdsRetryResults(value: RegisterValue): boolean {
     const { clusterClock } = this.#context;
-    const untilMs = rememberedUntilMs(value);
-    return untilMs > 0 && (!clusterClock.isAgreed || clusterClock.wallMs() <= untilMs);
+    const untilMs = retainForRetriesUntilMs(value);
+    return untilMs > 0 && (!clusterClock.knowsMajorityOfClocks || clusterClock.wallMs() <= untilMs);
   }
 
   #storesOf(key: RecordKey): readonly StoreName[] {
@@ -209,7 +209,7 @@ export class RegisterGc {
 
   async #removeGroup({ id, stores, tombstones }: TombstoneGroup, mayRemove: () => boolean): Promise<Outcome> {
     const downStores = this.#downStoresOf(stores);
-    const members = this.#collaborators.questions.membersOf(stores);
+    const members = this.#collaborators.removalProtocol.membersOf(stores);
     // A row that has only promised a Paxos ballot, and accepted nothing, can be removed without asking the
     // other replicas. Its promise is preserved by raising the namespace's floor.
     const tombstonesToAsk = tombstones.filter(({ ballot }) => ballot !== undefined);
@@ -223,22 +223,22 @@ export class RegisterGc {
       for (const one of await this.#remove(id, removable.slice(at, at + REMOVAL_BATCH_SIZE), agreed, mayStillRemove))
         removed.add(one);
     const left = tombstones.filter((tombstone) => !removed.has(tombstone));
-    return { left: left.map(({ row }) => ({ ...row, waitsFor: downStores })), removed: removed.size };
+    return { left: left.map(({ row }) => ({ ...row, blockingStores: downStores })), removed: removed.size };
   }
 
   /** Whether the stores still have the disks (`members`) that were asked about the removal. */
   #haveSameDisks(members: Members | undefined, stores: readonly StoreName[]): boolean {
-    const currentMembers = this.#collaborators.questions.membersOf(stores);
+    const currentMembers = this.#collaborators.removalProtocol.membersOf(stores);
     return members?.every(({ id }, at) => id === currentMembers?.[at]?.id) ?? false;
   }
 
   async #askForAgreement(id: NamespaceId, members: Members, tombstones: readonly Tombstone[]): Promise<AgreedRemovals> {
     // Keep the floors of all replicas close, by asking them to raise theirs to at least this store's. A store with a
     // much higher floor than the others would reject their ballots for new keys.
-    const ownFloor = floorOfNamespace(this.#context.store, id);
-    const floor = highestFloor([ownFloor, ...tombstones.map(({ state }) => floorFor(state))]);
+    const ownFloor = readNamespaceFloor(this.#context.store, id);
+    const floor = highestFloor([ownFloor, ...tombstones.map(({ state }) => floorNeededToRemove(state))]);
     const tombstonesToAsk = tombstones.map(({ row, state }) => ({ key: row.key, ...(state.committed as Proposal) }));
-    const agreements = await this.#collaborators.questions.ask(members, floor, tombstonesToAsk);
+    const agreements = await this.#collaborators.removalProtocol.requestAgreement(members, floor, tombstonesToAsk);
     return new Map(
       agreements.flatMap((round, at) => (round === undefined ? [] : [[tombstones[at] as Tombstone, round]])),
     );
@@ -261,7 +261,7 @@ export class RegisterGc {
     for (const { row, ballot } of removed) this.#collaborators.chosenFlags.onRow(row.key, ballot, ballot);
     this.#collaborators.removedKeys.add(
       removed.flatMap(({ row, state }) => {
-        const record = registerRecord(state.committed);
+        const record = proposalAsRecord(state.committed);
         return record ? [{ ...row, record: encodeRecord({ ...record, siblings: [] }) }] : [];
       }),
     );
@@ -306,10 +306,10 @@ export class RegisterGc {
     return {
       writes: removed.map(({ row }) => ({ key: row.key, record: null })),
       // Metadata entries: the summary of removed keys, the raised floor, and the namespace's count of removals.
-      notes: new Map([
-        ...localStore.removedSummaries.after(view, removedOf(rows)),
-        ...raisedFloor(view, id, highestFloor(floors)),
-        ...(removed.some(({ ballot }) => ballot) ? countedRemoval(view, id) : []),
+      metadataEntries: new Map([
+        ...localStore.removedSummaries.entriesAfterRemoval(view, summarizeRemovedRows(rows)),
+        ...entriesToRaiseFloor(view, id, highestFloor(floors)),
+        ...(removed.some(({ ballot }) => ballot) ? entriesToCountRemoval(view, id) : []),
       ]),
       result: removed,
     };

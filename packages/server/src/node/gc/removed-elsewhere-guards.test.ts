@@ -1,5 +1,5 @@
 import { namespaceIdOf, type StoreName } from '@meridian/core/base/ids';
-import { majorityOf } from '@meridian/core/cluster/placement/quorum';
+import { majorityQuorum } from '@meridian/core/cluster/placement/quorum';
 import { encodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import type { ProposerId } from '@meridian/core/consensus/paxos/ballot';
 import { EMPTY_REGISTER } from '@meridian/core/consensus/paxos/register';
@@ -7,21 +7,21 @@ import { REMOVED } from '@meridian/core/protocol/calls';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { describe, expect, it, vi } from 'vitest';
 import type { Store } from '../../ports/store.ts';
-import { chosenRow } from '../namespaces/chosen-rows.ts';
+import { buildChosenValueRow } from '../namespaces/chosen-rows.ts';
 import { replicasOn } from '../store/catalog/replicas.testing.ts';
 import { putRow, storedKey, stub } from '../store/context.testing.ts';
 import type { NodeContext } from '../store/context.ts';
-import { floorOf } from '../store/metadata/register-floors.ts';
+import { readFloorForKey } from '../store/metadata/register-floors.ts';
 import { RemovedRegisters } from '../store/metadata/removed-registers.ts';
-import { RemovedSummaries, untracedRemovalMs } from '../store/metadata/removed-summaries.ts';
+import { RemovedSummaries, readUntracedRemovalAtMs } from '../store/metadata/removed-summaries.ts';
 import { onStore } from '../store/store.testing.ts';
 import { writtenValue } from '../strong/registers/registers.testing.ts';
-import { learnRemovals } from './removed-elsewhere.ts';
+import { adoptPeerRemovals } from './removed-elsewhere.ts';
 
 const KEY = storedKey('lock');
 const FLOOR = { round: 10, version: 3 };
 const ballot = (round: number) => ({ round, proposer: 'us-1.aaaa/a' as ProposerId });
-const register = (round: number, value = writtenValue(7)) => chosenRow(KEY, ballot(round), value).bytes;
+const register = (round: number, value = writtenValue(7)) => buildChosenValueRow(KEY, ballot(round), value).bytes;
 
 /** Of the two other replicas, eu always lacks the register. */
 interface Situation {
@@ -44,22 +44,22 @@ async function learn(store: Store, { ap = 'lacks', row = register(5), mayLack = 
     bootstrap: { isBootstrapped: () => given.isBootstrapped ?? false },
     clusterClock: { wallMs: () => 1_234 },
     localStore: { removedSummaries: new RemovedSummaries(), removedRegisters },
-    losses: { add: addLoss },
+    losses: { recordDetectedLoss: addLoss },
     incompleteStores: { has: () => false },
-    lostKeys: { isWithoutReplica: () => given.isOnlyReplica ?? false },
+    lostKeys: { isUnrecoverable: () => given.isOnlyReplica ?? false },
     storeChunks: { onRemoved },
     catalog: {
-      held: () => [{ id: namespaceIdOf(KEY), mode: 'strong' }],
+      retainedNamespaces: () => [{ id: namespaceIdOf(KEY), mode: 'strong' }],
       replicas: () => replicasOn('us', 'eu', 'ap'),
-      quorum: () => majorityOf(3),
+      quorum: () => majorityQuorum(3),
       isHeldBy: () => true,
       layout: { wasRetired: (name: StoreName) => name === 'us' && given.wasRetired === true },
     },
     peers: {
       otherStores: () => [['eu'], ['ap']],
-      ofStore: (name) => ({ node: name, sequence: 1, isBootstrapped: stateOf(name) !== 'bootstraps' }),
+      bestNodeOfStore: (name) => ({ node: name, sequence: 1, isBootstrapped: stateOf(name) !== 'bootstraps' }),
       isStoreServing: (name) => stateOf(name) !== 'is away',
-      returning: () => undefined,
+      findRejoiningNode: () => undefined,
     },
     calls: {
       call: async (node, _id, _timeout, call) => {
@@ -71,9 +71,9 @@ async function learn(store: Store, { ap = 'lacks', row = register(5), mayLack = 
     },
   });
   await putRow(store, KEY, row);
-  await learnRemovals({ ...context, store }, () => mayLack);
+  await adoptPeerRemovals({ ...context, store }, () => mayLack);
   // The store cannot list what the others have removed.
-  expect(removedRegisters.of(namespaceIdOf(KEY))).toBeUndefined();
+  expect(removedRegisters.listForNamespace(namespaceIdOf(KEY))).toBeUndefined();
   return { isKept: (await store.getRow(KEY)) !== undefined, losses: addLoss.mock.calls, onRemoved };
 }
 
@@ -82,8 +82,8 @@ describe('a store at the end of its bootstrap', () => {
     onStore(async ({ store }) => {
       const { onRemoved, ...outcome } = await learn(store, { row: register(12) });
       expect(outcome).toEqual({ isKept: false, losses: [] });
-      expect(floorOf(store, KEY)).toEqual({ round: 12, version: 7 });
-      expect(untracedRemovalMs(store)).toBe(1_234);
+      expect(readFloorForKey(store, KEY)).toEqual({ round: 12, version: 7 });
+      expect(readUntracedRemovalAtMs(store)).toBe(1_234);
       expect(onRemoved).toHaveBeenCalledWith([KEY]);
     }));
 
@@ -98,7 +98,7 @@ describe('a store at the end of its bootstrap', () => {
   ])('keeps a register that %s', (_name, situation) =>
     onStore(async ({ store }) => {
       expect(await learn(store, situation)).toMatchObject({ isKept: true, losses: [] });
-      expect(untracedRemovalMs(store)).toBe(0);
+      expect(readUntracedRemovalAtMs(store)).toBe(0);
     }),
   );
 
@@ -106,13 +106,13 @@ describe('a store at the end of its bootstrap', () => {
     onStore(async ({ store }) => {
       const row = encodeRegister({ ...EMPTY_REGISTER, promised: ballot(2) });
       expect(await learn(store, { ap: 'holds', row })).toMatchObject({ isKept: false });
-      expect(floorOf(store, KEY)).toEqual(FLOOR);
+      expect(readFloorForKey(store, KEY)).toEqual(FLOOR);
     }));
 
   it('does not count removed writes as seen if it never merged them', () =>
     onStore(async ({ store }) => {
       await learn(store, {});
-      expect(new RemovedSummaries().of(store, namespaceIdOf(KEY))).toBeUndefined();
+      expect(new RemovedSummaries().forNamespace(store, namespaceIdOf(KEY))).toBeUndefined();
     }));
 
   it.each([

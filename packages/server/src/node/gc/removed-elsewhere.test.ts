@@ -1,5 +1,5 @@
 import { namespaceIdOf, plainKeyOf } from '@meridian/core/base/ids';
-import { majorityOf } from '@meridian/core/cluster/placement/quorum';
+import { majorityQuorum } from '@meridian/core/cluster/placement/quorum';
 import { ballot, value } from '@meridian/core/consensus/paxos/register.testing';
 import { REGISTER, REMOVED } from '@meridian/core/protocol/calls';
 import { carries } from '@meridian/core/protocol/messages.testing';
@@ -15,11 +15,11 @@ import {
   until,
 } from '../../../../../test/simulation/scenarios/staging.testing.ts';
 import { onCluster } from '../cluster.testing.ts';
-import { chosenRow } from '../namespaces/chosen-rows.ts';
+import { buildChosenValueRow } from '../namespaces/chosen-rows.ts';
 import { putRow, storedKey, stub } from '../store/context.testing.ts';
-import { raisedFloor } from '../store/metadata/register-floors.ts';
+import { entriesToRaiseFloor } from '../store/metadata/register-floors.ts';
 import { onStore } from '../store/store.testing.ts';
-import { learnRemovals } from './removed-elsewhere.ts';
+import { adoptPeerRemovals } from './removed-elsewhere.ts';
 
 describe('the last step of a bootstrap', () => {
   it('removes no value that a shared store has accepted since another of its nodes finished the bootstrap', () =>
@@ -72,36 +72,36 @@ it.each<[string, Partial<typeof VOUCHING>, boolean]>([
   ['keeps it if they have lost rows', { isIncomplete: true }, true],
 ])('a bootstrap %s', (_name, given, isKept) =>
   onStore(async ({ store, clock }) => {
-    const { currentUpTo, hasClaims, isIncomplete } = { ...VOUCHING, ...given };
+    const { currentUpTo: refillStartSequence, hasClaims, isIncomplete } = { ...VOUCHING, ...given };
     const key = storedKey('lock');
     const id = namespaceIdOf(key);
-    await putRow(store, key, chosenRow(key, ballot(1), value(1)).bytes);
+    await putRow(store, key, buildChosenValueRow(key, ballot(1), value(1)).bytes);
     await store.update([], (view) => ({
       writes: [],
-      notes: new Map(raisedFloor(view, id, { round: 2, version: 2 })),
+      metadataEntries: new Map(entriesToRaiseFloor(view, id, { round: 2, version: 2 })),
       result: undefined,
     }));
-    await learnRemovals(
+    await adoptPeerRemovals(
       stub({
         store,
         clusterClock: clock,
-        bootstrap: { currentUpTo, isBootstrapped: () => false },
+        bootstrap: { refillStartSequence, isBootstrapped: () => false },
         incompleteStores: { has: () => isIncomplete },
-        lostKeys: { isWithoutReplica: () => false },
+        lostKeys: { isUnrecoverable: () => false },
         localStore: { removedRegisters: { forget: () => {} } },
         storeChunks: { onRemoved: () => {} },
         calls: { call: async () => ['eu.a', hasClaims ? [['eu.a', 1]] : [], [true]] },
         peers: {
           otherStores: () => [['eu'], ['ap']],
           isStoreServing: () => true,
-          ofStore: () => ({ isBootstrapped: true, sequence: 0 }),
+          bestNodeOfStore: () => ({ isBootstrapped: true, sequence: 0 }),
         },
         catalog: {
-          held: () => [{ id, mode: 'strong' }],
+          retainedNamespaces: () => [{ id, mode: 'strong' }],
           isHeldBy: () => true,
           layout: { wasRetired: () => false },
           replicas: () => [{ store: 'us' }, { store: 'eu' }, { store: 'ap' }],
-          quorum: () => majorityOf(3),
+          quorum: () => majorityQuorum(3),
         },
       }),
       () => true,

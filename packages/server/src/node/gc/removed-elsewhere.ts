@@ -15,9 +15,9 @@ import {
   recordKey,
   type StoreName,
 } from '@meridian/core/base/ids';
-import { isEnough } from '@meridian/core/cluster/placement/quorum';
+import { satisfiesQuorum } from '@meridian/core/cluster/placement/quorum';
 import { decodeBallots, decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
-import { floorFor, highestFloor } from '@meridian/core/consensus/paxos/floor';
+import { floorNeededToRemove, highestFloor } from '@meridian/core/consensus/paxos/floor';
 import { isAbsent } from '@meridian/core/consensus/paxos/register';
 import {
   ABSENT,
@@ -29,16 +29,16 @@ import {
   scopedRemovedResult,
 } from '@meridian/core/protocol/calls';
 import { REMOVAL_SCOPES_SINCE } from '@meridian/core/protocol/protocol';
-import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
+import { vectorFromWire, vectorToWire } from '@meridian/core/protocol/vector-entries';
 import { EMPTY_VECTOR, meet } from '@meridian/core/record/causality/version-vector';
-import { decodeScope, encodeScope, joinRemoved } from '@meridian/core/replication/removed-writes';
+import { decodeScope, encodeScope, mergeRemovedWrites } from '@meridian/core/replication/removed-writes';
 import type { StoredRow } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
-import { lacksFormerData } from '../store/health/readiness.ts';
-import { floorOfNamespace, raisedFloor } from '../store/metadata/register-floors.ts';
-import { type Removed, untracedRemoval } from '../store/metadata/removed-summaries.ts';
-import { pagesOf } from '../store/rows/pages.ts';
+import { isBootstrappingWithoutData } from '../store/health/readiness.ts';
+import { entriesToRaiseFloor, readNamespaceFloor } from '../store/metadata/register-floors.ts';
+import { type RemovalSummary, untracedRemovalEntry } from '../store/metadata/removed-summaries.ts';
+import { scanNamespacePages } from '../store/rows/pages.ts';
 
 type Dependencies = ClusterView &
   Pick<
@@ -58,11 +58,11 @@ export async function handleRemovedCall(
   const { store, localStore } = context;
   await store.shared?.refresh();
   const removed = namespaces.map((id) => {
-    const { round, version } = floorOfNamespace(store, id);
+    const { round, version } = readNamespaceFloor(store, id);
     // `seen` is the version vector that covers the namespace's removed records. `scope` says to which partitions each
     // of its entries applies.
-    const { seen = EMPTY_VECTOR, scope } = localStore.removedFrom(id) ?? {};
-    const summary = [[round, version], vectorEntries(seen)] as const;
+    const { seen = EMPTY_VECTOR, scope } = localStore.removalSummaryOf(id) ?? {};
+    const summary = [[round, version], vectorToWire(seen)] as const;
     return scope && protocol >= REMOVAL_SCOPES_SINCE ? ([...summary, encodeScope(scope)] as const) : summary;
   });
   return [store.id, removed];
@@ -72,19 +72,19 @@ export async function handleRemovedCall(
  * Adopts the peers' summaries of removed keys, and removes the local registers that the peers have already removed.
  * @throws CallFailed, MeridianError; the caller must then retry
  */
-export async function learnRemovals(
+export async function adoptPeerRemovals(
   context: Dependencies,
   mayFinishWithout: (stores: readonly StoreName[]) => boolean,
 ): Promise<void> {
   const { catalog, store } = context;
-  const namespaces = catalog.held();
-  await adoptPeerFloors(
+  const namespaces = catalog.retainedNamespaces();
+  await adoptPeerRemovalSummaries(
     context,
     namespaces.map(({ id }) => id),
     mayFinishWithout,
   );
   for (const { id, mode } of namespaces)
-    if (mode === 'strong' && floorOfNamespace(store, id).round > 0) await removeStaleRegisters(context, id);
+    if (mode === 'strong' && readNamespaceFloor(store, id).round > 0) await removeStaleRegisters(context, id);
 }
 
 /**
@@ -92,7 +92,7 @@ export async function learnRemovals(
  * Peers that are still bootstrapping are asked too, because after a change to the cluster file all stores bootstrap
  * simultaneously. `mayFinishWithout` returns whether it is safe to continue without the unreachable peers.
  */
-export async function adoptPeerFloors(
+export async function adoptPeerRemovalSummaries(
   context: Dependencies,
   ids: readonly NamespaceId[],
   mayFinishWithout: (stores: readonly StoreName[]) => boolean,
@@ -117,23 +117,24 @@ export async function adoptPeerFloors(
   );
   await store.update([], (view) => {
     const metadata = new Map<string, string>();
-    const removedByNamespace = new Map<NamespaceId, Removed>();
+    const removedByNamespace = new Map<NamespaceId, RemovalSummary>();
     ids.forEach((id, at) => {
       const peerSummaries = responses.flatMap(([, removed]) => removed.slice(at, at + 1));
       const floors = peerSummaries.map(([[round, version]]) => ({ round, version }));
-      for (const [name, text] of raisedFloor(view, id, highestFloor(floors))) metadata.set(name, text);
+      for (const [name, text] of entriesToRaiseFloor(view, id, highestFloor(floors))) metadata.set(name, text);
       localStore.removedRegisters.forget(id);
       // A key's first write starts from the vector of removed records, and so supersedes every write in that vector.
       // Example: the peers report store A's writes up to 90, but this store has merged them only up to 70. Adopting 90
-      // would supersede writes that this store never saw. So cap the vector at this store's claims (`view.applied`).
-      const all = joinRemoved(
-        peerSummaries.map(([, seen, scope]) => ({ seen: vectorOf(seen), scope: decodeScope(scope) })),
+      // would supersede writes that this store never saw. So cap the vector at this store's claims (`view.claims`).
+      const all = mergeRemovedWrites(
+        peerSummaries.map(([, seen, scope]) => ({ seen: vectorFromWire(seen), scope: decodeScope(scope) })),
       );
-      const seen = meet(all.seen, view.applied);
+      const seen = meet(all.seen, view.claims);
       if (seen.size > 0) removedByNamespace.set(id, { upTo: NO_SEQUENCE, seen, scope: all.scope });
     });
-    for (const [name, text] of localStore.removedSummaries.after(view, removedByNamespace)) metadata.set(name, text);
-    return { writes: [], notes: metadata, result: undefined };
+    for (const [name, text] of localStore.removedSummaries.entriesAfterRemoval(view, removedByNamespace))
+      metadata.set(name, text);
+    return { writes: [], metadataEntries: metadata, result: undefined };
   });
 }
 
@@ -146,22 +147,22 @@ export async function adoptPeerFloors(
  */
 function findNodeToQuery(context: Dependencies, name: StoreName): Peer | undefined {
   const { peers, bootstrap } = context;
-  if (peers.isStoreServing(name)) return peers.ofStore(name);
-  const returning = peers.returning(name);
+  if (peers.isStoreServing(name)) return peers.bestNodeOfStore(name);
+  const returning = peers.findRejoiningNode(name);
   if (!returning || bootstrap.isBootstrapped()) return undefined;
   const live = [...peers.all()].filter((peer) => peers.isLive(peer));
-  const areAllEmpty = lacksFormerData(context) && live.every((peer) => peer.lacksFormerData);
+  const areAllEmpty = isBootstrappingWithoutData(context) && live.every((peer) => peer.lacksFormerData);
   return areAllEmpty || live.some(({ isBootstrapped }) => isBootstrapped) ? returning : undefined;
 }
 
 async function removeStaleRegisters(context: Dependencies, id: NamespaceId): Promise<void> {
   const { store, lostKeys } = context;
   // Skip a namespace that has no replica on another store, because then no other store can have removed any of its keys.
-  if (lostKeys.isWithoutReplica(recordKey(id, ''), endOfNamespace(id))) return;
-  for await (const page of pagesOf(store, id, PAGE)) {
+  if (lostKeys.isUnrecoverable(recordKey(id, ''), endOfNamespace(id))) return;
+  for await (const page of scanNamespacePages(store, id, PAGE)) {
     const hasValue = ({ record }: StoredRow) => decodeBallots(record).accepted !== undefined;
     // A store that is recopying its data (a refill) has missed no delete, so it keeps the values that it already had.
-    const isCurrent = (row: StoredRow) => row.sequence <= (context.bootstrap.currentUpTo ?? 0) && hasValue(row);
+    const isCurrent = (row: StoredRow) => row.sequence <= (context.bootstrap.refillStartSequence ?? 0) && hasValue(row);
     const registers = page.filter((row) => isRegisterBytes(row.record) && !isCurrent(row));
     const absentFrom = await askWhichStoresLackKeys(
       context,
@@ -209,7 +210,7 @@ async function filterBelowPeerFloors(
 ): Promise<readonly StoredRow[]> {
   let remainingRows = rows;
   for (const name of new Set(rows.flatMap(({ key }) => [...(absentFrom.get(key) ?? [])]))) {
-    const { node } = peers.ofStore(name) as Peer;
+    const { node } = peers.bestNodeOfStore(name) as Peer;
     const [, [removed]] = await calls.call(node, 'fill', TIMEOUT_MS, [REMOVED, [id]], scopedRemovedResult);
     const [floorRound = 0] = removed?.[removalSummary.field.floor] ?? [];
     const isAboveFloor = ({ record }: StoredRow): boolean => (decodeBallots(record).accepted?.round ?? 0) > floorRound;
@@ -232,7 +233,7 @@ async function removeAndRecordLoss(
   const stores = rows
     .filter(({ record }) => !isAbsent(decodeRegister(record).accepted?.value ?? null))
     .flatMap(({ key }) => catalog.replicas(key).flatMap(({ store }) => (absentFrom.get(key)?.has(store) ? [] : store)));
-  if (stores.length > 0) await losses.add([...new Set(stores)], [id]);
+  if (stores.length > 0) await losses.recordDetectedLoss([...new Set(stores)], [id]);
   await removeRegisters(context, id, rows);
 }
 
@@ -248,12 +249,16 @@ async function removeRegisters(context: Dependencies, id: NamespaceId, removable
     });
     // This disk may have made the Paxos promises in these rows, so it must keep them after the rows are gone. Raise the floor to cover
     // them. The floor is the ballot that counts as promised for every key without a row.
-    const floor = highestFloor(unchanged.map(({ record }) => floorFor(decodeRegister(record))));
+    const floor = highestFloor(unchanged.map(({ record }) => floorNeededToRemove(decodeRegister(record))));
     const writes = unchanged.map(({ key }) => ({ key, record: null }));
     localStore.removedRegisters.forget(id);
     // No tombstones tell the backup of these removals. So add the metadata entry that makes the next backup a full one.
-    const fullBackupRequest = writes.length > 0 ? [untracedRemoval(clusterClock.wallMs())] : [];
-    return { writes, notes: new Map([...raisedFloor(view, id, floor), ...fullBackupRequest]), result: undefined };
+    const fullBackupRequest = writes.length > 0 ? [untracedRemovalEntry(clusterClock.wallMs())] : [];
+    return {
+      writes,
+      metadataEntries: new Map([...entriesToRaiseFloor(view, id, floor), ...fullBackupRequest]),
+      result: undefined,
+    };
   });
   storeChunks.onRemoved(keys);
 }
@@ -269,7 +274,7 @@ async function askWhichStoresLackKeys(
   const { calls, catalog, peers } = context;
   const absentFrom = new Map<RecordKey, Set<StoreName>>(keys.map((key) => [key, new Set()]));
   for (const [name] of peers.otherStores()) {
-    const peer = peers.ofStore(name);
+    const peer = peers.bestNodeOfStore(name);
     const sharedKeys = keys.filter((key) => absentFrom.has(key) && catalog.isHeldBy(name, key));
     if (!peer?.isBootstrapped || !peers.isStoreServing(name) || sharedKeys.length === 0) continue;
     const [id, claims, areAbsent] = await calls.call(
@@ -305,7 +310,7 @@ function isRemovedByPeers(
   if (!absentFrom || absentFrom.size === 0) return false;
   const replicas = catalog.replicas(key);
   const others = replicas.filter(({ store }) => !absentFrom.has(store)).map(({ store }) => store);
-  if (!isEnough(catalog.quorum(replicas), new Set(others))) return true;
+  if (!satisfiesQuorum(catalog.quorum(replicas), new Set(others))) return true;
   const unreachable = replicas.filter(({ store }) => store !== self.store && !findNodeToQuery(context, store));
   // The replicas that have not responded are up, but are bootstrapping too. Waiting for them could
   // deadlock, because they may be waiting for this store. So keep the register.

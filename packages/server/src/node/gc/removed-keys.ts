@@ -1,6 +1,6 @@
 import { NO_SEQUENCE, type RecordKey, type Sequence } from '@meridian/core/base/ids';
 import type { Clock } from '../../ports/clock.ts';
-import { REMOVED_BYTES_MAX, REMOVED_LISTED_MS } from '../runtime/limits.ts';
+import { REMOVED_BYTES_MAX, REMOVED_KEY_RETENTION_MS } from '../runtime/limits.ts';
 
 /** The estimated memory that an entry needs in addition to its key and record. */
 const ENTRY_BYTES = 200;
@@ -16,7 +16,7 @@ export interface RemovedKey {
 interface Entry extends RemovedKey {
   readonly atMs: number;
   /** The time of the removal on the logical clock of `RemovedKeys`. */
-  readonly moment: number;
+  readonly logicalTime: number;
 }
 
 /**
@@ -41,9 +41,9 @@ export class RemovedKeys {
 
   add(removed: readonly RemovedKey[]): void {
     const atMs = this.#clock.monotonicMs();
-    const moment = ++this.#logicalTime;
+    const logicalTime = ++this.#logicalTime;
     for (const entry of removed) {
-      this.#entries.push({ ...entry, atMs, moment });
+      this.#entries.push({ ...entry, atMs, logicalTime });
       this.#bytes += bytesOf(entry);
       this.#highestRemovedSequence = Math.max(this.#highestRemovedSequence, entry.sequence) as Sequence;
     }
@@ -55,7 +55,7 @@ export class RemovedKeys {
    * removals made before a restart, or by another node that shares the store. Their keys are unknown, so they are treated like evicted
    * entries.
    */
-  noticed(upTo: Sequence): void {
+  detectMissedRemovals(upTo: Sequence): void {
     if (upTo <= this.#highestRemovedSequence) return;
     this.#highestRemovedSequence = upTo;
     this.#markEvicted(upTo, ++this.#logicalTime);
@@ -70,9 +70,9 @@ export class RemovedKeys {
     const nowMs = this.#clock.monotonicMs();
     let count = 0;
     for (const entry of this.#entries) {
-      if (nowMs - entry.atMs < REMOVED_LISTED_MS && this.#bytes <= REMOVED_BYTES_MAX) break;
+      if (nowMs - entry.atMs < REMOVED_KEY_RETENTION_MS && this.#bytes <= REMOVED_BYTES_MAX) break;
       this.#bytes -= bytesOf(entry);
-      this.#markEvicted(entry.sequence, entry.moment);
+      this.#markEvicted(entry.sequence, entry.logicalTime);
       count += 1;
     }
     if (count > 0) this.#entries = this.#entries.slice(count);
@@ -80,19 +80,19 @@ export class RemovedKeys {
 
   /**
    * Advances the logical clock that orders reads and removals, and returns its time. A reader of the change feed later passes this time to
-   * `after`, as `readSince`.
+   * `listAfter`, as `readSince`.
    */
-  now(): number {
+  nextLogicalTime(): number {
     return ++this.#logicalTime;
   }
 
   /**
    * Lists the removed keys with a sequence above `after`, in sequence order, for a reader of the change feed.
    * Returns `undefined` if the reader may have missed a deletion. That happens if such a key has been
-   * evicted from this list, and was removed after the reader started. `readSince` is the value of `now`
+   * evicted from this list, and was removed after the reader started. `readSince` is the value of `nextLogicalTime`
    * from when the reader started at the beginning of the feed.
    */
-  after(after: Sequence, readSince: number): readonly RemovedKey[] | undefined {
+  listAfter(after: Sequence, readSince: number): readonly RemovedKey[] | undefined {
     this.#evictOld();
     if (after < this.#highestEvictedSequence && readSince < this.#lastEvictedRemovalTime) return undefined;
     const laterEntries = this.#entries.filter(({ sequence }) => sequence > after);

@@ -34,7 +34,7 @@ export class ThrottlePeriod {
    * Example: after 60 s of backlog, a key with a TTL of 30 s counts as short-lived, and one with an hour does not. But
    * each delete makes one later key count as short-lived whatever its TTL, because clients are replacing their keys.
    */
-  limits(effect: KeyEffect, nowMs: number): boolean {
+  recordAndShouldThrottle(effect: KeyEffect, nowMs: number): boolean {
     if (effect === 'delete') this.#unmatchedDeletes += 1;
     if (typeof effect !== 'number') return false;
     if (Math.min(effect, THROTTLE_ALL_AFTER_MS) > nowMs - this.#sinceMs) {

@@ -5,10 +5,10 @@ import { ballot, MEMBERS, P, proposal, state } from '@meridian/core/consensus/pa
 import { TOMBSTONES } from '@meridian/core/protocol/calls';
 import { expect, it } from 'vitest';
 import { putRow, storedKey, stub } from '../store/context.testing.ts';
-import { floorOf } from '../store/metadata/register-floors.ts';
+import { readFloorForKey } from '../store/metadata/register-floors.ts';
 import { RemovedRegisters } from '../store/metadata/removed-registers.ts';
 import { onStore } from '../store/store.testing.ts';
-import { TombstoneQuestions } from './tombstone-questions.ts';
+import { TombstoneRemovalProtocol } from './tombstone-questions.ts';
 
 const key = storedKey('a');
 const WELL = {
@@ -34,7 +34,7 @@ it.each<[string, string, Partial<typeof WELL>]>([
     const { isChanging, isBootstrapped, isHeld, replicas, disk, row } = { ...WELL, ...given };
     if (row) await putRow(store, key, row);
     const removedRegisters = new RemovedRegisters();
-    const questions = new TombstoneQuestions(
+    const questions = new TombstoneRemovalProtocol(
       stub({
         store,
         localStore: { update: store.update.bind(store), addChosen: (_key, stored) => stored, removedRegisters },
@@ -47,15 +47,17 @@ it.each<[string, string, Partial<typeof WELL>]>([
       }),
       stub({ idOf: (name) => `${name}.${disk}` }),
     );
-    const [, agreed] = await questions.onTombstones([
+    const [, agreed] = await questions.handleRemovalRequest([
       TOMBSTONES,
       MEMBERS.map(({ name, id }) => [name, id]),
       [7, 2],
       [[key, 5, P]],
     ]);
-    expect([(agreed as boolean[]).includes(true), floorOf(store, key).round]).toEqual(
+    expect([(agreed as boolean[]).includes(true), readFloorForKey(store, key).round]).toEqual(
       expected === 'agrees' ? [true, 7] : [false, 0],
     );
-    expect(removedRegisters.of(namespaceIdOf(key))?.keys).toEqual(expected === 'agrees' ? [key] : undefined);
+    expect(removedRegisters.listForNamespace(namespaceIdOf(key))?.keys).toEqual(
+      expected === 'agrees' ? [key] : undefined,
+    );
   }),
 );

@@ -1,7 +1,7 @@
 import { type NamespaceId, namespaceIdOf, type RecordKey, type StoreName } from '@meridian/core/base/ids';
 import { decodeRegister, encodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import type { Ballot } from '@meridian/core/consensus/paxos/ballot';
-import { type Floor, promisingFloor } from '@meridian/core/consensus/paxos/floor';
+import { type Floor, raisePromiseToFloor } from '@meridian/core/consensus/paxos/floor';
 import type { Member, Members } from '@meridian/core/consensus/paxos/messages';
 import type { Proposal } from '@meridian/core/consensus/paxos/register';
 import { agreesToRemove, promisedRoundOf } from '@meridian/core/consensus/paxos/removal';
@@ -9,9 +9,9 @@ import { type AgreementResult, agreementResult, TOMBSTONES, type TombstonesCall 
 import { isReadable } from '@meridian/core/replication/stored-record';
 import type { RecordWrite, UpdateDecision } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
-import { chosenRow } from '../namespaces/chosen-rows.ts';
+import { buildChosenValueRow } from '../namespaces/chosen-rows.ts';
 import type { NodeContext } from '../store/context.ts';
-import { countedRemoval, floorOf, raisedFloor } from '../store/metadata/register-floors.ts';
+import { entriesToCountRemoval, entriesToRaiseFloor, readFloorForKey } from '../store/metadata/register-floors.ts';
 import { sendRows } from '../store/rows/send-rows.ts';
 import type { Strong } from '../strong/strong.ts';
 
@@ -23,7 +23,7 @@ const OPTIONS = { requestId: 'removal', level: 'eventual', timeoutMs: TIMEOUT_MS
 const KEYS_MAX = 512;
 
 /** The tombstone of a Paxos register, known to be chosen, whose removal the other replicas are asked to agree to. */
-export interface AskedTombstone extends Proposal {
+export interface TombstoneToRemove extends Proposal {
   readonly key: RecordKey;
 }
 
@@ -36,7 +36,7 @@ type Agreement = number | undefined;
  * Removing a row would erase its Paxos promise. So before a replica agrees, it raises its floor: the
  * ballot that counts as promised for every key without a row.
  */
-export class TombstoneQuestions {
+export class TombstoneRemovalProtocol {
   readonly #context: Dependencies;
   readonly #knownStores: Strong['knownStores'];
 
@@ -60,12 +60,16 @@ export class TombstoneQuestions {
    * A replica may reject a removal because it holds the same tombstone under an earlier Paxos ballot. Neither
    * replication nor anti-entropy would repair that, so the rejecting replica is sent this store's copy.
    */
-  async ask(members: Members, floor: Floor, tombstones: readonly AskedTombstone[]): Promise<readonly Agreement[]> {
+  async requestAgreement(
+    members: Members,
+    floor: Floor,
+    tombstones: readonly TombstoneToRemove[],
+  ): Promise<readonly Agreement[]> {
     const { self, peers } = this.#context;
     const otherMembers = members.filter(({ name }) => name !== self.store);
     const responses = await Promise.all(
       otherMembers.map(async ({ name, id }) => {
-        const peer = peers.ofStore(name);
+        const peer = peers.bestNodeOfStore(name);
         return peer?.storeId === id ? this.#askReplica(peer, members, floor, tombstones) : [];
       }),
     );
@@ -79,18 +83,18 @@ export class TombstoneQuestions {
     { node, storeId }: Peer,
     members: Members,
     floor: Floor,
-    tombstones: readonly AskedTombstone[],
+    tombstones: readonly TombstoneToRemove[],
   ): Promise<readonly Agreement[]> {
     const { calls } = this.#context;
     const names = members.map(({ name, id }) => [name, id] as const);
-    const askBatch = async (batch: readonly AskedTombstone[]): Promise<readonly Agreement[]> => {
+    const askBatch = async (batch: readonly TombstoneToRemove[]): Promise<readonly Agreement[]> => {
       const keysWithBallots = batch.map(({ key, ballot }) => [key, ballot.round, ballot.proposer] as const);
       const call: TombstonesCall = [TOMBSTONES, names, [floor.round, floor.version], keysWithBallots];
       const response = await calls.call(node, 'removal', TIMEOUT_MS, call, agreementResult).catch(() => undefined);
       const [id, agreed = [], promisedRound] = response ?? [];
       if (id !== storeId || agreed.length !== batch.length) return batch.map(() => undefined);
       const rejected = batch.filter((_tombstone, at) => !agreed[at]);
-      const rows = rejected.map(({ key, ballot, value }) => chosenRow(key, ballot, value));
+      const rows = rejected.map(({ key, ballot, value }) => buildChosenValueRow(key, ballot, value));
       // A failure can be ignored: the replica will reject the removal again in the next pass, and the tombstones are then resent.
       await sendRows(calls, node, rows, OPTIONS).catch(() => undefined);
       return agreed.map((agrees) => (agrees ? promisedRound : undefined));
@@ -105,7 +109,7 @@ export class TombstoneQuestions {
    * Handles a replica's request to remove tombstones. Before this store agrees, it raises its floor on disk.
    * The floor is the Paxos ballot that counts as promised for every key without a row.
    */
-  async onTombstones([, members, [round, version], tombstones]: TombstonesCall): Promise<AgreementResult> {
+  async handleRemovalRequest([, members, [round, version], tombstones]: TombstonesCall): Promise<AgreementResult> {
     const { store, catalog, localStore } = this.#context;
     const { id } = store;
     const ids = new Map(members);
@@ -113,8 +117,9 @@ export class TombstoneQuestions {
       tombstones.map(([key]) => key),
       (view): UpdateDecision<readonly [agreed: readonly boolean[], promisedRound: number]> => {
         // Agree to nothing while the layout changes, because other stores may be copying these keys.
-        // Nor may a store agree while it does not count toward quorums (`isCounted`), or after its id has changed.
-        if (view.store !== id || catalog.layout.isChanging || !this.#context.status.isCounted)
+        // Nor may a store agree while it does not count toward quorums (`countsTowardQuorum`), or after its id has
+        // changed.
+        if (view.store !== id || catalog.layout.isChanging || !this.#context.status.countsTowardQuorum)
           return { writes: [], result: [[], 0] };
         const floor = { round, version };
         const namespaces = new Set<NamespaceId>();
@@ -127,18 +132,18 @@ export class TombstoneQuestions {
           localStore.removedRegisters.add(view, namespaceIdOf(key), [[key, tombstoneRound]]);
           const bytes = view.record(at);
           const state = bytes && decodeRegister(bytes);
-          promisedRound = Math.max(promisedRound, promisedRoundOf(state, floorOf(view, key)));
-          const stateWithRaisedPromise = promisingFloor(state, floor);
+          promisedRound = Math.max(promisedRound, promisedRoundOf(state, readFloorForKey(view, key)));
+          const stateWithRaisedPromise = raisePromiseToFloor(state, floor);
           if (stateWithRaisedPromise) writes.push({ key, record: encodeRegister(stateWithRaisedPromise) });
           return true;
         });
         const metadata = new Map(
           [...namespaces].flatMap((namespace) => [
-            ...raisedFloor(view, namespace, floor),
-            ...countedRemoval(view, namespace),
+            ...entriesToRaiseFloor(view, namespace, floor),
+            ...entriesToCountRemoval(view, namespace),
           ]),
         );
-        return { writes, notes: metadata, result: [agreed, promisedRound] };
+        return { writes, metadataEntries: metadata, result: [agreed, promisedRound] };
       },
     );
     return [id, ...response];

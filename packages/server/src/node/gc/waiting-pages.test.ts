@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { putRow, storedKey } from '../store/context.testing.ts';
 import { onStore } from '../store/store.testing.ts';
 import { WaitingPages } from './waiting-pages.ts';
-import { WaitingRows } from './waiting-rows.ts';
+import { WaitingRowCounts } from './waiting-rows.ts';
 
 it('a pass reads up to a waiting page, and skips and counts that one until it may be due', () =>
   onStore(async ({ store }) => {
@@ -12,9 +12,9 @@ it('a pass reads up to a waiting page, and skips and counts that one until it ma
       await putRow(store, storedKey(key), encodeRecord(record([sibling(dot('us.a', 1), 1, { body: null })])));
     const read = (rowsMax: number) => store.deadRows(0, undefined, { rowsMax, bytesMax: 9_999 });
     const [first, after, next] = [await read(1), (await read(2)).next, (await read(4)).next!];
-    const [pages, waiting] = [new WaitingPages(), new WaitingRows()];
+    const [pages, waiting] = [new WaitingPages(), new WaitingRowCounts()];
     let isDue = false;
-    pages.add({ after, next, rows: Object.assign(new WaitingRows(), { keys: 2 }), mayBeDue: () => isDue });
+    pages.add({ after, next, rows: Object.assign(new WaitingRowCounts(), { keys: 2 }), needsRescan: () => isDue });
     for (const keys of [2, 4]) {
       pages.beginPass();
       expect(pages.skip(undefined, waiting)).toBeUndefined();

@@ -1,16 +1,16 @@
-import { deadFromMs } from '@meridian/core/replication/stored-record';
-import { compareDeadOrder, type DeadOrder, parseDeadPlace } from '../../ports/dead-place.ts';
-import type { DeadPage, DeadPlace } from '../../ports/store.ts';
-import type { WaitingRows } from './waiting-rows.ts';
+import { collectableFromMs } from '@meridian/core/replication/stored-record';
+import { compareDeadRowPositions, type DeadRowPosition, parseDeadRowCursor } from '../../ports/dead-place.ts';
+import type { DeadRowCursor, DeadRowPage } from '../../ports/store.ts';
+import type { WaitingRowCounts } from './waiting-rows.ts';
 
-/** A page of deleted or expired rows in which no row could be removed, and none can be until `mayBeDue` is true. */
+/** A page of deleted or expired rows in which no row could be removed, and none can be until `needsRescan` is true. */
 export interface WaitingPage {
   /** The scan positions at which the page starts (exclusive) and ends. */
-  readonly after: DeadPlace | undefined;
-  readonly next: DeadPlace;
+  readonly after: DeadRowCursor | undefined;
+  readonly next: DeadRowCursor;
   /** The counts of the page's rows, for the metrics. The rows themselves are not kept. */
-  readonly rows: WaitingRows;
-  mayBeDue(): boolean;
+  readonly rows: WaitingRowCounts;
+  needsRescan(): boolean;
 }
 
 /**
@@ -24,7 +24,7 @@ export class WaitingPages {
   #pagesPassed: WaitingPage[] = [];
 
   beginPass(): void {
-    this.#pagesAhead = this.#pagesPassed.filter((page) => !page.mayBeDue()).reverse();
+    this.#pagesAhead = this.#pagesPassed.filter((page) => !page.needsRescan()).reverse();
     this.#pagesPassed = [];
   }
 
@@ -36,33 +36,33 @@ export class WaitingPages {
    * Skips the waiting pages that start at `from`, and counts their rows in `waiting`. Returns the
    * position from which the pass must continue reading.
    */
-  skip(from: DeadPlace | undefined, waiting: WaitingRows): DeadPlace | undefined {
+  skip(from: DeadRowCursor | undefined, waiting: WaitingRowCounts): DeadRowCursor | undefined {
     let position = from;
     for (let page = this.#pagesAhead.at(-1); page && !isAfter(page.after, position); page = this.#pagesAhead.at(-1)) {
       this.#pagesAhead.pop();
       if (!isAfter(page.next, position)) continue;
       this.#pagesPassed.push(page);
-      waiting.join(page.rows);
+      waiting.addCounts(page.rows);
       position = page.next;
     }
     return position;
   }
 
   /** Truncates a freshly read page at the start of the next waiting page. */
-  trim(page: DeadPage): DeadPage {
+  trim(page: DeadRowPage): DeadRowPage {
     const end = this.#pagesAhead.at(-1)?.after;
     if (end === undefined || (page.next !== undefined && !isAfter(page.next, end))) return page;
-    const last = parseDeadPlace(end);
-    const isBefore = (row: DeadOrder): boolean => compareDeadOrder(row, last) <= 0;
+    const last = parseDeadRowCursor(end);
+    const isBefore = (row: DeadRowPosition): boolean => compareDeadRowPositions(row, last) <= 0;
     const rows = page.rows.filter(({ record, sequence }) =>
-      isBefore({ deadFromMs: deadFromMs(record) ?? 0, sequence }),
+      isBefore({ deadFromMs: collectableFromMs(record) ?? 0, sequence }),
     );
     return { rows, next: end };
   }
 }
 
 /** `undefined` stands for the start of the scan. */
-function isAfter(position: DeadPlace | undefined, other: DeadPlace | undefined): boolean {
+function isAfter(position: DeadRowCursor | undefined, other: DeadRowCursor | undefined): boolean {
   if (position === undefined || other === undefined) return position !== undefined;
-  return compareDeadOrder(parseDeadPlace(position), parseDeadPlace(other)) > 0;
+  return compareDeadRowPositions(parseDeadRowCursor(position), parseDeadRowCursor(other)) > 0;
 }

@@ -1,6 +1,6 @@
 import type { StoreName } from '@meridian/core/base/ids';
-import { plainOf } from '@meridian/core/record/legacy/sibling-kinds';
-import { decodeStored, unseenFromMs } from '@meridian/core/replication/stored-record';
+import { unwrapOverwrite } from '@meridian/core/record/legacy/sibling-kinds';
+import { decodeRowAsRecord, hiddenFromReadsAtMs } from '@meridian/core/replication/stored-record';
 import type { GcHealth } from '../service/status.ts';
 import type { WaitingRow } from './dead-rows.ts';
 
@@ -13,17 +13,17 @@ const UNKNOWN_TIME = Number.POSITIVE_INFINITY;
  * Counts, for the garbage collector's metrics, the deleted and expired rows that cannot be removed yet: in total, and
  * per store that blocks their removal. Several stores can block the same row.
  */
-export class WaitingRows {
+export class WaitingRowCounts {
   keys = 0;
   bytes = 0;
   readonly #byStore = new Map<StoreName, WaitingForStore>();
 
   add(rows: readonly WaitingRow[]): void {
-    for (const { key, record, waitsFor } of rows) {
+    for (const { key, record, blockingStores } of rows) {
       const bytes = 2 * key.length + record.length;
       this.keys += 1;
       this.bytes += bytes;
-      for (const store of waitsFor) {
+      for (const store of blockingStores) {
         // Rows arrive in the order in which they were deleted or expired, so the first row for a store has waited longest.
         const firstMs = this.#byStore.get(store)?.sinceMs ?? UNKNOWN_TIME;
         const sinceMs = firstMs === UNKNOWN_TIME ? deletedOrExpiredAtMs(record) || UNKNOWN_TIME : firstMs;
@@ -32,7 +32,7 @@ export class WaitingRows {
     }
   }
 
-  join(other: WaitingRows): void {
+  addCounts(other: WaitingRowCounts): void {
     this.keys += other.keys;
     this.bytes += other.bytes;
     for (const waiting of other.#byStore.values()) this.#addToStoreTotal(waiting);
@@ -52,8 +52,8 @@ export class WaitingRows {
 /** When the record's last value expired, or when it was last deleted, whichever is later. 0 if neither happened. */
 function deletedOrExpiredAtMs(record: Uint8Array): number {
   const deletes =
-    decodeStored(record)
-      ?.siblings.map(plainOf)
+    decodeRowAsRecord(record)
+      ?.siblings.map(unwrapOverwrite)
       .filter(({ body }) => body === null) ?? [];
-  return Math.max(unseenFromMs(record) ?? 0, ...deletes.map(({ timeMs }) => timeMs));
+  return Math.max(hiddenFromReadsAtMs(record) ?? 0, ...deletes.map(({ timeMs }) => timeMs));
 }

@@ -79,7 +79,7 @@ describe('the write throttle', () => {
     ]);
     clock.nowMs = 11_000;
     expect(throttle.report()).toEqual([[BUSY], 100]);
-    throttle.release();
+    throttle.endLocalThrottling();
     expect([throttle.isThrottling(BUSY), throttle.report()]).toEqual([false, undefined]);
   });
 
@@ -98,7 +98,7 @@ describe('the write throttle', () => {
     expect(limitedAt(10_000, ['delete', 60_000, 60_000])).toEqual([1]);
     expect(limitedAt(60_000, effects)).toEqual([0, 1]);
     expect(limitedAt(300_000, effects)).toEqual([0, 1, 2]);
-    throttle.release();
+    throttle.endLocalThrottling();
     fallBehind();
     expect(limitedAt(310_000, effects)).toEqual([]);
   });
@@ -106,7 +106,7 @@ describe('the write throttle', () => {
   it('allows as many new keys as a peer that is behind has earned, and all once that is silent', async () => {
     const clock = manualClock();
     const throttle = new WriteThrottle(clock);
-    const take = (keys: number) => codeOf(throttle.take(BUSY, keys, new Deadline(clock, 0)));
+    const take = (keys: number) => codeOf(throttle.acquireAllowance(BUSY, keys, new Deadline(clock, 0)));
     throttle.onReport('eu-1' as NodeName, [[BUSY], 2]);
     expect([await take(2), await take(1), await take(0), throttle.isThrottling(QUIET)]).toEqual([
       'no error',

@@ -60,7 +60,7 @@ export class WriteThrottle {
   }
 
   /** Ends the throttling that this node's own backlog causes. Called when garbage collection has time to pause. */
-  release(): void {
+  endLocalThrottling(): void {
     this.#backloggedNamespaces.clear();
     [this.#busyMs, this.#isBusy, this.#keysToReport] = [0, false, 0];
     if (this.#peersBehind.size === 0) this.#allowance = 0;
@@ -88,14 +88,14 @@ export class WriteThrottle {
   }
 
   /**
-   * Returns the indexes of the operations in a commit that must `take` a key from the allowance, in a
-   * namespace for which `isThrottling` is true.
+   * Returns the indexes of the operations in a commit that must take a key from the allowance (`acquireAllowance`), in
+   * a namespace for which `isThrottling` is true.
    */
   indexesToThrottle(id: NamespaceId, effects: readonly KeyEffect[]): readonly number[] {
     const nowMs = this.#clock.monotonicMs();
     const period = this.#periods.get(id) ?? new ThrottlePeriod(nowMs - BEHIND_MS);
     this.#periods.set(id, period);
-    return effects.flatMap((effect, at) => (period.limits(effect, nowMs) ? at : []));
+    return effects.flatMap((effect, at) => (period.recordAndShouldThrottle(effect, nowMs) ? at : []));
   }
 
   #isBehindAtPeer(id: NamespaceId): boolean {
@@ -106,8 +106,8 @@ export class WriteThrottle {
    * Waits until `keys` new keys may be created.
    * @throws RATE_LIMITED
    */
-  async take(id: NamespaceId, keys: number, deadline: Deadline): Promise<void> {
-    const wait = deadline.share(1 / 2, WAIT_MS_MAX);
+  async acquireAllowance(id: NamespaceId, keys: number, deadline: Deadline): Promise<void> {
+    const wait = deadline.subDeadline(1 / 2, WAIT_MS_MAX);
     for (; keys > 0 && this.isThrottling(id) && this.#allowance <= 0; await sleep(this.#clock, POLL_MS))
       if (wait.isOver)
         throw new MeridianError(

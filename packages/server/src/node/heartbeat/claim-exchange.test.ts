@@ -9,7 +9,7 @@ import { PING_MS } from '../runtime/limits.ts';
 import { ClaimExchange } from './claim-exchange.ts';
 
 const STORE = 'us-1.aaaa' as StoreId;
-const PEER = { applied: EMPTY_VECTOR } as Peer;
+const PEER = { claims: EMPTY_VECTOR } as Peer;
 
 const claimsUpTo = (sequence: number): VersionVector => new Map([[STORE, sequence as Sequence]]);
 
@@ -20,7 +20,7 @@ function pingOf(sender: ClaimExchange, claimed: number): Ping {
   return withExtras(ping, [[EXTRA.claims, [number, since, changes]]]);
 }
 
-const pongOf = (receiver: ClaimExchange): Pong => withExtras<Pong>([PONG, 0], receiver.confirmation(PEER));
+const pongOf = (receiver: ClaimExchange): Pong => withExtras<Pong>([PONG, 0], receiver.buildConfirmation(PEER));
 
 /** A receiver that has received three updates from an earlier process of the sender. */
 function receiverOfEarlierProcess(): ClaimExchange {

@@ -1,7 +1,18 @@
-import { afterUpdate, type ClaimUpdate, type ReceivedClaims, SentClaims } from '@meridian/core/protocol/claim-updates';
-import { announcedClaims, confirmedClaims, EXTRA, type Extras, extraOf } from '@meridian/core/protocol/extra-fields';
+import {
+  applyClaimUpdate,
+  type ClaimUpdate,
+  type ReceivedClaims,
+  SentClaims,
+} from '@meridian/core/protocol/claim-updates';
+import {
+  announcedClaims,
+  confirmedClaims,
+  EXTRA,
+  type Extras,
+  readExtraField,
+} from '@meridian/core/protocol/extra-fields';
 import { PING_FIELD, type Ping, type Pong } from '@meridian/core/protocol/messages';
-import { vectorSince } from '@meridian/core/protocol/vector-entries';
+import { vectorFromWireOrReuse } from '@meridian/core/protocol/vector-entries';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { Peer } from '../cluster/peer.ts';
 
@@ -39,11 +50,11 @@ export class ClaimExchange {
    * node lacks that earlier state, the result is `undefined`, and the ping must be ignored.
    */
   onPing(peer: Peer, ping: Ping): VersionVector | undefined {
-    const update = extraOf(ping, EXTRA.claims, announcedClaims);
-    if (!update) return vectorSince(peer.applied, ping[PING_FIELD.claims]);
+    const update = readExtraField(ping, EXTRA.claims, announcedClaims);
+    if (!update) return vectorFromWireOrReuse(peer.claims, ping[PING_FIELD.claims]);
     // `changes` lists the claims that differ from those of the earlier update numbered `since`.
     const [updateNumber, since, changes] = update;
-    const received = afterUpdate(this.#received.get(peer), {
+    const received = applyClaimUpdate(this.#received.get(peer), {
       number: updateNumber,
       since,
       all: ping[PING_FIELD.claims],
@@ -54,12 +65,12 @@ export class ClaimExchange {
   }
 
   /** Builds the field of a pong that acknowledges the peer's claims. It holds the number of the latest update that this node applied. */
-  confirmation(peer: Peer): Extras {
+  buildConfirmation(peer: Peer): Extras {
     return [[EXTRA.claims, this.#received.get(peer)?.number ?? 0]];
   }
 
   onPong(peer: Peer, pong: Pong): void {
-    const updateNumber = extraOf(pong, EXTRA.claims, confirmedClaims);
+    const updateNumber = readExtraField(pong, EXTRA.claims, confirmedClaims);
     if (updateNumber !== undefined) this.#confirmed.set(peer, updateNumber);
   }
 }

@@ -5,7 +5,7 @@ import { HELLO, type Message, PING, PING_FIELD, PONG } from '@meridian/core/prot
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
-import { UNANSWERED_MS } from '../runtime/limits.ts';
+import { ONE_WAY_LINK_TIMEOUT_MS } from '../runtime/limits.ts';
 
 describe('hellos and pings', () => {
   it('introduce a node by its ping if its hello was lost', () =>
@@ -93,7 +93,7 @@ describe('hellos and pings', () => {
       const { region } = await cluster.put('us-1', 'key', 'before', { in: 'far' });
       const deaf = `${region}-1`;
       cluster.passes = (from, to) => !(from === 'us-1' && to === deaf);
-      await cluster.time.sleep(UNANSWERED_MS - 1_000);
+      await cluster.time.sleep(ONE_WAY_LINK_TIMEOUT_MS - 1_000);
       // A few lost pings prove nothing.
       expect(reachable()[deaf]).toBe(true);
       await cluster.time.sleep(2_000);

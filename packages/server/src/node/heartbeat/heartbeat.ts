@@ -3,7 +3,7 @@
 import { storeNameOf } from '@meridian/core/base/ids';
 import { EXTRA, type Extras, withExtras } from '@meridian/core/protocol/extra-fields';
 import { HELLO, PING, PING_FIELD, type Ping, PONG, type Pong } from '@meridian/core/protocol/messages';
-import { vectorEntries } from '@meridian/core/protocol/vector-entries';
+import { vectorToWire } from '@meridian/core/protocol/vector-entries';
 import { sequenceIn } from '@meridian/core/record/causality/version-vector';
 import type { MessageHandlers } from '../cluster/handlers.ts';
 import type { Peer } from '../cluster/peer.ts';
@@ -12,13 +12,13 @@ import type { LayoutManager } from '../layout/layout.ts';
 import type { CatalogMonitor } from '../namespaces/catalog-monitor.ts';
 import type { Replication } from '../replication/replication.ts';
 import type { NodeContext } from '../store/context.ts';
-import { gradesFor } from '../store/health/slow-components.ts';
+import { gradeFieldsForPing } from '../store/health/slow-components.ts';
 import { reportOthersProgress } from '../store/shared-store-nodes.ts';
-import { abandonUnusedTimeline, followTimelineIn } from '../store/shared-timelines.ts';
+import { abandonUnusedTimeline, followReportedTimeline } from '../store/shared-timelines.ts';
 import { ClaimExchange } from './claim-exchange.ts';
 import { type HelloCollaborators, HelloHandler } from './hello-handler.ts';
-import { learnIncomplete, learnLosses } from './loss-reports.ts';
-import { ownState, type StateSources } from './own-state.ts';
+import { learnIncompleteStores, learnLosses } from './loss-reports.ts';
+import { buildOwnStateFields, type StateSources } from './own-state.ts';
 import { collectReports, deliverReports, type Reporters } from './reports.ts';
 import { UnansweredPings } from './unanswered-pings.ts';
 
@@ -41,7 +41,7 @@ export class Heartbeat {
     [PING]: (ping, peer) => {
       const { replication, catalogMonitor } = this.#collaborators;
       this.#onPing(peer, ping);
-      replication.sender.onClaim(peer.node, ping[PING_FIELD.storeId], sequenceIn(peer.applied, this.#context.store.id));
+      replication.sender.onClaim(peer.node, ping[PING_FIELD.storeId], sequenceIn(peer.claims, this.#context.store.id));
       catalogMonitor.onPing(peer, ping[PING_FIELD.catalogHash]);
     },
     [PONG]: (pong, peer) => this.#onPong(peer, pong),
@@ -64,7 +64,7 @@ export class Heartbeat {
   }
 
   onUp(peer: Peer, protocol: number): void {
-    this.#context.peers.cameUp(peer, protocol);
+    this.#context.peers.recordConnection(peer, protocol);
     this.#claims.onUp(peer);
     this.#context.quotas.reportAllAgain();
     this.#context.log.info({ event: 'peer.connected', peer: peer.node, peerRegion: peer.region }, 'peer connected');
@@ -94,7 +94,7 @@ export class Heartbeat {
   sendHello(peer: Peer): void {
     if (!this.#maySendTo(peer)) return;
     const { self, store, bootstrap, appliedSequences } = this.#context;
-    const claims = vectorEntries(appliedSequences.claims());
+    const claims = vectorToWire(appliedSequences.claims());
     this.#context.links.send(peer.node, [
       HELLO,
       self.store,
@@ -113,7 +113,7 @@ export class Heartbeat {
    * Announces the shutdown, so that peers send their requests to other nodes, as they do when this node's database is down. Otherwise a
    * peer that forwards a write just before this node stops would not learn whether it was applied.
    */
-  leave(): void {
+  announceShutdown(): void {
     this.#isLeaving = true;
     for (const peer of this.#context.peers.all())
       if (peer.isUp && this.#maySendTo(peer)) this.#shutdownPings.set(peer, this.#ping(peer));
@@ -124,7 +124,7 @@ export class Heartbeat {
    * requests use the same priority lane, which keeps their order. So this node has then received every small request
    * that the peers sent before they knew of the shutdown.
    */
-  get hasLeft(): boolean {
+  get isShutdownAcknowledged(): boolean {
     return [...this.#shutdownPings].every(([{ node, isUp }, wallMs]) => !isUp || !this.#unanswered.has(node, wallMs));
   }
 
@@ -135,7 +135,7 @@ export class Heartbeat {
     const { toAll, toRegion } = collectReports(this.#context, this.#collaborators.throttle);
     const state = this.#buildCommonFields(this.#context.losses.lossesToSend());
     for (const peer of peers.all()) {
-      if (peer.isUp && peers.isSilent(peer)) calls.giveUp(peer.node);
+      if (peer.isUp && peers.isSilent(peer)) calls.failCallsToSilentPeer(peer.node);
       if (!peer.isUp || !this.#maySendTo(peer)) continue;
       this.#ping(peer, state, peer.region === self.region ? toRegion : toAll);
     }
@@ -156,7 +156,7 @@ export class Heartbeat {
       bootstrap.isBootstrapped(),
       all,
       catalog.fingerprint,
-      !this.#isLeaving && this.#context.status.isStoreOffered,
+      !this.#isLeaving && this.#context.status.acceptsPeerWork,
     ];
     this.#context.links.send(
       peer.node,
@@ -165,7 +165,7 @@ export class Heartbeat {
         // How many notices of chosen Paxos values this node has sent on this connection.
         ...(peer.notices.sent === 0 ? [] : [[EXTRA.notices, peer.notices.sent] as const]),
         ...state,
-        ...gradesFor(this.#context, peer),
+        ...gradeFieldsForPing(this.#context, peer),
         ...reports,
       ]),
     );
@@ -173,11 +173,11 @@ export class Heartbeat {
   }
 
   /** Builds the fields of a ping that are the same for every peer, so that one tick computes them only once. */
-  #buildCommonFields(losses = this.#context.losses.open): Extras {
+  #buildCommonFields(losses = this.#context.losses.unaccepted): Extras {
     this.#claims.snapshot(this.#context.appliedSequences.claims());
-    const state = ownState(this.#context, this.#collaborators.layout, losses, this.#isLeaving);
+    const state = buildOwnStateFields(this.#context, this.#collaborators.layout, losses, this.#isLeaving);
     if (!this.#context.catalog.hasRegionOfSeveralStores) return state;
-    return [...state, [EXTRA.delivered, this.#collaborators.replication.sender.deliveredTo()]];
+    return [...state, [EXTRA.deliveredUpTo, this.#collaborators.replication.sender.deliveredTo()]];
   }
 
   #onPing(peer: Peer, ping: Ping): void {
@@ -189,11 +189,11 @@ export class Heartbeat {
     const permitRenewal = this.#context.calls.permitsOf(peer.node)?.onPing(ping) ?? [];
     this.#context.links.send(
       peer.node,
-      withExtras<Pong>([PONG, wallMs], [...this.#claims.confirmation(peer), ...permitRenewal]),
+      withExtras<Pong>([PONG, wallMs], [...this.#claims.buildConfirmation(peer), ...permitRenewal]),
     );
     learnLosses(this.#context, ping);
     // Record the stores that the peer reports as incomplete, which means that they have lost some rows.
-    learnIncomplete(this.#context, ping);
+    learnIncompleteStores(this.#context, ping);
     if (!claims) return;
     deliverReports(this.#context, this.#collaborators.throttle, peer, ping);
     const isFirstPing = peer.clockAheadMs === undefined;
@@ -207,7 +207,7 @@ export class Heartbeat {
         storeId,
         sequence,
         isBootstrapped,
-        vectorEntries(claims),
+        vectorToWire(claims),
       ]);
       return;
     }
@@ -216,25 +216,25 @@ export class Heartbeat {
     if (this.#helloHandler.fenceIfLost(peer)) return;
     this.#context.upgrade.onPing(peer);
     // A timeline identifies the history of a shared database, and changes when a standby is promoted.
-    if (peers.sharesStore(peer)) followTimelineIn(this.#context, peer.node, ping);
+    if (peers.sharesStore(peer)) followReportedTimeline(this.#context, peer.node, ping);
     // Check whether the peer knows of writes by this store that its disk lacks, as after a rollback.
-    identity.compareWith(peer);
+    identity.checkForLostWrites(peer);
     if (peers.sharesStore(peer)) reportOthersProgress(this.#context);
-    peers.refresh(peer, appliedSequences.appliedOf);
+    peers.updateCaughtUpTimes(peer, appliedSequences.appliedSequenceOf);
     appliedSequences.onProgress();
     this.#context.catchUp.onProgress();
     // The check for a rollback waits to hear from the peers. `false` means that this is not the very first hello.
-    if (isFirstPing) identity.onMet(false);
+    if (isFirstPing) identity.onFirstHello(false);
   }
 
   /**
    * Whether the peer's cluster file places keys differently. That matters only until a layout has been agreed, that is,
    * while the epoch (the layout's version) is 0.
    */
-  #hasDifferentPlacement({ layout, progress }: Peer): boolean {
+  #hasDifferentPlacement({ layout, layoutProgress }: Peer): boolean {
     const { catalog, layoutFingerprint } = this.#context;
-    const areFilesInUse = catalog.layout.epoch === 0 && progress.epoch === 0;
-    return areFilesInUse && layout !== undefined && layout.file !== layoutFingerprint;
+    const areFilesInUse = catalog.layout.epoch === 0 && layoutProgress.epoch === 0;
+    return areFilesInUse && layout !== undefined && layout.fileFingerprint !== layoutFingerprint;
   }
 
   #onPong(peer: Peer, pong: Pong): void {

@@ -9,7 +9,7 @@ type Dependencies = Pick<NodeContext, 'log' | 'losses' | 'peers' | 'store'>;
 
 export interface HelloCollaborators {
   readonly replication: Pick<Replication, 'identity' | 'receiver'>;
-  readonly repair: Pick<Repair, 'pending'>;
+  readonly repair: Pick<Repair, 'pendingComparisons'>;
 }
 
 /**
@@ -39,14 +39,14 @@ export class HelloHandler {
     const formerId = peers.recordHello(peer, hello) ?? this.#formerIdOf(peer);
     if (this.fenceIfLost(peer)) return;
     // Check whether the peer knows of writes by this store that its disk lacks, as after a rollback.
-    identity.compareWith(peer);
+    identity.checkForLostWrites(peer);
     if (!peers.sharesStore(peer)) {
       receiver.follow(peer);
       // The peer's disk was lost, or is older than the state that its peers last saw.
-      if (formerId !== undefined) this.#collaborators.repair.pending.onStoreReplaced(peer, formerId);
+      if (formerId !== undefined) this.#collaborators.repair.pendingComparisons.onStoreReplaced(peer, formerId);
     }
     // The check for a rollback waits until enough peers have been heard from.
-    identity.onMet(isFirstHelloOfAnyPeer);
+    identity.onFirstHello(isFirstHelloOfAnyPeer);
   }
 
   /** Fences the peer if an operator has declared its disk, or this store's disk, lost. Returns whether it is fenced. */

@@ -1,7 +1,7 @@
 import { EXTRA } from '@meridian/core/protocol/extra-fields';
 import { expect, it } from 'vitest';
 import { stub } from '../store/context.testing.ts';
-import { incompleteFields } from './loss-reports.ts';
+import { incompleteStoreFields } from './loss-reports.ts';
 
 it.each([
   ['its own', true, 'us.new', 'eu.a', undefined],
@@ -10,11 +10,11 @@ it.each([
   ["a peer's id", true, 'eu.a', 'eu.a', undefined],
   ['the id of a peer that it has not heard from', true, 'eu.a', undefined, undefined],
   ["a peer's former id", false, 'eu.a', 'eu.b', 5],
-])('a store reports %s as incomplete: %s', (_name, isReported, id, storeId, currentUpTo) => {
-  const fields = incompleteFields(
+])('a store reports %s as incomplete: %s', (_name, isReported, id, storeId, refillStartSequence) => {
+  const fields = incompleteStoreFields(
     stub({
       store: { id: 'us.new' },
-      bootstrap: { currentUpTo },
+      bootstrap: { refillStartSequence },
       incompleteStores: { ids: () => [id] },
       peers: { nodesOf: (name) => (name === 'eu' ? [{ storeId }] : []) },
     }),

@@ -11,7 +11,7 @@ import {
   announcedMarks,
   EXTRA,
   type Extras,
-  extraOf,
+  readExtraField,
 } from '@meridian/core/protocol/extra-fields';
 import type { Ping } from '@meridian/core/protocol/messages';
 import { inBackground } from '../runtime/timing.ts';
@@ -37,7 +37,7 @@ export function lossFields(losses: readonly Loss[]): Extras {
  * Builds the ping field that lists the ids of incomplete stores. Omits ids that a new id has replaced, with one
  * exception: this store lists its own former id until it has copied its data from the other replicas again.
  */
-export function incompleteFields({
+export function incompleteStoreFields({
   bootstrap,
   incompleteStores,
   peers,
@@ -45,25 +45,25 @@ export function incompleteFields({
 }: Pick<NodeContext, 'bootstrap' | 'incompleteStores' | 'peers' | 'store'>): Extras {
   const mayBeInUse = (id: StoreId): boolean =>
     id === store.id || peers.nodesOf(storeNameOf(id)).some(({ storeId = id }) => storeId === id);
-  // `currentUpTo` is set only while this store is copying its data again (a refill).
+  // `refillStartSequence` is set only while this store is copying its data again (a refill).
   const isRefilled = (id: StoreId): boolean =>
-    storeNameOf(id) === storeNameOf(store.id) && bootstrap.currentUpTo !== undefined;
+    storeNameOf(id) === storeNameOf(store.id) && bootstrap.refillStartSequence !== undefined;
   const ids = incompleteStores.ids().filter((id) => mayBeInUse(id) || isRefilled(id));
   return ids.length === 0 ? [] : [[EXTRA.incomplete, ids]];
 }
 
-export function learnIncomplete(
+export function learnIncompleteStores(
   { incompleteStores, log }: Pick<NodeContext, 'incompleteStores' | 'log'>,
   ping: Ping,
 ): void {
-  const ids = extraOf(ping, EXTRA.incomplete, announcedIncomplete);
+  const ids = readExtraField(ping, EXTRA.incomplete, announcedIncomplete);
   if (ids) inBackground(log, 'recording an incomplete store', incompleteStores.add(ids));
 }
 
 export function learnLosses({ losses, log }: Pick<NodeContext, 'losses' | 'log'>, ping: Ping): void {
-  const reported = extraOf(ping, EXTRA.losses, announcedLosses);
+  const reported = readExtraField(ping, EXTRA.losses, announcedLosses);
   if (!reported) return;
-  const marks = extraOf(ping, EXTRA.rollbackMarks, announcedMarks) ?? [];
+  const marks = readExtraField(ping, EXTRA.rollbackMarks, announcedMarks) ?? [];
   const lossEntries = reported.map(([stores, namespaces, mark, placedBy, fenced]) => ({
     stores,
     namespaces,

@@ -9,22 +9,29 @@ import {
 import { troubledLinks } from '../cluster/troubled-links.ts';
 import type { LayoutManager } from '../layout/layout.ts';
 import type { NodeContext } from '../store/context.ts';
-import { type ProblemSources, problemsOf } from '../store/health/problems.ts';
-import { lacksFormerData } from '../store/health/readiness.ts';
-import { warningsOf } from '../store/health/warnings.ts';
-import { recordedPromise } from '../store/metadata/expiry-promise-entry.ts';
+import { listNodeProblems, type ProblemSources } from '../store/health/problems.ts';
+import { isBootstrappingWithoutData } from '../store/health/readiness.ts';
+import { listSetupWarnings } from '../store/health/warnings.ts';
+import { readExpiryPromise } from '../store/metadata/expiry-promise-entry.ts';
 import { layoutProgress } from '../store/metadata/layout-metadata.ts';
 import { timelineFields } from '../store/shared-timelines.ts';
-import { incompleteFields, lossFields } from './loss-reports.ts';
+import { incompleteStoreFields, lossFields } from './loss-reports.ts';
 
 export type StateSources = ProblemSources &
   Pick<
     NodeContext,
-    'backupWarnings' | 'bootstrap' | 'catalog' | 'clock' | 'layoutFingerprint' | 'self' | 'unstreamed' | 'upgrade'
+    | 'backupWarnings'
+    | 'bootstrap'
+    | 'catalog'
+    | 'clock'
+    | 'layoutFingerprint'
+    | 'self'
+    | 'unstreamedDifferences'
+    | 'upgrade'
   >;
 
 /** The extra ping fields that describe the sending node. They are the same for every peer. Most are omitted while the node is healthy. */
-export function ownState(
+export function buildOwnStateFields(
   context: StateSources,
   rebalancing: Pick<LayoutManager, 'copiedHere'>,
   losses: readonly Loss[],
@@ -34,37 +41,37 @@ export function ownState(
   const isBackWithNewDisk = catalog.layout.isRetiredAndAway(self.store) && bootstrap.isNeverBootstrapped;
   const layout: AnnouncedLayout = [layoutFingerprint, peers.unreachableStores()];
   const { state } = status;
-  const problems = problemsOf(context)
+  const problems = listNodeProblems(context)
     .slice(0, PROBLEMS_MAX)
     .map((problem) => problem.slice(0, PROBLEM_LENGTH_MAX));
-  const warnings = warningsOf(context);
+  const warnings = listSetupWarnings(context);
   // Whether other stores may lack records or registers that this store's replication stream does not carry.
-  const { records, registers } = context.unstreamed();
+  const { records, registers } = context.unstreamedDifferences();
   const badLinks = troubledLinks(context);
   const { rollback } = bootstrap;
   const commonFields: Extras = [
     [EXTRA.monotonic, Math.floor(context.clock.monotonicMs())],
-    [EXTRA.versions, upgrade.announced()],
+    [EXTRA.versions, upgrade.announcedVersions()],
     // The protocol version that every store already requires.
     [EXTRA.neededByAll, upgrade.neededByAll],
     // This store will never extend the TTL of a value that had expired by this time.
-    [EXTRA.promise, recordedPromise(store).pastMs],
+    [EXTRA.expiryPromise, readExpiryPromise(store).pastMs],
     [EXTRA.layout, layout],
     ...(state === 'serving' ? [] : [[EXTRA.state, state] as const]),
     ...(problems.length === 0 ? [] : [[EXTRA.problems, problems] as const]),
     ...(warnings.length === 0 ? [] : [[EXTRA.warnings, warnings] as const]),
     ...(badLinks.length === 0 ? [] : [[EXTRA.troubledLinks, badLinks] as const]),
     // This node has recently failed to tell a replica that Paxos chose a value.
-    ...(peers.hasUnannounced ? [[EXTRA.untold, true] as const] : []),
+    ...(peers.hasUndeliveredNotices ? [[EXTRA.hasUnsentNotices, true] as const] : []),
     ...(records || registers ? [[EXTRA.unstreamed, [records, registers]] as const] : []),
     // The node is shutting down, although its store could still take work.
-    ...(isLeaving && status.isStoreOffered ? [[EXTRA.isLeaving, true] as const] : []),
-    ...(lacksFormerData(context) ? [[EXTRA.lacksFormerData, true] as const] : []),
+    ...(isLeaving && status.acceptsPeerWork ? [[EXTRA.isLeaving, true] as const] : []),
+    ...(isBootstrappingWithoutData(context) ? [[EXTRA.lacksFormerData, true] as const] : []),
     ...(store.shared ? [[EXTRA.isStoreShared, true] as const] : []),
     // Identifies the history of a shared database, which changes when a standby is promoted.
     ...timelineFields(context),
     ...lossFields(losses),
-    ...incompleteFields(context),
+    ...incompleteStoreFields(context),
     // The store is being bootstrapped because its disk was, or may have been, rolled back to a snapshot.
     ...(rollback ? [[EXTRA.rollback, rollback] as const] : []),
     ...(isBackWithNewDisk ? [[EXTRA.neverBootstrapped, true] as const] : []),
@@ -75,5 +82,5 @@ export function ownState(
   const withLayoutProgress: Extras = [...commonFields, [EXTRA.epoch, [epoch, isDone]]];
   if (!catalog.layout.isChanging) return withLayoutProgress;
   const { keys, bytes } = rebalancing.copiedHere();
-  return [...withLayoutProgress, [EXTRA.copied, [keys, bytes]]];
+  return [...withLayoutProgress, [EXTRA.copiedSize, [keys, bytes]]];
 }

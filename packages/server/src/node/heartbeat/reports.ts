@@ -6,7 +6,7 @@ import {
   announcedThrottle,
   EXTRA,
   type Extras,
-  extraOf,
+  readExtraField,
   reportedNamespaces,
   reportedUsage,
 } from '@meridian/core/protocol/extra-fields';
@@ -15,16 +15,16 @@ import type { Peer } from '../cluster/peer.ts';
 import type { Gc } from '../gc/gc.ts';
 import type { NodeContext } from '../store/context.ts';
 
-export type Reporters = Pick<NodeContext, 'alertNews' | 'quotas' | 'requestLimits'>;
+export type Reporters = Pick<NodeContext, 'alertGossip' | 'quotas' | 'requestLimits'>;
 
 /** Collects the reports for one tick. Clients' rate limit usage is sent only to the nodes of this region. */
 export function collectReports(
-  { requestLimits, quotas, alertNews }: Reporters,
+  { requestLimits, quotas, alertGossip }: Reporters,
   throttle: Gc['throttle'],
 ): { readonly toAll: Extras; readonly toRegion: Extras } {
-  const usage = requestLimits?.report();
+  const usage = requestLimits?.takeUsageReport();
   const namespaces = quotas.report();
-  const alerts = alertNews?.announce();
+  const alerts = alertGossip?.announce();
   const throttleReport = throttle.report();
   const toAll: Extras = [
     ...(throttleReport ? [[EXTRA.throttle, throttleReport] as const] : []),
@@ -35,17 +35,17 @@ export function collectReports(
 }
 
 export function deliverReports(
-  { requestLimits, quotas, alertNews }: Reporters,
+  { requestLimits, quotas, alertGossip }: Reporters,
   throttle: Gc['throttle'],
   { node }: Peer,
   ping: Ping,
 ): void {
-  const usage = requestLimits && extraOf(ping, EXTRA.usage, reportedUsage);
+  const usage = requestLimits && readExtraField(ping, EXTRA.usage, reportedUsage);
   if (usage) requestLimits.onReport(usage);
-  const namespaces = extraOf(ping, EXTRA.namespaceBytes, reportedNamespaces);
+  const namespaces = readExtraField(ping, EXTRA.namespaceBytes, reportedNamespaces);
   if (namespaces) quotas.onReport(node, namespaces);
-  const alerts = alertNews && extraOf(ping, EXTRA.alerts, announcedAlerts);
-  if (alerts) alertNews.onAnnounced(node, alerts);
-  const throttleReport = extraOf(ping, EXTRA.throttle, announcedThrottle);
+  const alerts = alertGossip && readExtraField(ping, EXTRA.alerts, announcedAlerts);
+  if (alerts) alertGossip.onAnnounced(node, alerts);
+  const throttleReport = readExtraField(ping, EXTRA.throttle, announcedThrottle);
   if (throttleReport) throttle.onReport(node, throttleReport);
 }

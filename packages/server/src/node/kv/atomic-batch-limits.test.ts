@@ -3,7 +3,7 @@ import { TRANSACTION_KEYS_MAX, TRANSACTION_NAME_BYTES_MAX } from '@meridian/core
 import { expect, it, vi } from 'vitest';
 import { optionsOf } from '../cluster.testing.ts';
 import { LARGE_STEP_KEYS_MAX, NotAtomic, STEP_BYTES_MAX, STEP_KEYS_MAX } from '../service/several-keys.ts';
-import { countingReads, ensureAtomic } from './atomic-batch-limits.ts';
+import { createReadBytesGuard, ensureAtomicLimits } from './atomic-batch-limits.ts';
 
 const keysOf = (count: number) => Array<string>(count).fill('k');
 
@@ -15,14 +15,14 @@ it.each([
 ])('allows the most %s, and not one more', (_what, mode, most, isLargeStep) => {
   const context = { catalog: { isSoleRegionalReplicaOf: () => true } };
   const using = (keys: string[]) => () =>
-    ensureAtomic(context as never, { mode } as Namespace, keys, optionsOf({ isLargeStep }));
+    ensureAtomicLimits(context as never, { mode } as Namespace, keys, optionsOf({ isLargeStep }));
   expect(using(most)).not.toThrow();
   expect(using([...most, 'k'])).toThrow(NotAtomic);
 });
 
 it('tells the caller what a step has read, and ends one that reads too much', () => {
   const onDecompress = vi.fn();
-  const onRead = countingReads(optionsOf({ onDecompress }));
+  const onRead = createReadBytesGuard(optionsOf({ onDecompress }));
   onRead(STEP_BYTES_MAX);
   expect(() => onRead(STEP_BYTES_MAX + 1)).toThrow(NotAtomic);
   expect(onDecompress.mock.calls).toEqual([[STEP_BYTES_MAX]]);

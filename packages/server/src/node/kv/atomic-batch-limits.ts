@@ -4,9 +4,9 @@ import { recordKey } from '@meridian/core/base/ids';
 import { utf8BytesOf } from '@meridian/core/base/texts';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { TRANSACTION_KEYS_MAX, TRANSACTION_NAME_BYTES_MAX } from '@meridian/core/consensus/transactions/transaction';
-import { type DeciderContext, haveOneDecider } from '../eventual/deciders.ts';
+import { type DeciderContext, haveSameDecider } from '../eventual/deciders.ts';
 import type { RequestOptions } from '../service/request.ts';
-import { ensureStepBytes, LARGE_STEP_KEYS_MAX, NotAtomic, STEP_KEYS_MAX } from '../service/several-keys.ts';
+import { checkStepBytesLimit, LARGE_STEP_KEYS_MAX, NotAtomic, STEP_KEYS_MAX } from '../service/several-keys.ts';
 
 /** Whether these distinct keys fit in one transaction, by count and by total name length. */
 export function fitsIntoTransaction(keys: readonly string[]): boolean {
@@ -17,7 +17,7 @@ export function fitsIntoTransaction(keys: readonly string[]): boolean {
 }
 
 /** @throws NotAtomic if these keys cannot be used in one atomic operation */
-export function ensureAtomic(
+export function ensureAtomicLimits(
   context: DeciderContext,
   namespace: Namespace,
   keys: readonly string[],
@@ -38,7 +38,7 @@ export function ensureAtomic(
   const recordKeys = keys.map((key) => recordKey(namespace.id, key));
   // In an eventual namespace, one store must apply the whole operation. So all keys need the same *decider*: the
   // replica in this region that runs a key's read-modify-writes.
-  if (haveOneDecider(context, recordKeys)) return;
+  if (haveSameDecider(context, recordKeys)) return;
   const remedy =
     namespace.partitionBy === 'tag'
       ? 'Give them the same hash tag, as in "{cart7}.items" and "{cart7}.total", or use'
@@ -53,9 +53,9 @@ export function ensureAtomic(
  * Returns a callback that receives the number of bytes that an atomic operation has read so far, and forwards it
  * to the caller's `onDecompress`. The callback throws NotAtomic above `STEP_BYTES_MAX`.
  */
-export function countingReads({ onDecompress }: RequestOptions): (bytes: number) => void {
+export function createReadBytesGuard({ onDecompress }: RequestOptions): (bytes: number) => void {
   return (bytes) => {
-    ensureStepBytes(bytes);
+    checkStepBytesLimit(bytes);
     onDecompress?.(bytes);
   };
 }

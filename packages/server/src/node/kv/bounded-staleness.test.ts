@@ -5,7 +5,7 @@ import { CHOSEN } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../../../../test/simulation/ports/seeded-random.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS, valuesOf } from '../cluster.testing.ts';
-import { UNFLAGGED_MS } from '../runtime/limits.ts';
+import { CHOSEN_VALUE_DELAY_MS_MAX } from '../runtime/limits.ts';
 import type { RequestOptions } from '../service/request.ts';
 import { isAccept } from '../strong/registers/register-messages.testing.ts';
 
@@ -133,7 +133,7 @@ it.each([true, false])(
           .stalenessMs,
       ).toBeGreaterThan(BOUND_MS);
       expect((await read(cluster, 'ap-1')).values).toEqual(['1']);
-      await cluster.time.sleep(2 * UNFLAGGED_MS);
+      await cluster.time.sleep(2 * CHOSEN_VALUE_DELAY_MS_MAX);
       expect(await read(cluster, 'ap-1')).toMatchObject({ values: ['1'], rounds: 0 });
     }),
 );
@@ -181,10 +181,10 @@ it('sees a strong write from the time of a broken link, if its proposer cannot w
     await cluster.put('us-1', 'key', '1', { in: 'prices' });
     cluster.disk('us-1').failureShare = 1;
     cluster.heal();
-    await cluster.time.sleep(2 * UNFLAGGED_MS);
+    await cluster.time.sleep(2 * CHOSEN_VALUE_DELAY_MS_MAX);
     expect((await read(cluster, 'ap-1')).values).toEqual(['1']);
     cluster.disk('us-1').failureShare = 0;
-    await cluster.time.sleep(2 * UNFLAGGED_MS);
+    await cluster.time.sleep(2 * CHOSEN_VALUE_DELAY_MS_MAX);
     expect(await read(cluster, 'ap-1')).toMatchObject({ values: ['1'], rounds: 0 });
   }));
 
@@ -197,8 +197,8 @@ it('sees a strong write of a node that is out of reach, while another node of th
       await cluster.put('us-1', 'key', '1', { in: 'prices' });
       await cluster.time.sleep(BOUND_MS + 100);
       expect((await read(cluster, 'ap-1')).values).toEqual(['1']);
-      await cluster.time.sleep(2 * UNFLAGGED_MS);
-      const longer = { maxStalenessMs: UNFLAGGED_MS + BOUND_MS };
+      await cluster.time.sleep(2 * CHOSEN_VALUE_DELAY_MS_MAX);
+      const longer = { maxStalenessMs: CHOSEN_VALUE_DELAY_MS_MAX + BOUND_MS };
       expect(await read(cluster, 'ap-1', longer)).toMatchObject({ values: ['1'], rounds: 0 });
     },
     { ...THREE_REGIONS, us: { sharing: 2 } },

@@ -30,12 +30,12 @@ export interface CommitOperation extends KeyOperation {
 /** An operation in the form that is sent to the replicas. Without a mutation, it only reads or checks its key. */
 export interface PreparedOperation extends KeyWrite<Mutation | undefined> {
   /** The operation before its value was compressed. Used to recognize a retried request. */
-  readonly asked: KeyOperation;
+  readonly uncompressed: KeyOperation;
   /**
    * Set if the value's expiry time has passed, or the quota is full. A request with an idempotency key may be a retry, which must
    * still get its original result. So the error is deferred, and thrown if the request turns out to be new.
    */
-  refusal: MeridianError | undefined;
+  pendingRejection: MeridianError | undefined;
 }
 
 export interface CommitResult {
@@ -45,15 +45,15 @@ export interface CommitResult {
   /** Whether the request was a retry of a transaction that had already been committed. */
   readonly isRepeat?: boolean | undefined;
   /** Whether the client now holds a reservation on the keys. */
-  readonly hasTurn?: boolean | undefined;
+  readonly hasReservation?: boolean | undefined;
   /** Whether the results come from an optimistic read. */
-  readonly isGuess?: boolean | undefined;
+  readonly isOptimistic?: boolean | undefined;
 }
 
 /**
  * Whether a commit was rejected because of what it would write, so that other values might have
  * succeeded. That covers the HTTP statuses below 429, and 507 (no space). An outage or overload fails any commit.
  */
-export function isRejection(error: unknown): boolean {
+export function isContentRejection(error: unknown): boolean {
   return error instanceof MeridianError && (error.status < 429 || error.status === 507);
 }

@@ -6,14 +6,14 @@ function newDemand() {
   const catalog = new Map([['shop', {}]]);
   const demand = new Demand({ catalog, clock: { monotonicMs: () => now.ms } } as never);
   const use = (key: string, times: number) => {
-    for (let count = 0; count < times; count++) demand.onUse('shop', key);
+    for (let count = 0; count < times; count++) demand.sampleKeyAccess('shop', key);
   };
   return { demand, now, catalog, use, busiest: () => demand.hottestKeys().map(({ key }) => key) };
 }
 
 it('keeps stats only for namespaces that exist', () => {
   const { demand, catalog, use, busiest } = newDemand();
-  for (const name of ['shop', 'shop', 'later']) demand.count(name, 'write', 2);
+  for (const name of ['shop', 'shop', 'later']) demand.countOperations(name, 'write', 2);
   catalog.set('later', {});
   expect(demand.byNamespace()).toEqual([['shop', { read: 0, write: 4, failed: 0 }]]);
   use('hot', 200);

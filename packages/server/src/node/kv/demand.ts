@@ -31,7 +31,7 @@ export class Demand implements DemandService {
     this.#periodStartsMs = [context.clock.monotonicMs(), context.clock.monotonicMs()];
   }
 
-  count(namespace: string, kind: keyof OperationCounts, count: number): void {
+  countOperations(namespace: string, kind: keyof OperationCounts, count: number): void {
     let counts = this.#counts.get(namespace);
     if (!counts) {
       // Count only existing namespaces, because clients can send any number of invalid names.
@@ -51,7 +51,7 @@ export class Demand implements DemandService {
    * Samples a key access, to find the hottest keys. The samples form a Misra-Gries summary: once it is full, a new key
    * decrements the count of every other key. So rare keys are evicted, and frequent keys stay.
    */
-  onUse(namespace: string, key: string): void {
+  sampleKeyAccess(namespace: string, key: string): void {
     if (--this.#accessesUntilSample > 0) return;
     // Irregular strides prevent a client that cycles through its keys from always being sampled on the same key.
     this.#randomState = (Math.imul(this.#randomState, 1_664_525) + 1_013_904_223) >>> 0;

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { manualClock, stub } from '../store/context.testing.ts';
-import { keyEffectsOf } from './key-effects.ts';
+import { classifyKeyEffects } from './key-effects.ts';
 
 it.each([
   ['a read', 'get', undefined],
@@ -13,7 +13,7 @@ it.each([
   ['a touch', { kind: 'edit', edit: { kind: 'touch', ttlMs: 5 } }, undefined],
 ] as const)('tells the throttle what %s adds to the work of removal', (_title, action, effect) => {
   const effectsIf = (conditions: object) =>
-    keyEffectsOf(
+    classifyKeyEffects(
       stub({ operations: [{ action }] }),
       stub({ conditions }),
       stub({ defaultTtlSeconds: 60 }),

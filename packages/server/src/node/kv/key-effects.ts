@@ -13,7 +13,7 @@ const NO_EXPIRY = Number.POSITIVE_INFINITY;
  * is `'delete'`, the TTL in milliseconds of a key that the operation may create, or `undefined` for neither.
  * A write that is conditional on a version, such as a lock renewal, creates no key.
  */
-export function keyEffectsOf(
+export function classifyKeyEffects(
   { operations }: ClientCommit,
   { conditions }: RequestOptions,
   namespace: Namespace,

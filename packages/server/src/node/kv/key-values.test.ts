@@ -23,6 +23,6 @@ it('keeps a strong value if the edit of an update does not fit it', async () => 
 it('tells a client only what a write adds to the session that it has sent', async () => {
   const write = async () => (await service.keyValues.put('default', 'key', TEXT, undefined, OPTIONS)).head;
   const [first, second] = [await write(), await write()];
-  expect(second.addedToSession?.(first.session)).toBe(second.session);
-  expect(second.addedToSession?.(second.session).length).toBeLessThan(second.session.length);
+  expect(second.sessionDelta?.(first.session)).toBe(second.session);
+  expect(second.sessionDelta?.(second.session).length).toBeLessThan(second.session.length);
 });

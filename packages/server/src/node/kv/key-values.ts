@@ -1,6 +1,6 @@
 import { createsKey, type Edit } from '@meridian/core/record/edits/edit';
 import { editRejectionError } from '@meridian/core/record/edits/edit-rejections';
-import { countedJsonOf } from '@meridian/core/record/edits/edit-value';
+import { formatCounterJson } from '@meridian/core/record/edits/edit-value';
 import { DELETE, type Mutation } from '@meridian/core/record/mutation';
 import type { KeyLocks } from '../runtime/key-locks.ts';
 import {
@@ -12,7 +12,7 @@ import {
   RejectedError,
   type Updater,
 } from '../service/key-values.ts';
-import { type Outcome, resultOf } from '../service/outcome.ts';
+import { type Outcome, unwrapOutcome } from '../service/outcome.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { KeysUpdater } from '../service/several-keys.ts';
 import type { CommitResult } from './commit.ts';
@@ -91,7 +91,7 @@ export class KeyValues implements KeyValueService {
   ): Promise<readonly Outcome<KeyWriteResult>[]> {
     return toClientOutcomes(
       mutations,
-      await this.#dependencies.recent.resultOf(namespace, mutations, options),
+      await this.#dependencies.recent.findResult(namespace, mutations, options),
       options,
     );
   }
@@ -106,7 +106,7 @@ export class KeyValues implements KeyValueService {
 
   #writeOne(namespace: string, mutation: KeyMutation, options: RequestOptions): Promise<KeyWriteResult> {
     return this.#commit(namespace, [mutation], options).then(({ outcomes }) =>
-      resultOf(toClientOutcome(mutation.key, mutation.action, outcomes[0] as Outcome<KeyWriteResult>, options)),
+      unwrapOutcome(toClientOutcome(mutation.key, mutation.action, outcomes[0] as Outcome<KeyWriteResult>, options)),
     );
   }
 
@@ -118,12 +118,12 @@ export class KeyValues implements KeyValueService {
         ? committing.then((result) => withFieldNamesInSums(operations, result))
         : committing;
     };
-    if (options.writeId) return recent.once(namespace, mutations, options, commit);
+    if (options.writeId) return recent.commitOnce(namespace, mutations, options, commit);
     if (!options.isOrderedWithUpdates) return commit();
     // A shared lock keeps this write from landing in the middle of a read-modify-write of the same key.
     const lockRequest = { namespace, isExclusive: false, timeoutMs: options.timeoutMs };
     const keys = mutations.map(({ key }) => key);
-    return locks.hold(lockRequest, keys, () => commit());
+    return locks.withLocks(lockRequest, keys, () => commit());
   }
 }
 
@@ -139,7 +139,7 @@ function withFieldNamesInSums(operations: readonly KeyMutation[], result: Commit
   const outcomes = result.outcomes.map((outcome, at) => {
     const { action } = operations[at] as KeyMutation;
     if (outcome instanceof Error || action.kind !== 'edit' || action.edit.kind !== 'increment-fields') return outcome;
-    return { ...outcome, counter: countedJsonOf(action.edit, outcome.counter) };
+    return { ...outcome, counter: formatCounterJson(action.edit, outcome.counter) };
   });
   return { ...result, outcomes };
 }

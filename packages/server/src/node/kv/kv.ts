@@ -15,8 +15,8 @@ import type { Strong } from '../strong/strong.ts';
 import { Demand } from './demand.ts';
 import { KeyValues } from './key-values.ts';
 import { Listing } from './listing/listing.ts';
-import { OperationRecords } from './operation-records.ts';
-import { Preparer } from './preparer.ts';
+import { OperationRecorder } from './operation-records.ts';
+import { CommitPreparer } from './preparer.ts';
 import { QuotaCheck } from './quota-check.ts';
 import { Reads } from './read.ts';
 import { RecentWrites } from './recent-writes.ts';
@@ -34,7 +34,7 @@ import { Writes } from './write.ts';
 type Dependencies = Pick<
   NodeContext,
   // The store, and the state that tracks which data it may be missing.
-  | ('store' | 'localStore' | 'valueCompressor' | 'askToWrite' | 'quotas')
+  | ('store' | 'localStore' | 'valueCompressor' | 'waitUntilWritable' | 'quotas')
   | ('appliedSequences' | 'bootstrap' | 'catchUp' | 'losses' | 'lostKeys' | 'status')
   // The cluster.
   | ('self' | 'catalog' | 'placement' | 'peers' | 'upgrade' | 'calls')
@@ -43,12 +43,15 @@ type Dependencies = Pick<
 >;
 
 interface Collaborators {
-  /** `decidedReads` reads a key at the replica that runs its read-modify-writes in this region. */
-  readonly eventual: Pick<Eventual, 'recordReads' | 'decidedReads' | 'recordWrites'>;
-  /** `changes` are Paxos writes. `relaxedReads` may be stale. `view` interprets this store's rows of strong keys. */
+  /** `deciderReads` reads a key at the replica that runs its read-modify-writes in this region. */
+  readonly eventual: Pick<Eventual, 'recordReads' | 'deciderReads' | 'recordWrites'>;
+  /**
+   * `changes` are Paxos writes. `relaxedReads` may be stale. `visibleRegister` interprets this store's rows of strong
+   * keys.
+   */
   readonly strong: Pick<
     Strong,
-    'requests' | 'changes' | 'transactions' | 'relaxedReads' | 'optimisticReads' | 'hotKeys' | 'view'
+    'requests' | 'changes' | 'transactions' | 'relaxedReads' | 'optimisticReads' | 'hotKeys' | 'visibleRegister'
   >;
   readonly namespaces: Namespaces;
   readonly catalogMonitor: CatalogMonitor;
@@ -77,35 +80,42 @@ export interface Kv {
 
 export function buildKv(context: Dependencies, collaborators: Collaborators): Kv {
   const { namespaces, catalogMonitor, throttle, random } = collaborators;
-  const { recordReads, decidedReads, recordWrites } = collaborators.eventual;
+  const { recordReads, deciderReads, recordWrites } = collaborators.eventual;
   const {
     requests: registerRequests,
     transactions,
     relaxedReads,
     optimisticReads,
     hotKeys,
-    view,
+    visibleRegister,
   } = collaborators.strong;
   const tokens = new Tokens(context.seal, new ShortStoreIds(context), context.cacheLimits);
   const strong = new StrongKeyValues(context, collaborators.strong, tokens);
   const quotaCheck = new QuotaCheck(context, recordReads, relaxedReads);
   const slowRequests = new SlowRequests(context.clock);
   const demand = new Demand(context);
-  const operations = new OperationRecords(context, collaborators.meter, slowRequests, demand);
-  const reads = new Reads(context, { namespaces, recordReads, decidedReads, strong, tokens, operations });
+  const operationRecords = new OperationRecorder(context, collaborators.meter, slowRequests, demand);
+  const reads = new Reads(context, {
+    namespaces,
+    recordReads,
+    decidedReads: deciderReads,
+    strong,
+    tokens,
+    operationRecords,
+  });
   const writes = new Writes(context, {
     throttle,
     catalogMonitor,
     namespaces,
-    preparer: new Preparer(context, tokens, quotaCheck),
+    preparer: new CommitPreparer(context, tokens, quotaCheck),
     reads,
     recordWrites,
     // Tracks the writes that have reached every store, so that stored session tokens can omit them.
-    settled: new SettledWrites(context, collaborators.deliveredTo),
+    settledWrites: new SettledWrites(context, collaborators.deliveredTo),
     strong,
     strongTransactions: new StrongTransactions(context, strong, transactions, optimisticReads),
     tokens,
-    operations,
+    operationRecords,
   });
   const locks = new KeyLocks(context.clock);
   const updates = new Updates(context, {
@@ -115,12 +125,18 @@ export function buildKv(context: Dependencies, collaborators: Collaborators): Kv
     locks,
     registerRequests,
     hotKeys,
-    decidedReads,
+    decidedReads: deciderReads,
     quotaCheck,
     random,
   });
   const keyValues = new KeyValues({ reads, writes, updates, locks, recent: new RecentWrites(context.clock) });
-  const listing = new Listing(context, { namespaces, keyValues, view, tokens, operations });
+  const listing = new Listing(context, {
+    namespaces,
+    keyValues,
+    view: visibleRegister,
+    tokens,
+    operations: operationRecords,
+  });
   return {
     keyValues,
     severalKeys: new SeveralKeys(context, { namespaces, reads, writes, updates, locks }),
@@ -132,8 +148,8 @@ export function buildKv(context: Dependencies, collaborators: Collaborators): Kv
     quotaCheck,
     strongKeyValues: strong,
     calls: {
-      [SCAN]: (call, _from, request, deadline) => listing.onCall(request, call, deadline),
-      [SCAN_BACK]: (call, _from, request, deadline) => listing.onBackCall(request, call, deadline),
+      [SCAN]: (call, _from, request, deadline) => listing.handleScanCall(request, call, deadline),
+      [SCAN_BACK]: (call, _from, request, deadline) => listing.handleReverseScanCall(request, call, deadline),
     },
   };
 }

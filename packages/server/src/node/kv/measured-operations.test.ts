@@ -13,7 +13,7 @@ async function measured(operate: (cluster: TestCluster) => Promise<unknown>) {
   const operations: string[] = [];
   let code = '';
   const meter: Meter = {
-    operation: (kind, level, outcome) => void operations.push(`${kind} ${level} ${outcome}`),
+    recordOperation: (kind, level, outcome) => void operations.push(`${kind} ${level} ${outcome}`),
   };
   await onCluster(
     { us: 1 },

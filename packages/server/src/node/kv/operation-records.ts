@@ -17,7 +17,7 @@ export interface EndedOperation {
   readonly operation: string;
   readonly namespace: string;
   readonly level: Level;
-  /** `ok`, or the error code from `codeOf`. */
+  /** `ok`, or the error code from `errorCodeOf`. */
   readonly outcome: string;
   /** Lists the other nodes that the operation waited for. Read only if the operation was slow, or is traced. */
   readonly head?: { readonly receipt: Pick<Receipt, 'hops'> } | undefined;
@@ -37,7 +37,7 @@ const REJECTIONS_OF_ONE_KEY: ReadonlySet<string> = new Set<ErrorCode>([
 const NORMAL_OUTCOMES: ReadonlySet<string> = new Set(['ok', 'KEY_NOT_FOUND', 'KEY_EXISTS', 'CONDITION_FAILED']);
 
 /** Records each key operation when it ends: in the metrics, and in the list of slow requests if it was slow. */
-export class OperationRecords {
+export class OperationRecorder {
   readonly #context: Dependencies;
   readonly #meter: Meter | undefined;
   readonly #slowRequests: SlowRequests;
@@ -51,16 +51,16 @@ export class OperationRecords {
     this.#slowRequests = slowRequests;
   }
 
-  add({ requestId, traceId, trace, deadline, isTentative }: RunningRequest, ended: EndedOperation): void {
+  record({ requestId, traceId, trace, deadline, isRetriedInParts }: RunningRequest, ended: EndedOperation): void {
     const { operation, namespace, level, outcome, head, count = 1 } = ended;
-    // `isTentative` means that the caller will retry a rejected multi-key operation in smaller parts. No client sees
-    // that rejection, so it is not recorded.
-    if (isTentative && REJECTIONS_OF_ONE_KEY.has(outcome)) return;
+    // `isRetriedInParts` means that the caller will retry a rejected multi-key operation in smaller parts. No client
+    // sees that rejection, so it is not recorded.
+    if (isRetriedInParts && REJECTIONS_OF_ONE_KEY.has(outcome)) return;
     const { catalog, clusterClock, metrics } = this.#context;
     const tookMs = deadline.spentMs;
     if (outcome === 'OUTCOME_UNKNOWN') metrics.outcomesUnknown += count;
-    this.#meter?.operation(operation, level, outcome, tookMs, count);
-    this.demand.count(
+    this.#meter?.recordOperation(operation, level, outcome, tookMs, count);
+    this.demand.countOperations(
       namespace,
       !NORMAL_OUTCOMES.has(outcome) ? 'failed' : operation === 'get' || operation === 'list' ? 'read' : 'write',
       count,
@@ -88,7 +88,7 @@ export class OperationRecords {
    * Records a commit. It counts as one operation if it is a transaction, part of a multi-key read-modify-write,
    * or an atomic multi-key operation (`step`) that failed. In any other commit, each key counts separately.
    */
-  addCommit(
+  recordCommit(
     request: RunningRequest,
     namespace: string,
     commit: ClientCommit,
@@ -96,13 +96,18 @@ export class OperationRecords {
   ): void {
     const { catalog, metrics } = this.#context;
     const { kind, checks, operations } = commit;
-    for (const { key } of operations) this.demand.onUse(namespace, key);
+    for (const { key } of operations) this.demand.sampleKeyAccess(namespace, key);
     // Look the namespace up only now, because this node may have learned of it during the request.
     const level = catalog.get(namespace)?.mode === 'strong' ? 'strong' : request.level;
     // `forUpdate` marks the read of a read-modify-write, and `checks` marks its write.
     if (kind === 'transaction' || (kind === 'step' && (checks || commit.forUpdate || failure))) {
       if (!failure && operations.some(({ action }) => typeof action !== 'string')) metrics.writesAcknowledged += 1;
-      this.add(request, { operation: 'transaction', namespace, level, outcome: failure ? codeOf(failure) : 'ok' });
+      this.record(request, {
+        operation: 'transaction',
+        namespace,
+        level,
+        outcome: failure ? errorCodeOf(failure) : 'ok',
+      });
       return;
     }
     // Consecutive operations with the same outcome are recorded together.
@@ -115,14 +120,14 @@ export class OperationRecords {
       const next = operations[at + 1];
       if (next && nameOf(next) === operation && outcomeOf(outcomes[at + 1]) === outcome) continue;
       const head = result instanceof Error ? (result instanceof RejectedError ? result.head : undefined) : result.head;
-      this.add(request, { operation, namespace, level, outcome, head, count });
+      this.record(request, { operation, namespace, level, outcome, head, count });
       count = 0;
     }
   }
 }
 
 function outcomeOf(result: Outcome<unknown>): string {
-  return result instanceof Error ? codeOf(result) : 'ok';
+  return result instanceof Error ? errorCodeOf(result) : 'ok';
 }
 
 /** The name of an operation in metrics and logs. */
@@ -132,6 +137,6 @@ function nameOf({ action }: KeyOperation): string {
   return action.edit.kind === 'increment-fields' ? 'increment' : action.edit.kind;
 }
 
-export function codeOf(error: unknown): string {
+export function errorCodeOf(error: unknown): string {
   return error instanceof MeridianError ? error.code : 'INTERNAL';
 }

@@ -1,9 +1,9 @@
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { expect, it } from 'vitest';
 import { manualClock, stub } from '../store/context.testing.ts';
-import { Preparer } from './preparer.ts';
+import { CommitPreparer } from './preparer.ts';
 
-const PENDING = { refusal: { code: 'INVALID_BODY' } };
+const PENDING = { pendingRejection: { code: 'INVALID_BODY' } };
 
 it.each([
   ['fails at once', {}, { code: 'INVALID_BODY' }],
@@ -11,9 +11,9 @@ it.each([
   ['may still get its earlier result as a retry', { writeId: { isRetry: true } }, PENDING],
   ['may still get its earlier result by its idempotency key', { conditions: { idempotencyKey: 'i' } }, PENDING],
 ])('a put whose expiry time has passed %s', async (_name, request, expected) => {
-  const preparer = new Preparer(
+  const preparer = new CommitPreparer(
     stub({ clusterClock: manualClock(9), valueCompressor: { compress: (value) => value } }),
-    stub({ openContext: () => undefined }),
+    stub({ decodeContext: () => undefined }),
     stub({}),
   );
   const operations = [{ key: 'k', action: { kind: 'put', value: { expiresAtMs: 1 } } }];

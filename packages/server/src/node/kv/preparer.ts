@@ -2,17 +2,17 @@ import { MeridianError } from '@meridian/core/base/errors';
 import { recordKey } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
-import { type Mutation, valueIn } from '@meridian/core/record/mutation';
+import { type Mutation, writtenValueOf } from '@meridian/core/record/mutation';
 import type { RunningRequest } from '../runtime/deadline.ts';
 import { Conflict, type KeyReadResult, type PutValue } from '../service/key-values.ts';
-import { asFailure, mapAll, type Outcome, resultOf } from '../service/outcome.ts';
+import { mapMaybeAsync, type Outcome, toError, unwrapOutcome } from '../service/outcome.ts';
 import type { WriteConditions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { ClientCommit, CommitOperation, PreparedOperation } from './commit.ts';
 import type { QuotaCheck } from './quota-check.ts';
 import type { Tokens } from './tokens.ts';
 import { rejectionIfExpired, withDefaultTtl, withTtl } from './ttl.ts';
-import { wholeMutationOf } from './whole-mutation.ts';
+import { collapseToPutOrDelete } from './whole-mutation.ts';
 
 type Dependencies = Pick<NodeContext, 'clusterClock' | 'valueCompressor'>;
 
@@ -31,7 +31,7 @@ interface CommitScope {
  * Validates the operations of a commit against their namespace, and converts them to the form in which replicas store
  * them. The commit of a read-modify-write has `checks`: what it read of each key, which must still be unchanged.
  */
-export class Preparer {
+export class CommitPreparer {
   readonly #context: Dependencies;
   readonly #tokens: Tokens;
   readonly #quotaCheck: QuotaCheck;
@@ -55,7 +55,7 @@ export class Preparer {
   ): PreparedOutcomes | Promise<PreparedOutcomes> {
     if (commit.kind === 'transaction' && namespace.mode !== 'strong') throw needsStrongNamespace(namespace);
     const scope = { namespace, checks: commit.checks, session, request };
-    const prepared = mapAll(withCheckOperations(commit), (operation) => this.#prepareOrFail(scope, operation));
+    const prepared = mapMaybeAsync(withCheckOperations(commit), (operation) => this.#prepareOrFail(scope, operation));
     if (prepared instanceof Promise || namespace.quotaBytes !== undefined)
       return this.#withQuotaCheck(scope, commit, prepared);
     return withRejectionsApplied(prepared, commit, request);
@@ -67,9 +67,9 @@ export class Preparer {
   ): Outcome<PreparedOperation> | Promise<Outcome<PreparedOperation>> {
     try {
       const prepared = this.#prepare(scope, operation);
-      return prepared instanceof Promise ? prepared.catch(asFailure) : prepared;
+      return prepared instanceof Promise ? prepared.catch(toError) : prepared;
     } catch (thrown) {
-      return asFailure(thrown);
+      return toError(thrown);
     }
   }
 
@@ -86,7 +86,7 @@ export class Preparer {
     // With `rejectsOverlap`, the write must fail if the key was written after the client's read.
     if (request.rejectsOverlap && asked.context === undefined) throw overlapNeedsContext();
     if (namespace.mode !== 'strong') rejectInEventual(action, asked.context, request.conditions);
-    const value = valueIn(action);
+    const value = writtenValueOf(action);
     const rejection = value && rejectionIfExpired(value, this.#context.clusterClock);
     // A read-modify-write has kept the expiry time that it read, and that time has since passed. Report a conflict, so
     // that the update runs again and finds the key without a value.
@@ -100,16 +100,16 @@ export class Preparer {
 
   #buildOperation(
     { namespace, session, request }: CommitScope,
-    asked: CommitOperation,
+    uncompressed: CommitOperation,
     found: KeyReadResult | undefined,
     mutation: Mutation | undefined,
     rejection: MeridianError | undefined,
   ): PreparedOperation {
-    const key = recordKey(namespace.id, asked.key);
-    const context = found ? found.head.unsignedContext : this.#tokens.openContext(key, asked.context);
+    const key = recordKey(namespace.id, uncompressed.key);
+    const context = found ? found.head.unsignedContext : this.#tokens.decodeContext(key, uncompressed.context);
     const update = found && {
       hadValue: found.values.length > 0,
-      edits: asked.edits?.map((edit) => withDefaultTtl(edit, namespace)) ?? [],
+      edits: uncompressed.edits?.map((edit) => withDefaultTtl(edit, namespace)) ?? [],
     };
     return {
       key,
@@ -118,8 +118,8 @@ export class Preparer {
       session,
       update,
       rejectsOverlap: request.rejectsOverlap,
-      asked,
-      refusal: rejection,
+      uncompressed,
+      pendingRejection: rejection,
     };
   }
 
@@ -128,7 +128,7 @@ export class Preparer {
     const { key, action, edits = [] } = operation;
     if (typeof action === 'string' || action.kind === 'create') return operation;
     const updated = action.kind === 'edit' ? { edits: [action.edit, ...edits] } : { mutation: action, edits };
-    return { key, action: wholeMutationOf(this.#context, { namespace, key, found: values[0] }, updated) };
+    return { key, action: collapseToPutOrDelete(this.#context, { namespace, key, currentValue: values[0] }, updated) };
   }
 
   #toStoredMutation(namespace: Namespace, asked: Mutation<PutValue>): Mutation | Promise<Mutation> {
@@ -156,13 +156,8 @@ export class Preparer {
     const groups = commit.kind === 'each' ? valid.map((operation) => [operation]) : [valid];
     const writesIdempotencyRecord = commit.kind === 'transaction' && request.conditions?.idempotencyKey !== undefined;
     const checking = groups.map(async (group) => {
-      const rejection = await this.#quotaCheck.rejectionOfOperations(
-        namespace,
-        group,
-        request,
-        writesIdempotencyRecord,
-      );
-      for (const operation of group) operation.refusal ??= rejection;
+      const rejection = await this.#quotaCheck.checkOperations(namespace, group, request, writesIdempotencyRecord);
+      for (const operation of group) operation.pendingRejection ??= rejection;
     });
     await Promise.all(checking);
     return withRejectionsApplied(prepared, commit, request);
@@ -178,7 +173,7 @@ function withCheckOperations({ operations, checks }: ClientCommit): readonly Com
 }
 
 /**
- * Replaces each operation that has a pending rejection (`refusal`) with that error. If the request may be a retry, the
+ * Replaces each operation that has a pending rejection with that error. If the request may be a retry, the
  * rejection stays pending, because a retry of an applied write must still get its original result.
  * @throws the first failure of an atomic commit
  */
@@ -189,8 +184,9 @@ function withRejectionsApplied(
 ): PreparedOutcomes {
   if (prepared.every(isAccepted)) return prepared;
   return prepared.map((operation) => {
-    const outcome = operation instanceof Error || mayBeRetry(request) ? operation : (operation.refusal ?? operation);
-    return kind === 'each' ? outcome : resultOf(outcome);
+    const outcome =
+      operation instanceof Error || mayBeRetry(request) ? operation : (operation.pendingRejection ?? operation);
+    return kind === 'each' ? outcome : unwrapOutcome(outcome);
   });
 }
 
@@ -199,7 +195,7 @@ function mayBeRetry({ conditions, writeId }: RunningRequest): boolean {
 }
 
 function isAccepted(operation: Outcome<PreparedOperation>): boolean {
-  return !(operation instanceof Error) && operation.refusal === undefined;
+  return !(operation instanceof Error) && operation.pendingRejection === undefined;
 }
 
 /**

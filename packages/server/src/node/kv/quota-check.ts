@@ -6,12 +6,12 @@ import { type Context, hasSeen } from '@meridian/core/record/causality/context';
 import type { Edit } from '@meridian/core/record/edits/edit';
 import { addedBytesMax, applyEditsInOrder, type PlainValue } from '@meridian/core/record/edits/edit-value';
 import { isLive, type Sibling } from '@meridian/core/record/entries/record';
-import { editsOf, valueIn } from '@meridian/core/record/mutation';
-import { plainBytesOf, type TypedBytes } from '@meridian/core/record/values/compressed-value';
-import { ShownKey } from '@meridian/core/record/view/shown-key';
-import { shownValues, winnerOf } from '@meridian/core/record/view/whole-values';
+import { editsOf, writtenValueOf } from '@meridian/core/record/mutation';
+import { type TypedBytes, uncompressedSizeOf } from '@meridian/core/record/values/compressed-value';
+import { KeyView } from '@meridian/core/record/view/shown-key';
+import { shownValues, winningVersionOf } from '@meridian/core/record/view/whole-values';
 import { NO_TOKEN, type RecordReads } from '../eventual/record-reads.ts';
-import { begin, type RunningRequest } from '../runtime/deadline.ts';
+import { type RunningRequest, startRequest } from '../runtime/deadline.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { Strong } from '../strong/strong.ts';
@@ -57,7 +57,7 @@ export class QuotaCheck {
    * Returns QUOTA_EXCEEDED if the writes do not fit, and otherwise `undefined`. Reads the keys only if
    * the namespace is nearly full, to subtract the values that the writes replace.
    */
-  async rejectionOf(
+  async checkWrites(
     namespace: Namespace,
     writes: readonly PlannedWrite[],
     options: RequestOptions,
@@ -67,7 +67,7 @@ export class QuotaCheck {
     const usedBytes = this.#context.quotas.usedBytes(namespace);
     const leftBytes = quotaBytes - usedBytes;
     if (writes.reduce((sum, write) => sum + bytesOf(write), 0) <= leftBytes) return undefined;
-    const request = begin(this.#context.clock, { ...options, level: 'eventual' });
+    const request = startRequest(this.#context.clock, { ...options, level: 'eventual' });
     const growths = await Promise.all(writes.map((write) => this.#estimateAddedBytes(write, namespace, request)));
     const neededBytes = growths.reduce((sum, bytes) => sum + bytes, 0);
     return neededBytes <= 0 || neededBytes <= leftBytes
@@ -76,10 +76,10 @@ export class QuotaCheck {
   }
 
   /**
-   * Like `rejectionOf`, for operations that take effect together. With `writesIdempotencyRecord` they also need
+   * Like `checkWrites`, for operations that take effect together. With `writesIdempotencyRecord` they also need
    * space for an idempotency record, unless they only delete.
    */
-  async rejectionOfOperations(
+  async checkOperations(
     namespace: Namespace,
     operations: readonly PreparedOperation[],
     options: RequestOptions,
@@ -95,7 +95,7 @@ export class QuotaCheck {
       : [];
     return nonDeletes.length === 0
       ? undefined
-      : this.rejectionOf(namespace, [...nonDeletes, ...deleted.values(), ...record], options);
+      : this.checkWrites(namespace, [...nonDeletes, ...deleted.values(), ...record], options);
   }
 
   async #estimateAddedBytes(write: PlannedWrite, namespace: Namespace, request: RunningRequest): Promise<number> {
@@ -106,7 +106,7 @@ export class QuotaCheck {
     const wallMs = this.#context.clusterClock.wallMs();
     const liveValues = replaced.filter((value) => isLive(value, wallMs));
     if (liveValues.length === 0) return write.isDelete ? 0 : bytesOf(write);
-    const replacedBytes = liveValues.reduce((sum, value) => sum + plainBytesOf(value), 0);
+    const replacedBytes = liveValues.reduce((sum, value) => sum + uncompressedSizeOf(value), 0);
     if (write.isDelete) return -bytesOf({ ...write, valueBytes: replacedBytes });
     if (!write.edits) return Math.max(0, write.valueBytes - replacedBytes);
     const decompressOnlyCodec = {
@@ -115,7 +115,9 @@ export class QuotaCheck {
     };
     const edited = applyEditsInOrder(liveValues[0] as PlainValue, write.edits, wallMs, decompressOnlyCodec);
     // An edit that will be rejected anyway needs no space.
-    return typeof edited === 'string' || !edited.value ? 0 : Math.max(0, plainBytesOf(edited.value) - replacedBytes);
+    return typeof edited === 'string' || !edited.value
+      ? 0
+      : Math.max(0, uncompressedSizeOf(edited.value) - replacedBytes);
   }
 
   async #currentStrongValue({ key }: PlannedWrite, request: RunningRequest): Promise<readonly StoredValue[]> {
@@ -133,16 +135,21 @@ export class QuotaCheck {
     if (!record) return [];
     const viewOptions = viewOptionsOf(this.#context, namespace, record);
     if (edits) return shownValues(record, viewOptions).slice(0, 1);
-    const values = new ShownKey(record, { ...viewOptions, isLww: false }).values;
-    return values.filter(({ dot }) => !context || hasSeen(context, dot)).map((value) => winnerOf(value));
+    const values = new KeyView(record, { ...viewOptions, isLww: false }).values;
+    return values.filter(({ dot }) => !context || hasSeen(context, dot)).map((value) => winningVersionOf(value));
   }
 }
 
-/** Empty for the actions 'get' and 'check'. Uses `asked`, the operation before its value was compressed. */
-function plannedWritesOf({ key, asked: { action }, context, update }: PreparedOperation): readonly PlannedWrite[] {
+/** Empty for the actions 'get' and 'check'. Uses `uncompressed`, the operation before its value was compressed. */
+function plannedWritesOf({
+  key,
+  uncompressed: { action },
+  context,
+  update,
+}: PreparedOperation): readonly PlannedWrite[] {
   if (typeof action === 'string') return [];
   const edits = editsOf(action, update);
-  const valueBytes = edits.reduce((sum, edit) => sum + addedBytesMax(edit), valueIn(action)?.body.length ?? 0);
+  const valueBytes = edits.reduce((sum, edit) => sum + addedBytesMax(edit), writtenValueOf(action)?.body.length ?? 0);
   const isDelete = action.kind === 'delete' && edits.length === 0;
   return [{ key, valueBytes, edits: action.kind === 'edit' ? edits : undefined, context, isDelete }];
 }

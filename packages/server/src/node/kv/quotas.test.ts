@@ -3,7 +3,7 @@
 import type { Edit } from '@meridian/core/record/edits/edit';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
-import { UNFLAGGED_MS } from '../runtime/limits.ts';
+import { CHOSEN_VALUE_DELAY_MS_MAX } from '../runtime/limits.ts';
 import type { NamespaceChange } from '../service/namespaces.ts';
 
 const KIB = 1024;
@@ -57,7 +57,7 @@ describe.each(['eventual', 'strong'] as const)('a full namespace of mode %s', (m
       }
       for (const key of ['key-1', 'key-2'])
         await cluster.node('ap-1').service.keyValues.delete('small', key, undefined, optionsOf());
-      await cluster.time.sleep(mode === 'strong' ? UNFLAGGED_MS + 2_000 : 2_000);
+      await cluster.time.sleep(mode === 'strong' ? CHOSEN_VALUE_DELAY_MS_MAX + 2_000 : 2_000);
       expect(await codeOf(cluster.put('us-1', 'new', text(10 * KIB), { in: 'small' }))).toBe('no error');
     }));
 

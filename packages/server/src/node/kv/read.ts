@@ -2,26 +2,26 @@ import { MalformedBytes } from '@meridian/core/base/bytes';
 import { type RecordKey, recordKey } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { VersionedRecord } from '@meridian/core/record/entries/record';
-import { isPlainRecord, plainBytesIn } from '@meridian/core/record/view/key-parts';
+import { isPlainRecord, uncompressedRecordSize } from '@meridian/core/record/view/key-parts';
 import type { SessionToken } from '@meridian/core/replication/quorums/session';
-import type { DecidedReads } from '../eventual/decided-reads.ts';
+import type { DeciderReads } from '../eventual/decided-reads.ts';
 import type { RecordReads } from '../eventual/record-reads.ts';
 import { countsAllRegions } from '../eventual/record-writes.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import type { ReadOutcome } from '../routing/outcomes.ts';
-import { begin, type RunningRequest } from '../runtime/deadline.ts';
+import { type RunningRequest, startRequest } from '../runtime/deadline.ts';
 import { SMALL_BYTES } from '../runtime/limits.ts';
-import { type KeyReadResult, NO_VALUES, type ResultHead, type SeenValue } from '../service/key-values.ts';
-import { mapAll } from '../service/outcome.ts';
+import { type KeyReadResult, NO_VALUES, type ResultHead, type ReturnedValue } from '../service/key-values.ts';
+import { mapMaybeAsync } from '../service/outcome.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 import { ensureMayRead } from '../store/health/readiness.ts';
-import { corruptRecord } from '../store/store-errors.ts';
-import { countingReads } from './atomic-batch-limits.ts';
-import { codeOf, type OperationRecords } from './operation-records.ts';
-import { headOf, SeenByRead } from './result-heads.ts';
-import { seenValues, seenWithFields, viewOptionsOf } from './seen-values.ts';
-import { levelIn, type StrongKeyValues } from './strong-key-values.ts';
+import { corruptRecordError } from '../store/store-errors.ts';
+import { createReadBytesGuard } from './atomic-batch-limits.ts';
+import { errorCodeOf, type OperationRecorder } from './operation-records.ts';
+import { buildResultHead, SeenByRead } from './result-heads.ts';
+import { toSeenValues, viewOptionsOf, winnerWithFields } from './seen-values.ts';
+import { effectiveReadLevel, type StrongKeyValues } from './strong-key-values.ts';
 import type { Tokens } from './tokens.ts';
 
 type Dependencies = Pick<
@@ -35,10 +35,10 @@ const QUICK_BYTES_MAX = 1024;
 export interface ReadCollaborators {
   readonly namespaces: Namespaces;
   readonly recordReads: RecordReads;
-  readonly decidedReads: DecidedReads;
+  readonly decidedReads: DeciderReads;
   readonly strong: StrongKeyValues;
   readonly tokens: Tokens;
-  readonly operations: OperationRecords;
+  readonly operationRecords: OperationRecorder;
 }
 
 /**
@@ -61,9 +61,9 @@ export class Reads {
   }
 
   read(name: string, plainKey: string, options: RequestOptions): KeyReadResult | Promise<KeyReadResult> {
-    const request = begin(this.#context.clock, options);
+    const request = startRequest(this.#context.clock, options);
     const namespace = this.#context.catalog.get(name);
-    this.#collaborators.operations.demand.onUse(name, plainKey);
+    this.#collaborators.operationRecords.demand.sampleKeyAccess(name, plainKey);
     return this.#withMetrics(name, 1, request, () =>
       namespace
         ? this.#readKey(namespace, plainKey, request)
@@ -79,23 +79,23 @@ export class Reads {
    * atomic operations). `reads` is the number of reads to record in the metrics.
    * @throws NotAtomic if the keys' total size is too large
    */
-  readTogether(
+  readSnapshot(
     namespace: Namespace,
     plainKeys: readonly string[],
     options: RequestOptions,
     reads = plainKeys.length,
   ): readonly KeyReadResult[] | Promise<readonly KeyReadResult[]> {
     const keys = plainKeys.map((key) => recordKey(namespace.id, key));
-    for (const key of plainKeys) this.#collaborators.operations.demand.onUse(namespace.name, key);
-    const checkReadBytes = countingReads(options);
+    for (const key of plainKeys) this.#collaborators.operationRecords.demand.sampleKeyAccess(namespace.name, key);
+    const checkReadBytes = createReadBytesGuard(options);
     let decompressedBytes = 0;
     const onDecompress = (bytes: number): void => {
       decompressedBytes += bytes;
       checkReadBytes(decompressedBytes);
     };
-    const request = begin(this.#context.clock, { ...options, level: 'eventual', onDecompress });
+    const request = startRequest(this.#context.clock, { ...options, level: 'eventual', onDecompress });
     return this.#withMetrics(namespace.name, reads, request, () => {
-      const token = this.#collaborators.tokens.openSession(request.session);
+      const token = this.#collaborators.tokens.decodeSession(request.session);
       const build = (outcome: ReadOutcome, at: number): KeyReadResult | Promise<KeyReadResult> =>
         this.#decompress(this.#buildResult(namespace, keys[at] as RecordKey, token, outcome, request), request);
       const buildInTimeSlice = (outcome: ReadOutcome, at: number) =>
@@ -103,10 +103,10 @@ export class Reads {
       const toReadResult = (outcome: ReadOutcome, at: number): KeyReadResult | Promise<KeyReadResult> =>
         mayTakeLong(outcome.record) ? buildInTimeSlice(outcome, at) : build(outcome, at);
       const fetched = this.#collaborators.decidedReads.readTogether(keys, request, checkReadBytes);
-      if (!(fetched instanceof Promise)) return mapAll(fetched, toReadResult);
+      if (!(fetched instanceof Promise)) return mapMaybeAsync(fetched, toReadResult);
       return fetched.then((resolved) => {
         ensureMayRead(this.#context);
-        return mapAll(resolved, toReadResult);
+        return mapMaybeAsync(resolved, toReadResult);
       });
     });
   }
@@ -115,15 +115,15 @@ export class Reads {
    * Runs the stages Build and Decompress for a record that an atomic write has read. The record's size has already been
    * counted against that operation's limit.
    */
-  plainValuesOf(
+  decodeValues(
     namespace: Namespace,
     key: RecordKey,
     record: VersionedRecord | undefined,
-    { takesFields, scheduleDecode: inTimeSlice }: RequestOptions,
-  ): readonly SeenValue[] | Promise<readonly SeenValue[]> {
+    { acceptsFields, scheduleDecode: inTimeSlice }: RequestOptions,
+  ): readonly ReturnedValue[] | Promise<readonly ReturnedValue[]> {
     if (!record) return NO_VALUES;
-    const build = (): readonly SeenValue[] | Promise<readonly SeenValue[]> => {
-      const values = this.#buildValues(namespace, key, record, { takesFields });
+    const build = (): readonly ReturnedValue[] | Promise<readonly ReturnedValue[]> => {
+      const values = this.#buildValues(namespace, key, record, { acceptsFields });
       return values.some(isCompressed) ? this.#context.valueCompressor.decompress(values) : values;
     };
     return inTimeSlice && mayTakeLong(record) ? inTimeSlice(build) : build();
@@ -141,30 +141,30 @@ export class Reads {
       else
         result.then(
           (resolved) => this.#recordMetrics(name, count, request, 'ok', 'head' in resolved ? resolved.head : undefined),
-          (error: unknown) => this.#recordMetrics(name, 1, request, codeOf(error)),
+          (error: unknown) => this.#recordMetrics(name, 1, request, errorCodeOf(error)),
         );
       return result;
     } catch (error) {
-      this.#recordMetrics(name, 1, request, codeOf(error));
+      this.#recordMetrics(name, 1, request, errorCodeOf(error));
       throw error;
     }
   }
 
   #recordMetrics(namespace: string, count: number, request: RunningRequest, outcome: string, head?: ResultHead): void {
     // Look the namespace up only now, because this node may have learned of it during the request.
-    const level = levelIn(this.#context.catalog.get(namespace), request);
-    this.#collaborators.operations.add(request, { operation: 'get', namespace, level, outcome, head, count });
+    const level = effectiveReadLevel(this.#context.catalog.get(namespace), request);
+    this.#collaborators.operationRecords.record(request, { operation: 'get', namespace, level, outcome, head, count });
   }
 
   #readKey(namespace: Namespace, plainKey: string, request: RunningRequest): KeyReadResult | Promise<KeyReadResult> {
     const key = recordKey(namespace.id, plainKey);
-    const token = this.#collaborators.tokens.openSession(request.session);
+    const token = this.#collaborators.tokens.decodeSession(request.session);
     const result =
       namespace.mode === 'strong'
         ? this.#collaborators.strong.read(namespace, key, token, request)
         : this.#fetchAndBuildResult(namespace, key, token, request);
     if (!(result instanceof Promise)) return this.#decompress(result, request);
-    if (request.onSmallRead && countsAllRegions(levelIn(namespace, request)))
+    if (request.onSmallRead && countsAllRegions(effectiveReadLevel(namespace, request)))
       void this.#notifyIfSmall(key, request.onSmallRead);
     return result.then((resolved) => {
       ensureMayRead(this.#context);
@@ -192,11 +192,11 @@ export class Reads {
     request: RunningRequest,
   ): KeyReadResult | Promise<KeyReadResult> {
     const { recordReads, decidedReads } = this.#collaborators;
-    // A read that is ordered with read-modify-writes, or asks for a reservation (`turn`), goes to the key's decider:
-    // the replica that orders the key's atomic operations.
+    // A read that is ordered with read-modify-writes, or asks for a reservation (`reservationName`), goes to the key's
+    // decider: the replica that orders the key's atomic operations.
     const fetched =
       request.maxStalenessMs === undefined
-        ? (request.isOrderedWithUpdates || request.turn !== undefined ? decidedReads : recordReads).read(
+        ? (request.isOrderedWithUpdates || request.reservationName !== undefined ? decidedReads : recordReads).read(
             key,
             token,
             request,
@@ -218,52 +218,52 @@ export class Reads {
     const { record } = outcome;
     const values = record ? this.#buildValues(namespace, key, record, request) : NO_VALUES;
     const seen = new SeenByRead(key, token, outcome, values.length);
-    return { head: headOf(tokens, seen, outcome, request.level, request.deadline), values };
+    return { head: buildResultHead(tokens, seen, outcome, request.level, request.deadline), values };
   }
 
   #buildValues(
     namespace: Namespace,
     key: RecordKey,
     record: VersionedRecord,
-    request: Pick<RequestOptions, 'takesFields' | 'onDecompress'>,
-  ): readonly SeenValue[] {
+    request: Pick<RequestOptions, 'acceptsFields' | 'onDecompress'>,
+  ): readonly ReturnedValue[] {
     const viewOptions = viewOptionsOf(this.#context, namespace, record);
     try {
-      // `takesFields`: the reader wants only the winning value, with the entries of a hash or set as separate fields.
-      return request.takesFields
-        ? seenWithFields(this.#context, record, viewOptions, request.onDecompress)
-        : seenValues(this.#context, this.#collaborators.tokens, key, record, viewOptions);
+      // `acceptsFields`: the reader wants only the winning value, with the entries of a hash or set as separate fields.
+      return request.acceptsFields
+        ? winnerWithFields(this.#context, record, viewOptions, request.onDecompress)
+        : toSeenValues(this.#context, this.#collaborators.tokens, key, record, viewOptions);
     } catch (error) {
       // The CRDT entries of fields are decoded lazily, so corruption in them is first detected here.
       if (!(error instanceof MalformedBytes)) throw error;
       this.#context.localStore.onCorrupt(key);
-      throw corruptRecord(key);
+      throw corruptRecordError(key);
     }
   }
 
   #decompress(
     result: KeyReadResult,
-    { takesCompressed, onDecompress }: RunningRequest,
+    { acceptsCompressed, onDecompress }: RunningRequest,
   ): KeyReadResult | Promise<KeyReadResult> {
     const { head, values } = result;
     const compressed = values.find(isCompressed);
-    if (!compressed || (values.length === 1 && takesCompressed?.(compressed.contentType))) return result;
+    if (!compressed || (values.length === 1 && acceptsCompressed?.(compressed.contentType))) return result;
     return resultWith(head, this.#context.valueCompressor.decompress(values, onDecompress));
   }
 }
 
 function resultWith(
   head: ResultHead,
-  values: readonly SeenValue[] | Promise<readonly SeenValue[]>,
+  values: readonly ReturnedValue[] | Promise<readonly ReturnedValue[]>,
 ): KeyReadResult | Promise<KeyReadResult> {
   return values instanceof Promise ? values.then((resolved) => ({ head, values: resolved })) : { head, values };
 }
 
-function isCompressed({ plainBytes }: SeenValue): boolean {
+function isCompressed({ plainBytes }: ReturnedValue): boolean {
   return plainBytes !== undefined;
 }
 
 /** Whether a record has CRDT entries to apply, or so many bytes to decode that other clients should not wait for it. */
 function mayTakeLong(record: VersionedRecord | undefined): boolean {
-  return record !== undefined && (!isPlainRecord(record) || plainBytesIn(record) > QUICK_BYTES_MAX);
+  return record !== undefined && (!isPlainRecord(record) || uncompressedRecordSize(record) > QUICK_BYTES_MAX);
 }

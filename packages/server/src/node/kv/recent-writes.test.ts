@@ -1,5 +1,5 @@
 import { MeridianError } from '@meridian/core/base/errors';
-import { writeIdIn } from '@meridian/core/base/write-id';
+import { parseWriteId } from '@meridian/core/base/write-id';
 import { expect, it } from 'vitest';
 import { optionsOf } from '../cluster.testing.ts';
 import { ReusedWriteId, UnknownWrite } from '../service/key-values.ts';
@@ -13,8 +13,8 @@ function node(outcome: object = {}) {
   const recent = new RecentWrites(clock);
   const isApplied = async ({ sequence = 0, nonce = 1, key = 'k', namespace = 'n', principal = 'app' } = {}) => {
     let hasRun = false;
-    const writeId = writeIdIn(`application/json;write-id=abcdefgh.0.${sequence}.${nonce}`, principal);
-    await recent.once(
+    const writeId = parseWriteId(`application/json;write-id=abcdefgh.0.${sequence}.${nonce}`, principal);
+    await recent.commitOnce(
       namespace,
       [{ key, action: { kind: 'delete' }, context: undefined }],
       optionsOf({ writeId }),
@@ -47,13 +47,13 @@ it.each([
 
 it('a lookup waits for a running write, but gets no earlier rejection that invited a retry', async () => {
   const recent = new RecentWrites({ monotonicMs: () => 0 });
-  const writeId = writeIdIn('write-id=abcdefgh.0.1.1', '');
+  const writeId = parseWriteId('write-id=abcdefgh.0.1.1', '');
   const write = ['n', [{ key: 'k', action: { kind: 'delete' } }], optionsOf({ writeId })] as const;
-  await recent.once(...write, async () => ({ outcomes: [new MeridianError('RATE_LIMITED', '')] }));
-  expect(() => recent.resultOf(...write)).toThrow(UnknownWrite);
+  await recent.commitOnce(...write, async () => ({ outcomes: [new MeridianError('RATE_LIMITED', '')] }));
+  expect(() => recent.findResult(...write)).toThrow(UnknownWrite);
   const { promise, resolve } = Promise.withResolvers<CommitResult>();
-  void recent.once(...write, () => promise);
-  const lookup = recent.resultOf(...write);
+  void recent.commitOnce(...write, () => promise);
+  const lookup = recent.findResult(...write);
   const result = { outcomes: [new MeridianError('KEY_EXISTS', '')] };
   resolve(result);
   expect(await lookup).toBe(result);
@@ -62,13 +62,13 @@ it('a lookup waits for a running write, but gets no earlier rejection that invit
 it('remembers a write that is sent again after a rejection from then on', async () => {
   const clock = { nowMs: 0, monotonicMs: () => clock.nowMs };
   const recent = new RecentWrites(clock);
-  const writeId = writeIdIn('write-id=abcdefgh.0.1.1', '');
+  const writeId = parseWriteId('write-id=abcdefgh.0.1.1', '');
   const write = ['n', [{ key: 'k', action: { kind: 'delete' } }], optionsOf({ writeId })] as const;
-  await recent.once(...write, async () => ({ outcomes: [new MeridianError('RATE_LIMITED', '')] }));
+  await recent.commitOnce(...write, async () => ({ outcomes: [new MeridianError('RATE_LIMITED', '')] }));
   clock.nowMs = 230_000;
-  const result = await recent.once(...write, async () => ({ outcomes: [new MeridianError('KEY_EXISTS', '')] }));
+  const result = await recent.commitOnce(...write, async () => ({ outcomes: [new MeridianError('KEY_EXISTS', '')] }));
   clock.nowMs = 350_000;
-  expect(await recent.resultOf(...write)).toBe(result);
+  expect(await recent.findResult(...write)).toBe(result);
 });
 
 it('forgets writes by their number and their age', async () => {
@@ -84,7 +84,7 @@ it('forgets writes by their number and their age', async () => {
 const FIRST = { client: 'c', lane: 0, sequence: 1, nonce: 1, ticket: undefined, isRetry: false };
 const TICKETED = { ...FIRST, ticket: { timeMs: 0, epoch: 'e' } };
 const RETRY = { ...TICKETED, isRetry: true };
-const PART = { writeId: FIRST, batchPart: 0 };
+const PART = { writeId: FIRST, batchOffset: 0 };
 
 /** A node that records which places of a request it has applied. The outcome of each is its place, or else `failure`. */
 function recording(kind = 'put', failure?: object) {
@@ -94,11 +94,11 @@ function recording(kind = 'put', failure?: object) {
   const request = (options: Partial<RequestOptions>, places = [0]) =>
     ['n', places.map((at) => ({ key: `k${at}`, at, action: { kind } as never })), optionsOf(options)] as const;
   const send = (...sent: Parameters<typeof request>) =>
-    recent.once(...request(...sent), async (operations) => {
+    recent.commitOnce(...request(...sent), async (operations) => {
       applied.push(operations.map(({ at }) => at));
       return { outcomes: operations.map(({ at }) => (failure ?? { at }) as never) };
     });
-  const lookUp = async (...sent: Parameters<typeof request>) => recent.resultOf(...request(...sent));
+  const lookUp = async (...sent: Parameters<typeof request>) => recent.findResult(...request(...sent));
   return { clock, applied, send, lookUp };
 }
 

@@ -1,7 +1,7 @@
 import { ERRORS, MeridianError } from '@meridian/core/base/errors';
 import { invariant } from '@meridian/core/base/invariant';
 import { hashOfKey } from '@meridian/core/base/key-map';
-import { WRITE_ID, type WriteId } from '@meridian/core/base/write-id';
+import { WRITE_ID_PARAMETER, type WriteId } from '@meridian/core/base/write-id';
 import { WRITE_AGE_MS_MAX } from '@meridian/core/consensus/paxos/client-writes';
 import type { Clock } from '../../ports/clock.ts';
 import { type KeyMutation, ReusedWriteId, UnknownWrite } from '../service/key-values.ts';
@@ -21,7 +21,7 @@ interface ResultHolder {
 /** One write or batch. The entry outlives its result, so that a duplicate with altered content is still rejected. */
 interface Entry extends ResultHolder {
   /** A hash of the nonce, the namespace and the key. The strings themselves could keep the whole request in memory. */
-  readonly check: number;
+  readonly identityHash: number;
   /** A hash of the request's content. */
   readonly fingerprint: number | undefined;
   /** The results of a batch, indexed by each write's position in the batch. */
@@ -31,7 +31,7 @@ interface Entry extends ResultHolder {
 /** The writes of a batch that were committed together. */
 interface Part extends ResultHolder {
   /** Their positions in the batch. */
-  readonly places: readonly number[];
+  readonly positions: readonly number[];
 }
 
 type Commit = (operations: readonly KeyMutation[]) => Promise<CommitResult>;
@@ -47,7 +47,7 @@ type Generation = Map<string, Entries>;
  * in all namespaces and for batches, but does not survive a restart.
  * A *write id* has the client's id, a sequence number and a nonce. It may also have a *ticket*, which lets the client
  * deliberately *retry* the write. A retry is deduplicated by the strong key's register, not by this cache.
- * A batch may be executed in several calls under one write id. Each of those calls has the option `batchPart`.
+ * A batch may be executed in several calls under one write id. Each of those calls has the option `batchOffset`.
  */
 export class RecentWrites {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
@@ -65,16 +65,16 @@ export class RecentWrites {
    * Runs `commit`, unless this is a duplicate of a write whose result is cached here.
    * @throws ReusedWriteId
    */
-  once(
+  commitOnce(
     namespace: string,
     operations: readonly KeyMutation[],
-    { writeId, batchPart }: RequestOptions,
+    { writeId, batchOffset }: RequestOptions,
     commit: Commit,
   ): Promise<CommitResult> {
     if (!writeId) return commit(operations);
-    const check = identityHashOf(namespace, writeId, operations, batchPart);
-    const entry = this.#find(writeId, check) ?? {
-      check,
+    const identityHash = identityHashOf(namespace, writeId, operations, batchOffset);
+    const entry = this.#find(writeId, identityHash) ?? {
+      identityHash,
       fingerprint: writeId.fingerprint,
       result: undefined,
       parts: undefined,
@@ -83,7 +83,7 @@ export class RecentWrites {
     if (entry.result && !writeId.isRetry) return entry.result;
     this.#addToNewerGeneration(writeId, entry);
     if (writeId.isRetry) return commit(operations);
-    if (batchPart !== undefined) return this.#commitMissingWrites(entry, operations, commit);
+    if (batchOffset !== undefined) return this.#commitMissingWrites(entry, operations, commit);
     const isRecordedInRegister = writeId.ticket !== undefined && operations[0]?.action.kind !== 'delete';
     entry.result = commit(operations).then((result) => this.#onResult(entry, result, isRecordedInRegister));
     return entry.result;
@@ -94,13 +94,13 @@ export class RecentWrites {
    * retryable rejection counts as unknown: the client may have resent it, and that duplicate can still arrive.
    * @throws UnknownWrite, ReusedWriteId
    */
-  resultOf(
+  findResult(
     namespace: string,
     operations: readonly KeyMutation[],
-    { writeId, batchPart, conditions }: RequestOptions,
+    { writeId, batchOffset, conditions }: RequestOptions,
   ): Promise<CommitResult> {
     if (!writeId || writeId.isRetry || conditions?.idempotencyKey !== undefined) throw new UnknownWrite();
-    const entry = this.#find(writeId, identityHashOf(namespace, writeId, operations, batchPart));
+    const entry = this.#find(writeId, identityHashOf(namespace, writeId, operations, batchOffset));
     if (entry?.parts) return outcomesFromParts(entry.parts, operations);
     if (!entry?.result) throw new UnknownWrite();
     return entry.result;
@@ -121,9 +121,9 @@ export class RecentWrites {
    */
   #addToNewerGeneration({ client, sequence }: WriteId, entry: Entry): void {
     const entries = this.#newer.get(client) ?? new Map<number | string, Entry>();
-    if (findEntry(entries, sequence, entry.check)) return;
+    if (findEntry(entries, sequence, entry.identityHash)) return;
     if (entries.size === 0) this.#newer.set(client, entries);
-    entries.set(entries.has(sequence) ? `${sequence} ${entry.check}` : sequence, entry);
+    entries.set(entries.has(sequence) ? `${sequence} ${entry.identityHash}` : sequence, entry);
     this.#newerCount += 1;
   }
 
@@ -133,10 +133,10 @@ export class RecentWrites {
     const { parts } = entry;
     const uncommittedWrites = operations.filter((operation) => !parts[batchIndexOf(operation)]?.result);
     if (uncommittedWrites.length === 0) return outcomesFromParts(parts, operations);
-    const part: Part = { places: uncommittedWrites.map(batchIndexOf), result: undefined };
+    const part: Part = { positions: uncommittedWrites.map(batchIndexOf), result: undefined };
     // The entry itself was already counted as the batch's first write.
     this.#newerCount += uncommittedWrites.length - (parts.length === 0 ? 1 : 0);
-    for (const position of part.places) parts[position] = part;
+    for (const position of part.positions) parts[position] = part;
     part.result = commit(uncommittedWrites).then((result) => this.#onResult(part, result, false));
     return uncommittedWrites.length === operations.length ? part.result : outcomesFromParts(parts, operations);
   }
@@ -172,7 +172,7 @@ export class RecentWrites {
  */
 function findEntry(entries: Entries | undefined, sequence: number, check: number): Entry | undefined {
   const first = entries?.get(sequence);
-  return !first || first.check === check ? first : entries?.get(`${sequence} ${check}`);
+  return !first || first.identityHash === check ? first : entries?.get(`${sequence} ${check}`);
 }
 
 /** Hashes the nonce, namespace and key of a write. The keys of a batch are covered by its fingerprint instead. */
@@ -180,9 +180,9 @@ function identityHashOf(
   namespace: string,
   { nonce }: WriteId,
   operations: readonly KeyMutation[],
-  batchPart: number | undefined,
+  batchOffset: number | undefined,
 ): number {
-  const key = batchPart === undefined ? operations[0]?.key : undefined;
+  const key = batchOffset === undefined ? operations[0]?.key : undefined;
   return hashOfKey(key ?? '', hashOfKey(namespace, nonce));
 }
 
@@ -202,7 +202,7 @@ async function outcomesFromParts(
   const outcomes = operations.map(batchIndexOf).map(async (position) => {
     const part = parts[position];
     if (!part?.result) throw new UnknownWrite();
-    return (await part.result).outcomes[part.places.indexOf(position)] as CommitResult['outcomes'][number];
+    return (await part.result).outcomes[part.positions.indexOf(position)] as CommitResult['outcomes'][number];
   });
   return { outcomes: await Promise.all(outcomes) };
 }
@@ -210,5 +210,5 @@ async function outcomesFromParts(
 /** Whether the outcome is a retryable error. Such a write had no effect, and its client resends it under the same id. */
 function isRetryable(outcome: unknown): boolean {
   if (!(outcome instanceof MeridianError)) return false;
-  return outcome.figures.parameter === WRITE_ID || ['retry', 'later'].includes(ERRORS[outcome.code].retry);
+  return outcome.figures.parameter === WRITE_ID_PARAMETER || ['retry', 'later'].includes(ERRORS[outcome.code].retry);
 }

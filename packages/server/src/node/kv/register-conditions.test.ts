@@ -6,11 +6,16 @@ import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import type { Edit } from '@meridian/core/record/edits/edit';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { keyedSeal } from '../../adapters/system/keyed-seal.ts';
+import { createKeyedSeal } from '../../adapters/system/keyed-seal.ts';
 import { xxh3Hashes } from '../../adapters/system/xxh3-hashes.ts';
 import { codeOf } from '../cluster.testing.ts';
 import type { PutValue } from '../service/key-values.ts';
-import { conditionOf, registerTag, requestIdOf, type WriteContent } from './register-conditions.ts';
+import {
+  buildCondition,
+  computeLegacyRequestId,
+  formatRegisterEtag,
+  type WriteContent,
+} from './register-conditions.ts';
 
 const { isDropped: _isDropped, ...settings } = DEFAULT_DEFINITION;
 const namespaceOf = (generation: number, name = 'shop'): Namespace => ({
@@ -21,7 +26,7 @@ const namespaceOf = (generation: number, name = 'shop'): Namespace => ({
 const SHOP = namespaceOf(1);
 const seenUpTo = (version: number) => new Map([['us-1.a' as StoreId, version as Sequence]]);
 const condition = (ifMatch?: string, ifNoneMatch?: string, seen?: ReturnType<typeof seenUpTo>, onlyIfAbsent = false) =>
-  conditionOf(SHOP, { ifMatch, ifNoneMatch }, seen, onlyIfAbsent);
+  buildCondition(SHOP, { ifMatch, ifNoneMatch }, seen, onlyIfAbsent);
 const codeOfCondition = (...sent: Parameters<typeof condition>) =>
   codeOf(Promise.resolve().then(() => condition(...sent)));
 const matching = (header: string) => condition(header);
@@ -29,7 +34,7 @@ const versions = (...named: number[]) => ({ kind: 'versions', versions: named })
 
 describe('the condition of a change', () => {
   it('is none where nothing is named', () => {
-    expect(conditionOf(SHOP, undefined, undefined, false)).toEqual({ kind: 'always' });
+    expect(buildCondition(SHOP, undefined, undefined, false)).toEqual({ kind: 'always' });
     expect(condition()).toEqual({ kind: 'always' });
   });
 
@@ -118,24 +123,26 @@ describe('the tag of a version', () => {
     for (const generation of [1, 2, 40])
       for (const version of [1, 2, 11]) {
         const namespace = namespaceOf(generation);
-        const tag = registerTag(namespace, version);
+        const tag = formatRegisterEtag(namespace, version);
         tags.add(tag);
-        expect(conditionOf(namespace, { ifMatch: `"${tag}"` }, undefined, false)).toEqual(versions(version));
-        expect(conditionOf(namespaceOf(generation + 1), { ifMatch: `"${tag}"` }, undefined, false)).toEqual(versions());
+        expect(buildCondition(namespace, { ifMatch: `"${tag}"` }, undefined, false)).toEqual(versions(version));
+        expect(buildCondition(namespaceOf(generation + 1), { ifMatch: `"${tag}"` }, undefined, false)).toEqual(
+          versions(),
+        );
       }
     expect(tags.size).toBe(9);
   });
 
   it('is that of the namespace also where its name has a point or a number in it', () => {
     const namespace = namespaceOf(2, 'shop-1_2');
-    expect(conditionOf(namespace, { ifMatch: `"${registerTag(namespace, 5)}"` }, undefined, false)).toEqual(
+    expect(buildCondition(namespace, { ifMatch: `"${formatRegisterEtag(namespace, 5)}"` }, undefined, false)).toEqual(
       versions(5),
     );
   });
 });
 
 describe('the id of a request', () => {
-  const seal = keyedSeal(new Uint8Array(32).fill(1));
+  const seal = createKeyedSeal(new Uint8Array(32).fill(1));
   const key = recordKey(SHOP.id, 'key');
   const encoder = new TextEncoder();
   const putOf = (text: string, more: Partial<PutValue> = {}): PutValue => ({
@@ -149,11 +156,16 @@ describe('the id of a request', () => {
     ...more,
   });
   const idOf = (text: string | undefined, of: RecordKey = key, asked = asking()) =>
-    requestIdOf({ seal, hashes: xxh3Hashes }, of, text, asked);
+    computeLegacyRequestId({ seal, hashes: xxh3Hashes }, of, text, asked);
 
   it('is the same at every node of the cluster, and of no other', () => {
     const idBy = (secret: number) =>
-      requestIdOf({ seal: keyedSeal(new Uint8Array(32).fill(secret)), hashes: xxh3Hashes }, key, 'order-7', asking());
+      computeLegacyRequestId(
+        { seal: createKeyedSeal(new Uint8Array(32).fill(secret)), hashes: xxh3Hashes },
+        key,
+        'order-7',
+        asking(),
+      );
     expect(idOf('order-7')).toBe(idBy(1));
     expect(idOf('order-7')).not.toBe(idBy(2));
     expect(idOf(undefined)).toBeNull();

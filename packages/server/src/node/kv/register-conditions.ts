@@ -1,13 +1,13 @@
 // Builds the preconditions, ETags and idempotency ids of writes to strong namespaces.
 
-import { tagsIn, versionTagOf } from '@meridian/core/base/entity-tags';
+import { parseEtags, versionTagOf } from '@meridian/core/base/entity-tags';
 import { MeridianError } from '@meridian/core/base/errors';
 import { type RecordKey, recordKey, type StoreId } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { IDEMPOTENCY_KEY_LENGTH, REQUEST_ID_LENGTH_MAX } from '@meridian/core/consensus/paxos/applied-requests';
-import { type ChangeRequest, type Condition, versionsIn } from '@meridian/core/consensus/paxos/change';
+import { type ChangeRequest, type Condition, versionsInCondition } from '@meridian/core/consensus/paxos/change';
 import { IDEMPOTENCY_RECORD_PREFIX } from '@meridian/core/consensus/transactions/idempotency-records';
-import type { IdempotencyRecordPlace } from '@meridian/core/consensus/transactions/transaction';
+import type { IdempotencyRecordRef } from '@meridian/core/consensus/transactions/transaction';
 import { OTHER_IDS_MAX } from '@meridian/core/protocol/extra-fields';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import { type Edit, isLegacyEdit } from '@meridian/core/record/edits/edit';
@@ -30,7 +30,7 @@ const utf8 = new TextEncoder();
  * The entity tag (`ETag`) of a register's version, without quotes. Versions start at 1 again when a namespace is dropped and recreated.
  * So the tag also includes the namespace's generation, which differs after each recreation.
  */
-export function registerTag({ id, name }: Namespace, version: number): string {
+export function formatRegisterEtag({ id, name }: Namespace, version: number): string {
   return `v${version}.${id.slice(name.length + 1)}`;
 }
 
@@ -38,20 +38,20 @@ export function registerTag({ id, name }: Namespace, version: number): string {
  * Marks a client's context token as coming from a read that found no value. The mark is an extra entry in the token's version vector. It
  * keeps the context valid after the key's tombstone was removed and its version forgotten.
  */
-export const ABSENT_ENTRY = '-' as StoreId;
+export const ABSENT_MARKER_ID = '-' as StoreId;
 
 /** Stands for the context of a client that knows only that the key has no value, and not whether it had one before. */
-export const NO_VALUE = Symbol('no value');
+export const SAW_NO_VALUE = Symbol('no value');
 
 /**
  * Builds the precondition of a write from its `If-Match` and `If-None-Match` headers and its context token (`seen`). The context names
  * the version that the client has read, and the write must not overwrite a later one.
  * @throws INVALID_PARAMETER
  */
-export function conditionOf(
+export function buildCondition(
   namespace: Namespace,
   { ifMatch, ifNoneMatch }: WriteConditions = {},
-  seen: VersionVector | typeof NO_VALUE | undefined,
+  seen: VersionVector | typeof SAW_NO_VALUE | undefined,
   isCreate: boolean,
 ): Condition {
   if (ifMatch !== undefined && (ifNoneMatch !== undefined || isCreate))
@@ -60,10 +60,10 @@ export function conditionOf(
       'A write can have "If-Match" or "If-None-Match", not both. Remove one of them.',
     );
   // An empty list of `versions` is a condition that no version meets. Version 0 means that the client saw no version.
-  if (seen === NO_VALUE) return ifMatch === undefined ? { kind: 'absent' } : { kind: 'versions', versions: [] };
+  if (seen === SAW_NO_VALUE) return ifMatch === undefined ? { kind: 'absent' } : { kind: 'versions', versions: [] };
   const version = seen && Math.max(0, ...seen.values());
   // `orRemoved`: the condition also holds if the key's tombstone has been garbage-collected since the client's read.
-  const orIfRemoved = seen?.has(ABSENT_ENTRY) ? { orRemoved: true } : undefined;
+  const orIfRemoved = seen?.has(ABSENT_MARKER_ID) ? { orRemoved: true } : undefined;
   if (isCreate) return { ...conditionForNoValue(version), ...orIfRemoved };
   if (ifNoneMatch !== undefined) {
     if (ifNoneMatch.trim() !== '*')
@@ -98,10 +98,10 @@ function conditionForAnyValue(version: number | undefined): Condition {
  */
 function conditionFromTags(namespace: Namespace, header: string, seen: number | undefined): Condition {
   const versions: number[] = [];
-  for (const sentTag of tagsIn(header)) {
+  for (const sentTag of parseEtags(header)) {
     const tag = versionTagOf(sentTag);
     const version = parseTagVersion(tag);
-    if (version !== undefined && registerTag(namespace, version) === tag) versions.push(version);
+    if (version !== undefined && formatRegisterEtag(namespace, version) === tag) versions.push(version);
     if (versions.length > TAGS_MAX)
       throw new MeridianError('INVALID_PARAMETER', `"If-Match" has more than ${TAGS_MAX} tags. Send fewer.`, {
         parameter: 'If-Match',
@@ -126,12 +126,13 @@ interface Hashing {
 
 /**
  * Computes the ids by which a register recognizes retries of a request. `idempotencyId` is the id to store.
- * An earlier attempt may have been stored in the older format (`requestIdOf`), which depends on the namespace's id and
- * the cluster's secret. So `otherIds` has one such id per combination of a current or former namespace id and a secret.
- * `seal` computes MACs with the current secret, and `seal.others` with the cluster's other secrets.
+ * An earlier attempt may have been stored in the older format (`computeLegacyRequestId`), which depends on the
+ * namespace's id and the cluster's secret. So `otherIds` has one such id per combination of a current or former
+ * namespace id and a secret. `seal` computes MACs with the current secret, and `seal.others` with the cluster's other
+ * secrets.
  * @throws INVALID_PARAMETER
  */
-export function requestIdsOf(
+export function computeRequestIds(
   { seal, hashes }: Hashing,
   { id, formerIds = [] }: Pick<Namespace, 'id' | 'formerIds'>,
   key: string,
@@ -140,7 +141,8 @@ export function requestIdsOf(
 ): Pick<ChangeRequest, 'idempotencyId' | 'otherIds'> {
   const secretBasedIds = [id, ...formerIds.toReversed()].flatMap((namespace) =>
     [seal, ...(seal.others ?? [])].map(
-      (signer) => requestIdOf({ seal: signer, hashes }, recordKey(namespace, key), idempotencyKey, content) as string,
+      (signer) =>
+        computeLegacyRequestId({ seal: signer, hashes }, recordKey(namespace, key), idempotencyKey, content) as string,
     ),
   );
   return {
@@ -164,9 +166,9 @@ function computeStableId(hashes: Hashes, idempotencyKey: string, content: WriteC
  * The condition as the client sent it, for recognizing a retry. Example: a request has `If-Match` for version 7, and
  * the namespace is then restored. The tag now matches no version, but the retry must still be hashed with version 7.
  */
-export function conditionAsAsked(condition: Condition, { ifMatch }: WriteConditions = {}): Condition {
+export function conditionAsSent(condition: Condition, { ifMatch }: WriteConditions = {}): Condition {
   if (condition.kind !== 'versions' || condition.versions.length > 0 || ifMatch === undefined) return condition;
-  return { kind: 'versions', versions: tagsIn(ifMatch).flatMap((tag) => parseTagVersion(versionTagOf(tag)) ?? []) };
+  return { kind: 'versions', versions: parseEtags(ifMatch).flatMap((tag) => parseTagVersion(versionTagOf(tag)) ?? []) };
 }
 
 function parseTagVersion(tag: string): number | undefined {
@@ -179,7 +181,7 @@ function parseTagVersion(tag: string): number | undefined {
  * cluster's secret. The second hash detects a key that is reused for a different request. Returns `null` without an idempotency key.
  * @throws INVALID_PARAMETER
  */
-export function requestIdOf(
+export function computeLegacyRequestId(
   { seal, hashes }: Hashing,
   key: RecordKey,
   idempotencyKey: string | undefined,
@@ -201,7 +203,7 @@ function validateIdempotencyKey(idempotencyKey: string): Uint8Array {
 }
 
 /** One operation of a transaction, as sent by the client. */
-export interface AskedStep {
+export interface RequestedStep {
   readonly key: string;
   readonly action: 'get' | 'check' | Mutation<PutValue>;
   readonly condition: Condition;
@@ -213,15 +215,15 @@ export interface AskedStep {
  * rotation would look up a different key. It contains the whole idempotency key, so no two of those share a record.
  * @throws INVALID_PARAMETER
  */
-export function idempotencyRecordPlaceOf(
+export function locateIdempotencyRecord(
   hashes: Hashes,
   idempotencyKey: string,
-  steps: readonly AskedStep[],
-): IdempotencyRecordPlace {
+  steps: readonly RequestedStep[],
+): IdempotencyRecordRef {
   validateIdempotencyKey(idempotencyKey);
   const texts = steps.map(({ key, action, condition }) =>
     typeof action === 'string'
-      ? [key, action, condition.kind, versionsIn(condition)]
+      ? [key, action, condition.kind, versionsInCondition(condition)]
       : [key, serializeRequest(hashes, { mutation: action, condition })],
   );
   return {
@@ -242,7 +244,7 @@ function serializeRequest(hashes: Hashes, { mutation, condition }: WriteContent)
   const commonParts = [
     mutation.kind === 'edit' ? mutation.edit.kind : mutation.kind,
     condition.kind,
-    versionsIn(condition),
+    versionsInCondition(condition),
   ];
   if (mutation.kind === 'delete') return JSON.stringify(commonParts);
   if (mutation.kind === 'edit') return JSON.stringify([...commonParts, ...editPartsToHash(hashes, mutation.edit)]);

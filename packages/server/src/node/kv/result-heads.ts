@@ -5,17 +5,17 @@ import { NO_SEQUENCE, type RecordKey, type Sequence, type StoreId } from '@merid
 import type { Ticket } from '@meridian/core/base/write-id';
 import type { Context } from '@meridian/core/record/causality/context';
 import { join, withDot } from '@meridian/core/record/causality/version-vector';
-import { contextOfAll } from '@meridian/core/record/view/contexts';
+import { contextOfWholeRecord } from '@meridian/core/record/view/contexts';
 import { type SessionToken, tokenAfterRead } from '@meridian/core/replication/quorums/session';
-import type { ReadOutcome, Served, WriteOutcome } from '../routing/outcomes.ts';
+import type { ReadOutcome, ServedBy, WriteOutcome } from '../routing/outcomes.ts';
 import type { Deadline } from '../runtime/deadline.ts';
 import { roundMs } from '../runtime/timing.ts';
 import type { Receipt, ResultHead } from '../service/key-values.ts';
 import type { Level } from '../service/request.ts';
-import { etagOf, type SignedRead, type Tokens } from './tokens.ts';
+import { etagOf, type SignedReadTokens, type Tokens } from './tokens.ts';
 
 /** What a client has seen once it has the result: the key's versions, its session's writes, and how stale the result may be. */
-export interface Seen {
+export interface SeenByClient {
   readonly key: RecordKey;
   readonly context: Context;
   readonly token: SessionToken;
@@ -36,7 +36,7 @@ export interface Seen {
 }
 
 /** What a client has seen after a read in an eventual namespace. Computed lazily, because a Redis client needs none of it. */
-export class SeenByRead implements Seen {
+export class SeenByRead implements SeenByClient {
   readonly key: RecordKey;
   readonly isRead = true;
   readonly #session: SessionToken;
@@ -52,7 +52,7 @@ export class SeenByRead implements Seen {
   }
 
   get context(): Context {
-    this.#cachedContext ??= contextOfAll(this.#outcome.record);
+    this.#cachedContext ??= contextOfWholeRecord(this.#outcome.record);
     return this.#cachedContext;
   }
 
@@ -75,7 +75,7 @@ export class SeenByRead implements Seen {
 }
 
 /** What a client has seen after a write. Does not retain the outcome, which would keep the written record in memory. */
-export class SeenByWrite implements Seen {
+export class SeenByWrite implements SeenByClient {
   readonly key: RecordKey;
   readonly context: Context;
   readonly stalenessMs: number | null;
@@ -100,7 +100,13 @@ export class SeenByWrite implements Seen {
 }
 
 /** Builds the head of one key's result. `served` says which node served the request, and how many replicas it asked. */
-export function headOf(tokens: Tokens, seen: Seen, served: Served, level: Level, deadline: Deadline): ResultHead {
+export function buildResultHead(
+  tokens: Tokens,
+  seen: SeenByClient,
+  served: ServedBy,
+  level: Level,
+  deadline: Deadline,
+): ResultHead {
   return new LazyHead(tokens, seen, served, level, deadline.spentMs);
 }
 
@@ -111,14 +117,14 @@ export function headOf(tokens: Tokens, seen: Seen, served: Served, level: Level,
 class LazyHead implements ResultHead {
   readonly version: number | undefined;
   readonly #tokens: Tokens;
-  readonly #seen: Seen;
-  readonly #served: Served;
+  readonly #seen: SeenByClient;
+  readonly #served: ServedBy;
   readonly #level: Level;
   readonly #tookMs: number;
   #cachedContext: string | undefined;
-  #cachedReadTokens: SignedRead | undefined;
+  #cachedReadTokens: SignedReadTokens | undefined;
 
-  constructor(tokens: Tokens, seen: Seen, served: Served, level: Level, tookMs: number) {
+  constructor(tokens: Tokens, seen: SeenByClient, served: ServedBy, level: Level, tookMs: number) {
     this.version = seen.version;
     this.#tokens = tokens;
     this.#seen = seen;
@@ -149,15 +155,15 @@ class LazyHead implements ResultHead {
   }
 
   /** Whether the result comes from an optimistic read. */
-  get isGuess(): boolean {
-    return this.#served.isGuess === true;
+  get isOptimistic(): boolean {
+    return this.#served.isOptimistic === true;
   }
 
   get context(): string {
     if (this.#cachedContext !== undefined) return this.#cachedContext;
     const { isRead, key, context } = this.#seen;
-    this.#cachedReadTokens = isRead ? this.#tokens.ofRead(key, context) : undefined;
-    this.#cachedContext = this.#cachedReadTokens?.context ?? this.#tokens.context(key, context);
+    this.#cachedReadTokens = isRead ? this.#tokens.cachedReadTokens(key, context) : undefined;
+    this.#cachedContext = this.#cachedReadTokens?.context ?? this.#tokens.signContext(key, context);
     return this.#cachedContext;
   }
 
@@ -176,12 +182,12 @@ class LazyHead implements ResultHead {
     const { token, context } = this.#seen;
     return this.#cachedReadTokens && token === context.vector
       ? this.#cachedReadTokens.session
-      : this.#tokens.session(token);
+      : this.#tokens.signSession(token);
   }
 
   /** A session token of only those writes that the client's token does not cover yet. */
-  addedToSession(clientToken: string | undefined): string {
-    return this.#tokens.addedToSession(this.#seen.token, clientToken);
+  sessionDelta(clientToken: string | undefined): string {
+    return this.#tokens.signSessionDelta(this.#seen.token, clientToken);
   }
 
   get unsignedSession(): SessionToken {

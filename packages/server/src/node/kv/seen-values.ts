@@ -4,15 +4,19 @@ import { type RecordKey, type StoreId, storeNameOf } from '@meridian/core/base/i
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { Sibling, VersionedRecord } from '@meridian/core/record/entries/record';
 import { CollectionFields } from '@meridian/core/record/objects/collection-fields';
-import { compressedIn, plainBytesOf, typeOfValue } from '@meridian/core/record/values/compressed-value';
-import { collectionOf, mediaOf } from '@meridian/core/record/values/object-types';
-import { namesIn } from '@meridian/core/record/values/paths';
+import {
+  originalContentType,
+  parseCompressedValue,
+  uncompressedSizeOf,
+} from '@meridian/core/record/values/compressed-value';
+import { collectionTypeOf, contentTypeFor } from '@meridian/core/record/values/object-types';
+import { parseFieldPath } from '@meridian/core/record/values/paths';
 import { contextOfValue } from '@meridian/core/record/view/contexts';
 import { isPlainRecord } from '@meridian/core/record/view/key-parts';
-import { overruledIn } from '@meridian/core/record/view/overruled';
-import { ShownKey, type ViewOptions } from '@meridian/core/record/view/shown-key';
-import { liveSiblings, shownValues, winnerOf } from '@meridian/core/record/view/whole-values';
-import type { SeenValue } from '../service/key-values.ts';
+import { findOverruledRemovals } from '@meridian/core/record/view/overruled';
+import { KeyView, type ViewOptions } from '@meridian/core/record/view/shown-key';
+import { liveSiblings, shownValues, winningVersionOf } from '@meridian/core/record/view/whole-values';
+import type { ReturnedValue } from '../service/key-values.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { Tokens } from './tokens.ts';
 
@@ -37,62 +41,68 @@ export function viewOptionsOf(
 }
 
 /** The live values of a record as clients see them, winner first. In a conflict, each value has its own context. */
-export function seenValues(
+export function toSeenValues(
   reader: ValueReader,
   tokens: Tokens,
   key: RecordKey,
   record: VersionedRecord,
   viewOptions: ViewOptions,
-): readonly SeenValue[] {
+): readonly ReturnedValue[] {
   const liveValues = shownValues(record, viewOptions);
-  const values: readonly SeenValue[] =
+  const values: readonly ReturnedValue[] =
     liveValues.length < 2
-      ? liveValues.map((value) => seenValue(reader, value, value.writer ?? value.dot.store))
+      ? liveValues.map((value) => toSeenValue(reader, value, value.writer ?? value.dot.store))
       : liveValues.map((value) => ({
-          ...seenValue(reader, value, value.writer ?? value.dot.store),
-          context: tokens.context(key, contextOfValue(record, value, viewOptions.decompress)),
+          ...toSeenValue(reader, value, value.writer ?? value.dot.store),
+          context: tokens.signContext(key, contextOfValue(record, value, viewOptions.decompress)),
           conflicts: value.conflicts,
         }));
   // Also list the deletes and field removals that lost a conflict with a concurrent write ("overruled").
-  const overruledDeletes = liveValues[0] && overruledIn(record, liveValues[0], viewOptions);
+  const overruledDeletes = liveValues[0] && findOverruledRemovals(record, liveValues[0], viewOptions);
   if (!overruledDeletes?.length) return values;
   const overruled = overruledDeletes.map(({ path, dot, timeMs }) => ({
-    path: namesIn(path),
+    path: parseFieldPath(path),
     region: reader.placement.regionOfWriter(storeNameOf(dot.store)) ?? null,
     timeMs,
   }));
-  return values.with(0, { ...(values[0] as SeenValue), overruled });
+  return values.with(0, { ...(values[0] as ReturnedValue), overruled });
 }
 
 /**
  * The winning value of a record, for a reader that accesses a hash or set entry by entry.
  * `onDecompress` receives the size of the record's stored values before they are parsed.
  */
-export function seenWithFields(
+export function winnerWithFields(
   reader: ValueReader,
   record: VersionedRecord,
   viewOptions: ViewOptions,
   onDecompress: ((bytes: number) => void) | undefined,
-): readonly SeenValue[] {
+): readonly ReturnedValue[] {
   if (isPlainRecord(record) && !record.siblings.some(isCollection)) {
     const winner = liveSiblings(record, viewOptions)[0];
-    return winner ? [seenValue(reader, winner, winner.dot.store)] : [];
+    return winner ? [toSeenValue(reader, winner, winner.dot.store)] : [];
   }
   const collections = record.siblings.filter(isCollection);
-  if (collections.length > 0) onDecompress?.(collections.reduce((sum, sibling) => sum + plainBytesOf(sibling), 0));
-  const key = new ShownKey(record, viewOptions);
+  if (collections.length > 0)
+    onDecompress?.(collections.reduce((sum, sibling) => sum + uncompressedSizeOf(sibling), 0));
+  const key = new KeyView(record, viewOptions);
   const [winner] = key.values;
   if (!winner) return [];
-  const type = collectionOf(typeOfValue(winner));
+  const type = collectionTypeOf(originalContentType(winner));
   const object = type && key.objectOf(winner);
-  if (!type || !object) return [seenValue(reader, winnerOf(winner), winner.writer)];
+  if (!type || !object) return [toSeenValue(reader, winningVersionOf(winner), winner.writer)];
   // A string instead of an object names the reason why the value cannot be read as fields.
   const fields = typeof object === 'string' ? object : new CollectionFields(object, winner.sources);
-  return [{ ...seenValue(reader, { ...winner, body: EMPTY_BODY, contentType: mediaOf(type) }, winner.writer), fields }];
+  return [
+    {
+      ...toSeenValue(reader, { ...winner, body: EMPTY_BODY, contentType: contentTypeFor(type) }, winner.writer),
+      fields,
+    },
+  ];
 }
 
 function isCollection(sibling: Sibling): boolean {
-  return collectionOf(typeOfValue(sibling)) !== undefined;
+  return collectionTypeOf(originalContentType(sibling)) !== undefined;
 }
 
 /** The content type, timestamp and TTL of a record's winning value. The body is not serialized. */
@@ -100,28 +110,28 @@ export function winnerWithoutBody(
   reader: ValueReader,
   record: VersionedRecord,
   viewOptions: ViewOptions,
-): readonly SeenValue[] {
-  const [winner] = isPlainRecord(record) ? liveSiblings(record, viewOptions) : new ShownKey(record, viewOptions).values;
+): readonly ReturnedValue[] {
+  const [winner] = isPlainRecord(record) ? liveSiblings(record, viewOptions) : new KeyView(record, viewOptions).values;
   if (!winner) return [];
-  const type = collectionOf(typeOfValue(winner));
+  const type = collectionTypeOf(originalContentType(winner));
   const { timeMs, expiresAtMs, dot } = winner;
   return [
-    seenValue(
+    toSeenValue(
       reader,
-      { body: EMPTY_BODY, contentType: type ? mediaOf(type) : typeOfValue(winner), timeMs, expiresAtMs },
+      { body: EMPTY_BODY, contentType: type ? contentTypeFor(type) : originalContentType(winner), timeMs, expiresAtMs },
       dot.store,
     ),
   ];
 }
 
 /** Converts a stored value to the form that clients see. A compressed value must still go through `ValueCompressor.decompress`. */
-export function seenValue(
+export function toSeenValue(
   { placement }: Pick<NodeContext, 'placement'>,
   { body, contentType, timeMs, expiresAtMs }: Pick<Sibling, 'body' | 'contentType' | 'timeMs' | 'expiresAtMs'>,
   writer: StoreId,
-): SeenValue {
+): ReturnedValue {
   const region = placement.regionOfWriter(storeNameOf(writer)) ?? null;
-  const compressed = compressedIn({ body, contentType });
+  const compressed = parseCompressedValue({ body, contentType });
   if (compressed)
     return {
       body: compressed.frame,

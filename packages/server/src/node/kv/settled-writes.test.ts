@@ -10,23 +10,23 @@ const USUAL = { isShared: false, isPeerShared: false, isUpgraded: true, hasSever
 /** What a value stores of `SESSION` at each of these times. Only the store ap may lack the writes of eu. */
 function storedAt(timesMs: readonly number[], situation: Partial<typeof USUAL>) {
   const { deliveredTo, isShared, isPeerShared, isUpgraded, hasSeveral, apHas } = { ...USUAL, ...situation };
-  const eu = { storeId: 'eu.1', sequence: 5, applied: vector({ 'us.1': 5 }), isStoreShared: isPeerShared, deliveredTo };
-  const ap = { storeId: 'ap.1', sequence: 1, deliveredTo: 0, applied: vector({ 'us.1': 5, 'eu.1': apHas }) };
+  const eu = { storeId: 'eu.1', sequence: 5, claims: vector({ 'us.1': 5 }), isStoreShared: isPeerShared, deliveredTo };
+  const ap = { storeId: 'ap.1', sequence: 1, deliveredTo: 0, claims: vector({ 'us.1': 5, 'eu.1': apHas }) };
   const clock = manualClock();
   const settled = new SettledWrites(
     stub({
       clock,
-      appliedSequences: { allClaims: () => vector(SESSION) },
+      appliedSequences: { claimsIncludingOwn: () => vector(SESSION) },
       catalog: { hasRegionOfSeveralStores: hasSeveral },
       peers: { all: () => [eu, ap] as never, otherStores: () => Object.entries({ eu: [eu], ap: [ap] }) as never },
       store: isShared ? { shared: {} } : {},
-      upgrade: { isOn: () => isUpgraded },
+      upgrade: { isEnabled: () => isUpgraded },
     }),
     () => 0 as never,
   );
   return timesMs.map((ms) => {
     clock.nowMs = ms;
-    return Object.fromEntries(settled.toStore(vector(SESSION)));
+    return Object.fromEntries(settled.sessionToStore(vector(SESSION)));
   });
 }
 

@@ -8,7 +8,10 @@ import type { NodeContext } from '../store/context.ts';
 
 type Dependencies = Pick<NodeContext, 'appliedSequences' | 'catalog' | 'clock' | 'peers' | 'store' | 'upgrade'>;
 
-/** The cache of a shared store can return a replaced record for two seconds (`BEHIND_MS_MAX`). This is that time plus a margin. */
+/**
+ * The cache of a shared store can return a replaced record for two seconds (`COMMIT_LAG_MS_MAX`). This is that time
+ * plus a margin.
+ */
 const CACHED_MS = 3_000;
 
 /** The writes that were on every disk at one moment. */
@@ -43,9 +46,9 @@ export class SettledWrites {
    * restarts during a network partition: it can serve the value before any peer has confirmed that the node's disk was
    * not rolled back.
    */
-  toStore(session: SessionToken): SessionToken {
+  sessionToStore(session: SessionToken): SessionToken {
     const { catalog, clock, upgrade } = this.#context;
-    if (session.size === 0 || !catalog.hasRegionOfSeveralStores || !upgrade.isOn(SETTLED_SESSIONS_SINCE))
+    if (session.size === 0 || !catalog.hasRegionOfSeveralStores || !upgrade.isEnabled(SETTLED_SESSIONS_SINCE))
       return session;
     const nowMs = clock.monotonicMs();
     if (nowMs - this.#checkedAtMs >= PING_MS) this.#refresh(nowMs);
@@ -81,7 +84,7 @@ export class SettledWrites {
    */
   #lowestClaims(): VersionVector {
     const { appliedSequences, peers } = this.#context;
-    const lowestClaims = new Map(appliedSequences.allClaims());
+    const lowestClaims = new Map(appliedSequences.claimsIncludingOwn());
     for (const [, nodes] of peers.otherStores()) {
       for (const [id, sequence] of lowestClaims) {
         const claim = highestReportedClaim(nodes, id);
@@ -95,7 +98,7 @@ export class SettledWrites {
 /** The highest claim about `id` that a node of one store has reported. */
 function highestReportedClaim(nodes: readonly Peer[], id: StoreId): Sequence {
   let highest = 0;
-  for (const { storeId, sequence, applied } of nodes)
-    highest = Math.max(highest, storeId === id ? sequence : sequenceIn(applied, id));
+  for (const { storeId, sequence, claims } of nodes)
+    highest = Math.max(highest, storeId === id ? sequence : sequenceIn(claims, id));
   return highest as Sequence;
 }

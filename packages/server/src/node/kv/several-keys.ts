@@ -3,10 +3,10 @@ import type { DeciderContext } from '../eventual/deciders.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import type { KeyLocks } from '../runtime/key-locks.ts';
 import type { KeyOperationResult, KeyReadResult } from '../service/key-values.ts';
-import { mapAll, type Outcome, resultOf } from '../service/outcome.ts';
+import { mapMaybeAsync, type Outcome, unwrapOutcome } from '../service/outcome.ts';
 import type { RequestOptions } from '../service/request.ts';
-import type { KeysUpdater, SeveralKeysService, StepOperation, UpdatedKeys } from '../service/several-keys.ts';
-import { ensureAtomic } from './atomic-batch-limits.ts';
+import type { KeysToUpdate, KeysUpdater, SeveralKeysService, StepOperation } from '../service/several-keys.ts';
+import { ensureAtomicLimits } from './atomic-batch-limits.ts';
 import type { Reads } from './read.ts';
 import type { Updates } from './update.ts';
 import type { Writes } from './write.ts';
@@ -33,11 +33,13 @@ export class SeveralKeys implements SeveralKeysService {
 
   get(name: string, keys: readonly string[], options: RequestOptions): ReadResults | Promise<ReadResults> {
     const { reads, writes } = this.#dependencies;
-    if (keys.length <= 1) return mapAll(keys, (key) => reads.read(name, key, options));
+    if (keys.length <= 1) return mapMaybeAsync(keys, (key) => reads.read(name, key, options));
     return this.#inAtomicBatch(name, keys, options, (namespace) => {
-      if (namespace.mode !== 'strong') return reads.readTogether(namespace, keys, options);
+      if (namespace.mode !== 'strong') return reads.readSnapshot(namespace, keys, options);
       const operations = keys.map((key) => ({ key, action: 'get' as const }));
-      return writes.commit(name, { kind: 'step', operations }, options).then(({ outcomes }) => outcomes.map(resultOf));
+      return writes
+        .commit(name, { kind: 'step', operations }, options)
+        .then(({ outcomes }) => outcomes.map(unwrapOutcome));
     });
   }
 
@@ -51,16 +53,16 @@ export class SeveralKeys implements SeveralKeysService {
     const lockRequest = { namespace: name, isExclusive: false, timeoutMs: options.timeoutMs };
     // A single write needs no atomic step, and is committed as an ordinary write (kind `each`).
     const commitAs = (kind: 'each' | 'step') =>
-      locks.hold(lockRequest, writtenKeys, () => writes.commit(name, { kind, operations }, options));
+      locks.withLocks(lockRequest, writtenKeys, () => writes.commit(name, { kind, operations }, options));
     if (operations.length === writtenKeys.length && writtenKeys.length <= 1)
-      return (await commitAs('each')).outcomes.map(resultOf);
+      return (await commitAs('each')).outcomes.map(unwrapOutcome);
     const keys = operations.map(({ key }) => key);
     return (await this.#inAtomicBatch(name, keys, options, () => commitAs('step'))).outcomes;
   }
 
   update<Result>(
     name: string,
-    keys: UpdatedKeys,
+    keys: KeysToUpdate,
     updater: KeysUpdater<Result>,
     options: RequestOptions,
   ): Promise<Result> {
@@ -79,7 +81,7 @@ export class SeveralKeys implements SeveralKeysService {
   ): Result | Promise<Result> {
     const { catalog } = this.#context;
     const begin = (namespace: Namespace): Result | Promise<Result> => {
-      ensureAtomic(this.#context, namespace, keys, options);
+      ensureAtomicLimits(this.#context, namespace, keys, options);
       return work(namespace);
     };
     const cachedNamespace = catalog.get(name);

@@ -14,7 +14,7 @@ function nodeWith(...stores: number[]) {
     clock: { monotonicMs: () => now.ms },
     hashes: xxh3Hashes,
     store: { id: 'eu-1.a', positions: new Map() },
-    peers: { all: () => stores.map((count) => ({ applied: tokenOf(count) })) },
+    peers: { all: () => stores.map((count) => ({ claims: tokenOf(count) })) },
   };
   return { ids: new ShortStoreIds(context as never), stores, now };
 }

@@ -50,14 +50,14 @@ export class ShortStoreIds {
     const ids = new Set([
       store.id,
       ...store.positions.keys(),
-      ...allPeers.flatMap((peer) => [peer.storeId ?? store.id, ...peer.applied.keys()]),
+      ...allPeers.flatMap((peer) => [peer.storeId ?? store.id, ...peer.claims.keys()]),
     ]);
     const pairs = [...ids].map(
       (id) => [id, (SHORT_ID_PREFIX + hashes.text(id).toString(36).slice(-DIGITS)) as StoreId] as const,
     );
     this.#fullIdByShortId = new Map(pairs.map(([id, short]) => [short, id]));
     this.#shortIdByFullId = new Map(
-      pairs.filter(([id]) => allPeers.every((peer) => peer.storeId === id || peer.applied.has(id))),
+      pairs.filter(([id]) => allPeers.every((peer) => peer.storeId === id || peer.claims.has(id))),
     );
     this.#refreshedAtMs = clock.monotonicMs();
   }

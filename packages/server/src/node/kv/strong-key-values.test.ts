@@ -169,14 +169,14 @@ it.each([
   async (kind, given: { isRefused?: boolean; writeId?: object }, code) => {
     const verdict = { kind, writer: null, version: 1, seen: EMPTY_VECTOR };
     const keyValues = new StrongKeyValues(
-      stub({ clusterClock: manualClock(), upgrade: { isOn: () => true }, hashes: { text: () => 1n } }),
+      stub({ clusterClock: manualClock(), upgrade: { isEnabled: () => true }, hashes: { text: () => 1n } }),
       stub({ changes: { change: async () => ({ verdict, served: {} }) } }),
       stub({}),
     );
     const written = keyValues.write(
       stub({ id: 'n.1', name: 'n', mode: 'strong' }),
       stub({ key: storedKey('k'), mutation: { kind: 'delete' }, session: EMPTY_VECTOR }),
-      stub({ refusal: given.isRefused ? new MeridianError('STORE_FULL', '') : undefined }),
+      stub({ deferredRejection: given.isRefused ? new MeridianError('STORE_FULL', '') : undefined }),
       stub({ writeId: given.writeId, deadline: {} }),
     );
     expect(await codeOf(written)).toBe(code);

@@ -1,6 +1,6 @@
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
-import { fieldContextEntries, fieldContextOf } from '@meridian/core/protocol/vector-entries';
-import { BY_DOT, type Context, OF_OTHER_VALUE } from '@meridian/core/record/causality/context';
+import { fieldContextFromWire, fieldContextToWire } from '@meridian/core/protocol/vector-entries';
+import { type Context, OTHER_VALUE_DIGEST_OFFSET, SELECT_BY_DOT } from '@meridian/core/record/causality/context';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { expect, it } from 'vitest';
 import type { Seal } from '../../ports/seal.ts';
@@ -11,40 +11,40 @@ const UNSIGNED: Seal = {
   open: (_purpose, text) => Buffer.from(text, 'base64url'),
 };
 const KEY = 'k' as RecordKey;
-const own = { store: 'us.a' as StoreId, sequence: 7 as Sequence };
-const vector = new Map([[own.store, own.sequence]]);
-const totals = new Map([[own.store, { sequence: own.sequence, total: 5n }]]);
-const fieldTotals = new Map([[OF_OTHER_VALUE + 99, totals]]);
+const extraDot = { store: 'us.a' as StoreId, sequence: 7 as Sequence };
+const vector = new Map([[extraDot.store, extraDot.sequence]]);
+const totals = new Map([[extraDot.store, { sequence: extraDot.sequence, total: 5n }]]);
+const fieldTotals = new Map([[OTHER_VALUE_DIGEST_OFFSET + 99, totals]]);
 
 it.each<readonly [string, Context]>([
-  ['a version', { vector, own, totals, shownAs: BY_DOT, version: 2 ** 42 - 1 }],
-  ['a version with counts', { vector, own, totals, fieldTotals, shownAs: BY_DOT, version: 1 }],
-  ['a number that is named by its digest', { vector: EMPTY_VECTOR, totals, shownAs: 1_234 }],
-  ['an object that is named by its digest', { vector: EMPTY_VECTOR, totals, fieldTotals, shownAs: 1_234 }],
+  ['a version', { vector, extraDot, totals, valueSelector: SELECT_BY_DOT, versionDigest: 2 ** 42 - 1 }],
+  ['a version with counts', { vector, extraDot, totals, fieldTotals, valueSelector: SELECT_BY_DOT, versionDigest: 1 }],
+  ['a number that is named by its digest', { vector: EMPTY_VECTOR, totals, valueSelector: 1_234 }],
+  ['an object that is named by its digest', { vector: EMPTY_VECTOR, totals, fieldTotals, valueSelector: 1_234 }],
 ])('brings the context of %s back from a client, and on to another node', (_name, context) => {
   const tokens = new Tokens(UNSIGNED);
-  expect(tokens.openContext(KEY, tokens.context(KEY, context))).toEqual(context);
-  const sent = fieldContextEntries(context);
-  const { fieldTotals, shownAs, version } = context;
-  expect(sent && fieldContextOf(sent)).toEqual({ fieldTotals, shownAs, version });
+  expect(tokens.decodeContext(KEY, tokens.signContext(KEY, context))).toEqual(context);
+  const sent = fieldContextToWire(context);
+  const { fieldTotals, valueSelector, versionDigest } = context;
+  expect(sent && fieldContextFromWire(sent)).toEqual({ fieldTotals, valueSelector, versionDigest });
 });
 
 it.each<readonly [string, Context]>([
   ['a whole key', { vector, totals }],
   ['an object with counts', { vector, totals, fieldTotals }],
-  ['a version', { vector, own, totals, shownAs: BY_DOT, version: 4 }],
+  ['a version', { vector, extraDot, totals, valueSelector: SELECT_BY_DOT, versionDigest: 4 }],
 ])('brings back what the context of %s has inherited', (_name, plain) => {
   const tokens = new Tokens(UNSIGNED);
   const context = { ...plain, inherited: new Map([['eu.a' as StoreId, 3 as Sequence]]) };
-  expect(tokens.openContext(KEY, tokens.context(KEY, context))).toEqual(context);
+  expect(tokens.decodeContext(KEY, tokens.signContext(KEY, context))).toEqual(context);
 });
 
 it.each<readonly [string, Context]>([
   ['a value without an end', { vector, incarnation: { firstMs: 1_767_225_600_000, endMs: Number.POSITIVE_INFINITY } }],
   ['a deleted key', { vector, incarnation: { firstMs: 0, endMs: 0 } }],
-  ['one of several values', { vector: EMPTY_VECTOR, own, incarnation: { firstMs: 5, endMs: 9 } }],
+  ['one of several values', { vector: EMPTY_VECTOR, extraDot, incarnation: { firstMs: 5, endMs: 9 } }],
   ['an object with counts', { vector, totals, fieldTotals, inherited: vector, incarnation: { firstMs: 5, endMs: 9 } }],
 ])('brings back the incarnation in the context of %s', (_name, context) => {
   const tokens = new Tokens(UNSIGNED);
-  expect(tokens.openContext(KEY, tokens.context(KEY, context))).toEqual(context);
+  expect(tokens.decodeContext(KEY, tokens.signContext(KEY, context))).toEqual(context);
 });

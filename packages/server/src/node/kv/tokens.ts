@@ -3,14 +3,14 @@ import { MeridianError } from '@meridian/core/base/errors';
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import { KeyMap } from '@meridian/core/base/key-map';
 import { orUndefined } from '@meridian/core/base/or-undefined';
-import { incarnationEntries, incarnationOfEntries } from '@meridian/core/protocol/vector-entries';
-import { BY_DOT, type Context, NOTHING_SEEN } from '@meridian/core/record/causality/context';
+import { incarnationFromWire, incarnationToWire } from '@meridian/core/protocol/vector-entries';
+import { type Context, EMPTY_CONTEXT, SELECT_BY_DOT } from '@meridian/core/record/causality/context';
 import type { Dot } from '@meridian/core/record/causality/dot';
 import { NO_TOTALS, readTotals, type Totals, writeTotals } from '@meridian/core/record/causality/totals';
 import { readVector, writeVector } from '@meridian/core/record/causality/vector-codec';
 import { EMPTY_VECTOR, join, sameVector, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { NO_DIGEST } from '@meridian/core/record/values/digests';
-import { writesInTag } from '@meridian/core/replication/watch/tag-order';
+import { formatWritesForTag } from '@meridian/core/replication/watch/tag-order';
 import type { Seal } from '../../ports/seal.ts';
 import { CACHE_LIMITS, type CacheLimits } from '../runtime/limits.ts';
 import type { SessionService, WithSession } from '../service/key-values.ts';
@@ -28,25 +28,25 @@ const MISSES_PER_INSERT = 8;
 
 // An encoded context is a version vector, followed by those of these optional parts that it needs, in this order:
 // - `incarnation`: which lifetime of the key, between its creation and its deletion, the client read;
-// - `own`: the dot of one write that the client has seen beyond the vector, usually its own;
+// - `extraDot`: the dot of one write that the client has seen beyond the vector, usually its own;
 // - `totals`: for a counter, each store's subtotal as the client saw it;
 // - `inherited`: further writes that the writers of the values had seen;
-// - `version` and `shownAs`: which of several conflicting values the client replaces. `shownAs` is that value's digest,
-//   or `BY_DOT` if `own` identifies the value;
+// - `versionDigest` and `valueSelector`: which of several conflicting values the client replaces. The selector is that
+//   value's digest, or `SELECT_BY_DOT` if `extraDot` identifies the value;
 // - `fieldTotals`: like `totals`, for each field that is a counter.
 // The last three are called the *field context* below. Parts have no tags, and the decoder knows them by position.
 // The rarer parts, in parentheses here, are present only after their marker. The encoding ends after the last part
 // that the context needs:
 //
-//   vector  (WITH_INCARNATION incarnation)  own  totals  (WITH_INHERITED inherited)
-//   (WITH_VERSION version)  shownAs  fieldTotals
+//   vector  (WITH_INCARNATION incarnation)  extraDot  totals  (WITH_INHERITED inherited)
+//   (WITH_VERSION versionDigest)  valueSelector  fieldTotals
 
 /**
- * Written instead of `BY_DOT` if `fieldTotals` is undefined. That distinguishes it from an empty `fieldTotals`, which
- * means that the client saw more counter fields than a context can hold.
+ * Written instead of `SELECT_BY_DOT` if `fieldTotals` is undefined. That distinguishes it from an empty `fieldTotals`,
+ * which means that the client saw more counter fields than a context can hold.
  */
 const BY_DOT_WITHOUT_FIELD_TOTALS = 2;
-/** Marks that `Context.version` follows, and then `shownAs`. */
+/** Marks that `Context.versionDigest` follows, and then `valueSelector`. */
 const WITH_VERSION = 3;
 /** Marks that `Context.inherited` follows. */
 const WITH_INHERITED = 4;
@@ -54,7 +54,7 @@ const WITH_INHERITED = 4;
 const WITH_INCARNATION = 1;
 
 /** The cached signed tokens of a frequently read key. */
-export interface SignedRead {
+export interface SignedReadTokens {
   readonly vector: VersionVector;
   readonly context: string;
   readonly etag: string;
@@ -79,7 +79,7 @@ export class Tokens implements SessionService {
   #lastSession: Session = { text: '', token: EMPTY_VECTOR };
   /** Caches recently verified session tokens, because a client sends the same token until it sees a newer write. */
   #sessionCache = new KeyMap<Session>();
-  #readTokenCache = new KeyMap<SignedRead>();
+  #readTokenCache = new KeyMap<SignedReadTokens>();
   #readCacheMisses = 0;
 
   /** Caches the encoding of the last version vector, because most responses sign it twice: as context and as session token. */
@@ -98,48 +98,48 @@ export class Tokens implements SessionService {
    * Writes need no invalidation, because they change the vector. A context that carries more than its vector and its
    * incarnation is never cached.
    */
-  ofRead(key: RecordKey, context: Context): SignedRead | undefined {
+  cachedReadTokens(key: RecordKey, context: Context): SignedReadTokens | undefined {
     if ('totals' in context) return undefined;
     const { vector } = context;
     const known = this.#readTokenCache.get(key);
     if (known && sameVector(known.vector, vector)) return known;
     if (++this.#readCacheMisses % MISSES_PER_INSERT !== 0) return undefined;
     if (this.#readTokenCache.size === this.#limits.signedReadsMax) this.#readTokenCache = new KeyMap();
-    const text = this.context(key, context);
+    const text = this.signContext(key, context);
     const signed = {
       vector,
       context: flattened(text),
       etag: flattened(etagOf(context, text)),
-      session: flattened(this.session(vector)),
+      session: flattened(this.signSession(vector)),
     };
     this.#readTokenCache.set(key, signed);
     return signed;
   }
 
-  context(
+  signContext(
     key: RecordKey,
-    { vector, own, totals, fieldTotals, shownAs, version, inherited, incarnation }: Context,
+    { vector, extraDot, totals, fieldTotals, valueSelector, versionDigest, inherited, incarnation }: Context,
   ): string {
     let bytes = this.#encodeVector(vector);
-    const hasFieldContext = fieldTotals !== undefined || shownAs !== undefined;
-    const hasOptionalParts = own || totals || hasFieldContext || inherited;
+    const hasFieldContext = fieldTotals !== undefined || valueSelector !== undefined;
+    const hasOptionalParts = extraDot || totals || hasFieldContext || inherited;
     if (incarnation || hasOptionalParts) writer.raw(bytes);
     if (incarnation) {
       writer.shortText('');
       writer.varint(WITH_INCARNATION);
-      for (const number of incarnationEntries(incarnation)) writer.varint(number);
+      for (const number of incarnationToWire(incarnation)) writer.varint(number);
     }
     if (hasOptionalParts) {
-      // The parts have fixed positions, so a missing `own` is written as an empty store id with sequence 0.
-      writer.shortText(own?.store ?? '');
-      writer.varint(own?.sequence ?? 0);
+      // The parts have fixed positions, so a missing `extraDot` is written as an empty store id with sequence 0.
+      writer.shortText(extraDot?.store ?? '');
+      writer.varint(extraDot?.sequence ?? 0);
       if (totals || hasFieldContext || inherited) writeTotals(writer, totals ?? NO_TOTALS);
       if (inherited) {
         writer.varint(WITH_INHERITED);
         writeVector(writer, inherited);
       }
-      if (version !== undefined) for (const number of [WITH_VERSION, version]) writer.varint(number);
-      if (hasFieldContext) writeFieldContext(fieldTotals, shownAs);
+      if (versionDigest !== undefined) for (const number of [WITH_VERSION, versionDigest]) writer.varint(number);
+      if (hasFieldContext) writeFieldContext(fieldTotals, valueSelector);
     }
     if (incarnation || hasOptionalParts) bytes = writer.take();
     return this.#seal.seal(`context\0${key}`, bytes);
@@ -152,7 +152,7 @@ export class Tokens implements SessionService {
     return this.#lastEncoded.bytes;
   }
 
-  session(token: VersionVector): string {
+  signSession(token: VersionVector): string {
     if (token === this.#lastSession.token && this.#lastSession.text !== '') return this.#lastSession.text;
     const text = this.#seal.seal('session', this.#encodeVector(this.#shortIds?.shorten(token) ?? token));
     this.#lastSession = { text, token };
@@ -169,9 +169,9 @@ export class Tokens implements SessionService {
    * Verifies and decodes a client's context. The empty string is valid without a signature, because it claims to have seen nothing.
    * @throws INVALID_CONTEXT
    */
-  openContext(key: RecordKey, text: string | undefined): Context | undefined {
+  decodeContext(key: RecordKey, text: string | undefined): Context | undefined {
     if (text === undefined) return undefined;
-    if (text === '') return NOTHING_SEEN;
+    if (text === '') return EMPTY_CONTEXT;
     const context = this.#verifyAndDecode(`context\0${key}`, text, readContext);
     if (!context)
       throw new MeridianError(
@@ -185,7 +185,7 @@ export class Tokens implements SessionService {
    * Verifies and decodes a session token. Several tokens, separated by commas, are joined into one.
    * @throws INVALID_SESSION
    */
-  openSession(text: string | undefined): VersionVector {
+  decodeSession(text: string | undefined): VersionVector {
     if (text === undefined || text === '') return EMPTY_VECTOR;
     const known = this.#sessionCache.get(text.slice(-SESSION_CACHE_KEY_LENGTH));
     if (known?.text === text) {
@@ -203,7 +203,7 @@ export class Tokens implements SessionService {
         'INVALID_SESSION',
         'This cluster did not issue the session token. Leave it out to begin a new session, which may see older values at first.',
       );
-    return tokenTexts.map((one) => this.openSession(one.trim())).reduce(join);
+    return tokenTexts.map((one) => this.decodeSession(one.trim())).reduce(join);
   }
 
   /** Joins tokens into one that covers them all. @throws INVALID_SESSION */
@@ -212,14 +212,16 @@ export class Tokens implements SessionService {
     const raise = (sequence: Sequence, store: StoreId): void => {
       if (sequence > (joined.get(store) ?? 0)) joined.set(store, sequence);
     };
-    for (const result of results) (result.unsignedSession ?? this.openSession(result.session)).forEach(raise);
-    return this.session(joined);
+    for (const result of results) (result.unsignedSession ?? this.decodeSession(result.session)).forEach(raise);
+    return this.signSession(joined);
   }
 
   /** A token of only those writes in `token` that `clientToken` does not cover. */
-  addedToSession(token: VersionVector, clientToken: string | undefined): string {
-    const clientVector = this.openSession(clientToken);
-    return this.session(new Map([...token].filter(([store, sequence]) => sequence > (clientVector.get(store) ?? 0))));
+  signSessionDelta(token: VersionVector, clientToken: string | undefined): string {
+    const clientVector = this.decodeSession(clientToken);
+    return this.signSession(
+      new Map([...token].filter(([store, sequence]) => sequence > (clientVector.get(store) ?? 0))),
+    );
   }
 
   #verifyAndDecode<Decoded>(purpose: string, text: string, read: (reader: ByteReader) => Decoded): Decoded | undefined {
@@ -231,7 +233,7 @@ export class Tokens implements SessionService {
 
 /** The ETag of a record, given its context before and after it is signed. */
 export function etagOf(context: Context, signed: string): string {
-  return writesInTag(context) + signed.slice(-ETAG_LENGTH);
+  return formatWritesForTag(context) + signed.slice(-ETAG_LENGTH);
 }
 
 /** Flattens a string into contiguous memory. A concatenated string keeps all of its parts in memory, and is slower to send. */
@@ -244,7 +246,7 @@ export function readContext(reader: ByteReader): Context {
   if (reader.isAtEnd) return { vector };
   const dot = readDot(reader);
   if (dot.store !== '' || dot.sequence !== WITH_INCARNATION) return readRestOfContext(vector, dot, reader);
-  const incarnation = incarnationOfEntries([reader.varint(), reader.varint()]);
+  const incarnation = incarnationFromWire([reader.varint(), reader.varint()]);
   return reader.isAtEnd
     ? { vector, incarnation }
     : { ...readRestOfContext(vector, readDot(reader), reader), incarnation };
@@ -255,39 +257,39 @@ function readDot(reader: ByteReader): Dot {
 }
 
 function readRestOfContext(vector: VersionVector, dot: Dot, reader: ByteReader): Context {
-  const own = dot.store === '' ? undefined : dot;
-  if (reader.isAtEnd) return { vector, own };
+  const extraDot = dot.store === '' ? undefined : dot;
+  if (reader.isAtEnd) return { vector, extraDot };
   const totals = readTotals(reader);
-  if (reader.isAtEnd) return { vector, own, totals };
+  if (reader.isAtEnd) return { vector, extraDot, totals };
   const nextNumber = reader.varint();
-  if (nextNumber !== WITH_INHERITED) return readFieldContext({ vector, own, totals }, nextNumber, reader);
+  if (nextNumber !== WITH_INHERITED) return readFieldContext({ vector, extraDot, totals }, nextNumber, reader);
   const inherited = readVector(reader);
-  if (reader.isAtEnd) return { vector, own, totals, inherited };
-  return { ...readFieldContext({ vector, own, totals }, reader.varint(), reader), inherited };
+  if (reader.isAtEnd) return { vector, extraDot, totals, inherited };
+  return { ...readFieldContext({ vector, extraDot, totals }, reader.varint(), reader), inherited };
 }
 
-function readFieldContext({ vector, own, totals }: Context, nextNumber: number, reader: ByteReader): Context {
-  const version = nextNumber === WITH_VERSION ? reader.varint() : undefined;
-  const shownAs = version === undefined ? nextNumber : reader.varint();
-  const hasNoFieldTotals = shownAs === BY_DOT_WITHOUT_FIELD_TOTALS;
+function readFieldContext({ vector, extraDot, totals }: Context, nextNumber: number, reader: ByteReader): Context {
+  const versionDigest = nextNumber === WITH_VERSION ? reader.varint() : undefined;
+  const valueSelector = versionDigest === undefined ? nextNumber : reader.varint();
+  const hasNoFieldTotals = valueSelector === BY_DOT_WITHOUT_FIELD_TOTALS;
   const fieldTotals = new Map<number, Totals>();
   while (!reader.isAtEnd) fieldTotals.set(reader.varint(), readTotals(reader));
-  // Here `shownAs` is a value's digest, unless it is one of the small reserved numbers `NO_DIGEST`, `BY_DOT` and
-  // `BY_DOT_WITHOUT_FIELD_TOTALS`.
-  if (shownAs > BY_DOT_WITHOUT_FIELD_TOTALS)
-    return { vector, totals, fieldTotals: fieldTotals.size > 0 ? fieldTotals : undefined, shownAs };
+  // Here `valueSelector` is a value's digest, unless it is one of the small reserved numbers `NO_DIGEST`,
+  // `SELECT_BY_DOT` and `BY_DOT_WITHOUT_FIELD_TOTALS`.
+  if (valueSelector > BY_DOT_WITHOUT_FIELD_TOTALS)
+    return { vector, totals, fieldTotals: fieldTotals.size > 0 ? fieldTotals : undefined, valueSelector };
   return {
     vector,
-    own,
+    extraDot,
     totals,
     fieldTotals: hasNoFieldTotals ? undefined : fieldTotals,
-    shownAs: shownAs === NO_DIGEST ? undefined : BY_DOT,
-    version,
+    valueSelector: valueSelector === NO_DIGEST ? undefined : SELECT_BY_DOT,
+    versionDigest,
   };
 }
 
 function writeFieldContext(fieldTotals: Context['fieldTotals'], shownAs = NO_DIGEST): void {
-  writer.varint(shownAs === BY_DOT && !fieldTotals ? BY_DOT_WITHOUT_FIELD_TOTALS : shownAs);
+  writer.varint(shownAs === SELECT_BY_DOT && !fieldTotals ? BY_DOT_WITHOUT_FIELD_TOTALS : shownAs);
   for (const [path, totals] of fieldTotals ?? []) {
     writer.varint(path);
     writeTotals(writer, totals);

@@ -1,7 +1,7 @@
 import type { KeyOperationResult } from '../service/key-values.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { RequestedTransaction, TransactionResult, TransactionService } from '../service/transactions.ts';
-import { checkLimits } from './strong-transactions.ts';
+import { checkTransactionLimits } from './strong-transactions.ts';
 import type { Writes } from './write.ts';
 
 /**
@@ -20,14 +20,14 @@ export class Transactions implements TransactionService {
     { operations, forUpdate }: RequestedTransaction,
     options: RequestOptions,
   ): Promise<TransactionResult> {
-    checkLimits(operations);
+    checkTransactionLimits(operations);
     const committed = await this.#writes.commit(name, { kind: 'transaction', operations, forUpdate }, options);
-    const { outcomes, isRepeat = false, hasTurn: hasReservation = false, isGuess: isOptimistic = false } = committed;
+    const { outcomes, isRepeat = false, hasReservation = false, isOptimistic = false } = committed;
     return {
       results: outcomes as readonly KeyOperationResult[],
       isRepeat,
-      hasTurn: hasReservation,
-      isGuess: isOptimistic,
+      hasReservation,
+      isOptimistic,
     };
   }
 }

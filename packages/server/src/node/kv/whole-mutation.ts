@@ -2,7 +2,7 @@ import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { editRejectionError } from '@meridian/core/record/edits/edit-rejections';
 import { applyEditsInOrder, type PlainValue } from '@meridian/core/record/edits/edit-value';
 import type { WallClock } from '../../ports/clock.ts';
-import type { PutValue, SeenValue, Updated, UpdateMutation } from '../service/key-values.ts';
+import type { PutValue, ReturnedValue, UpdateMutation, UpdaterDecision } from '../service/key-values.ts';
 import type { NodeContext } from '../store/context.ts';
 import { withDefaultTtl, withTtl } from './ttl.ts';
 
@@ -12,7 +12,7 @@ type Dependencies = Pick<NodeContext, 'clusterClock' | 'valueCompressor'>;
 interface ReadKey {
   readonly namespace: Namespace;
   readonly key: string;
-  readonly found: SeenValue | undefined;
+  readonly currentValue: ReturnedValue | undefined;
 }
 
 /**
@@ -20,19 +20,19 @@ interface ReadKey {
  * namespace, because the key cannot change between the read and the write.
  * @throws the error of a rejected edit
  */
-export function wholeMutationOf(
+export function collapseToPutOrDelete(
   { clusterClock, valueCompressor }: Dependencies,
   read: ReadKey,
-  { mutation, edits = [] }: Omit<Updated<unknown>, 'result'>,
+  { mutation, edits = [] }: Omit<UpdaterDecision<unknown>, 'result'>,
 ): UpdateMutation {
   if (mutation && edits.length === 0) return mutation;
-  const { namespace, key, found } = read;
+  const { namespace, key, currentValue } = read;
   const wallMs = clusterClock.wallMs();
   const valueBeforeEdits = mutation
     ? mutation.kind === 'put'
       ? plainValueOfPut(mutation.value, namespace, clusterClock)
       : undefined
-    : found && plainValueOf(found);
+    : currentValue && plainValueOf(currentValue);
   const editsWithTtl = edits.map((edit) => withDefaultTtl(edit, namespace));
   const edited = applyEditsInOrder(valueBeforeEdits, editsWithTtl, wallMs, {
     ...valueCompressor.synchronous,
@@ -59,6 +59,6 @@ export function plainValueOfPut(value: PutValue, namespace: Namespace, clock: Wa
 }
 
 /** A hash or set that was read as separate `fields` is serialized into one body again. */
-function plainValueOf({ body, contentType, expiresAtMs, fields }: SeenValue): PlainValue {
-  return { body, contentType, ...(typeof fields === 'object' && fields.whole()), expiresAtMs };
+function plainValueOf({ body, contentType, expiresAtMs, fields }: ReturnedValue): PlainValue {
+  return { body, contentType, ...(typeof fields === 'object' && fields.toValue()), expiresAtMs };
 }

@@ -3,19 +3,19 @@ import { expect, it } from 'vitest';
 import type { RequestOptions } from '../service/request.ts';
 import { manualClock, stub } from '../store/context.testing.ts';
 import type { NodeContext } from '../store/context.ts';
-import { checkTicket, clientWriteOf, ticketFor } from './write-ids.ts';
+import { buildClientWrite, checkTicket, issueTicket } from './write-ids.ts';
 
 const STRONG = stub<Namespace>({ id: 'n.1', mode: 'strong' });
 const nodeAt = (nowMs: number, isUpgraded = true) =>
   stub<NodeContext>({
     clusterClock: manualClock(nowMs),
-    upgrade: { isOn: () => isUpgraded },
+    upgrade: { isEnabled: () => isUpgraded },
     hashes: { text: () => 1n },
   });
 
 it('issues tickets only for strong namespaces, and only once the upgrade is finished', () => {
-  expect(ticketFor(nodeAt(0), { ...STRONG, mode: 'eventual' })).toBeUndefined();
-  expect(ticketFor(nodeAt(0, false), STRONG)).toBeUndefined();
+  expect(issueTicket(nodeAt(0), { ...STRONG, mode: 'eventual' })).toBeUndefined();
+  expect(issueTicket(nodeAt(0, false), STRONG)).toBeUndefined();
 });
 
 it.each([
@@ -25,7 +25,7 @@ it.each([
   ['is further ahead', false, -5_001, {}],
   ['is from before a data loss', false, 0, { versionBase: 9 }],
 ])('a ticket that %s is valid: %s', (_name, isValid, nowMs, changes) => {
-  const check = () => checkTicket(nodeAt(nowMs), { ...STRONG, ...changes }, ticketFor(nodeAt(0), STRONG)!);
+  const check = () => checkTicket(nodeAt(nowMs), { ...STRONG, ...changes }, issueTicket(nodeAt(0), STRONG)!);
   if (isValid) expect(check).not.toThrow();
   else expect(check).toThrow('has expired');
 });
@@ -33,10 +33,10 @@ it.each([
 it.each([
   ['a write with an id', true, {}, true],
   ['a write without one', false, { writeId: undefined }, true],
-  ['a write of a batch', false, { batchPart: 0 }, true],
+  ['a write of a batch', false, { batchOffset: 0 }, true],
   ['a write with an idempotency key', false, { conditions: { idempotencyKey: 'i' } }, true],
   ['a write during an upgrade', false, {}, false],
 ])('a strong key remembers the id of %s: %s', (_name, expected, given, isUpgraded) => {
   const options = stub<RequestOptions>({ writeId: { client: 'c', lane: 0 }, ...given });
-  expect(clientWriteOf(nodeAt(0, isUpgraded), options) !== undefined).toBe(expected);
+  expect(buildClientWrite(nodeAt(0, isUpgraded), options) !== undefined).toBe(expected);
 });

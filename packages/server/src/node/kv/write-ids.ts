@@ -4,7 +4,7 @@
 // This file issues tickets, and rejects writes whose ticket is outdated (docs/internals/retries.md).
 
 import { MeridianError } from '@meridian/core/base/errors';
-import { type Ticket, WRITE_ID } from '@meridian/core/base/write-id';
+import { type Ticket, WRITE_ID_PARAMETER } from '@meridian/core/base/write-id';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { type ClientWrite, WRITE_AGE_MS_MAX } from '@meridian/core/consensus/paxos/client-writes';
 import { RETRYABLE_WRITES_SINCE } from '@meridian/core/protocol/protocol';
@@ -19,8 +19,8 @@ const TICKET_AGE_MS_MAX = WRITE_AGE_MS_MAX / 2;
 const TICKET_AHEAD_MS_MAX = 5_000;
 
 /** Issues a ticket. Returns `undefined` if some node would not recognize a retry in this namespace. */
-export function ticketFor({ clusterClock, upgrade }: Dependencies, namespace: Namespace): Ticket | undefined {
-  if (namespace.mode !== 'strong' || !upgrade.isOn(RETRYABLE_WRITES_SINCE)) return undefined;
+export function issueTicket({ clusterClock, upgrade }: Dependencies, namespace: Namespace): Ticket | undefined {
+  if (namespace.mode !== 'strong' || !upgrade.isEnabled(RETRYABLE_WRITES_SINCE)) return undefined;
   // The end of the id changes if the namespace is replaced, and `versionBase` after a restore or an accepted data loss.
   const { id, versionBase = 0 } = namespace;
   return { timeMs: clusterClock.wallMs(), epoch: `${id.slice(id.lastIndexOf('.') + 1)}_${versionBase}` };
@@ -31,24 +31,24 @@ export function ticketFor({ clusterClock, upgrade }: Dependencies, namespace: Na
  * @throws INVALID_PARAMETER
  */
 export function checkTicket(context: Dependencies, namespace: Namespace, { timeMs, epoch }: Ticket): void {
-  const now = ticketFor(context, namespace);
+  const now = issueTicket(context, namespace);
   if (now?.epoch !== epoch || timeMs < now.timeMs - TICKET_AGE_MS_MAX || timeMs > now.timeMs + TICKET_AHEAD_MS_MAX)
-    throw outdatedWriteId();
+    throw outdatedWriteIdError();
 }
 
-export function outdatedWriteId(): MeridianError {
+export function outdatedWriteIdError(): MeridianError {
   const detail =
     'The "write-id" of this request has expired, so this request had no effect. If it is a retry, read the key to see whether an earlier attempt was applied.';
-  return new MeridianError('INVALID_PARAMETER', detail, { parameter: WRITE_ID });
+  return new MeridianError('INVALID_PARAMETER', detail, { parameter: WRITE_ID_PARAMETER });
 }
 
 /** The data that the key's register stores to recognize this write, if any. */
-export function clientWriteOf(
+export function buildClientWrite(
   { clusterClock, hashes, upgrade }: Dependencies & Pick<NodeContext, 'hashes'>,
-  { writeId, batchPart, conditions }: RequestOptions,
+  { writeId, batchOffset, conditions }: RequestOptions,
 ): ClientWrite | undefined {
-  if (!writeId || batchPart !== undefined || conditions?.idempotencyKey !== undefined) return undefined;
-  if (!upgrade.isOn(RETRYABLE_WRITES_SINCE)) return undefined;
+  if (!writeId || batchOffset !== undefined || conditions?.idempotencyKey !== undefined) return undefined;
+  if (!upgrade.isEnabled(RETRYABLE_WRITES_SINCE)) return undefined;
   const { client, lane, sequence, nonce, ticket, isRetry } = writeId;
   return {
     // A hash of the client and its write slot (`lane`). 49 bits fit in a varint of seven bytes.

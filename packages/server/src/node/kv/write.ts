@@ -9,20 +9,20 @@ import type { Gc } from '../gc/gc.ts';
 import type { CatalogMonitor } from '../namespaces/catalog-monitor.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import type { WriteOutcome } from '../routing/outcomes.ts';
-import { begin, type RunningRequest } from '../runtime/deadline.ts';
+import { type RunningRequest, startRequest } from '../runtime/deadline.ts';
 import { Conflict, type KeyOperationResult, NO_VALUES, type PutValue } from '../service/key-values.ts';
-import { asFailure, mapAll, type Outcome } from '../service/outcome.ts';
+import { mapMaybeAsync, type Outcome, toError } from '../service/outcome.ts';
 import { type RequestOptions, recordWrite } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
-import { rowStalenessMsIn } from '../store/freshness/staleness.ts';
+import { rowStalenessMsInNamespace } from '../store/freshness/staleness.ts';
 import type { KeyWrite } from '../store/writes/next-record.ts';
-import { countingReads } from './atomic-batch-limits.ts';
+import { createReadBytesGuard } from './atomic-batch-limits.ts';
 import type { ClientCommit, CommitOperation, CommitResult, PreparedOperation } from './commit.ts';
-import { keyEffectsOf } from './key-effects.ts';
-import type { OperationRecords } from './operation-records.ts';
-import type { Preparer } from './preparer.ts';
+import { classifyKeyEffects } from './key-effects.ts';
+import type { OperationRecorder } from './operation-records.ts';
+import type { CommitPreparer } from './preparer.ts';
 import type { Reads } from './read.ts';
-import { headOf, SeenByWrite } from './result-heads.ts';
+import { buildResultHead, SeenByWrite } from './result-heads.ts';
 import type { SettledWrites } from './settled-writes.ts';
 import type { StrongKeyValues } from './strong-key-values.ts';
 import type { StrongTransactions } from './strong-transactions.ts';
@@ -38,14 +38,14 @@ export interface WriteCollaborators {
   readonly throttle: Gc['throttle'];
   readonly catalogMonitor: CatalogMonitor;
   readonly namespaces: Namespaces;
-  readonly preparer: Preparer;
+  readonly preparer: CommitPreparer;
   readonly reads: Reads;
   readonly recordWrites: RecordWrites;
-  readonly settled: SettledWrites;
+  readonly settledWrites: SettledWrites;
   readonly strong: StrongKeyValues;
   readonly strongTransactions: StrongTransactions;
   readonly tokens: Tokens;
-  readonly operations: OperationRecords;
+  readonly operationRecords: OperationRecorder;
 }
 
 /** The state that all operations of one commit share. */
@@ -86,29 +86,32 @@ export class Writes {
    */
   async commit(name: string, commit: ClientCommit, options: RequestOptions): Promise<CommitResult> {
     const { catalog, clock, upgrade } = this.#context;
-    const { throttle, catalogMonitor, namespaces, tokens, preparer, recordWrites, operations } = this.#collaborators;
+    const { throttle, catalogMonitor, namespaces, tokens, preparer, recordWrites, operationRecords } =
+      this.#collaborators;
     // A step ignores the requested consistency level. In an eventual namespace it is atomic only within the one store
     // that applies it, and in a strong namespace it runs as a transaction.
     const hasOtherLevel = commit.kind === 'step' && options.level !== 'eventual';
-    const request = begin(clock, hasOtherLevel ? { ...options, level: 'eventual' } : options);
+    const request = startRequest(clock, hasOtherLevel ? { ...options, level: 'eventual' } : options);
     let committed: CommitResult;
     try {
       if (!catalogMonitor.isFresh(request.deadline.startedAtMs)) await catalogMonitor.untilFresh(request.deadline);
       const namespace = catalog.get(name) ?? (await namespaces.find(name, request));
       // A ticket limits for how long the client may retry this write. Reject the write if its ticket is outdated.
       if (request.writeId?.ticket) checkTicket(this.#context, namespace, request.writeId.ticket);
-      if (!upgrade.isOn(NULL_FIELDS_SINCE) && commit.operations.some(needsNullFields))
-        await upgrade.ensureOn(NULL_FIELDS_SINCE, 'The merge option "removeWith" can only be used', request);
+      if (!upgrade.isEnabled(NULL_FIELDS_SINCE) && commit.operations.some(needsNullFields))
+        await upgrade.ensureEnabled(NULL_FIELDS_SINCE, 'The merge option "removeWith" can only be used', request);
       // While garbage collection of a strong namespace is behind, writes that may create keys in it are throttled.
       const throttledIndexes = throttle.isThrottling(namespace.id)
-        ? throttle.indexesToThrottle(namespace.id, keyEffectsOf(commit, request, namespace, clock))
+        ? throttle.indexesToThrottle(namespace.id, classifyKeyEffects(commit, request, namespace, clock))
         : undefined;
-      if (throttledIndexes) await throttle.take(namespace.id, throttledIndexes.length, request.deadline);
-      const scope = { namespace, session: tokens.openSession(request.session), request };
+      if (throttledIndexes) await throttle.acquireAllowance(namespace.id, throttledIndexes.length, request.deadline);
+      const scope = { namespace, session: tokens.decodeSession(request.session), request };
 
       const storesSession = namespace.mode === 'strong' || request.level === 'session';
       // Store the session token with the values, without the writes that have reached every store ("settled").
-      const sessionToStore = storesSession ? this.#collaborators.settled.toStore(scope.session) : EMPTY_VECTOR;
+      const sessionToStore = storesSession
+        ? this.#collaborators.settledWrites.sessionToStore(scope.session)
+        : EMPTY_VECTOR;
       const preparing = preparer.prepareAll(namespace, commit, sessionToStore, request);
       const prepared = preparing instanceof Promise ? await preparing : preparing;
 
@@ -127,10 +130,10 @@ export class Writes {
         if (outcome instanceof Error || outcome?.existed) throttle.refund(1);
       }
     } catch (thrown) {
-      const failure = asFailure(thrown);
+      const failure = toError(thrown);
       committed = { outcomes: commit.operations.map(() => failure), failure };
     }
-    operations.addCommit(request, name, commit, committed);
+    operationRecords.recordCommit(request, name, commit, committed);
     throwIfCommitFailed(commit, committed);
     return committed;
   }
@@ -139,16 +142,16 @@ export class Writes {
     { namespace, session, request }: CommitScope,
     prepared: PreparedWrites,
   ): CommitResult['outcomes'] | Promise<CommitResult['outcomes']> {
-    return mapAll<Outcome<PreparedWrite>, Outcome<KeyOperationResult>>(prepared, (write) => {
+    return mapMaybeAsync<Outcome<PreparedWrite>, Outcome<KeyOperationResult>>(prepared, (write) => {
       if (write instanceof Error) return write;
-      const { asked, refusal: rejection } = write;
+      const { uncompressed, pendingRejection: rejection } = write;
       const originalRequest = {
-        asked: asked.action as Mutation<PutValue>,
-        sawNoValue: asked.context === '',
-        refusal: rejection,
+        sentMutation: uncompressed.action as Mutation<PutValue>,
+        sawNoValue: uncompressed.context === '',
+        deferredRejection: rejection,
         session,
       };
-      return this.#collaborators.strong.write(namespace, write, originalRequest, request).catch(asFailure);
+      return this.#collaborators.strong.write(namespace, write, originalRequest, request).catch(toError);
     });
   }
 
@@ -174,19 +177,19 @@ export class Writes {
     const { namespace, session, request } = scope;
     const { strongTransactions, recordWrites, reads } = this.#collaborators;
     if (namespace.mode === 'strong') return strongTransactions.commit(namespace, commit, prepared, session, request);
-    const writeOutcomes = await recordWrites.writeTogether(prepared, request, countingReads(request));
+    const writeOutcomes = await recordWrites.writeTogether(prepared, request, createReadBytesGuard(request));
     // `prepared` may end with extra operations that only check a key that was read. The client gets no result for them.
-    const results = mapAll<CommitOperation, Outcome<KeyOperationResult>>(commit.operations, ({ action }, at) => {
+    const results = mapMaybeAsync<CommitOperation, Outcome<KeyOperationResult>>(commit.operations, ({ action }, at) => {
       const operation = prepared[at] as PreparedOperation;
       const outcome = writeOutcomes[at] as WriteOutcome;
       if (action !== 'get') return this.#buildResult(scope, operation, outcome);
       // The writes are already durable, so a value that cannot be decoded must fail only its own read.
       try {
-        const values = reads.plainValuesOf(namespace, operation.key, outcome.record, request);
+        const values = reads.decodeValues(namespace, operation.key, outcome.record, request);
         if (!(values instanceof Promise)) return this.#buildResult(scope, operation, outcome, values);
-        return values.then((decodedValues) => this.#buildResult(scope, operation, outcome, decodedValues), asFailure);
+        return values.then((decodedValues) => this.#buildResult(scope, operation, outcome, decodedValues), toError);
       } catch (thrown) {
-        return asFailure(thrown);
+        return toError(thrown);
       }
     });
     return { outcomes: results instanceof Promise ? await results : results };
@@ -206,10 +209,10 @@ export class Writes {
     const stalenessMs = countsAllRegions(level)
       ? 0
       : served.rounds === 0
-        ? rowStalenessMsIn(this.#context, namespace, key)
+        ? rowStalenessMsInNamespace(this.#context, namespace, key)
         : null;
     return {
-      head: headOf(
+      head: buildResultHead(
         this.#collaborators.tokens,
         new SeenByWrite(key, session, outcome, stalenessMs),
         served,

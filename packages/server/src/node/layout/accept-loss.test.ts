@@ -15,22 +15,25 @@ const MARK = 1e12;
 /** Accepts that us, eu and ap have lost their data. Of these, ap is down. */
 async function accept(namespaces: readonly string[], nowMs = 0, lossesAcceptedBelow = 0) {
   const [learn, warn, changeNamespace, changeLayout] = [vi.fn(), vi.fn(), vi.fn(), vi.fn()];
-  const applied = vector({ 'us.old': 1, 'us.new': 1, 'sa.old': 1 });
+  const claims = vector({ 'us.old': 1, 'us.new': 1, 'sa.old': 1 });
   const context = stub<NodeContext>({
     store: { id: 'us.new' },
     log: { warn },
     clusterClock: { wallMs: () => nowMs },
-    appliedSequences: { allClaims: () => vector({ 'eu.old': 1, 'eu.new': 1, 'ap.old': 1 }) },
-    losses: { learn, open: [1, MARK].map((mark) => ({ mark, namespaces, stores: ['ap', 'eu', 'us'] })) },
+    appliedSequences: { claimsIncludingOwn: () => vector({ 'eu.old': 1, 'eu.new': 1, 'ap.old': 1 }) },
+    losses: { learn, unaccepted: [1, MARK].map((mark) => ({ mark, namespaces, stores: ['ap', 'eu', 'us'] })) },
     peers: {
-      all: () => ['eu.new', 'ap.new', 'sa.new'].map((storeId) => ({ storeId, applied })),
+      all: () => ['eu.new', 'ap.new', 'sa.new'].map((storeId) => ({ storeId, claims })),
       isLive: ({ storeId }) => storeId !== 'ap.new',
     },
   });
   const agreed = stub<LayoutDefinition>({ version: 1, lossesAcceptedBelow });
   const accepted = await acceptLoss(
     context,
-    stub<LayoutAgreement>({ agreed: async () => agreed, change: (_options, next) => changeLayout(next(agreed)) }),
+    stub<LayoutAgreement>({
+      ensureAgreedLayout: async () => agreed,
+      change: (_options, next) => changeLayout(next(agreed)),
+    }),
     stub<DefinitionRegisters>({ change: changeNamespace }),
     optionsOf(),
   );

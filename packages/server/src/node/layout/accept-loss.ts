@@ -11,7 +11,7 @@ import type { DefinitionRegisters } from '../namespaces/definition-registers.ts'
 import type { AcceptedLoss } from '../service/layout.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
-import { storesIn } from '../store/losses/losses.ts';
+import { storesNamedInLosses } from '../store/losses/losses.ts';
 import { reinstateOnlyStore } from './fenced-store.ts';
 import type { LayoutAgreement } from './layout-agreement.ts';
 
@@ -42,12 +42,12 @@ export async function acceptLoss(
 ): Promise<AcceptedLoss> {
   const { losses, clusterClock, log } = context;
   if (losses.isOwnDiskFenced) await reinstateOnlyStore(context, describeRollbackOfAll(context));
-  const { open } = losses;
+  const { unaccepted } = losses;
   const assumedRollbacks =
-    open.length === 0 || open.some(({ isRollback }) => isRollback) ? [describeRollbackOfAll(context)] : [];
-  const lossesToAccept = [...open, ...assumedRollbacks];
+    unaccepted.length === 0 || unaccepted.some(({ isRollback }) => isRollback) ? [describeRollbackOfAll(context)] : [];
+  const lossesToAccept = [...unaccepted, ...assumedRollbacks];
   // `shutOut` lists the disks to fence.
-  await losses.learn(open.map((loss) => ({ ...loss, shutOut: replacedIds(context, loss.stores) })));
+  await losses.learn(unaccepted.map((loss) => ({ ...loss, shutOut: replacedIds(context, loss.stores) })));
   // A loss's `mark` is a version number. The loss counts as accepted in a namespace once the namespace's definition
   // requires all new versions to be above the mark.
   const mark = Math.max(...lossesToAccept.map((loss) => loss.mark));
@@ -61,7 +61,7 @@ export async function acceptLoss(
     );
     // A loss of the catalog, which stores the cluster's definitions, is recorded as accepted in the agreed layout.
     if (lossesToAccept.some(({ namespaces }) => namespaces.includes(CATALOG_NAMESPACE))) {
-      const agreed = await agreement.agreed(options);
+      const agreed = await agreement.ensureAgreedLayout(options);
       await agreement.change(options, (current = agreed) => ({
         ...current,
         version: current.version + 1,
@@ -79,8 +79,8 @@ export async function acceptLoss(
   // rollback only now, when that affects just the nodes that were unreachable.
   if (assumedRollbacks.length > 0) await losses.learn(assumedRollbacks);
   const accepted = {
-    stores: storesIn(open),
-    namespaces: namespaceNamesIn(open),
+    stores: storesNamedInLosses(unaccepted),
+    namespaces: namespaceNamesIn(unaccepted),
     ...(assumedRollbacks.length > 0 && { raised: namespaceNamesIn(assumedRollbacks) }),
   };
   log.warn(
@@ -104,14 +104,14 @@ function withAdvice(error: unknown): unknown {
 
 /** Describes a loss in which all stores were rolled back, which affects the catalog and the strong namespaces. */
 function describeRollbackOfAll({ bootstrap, catalog, losses, peers, store }: Dependencies): Loss {
-  if (losses.open.length === 0 && !bootstrap.isBootstrapped())
+  if (losses.unaccepted.length === 0 && !bootstrap.isBootstrapped())
     throw new MeridianError(
       'QUORUM_UNAVAILABLE',
       'This store is still being bootstrapped, so it cannot tell yet what is lost. Nothing was done. Start all nodes, and try again.',
     );
   const stores = [storeNameOf(store.id), ...peers.otherStores().map(([name]) => name)];
-  const strongNamespaces = catalog.held().filter(({ mode }) => mode === 'strong');
-  return losses.describe(stores, [CATALOG_NAMESPACE, ...strongNamespaces.map(({ id }) => id)], true);
+  const strongNamespaces = catalog.retainedNamespaces().filter(({ mode }) => mode === 'strong');
+  return losses.buildLoss(stores, [CATALOG_NAMESPACE, ...strongNamespaces.map(({ id }) => id)], true);
 }
 
 function namespaceNamesIn(losses: readonly Loss[]): readonly string[] {
@@ -131,7 +131,9 @@ function replacedIds(
   const currentIds = [store.id, ...live.flatMap(({ storeId }) => storeId ?? [])];
   const names = currentIds.map(storeNameOf).filter((name) => stores.includes(name));
   const knownIds = new Set(
-    [appliedSequences.allClaims(), ...live.map(({ applied }) => applied)].flatMap((claims) => [...claims.keys()]),
+    [appliedSequences.claimsIncludingOwn(), ...live.map(({ claims: applied }) => applied)].flatMap((claims) => [
+      ...claims.keys(),
+    ]),
   );
   return [...knownIds].filter((id) => names.includes(storeNameOf(id)) && !currentIds.includes(id));
 }

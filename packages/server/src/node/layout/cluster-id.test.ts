@@ -35,7 +35,7 @@ it.each<[string, Partial<typeof READY>, unknown[]]>([
       store: {},
       hashes: { text: () => 35n },
       membership: { id, isUnanimous },
-      upgrade: { isOn: () => isUpgraded },
+      upgrade: { isEnabled: () => isUpgraded },
       catalog: { layout: { latest: hasLayout ? {} : undefined } },
       bootstrap: { isBootstrapped: () => isBootstrapped },
       peers: { all: () => [{ node: peer }] as never, isLive: () => isPeerLive },

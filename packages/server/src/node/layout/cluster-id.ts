@@ -22,7 +22,7 @@ export function clusterIdJob(context: Dependencies, agreement: LayoutAgreement):
     name: 'cluster-id',
     isDue: () =>
       membership.id === null &&
-      upgrade.isOn(CLUSTER_ID_SINCE) &&
+      upgrade.isEnabled(CLUSTER_ID_SINCE) &&
       catalog.layout.latest !== undefined &&
       bootstrap.isBootstrapped() &&
       // Every store that is not retired is connected, and belongs to this cluster.

@@ -21,7 +21,10 @@ it.each<[Partial<typeof ALONE>, string[]]>([
     store: { id: 'us.old', renewId: async () => void events.push('new id') },
     losses: { learn: () => Promise.resolve().then(() => void events.push('loss stored')) },
     catalog: { layout: { latest: { regions: [{ stores: agreed.map((name) => ({ name })) }] } } },
-    peers: { otherStores: () => otherStores.map((name) => [name]), sharingStore: () => [{ node: 'us-2', ...sibling }] },
+    peers: {
+      otherStores: () => otherStores.map((name) => [name]),
+      nodesSharingOwnStore: () => [{ node: 'us-2', ...sibling }],
+    },
   });
   await reinstateOnlyStore(context, stub<Loss>({})).catch(({ code }) => events.push(code));
   expect(events).toEqual(expected);

@@ -2,7 +2,7 @@ import { MeridianError } from '@meridian/core/base/errors';
 import type { Loss } from '@meridian/core/cluster/definitions/loss';
 import { StoreFailedError } from '../../ports/store.ts';
 import type { NodeContext } from '../store/context.ts';
-import { asMeridianError } from '../store/store-errors.ts';
+import { rethrowAsMeridianError } from '../store/store-errors.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'log' | 'losses' | 'peers' | 'self' | 'store'>;
 
@@ -20,7 +20,7 @@ export async function reinstateOnlyStore(context: Dependencies, rollback: Loss):
   // Record the return as a data loss. That blocks strong keys until their versions have been raised above those that
   // the replacement disk has issued.
   await losses.learn([rollback]).catch(rejectUnwritable);
-  await store.renewId().catch(asMeridianError);
+  await store.renewId().catch(rethrowAsMeridianError);
   log.warn(
     { event: 'loss.fenced_disk_restored', former, store: store.id },
     'an operator put a disk that was declared lost back into service; the store continues from that disk under a new id',
@@ -40,7 +40,9 @@ function ensureOnlyStore({ catalog, peers, self }: Dependencies): void {
 
 /** Throws if another node of this shared store is still connected to a different database, such as the replacement. */
 function ensureOneDatabase({ peers, store }: Dependencies): void {
-  const nodes = peers.sharingStore().flatMap(({ node, isUp, storeId }) => (isUp && storeId !== store.id ? node : []));
+  const nodes = peers
+    .nodesSharingOwnStore()
+    .flatMap(({ node, isUp, storeId }) => (isUp && storeId !== store.id ? node : []));
   if (nodes.length === 0) return;
   throw new MeridianError(
     'LAYOUT_CONFLICT',
@@ -50,7 +52,7 @@ function ensureOneDatabase({ peers, store }: Dependencies): void {
 }
 
 function rejectUnwritable(error: unknown): never {
-  if (!(error instanceof StoreFailedError)) return asMeridianError(error);
+  if (!(error instanceof StoreFailedError)) return rethrowAsMeridianError(error);
   throw new MeridianError(
     'STORE_UNAVAILABLE',
     "The store rejects writes. If you switched databases under running nodes, restart them to discard the other database's namespaces and tokens. Then run this command again.",

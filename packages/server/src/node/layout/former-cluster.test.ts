@@ -1,22 +1,22 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import {
-  definitionOf,
-  LAYOUT_NAME,
+  buildLayoutDefinition,
+  LAYOUT_DEFINITION_NAME,
   type LayoutDefinition,
   withStableLayout,
 } from '@meridian/core/cluster/definitions/layout-definition';
 import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
 import { ballot, value } from '@meridian/core/consensus/paxos/register.testing';
-import { decodeStored } from '@meridian/core/replication/stored-record';
+import { decodeRowAsRecord } from '@meridian/core/replication/stored-record';
 import { expect, it } from 'vitest';
 import { CLUSTER_ENTRY } from '../cluster/membership.ts';
 import { layoutOf, THREE_REGIONS } from '../cluster.testing.ts';
-import { chosenRow } from '../namespaces/chosen-rows.ts';
-import { definitionBody, definitionIn } from '../store/catalog/stored-definition.ts';
+import { buildChosenValueRow } from '../namespaces/chosen-rows.ts';
+import { encodeDefinition, parseDefinition } from '../store/catalog/stored-definition.ts';
 import { onStore } from '../store/store.testing.ts';
 import { leaveFormerCluster } from './former-cluster.ts';
 
-const KEY = definitionKey(LAYOUT_NAME);
+const KEY = definitionKey(LAYOUT_DEFINITION_NAME);
 const NODE = 'us-1' as NodeName;
 const FORMER = layoutOf(THREE_REGIONS);
 const ALONE = { ...layoutOf({ us: 1 }), cluster: 'copy' };
@@ -29,11 +29,11 @@ it.each([
 ])('a store %s', (_title, files, leaves) =>
   onStore(async ({ store }) => {
     const { id } = store;
-    const body = definitionBody(withStableLayout(definitionOf(FORMER, undefined), FORMER.regions));
-    const record = chosenRow(KEY, ballot(1), value(1, { body })).bytes;
+    const body = encodeDefinition(withStableLayout(buildLayoutDefinition(FORMER, undefined), FORMER.regions));
+    const record = buildChosenValueRow(KEY, ballot(1), value(1, { body })).bytes;
     await store.update([KEY], () => ({ writes: [{ key: KEY, record }], result: undefined }));
     for (const file of files) await leaveFormerCluster(store, NODE, file);
-    const stored = definitionIn<LayoutDefinition>(decodeStored((await store.get(KEY)) as Uint8Array));
+    const stored = parseDefinition<LayoutDefinition>(decodeRowAsRecord((await store.get(KEY)) as Uint8Array));
     expect(stored?.running?.after).toEqual((leaves ? ALONE : FORMER).regions);
     expect(store.id !== id).toBe(leaves);
   }),

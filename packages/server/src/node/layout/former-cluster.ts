@@ -1,6 +1,6 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import {
-  LAYOUT_NAME,
+  LAYOUT_DEFINITION_NAME,
   type LayoutDefinition,
   withStableLayout,
 } from '@meridian/core/cluster/definitions/layout-definition';
@@ -11,15 +11,15 @@ import {
   decodeRegisterValue,
   encodeRegisterValue,
 } from '@meridian/core/consensus/codec/register-codec';
-import { decodeStored } from '@meridian/core/replication/stored-record';
+import { decodeRowAsRecord } from '@meridian/core/replication/stored-record';
 import type { RecordWrite, Store } from '../../ports/store.ts';
 import { CLUSTER_ENTRY } from '../cluster/membership.ts';
-import { chosenRow } from '../namespaces/chosen-rows.ts';
-import { definitionBody, definitionIn } from '../store/catalog/stored-definition.ts';
+import { buildChosenValueRow } from '../namespaces/chosen-rows.ts';
+import { encodeDefinition, parseDefinition } from '../store/catalog/stored-definition.ts';
 import { isFenced } from '../store/losses/losses.ts';
-import { mayBeCopy } from '../store/metadata/disk-metadata.ts';
+import { mayBeOlderDiskCopy } from '../store/metadata/disk-metadata.ts';
 
-const LAYOUT_KEY = definitionKey(LAYOUT_NAME);
+const LAYOUT_KEY = definitionKey(LAYOUT_DEFINITION_NAME);
 
 /**
  * Lets an operator open a copy of a store as a single-node cluster, to read old data. The layout on the copy's disk still names the
@@ -39,9 +39,9 @@ export async function leaveFormerCluster(store: Store, node: NodeName, file: Lay
   const isStandalone = fileNodes.length === 1 && (storedNodes.some(({ name }) => name !== node) || isFenced(store));
   // If the store has not recorded its cluster's name, it may be a real member whose cluster file is out of
   // date. So it counts as a copy only if two more conditions hold: the stored layout does not list this node at
-  // its current address, and the store's data file is not the one on which it last ran (`mayBeCopy`).
+  // its current address, and the store's data file is not the one on which it last ran (`mayBeOlderDiskCopy`).
   const isNotAtStoredAddress = storedNodes.every(({ name, peer }) => name !== node || peer !== fileNodes[0]?.peer);
-  if (!isStandalone || (formerName === undefined && !(isNotAtStoredAddress && mayBeCopy(store)))) {
+  if (!isStandalone || (formerName === undefined && !(isNotAtStoredAddress && mayBeOlderDiskCopy(store)))) {
     // The store stays in its cluster. Record the cluster's name only if none is recorded: only `Membership` may replace
     // it, once the peers have confirmed the rename. `Membership` also retries if this write fails.
     if (formerName === undefined) await store.setMetadataEntry(CLUSTER_ENTRY, file.cluster).catch(() => undefined);
@@ -52,13 +52,13 @@ export async function leaveFormerCluster(store: Store, node: NodeName, file: Lay
   await store.update([LAYOUT_KEY], (view) => ({
     writes: storedNodes.length > 0 ? writesToReplaceLayout(file, view.record(0)) : [],
     // The metadata entries to set in the same write.
-    notes: new Map([[CLUSTER_ENTRY, file.cluster]]),
+    metadataEntries: new Map([[CLUSTER_ENTRY, file.cluster]]),
     result: undefined,
   }));
 }
 
 function decodeLayout(bytes: Uint8Array | undefined): LayoutDefinition | undefined {
-  return bytes && definitionIn<LayoutDefinition>(decodeStored(bytes));
+  return bytes && parseDefinition<LayoutDefinition>(decodeRowAsRecord(bytes));
 }
 
 /** Rewrites the layout's Paxos register (`bytes`) so that its chosen value has the cluster file's regions. */
@@ -67,6 +67,8 @@ function writesToReplaceLayout({ regions }: Layout, bytes: Uint8Array | undefine
   const value = chosenProposal?.value && decodeRegisterValue(encodeRegisterValue(chosenProposal.value));
   const definition = decodeLayout(bytes);
   if (!chosenProposal || !value || !definition) return [];
-  const body = definitionBody(withStableLayout(definition, regions));
-  return [{ key: LAYOUT_KEY, record: chosenRow(LAYOUT_KEY, chosenProposal.ballot, { ...value, body }).bytes }];
+  const body = encodeDefinition(withStableLayout(definition, regions));
+  return [
+    { key: LAYOUT_KEY, record: buildChosenValueRow(LAYOUT_KEY, chosenProposal.ballot, { ...value, body }).bytes },
+  ];
 }

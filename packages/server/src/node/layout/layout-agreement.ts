@@ -1,19 +1,19 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import type { NodeName } from '@meridian/core/base/ids';
 import {
-  definitionOf,
+  buildLayoutDefinition,
   isSameLayout,
-  LAYOUT_NAME,
+  LAYOUT_DEFINITION_NAME,
   type LayoutDefinition,
 } from '@meridian/core/cluster/definitions/layout-definition';
-import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
+import { majoritySize } from '@meridian/core/cluster/placement/by-distance';
 import { layoutFingerprint, type PlacedRegion } from '@meridian/core/cluster/placement/layout';
 import type { Hashes } from '../../ports/hash.ts';
 import type { DefaultNamespace } from '../namespaces/default-namespace.ts';
 import type { DefinitionRegisters } from '../namespaces/definition-registers.ts';
-import { begin } from '../runtime/deadline.ts';
-import { Job, type PassEnd } from '../runtime/job.ts';
-import { isDoneWithin } from '../runtime/timing.ts';
+import { startRequest } from '../runtime/deadline.ts';
+import { Job, type PassResult } from '../runtime/job.ts';
+import { pollUntil } from '../runtime/timing.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 
@@ -36,7 +36,7 @@ const fingerprints = new WeakMap<readonly PlacedRegion[], number>();
  * A 32-bit hash of the way in which these regions place keys. It can be compared with `Dependencies.layoutFingerprint`, the same hash for
  * the layout in this node's cluster file.
  */
-export function fingerprintOf(regions: readonly PlacedRegion[], hashes: Hashes): number {
+export function fingerprintOfRegions(regions: readonly PlacedRegion[], hashes: Hashes): number {
   const fingerprint =
     fingerprints.get(regions) ?? Number(BigInt.asUintN(32, hashes.text(layoutFingerprint({ regions }))));
   fingerprints.set(regions, fingerprint);
@@ -80,7 +80,7 @@ export class LayoutAgreement {
   #watchDifference(): void {
     const { clock, catalog, hashes, layoutFingerprint: fileFingerprint } = this.#context;
     const { latest, epoch } = catalog.layout;
-    const isAgreed = latest !== undefined && fingerprintOf(latest.regions, hashes) === fileFingerprint;
+    const isAgreed = latest !== undefined && fingerprintOfRegions(latest.regions, hashes) === fileFingerprint;
     // `epoch` counts the phases of all online layout changes, so it is 0 until the first such change. After that
     // there is nothing to propose, because the cluster files no longer define the layout.
     if (epoch > 0 || isAgreed) {
@@ -98,7 +98,7 @@ export class LayoutAgreement {
     return this.#livePeers().every(({ node }) => this.#context.self.node < node) && !this.#reasonNotToPropose();
   }
 
-  async #pass(): Promise<PassEnd> {
+  async #pass(): Promise<PassResult> {
     await this.#proposeFileLayout({ requestId: 'layout', level: 'strong', timeoutMs: AGREE_TIMEOUT_MS });
     return { pauseMs: AGREE_AGAIN_MS };
   }
@@ -115,11 +115,13 @@ export class LayoutAgreement {
   #reasonNotToPropose(): string | undefined {
     const { self, placement, layoutFingerprint: fileFingerprint } = this.#context;
     const live = this.#livePeers();
-    const differingNodeNames = live.filter(({ layout }) => layout?.file !== fileFingerprint).map(({ node }) => node);
+    const differingNodeNames = live
+      .filter(({ layout }) => layout?.fileFingerprint !== fileFingerprint)
+      .map(({ node }) => node);
     if (differingNodeNames.length > 0)
       return `the cluster files of ${self.node} and ${differingNodeNames.join(', ')} list different stores; give all nodes the same file`;
     const stores = new Set([self.store, ...live.map(({ storeName }) => storeName)]);
-    const required = quorumOf(placement.allStores().length);
+    const required = majoritySize(placement.allStores().length);
     return stores.size < required
       ? `${required} stores must be up, and ${stores.size} are; start the others`
       : undefined;
@@ -135,7 +137,7 @@ export class LayoutAgreement {
       // may first learn of such a change from this read.
       currentLayout?.running || (currentLayout && isSameLayout(placement.layout, currentLayout))
         ? undefined
-        : definitionOf(placement.layout, currentLayout),
+        : buildLayoutDefinition(placement.layout, currentLayout),
     );
     if (agreed)
       log.info(
@@ -149,7 +151,7 @@ export class LayoutAgreement {
     options: RequestOptions,
     change: (currentLayout: LayoutDefinition | undefined) => Changed,
   ): Promise<Changed> {
-    return this.#definitions.change(LAYOUT_NAME, options, change);
+    return this.#definitions.change(LAYOUT_DEFINITION_NAME, options, change);
   }
 
   #logDifferenceOnce(): void {
@@ -168,8 +170,10 @@ export class LayoutAgreement {
     const { latest } = catalog.layout;
     // `running` is set from the first online layout change on. Cluster files then no longer matter.
     if (!latest || latest.running) return [];
-    const agreed = fingerprintOf(latest.regions, hashes);
-    const differingPeers = this.#livePeers().filter(({ layout }) => layout !== undefined && layout.file !== agreed);
+    const agreed = fingerprintOfRegions(latest.regions, hashes);
+    const differingPeers = this.#livePeers().filter(
+      ({ layout }) => layout !== undefined && layout.fileFingerprint !== agreed,
+    );
     return [...(fileFingerprint === agreed ? [] : [self.node]), ...differingPeers.map(({ node }) => node)].sort();
   }
 
@@ -177,18 +181,18 @@ export class LayoutAgreement {
    * Returns the layout that the nodes have agreed on. If there is none yet, it first proposes the layout of this node's cluster file.
    * @throws LAYOUT_CONFLICT, QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN
    */
-  async agreed(options: RequestOptions): Promise<LayoutDefinition> {
+  async ensureAgreedLayout(options: RequestOptions): Promise<LayoutDefinition> {
     const { catalog, clock } = this.#context;
-    const request = begin(clock, options);
+    const request = startRequest(clock, options);
     if (catalog.layout.latest) return catalog.layout.latest;
     // Wait briefly before failing, because the nodes of a new cluster may not yet have exchanged the layouts in their cluster files.
     const isPossible = (): boolean => catalog.layout.latest !== undefined || this.#reasonNotToPropose() === undefined;
-    if (!(await isDoneWithin(clock, Math.min(LAYOUT_EXCHANGE_MS_MAX, request.deadline.leftMs), isPossible)))
+    if (!(await pollUntil(clock, Math.min(LAYOUT_EXCHANGE_MS_MAX, request.deadline.leftMs), isPossible)))
       throw new MeridianError(
         'LAYOUT_CONFLICT',
         `The nodes have not agreed on a layout yet: ${this.#reasonNotToPropose()}.`,
       );
     await this.#proposeFileLayout(request);
-    return catalog.layout.latest ?? definitionOf(this.#context.placement.layout, undefined);
+    return catalog.layout.latest ?? buildLayoutDefinition(this.#context.placement.layout, undefined);
   }
 }

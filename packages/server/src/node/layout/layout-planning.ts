@@ -3,16 +3,16 @@ import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { endOfNamespace, type NamespaceId, recordKey, type StoreName } from '@meridian/core/base/ids';
 import { hasReplicas, type LayoutRegion, type PlacedRegion } from '@meridian/core/cluster/placement/layout';
 import type { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
-import { continuedLayout } from '@meridian/core/cluster/placement/plan/continued-layout';
-import { evenedRegions } from '@meridian/core/cluster/placement/plan/even-out';
+import { withStoreHistory } from '@meridian/core/cluster/placement/plan/continued-layout';
+import { rebalanceRegions } from '@meridian/core/cluster/placement/plan/even-out';
 import { planLayout } from '@meridian/core/cluster/placement/plan/layout-plan';
-import { problemsOfNewStores } from '@meridian/core/cluster/placement/plan/new-stores-check';
+import { findNewStoreProblems } from '@meridian/core/cluster/placement/plan/new-stores-check';
 import {
+  type DataSize,
+  groupByPlacement,
   type MeasuredNamespace,
-  placementGroups,
-  type Size,
 } from '@meridian/core/cluster/placement/plan/placement-groups';
-import { problemOfRegions } from '@meridian/core/cluster/placement/plan/ring-history-check';
+import { findRegionProblem } from '@meridian/core/cluster/placement/plan/ring-history-check';
 import { PLANNED_STORES_MAX } from '../runtime/limits.ts';
 import { inTimeSlices } from '../runtime/timing.ts';
 import type { LayoutPlanResult } from '../service/layout.ts';
@@ -35,7 +35,7 @@ const COUNTING_MS_MAX = 5_000;
  * Computes which data a layout change would move, without changing anything. `regions` is the new layout. If
  * it is omitted, the plan balances the data among the existing stores of each region.
  * @throws INVALID_BODY for an invalid layout; LAYOUT_CONFLICT if the change would lose data, if its new stores fail
- * `problemsOfNewStores`, if another change is in progress, or if the nodes have different layouts
+ * `findNewStoreProblems`, if another change is in progress, or if the nodes have different layouts
  */
 export async function planChange(
   context: Dependencies,
@@ -44,7 +44,7 @@ export async function planChange(
   options: RequestOptions,
 ): Promise<LayoutPlanResult> {
   const { catalog, self, clock, hashes } = context;
-  const { version } = await agreement.agreed(options);
+  const { version } = await agreement.ensureAgreedLayout(options);
   rejectDifferingNodes(agreement);
   if (catalog.layout.isChanging)
     throw new MeridianError(
@@ -57,11 +57,11 @@ export async function planChange(
   await countRecentWrites(context, Math.min(COUNTING_MS_MAX, options.timeoutMs / 2));
   const namespaces = await measureNamespaces(context);
   const next = { ...before.layout, regions: requestedRegions ?? (await balancedRegions(context, before, namespaces)) };
-  // `continuedBy` computes the placement under the next layout.
-  const after = await inTimeSlices(clock, before.continuedBy(next, hashes.text));
+  // `deriveTableFor` computes the placement under the next layout.
+  const after = await inTimeSlices(clock, before.deriveTableFor(next, hashes.text));
   // A retired store is one that an operator has declared lost. It is "away" until it comes back.
   const isLost = (store: StoreName) => catalog.layout.isRetiredAndAway(store);
-  const change = { before, after, namespaces, measuredAt: self.store, isLost };
+  const change = { before, after, namespaces, measuredStore: self.store, isLost };
   const outcome = await inTimeSlices(clock, planLayout(change));
   if ('problem' in outcome) throw new MeridianError('LAYOUT_CONFLICT', outcome.problem, { version });
   // Reject the plan if a namespace has replicas now, and would have none afterwards.
@@ -84,8 +84,8 @@ async function balancedRegions(
   before: PlacementTable,
   namespaces: readonly MeasuredNamespace[],
 ): Promise<readonly LayoutRegion[]> {
-  const { groups } = await inTimeSlices(clock, placementGroups(namespaces, before, self.store));
-  return inTimeSlices(clock, evenedRegions(before, groups, hashes.text));
+  const { groups } = await inTimeSlices(clock, groupByPlacement(namespaces, before, self.store));
+  return inTimeSlices(clock, rebalanceRegions(before, groups, hashes.text));
 }
 
 /**
@@ -97,7 +97,7 @@ async function countRecentWrites({ storeChunks, clock }: Dependencies, timeLimit
   // If the store cannot be read, the plan reports its sizes as unknown.
   for (const id of storeChunks.namespaces())
     await storeChunks
-      .of(id)
+      .chunksOf(id)
       ?.scanStale(untilMs)
       .catch(() => undefined);
 }
@@ -106,11 +106,18 @@ async function measureNamespaces(context: Dependencies): Promise<readonly Measur
   const namespaces: MeasuredNamespace[] = [];
   for (const namespace of context.catalog.all()) {
     const { id, name, mode, placement, partitionBy } = namespace;
-    // `only` is the partition of a namespace that keeps all its keys in one partition.
-    const only = partitionBy === 'namespace' ? context.catalog.partitionIn(namespace, recordKey(id, '')) : undefined;
+    // `onlyPartition` is the partition of a namespace that keeps all its keys in one partition.
+    const onlyPartition =
+      partitionBy === 'namespace' ? context.catalog.partitionIn(namespace, recordKey(id, '')) : undefined;
     // Keys are "loose" if they are spread over partitions, so that an atomic operation may span several stores.
-    const hasLooseKeys = mode === 'eventual' && only === undefined;
-    namespaces.push({ name, placement, only, hasLooseKeys, usage: await estimateUsage(context, id) });
+    const isEventualAcrossPartitions = mode === 'eventual' && onlyPartition === undefined;
+    namespaces.push({
+      name,
+      placement,
+      onlyPartition,
+      isEventualAcrossPartitions,
+      usage: await estimateUsage(context, id),
+    });
   }
   return namespaces;
 }
@@ -123,7 +130,7 @@ async function measureNamespaces(context: Dependencies): Promise<readonly Measur
 async function estimateUsage(
   { storeChunks, store, catalog }: Dependencies,
   id: NamespaceId,
-): Promise<Size | undefined> {
+): Promise<DataSize | undefined> {
   const { keys, bytes, isComplete } = storeChunks.usage(id);
   if (!isComplete) return undefined;
   if (keys === 0) return { keys, bytes };
@@ -148,11 +155,12 @@ function rejectDifferingNodes(agreement: LayoutAgreement): void {
 
 /** Returns a snapshot of the current placement, which stays the same even if a layout change starts during planning. */
 function snapshotPlacement({ placement, hashes }: Dependencies): PlacementTable {
-  return runToCompletion(placement.continuedBy(placement.layout, hashes.text));
+  return runToCompletion(placement.deriveTableFor(placement.layout, hashes.text));
 }
 
 /**
- * Validates the requested regions, and fills in from the current layout when each store was added or removed (`continuedLayout`).
+ * Validates the requested regions, and fills in from the current layout when each store was added or removed
+ * (`withStoreHistory`).
  * @throws INVALID_BODY, LAYOUT_CONFLICT
  */
 function validateAndCompleteRegions(context: Dependencies, regions: readonly PlacedRegion[]): readonly LayoutRegion[] {
@@ -163,14 +171,14 @@ function validateAndCompleteRegions(context: Dependencies, regions: readonly Pla
   const problem =
     stores > PLANNED_STORES_MAX
       ? `The layout has ${stores} current and former stores. A layout plan supports at most ${PLANNED_STORES_MAX}, so list fewer stores.`
-      : problemOfRegions(regions);
+      : findRegionProblem(regions);
   if (problem !== undefined) throw invalidBody(problem);
   const currentRegions = context.placement.layout.regions;
-  const retired = context.catalog.layout.away().map(({ store }) => store);
-  const problems = problemsOfNewStores(currentRegions, regions, retired);
+  const retired = context.catalog.layout.absentRetiredStores().map(({ store }) => store);
+  const problems = findNewStoreProblems(currentRegions, regions, retired);
   if (problems.length > 0) throw new MeridianError('LAYOUT_CONFLICT', problems.join(' '));
   // Use placeholders for coordinates and nodes. A plan does not need them, because they do not affect which store holds a key.
-  return continuedLayout(currentRegions, regions).map((region) => ({
+  return withStoreHistory(currentRegions, regions).map((region) => ({
     ...region,
     latitude: 0,
     longitude: 0,

@@ -3,7 +3,7 @@
 // A store is *retired* when an operator declares it lost. Rebalancing is an online layout change. It runs in phases,
 // which are numbered by an `epoch`, and each phase starts once all stores have finished their work for the last one.
 
-import { LAYOUT_NAME, type RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
+import { LAYOUT_DEFINITION_NAME, type RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
 import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
 import type { Transport } from '../../ports/transport.ts';
 import type { CurrentPlacement } from '../cluster/current-placement.ts';
@@ -19,34 +19,34 @@ import type { NodeContext } from '../store/context.ts';
 import type { Strong } from '../strong/strong.ts';
 import { clusterIdJob } from './cluster-id.ts';
 import { LayoutAgreement } from './layout-agreement.ts';
-import { type FileChecks, fileChecks } from './offline-change.ts';
-import { Arrivals } from './rebalance/arrivals.ts';
-import { CaughtUp } from './rebalance/caught-up.ts';
-import { cleanUp } from './rebalance/cleaning.ts';
+import { buildClusterFileChecks, type ClusterFileChecks } from './offline-change.ts';
+import { GainedKeys } from './rebalance/arrivals.ts';
+import { CatchUpBarrier } from './rebalance/caught-up.ts';
+import { deleteMovedRows } from './rebalance/cleaning.ts';
 import { copiedHere } from './rebalance/copied-data.ts';
 import { LayoutChanges } from './rebalance/layout-changes.ts';
 import { LayoutConnections } from './rebalance/layout-connections.ts';
 import { LayoutPropagation } from './rebalance/layout-propagation.ts';
 import { LayoutRequests } from './rebalance/layout-requests.ts';
 import { LeftoverBytes } from './rebalance/leftover-bytes.ts';
-import { rewriteMoved } from './rebalance/rewriting.ts';
-import { StoreSteps } from './rebalance/store-steps.ts';
+import { rewriteMovedRegisters } from './rebalance/rewriting.ts';
+import { StorePhaseRunner } from './rebalance/store-steps.ts';
 import { cancelIfStranding } from './rebalance/stranded-check.ts';
 import { ReturnedStore } from './returned-store.ts';
 
-// These two are needed before the subsystem can be built. `strandsNothingIn` makes Paxos acceptors reject a namespace
-// that a running layout change would leave without replicas.
+// These two are needed before the subsystem can be built. `buildStrandingGuard` makes Paxos acceptors reject a
+// namespace that a running layout change would leave without replicas.
 export { leaveFormerCluster } from './former-cluster.ts';
-export { strandsNothingIn } from './stranded-namespaces.ts';
+export { buildStrandingGuard } from './stranded-namespaces.ts';
 
-const LAYOUT_KEY = definitionKey(LAYOUT_NAME);
+const LAYOUT_KEY = definitionKey(LAYOUT_DEFINITION_NAME);
 
 type Dependencies = Pick<
   NodeContext,
   // The store, and the keys that it holds.
   | (
       | 'appliedSequences'
-      | 'askToWrite'
+      | 'waitUntilWritable'
       | 'bootstrap'
       | 'incompleteStores'
       | 'localStore'
@@ -65,29 +65,29 @@ interface Collaborators {
   /** The node context's placement, which only this subsystem changes. */
   readonly placement: CurrentPlacement;
   readonly transport: Transport;
-  readonly strong: Pick<Strong, 'proposer' | 'learner' | 'unfinished' | 'grants' | 'knownStores'>;
+  readonly strong: Pick<Strong, 'proposer' | 'learner' | 'unfinishedProposals' | 'grants' | 'knownStores'>;
   readonly replication: Pick<Replication, 'sender' | 'receiver' | 'identity' | 'linkOwner'>;
   readonly absentRecords: AbsentRecords;
   readonly definitions: DefinitionRegisters;
   readonly defaultNamespace: DefaultNamespace;
 }
 
-export interface LayoutManager extends FileChecks {
+export interface LayoutManager extends ClusterFileChecks {
   /** Handles operators' layout requests, and moves of a namespace to other regions. */
   readonly requests: LayoutService & Pick<LayoutRequests, 'move' | 'status'>;
   /** Starts a layout change, and advances it through its phases. */
   readonly changes: Pick<LayoutChanges, 'apply' | 'progress'>;
   readonly agreement: Pick<LayoutAgreement, 'differingNodes'>;
   /** Compares a peer's layout phase with this node's, and updates whichever node is behind. */
-  readonly news: Pick<LayoutPropagation, 'fitOf' | 'sendLayoutTo' | 'learnFrom'>;
+  readonly propagation: Pick<LayoutPropagation, 'comparePhase' | 'sendLayoutTo' | 'fetchLayoutFrom'>;
   /** Whether this store may still lack a key that a layout change is moving to it. */
-  readonly arrivals: Pick<Arrivals, 'mayLack'>;
+  readonly gainedKeys: Pick<GainedKeys, 'mayLack'>;
   /** Erases the bytes of deleted records from the store's files. */
   readonly leftoverBytes: Pick<LeftoverBytes, 'eraseNow'>;
   /** How many keys and bytes this store has received in the running layout change. */
   copiedHere(): ReturnType<typeof copiedHere>;
   /** Switches the node to a new layout phase. Returns the peers that have left the layout. */
-  follow(running: RunningLayout): readonly Peer[];
+  switchToPhase(running: RunningLayout): readonly Peer[];
   /** `wiring/background-tasks.ts` describes and orders these tasks. */
   readonly tasks: Readonly<
     Record<
@@ -100,7 +100,7 @@ export interface LayoutManager extends FileChecks {
 export function buildLayout(context: Dependencies, collaborators: Collaborators): LayoutManager {
   const { bootstrap, catalog, lifecycle, log, peers, self, storeChunks } = context;
   const { placement, definitions } = collaborators;
-  const { proposer, learner, unfinished, grants, knownStores } = collaborators.strong;
+  const { proposer, learner, unfinishedProposals, grants, knownStores } = collaborators.strong;
   const { sender, receiver, identity, linkOwner } = collaborators.replication;
   const agreement = new LayoutAgreement(
     context,
@@ -110,13 +110,13 @@ export function buildLayout(context: Dependencies, collaborators: Collaborators)
   // Requests the replication streams of all other stores again.
   const followAllAgain = () => receiver.followAllAgain();
   const returnedStore = new ReturnedStore(context, { identity, agreement, linkOwner, followAllAgain });
-  const caughtUp = new CaughtUp(context);
-  const arrivals = new Arrivals(context, collaborators.absentRecords);
+  const caughtUp = new CatchUpBarrier(context);
+  const gainedKeys = new GainedKeys(context, collaborators.absentRecords);
   const leftoverBytes = new LeftoverBytes(context);
   const changes = new LayoutChanges(context, agreement);
   const propagation = new LayoutPropagation(context);
   const connections = new LayoutConnections(context, collaborators.transport, propagation);
-  const storeSteps = new StoreSteps(context, {
+  const storeSteps = new StorePhaseRunner(context, {
     linkOwner,
     identity,
     // This store's work in each phase. Each function resolves to whether the work is done.
@@ -126,29 +126,29 @@ export function buildLayout(context: Dependencies, collaborators: Collaborators)
     // - `switched` (only the new replicas form quorums now): merges the other stores' earlier writes again. Also waits
     //   until the new replicas have the Paxos values that this store has accepted and does not know to be chosen.
     // - `cleaning`: deletes the keys that have moved to other stores.
-    works: {
+    workByPhase: {
       // A layout change stays in its first phase until all read leases have expired. They were granted by majorities of the old layout,
       // which the change replaces.
       announced: (running) =>
-        grants.isOverIn(running.epoch)
+        grants.haveLeasesExpiredBefore(running.epoch)
           ? cancelIfStranding(context, agreement, definitions, running)
           : Promise.resolve(false),
-      copying: async (running) => bootstrap.isBootstrapped() && (await arrivals.copy(running)),
+      copying: async (running) => bootstrap.isBootstrapped() && (await gainedKeys.copy(running)),
       rewriting: async ({ epoch }) => {
         if (!caughtUp.isCaughtUpSince(epoch)) return false;
-        await rewriteMoved(context, proposer);
+        await rewriteMovedRegisters(context, proposer);
         return true;
       },
-      switched: ({ epoch }) => Promise.resolve(caughtUp.isCaughtUpSince(epoch) && unfinished.hasHandedOver),
+      switched: ({ epoch }) => Promise.resolve(caughtUp.isCaughtUpSince(epoch) && unfinishedProposals.hasHandedOver),
       cleaning: async () => {
-        await cleanUp(context, leftoverBytes);
+        await deleteMovedRows(context, leftoverBytes);
         return true;
       },
     },
-    saveChosen: () => {
+    saveChosenLayout: () => {
       // Record on disk immediately that consensus has chosen this layout. The chosen flag would otherwise stay in
       // memory for some seconds, and delay every phase of the layout change by that long.
-      const saving = learner.saveNow(LAYOUT_KEY);
+      const saving = learner.writeFlagNow(LAYOUT_KEY);
       if (saving) inBackground(log, 'saving the layout', saving);
     },
   });
@@ -156,22 +156,22 @@ export function buildLayout(context: Dependencies, collaborators: Collaborators)
     requests: new LayoutRequests(context, agreement, changes, knownStores, definitions),
     changes,
     agreement,
-    news: propagation,
-    arrivals,
+    propagation,
+    gainedKeys,
     leftoverBytes,
-    ...fileChecks(context),
+    ...buildClusterFileChecks(context),
     copiedHere: () => copiedHere(context),
-    follow(running) {
-      placement.follow(running);
-      catalog.placeBy(placement.change);
+    switchToPhase(running) {
+      placement.adoptLayout(running);
+      catalog.switchPlacement(placement.change);
       bootstrap.followRunningLayout();
       storeChunks.onLayoutChange();
       proposer.onLayoutChange();
       // Register the stores that are new in the layout, and so have no peer yet, with the replication sender.
       if (lifecycle.isStarted)
-        sender.onJoined(placement.allStores().flatMap(({ name }) => (peers.ofStore(name) ? [] : name)));
+        sender.onJoined(placement.allStores().flatMap(({ name }) => (peers.bestNodeOfStore(name) ? [] : name)));
       const nodes = placement.layout.regions.flatMap((region) => region.nodes);
-      const departedPeers = peers.follow(nodes, self.node);
+      const departedPeers = peers.updateNodes(nodes, self.node);
       connections.follow(running);
       return departedPeers;
     },

@@ -1,28 +1,36 @@
-import { definitionOf, type LayoutDefinition, withChange } from '@meridian/core/cluster/definitions/layout-definition';
-import { DEFAULT_DEFINITION, namespaceOf } from '@meridian/core/cluster/definitions/namespace-definition';
+import {
+  buildLayoutDefinition,
+  type LayoutDefinition,
+  withChangeStarted,
+} from '@meridian/core/cluster/definitions/layout-definition';
+import { DEFAULT_DEFINITION, namespaceFromDefinition } from '@meridian/core/cluster/definitions/namespace-definition';
 import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
 import { expect, it, vi } from 'vitest';
 import { xxh3Hashes as hashes } from '../../adapters/system/xxh3-hashes.ts';
 import { layoutOf } from '../cluster.testing.ts';
 import { SILENT_LOG, stub } from '../store/context.testing.ts';
-import { fileChecks } from './offline-change.ts';
+import { buildClusterFileChecks } from './offline-change.ts';
 
 const [BEFORE, AFTER] = [layoutOf({ us: 1, eu: 1 }), layoutOf({ us: 1, eu: 1, ap: 1 })];
-const AGREED = definitionOf(BEFORE, undefined);
+const AGREED = buildLayoutDefinition(BEFORE, undefined);
 
 it.each<[string, LayoutDefinition, string[][]]>([
   ['in the cluster file records a loss', AGREED, [['eu-1']]],
-  ['online records none, because its plan has checked it', withChange(AGREED, BEFORE.regions, AFTER.regions), []],
+  [
+    'online records none, because its plan has checked it',
+    withChangeStarted(AGREED, BEFORE.regions, AFTER.regions),
+    [],
+  ],
 ])("while a namespace's only store is retired, a layout change %s", async (_name, latest, lostStores) => {
-  const namespace = namespaceOf('shop', { ...DEFAULT_DEFINITION, placement: { eu: 1 } });
+  const namespace = namespaceFromDefinition('shop', { ...DEFAULT_DEFINITION, placement: { eu: 1 } });
   const catalog = {
     layout: { latest, isRetiredAndAway: (store: string) => store === 'eu-1' },
-    held: () => [namespace],
+    retainedNamespaces: () => [namespace],
   };
   const placement = new PlacementTable(AFTER, hashes.text);
   const learn = vi.fn();
-  const losses = { describe: (stores: readonly string[]) => ({ stores }), learn };
-  await fileChecks(stub({ catalog, hashes, placement, losses, log: SILENT_LOG })).recordStrandedKeys();
+  const losses = { buildLoss: (stores: readonly string[]) => ({ stores }), learn };
+  await buildClusterFileChecks(stub({ catalog, hashes, placement, losses, log: SILENT_LOG })).recordStrandedKeys();
   expect(learn.mock.calls.map(([[loss]]) => loss.stores)).toEqual(lostStores);
 });
 
@@ -30,11 +38,14 @@ const ONLY_US = layoutOf({ us: 1 });
 
 /** The checks of a cluster file, for a store of the cluster `recorded` in which only eu-1 holds a namespace. */
 function checksOf(file: typeof BEFORE, recorded: string | undefined) {
-  const namespace = namespaceOf('shop', { ...DEFAULT_DEFINITION, placement: { eu: 1 } });
-  const catalog = { layout: { latest: AGREED, isRetiredAndAway: () => false }, held: () => [namespace] };
-  const losses = { describe: () => ({}), learn: vi.fn() };
+  const namespace = namespaceFromDefinition('shop', { ...DEFAULT_DEFINITION, placement: { eu: 1 } });
+  const catalog = { layout: { latest: AGREED, isRetiredAndAway: () => false }, retainedNamespaces: () => [namespace] };
+  const losses = { buildLoss: () => ({}), learn: vi.fn() };
   const [placement, store] = [new PlacementTable(file, hashes.text), { metadataEntry: () => recorded }];
-  return { ...fileChecks(stub({ catalog, hashes, placement, losses, store, log: SILENT_LOG })), learn: losses.learn };
+  return {
+    ...buildClusterFileChecks(stub({ catalog, hashes, placement, losses, store, log: SILENT_LOG })),
+    learn: losses.learn,
+  };
 }
 
 it.each([

@@ -11,11 +11,11 @@ import { ALL_PARTITIONS } from '@meridian/core/cluster/placement/partition';
 import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
 import { CLUSTER_ENTRY } from '../cluster/membership.ts';
 import type { NodeContext } from '../store/context.ts';
-import { fingerprintOf } from './layout-agreement.ts';
+import { fingerprintOfRegions } from './layout-agreement.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'hashes' | 'log' | 'losses' | 'placement' | 'store'>;
 
-export interface FileChecks {
+export interface ClusterFileChecks {
   rejectStrandingFile(): void;
   recordStrandedKeys(): Promise<void>;
 }
@@ -24,7 +24,7 @@ export interface FileChecks {
  * Returns the checks. They do nothing if an operator has opened a copy of one store as a single node under another
  * cluster name, because such a cluster is meant to have only part of the data.
  */
-export function fileChecks(context: Dependencies): FileChecks {
+export function buildClusterFileChecks(context: Dependencies): ClusterFileChecks {
   const { cluster, regions } = context.placement.layout;
   const isSingleNode = regions.flatMap(({ nodes }) => nodes).length === 1;
   const isStandaloneCopy = isSingleNode && (context.store.metadataEntry(CLUSTER_ENTRY) ?? cluster) !== cluster;
@@ -44,7 +44,7 @@ function rejectStrandingFile(context: Dependencies): void {
   const agreed = placementBeingReplaced(context);
   if (!agreed) return;
   const storesWithStrandedData = catalog
-    .held()
+    .retainedNamespaces()
     .filter((namespace) => !hasReplicas(namespace.placement, placement.layout.regions))
     .flatMap((namespace) =>
       replicaSets(context, agreed, namespace)
@@ -71,7 +71,7 @@ async function recordStrandedKeys(context: Dependencies): Promise<void> {
   const { catalog, hashes, log, losses } = context;
   const agreed = placementBeingReplaced(context);
   if (!agreed) return;
-  const stranded = catalog.held().flatMap((namespace) =>
+  const stranded = catalog.retainedNamespaces().flatMap((namespace) =>
     replicaSets(context, agreed, namespace)
       .filter((stores) => !stores.some((store) => isStoreStillAvailable(context, store)))
       .flat()
@@ -84,8 +84,8 @@ async function recordStrandedKeys(context: Dependencies): Promise<void> {
     'the cluster file omits all replicas of some keys; restore the previous file, or run meridian layout accept-loss',
   );
   // `false`: the loss is not due to a rollback. `placedBy` names the layout under which those stores held the keys.
-  const loss = losses.describe(stores, distinct(stranded.map(({ namespace }) => namespace.id)), false);
-  await losses.learn([{ ...loss, placedBy: fingerprintOf(agreed.layout.regions, hashes) }]);
+  const loss = losses.buildLoss(stores, distinct(stranded.map(({ namespace }) => namespace.id)), false);
+  await losses.learn([{ ...loss, placedBy: fingerprintOfRegions(agreed.layout.regions, hashes) }]);
 }
 
 /**

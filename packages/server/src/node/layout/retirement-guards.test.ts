@@ -25,7 +25,7 @@ function retire(situation: Partial<typeof LOST> = {}) {
     node: 'eu-1',
     storeName: 'eu',
     layout: { unreachable: unreachableFromEu },
-    applied: vector({ 'ap.c': 1 }),
+    claims: vector({ 'ap.c': 1 }),
   };
   const context = stub<NodeContext>({
     self: { store: 'us', node: 'us-1' },
@@ -35,12 +35,12 @@ function retire(situation: Partial<typeof LOST> = {}) {
     peers: { all: () => [eu], isLive: () => isEuLive, isStoreLive: () => isLive },
     catalog: {
       all: () => [{ name: 'shop' }],
-      replicasAt: (_namespace, _partition, side) => replicasOn(...(side === 'after' ? laterHolders : holders)),
+      replicasOfPartition: (_namespace, _partition, side) => replicasOn(...(side === 'after' ? laterHolders : holders)),
       layout: { isRetiredAndAway: (name) => name === 'retired' },
     },
   });
   const agreement = stub<LayoutAgreement>({
-    agreed: async () => agreed,
+    ensureAgreedLayout: async () => agreed,
     change: async (_options, next) => next(agreed),
   });
   return retireStore(context, agreement, stub<KnownStores>({ idOf: () => 'ap.a' }), wanted, optionsOf());

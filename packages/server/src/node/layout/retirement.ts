@@ -1,6 +1,6 @@
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { type NodeName, type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
-import { type LayoutDefinition, withRetired } from '@meridian/core/cluster/definitions/layout-definition';
+import { type LayoutDefinition, withStoreRetired } from '@meridian/core/cluster/definitions/layout-definition';
 import type { RequestOptions } from '../service/request.ts';
 import { namespacesLostWith } from '../store/catalog/only-replicas.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -37,7 +37,7 @@ export async function retireStore(
   const store = stores.find((name) => name === requestedName);
   if (store === undefined)
     throw invalidBody(`The layout has no store "${requestedName}". Its stores are ${stores.join(', ')}.`);
-  const agreed = await agreement.agreed(options);
+  const agreed = await agreement.ensureAgreedLayout(options);
   rejectLive(context, store);
   rejectOnlyHolder(context, store);
   const changing = agreement.change(options, (currentLayout = agreed) => {
@@ -46,7 +46,7 @@ export async function retireStore(
     );
     return isAlreadyRetired
       ? undefined
-      : withRetired(currentLayout, store, knownIdsOf(context, knownStores, store), clusterClock.wallMs());
+      : withStoreRetired(currentLayout, store, knownIdsOf(context, knownStores, store), clusterClock.wallMs());
   });
   return (await changing.catch((error: unknown) => rejectWithAdvice(error, store))) ?? catalog.layout.latest ?? agreed;
 }
@@ -108,7 +108,7 @@ function knownIdsOf(
 ): ReadonlySet<StoreId> {
   const recordedId = knownStores.idOf(store);
   const ids = new Set<StoreId>(recordedId === undefined ? [] : [recordedId]);
-  for (const claims of [appliedSequences.claims(), ...[...peers.all()].map(({ applied }) => applied)])
+  for (const claims of [appliedSequences.claims(), ...[...peers.all()].map(({ claims: applied }) => applied)])
     for (const id of claims.keys()) if (storeNameOf(id) === store) ids.add(id);
   return ids;
 }

@@ -8,7 +8,7 @@ it('a retired store takes one new id, enters it in the layout, and only then ask
   onStore(async ({ store, clock, time }) => {
     const events: string[] = [];
     let isOwner = false;
-    const renewRetired = vi.fn().mockImplementation((then) => {
+    const takeNewIdAfterRetirement = vi.fn().mockImplementation((then) => {
       events.push('new id');
       then();
     });
@@ -19,9 +19,9 @@ it('a retired store takes one new id, enters it in the layout, and only then ask
     const { job } = new ReturnedStore(
       { store, clock, log: SILENT_LOG, catalog: stub({ layout: { latest } }) },
       stub({
-        identity: { renewRetired },
+        identity: { takeNewIdAfterRetirement },
         agreement: { change },
-        linkOwner: { isDoneHere: () => isOwner },
+        linkOwner: { isTaskAssignedHere: () => isOwner },
         followAllAgain: () => void events.push('follow'),
       }),
     );

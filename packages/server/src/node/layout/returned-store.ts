@@ -1,7 +1,11 @@
 import type { StoreId } from '@meridian/core/base/ids';
-import { type RetiredStore, retirementOf, withReturned } from '@meridian/core/cluster/definitions/layout-definition';
+import {
+  findRetirement,
+  type RetiredStore,
+  withStoreReturned,
+} from '@meridian/core/cluster/definitions/layout-definition';
 import type { LinkOwner } from '../replication/link-owner.ts';
-import { Job, type PassEnd } from '../runtime/job.ts';
+import { Job, type PassResult } from '../runtime/job.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { StoreIdentity } from '../store/identity/identity.ts';
 import type { LayoutAgreement } from './layout-agreement.ts';
@@ -41,21 +45,21 @@ export class ReturnedStore {
     this.#collaborators = collaborators;
     this.job = new Job(context, {
       name: 'store-return',
-      isDue: () => this.#retirement() !== undefined && collaborators.linkOwner.isDoneHere(TASK),
+      isDue: () => this.#retirement() !== undefined && collaborators.linkOwner.isTaskAssignedHere(TASK),
       pass: () => this.#pass(),
     });
   }
 
   #retirement(): RetiredStore | undefined {
     const { catalog, store } = this.#context;
-    return retirementOf(catalog.layout.latest, store.id);
+    return findRetirement(catalog.layout.latest, store.id);
   }
 
-  async #pass(): Promise<PassEnd> {
+  async #pass(): Promise<PassResult> {
     const { store } = this.#context;
     const retirement = this.#retirement();
     if (retirement && store.metadataEntry(METADATA_NAME) !== metadataValueOf(retirement, store.id)) {
-      this.#collaborators.identity.renewRetired(() =>
+      this.#collaborators.identity.takeNewIdAfterRetirement(() =>
         store.setMetadataEntry(METADATA_NAME, metadataValueOf(retirement, store.id)),
       );
       return { isUnfinished: true };
@@ -74,7 +78,7 @@ export class ReturnedStore {
     const { id } = store;
     await this.#collaborators.agreement.change(
       options,
-      (currentLayout) => currentLayout && withReturned(currentLayout, id),
+      (currentLayout) => currentLayout && withStoreReturned(currentLayout, id),
     );
     log.info({ event: 'layout.store_returned', store: id }, 'this retired store has rejoined the layout');
     this.#collaborators.followAllAgain();

@@ -15,7 +15,7 @@ it.each([
   ],
   [
     'that waits for something else says so',
-    { rejection: 'it is fenced' },
+    { readRejectionReason: 'it is fenced' },
     {},
     [expect.stringContaining('it is fenced')],
   ],
@@ -29,8 +29,13 @@ it.each([
   const context = stub<NodeContext>({
     status,
     self: { node: 'us-1' },
-    emptyStart: { skip: starting('skipped') },
-    membership: { isUnconfirmed: false, ...membership, confirm: starting('confirmed'), bothClusters: () => 'x' },
+    emptyStart: { skipWait: starting('skipped') },
+    membership: {
+      isUnconfirmed: false,
+      ...membership,
+      confirm: starting('confirmed'),
+      describeClusterMismatch: () => 'x',
+    },
   });
   events.push(
     await startAlone(context).then(

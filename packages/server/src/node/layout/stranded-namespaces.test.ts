@@ -1,9 +1,9 @@
-import { dropped } from '@meridian/core/cluster/definitions/namespace-changes';
+import { definitionAfterDrop } from '@meridian/core/cluster/definitions/namespace-changes';
 import { DEFAULT_DEFINITION } from '@meridian/core/cluster/definitions/namespace-definition';
 import type { LayoutPhase } from '@meridian/core/cluster/placement/layout-phases';
 import { expect, it } from 'vitest';
 import { layoutOf } from '../cluster.testing.ts';
-import { isStrandedBy } from './stranded-namespaces.ts';
+import { isDefinitionStranded } from './stranded-namespaces.ts';
 
 /** The region ap replaces eu. */
 const changeIn = (phase: LayoutPhase) => ({
@@ -25,7 +25,11 @@ it.each([
   'a namespace in %s is at risk in phase %s: %s, and if it is dropped: %s',
   (region, phase, ifLive, ifDropped) => {
     const shop = { ...DEFAULT_DEFINITION, placement: { [region]: 1 } };
-    const definitions = [shop, dropped(shop, 0, 1_000), dropped(shop, 0, 0)];
-    expect(definitions.map((one) => isStrandedBy('shop', one, changeIn(phase)))).toEqual([ifLive, ifDropped, false]);
+    const definitions = [shop, definitionAfterDrop(shop, 0, 1_000), definitionAfterDrop(shop, 0, 0)];
+    expect(definitions.map((one) => isDefinitionStranded('shop', one, changeIn(phase)))).toEqual([
+      ifLive,
+      ifDropped,
+      false,
+    ]);
   },
 );

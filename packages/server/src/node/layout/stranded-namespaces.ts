@@ -3,10 +3,10 @@
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { type NamespaceId, plainKeyOf, type RecordKey } from '@meridian/core/base/ids';
-import { placedIn, type RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
+import { effectivePlacement, type RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
 import {
   type Definition,
-  isNamespaceKey,
+  isNamespaceDefinitionKey,
   namespaceIdFor,
 } from '@meridian/core/cluster/definitions/namespace-definition';
 import { hasReplicas, type Placement } from '@meridian/core/cluster/placement/layout';
@@ -22,28 +22,28 @@ const NEW_LAYOUT_ONLY_PHASES: ReadonlySet<LayoutPhase> = new Set(['switched', 'c
  * Whether a layout change would "strand" a namespace: leave it without replicas in some phase. There are two cases:
  * - The change removes all of the namespace's regions, so its data would be lost.
  * - All of its regions are only being added by this change, so it would be unusable until the new replicas take over.
- * `definedPlacement` is the placement in the namespace's definition. `placedIn` applies any later move of the
+ * `definedPlacement` is the placement in the namespace's definition. `effectivePlacement` applies any later move of the
  * namespace, and returns the old placement as `movingFrom` while the namespace is being moved.
  */
 export function isStranded(id: NamespaceId, definedPlacement: Placement, running: RunningLayout): boolean {
   const { phase, before, after } = running;
   if (phase === 'stable') return false;
-  const { placement, movingFrom = placement } = placedIn(running, id, definedPlacement);
+  const { placement, movingFrom = placement } = effectivePlacement(running, id, definedPlacement);
   return !hasReplicas(placement, after) || (!NEW_LAYOUT_ONLY_PHASES.has(phase) && !hasReplicas(movingFrom, before));
 }
 
 /** Returns the check that a Paxos acceptor applies to each value. The check rejects a namespace that the running change would strand. */
-export function strandsNothingIn(catalog: Catalog): (key: RecordKey, value: RegisterValue | null) => boolean {
+export function buildStrandingGuard(catalog: Catalog): (key: RecordKey, value: RegisterValue | null) => boolean {
   return (key, value) => {
     const { isChanging, latest } = catalog.layout;
-    return !isChanging || !latest?.running || !definesStranded(key, value, latest.running);
+    return !isChanging || !latest?.running || !definesStrandedNamespace(key, value, latest.running);
   };
 }
 
 /** Whether this catalog entry defines a namespace that the running layout change would leave without replicas. */
-export function definesStranded(key: RecordKey, value: RegisterValue | null, running: RunningLayout): boolean {
-  if (!value?.body || !isNamespaceKey(key)) return false;
-  return isStrandedBy(plainKeyOf(key), JSON.parse(new TextDecoder().decode(value.body)) as Definition, running);
+export function definesStrandedNamespace(key: RecordKey, value: RegisterValue | null, running: RunningLayout): boolean {
+  if (!value?.body || !isNamespaceDefinitionKey(key)) return false;
+  return isDefinitionStranded(plainKeyOf(key), JSON.parse(new TextDecoder().decode(value.body)) as Definition, running);
 }
 
 /**
@@ -51,8 +51,8 @@ export function definesStranded(key: RecordKey, value: RegisterValue | null, run
  * restored. It is false for a namespace that had no replicas even before the change, which can happen
  * if an operator has removed its regions from the cluster files.
  */
-export function losesDropped(id: NamespaceId, definedPlacement: Placement, running: RunningLayout): boolean {
-  const { placement, movingFrom = placement } = placedIn(running, id, definedPlacement);
+export function strandsDroppedNamespace(id: NamespaceId, definedPlacement: Placement, running: RunningLayout): boolean {
+  const { placement, movingFrom = placement } = effectivePlacement(running, id, definedPlacement);
   return (
     running.phase !== 'stable' && hasReplicas(movingFrom, running.before) && !hasReplicas(placement, running.after)
   );
@@ -62,10 +62,10 @@ export function losesDropped(id: NamespaceId, definedPlacement: Placement, runni
  * Whether the change would strand the namespace, or a dropped one of the same name that can still be restored (`kept`).
  * Each namespace that has had the name is a *generation*, with its own id.
  */
-export function isStrandedBy(name: string, definition: Definition, running: RunningLayout): boolean {
+export function isDefinitionStranded(name: string, definition: Definition, running: RunningLayout): boolean {
   const { isDropped, generation, placement, kept = [] } = definition;
   if (!isDropped && isStranded(namespaceIdFor(name, generation), placement, running)) return true;
-  return kept.some((drop) => losesDropped(namespaceIdFor(name, drop.generation), drop.placement, running));
+  return kept.some((drop) => strandsDroppedNamespace(namespaceIdFor(name, drop.generation), drop.placement, running));
 }
 
 /** @throws LAYOUT_CONFLICT if a new layout leaves a namespace without replicas. Dropped namespaces count as long as they can be restored */
@@ -74,13 +74,15 @@ export function rejectStranded(
   isStrandedNow: (namespace: Namespace, isDropped: boolean) => boolean,
 ): void {
   const liveIds = new Set(catalog.all().map(({ id }) => id));
-  const stranded = catalog.held().filter((namespace) => isStrandedNow(namespace, !liveIds.has(namespace.id)));
+  const stranded = catalog
+    .retainedNamespaces()
+    .filter((namespace) => isStrandedNow(namespace, !liveIds.has(namespace.id)));
   if (stranded.length === 0) return;
   const labels = stranded.map(({ id, name }) => (liveIds.has(id) ? name : `${name} (dropped)`));
   const namespaces = [...new Set(stranded.map(({ name }) => name))];
-  throw new MeridianError('LAYOUT_CONFLICT', strandedText(labels), { namespaces });
+  throw new MeridianError('LAYOUT_CONFLICT', formatStrandedMessage(labels), { namespaces });
 }
 
-export function strandedText(names: readonly string[]): string {
+export function formatStrandedMessage(names: readonly string[]): string {
   return `The new layout would leave these namespaces without replicas: ${names.join(', ')}. Keep a region of each, or move them first with "meridian namespace create NAME --update --placement". To delete one other than default for good: meridian namespace drop NAME --purge`;
 }

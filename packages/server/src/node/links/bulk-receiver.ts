@@ -17,7 +17,7 @@ interface IncompleteMessage {
   readonly flow: number;
   readonly bytes: Uint8Array;
   /** How many of the bytes have arrived. */
-  filled: number;
+  receivedBytes: number;
 }
 
 /** The receiving end of the bulk lane of one connection. Reassembles fragments, and tracks which flows have more data coming. */
@@ -45,15 +45,15 @@ export class BulkReceiver {
     const message =
       this.#incompleteMessages.get(messageNumber) ??
       (offset === 0 ? this.#begin(flow, messageNumber, length) : undefined);
-    if (!message || (length > 0 && offset < message.filled)) return undefined;
+    if (!message || (length > 0 && offset < message.receivedBytes)) return undefined;
     // The sender cancels a message with a fragment whose `length` is 0. Also drop the message if a fragment is missing.
-    if (length !== message.bytes.length || offset > message.filled || offset + part.length > length) {
+    if (length !== message.bytes.length || offset > message.receivedBytes || offset + part.length > length) {
       this.#drop(messageNumber);
       return undefined;
     }
     message.bytes.set(part, offset);
-    message.filled += part.length;
-    if (message.filled < length) return undefined;
+    message.receivedBytes += part.length;
+    if (message.receivedBytes < length) return undefined;
     this.#drop(messageNumber);
     return message.bytes;
   }
@@ -68,7 +68,7 @@ export class BulkReceiver {
     if (length === 0 || length > MESSAGE_BYTES_MAX) return undefined;
     for (const oldest of this.#incompleteMessages.keys())
       if (this.#reservedBytes + length > BYTES_MAX) this.#drop(oldest);
-    const message = { flow, bytes: new Uint8Array(length), filled: 0 };
+    const message = { flow, bytes: new Uint8Array(length), receivedBytes: 0 };
     this.#incompleteMessages.set(messageNumber, message);
     this.#reservedBytes += length;
     return message;

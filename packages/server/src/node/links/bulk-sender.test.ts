@@ -13,10 +13,10 @@ function lane(clock: Clock = manualClock(), bytesPerMsMax = Number.POSITIVE_INFI
   const sent = { bytes: 0, messages: [] as Message[] };
   const sender = new BulkSender({
     clock,
-    isFar: true,
+    isInOtherRegion: true,
     bytesPerMsMax,
     codec: stub({ pack: () => new Uint8Array(100 * KIB) }),
-    onStreamMoved: () => {},
+    onStreamQueueShrunk: () => {},
     send: (message, _lane, _traffic, bytes = 0) => {
       sent.bytes += bytes;
       sent.messages.push(message);
@@ -65,6 +65,6 @@ describe('the bulk lane', () => {
       await time.sleep(3_000);
       sender.stop();
       await time.sleep(3_000);
-      expect([sent.bytes, sender.queuedBytes(), transfer?.isMoving]).toEqual([30 * KIB, 0, false]);
+      expect([sent.bytes, sender.queuedBytes(), transfer?.isPending]).toEqual([30 * KIB, 0, false]);
     }));
 });

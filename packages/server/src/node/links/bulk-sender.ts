@@ -34,7 +34,7 @@ export interface Transfer {
   /** Whether any part of the message has been sent. */
   readonly hasBegun: boolean;
   /** Whether the message is still queued or in flight. */
-  readonly isMoving: boolean;
+  readonly isPending: boolean;
   /** Drops the part that is still unsent. Returns `true` if there was one: the peer then never receives the message. */
   cancel(): boolean;
 }
@@ -43,12 +43,12 @@ export interface BulkSenderDependencies {
   readonly clock: Clock;
   readonly codec: MessageCodec;
   /** Whether the peer is in another region. */
-  readonly isFar: boolean;
+  readonly isInOtherRegion: boolean;
   /** The bandwidth cap that the operator has set. */
   readonly bytesPerMsMax: number;
   send(message: Message, lane: Lane, traffic: Traffic, bytes?: number): void;
   /** Called when the replication stream's queued bytes have decreased. */
-  onStreamMoved(): void;
+  onStreamQueueShrunk(): void;
 }
 
 interface QueuedMessage {
@@ -61,7 +61,7 @@ interface QueuedMessage {
   content: Message | Uint8Array | undefined;
   sentBytes: number;
   /** The lane's count of sent bytes after this message's last fragment. */
-  endsAt: number;
+  endOffset: number;
 }
 
 /**
@@ -93,23 +93,23 @@ export class BulkSender {
   #cancelCapTimer: CancelTimer | undefined;
   #hasWaitedThisTick = false;
   /** The number of consecutive ticks in which data had to wait for the link. */
-  fullTicks = 0;
+  saturatedTicks = 0;
   /** The number of consecutive ticks in which data was in flight and none was acknowledged. */
   stuckTicks = 0;
 
   constructor(dependencies: BulkSenderDependencies) {
     this.#dependencies = dependencies;
-    this.#window = dependencies.isFar ? new SendWindow() : undefined;
+    this.#window = dependencies.isInOtherRegion ? new SendWindow() : undefined;
     this.#beganAtMs = dependencies.clock.monotonicMs();
   }
 
   /** The measured send window. `undefined` within a region, where the window is fixed. */
-  get measuredBytes(): number | undefined {
+  get measuredWindowBytes(): number | undefined {
     return this.#window?.bytes;
   }
 
   get #windowBytes(): number {
-    return this.measuredBytes ?? NEAR_WINDOW_BYTES;
+    return this.measuredWindowBytes ?? NEAR_WINDOW_BYTES;
   }
 
   /** The queued bytes of one flow, or of all flows. */
@@ -142,7 +142,7 @@ export class BulkSender {
       bytes,
       content: message,
       sentBytes: 0,
-      endsAt: 0,
+      endOffset: 0,
     };
     const id = flow + FLOWS.length * sizeClass;
     const queue = this.#queues.get(id);
@@ -150,12 +150,12 @@ export class BulkSender {
     else this.#queues.set(id, [queued]);
     this.#adjustQueuedBytes(queued, bytes);
     this.#sendQueued();
-    const isMoving = (): boolean => queued.content !== undefined || queued.endsAt > this.#receivedBytes;
+    const isMoving = (): boolean => queued.content !== undefined || queued.endOffset > this.#receivedBytes;
     return {
       get hasBegun() {
         return queued.sentBytes > 0;
       },
-      get isMoving() {
+      get isPending() {
         return isMoving();
       },
       cancel: () => this.#cancel(id, queued),
@@ -190,14 +190,14 @@ export class BulkSender {
     const flows = FLOWS.filter((flow) => this.#hasBacklog(flow));
     if (flows.length > 0) this.#dependencies.send([BACKLOG, flows], 'urgent', 'heartbeat');
     this.#endsAtLastTick = [...this.#endsAt];
-    this.fullTicks = this.#hasWaitedThisTick ? this.fullTicks + 1 : 0;
+    this.saturatedTicks = this.#hasWaitedThisTick ? this.saturatedTicks + 1 : 0;
     this.#hasWaitedThisTick = this.#queues.size > 0;
     if (this.#sentBytes > this.#receivedBytes) this.stuckTicks += 1;
     if (this.#sentBytes > this.#receivedBytes || ++this.#idleTicks >= IDLE_TICKS) this.#sendMark();
   }
 
   /** Sends a mark now, if data has been sent since the last one. */
-  markSent(): void {
+  sendMarkIfNeeded(): void {
     if (this.#sentBytes > this.#markedBytes) this.#sendMark();
   }
 
@@ -212,7 +212,7 @@ export class BulkSender {
   #sendQueuedAndNotify(): void {
     const queuedBytesBefore = this.queuedBytes(FLOW.stream);
     this.#sendQueued();
-    if (this.queuedBytes(FLOW.stream) < queuedBytesBefore) this.#dependencies.onStreamMoved();
+    if (this.queuedBytes(FLOW.stream) < queuedBytesBefore) this.#dependencies.onStreamQueueShrunk();
   }
 
   #sendQueued(): void {
@@ -266,7 +266,7 @@ export class BulkSender {
     this.#dependencies.send(message, 'bulk', queued.traffic, bytes);
     queued.sentBytes += bytes;
     this.#sentBytes += bytes;
-    queued.endsAt = this.#sentBytes;
+    queued.endOffset = this.#sentBytes;
     this.#endsAt[queued.flow] = this.#sentBytes;
     this.#window?.onSent(this.#sentBytes - this.#receivedBytes);
     this.#capFreeAtMs = Math.max(this.#capFreeAtMs, clock.monotonicMs() - BURST_MS) + bytes / bytesPerMsMax;

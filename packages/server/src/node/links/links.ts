@@ -24,7 +24,7 @@ import { type LinkLimits, PING_MS } from '../runtime/limits.ts';
 import { type LinkStatus, TRAFFIC, type Traffic } from '../service/status.ts';
 import { BulkReceiver } from './bulk-receiver.ts';
 import { BulkSender, type Transfer } from './bulk-sender.ts';
-import { FLOW, type Flow, flowOf, trafficOf } from './traffic.ts';
+import { FLOW, type Flow, flowOf, trafficCategoryOf } from './traffic.ts';
 
 /**
  * Within a region, calls up to this size use the urgent lane. Their transmission time is negligible
@@ -39,7 +39,7 @@ const STUCK_TICKS = 4;
 const RATE_SMOOTHING = 0.25;
 
 /** The `Transfer` of an urgent message, which is complete as soon as it is sent. */
-const COMPLETED_TRANSFER: Transfer = { hasBegun: true, isMoving: false, cancel: () => false };
+const COMPLETED_TRANSFER: Transfer = { hasBegun: true, isPending: false, cancel: () => false };
 
 export interface LinkDependencies {
   readonly transport: Transport;
@@ -48,7 +48,7 @@ export interface LinkDependencies {
   readonly log: Log;
   readonly limits: LinkLimits;
   /** Whether the node is in another region. A node in this region is called *near*. */
-  readonly isFar: (node: NodeName) => boolean;
+  readonly isInOtherRegion: (node: NodeName) => boolean;
 }
 
 /** Counters of the data sent to one peer since this node started. */
@@ -121,11 +121,11 @@ export class Links {
 
   /** Returns `false` if the peer is not connected, or its queue is full. `true` does not guarantee delivery. */
   send(to: NodeName, message: Message): boolean {
-    return this.transfer(to, message, trafficOf(message)) !== undefined;
+    return this.sendTracked(to, message, trafficCategoryOf(message)) !== undefined;
   }
 
   /** Like `send`, but returns a handle with which the caller can track or cancel the message. */
-  transfer(to: NodeName, message: Message, traffic: Traffic): Transfer | undefined {
+  sendTracked(to: NodeName, message: Message, traffic: Traffic): Transfer | undefined {
     const bytes = messageBytes(message);
     const bulk = this.#bulk.get(to);
     const flow = bulk && flowOf(message, bytes > bulk.urgentBytesMax);
@@ -151,8 +151,8 @@ export class Links {
   }
 
   /** The approximate bandwidth-delay product of the link to a peer in another region, or 0 if it is not measured. */
-  measuredBytes(node: NodeName): number {
-    return this.#bulk.get(node)?.sender.measuredBytes ?? 0;
+  measuredWindowBytes(node: NodeName): number {
+    return this.#bulk.get(node)?.sender.measuredWindowBytes ?? 0;
   }
 
   /** Whether messages of this flow are queued for the link to the peer, or are not yet acknowledged. */
@@ -162,7 +162,7 @@ export class Links {
 
   /** Asks the peer immediately, instead of at the next tick, to acknowledge the bulk data that was sent to it. */
   requestConfirmation(node: NodeName): void {
-    this.#bulk.get(node)?.sender.markSent();
+    this.#bulk.get(node)?.sender.sendMarkIfNeeded();
   }
 
   /** Whether messages of this flow from the peer are delayed by the link. They are not lost, so they must not be requested again. */
@@ -180,9 +180,9 @@ export class Links {
   }
 
   /** Whether large calls or their responses are delayed by a link, in either direction. */
-  get hasLargeCalls(): boolean {
+  get hasDelayedLargeCalls(): boolean {
     return [...this.#bulk.values()].some(({ sender, receiver }) =>
-      [FLOW.requests, FLOW.answers].some((flow) => receiver.isArriving(flow) || sender.queuedBytes(flow) > 0),
+      [FLOW.requests, FLOW.responses].some((flow) => receiver.isArriving(flow) || sender.queuedBytes(flow) > 0),
     );
   }
 
@@ -192,7 +192,7 @@ export class Links {
       sentBytes: { ...sentBytes },
       bytesPerSecond: Math.round(bytesPerSecond),
       queuedBytes: this.queuedBytes(node),
-      ...this.troubleOf(node),
+      ...this.healthOf(node),
     };
   }
 
@@ -200,11 +200,11 @@ export class Links {
    * For how long the link has been saturated (0 if it is not), which node relays its traffic (`via`, or `null` if it
    * is direct), and whether the transport reports it as failing.
    */
-  troubleOf(node: NodeName): Pick<LinkStatus, 'fullForMs' | 'via' | 'isFailing'> {
-    const fullTicks = this.#bulk.get(node)?.sender.fullTicks ?? 0;
+  healthOf(node: NodeName): Pick<LinkStatus, 'fullForMs' | 'via' | 'isFailing'> {
+    const fullTicks = this.#bulk.get(node)?.sender.saturatedTicks ?? 0;
     return {
       fullForMs: fullTicks >= SATURATED_TICKS ? fullTicks * PING_MS : 0,
-      via: this.#dependencies.transport.detourTo(node) ?? null,
+      via: this.#dependencies.transport.relayTo(node) ?? null,
       isFailing: this.#dependencies.transport.isFailing?.(node) ?? false,
     };
   }
@@ -220,23 +220,25 @@ export class Links {
     }
   }
 
-  #createBulkLane(node: NodeName, onStreamMoved: () => void): BulkLane {
+  #createBulkLane(node: NodeName, onStreamQueueShrunk: () => void): BulkLane {
     const { clock, codec, limits } = this.#dependencies;
-    const isFar = this.#dependencies.isFar(node);
+    const isInOtherRegion = this.#dependencies.isInOtherRegion(node);
     const sender = new BulkSender({
       clock,
       codec,
-      isFar,
+      isInOtherRegion,
       bytesPerMsMax:
-        isFar && limits.bulkBytesPerSecondMax ? limits.bulkBytesPerSecondMax / 1_000 : Number.POSITIVE_INFINITY,
+        isInOtherRegion && limits.bulkBytesPerSecondMax
+          ? limits.bulkBytesPerSecondMax / 1_000
+          : Number.POSITIVE_INFINITY,
       send: (message, lane, traffic, bytes = messageBytes(message)) =>
         this.#sendNow(node, message, lane, traffic, bytes),
-      onStreamMoved,
+      onStreamQueueShrunk,
     });
     return {
       sender,
       receiver: new BulkReceiver(),
-      urgentBytesMax: isFar ? limits.urgentBytesMax : NEAR_URGENT_BYTES_MAX,
+      urgentBytesMax: isInOtherRegion ? limits.urgentBytesMax : NEAR_URGENT_BYTES_MAX,
     };
   }
 

@@ -8,7 +8,7 @@ import * as wire from '@meridian/core/protocol/messages';
 import type { Traffic } from '../service/status.ts';
 
 /** The traffic category of a call and its response. */
-export function trafficOfCall(call: calls.Call): Traffic {
+export function trafficCategoryOfCall(call: calls.Call): Traffic {
   switch (call[KIND]) {
     case calls.MERGE:
       return 'replication';
@@ -35,10 +35,10 @@ export function trafficOfCall(call: calls.Call): Traffic {
 }
 
 /** The traffic category of a message. A response does not identify the kind of its call, so its sender should supply the category. */
-export function trafficOf(message: wire.Message): Traffic {
+export function trafficCategoryOf(message: wire.Message): Traffic {
   switch (message[KIND]) {
     case wire.REQUEST:
-      return trafficOfCall(message[wire.REQUEST_FIELD.call]);
+      return trafficCategoryOfCall(message[wire.REQUEST_FIELD.call]);
     case wire.RESPONSE:
     case wire.CANCEL:
       return 'requests';
@@ -62,7 +62,7 @@ export function trafficOf(message: wire.Message): Traffic {
  * The flows that share the bulk lane. Messages of the replication stream keep their order, and so do
  * channel messages. A short request or response may overtake a long one.
  */
-export const FLOW = { stream: 0, channels: 1, requests: 2, answers: 3 } as const;
+export const FLOW = { stream: 0, channels: 1, requests: 2, responses: 3 } as const;
 export type Flow = (typeof FLOW)[keyof typeof FLOW];
 export const FLOWS: readonly Flow[] = Object.values(FLOW);
 
@@ -72,5 +72,5 @@ export function flowOf([kind]: wire.Message, isLarge: boolean): Flow | undefined
   if (kind === wire.PUBLISHED) return FLOW.channels;
   if (!isLarge) return undefined;
   if (kind === wire.REQUEST) return FLOW.requests;
-  return kind === wire.RESPONSE ? FLOW.answers : undefined;
+  return kind === wire.RESPONSE ? FLOW.responses : undefined;
 }

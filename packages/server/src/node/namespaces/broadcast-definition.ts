@@ -11,7 +11,7 @@ type Dependencies = Pick<NodeContext, 'calls' | 'clock' | 'peers'>;
 /**
  * The maximum wait for a node to confirm a new definition. After it the node is treated as unreachable
  * even if it still sends pings, so that one broken disk cannot block all changes. It is longer than
- * `SUSPECT_MS`, so a node that really is unreachable has been detected by then.
+ * `PEER_TIMEOUT_MS`, so a node that really is unreachable has been detected by then.
  */
 const CONFIRM_MS_MAX = 3_000;
 /** The timeout of one attempt, in addition to two round trips. */
@@ -35,7 +35,7 @@ export async function broadcastDefinition(
   row: RowToMerge,
   request: RunningRequest,
 ): Promise<void> {
-  const deadline = request.deadline.share(1, CONFIRM_MS_MAX);
+  const deadline = request.deadline.subDeadline(1, CONFIRM_MS_MAX);
   const others = [...context.peers.all()];
   const confirmed = await Promise.all(
     others.map((peer) => sendToNode(context, peer, row, request.requestId, deadline)),

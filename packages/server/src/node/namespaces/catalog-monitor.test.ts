@@ -73,7 +73,7 @@ describe('a node whose definitions differ from those of 26 peers', () => {
     const reads: PromiseWithResolvers<void>[] = [];
     const context = stub<NodeContext>({
       catalog: { fingerprint: 0 },
-      peers: { count: 26, listen: () => () => undefined },
+      peers: { count: 26, setPeerReturnListener: () => () => undefined },
       sleeps: { uptimeMs: () => 0 },
       store: { isNew: false },
     });

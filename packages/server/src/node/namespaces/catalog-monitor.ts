@@ -5,13 +5,16 @@ import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
 import type { Peer } from '../cluster/peer.ts';
 import { Deadline } from '../runtime/deadline.ts';
 import { notReady } from '../runtime/errors.ts';
-import { FIRST_HELLO_MS, PING_MS, SILENCE_MS } from '../runtime/limits.ts';
+import { CATALOG_STALE_AFTER_MS, PING_MS, STARTUP_HELLO_WAIT_MS } from '../runtime/limits.ts';
 import { sleep } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
-import { untilReady } from '../store/health/readiness.ts';
+import { untilReadyToVote } from '../store/health/readiness.ts';
 import type { Namespaces } from './namespaces.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'peers' | 'sleeps' | 'store' | 'askToWrite'>;
+type Dependencies = Pick<
+  NodeContext,
+  'calls' | 'catalog' | 'clock' | 'peers' | 'sleeps' | 'store' | 'waitUntilWritable'
+>;
 
 const READ_TIMEOUT_MS = 5_000;
 /**
@@ -62,12 +65,12 @@ export class CatalogMonitor {
     this.#tickedAtMs = context.sleeps.uptimeMs();
     // A peer that was silent may have changed a namespace meanwhile. A new store ignores its first contact with each peer, because it has
     // no definitions yet that could be outdated. At a first contact, `silentMs` is infinite.
-    context.peers.listen(
+    context.peers.setPeerReturnListener(
       (silentMs) => (silentMs < Number.POSITIVE_INFINITY || !context.store.isNew) && this.#onInterruption(),
     );
     this.#isDefaultUnverified = context.store.isNew;
     if (this.#isDefaultUnverified && context.peers.count > 0)
-      this.#firstPingWait = { came: Promise.withResolvers(), untilMs: this.#tickedAtMs + FIRST_HELLO_MS };
+      this.#firstPingWait = { came: Promise.withResolvers(), untilMs: this.#tickedAtMs + STARTUP_HELLO_WAIT_MS };
   }
 
   /**
@@ -93,7 +96,7 @@ export class CatalogMonitor {
 
   /** Whether the process, or its whole machine, was suspended: the last tick is then overdue. */
   #wasSuspended(nowMs: number): boolean {
-    return nowMs - this.#tickedAtMs >= PING_MS + SILENCE_MS;
+    return nowMs - this.#tickedAtMs >= PING_MS + CATALOG_STALE_AFTER_MS;
   }
 
   /**
@@ -102,7 +105,7 @@ export class CatalogMonitor {
    */
   async untilFresh(deadline: Deadline): Promise<void> {
     await deadline
-      .share(1 / 2)
+      .subDeadline(1 / 2)
       .race(this.#startOrJoinReread(), notReady)
       .catch(() => undefined);
   }
@@ -132,7 +135,7 @@ export class CatalogMonitor {
       interruptionsAtRead = this.#interruptions;
       try {
         // Wait until the node is ready. Before that, it has had no contact with any peer that it could ask.
-        await untilReady(this.#context, new Deadline(clock, ASK_MS_MAX), notReady);
+        await untilReadyToVote(this.#context, new Deadline(clock, ASK_MS_MAX), notReady);
         await this.#namespaces.refreshAll({ requestId: REQUEST_ID, timeoutMs: ASK_MS_MAX, level: 'strong' });
       } catch {
         // No majority responded, so this node is still disconnected. It refreshes again when the next peer reconnects.

@@ -8,7 +8,7 @@ import type { RegisterValue } from '@meridian/core/consensus/paxos/register';
 import type { RowToMerge } from '../store/rows/merge-rows.ts';
 
 /** Builds the row of a register in which `value` was chosen with `ballot`. Any replica can merge this row into its store. */
-export function chosenRow(key: RecordKey, ballot: Ballot, value: RegisterValue | null): RowToMerge {
+export function buildChosenValueRow(key: RecordKey, ballot: Ballot, value: RegisterValue | null): RowToMerge {
   const chosen = { ballot, value };
   // `isHearsay` would mark the accepted value as copied from other replicas after a disk loss, and so not as a vote.
   return { key, bytes: encodeRegister({ promised: ballot, accepted: chosen, committed: chosen, isHearsay: false }) };
@@ -19,8 +19,8 @@ export function chosenRow(key: RecordKey, ballot: Ballot, value: RegisterValue |
  * chosen. Undecided proposals are omitted. The Paxos promise is omitted too, because a store that copied it would reject even
  * the proposer that received the promise. Rows that are not registers are returned unchanged.
  */
-export function withoutPromises({ key, bytes }: RowToMerge): RowToMerge | undefined {
+export function reduceToChosenValue({ key, bytes }: RowToMerge): RowToMerge | undefined {
   if (!isRegisterBytes(bytes)) return { key, bytes };
   const { committed } = decodeRegister(bytes);
-  return committed && chosenRow(key, committed.ballot, committed.value);
+  return committed && buildChosenValueRow(key, committed.ballot, committed.value);
 }

@@ -1,15 +1,15 @@
-import { LAYOUT_NAME } from '@meridian/core/cluster/definitions/layout-definition';
+import { LAYOUT_DEFINITION_NAME } from '@meridian/core/cluster/definitions/layout-definition';
 import { DEFAULT_DEFINITION, type Definition } from '@meridian/core/cluster/definitions/namespace-definition';
 import { defaultPlacement } from '@meridian/core/cluster/placement/default-placement';
 import type { Placement } from '@meridian/core/cluster/placement/layout';
 import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
 import { NEW_DEFAULTS_SINCE, ONE_COPY_PER_MACHINE_SINCE } from '@meridian/core/protocol/protocol';
 import { Job } from '../runtime/job.ts';
-import { isDoneWithin } from '../runtime/timing.ts';
+import { pollUntil } from '../runtime/timing.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { DefinitionRegisters } from './definition-registers.ts';
-import { defaultUnknown } from './namespace-errors.ts';
+import { defaultNotYetKnownError } from './namespace-errors.ts';
 
 type Dependencies = Pick<NodeContext, 'bootstrap' | 'catalog' | 'clock' | 'log' | 'placement' | 'upgrade'>;
 
@@ -51,18 +51,20 @@ export class DefaultNamespace {
    * The placement for a new namespace that specifies none. It becomes part of the agreed definition, so
    * nodes of all releases place the keys identically.
    */
-  get placement(): Placement {
+  get placementForNewNamespace(): Placement {
     if (!this.#usesNewDefaults) return 'all';
     const { catalog, placement, upgrade } = this.#context;
     const regions = catalog.layout.latest?.running?.after ?? placement.layout.regions;
-    // `mayBeMadeSince(version)` is true if no known store was created by a release older than that version.
-    return defaultPlacement(regions, upgrade.mayBeMadeSince(ONE_COPY_PER_MACHINE_SINCE) ? 'machine' : 'store');
+    // `knowsNoStoreOlderThan(version)` is true if no known store was created by a release older than that version.
+    return defaultPlacement(regions, upgrade.knowsNoStoreOlderThan(ONE_COPY_PER_MACHINE_SINCE) ? 'machine' : 'store');
   }
 
   get #isUnsettled(): boolean {
     const { catalog, upgrade } = this.#context;
     return (
-      this.#usesNewDefaults && !catalog.hasDefinitionOf(DEFAULT_NAMESPACE) && upgrade.mayBeMadeSince(NEW_DEFAULTS_SINCE)
+      this.#usesNewDefaults &&
+      !catalog.hasDefinitionOf(DEFAULT_NAMESPACE) &&
+      upgrade.knowsNoStoreOlderThan(NEW_DEFAULTS_SINCE)
     );
   }
 
@@ -89,7 +91,7 @@ export class DefaultNamespace {
   async settle(options: RequestOptions): Promise<void> {
     if (!this.#isUnsettled) return;
     // Version 0 means that no layout has ever been agreed.
-    const isNewCluster = (await this.#definitions.refresh(LAYOUT_NAME, options)).version === 0;
+    const isNewCluster = (await this.#definitions.refresh(LAYOUT_DEFINITION_NAME, options)).version === 0;
     await this.#definitions.change(DEFAULT_NAMESPACE, options, (storedDefinition) => {
       if (storedDefinition || !this.#isUnsettled) return undefined;
       return isNewCluster ? this.#definitionForNewCluster() : DEFAULT_DEFINITION;
@@ -103,7 +105,7 @@ export class DefaultNamespace {
    */
   #definitionForNewCluster(): Definition {
     const generation = this.#context.catalog.hasRegionOfSeveralStores ? 2 : 1;
-    return { ...DEFAULT_DEFINITION, generation, partitionBy: 'tag', placement: this.placement };
+    return { ...DEFAULT_DEFINITION, generation, partitionBy: 'tag', placement: this.placementForNewNamespace };
   }
 
   /** Waits until this node serves requests in `default`. @throws QUORUM_UNAVAILABLE after the timeout */
@@ -115,7 +117,7 @@ export class DefaultNamespace {
       if (this.#isDue()) this.job.run();
       return !catalog.isDefaultWithheld;
     };
-    if (isServed() || (await isDoneWithin(clock, timeoutMs, isServed))) return;
-    throw defaultUnknown();
+    if (isServed() || (await pollUntil(clock, timeoutMs, isServed))) return;
+    throw defaultNotYetKnownError();
   }
 }

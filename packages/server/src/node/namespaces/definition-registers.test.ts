@@ -1,7 +1,7 @@
 import type { ChangeRequest } from '@meridian/core/consensus/paxos/change';
 import { value } from '@meridian/core/consensus/paxos/register.testing';
 import { expect, it } from 'vitest';
-import { definitionBody } from '../store/catalog/stored-definition.ts';
+import { encodeDefinition } from '../store/catalog/stored-definition.ts';
 import { manualClock, stub } from '../store/context.testing.ts';
 import { DefinitionRegisters } from './definition-registers.ts';
 
@@ -16,7 +16,7 @@ it.each<[string, Partial<typeof USUAL>, string[]]>([
 ])('a change of a definition %s', async (_name, given, expected) => {
   const { knownVersion, verdicts, changed } = { ...USUAL, ...given };
   const written: unknown[] = [];
-  const current = () => value(1 + written.length, { body: definitionBody({ is: 'stored' }) });
+  const current = () => value(1 + written.length, { body: encodeDefinition({ is: 'stored' }) });
   const change = async (_target: unknown, { mutation }: ChangeRequest) => {
     const kind = verdicts[written.length] ?? 'changed';
     written.push(mutation.kind === 'put' && mutation.value.body);
@@ -25,10 +25,13 @@ it.each<[string, Partial<typeof USUAL>, string[]]>([
   const registers = new DefinitionRegisters<object>(
     stub({
       clock: manualClock(),
-      catalog: { learn: () => {}, chosen: () => ({ definition: { is: 'known' } as never, version: knownVersion }) },
+      catalog: {
+        learn: () => {},
+        chosenDefinition: () => ({ definition: { is: 'known' } as never, version: knownVersion }),
+      },
     }),
     stub({ read: async () => ({ value: current() }), change }),
   );
   await registers.change('shop', stub({ timeoutMs: 1_000 }), () => changed);
-  expect(written).toEqual(expected.map((is) => definitionBody({ is })));
+  expect(written).toEqual(expected.map((is) => encodeDefinition({ is })));
 });

@@ -2,16 +2,16 @@ import { MeridianError } from '@meridian/core/base/errors';
 import { type Definition, definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
 import { ZERO_BALLOT } from '@meridian/core/consensus/paxos/ballot';
 import type { ChangeRequest } from '@meridian/core/consensus/paxos/change';
-import { type RegisterValue, registerRecord } from '@meridian/core/consensus/paxos/register';
+import { proposalAsRecord, type RegisterValue } from '@meridian/core/consensus/paxos/register';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
-import { begin, type RunningRequest } from '../runtime/deadline.ts';
+import { type RunningRequest, startRequest } from '../runtime/deadline.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { ChosenDefinition } from '../store/catalog/known-definitions.ts';
-import { definitionBody, definitionIn } from '../store/catalog/stored-definition.ts';
+import { encodeDefinition, parseDefinition } from '../store/catalog/stored-definition.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { Strong } from '../strong/strong.ts';
 import { broadcastDefinition } from './broadcast-definition.ts';
-import { chosenRow } from './chosen-rows.ts';
+import { buildChosenValueRow } from './chosen-rows.ts';
 
 type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'peers'>;
 
@@ -33,15 +33,15 @@ export class DefinitionRegisters<Stored extends object = Definition> {
    * @throws QUORUM_UNAVAILABLE
    */
   async refresh(name: string, options: RequestOptions): Promise<ChosenDefinition<Stored>> {
-    const { requestId, deadline } = begin(this.#context.clock, options);
+    const { requestId, deadline } = startRequest(this.#context.clock, options);
     const { value } = await this.#registers.read(definitionKey(name), requestId, deadline);
     return this.#learn(name, value);
   }
 
   #learn(name: string, value: RegisterValue | null): ChosenDefinition<Stored> {
-    const record = registerRecord(value ? { ballot: ZERO_BALLOT, value } : undefined);
+    const record = proposalAsRecord(value ? { ballot: ZERO_BALLOT, value } : undefined);
     if (record) this.#context.catalog.learn(name, record);
-    return { definition: definitionIn<Stored>(record), version: value?.version ?? 0 };
+    return { definition: parseDefinition<Stored>(record), version: value?.version ?? 0 };
   }
 
   /**
@@ -54,9 +54,9 @@ export class DefinitionRegisters<Stored extends object = Definition> {
     options: RequestOptions,
     change: (currentDefinition: Stored | undefined) => Changed,
   ): Promise<Changed> {
-    const request = begin(this.#context.clock, options);
+    const request = startRequest(this.#context.clock, options);
     for (;;) {
-      const known = this.#context.catalog.chosen(name);
+      const known = this.#context.catalog.chosenDefinition(name);
       const { definition: currentDefinition, version } = await this.refresh(name, request);
       // Say this node knows version 7, but the majority has version 5, because its stores were rolled back. Running
       // nodes would ignore a change written as version 6. So write the known definition again until the register is
@@ -73,7 +73,7 @@ export class DefinitionRegisters<Stored extends object = Definition> {
 
   /** Returns false if the register no longer has `version`. */
   async #write(name: string, definition: object, version: number, request: RunningRequest): Promise<boolean> {
-    const value = { body: definitionBody(definition), contentType: 'application/json', ttlMs: null };
+    const value = { body: encodeDefinition(definition), contentType: 'application/json', ttlMs: null };
     const proposed: ChangeRequest = {
       mutation: { kind: 'put', value },
       condition: { kind: 'seen', version },
@@ -84,22 +84,23 @@ export class DefinitionRegisters<Stored extends object = Definition> {
     const {
       verdict,
       value: current,
-      chosen,
+      chosenBallot,
     } = await this.#registers
       .change({ key, requestId: request.requestId, deadline: request.deadline }, proposed)
       .catch((error: unknown) => {
-        throw isUnknown(error) ? unconfirmedChangeError(error) : error;
+        throw isOutcomeUnknown(error) ? unconfirmedChangeError(error) : error;
       });
     this.#learn(name, current);
-    // `repeated` means that this same write had already been applied. `chosen` is the ballot that chose the value.
+    // `repeated` means that this same write had already been applied.
     if (verdict.kind !== 'changed' && verdict.kind !== 'repeated') return false;
-    if (chosen) await broadcastDefinition(this.#context, chosenRow(key, chosen, current), request);
+    if (chosenBallot)
+      await broadcastDefinition(this.#context, buildChosenValueRow(key, chosenBallot, current), request);
     return true;
   }
 }
 
 /** Whether the error leaves open if a write took effect. */
-export function isUnknown(error: unknown): error is MeridianError {
+export function isOutcomeUnknown(error: unknown): error is MeridianError {
   return error instanceof MeridianError && error.code === 'OUTCOME_UNKNOWN';
 }
 

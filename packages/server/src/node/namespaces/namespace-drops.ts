@@ -1,25 +1,30 @@
-import { dropped, droppedIn, restored, withoutExpired } from '@meridian/core/cluster/definitions/namespace-changes';
+import {
+  definitionAfterDrop,
+  definitionAfterRestore,
+  listDroppedNamespaces,
+  withoutExpiredDrops,
+} from '@meridian/core/cluster/definitions/namespace-changes';
 import {
   type Definition,
   type DroppedNamespace,
-  type KeptDrop,
+  type HiddenNamespace,
+  namespaceFromDefinition,
   namespaceIdFor,
-  namespaceOf,
 } from '@meridian/core/cluster/definitions/namespace-definition';
 import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/cluster/placement/namespace';
-import { Job, type PassEnd } from '../runtime/job.ts';
+import { Job, type PassResult } from '../runtime/job.ts';
 import type { DropService } from '../service/namespaces.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { DefinitionRegisters } from './definition-registers.ts';
 import {
-  cannotDropDefault,
+  cannotDropDefaultError,
   isNamespaceName,
-  nameIsTaken,
   namespaceNotFound,
-  notRestorable,
+  nameTakenError,
+  notRestorableError,
 } from './namespace-errors.ts';
-import { ensureLasting } from './placement-checks.ts';
+import { ensureWillHaveReplicas } from './placement-checks.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'log' | 'peers' | 'placement' | 'self'>;
 
@@ -72,9 +77,11 @@ export class NamespaceDrops implements DropService {
    */
   async drop(name: string, options: RequestOptions): Promise<DroppedNamespace | undefined> {
     const definition = await this.#change(name, options, (existing) =>
-      existing.isDropped ? existing : dropped(existing, this.#context.clusterClock.wallMs(), this.#retentionMs),
+      existing.isDropped
+        ? existing
+        : definitionAfterDrop(existing, this.#context.clusterClock.wallMs(), this.#retentionMs),
     );
-    return droppedIn(name, definition).find(({ id }) => id === namespaceIdFor(name, definition.generation));
+    return listDroppedNamespaces(name, definition).find(({ id }) => id === namespaceIdFor(name, definition.generation));
   }
 
   /**
@@ -96,7 +103,7 @@ export class NamespaceDrops implements DropService {
     options: RequestOptions,
     change: (existing: Definition) => Definition,
   ): Promise<Definition> {
-    if (name === DEFAULT_NAMESPACE) throw cannotDropDefault();
+    if (name === DEFAULT_NAMESPACE) throw cannotDropDefaultError();
     const notFound = () => namespaceNotFound(name, this.#context.catalog.restorable());
     // An invalid name is not looked up, because peers may reject the key of its definition.
     if (!isNamespaceName(name)) throw notFound();
@@ -128,21 +135,28 @@ export class NamespaceDrops implements DropService {
     options: RequestOptions,
     replacesLiveNamespace: boolean,
   ): Promise<Namespace> {
-    if (!isNamespaceName(name)) throw notRestorable(name);
+    if (!isNamespaceName(name)) throw notRestorableError(name);
     const definition = await this.#definitions.change(name, options, (existing): Definition => {
-      const isWanted = ({ generation, isFilling }: KeptDrop) =>
+      const isWanted = ({ generation, isFilling }: HiddenNamespace) =>
         id === undefined ? !isFilling : id === namespaceIdFor(name, generation);
       const drop = existing?.kept?.findLast(isWanted);
       if (existing && !existing.isDropped && isRetryOfRestore(name, existing, id)) return existing;
       if (existing && !existing.isDropped && !replacesLiveNamespace)
-        throw nameIsTaken(name, drop && namespaceIdFor(name, drop.generation), this.#retentionMs > 0);
-      if (!existing || !drop) throw notRestorable(name);
+        throw nameTakenError(name, drop && namespaceIdFor(name, drop.generation), this.#retentionMs > 0);
+      if (!existing || !drop) throw notRestorableError(name);
       // Check the placement, because the namespace's regions may have left the cluster since it was dropped.
-      ensureLasting(this.#context.catalog.placed(namespaceOf(name, drop)).placement, this.#context);
+      ensureWillHaveReplicas(
+        this.#context.catalog.withEffectivePlacement(namespaceFromDefinition(name, drop)).placement,
+        this.#context,
+      );
       const nowMs = this.#context.clusterClock.wallMs();
-      return restored(existing.isDropped ? existing : dropped(existing, nowMs, this.#retentionMs), drop, nowMs);
+      return definitionAfterRestore(
+        existing.isDropped ? existing : definitionAfterDrop(existing, nowMs, this.#retentionMs),
+        drop,
+        nowMs,
+      );
     });
-    return this.#context.catalog.placed(namespaceOf(name, definition));
+    return this.#context.catalog.withEffectivePlacement(namespaceFromDefinition(name, definition));
   }
 
   /** The names of the dropped namespaces whose retention this node should end. The stores then delete their data. */
@@ -152,10 +166,12 @@ export class NamespaceDrops implements DropService {
     const dueMs = clusterClock.wallMs() - liveNodesWithLowerName.length * STAGGER_MS;
     const expired = catalog.restorable().filter(({ keptUntilMs }) => keptUntilMs <= dueMs);
     // Wait until a majority of the cluster's clocks is known, because the clock of a node that has just started may be wrong.
-    return expired.length > 0 && clusterClock.isAgreed ? [...new Set(expired.map(({ name }) => name))] : [];
+    return expired.length > 0 && clusterClock.knowsMajorityOfClocks
+      ? [...new Set(expired.map(({ name }) => name))]
+      : [];
   }
 
-  async #pass(): Promise<PassEnd> {
+  async #pass(): Promise<PassResult> {
     await Promise.all(this.#namesWithExpiredRetention().map((name) => this.#endRetention(name)));
     return { pauseMs: PAUSE_MS };
   }
@@ -165,7 +181,7 @@ export class NamespaceDrops implements DropService {
     return this.#definitions.change(
       name,
       options,
-      (existing) => existing && withoutExpired(existing, this.#context.clusterClock.wallMs()),
+      (existing) => existing && withoutExpiredDrops(existing, this.#context.clusterClock.wallMs()),
     );
   }
 }

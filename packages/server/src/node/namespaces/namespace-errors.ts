@@ -11,7 +11,7 @@ export function isNamespaceName(name: string): boolean {
   return NAME.test(name);
 }
 
-export function invalidName(name: string): MeridianError {
+export function invalidNameError(name: string): MeridianError {
   return new MeridianError(
     'INVALID_NAMESPACE',
     `This cannot be the name of a namespace. ${NAME_RULE}`,
@@ -31,12 +31,12 @@ function notFoundDetail(name: string, restorable: readonly DroppedNamespace[]): 
   return `The namespace "${name}" was dropped. It can be restored with: meridian namespace restore ${name}`;
 }
 
-export function namespaceExists(name: string): MeridianError {
+export function namespaceExistsError(name: string): MeridianError {
   const detail = `The namespace "${name}" exists already, and was not changed. If this is a retry, the first try may have created it.`;
   return new MeridianError('CONDITION_FAILED', detail, detailsOf(name));
 }
 
-export function cannotDropDefault(): MeridianError {
+export function cannotDropDefaultError(): MeridianError {
   const detail = `The namespace "${DEFAULT_NAMESPACE}" cannot be dropped. Its keys can be deleted, but only a backup could bring them back.`;
   return new MeridianError('NAMESPACE_CONFLICT', detail, detailsOf(DEFAULT_NAMESPACE));
 }
@@ -45,7 +45,7 @@ export function cannotDropDefault(): MeridianError {
  * The error for a restore that fails because a live namespace has the name. `id` is the dropped namespace that could be restored, if any.
  * `keepsDropped` says whether the live namespace could be restored later if the client dropped it to free the name.
  */
-export function nameIsTaken(name: string, id: string | undefined, keepsDropped: boolean): MeridianError {
+export function nameTakenError(name: string, id: string | undefined, keepsDropped: boolean): MeridianError {
   const effect = keepsDropped ? '(it can be restored too)' : '(its data is then deleted permanently)';
   const detail =
     id === undefined
@@ -54,7 +54,7 @@ export function nameIsTaken(name: string, id: string | undefined, keepsDropped: 
   return new MeridianError('NAMESPACE_CONFLICT', detail, detailsOf(name));
 }
 
-export function notRestorable(name: string): MeridianError {
+export function notRestorableError(name: string): MeridianError {
   const detail =
     'There is no such namespace to restore. Its data may have been removed. See what can be restored with: meridian namespace list --dropped';
   return new MeridianError('NAMESPACE_NOT_FOUND', detail, detailsOf(name));
@@ -67,7 +67,7 @@ function detailsOf(name: string): { readonly namespace: string } {
 /**
  * The error for a request in the namespace `default`, while a node with a new disk has not yet learned its definition.
  */
-export function defaultUnknown(): MeridianError {
+export function defaultNotYetKnownError(): MeridianError {
   return new MeridianError(
     'QUORUM_UNAVAILABLE',
     'This node has a new disk, and has not learned yet where the keys of "default" are stored. Nothing was done. Start the other nodes, and try again.',

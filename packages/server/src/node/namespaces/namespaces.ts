@@ -1,28 +1,28 @@
 import { type Figures, MeridianError } from '@meridian/core/base/errors';
 import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
-import { ACCESS_NAME } from '@meridian/core/cluster/definitions/access-definition';
-import { LAYOUT_NAME } from '@meridian/core/cluster/definitions/layout-definition';
+import { ACCESS_DEFINITION_NAME } from '@meridian/core/cluster/definitions/access-definition';
+import { LAYOUT_DEFINITION_NAME } from '@meridian/core/cluster/definitions/layout-definition';
 import { withSettings, withVersionsAbove } from '@meridian/core/cluster/definitions/namespace-changes';
 import {
   CATALOG_NAMESPACE,
   DEFAULT_DEFINITION,
   type Definition,
+  namespaceFromDefinition,
   namespaceNameOf,
-  namespaceOf,
 } from '@meridian/core/cluster/definitions/namespace-definition';
 import { isSamePlacement, type Placement } from '@meridian/core/cluster/placement/layout';
 import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/cluster/placement/namespace';
 import { ALL_SETTINGS, checkSettings } from '@meridian/core/cluster/placement/namespace-settings';
 import { yieldToOthers } from '../runtime/timing.ts';
-import type { NamespaceChange, NamespaceService, NonAtomic } from '../service/namespaces.ts';
+import type { NamespaceChange, NamespaceService, NonAtomicCount } from '../service/namespaces.ts';
 import type { RequestOptions } from '../service/request.ts';
 import { NotAtomic } from '../service/several-keys.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { DefaultNamespace } from './default-namespace.ts';
 import type { DefinitionRegisters } from './definition-registers.ts';
-import { invalidName, isNamespaceName, namespaceExists, namespaceNotFound } from './namespace-errors.ts';
-import { ensureKnownToAll } from './new-settings.ts';
-import { ensureLasting, ensurePlacement, ensureRegions } from './placement-checks.ts';
+import { invalidNameError, isNamespaceName, namespaceExistsError, namespaceNotFound } from './namespace-errors.ts';
+import { ensureAllNodesSupport } from './new-settings.ts';
+import { ensureLocalReadRegionsExist, ensureValidPlacement, ensureWillHaveReplicas } from './placement-checks.ts';
 
 type Dependencies = Pick<
   NodeContext,
@@ -40,10 +40,13 @@ export class Namespaces implements NamespaceService {
   readonly #definitions: DefinitionRegisters;
   readonly #defaultNamespace: DefaultNamespace;
   readonly #move: MoveNamespace;
-  /** The running lookups of `learnOf`, by namespace name, so that concurrent requests for one unknown namespace share a lookup. */
+  /**
+   * The running lookups of `learnNamespaceOfKey`, by namespace name, so that concurrent requests for one unknown
+   * namespace share a lookup.
+   */
   readonly #runningLookups = new Map<string, Promise<void>>();
   /** How often each command has run non-atomically, by namespace and command. See `permitNonAtomic`. */
-  readonly #nonAtomic = new Map<string, NonAtomic>();
+  readonly #nonAtomic = new Map<string, NonAtomicCount>();
 
   /** `move` moves the keys of a namespace to the replicas of another placement. */
   constructor(
@@ -88,7 +91,7 @@ export class Namespaces implements NamespaceService {
    */
   permitNonAtomic(
     name: string,
-    command: NonAtomic['command'],
+    command: NonAtomicCount['command'],
     obstacle: unknown,
     options: RequestOptions,
   ): void | Promise<void> {
@@ -114,13 +117,17 @@ export class Namespaces implements NamespaceService {
     );
   }
 
-  nonAtomic(): readonly NonAtomic[] {
+  nonAtomic(): readonly NonAtomicCount[] {
     return [...this.#nonAtomic.values()];
   }
 
   /** Rereads from a quorum the definitions of all known namespaces, the tokens and roles, and the layout. @throws QUORUM_UNAVAILABLE */
   async refreshAll(options: RequestOptions): Promise<void> {
-    const names = [...this.#context.catalog.all().map(({ name }) => name), ACCESS_NAME, LAYOUT_NAME];
+    const names = [
+      ...this.#context.catalog.all().map(({ name }) => name),
+      ACCESS_DEFINITION_NAME,
+      LAYOUT_DEFINITION_NAME,
+    ];
     const slices: Promise<unknown>[] = [];
     for (let at = 0; at < names.length; at += READS_PER_TURN) {
       // Yield only to the event loop. Waiting for the responses would cost writers a round trip per slice.
@@ -138,7 +145,7 @@ export class Namespaces implements NamespaceService {
    * Reads the definition of a namespace that this node does not know, because a peer has asked for one of its keys. Never rejects:
    * without a majority the namespace stays unknown.
    */
-  learnOf(key: RecordKey, requestId: string, timeoutMs: number): Promise<void> {
+  learnNamespaceOfKey(key: RecordKey, requestId: string, timeoutMs: number): Promise<void> {
     const name = namespaceNameOf(namespaceIdOf(key));
     const runningLookup = this.#runningLookups.get(name);
     if (runningLookup) return runningLookup;
@@ -155,12 +162,12 @@ export class Namespaces implements NamespaceService {
 
   async create(name: string, settings: NamespaceChange, options: RequestOptions): Promise<Namespace> {
     await this.#check(name, settings, options);
-    if (name === DEFAULT_NAMESPACE) throw namespaceExists(name);
+    if (name === DEFAULT_NAMESPACE) throw namespaceExistsError(name);
     const definition = await this.#definitions.change(name, options, (found) => {
-      if (found && !found.isDropped) throw namespaceExists(name);
+      if (found && !found.isDropped) throw namespaceExistsError(name);
       return this.#newDefinition(found, settings);
     });
-    return this.#context.catalog.placed(namespaceOf(name, definition));
+    return this.#context.catalog.withEffectivePlacement(namespaceFromDefinition(name, definition));
   }
 
   async put(
@@ -177,19 +184,19 @@ export class Namespaces implements NamespaceService {
       const former = found ?? (name === DEFAULT_NAMESPACE ? DEFAULT_DEFINITION : undefined);
       isNew = !former || former.isDropped;
       if (!former || former.isDropped) return this.#newDefinition(former, change);
-      rejectConflictingChange(catalog.placed(namespaceOf(name, former)), change);
+      rejectConflictingChange(catalog.withEffectivePlacement(namespaceFromDefinition(name, former)), change);
       return withSettings(former, change);
     });
-    return { namespace: catalog.placed(namespaceOf(name, definition)), isNew };
+    return { namespace: catalog.withEffectivePlacement(namespaceFromDefinition(name, definition)), isNew };
   }
 
   async #check(name: string, change: NamespaceChange, options: RequestOptions): Promise<void> {
-    if (!isNamespaceName(name)) throw invalidName(name);
-    if (change.placement !== undefined) ensurePlacement(change.placement, this.#context);
+    if (!isNamespaceName(name)) throw invalidNameError(name);
+    if (change.placement !== undefined) ensureValidPlacement(change.placement, this.#context);
     checkSettings(change);
     if (change.localReads !== undefined && change.localReads !== 'none')
-      ensureRegions(change.localReads, this.#context);
-    await ensureKnownToAll(change, this.#context, options);
+      ensureLocalReadRegionsExist(change.localReads, this.#context);
+    await ensureAllNodesSupport(change, this.#context, options);
   }
 
   /** The definition of a new namespace. `dropped` is the definition of the last namespace with this name. */
@@ -197,9 +204,9 @@ export class Namespaces implements NamespaceService {
     const definition = withSettings(dropped, {
       ...settings,
       partitionBy: settings.partitionBy === 'key' ? undefined : (settings.partitionBy ?? 'tag'),
-      placement: settings.placement ?? this.#defaultNamespace.placement,
+      placement: settings.placement ?? this.#defaultNamespace.placementForNewNamespace,
     });
-    ensureLasting(definition.placement, this.#context);
+    ensureWillHaveReplicas(definition.placement, this.#context);
     return this.#withVersionBase(definition, dropped);
   }
 
@@ -236,7 +243,7 @@ export class Namespaces implements NamespaceService {
     // Read the current placement from a quorum, because another node may have moved the namespace while this node was disconnected.
     await this.#definitions.refresh(name, options);
     // Moves are recorded in the layout. Its `epoch` is 0 if there has never been one, or any other online change.
-    if (catalog.layout.epoch > 0) await this.#definitions.refresh(LAYOUT_NAME, options);
+    if (catalog.layout.epoch > 0) await this.#definitions.refresh(LAYOUT_DEFINITION_NAME, options);
     const namespace = catalog.get(name);
     if (!namespace || isSamePlacement(namespace.placement, placement)) return;
     rejectFixedSettings(namespace, change);
@@ -260,8 +267,8 @@ function rejectConflictingChange(namespace: Namespace, change: NamespaceChange):
 }
 
 function rejectFixedSettings(namespace: Namespace, change: NamespaceChange): void {
-  for (const { name, apiName, byDefault, changes } of ALL_SETTINGS) {
-    const value = namespace[name] ?? byDefault;
+  for (const { name, apiName, defaultValue, changes } of ALL_SETTINGS) {
+    const value = namespace[name] ?? defaultValue;
     if (changes !== 'never' || (change[name] ?? value) === value) continue;
     const what = name === 'mode' ? 'The mode' : `The setting "${apiName}"`;
     throw new MeridianError(

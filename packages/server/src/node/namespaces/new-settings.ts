@@ -7,11 +7,12 @@ import type { NodeContext } from '../store/context.ts';
  * Keeps settings out of a namespace's definition while a node may still run a release that does not know them.
  * @throws UPGRADE_NOT_READY
  */
-export async function ensureKnownToAll(
+export async function ensureAllNodesSupport(
   { localReads }: NamespaceChange,
   { upgrade }: Pick<NodeContext, 'upgrade'>,
   options: RequestOptions,
 ): Promise<void> {
-  // `HOME_READS_SINCE` is the protocol version that introduced this value. `ensureOn` throws until it is in effect.
-  if (localReads === 'home') await upgrade.ensureOn(HOME_READS_SINCE, '"localReads" can be "home"', options);
+  // `HOME_READS_SINCE` is the protocol version that introduced this value. `ensureEnabled` throws until it is in
+  // effect.
+  if (localReads === 'home') await upgrade.ensureEnabled(HOME_READS_SINCE, '"localReads" can be "home"', options);
 }

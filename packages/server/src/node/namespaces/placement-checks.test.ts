@@ -1,7 +1,7 @@
 import type { LayoutPhase } from '@meridian/core/cluster/placement/layout-phases';
 import { expect, it } from 'vitest';
 import { codeOf, layoutOf } from '../cluster.testing.ts';
-import { ensureLasting, ensurePlacement } from './placement-checks.ts';
+import { ensureValidPlacement, ensureWillHaveReplicas } from './placement-checks.ts';
 
 /** The region ap replaces eu, and us goes from three stores to two. */
 function layoutsIn(phase: LayoutPhase) {
@@ -13,8 +13,8 @@ function layoutsIn(phase: LayoutPhase) {
 }
 
 it('allows a region as many replicas as it will have stores after the change', () => {
-  ensurePlacement({ us: 2 }, layoutsIn('copying'));
-  expect(() => ensurePlacement({ us: 3 }, layoutsIn('copying'))).toThrow('Ask for at most 2');
+  ensureValidPlacement({ us: 2 }, layoutsIn('copying'));
+  expect(() => ensureValidPlacement({ us: 3 }, layoutsIn('copying'))).toThrow('Ask for at most 2');
 });
 
 it.each([
@@ -24,6 +24,6 @@ it.each([
   [{ ap: 1, eu: 1 }, 'stable', true],
   [{ eu: 1 }, 'stable', false],
 ] as const)('lets a namespace with %j be created or restored in phase %s: %s', async (placement, phase, may) => {
-  const checked = async () => ensureLasting(placement, layoutsIn(phase));
+  const checked = async () => ensureWillHaveReplicas(placement, layoutsIn(phase));
   expect(await codeOf(checked())).toBe(may ? 'no error' : 'NAMESPACE_CONFLICT');
 });

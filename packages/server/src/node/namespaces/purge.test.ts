@@ -31,7 +31,7 @@ describe('a purge', () => {
     const played = (async () => {
       await write(GONE, 600);
       await write(NEXT, 3);
-      purge.add(GONE);
+      purge.schedule(GONE);
       await time.sleep(1_000);
       expect(left()).toEqual([NEXT, NEXT, NEXT]);
       await write(GONE, 5);
@@ -41,7 +41,7 @@ describe('a purge', () => {
       expect(left()).toEqual([NEXT, NEXT, NEXT]);
       await write(GONE, 5);
       purge.job.stop();
-      purge.add(GONE);
+      purge.schedule(GONE);
       await time.sleep(60_000);
       purge.job.onTick();
       await time.sleep(1_000);
@@ -58,7 +58,7 @@ describe('a purge', () => {
       const purge = new Purge({ store, clock, log: SILENT_LOG });
       for (const id of [GONE, NEXT]) await putRow(store, recordKey(id, 'a'), new Uint8Array(1));
       vi.spyOn(store, 'update').mockRejectedValueOnce(new Error('broken'));
-      for (const id of [GONE, NEXT]) purge.add(id);
+      for (const id of [GONE, NEXT]) purge.schedule(id);
       await time.sleep(1_000);
       expect([...disk.durableKeys()]).toEqual([recordKey(GONE, 'a')]);
       expect(purge.job.status()).toMatchObject({ state: 'failing', backlog: 1 });
@@ -73,7 +73,7 @@ it('a purge waits while writes must still be copied from its namespace', () =>
     const needed = new Set([GONE]);
     const purge = new Purge({ store, clock, log: SILENT_LOG }, (id) => needed.has(id));
     for (const id of [GONE, NEXT]) await putRow(store, recordKey(id, 'a'), new Uint8Array(1));
-    for (const id of [GONE, NEXT]) purge.add(id);
+    for (const id of [GONE, NEXT]) purge.schedule(id);
     await time.sleep(1_000);
     purge.job.onTick();
     await time.sleep(1_000);

@@ -1,8 +1,8 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import type { NamespaceId } from '@meridian/core/base/ids';
-import { Job, WHOLE_STORE_MS } from '../runtime/job.ts';
+import { FULL_SCAN_BEHIND_AFTER_MS, Job } from '../runtime/job.ts';
 import type { NodeContext } from '../store/context.ts';
-import { pagesOf } from '../store/rows/pages.ts';
+import { scanNamespacePages } from '../store/rows/pages.ts';
 
 const PAGE = { rowsMax: 256, bytesMax: 1024 * 1024 };
 /** The delay before a second purge, which deletes the writes that were still in flight when the namespace was dropped. */
@@ -28,11 +28,11 @@ export class Purge {
       isDue: () => this.#dueCount() > 0,
       pass: () => this.#pass(),
       backlog: () => this.#dueCount(),
-      behindAfterMs: WHOLE_STORE_MS,
+      behindAfterMs: FULL_SCAN_BEHIND_AFTER_MS,
     });
   }
 
-  add(id: NamespaceId): void {
+  schedule(id: NamespaceId): void {
     const nowMs = this.#context.clock.monotonicMs();
     this.#planned.add({ id, atMs: nowMs }).add({ id, atMs: nowMs + PURGE_AGAIN_MS });
     this.job.run();
@@ -71,7 +71,7 @@ export class Purge {
         'The old data of a replaced namespace cannot be deleted yet: this node must first copy writes from it to the new namespace. Try again later.',
       );
     let removed = 0;
-    for await (const rows of pagesOf(store, id, PAGE)) {
+    for await (const rows of scanNamespacePages(store, id, PAGE)) {
       if (this.job.isStopped) break;
       const keys = rows.map(({ key }) => key);
       const writes = keys.map((key) => ({ key, record: null }));

@@ -7,10 +7,10 @@ import {
   type SubscribersResult,
   subscribersResult,
 } from '@meridian/core/protocol/calls';
-import { EXTRA, extraOf } from '@meridian/core/protocol/extra-fields';
+import { EXTRA, readExtraField } from '@meridian/core/protocol/extra-fields';
 import { vector } from '@meridian/core/protocol/message-fields';
 import { PUBLISHED, PUBLISHED_FIELD, type Published } from '@meridian/core/protocol/messages';
-import { vectorOf } from '@meridian/core/protocol/vector-entries';
+import { vectorFromWire } from '@meridian/core/protocol/vector-entries';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { CallFailed } from '../cluster/calls.ts';
 import type { CallHandlers, MessageHandlers } from '../cluster/handlers.ts';
@@ -27,7 +27,7 @@ import { Inbox } from './inbox.ts';
 import type { Relay } from './relay.ts';
 import { bytesOfMessage } from './run.ts';
 import { Subscriptions } from './subscriptions.ts';
-import { checkCounted } from './topics.ts';
+import { checkTopicCountLimit } from './topics.ts';
 
 type Dependencies = Pick<
   NodeContext,
@@ -42,7 +42,7 @@ type Dependencies = Pick<
  */
 export class Channels implements ChannelService {
   readonly calls: CallHandlers<typeof SUBSCRIBERS> = {
-    [SUBSCRIBERS]: (call) => Promise.resolve().then(() => this.onCall(call)),
+    [SUBSCRIBERS]: (call) => Promise.resolve().then(() => this.countLocalSubscribers(call)),
   };
   readonly messages: MessageHandlers<typeof PUBLISHED> = {
     [PUBLISHED]: (message, peer) => this.onPublished(peer.node, message),
@@ -64,7 +64,7 @@ export class Channels implements ChannelService {
 
   metrics() {
     const { subscriptions, delivered, dropped } = this.#subscriptions.stats;
-    return { subscriptions, published: this.#publishedCount, delivered, dropped: dropped + this.#relay.dropped };
+    return { subscriptions, published: this.#publishedCount, delivered, dropped: dropped + this.#relay.droppedCount };
   }
 
   publish(name: string, channel: Channel, body: Uint8Array, options: RequestOptions): number | Promise<number> {
@@ -77,7 +77,7 @@ export class Channels implements ChannelService {
       if (after.size > 0) options.lastWrites?.clear();
       for (const peer of this.#context.peers.all())
         if (this.#receivesMessagesOf(peer, namespace)) this.#relay.send(peer.node, namespace.id, channel, body, after);
-      return this.#subscriptions.take(namespace.id, channel, body);
+      return this.#subscriptions.queueForDelivery(namespace.id, channel, body);
     });
   }
 
@@ -86,7 +86,7 @@ export class Channels implements ChannelService {
     const { catalog } = this.#context;
     checkName(channel);
     const namespace = catalog.get(name);
-    return namespace ? this.#subscriptions.reach(namespace.id, channel) : 0;
+    return namespace ? this.#subscriptions.countReceivers(namespace.id, channel) : 0;
   }
 
   subscribe(
@@ -106,11 +106,11 @@ export class Channels implements ChannelService {
     const { peers } = this.#context;
     // Counts the subscribers of the topics in `names`. If that is omitted, of all topics with the prefix `start`.
     const { kind, names, start } = request;
-    checkCounted(names?.length ?? 0);
+    checkTopicCountLimit(names?.length ?? 0);
     for (const nameOrPrefix of [start, ...(names ?? [])]) checkName({ name: nameOrPrefix });
     const namespace = await this.#withNamespace(name, options, (found) => found);
     const call: SubscribersCall = [SUBSCRIBERS, namespace.id, kind, names ?? null, start];
-    const localCounts = this.onCall(call);
+    const localCounts = this.countLocalSubscribers(call);
     const livePeers = [...peers.all()].filter(
       (peer) => this.#receivesMessagesOf(peer, namespace) && peers.isLive(peer),
     );
@@ -171,12 +171,12 @@ export class Channels implements ChannelService {
   }
 
   onPublished(from: NodeName, message: Published): void {
-    if (!this.#relay.isNew(from, message)) return;
+    if (!this.#relay.recordIfNewBatch(from, message)) return;
     let bytes = 0;
     for (const [_namespace, _isShard, name, bodies] of message[PUBLISHED_FIELD.runs])
       for (const body of bodies) bytes += bytesOfMessage(name, body);
-    const after = vectorOf(extraOf(message, EXTRA.after, vector) ?? []);
-    this.#inbox.take(from, { after, bytes, deliver: () => this.#deliver(message) });
+    const precedingWrites = vectorFromWire(readExtraField(message, EXTRA.precedingWrites, vector) ?? []);
+    this.#inbox.deliverWhenReady(from, { precedingWrites, bytes, deliver: () => this.#deliver(message) });
   }
 
   /**
@@ -186,13 +186,13 @@ export class Channels implements ChannelService {
   #deliver(message: Published): void {
     for (const [namespace, isShard, name, bodies] of message[PUBLISHED_FIELD.runs]) {
       const channel: Channel = { kind: isShard ? 'shard' : 'channel', name };
-      for (const body of bodies) if (this.#subscriptions.take(namespace, channel, body) === 0) break;
+      for (const body of bodies) if (this.#subscriptions.queueForDelivery(namespace, channel, body) === 0) break;
     }
   }
 
   /** Counts this node's subscribers per topic, for `count` here or at a peer. */
-  onCall([, namespace, kind, names, start]: SubscribersCall): SubscribersResult {
-    return this.#subscriptions.in(namespace)?.count({ kind, names: names ?? undefined, start }) ?? [];
+  countLocalSubscribers([, namespace, kind, names, start]: SubscribersCall): SubscribersResult {
+    return this.#subscriptions.topicsInNamespace(namespace)?.count({ kind, names: names ?? undefined, start }) ?? [];
   }
 
   /**
@@ -201,7 +201,7 @@ export class Channels implements ChannelService {
    */
   onTick(): void {
     const { catalog } = this.#context;
-    this.#subscriptions.check(({ id, name }) => {
+    this.#subscriptions.disconnectInvalidSubscribers(({ id, name }) => {
       ensureMayRead(this.#context);
       const namespace = catalog.get(name);
       if (namespace?.id !== id) throw namespaceNotFound(name, catalog.restorable());

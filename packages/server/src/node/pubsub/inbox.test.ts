@@ -9,7 +9,7 @@ it('delivers the oldest messages without their writes once too many wait', async
   const appliedSequences = {
     isListingCovered: () => false,
     onProgress() {},
-    wait: (isOver: () => boolean) =>
+    waitUntilCovered: (isOver: () => boolean) =>
       new Promise<void>((resolve) => {
         appliedSequences.onProgress = () => void (isOver() && resolve());
         appliedSequences.onProgress();
@@ -18,7 +18,11 @@ it('delivers the oldest messages without their writes once too many wait', async
   const inbox = new Inbox(appliedSequences as never, new ProcessClock(new VirtualTime(), 0));
   const delivered: number[] = [];
   const afterTaking = async (bytes: number) => {
-    inbox.take('eu-1' as NodeName, { after: EMPTY_VECTOR, bytes, deliver: () => delivered.push(bytes) });
+    inbox.deliverWhenReady('eu-1' as NodeName, {
+      precedingWrites: EMPTY_VECTOR,
+      bytes,
+      deliver: () => delivered.push(bytes),
+    });
     await new Promise(setImmediate);
     return delivered;
   };

@@ -5,15 +5,15 @@ import { CHANNEL_LIMITS } from '../runtime/limits.ts';
 import type { AppliedSequences } from '../store/freshness/applied-sequences.ts';
 
 /** A batch of published messages received from another node. */
-export interface Arrival {
+export interface ReceivedBatch {
   /** The writes that the publishers made before publishing these messages. */
-  readonly after: VersionVector;
+  readonly precedingWrites: VersionVector;
   readonly bytes: number;
   readonly deliver: () => void;
 }
 
 interface Queue {
-  readonly arrivals: (Arrival & { readonly untilMs: number })[];
+  readonly arrivals: (ReceivedBatch & { readonly untilMs: number })[];
   bytes: number;
 }
 
@@ -32,7 +32,7 @@ export class Inbox {
     this.#clock = clock;
   }
 
-  take(from: NodeName, arrival: Arrival): void {
+  deliverWhenReady(from: NodeName, arrival: ReceivedBatch): void {
     const existingQueue = this.#queues.get(from);
     if (!existingQueue && this.#hasWritesOf(arrival)) {
       arrival.deliver();
@@ -50,7 +50,7 @@ export class Inbox {
     this.#queues.set(from, queue);
     while (queue.arrivals.length > 0)
       for (const next of queue.arrivals.splice(0)) {
-        await this.#appliedSequences.wait(
+        await this.#appliedSequences.waitUntilCovered(
           () => isFull(queue) || this.#hasWritesOf(next),
           next.untilMs - this.#clock.monotonicMs(),
         );
@@ -60,9 +60,9 @@ export class Inbox {
     this.#queues.delete(from);
   }
 
-  #hasWritesOf({ after }: Arrival): boolean {
+  #hasWritesOf({ precedingWrites }: ReceivedBatch): boolean {
     // The check is the same as for a listing with a session token. `() => true` exempts no store's writes from it.
-    return this.#appliedSequences.isListingCovered(after, () => true);
+    return this.#appliedSequences.isListingCovered(precedingWrites, () => true);
   }
 }
 

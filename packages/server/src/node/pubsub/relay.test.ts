@@ -47,7 +47,7 @@ it('drops only the messages of the namespace that has filled the queue', () =>
     publish('a', waitingBytesMax);
     for (const name of ['a', 'b']) publish(name);
     await alone.time.sleep(1);
-    expect([batches(), relay.dropped]).toEqual([[['a'], ['b']], 1]);
+    expect([batches(), relay.droppedCount]).toEqual([[['a'], ['b']], 1]);
   }));
 
 it.each([
@@ -62,7 +62,7 @@ it.each([
     await alone.time.sleep(busyMs);
     Object.assign(link, { queued: 0, isUp });
     await alone.time.sleep(10);
-    expect([sent.length, relay.dropped]).toEqual([1 - lost, lost]);
+    expect([sent.length, relay.droppedCount]).toEqual([1 - lost, lost]);
   }),
 );
 
@@ -76,7 +76,7 @@ it('takes each batch once, also from a sender that has restarted', () =>
       ['first', 1],
       ['second', 1],
     ] as const;
-    expect(arrivals.map(([origin, count]) => relay.isNew(PEER, [PUBLISHED, origin, count, []]))).toEqual([
+    expect(arrivals.map(([origin, count]) => relay.recordIfNewBatch(PEER, [PUBLISHED, origin, count, []]))).toEqual([
       true,
       true,
       false,

@@ -1,7 +1,7 @@
 import type { NamespaceId, NodeName } from '@meridian/core/base/ids';
 import { EXTRA, withExtras } from '@meridian/core/protocol/extra-fields';
 import { PUBLISHED, type Published } from '@meridian/core/protocol/messages';
-import { vectorEntries } from '@meridian/core/protocol/vector-entries';
+import { vectorToWire } from '@meridian/core/protocol/vector-entries';
 import { EMPTY_VECTOR, join, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
@@ -9,7 +9,7 @@ import type { Links } from '../links/links.ts';
 import { FLOW } from '../links/traffic.ts';
 import { CHANNEL_LIMITS } from '../runtime/limits.ts';
 import type { Channel } from '../service/channels.ts';
-import { append, isContinued, type MessageRun, RUN_BYTES } from './run.ts';
+import { appendToRun, canAppendToRun, type MessageRun, RUN_BYTES } from './run.ts';
 
 /** The interval at which a busy link is polled. */
 const RETRY_MS = 5;
@@ -19,7 +19,7 @@ const ORIGIN_LENGTH = 12;
 interface QueuedRun extends MessageRun {
   readonly sinceMs: number;
   /** The writes that the publishers made before publishing this run's messages. */
-  after: VersionVector;
+  precedingWrites: VersionVector;
 }
 
 /** The messages of one namespace that are queued for one node. */
@@ -41,7 +41,7 @@ interface Queue {
  */
 export class Relay {
   /** The number of dropped messages. A message is counted once for each node that it could not be sent to. */
-  dropped = 0;
+  droppedCount = 0;
   readonly #links: Links;
   readonly #clock: Clock;
   readonly #random: Random;
@@ -61,22 +61,22 @@ export class Relay {
     this.#random = random;
   }
 
-  send(to: NodeName, namespace: NamespaceId, channel: Channel, body: Uint8Array, after: VersionVector): void {
+  send(to: NodeName, namespace: NamespaceId, channel: Channel, body: Uint8Array, precedingWrites: VersionVector): void {
     const queue = this.#queues.get(to) ?? this.#newQueue(to);
     const outbox = queue.outboxes.get(namespace) ?? { runs: [], bytes: 0 };
     const { waitingBytesMax } = CHANNEL_LIMITS;
     if (queue.bytes >= waitingBytesMax && outbox.bytes >= waitingBytesMax / queue.outboxes.size) {
-      this.dropped += 1;
+      this.droppedCount += 1;
       return;
     }
     let run = outbox.runs.at(-1);
-    if (!run || !isContinued(run, namespace, channel)) {
-      run = { namespace, channel, bodies: [], bytes: 0, sinceMs: this.#clock.monotonicMs(), after };
+    if (!run || !canAppendToRun(run, namespace, channel)) {
+      run = { namespace, channel, bodies: [], bytes: 0, sinceMs: this.#clock.monotonicMs(), precedingWrites };
       outbox.runs.push(run);
       queue.outboxes.set(namespace, outbox);
     }
-    run.after = join(run.after, after);
-    const bytes = append(run, body);
+    run.precedingWrites = join(run.precedingWrites, precedingWrites);
+    const bytes = appendToRun(run, body);
     outbox.bytes += bytes;
     queue.bytes += bytes;
   }
@@ -94,7 +94,7 @@ export class Relay {
     const oldestMs = this.#clock.monotonicMs() - CHANNEL_LIMITS.waitingMsMax;
     for (const namespace of queue.outboxes.keys())
       for (const { bodies } of takeWhile(queue, namespace, ({ sinceMs }) => sinceMs < oldestMs))
-        this.dropped += bodies.length;
+        this.droppedCount += bodies.length;
     if (queue.outboxes.size === 0) this.#queues.delete(to);
     else this.#clock.timer(RETRY_MS, () => this.#drain(to, queue));
   }
@@ -105,14 +105,19 @@ export class Relay {
       ({ namespace, channel, bodies }) => [namespace, channel.kind === 'shard', channel.name, bodies] as const,
     );
     const message: Published = [PUBLISHED, this.#processId, ++this.#lastBatchNumber, runs];
-    const after = batch.reduce((all, run) => join(all, run.after), EMPTY_VECTOR);
-    if (this.#links.send(to, after.size > 0 ? withExtras(message, [[EXTRA.after, vectorEntries(after)]]) : message))
+    const after = batch.reduce((all, run) => join(all, run.precedingWrites), EMPTY_VECTOR);
+    if (
+      this.#links.send(
+        to,
+        after.size > 0 ? withExtras(message, [[EXTRA.precedingWrites, vectorToWire(after)]]) : message,
+      )
+    )
       return;
-    for (const { bodies } of batch) this.dropped += bodies.length;
+    for (const { bodies } of batch) this.droppedCount += bodies.length;
   }
 
   /** Whether a batch is not a duplicate. The transport delivers batches in order, but may deliver one more than once. */
-  isNew(from: NodeName, [, origin, number]: Published): boolean {
+  recordIfNewBatch(from: NodeName, [, origin, number]: Published): boolean {
     const last = this.#lastReceived.get(from);
     if (last?.origin === origin && number <= last.number) return false;
     this.#lastReceived.set(from, { origin, number });

@@ -21,12 +21,12 @@ export interface MessageRun {
 }
 
 /** Whether the next message may be added to this run. */
-export function isContinued(run: MessageRun, namespace: NamespaceId, { kind, name }: Channel): boolean {
+export function canAppendToRun(run: MessageRun, namespace: NamespaceId, { kind, name }: Channel): boolean {
   return run.bytes < RUN_BYTES && run.namespace === namespace && run.channel.name === name && run.channel.kind === kind;
 }
 
 /** Adds a message to the run, and returns the number of bytes that the message counts towards size limits. */
-export function append(run: MessageRun, body: Uint8Array): number {
+export function appendToRun(run: MessageRun, body: Uint8Array): number {
   const bytes = bytesOfMessage(run.channel.name, body);
   run.bodies.push(body);
   run.bytes += bytes;

@@ -3,7 +3,7 @@ import { expect, it, vi } from 'vitest';
 import { optionsOf } from '../cluster.testing.ts';
 import { CHANNEL_LIMITS } from '../runtime/limits.ts';
 import type { PermissionCheck, Reidentify } from '../service/watch.ts';
-import { type Group, Subscriber } from './subscriber.ts';
+import { Subscriber, type TopicGroup } from './subscriber.ts';
 
 const FORBIDDEN = new MeridianError('FORBIDDEN', 'The right is missing.');
 
@@ -20,17 +20,17 @@ function subscribed() {
     deliver: () => true,
     fail: vi.fn(),
   };
-  const figures = { delivered: 0, dropped: 0 };
-  const subscriber = new Subscriber(sink, optionsOf(), { figures, onEnd: ({ groups }) => groups.clear() });
+  const stats = { delivered: 0, dropped: 0 };
+  const subscriber = new Subscriber(sink, optionsOf(), { stats, onEnd: ({ groups }) => groups.clear() });
   const joinChannel = (name: string) => {
     const channel = { kind: 'channel', name } as const;
-    const group: Group = { namespace: 'shop', topic: channel, members: new Set() };
+    const group: TopicGroup = { namespace: 'shop', topic: channel, members: new Set() };
     subscriber.join(group);
     return (bytes = 1) => subscriber.deliver(group, { channel, pattern: undefined, bodies: [Uint8Array.of(1)] }, bytes);
   };
   const publish = joinChannel('news');
   publish();
-  return { sink, figures, joinChannel, publish };
+  return { sink, figures: stats, joinChannel, publish };
 }
 
 it('gets no message after it has lost its permission, and is notified once', () => {

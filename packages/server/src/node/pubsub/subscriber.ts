@@ -5,7 +5,7 @@ import type { RequestOptions } from '../service/request.ts';
 import type { PermissionCheck } from '../service/watch.ts';
 
 /** All subscribers of one topic in one namespace. */
-export interface Group {
+export interface TopicGroup {
   readonly namespace: string;
   readonly topic: Topic;
   readonly members: Set<Subscriber>;
@@ -13,7 +13,7 @@ export interface Group {
 
 export interface SubscriberDependencies {
   /** The node's message counters, which all subscribers update. */
-  readonly figures: { delivered: number; dropped: number };
+  readonly stats: { delivered: number; dropped: number };
   /** Removes the subscriber from all its groups. */
   readonly onEnd: (subscriber: Subscriber) => void;
 }
@@ -24,15 +24,15 @@ export interface SubscriberDependencies {
  */
 export class Subscriber {
   readonly sink: ChannelSink;
-  readonly groups = new Set<Group>();
+  readonly groups = new Set<TopicGroup>();
   readonly #options: RequestOptions;
   readonly #dependencies: SubscriberDependencies;
   /** The client's identity at the last permission check. If the identity changes, all groups are checked again. */
   #lastCheckedIdentity: PermissionCheck | undefined;
   /** The groups that were joined since the last check. They may have been authorized with an earlier token, so they are checked again. */
-  readonly #uncheckedGroups = new Set<Group>();
+  readonly #uncheckedGroups = new Set<TopicGroup>();
   /** Set while the client's token is being verified. It buffers the messages that arrive until the result is known. */
-  #buffer: { readonly deliveries: (readonly [Group, Delivery])[]; bytes: number } | undefined;
+  #buffer: { readonly deliveries: (readonly [TopicGroup, Delivery])[]; bytes: number } | undefined;
 
   constructor(sink: ChannelSink, options: RequestOptions, dependencies: SubscriberDependencies) {
     this.sink = sink;
@@ -40,7 +40,7 @@ export class Subscriber {
     this.#dependencies = dependencies;
   }
 
-  deliver(group: Group, delivery: Delivery, bytes: number): void {
+  deliver(group: TopicGroup, delivery: Delivery, bytes: number): void {
     this.checkPermissions();
     const buffer = this.#buffer;
     if (!buffer) {
@@ -58,9 +58,9 @@ export class Subscriber {
     buffer.bytes += bytes;
   }
 
-  #send(group: Group, delivery: Delivery): void {
+  #send(group: TopicGroup, delivery: Delivery): void {
     const isDelivered = this.groups.has(group) && this.sink.deliver(delivery);
-    this.#dependencies.figures[isDelivered ? 'delivered' : 'dropped'] += delivery.bodies.length;
+    this.#dependencies.stats[isDelivered ? 'delivered' : 'dropped'] += delivery.bodies.length;
   }
 
   /** Ends all of the client's subscriptions if it has lost the permission for any of them. */
@@ -76,7 +76,7 @@ export class Subscriber {
   }
 
   async #checkLater(client: Promise<PermissionCheck>): Promise<void> {
-    const deliveries: (readonly [Group, Delivery])[] = [];
+    const deliveries: (readonly [TopicGroup, Delivery])[] = [];
     this.#buffer = { deliveries, bytes: 0 };
     try {
       this.#check(await client);
@@ -96,14 +96,14 @@ export class Subscriber {
     this.#uncheckedGroups.clear();
   }
 
-  join(group: Group): void {
+  join(group: TopicGroup): void {
     this.groups.add(group);
     this.#uncheckedGroups.add(group);
     group.members.add(this);
   }
 
   /** Returns whether the subscriber was a member of the group. */
-  leave(group: Group): boolean {
+  leave(group: TopicGroup): boolean {
     this.#uncheckedGroups.delete(group);
     group.members.delete(this);
     return this.groups.delete(group);

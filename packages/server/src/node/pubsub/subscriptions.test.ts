@@ -35,7 +35,7 @@ it('limits the subscriptions of one connection', () => {
   const sink = { reidentify: () => ({ checkAhead() {} }), deliver: () => true, fail() {} };
   const add = (name: number) =>
     node.add({ id: 'shop.1' } as Namespace, { kind: 'channel', name: `${name}` }, sink, OPTIONS);
-  const [first] = Array.from({ length: CHANNEL_LIMITS.ownSubscriptionsMax }, (_none, at) => add(at));
+  const [first] = Array.from({ length: CHANNEL_LIMITS.subscriptionsPerConnectionMax }, (_none, at) => add(at));
   expect(() => add(-1)).toThrow(LIMITED);
   first?.close();
   expect(() => add(-1)).not.toThrow();

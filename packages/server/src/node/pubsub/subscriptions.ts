@@ -5,8 +5,8 @@ import type { Clock } from '../../ports/clock.ts';
 import { CHANNEL_LIMITS } from '../runtime/limits.ts';
 import type { Channel, ChannelSink, Subscription, Topic } from '../service/channels.ts';
 import type { RequestOptions } from '../service/request.ts';
-import { append, isContinued, type MessageRun } from './run.ts';
-import { type Group, Subscriber } from './subscriber.ts';
+import { appendToRun, canAppendToRun, type MessageRun } from './run.ts';
+import { Subscriber, type TopicGroup } from './subscriber.ts';
 import { Topics } from './topics.ts';
 
 /**
@@ -20,7 +20,7 @@ const PENDING_DELIVERIES_MAX = 1_024;
  * all.
  */
 interface PendingRun extends MessageRun {
-  readonly audience: readonly Group[];
+  readonly audience: readonly TopicGroup[];
   readonly receivers: number;
 }
 
@@ -34,7 +34,7 @@ export class Subscriptions {
   readonly stats = { subscriptions: 0, delivered: 0, dropped: 0 };
   readonly #clock: Clock;
   readonly #topics = new Map<NamespaceId, Topics>();
-  readonly #topicsByGroup = new WeakMap<Group, Topics>();
+  readonly #topicsByGroup = new WeakMap<TopicGroup, Topics>();
   readonly #subscribers = new Map<ChannelSink, Subscriber>();
   #pendingRuns: PendingRun[] = [];
   #pendingDeliveries = 0;
@@ -43,7 +43,7 @@ export class Subscriptions {
     this.#clock = clock;
   }
 
-  in(namespace: NamespaceId): Topics | undefined {
+  topicsInNamespace(namespace: NamespaceId): Topics | undefined {
     return this.#topics.get(namespace);
   }
 
@@ -51,16 +51,16 @@ export class Subscriptions {
   add({ id, name }: Namespace, topic: Topic, sink: ChannelSink, options: RequestOptions): Subscription {
     this.#flush();
     const subscriber =
-      this.#subscribers.get(sink) ?? new Subscriber(sink, options, { figures: this.stats, onEnd: this.#onEnd });
-    const { subscriptionsMax, ownSubscriptionsMax } = CHANNEL_LIMITS;
-    if (subscriber.groups.size >= ownSubscriptionsMax)
+      this.#subscribers.get(sink) ?? new Subscriber(sink, options, { stats: this.stats, onEnd: this.#onEnd });
+    const { subscriptionsMax, subscriptionsPerConnectionMax } = CHANNEL_LIMITS;
+    if (subscriber.groups.size >= subscriptionsPerConnectionMax)
       throw new MeridianError(
         'RATE_LIMITED',
-        `A connection may have at most ${ownSubscriptionsMax} subscriptions. End some, or use another connection.`,
+        `A connection may have at most ${subscriptionsPerConnectionMax} subscriptions. End some, or use another connection.`,
       );
     if (this.stats.subscriptions >= subscriptionsMax) this.#makeRoomFor(id, subscriber);
     const topics = this.#topics.get(id) ?? new Topics(id, name);
-    const group = topics.groupOf(topic);
+    const group = topics.getOrCreateGroup(topic);
     this.#topics.set(id, topics);
     this.#topicsByGroup.set(group, topics);
     this.#subscribers.set(sink, subscriber);
@@ -87,11 +87,12 @@ export class Subscriptions {
       `This node has ${CHANNEL_LIMITS.subscriptionsMax} subscriptions, which is its limit, and this namespace already uses its fair share of them. Unsubscribe from some channels, or use another node.`,
     );
     const largestNamespace = [...this.#topics.values()].reduce((one, other) =>
-      other.subscriptions > one.subscriptions ? other : one,
+      other.subscriptionCount > one.subscriptionCount ? other : one,
     );
     // Evict only from a namespace that has at least two more subscriptions. Otherwise two would keep evicting each
     // other.
-    if (largestNamespace.subscriptions <= (this.#topics.get(namespace)?.subscriptions ?? 0) + 1) throw limitError;
+    if (largestNamespace.subscriptionCount <= (this.#topics.get(namespace)?.subscriptionCount ?? 0) + 1)
+      throw limitError;
     const evictedSubscriber = largestNamespace.largestSubscriber;
     if (evictedSubscriber === newSubscriber) throw limitError;
     evictedSubscriber.fail(limitError);
@@ -101,33 +102,33 @@ export class Subscriptions {
     for (const group of subscriber.groups) this.#leave(subscriber, group);
   };
 
-  #leave(subscriber: Subscriber, group: Group): void {
+  #leave(subscriber: Subscriber, group: TopicGroup): void {
     if (!subscriber.leave(group)) return;
     this.stats.subscriptions -= 1;
     if (subscriber.groups.size === 0) this.#subscribers.delete(subscriber.sink);
     const topics = this.#topicsByGroup.get(group) as Topics;
     topics.recordMembership(subscriber, -1);
     if (group.members.size === 0) topics.remove(group);
-    if (topics.subscriptions === 0) this.#topics.delete(topics.id);
+    if (topics.subscriptionCount === 0) this.#topics.delete(topics.id);
   }
 
   /** How many subscriptions get the messages of a channel. */
-  reach(namespace: NamespaceId, channel: Channel): number {
-    return countMembers(this.#topics.get(namespace)?.audienceOf(channel) ?? []);
+  countReceivers(namespace: NamespaceId, channel: Channel): number {
+    return countMembers(this.#topics.get(namespace)?.findMatchingGroups(channel) ?? []);
   }
 
   /** Queues a message for delivery at this node, and returns the number of subscriptions that will get it. */
-  take(namespace: NamespaceId, channel: Channel, body: Uint8Array): number {
+  queueForDelivery(namespace: NamespaceId, channel: Channel, body: Uint8Array): number {
     let run = this.#pendingRuns.at(-1);
-    if (!run || !isContinued(run, namespace, channel)) {
+    if (!run || !canAppendToRun(run, namespace, channel)) {
       if (this.#pendingDeliveries >= PENDING_DELIVERIES_MAX) this.#flush();
-      const audience = this.#topics.get(namespace)?.audienceOf(channel);
+      const audience = this.#topics.get(namespace)?.findMatchingGroups(channel);
       if (!audience?.length) return 0;
       run = { namespace, channel, bodies: [], bytes: 0, audience, receivers: countMembers(audience) };
       this.#pendingDeliveries += run.receivers;
       if (this.#pendingRuns.push(run) === 1) this.#clock.soon(this.#flush);
     }
-    append(run, body);
+    appendToRun(run, body);
     return run.receivers;
   }
 
@@ -145,7 +146,7 @@ export class Subscriptions {
   };
 
   /** Disconnects the subscribers that have lost their permissions, and all subscribers in each namespace for which `check` throws. */
-  check(check: (topics: Topics) => void): void {
+  disconnectInvalidSubscribers(check: (topics: Topics) => void): void {
     for (const topics of this.#topics.values()) {
       try {
         check(topics);
@@ -157,6 +158,6 @@ export class Subscriptions {
   }
 }
 
-function countMembers(audience: readonly Group[]): number {
+function countMembers(audience: readonly TopicGroup[]): number {
   return audience.reduce((sum, { members }) => sum + members.size, 0);
 }

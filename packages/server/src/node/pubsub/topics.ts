@@ -2,7 +2,7 @@ import { MeridianError } from '@meridian/core/base/errors';
 import type { NamespaceId } from '@meridian/core/base/ids';
 import { CHANNEL_LIMITS } from '../runtime/limits.ts';
 import type { Channel, CountRequest, Pattern, Topic } from '../service/channels.ts';
-import type { Group, Subscriber } from './subscriber.ts';
+import type { Subscriber, TopicGroup } from './subscriber.ts';
 
 /** Each pattern counts as at least this many bytes towards the limit, because a shorter pattern is no cheaper to match. */
 const PATTERN_BYTES_MIN = 32;
@@ -14,7 +14,7 @@ const PATTERN_BYTES_MIN = 32;
 export class Topics {
   readonly id: NamespaceId;
   readonly name: string;
-  readonly #groups: Readonly<Record<Topic['kind'], Map<string, Group>>> = {
+  readonly #groups: Readonly<Record<Topic['kind'], Map<string, TopicGroup>>> = {
     channel: new Map(),
     shard: new Map(),
     pattern: new Map(),
@@ -29,7 +29,7 @@ export class Topics {
     this.name = name;
   }
 
-  get subscriptions(): number {
+  get subscriptionCount(): number {
     return this.#subscriptions;
   }
 
@@ -46,7 +46,7 @@ export class Topics {
     this.#subscriptions += change;
   }
 
-  all(): readonly Group[] {
+  all(): readonly TopicGroup[] {
     return Object.values(this.#groups).flatMap((groups) => [...groups.values()]);
   }
 
@@ -54,7 +54,7 @@ export class Topics {
    * Returns the topic's group, creating it if necessary.
    * @throws RATE_LIMITED
    */
-  groupOf(topic: Topic): Group {
+  getOrCreateGroup(topic: Topic): TopicGroup {
     const known = this.#groups[topic.kind].get(topic.name);
     if (known) return known;
     const { patternBytesMax } = CHANNEL_LIMITS;
@@ -63,26 +63,27 @@ export class Topics {
         'RATE_LIMITED',
         `The subscription patterns of one namespace may total at most ${patternBytesMax} bytes per node, because each message is matched against every pattern. Subscribe to channels by name.`,
       );
-    const group: Group = { namespace: this.name, topic, members: new Set() };
+    const group: TopicGroup = { namespace: this.name, topic, members: new Set() };
     this.#groups[topic.kind].set(topic.name, group);
     this.#patternBytes += patternBytesOf(topic);
     return group;
   }
 
-  remove({ topic }: Group): void {
+  remove({ topic }: TopicGroup): void {
     this.#groups[topic.kind].delete(topic.name);
     this.#patternBytes -= patternBytesOf(topic);
   }
 
   /** The groups that get the messages of a channel. */
-  audienceOf({ kind, name }: Channel): readonly Group[] {
+  findMatchingGroups({ kind, name }: Channel): readonly TopicGroup[] {
     const exact = this.#groups[kind].get(name);
     const audience = exact ? [exact] : [];
     if (kind === 'shard') return audience;
     for (const group of this.#groups.pattern.values()) {
       const pattern = group.topic as Pattern;
-      // Subscribers were authorized only for names with the prefix `start`, so the prefix is enforced here, whatever `matches` returns.
-      if (name.startsWith(pattern.start) && pattern.matches(name)) audience.push(group);
+      // Subscribers were authorized only for names with the pattern's prefix, so the prefix is enforced here, whatever
+      // `matches` returns.
+      if (name.startsWith(pattern.prefix) && pattern.matches(name)) audience.push(group);
     }
     return audience;
   }
@@ -97,7 +98,7 @@ export class Topics {
     const counts: (readonly [string, number])[] = [];
     for (const name of names ? new Set(names) : groups.keys()) {
       const group = name.startsWith(start) ? groups.get(name) : undefined;
-      if (group) checkCounted(counts.push([name, group.members.size]));
+      if (group) checkTopicCountLimit(counts.push([name, group.members.size]));
     }
     return counts;
   }
@@ -108,7 +109,7 @@ function patternBytesOf({ kind, name }: Topic): number {
 }
 
 /** @throws VALUE_TOO_LARGE if one request would count the subscribers of too many topics */
-export function checkCounted(names: number): void {
+export function checkTopicCountLimit(names: number): void {
   const { countedMax } = CHANNEL_LIMITS;
   if (names <= countedMax) return;
   throw new MeridianError(

@@ -11,7 +11,8 @@ it('names 20 clients in ten seconds, counts the others, and then begins anew', (
     [0, 0],
     [50_000, 21],
   ] as const) {
-    for (let at = 0; at < 23; at++) limitLog.rejected({ client: `${at}` } as LimitReached, optionsOf(), fromMs + at);
+    for (let at = 0; at < 23; at++)
+      limitLog.recordRejection({ client: `${at}` } as LimitReached, optionsOf(), fromMs + at);
     limitLog.onTick(fromMs + 9_999);
     expect(log.lines).toHaveLength(before + 20);
     limitLog.onTick(fromMs + 10_000);

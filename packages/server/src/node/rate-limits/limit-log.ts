@@ -21,7 +21,7 @@ export class LimitLog {
     this.#log = log;
   }
 
-  rejected({ client, limit }: LimitReached, { requestId, traceId, address }: Caller, nowMs: number): void {
+  recordRejection({ client, limit }: LimitReached, { requestId, traceId, address }: Caller, nowMs: number): void {
     if (this.#loggedClients.size === 0) this.#periodStartedAtMs = nowMs;
     if (this.#loggedClients.has(client) || this.#loggedClients.size >= LINES_MAX) {
       this.#unloggedRejections += 1;
@@ -35,10 +35,10 @@ export class LimitLog {
   }
 
   onTick(nowMs: number): void {
-    if (this.#loggedClients.size > 0 && nowMs - this.#periodStartedAtMs >= PERIOD_MS) this.finish();
+    if (this.#loggedClients.size > 0 && nowMs - this.#periodStartedAtMs >= PERIOD_MS) this.endPeriod();
   }
 
-  finish(): void {
+  endPeriod(): void {
     if (this.#unloggedRejections > 0)
       this.#log.warn(
         { event: 'rate_limit.rejections_suppressed', refusalsNotLogged: this.#unloggedRejections },

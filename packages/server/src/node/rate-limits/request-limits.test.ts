@@ -24,21 +24,21 @@ function open() {
 describe('the limits of a node', () => {
   it('count each client and each address on its own, and the addresses of a /64 together', () => {
     const { limits } = open();
-    expect(limits.countAddress('10.0.0.1', 20)).toBeUndefined();
-    expect(limits.countAddress('::ffff:10.0.0.1', 1)).toMatchObject({ limit: 'perAddress', client: '10.0.0.1' });
-    expect(limits.countAddress('10.0.0.2', 1)).toBeUndefined();
-    expect(limits.countAddress('2001:db8::1', 20)).toBeUndefined();
-    expect(limits.countAddress('2001:db8::2', 1)).toMatchObject({ client: '2001:db8:0:0::/64' });
-    expect(limits.countClient(SHOP, 100)).toBeUndefined();
-    expect(limits.countClient(SHOP, 1)).toMatchObject({ limit: 'perToken', client: 'token shop', perSecond: 100 });
-    expect(limits.countClient(IMPORT, 1_000)).toBeUndefined();
-    expect(limits.countClient(IMPORT, 1)).toMatchObject({ perSecond: 1_000 });
+    expect(limits.chargeAddress('10.0.0.1', 20)).toBeUndefined();
+    expect(limits.chargeAddress('::ffff:10.0.0.1', 1)).toMatchObject({ limit: 'perAddress', client: '10.0.0.1' });
+    expect(limits.chargeAddress('10.0.0.2', 1)).toBeUndefined();
+    expect(limits.chargeAddress('2001:db8::1', 20)).toBeUndefined();
+    expect(limits.chargeAddress('2001:db8::2', 1)).toMatchObject({ client: '2001:db8:0:0::/64' });
+    expect(limits.chargeClient(SHOP, 100)).toBeUndefined();
+    expect(limits.chargeClient(SHOP, 1)).toMatchObject({ limit: 'perToken', client: 'token shop', perSecond: 100 });
+    expect(limits.chargeClient(IMPORT, 1_000)).toBeUndefined();
+    expect(limits.chargeClient(IMPORT, 1)).toMatchObject({ perSecond: 1_000 });
   });
 
   it('are named in the rejection, with the time after which the client may come back', () => {
     const { limits } = open();
-    limits.countAddress('10.0.0.1', 45);
-    const reached = limits.countAddress('10.0.0.1', 1);
+    limits.chargeAddress('10.0.0.1', 45);
+    const reached = limits.chargeAddress('10.0.0.1', 1);
     expect(reached && limits.reject(reached, { requestId: 'r' })).toMatchObject({
       code: 'RATE_LIMITED',
       message:
@@ -74,7 +74,7 @@ describe('the limits of a node', () => {
 
 describe('the limits of a cluster', () => {
   const count = (cluster: TestCluster, node: string, requests: number) =>
-    cluster.node(node).requestLimits?.countClient(SHOP, requests);
+    cluster.node(node).requestLimits?.chargeClient(SHOP, requests);
 
   it('hold for the nodes of a region together, and for each region on its own', () =>
     onCluster(

@@ -1,7 +1,7 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { addressBlock } from '@meridian/core/cluster/access/address-block';
 import { RateBuckets } from '@meridian/core/cluster/access/rate-buckets';
-import { type Rate, type RateLimits, rateOf } from '@meridian/core/cluster/access/rate-limits';
+import { type Rate, type RateLimits, rateForRoles } from '@meridian/core/cluster/access/rate-limits';
 import type { ReportedUsage } from '@meridian/core/protocol/extra-fields';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
@@ -48,13 +48,13 @@ export class RequestLimiter implements service.RequestLimits {
    * Charges `count` requests, and returns the limit if they exceed it. `alreadyCharged` of them were charged earlier: a
    * batch is charged as one request before its size is known.
    */
-  countAddress(address: string, count: number, alreadyCharged?: number): LimitReached | undefined {
+  chargeAddress(address: string, count: number, alreadyCharged?: number): LimitReached | undefined {
     const { perAddress } = this.#limits;
     return perAddress && this.#count('perAddress', perAddress, addressBlock(address), count, alreadyCharged);
   }
 
-  countClient({ name, roles }: ClientIdentity, count: number, alreadyCharged?: number): LimitReached | undefined {
-    const rate = rateOf(this.#limits, roles);
+  chargeClient({ name, roles }: ClientIdentity, count: number, alreadyCharged?: number): LimitReached | undefined {
+    const rate = rateForRoles(this.#limits, roles);
     return rate && this.#count('perToken', rate, name, count, alreadyCharged);
   }
 
@@ -72,22 +72,22 @@ export class RequestLimiter implements service.RequestLimits {
 
   reject(reached: LimitReached, caller: Caller): MeridianError {
     this.rejected[reached.limit] += 1;
-    this.#log.rejected(reached, caller, this.#clock.monotonicMs());
+    this.#log.recordRejection(reached, caller, this.#clock.monotonicMs());
     return tooManyRequests(reached);
   }
 
   /** Returns how much of their rate limits the clients have used since the last call, to be sent to the other nodes of the region. */
-  report(): ReportedUsage {
+  takeUsageReport(): ReportedUsage {
     return [
-      this.#addressBuckets.report(REPORTED_MS_MIN, REPORTED_CLIENTS_MAX),
-      this.#credentialBuckets.report(REPORTED_MS_MIN, REPORTED_CLIENTS_MAX),
+      this.#addressBuckets.takeUnreportedUsage(REPORTED_MS_MIN, REPORTED_CLIENTS_MAX),
+      this.#credentialBuckets.takeUnreportedUsage(REPORTED_MS_MIN, REPORTED_CLIENTS_MAX),
     ];
   }
 
   onReport([byAddress, byName]: ReportedUsage): void {
     const nowMs = this.#clock.monotonicMs();
-    this.#addressBuckets.takeUsed(byAddress, nowMs);
-    this.#credentialBuckets.takeUsed(byName, nowMs);
+    this.#addressBuckets.chargeReportedUsage(byAddress, nowMs);
+    this.#credentialBuckets.chargeReportedUsage(byName, nowMs);
   }
 
   onTick(): void {
@@ -97,7 +97,7 @@ export class RequestLimiter implements service.RequestLimits {
   }
 
   stop(): void {
-    this.#log.finish();
+    this.#log.endPeriod();
   }
 }
 

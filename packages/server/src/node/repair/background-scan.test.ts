@@ -19,7 +19,11 @@ it.each([
         list: { at: (place: number) => [{ chunk, isStale }][place] },
         scan: async () => void done.scans++,
       };
-      const storeChunks = { namespaces: () => ['default.1'], of: () => chunks, save: async () => void done.saves++ };
+      const storeChunks = {
+        namespaces: () => ['default.1'],
+        chunksOf: () => chunks,
+        saveSizes: async () => void done.saves++,
+      };
       const scan = new BackgroundScan(stub({ clock, clusterClock: clock, catalog: {}, storeChunks }));
       scan.job.start();
       await time.sleep(33_000);

@@ -1,7 +1,7 @@
 import type { NamespaceId } from '@meridian/core/base/ids';
-import type { PlacedChunk } from '@meridian/core/replication/digests/chunk-list';
+import type { ChunkWithStatus } from '@meridian/core/replication/digests/chunk-list';
 import { Deadline } from '../runtime/deadline.ts';
-import { Job, type PassEnd } from '../runtime/job.ts';
+import { Job, type PassResult } from '../runtime/job.ts';
 import { SCRUB_EVERY_MS } from '../runtime/limits.ts';
 import type { NodeContext } from '../store/context.ts';
 
@@ -64,7 +64,7 @@ export class BackgroundScan {
     });
   }
 
-  async #pass(): Promise<PassEnd> {
+  async #pass(): Promise<PassResult> {
     const { catalog, clock } = this.#context;
     const budgetMs = this.#isFirstScan ? FIRST_SCAN_FOR_MS : SCAN_FOR_MS;
     await this.#scanSome(clock.monotonicMs() + budgetMs);
@@ -77,13 +77,15 @@ export class BackgroundScan {
   get #isFirstScan(): boolean {
     const { catalog, storeChunks } = this.#context;
     const [first] = this.#remainingNamespaces;
-    return first !== undefined && storeChunks.of(first)?.list.isScanned === false && !catalog.layout.isChanging;
+    return first !== undefined && storeChunks.chunksOf(first)?.list.isScanned === false && !catalog.layout.isChanging;
   }
 
   /** Saves the sizes when the node stops, unless the store cannot accept the write promptly. */
   saveSizes(): Promise<void> {
     const { clock, storeChunks } = this.#context;
-    return new Deadline(clock, SAVE_WAIT_MS).race(storeChunks.save(), () => new Error('late')).catch(() => undefined);
+    return new Deadline(clock, SAVE_WAIT_MS)
+      .race(storeChunks.saveSizes(), () => new Error('late'))
+      .catch(() => undefined);
   }
 
   async #scanSome(untilMs: number): Promise<void> {
@@ -91,13 +93,13 @@ export class BackgroundScan {
     if (clock.monotonicMs() - this.#savedAtMs >= SAVE_EVERY_MS) {
       this.#savedAtMs = clock.monotonicMs();
       // A full disk is reported elsewhere, and the save is retried later.
-      storeChunks.save().catch(() => undefined);
+      storeChunks.saveSizes().catch(() => undefined);
     }
     if (this.#remainingNamespaces.length === 0) this.#beginRound();
     for (let checked = 0; checked < CHECKED_CHUNKS_MAX && !this.job.isStopped; checked++) {
       const id = this.#remainingNamespaces[0];
       if (id === undefined) return;
-      const chunks = this.#context.storeChunks.of(id);
+      const chunks = this.#context.storeChunks.chunksOf(id);
       const chunkEntry = chunks?.list.at(this.#chunkIndex);
       if (!chunks || !chunkEntry) {
         this.#remainingNamespaces = this.#remainingNamespaces.slice(1);
@@ -120,7 +122,7 @@ export class BackgroundScan {
     this.#remainingNamespaces = this.#context.storeChunks.namespaces();
   }
 
-  #isDue({ chunk, isStale }: PlacedChunk): boolean {
+  #isDue({ chunk, isStale }: ChunkWithStatus): boolean {
     if (isStale || chunk.expiresAtMs <= this.#context.clusterClock.wallMs()) return true;
     return this.#context.clock.monotonicMs() - chunk.scannedAtMs >= SCRUB_EVERY_MS;
   }

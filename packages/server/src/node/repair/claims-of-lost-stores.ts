@@ -3,9 +3,9 @@ import { placementsOf } from '@meridian/core/cluster/placement/namespace';
 import { descends, EMPTY_VECTOR, join, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { ClaimReport } from '@meridian/core/replication/gc';
 import { inheritedClaims } from '@meridian/core/replication/inherited-claims';
-import { claimsOf, type Peer } from '../cluster/peer.ts';
+import { lastClaimReport, type Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../store/context.ts';
-import { changePositions } from '../store/metadata/positions.ts';
+import { updateStreamPositions } from '../store/metadata/positions.ts';
 
 type Dependencies = Pick<
   NodeContext,
@@ -18,7 +18,7 @@ interface BeforeComparison extends ClaimReport {
    * The ids whose disks had already been replaced when the comparison started. The peer can receive no more writes from
    * those disks. So the comparison gives this store every write of theirs that the peer will ever have.
    */
-  readonly lostDisks: ReadonlySet<StoreId>;
+  readonly replacedDisks: ReadonlySet<StoreId>;
 }
 
 interface CompletedComparison extends BeforeComparison {
@@ -54,30 +54,30 @@ export class ClaimsOfLostStores {
    * Returns `undefined` if the claims are unknown. It also does so while this store is bootstrapping, because a comparison made then cannot
    * be used to raise claims.
    */
-  reportOf(store: StoreName): BeforeComparison | undefined {
+  snapshotPeerClaims(store: StoreName): BeforeComparison | undefined {
     const { peers, bootstrap } = this.#context;
-    const peer = peers.ofStore(store);
-    const report = peer && bootstrap.isBootstrapped() ? claimsOf(peer) : undefined;
-    return report && { ...report, lostDisks: this.#replacedDisks() };
+    const peer = peers.bestNodeOfStore(store);
+    const report = peer && bootstrap.isBootstrapped() ? lastClaimReport(peer) : undefined;
+    return report && { ...report, replacedDisks: this.#replacedDisks() };
   }
 
   /**
    * Records that an anti-entropy comparison with the peer `store` is complete. Once all peers have been compared, this store adopts their
-   * claims about lost stores, as far as that is safe. `before` comes from `reportOf`.
+   * claims about lost stores, as far as that is safe. `before` comes from `snapshotPeerClaims`.
    */
   async onCompared(store: StoreName, before: BeforeComparison | undefined): Promise<void> {
     const { bootstrap } = this.#context;
     if (!before || !bootstrap.isBootstrapped()) return;
-    this.#compared.set(store, { ...before, store, bootstrapCount: bootstrap.count });
+    this.#compared.set(store, { ...before, store, bootstrapCount: bootstrap.startedCount });
     await this.#adoptClaims();
   }
 
   /** The claims that `store` had just before its last anti-entropy comparison with this store. */
-  comparedAt = (store: StoreName): VersionVector | undefined => this.#lastComparisonWith(store)?.claims;
+  claimsAtLastComparison = (store: StoreName): VersionVector | undefined => this.#lastComparisonWith(store)?.claims;
 
   #lastComparisonWith(store: StoreName): CompletedComparison | undefined {
     const compared = this.#compared.get(store);
-    return compared?.bootstrapCount === this.#context.bootstrap.count ? compared : undefined;
+    return compared?.bootstrapCount === this.#context.bootstrap.startedCount ? compared : undefined;
   }
 
   #otherStores(): readonly StoreName[] {
@@ -110,7 +110,7 @@ export class ClaimsOfLostStores {
 
   #replacedDisks(): ReadonlySet<StoreId> {
     const { appliedSequences, peers } = this.#context;
-    const known = [appliedSequences.claims(), ...[...peers.all()].map(({ applied }) => applied)];
+    const known = [appliedSequences.claims(), ...[...peers.all()].map(({ claims: applied }) => applied)];
     return new Set(known.flatMap((claims) => [...claims.keys()]).filter((id) => this.#isDiskReplaced(id)));
   }
 
@@ -118,15 +118,15 @@ export class ClaimsOfLostStores {
    * The peers that this store must compare its records with (anti-entropy) before it may claim more writes of a lost
    * store. Empty if no peer has more of those writes than this store.
    */
-  due(): readonly StoreName[] {
+  storesToCompare(): readonly StoreName[] {
     const { peers, bootstrap, appliedSequences } = this.#context;
     if (!bootstrap.isBootstrapped()) return [];
     const live = this.#otherStores().flatMap((name) => {
-      const peer = peers.ofStore(name);
+      const peer = peers.bestNodeOfStore(name);
       return peer && peers.isLive(peer) && peer.isBootstrapped ? [peer] : [];
     });
     const isBehind = live.some((peer) =>
-      this.#claimsAboutLostStores(peer).some(([id, sequence]) => appliedSequences.appliedOf(id) < sequence),
+      this.#claimsAboutLostStores(peer).some(([id, sequence]) => appliedSequences.appliedSequenceOf(id) < sequence),
     );
     return isBehind ? live.filter((peer) => !this.#isComparisonCurrent(peer)).map(({ storeName }) => storeName) : [];
   }
@@ -136,11 +136,13 @@ export class ClaimsOfLostStores {
     const compared = this.#lastComparisonWith(peer.storeName);
     if (!compared) return false;
     const claims = this.#claimsAboutLostStores(peer);
-    const isReplacedSinceComparison = claims.some(([id]) => this.#isDiskReplaced(id) && !compared.lostDisks.has(id));
+    const isReplacedSinceComparison = claims.some(
+      ([id]) => this.#isDiskReplaced(id) && !compared.replacedDisks.has(id),
+    );
     return !isReplacedSinceComparison && descends(compared.claims, new Map(claims));
   }
 
-  #claimsAboutLostStores({ applied }: Peer): readonly (readonly [StoreId, Sequence])[] {
+  #claimsAboutLostStores({ claims: applied }: Peer): readonly (readonly [StoreId, Sequence])[] {
     return [...applied].filter(([id]) => this.#isLost(id));
   }
 
@@ -150,11 +152,13 @@ export class ClaimsOfLostStores {
     const compared = others.flatMap((name) => this.#lastComparisonWith(name) ?? []);
     if (compared.length < others.length) return;
     const adoptable = [...this.#adoptableClaims(compared)].filter(([id]) => this.#isLost(id));
-    const bootstrapCount = bootstrap.count;
+    const bootstrapCount = bootstrap.startedCount;
     // In a replication position, `applied` is the claim, and `isFilled` means that no bootstrap from that id is needed.
-    await changePositions(store, (view) =>
+    await updateStreamPositions(store, (view) =>
       adoptable
-        .filter(([id, sequence]) => (view.position(id)?.applied ?? 0) < sequence && bootstrapCount === bootstrap.count)
+        .filter(
+          ([id, sequence]) => (view.position(id)?.applied ?? 0) < sequence && bootstrapCount === bootstrap.startedCount,
+        )
         .map(([id, sequence]) => [id, { cursor: sequence, applied: sequence, isFilled: true }]),
     );
   }
@@ -165,21 +169,23 @@ export class ClaimsOfLostStores {
     const highestClaims = compared.reduce((claims, other) => join(claims, other.claims), EMPTY_VECTOR);
     // For a disk that was gone before all comparisons began, this store has every surviving write. Take the highest
     // claim.
-    const claimsAboutReplaced = [...highestClaims].filter(([id]) => compared.every((other) => other.lostDisks.has(id)));
+    const claimsAboutReplaced = [...highestClaims].filter(([id]) =>
+      compared.every((other) => other.replacedDisks.has(id)),
+    );
     // The cautious rule, `inheritedClaims`: for each key held here, take the highest claim among its replicas, and then
     // the lowest of those values. If one key's replicas have reached at most 90, and another key's 100, the claim
     // becomes 90. A store that seems lost may come back with writes that no other store has. With a higher claim, this
     // store would drop those writes as already seen.
-    const placements = placementsOf(catalog.held());
-    const holders = [...compared, { store: self.store, claims: appliedSequences.allClaims() }];
+    const placements = placementsOf(catalog.retainedNamespaces());
+    const holders = [...compared, { store: self.store, claims: appliedSequences.claimsIncludingOwn() }];
     const inherited = inheritedClaims(self.store, holders, placements, placement);
     // A store that departed in an online layout change has handed over all its keys, and never comes back with data.
     // The comparisons have copied all its writes here, so take the highest claim of any peer about it.
     // That is unsafe if a retired store may still return with some of those writes, or if the layout was never changed
     // online (`epoch` is 0). Then apply the cautious rule to the peers' claims alone, ignoring keys that no peer holds.
-    const { hasRetired, epoch } = catalog.layout;
+    const { hasRetiredStores, epoch } = catalog.layout;
     const claimsOfPeers =
-      hasRetired || epoch === 0 ? inheritedClaims(self.store, compared, placements, placement) : highestClaims;
+      hasRetiredStores || epoch === 0 ? inheritedClaims(self.store, compared, placements, placement) : highestClaims;
     const claimsAboutDeparted = [...claimsOfPeers].filter(([id]) => this.#hasDeparted(id));
     return join(inherited, new Map([...claimsAboutDeparted, ...claimsAboutReplaced]));
   }

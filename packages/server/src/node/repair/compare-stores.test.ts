@@ -147,15 +147,15 @@ it.each<[string, Partial<typeof COMPARED>, string[]]>([
   ['owes none if it has missed no delete', { isLive: false, mayHaveMissedDeletes: false }, []],
 ])('a store that ends its bootstrap %s', async (_name, given, owed) => {
   const { isBootstrapped, isLive, isConclusive, mayHaveMissedDeletes } = { ...COMPARED, ...given };
-  const add = vi.fn();
+  const addWitnesses = vi.fn();
   await compareInBootstrap(
     stub({
-      missedDeletes: { add },
+      missedDeletes: { addWitnesses },
       bootstrap: { mayHaveMissedDeletes },
-      appliedSequences: { allClaims: () => new Map() },
-      peers: { otherStores: () => [['eu']], ofStore: () => ({ isBootstrapped }), isLive: () => isLive },
+      appliedSequences: { claimsIncludingOwn: () => new Map() },
+      peers: { otherStores: () => [['eu']], bestNodeOfStore: () => ({ isBootstrapped }), isLive: () => isLive },
     }),
     stub({ compareEventualWith: async () => isConclusive }),
   );
-  expect(add.mock.calls.map(([stores]) => stores)).toEqual(owed.map((store) => [store]));
+  expect(addWitnesses.mock.calls.map(([stores]) => stores)).toEqual(owed.map((store) => [store]));
 });

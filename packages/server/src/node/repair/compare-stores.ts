@@ -11,13 +11,13 @@ import {
   type StoreName,
 } from '@meridian/core/base/ids';
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
-import { withSomePartition } from '@meridian/core/cluster/placement/by-placement';
+import { filterByAnyPartition } from '@meridian/core/cluster/placement/by-placement';
 import { PARTITIONS, type Partition, partitionOf } from '@meridian/core/cluster/placement/partition';
 import { decodeBallots, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { compareBallots } from '@meridian/core/consensus/paxos/ballot';
 import { FETCH, fetchResult, SCAN, scanResult } from '@meridian/core/protocol/calls';
 import { ROW_FIELD } from '@meridian/core/protocol/message-fields';
-import type { DigestRange } from '@meridian/core/replication/digests/range-digests';
+import type { ComparedKeyRange } from '@meridian/core/replication/digests/range-digests';
 import { isReadable } from '@meridian/core/replication/stored-record';
 import type { StoredRow } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
@@ -27,10 +27,15 @@ import type { ComparisonService, SyncResult } from '../service/replication.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
 import { fingerprintOf } from '../store/rows/fingerprint.ts';
-import { above } from '../store/rows/pages.ts';
+import { smallestKeyAfter } from '../store/rows/pages.ts';
 import { sendRows } from '../store/rows/send-rows.ts';
-import { asMeridianError } from '../store/store-errors.ts';
-import { type ComparisonOptions, differingForLonger, differingIn, scanAgain } from './digest-comparison.ts';
+import { rethrowAsMeridianError } from '../store/store-errors.ts';
+import {
+  type ComparisonOptions,
+  findDifferingRanges,
+  findRangesThatKeepDiffering,
+  scanAgain,
+} from './digest-comparison.ts';
 import type { MissingRows } from './missing-rows.ts';
 
 type Dependencies = ClusterView &
@@ -51,10 +56,10 @@ const SPOT_CHECK_AGE_MS = 1_800_000;
 
 interface Counts {
   /** The partitions in which the stores differed. */
-  readonly different: Set<number>;
-  readonly compared: Set<number>;
+  readonly differingPartitions: Set<number>;
+  readonly comparedPartitions: Set<number>;
   /** The number of keys whose records differed between the stores. */
-  keys: number;
+  differingKeys: number;
   /** The number of records that were sent to the peers and changed something there. */
   sent: number;
   received: number;
@@ -62,7 +67,7 @@ interface Counts {
    * The number of undecided Paxos proposals of the peers that this store has not accepted, because it has promised a
    * higher ballot.
    */
-  refused: number;
+  unacceptedProposals: number;
   /** How often a peer lacked records and could not confirm that its data is complete. */
   inconclusive: number;
 }
@@ -130,8 +135,8 @@ export class StoreComparison implements ComparisonService {
     if (failure !== undefined) throw failure;
     if (unreachableStores.length > 0) throw unreachableStoresError(unreachableStores);
     return {
-      partitionsCompared: counts.compared.size,
-      partitionsDifferent: counts.different.size,
+      partitionsCompared: counts.comparedPartitions.size,
+      partitionsDifferent: counts.differingPartitions.size,
       recordsSent: counts.sent,
       recordsReceived: counts.received,
       tookMs: Math.round(clock.monotonicMs() - startedAtMs),
@@ -145,7 +150,7 @@ export class StoreComparison implements ComparisonService {
   async compareWith(store: StoreName, options: RequestOptions, mayRecheck: boolean): Promise<void> {
     const { missedDeletes, peers, storeChunks } = this.#context;
     const [counts, missedDeletesBefore] = [emptyCounts(), missedDeletes.state];
-    const wasBootstrapped = peers.ofStore(store)?.isBootstrapped;
+    const wasBootstrapped = peers.bestNodeOfStore(store)?.isBootstrapped;
     await this.#compareStore(
       store,
       storeChunks.namespaces(),
@@ -154,7 +159,7 @@ export class StoreComparison implements ComparisonService {
       mayRecheck,
     );
     // After a conclusive comparison, this store has caught up on any deletes that it had missed and the peer had seen.
-    if (wasBootstrapped && counts.inconclusive === 0) await missedDeletes.settle(store, missedDeletesBefore);
+    if (wasBootstrapped && counts.inconclusive === 0) await missedDeletes.removeWitness(store, missedDeletesBefore);
   }
 
   /**
@@ -162,7 +167,7 @@ export class StoreComparison implements ComparisonService {
    * @throws REPLICA_UNAVAILABLE
    */
   async compareEventualWith(store: StoreName, options: RequestOptions): Promise<boolean> {
-    const eventual = this.#context.catalog.held().filter(({ mode }) => mode === 'eventual');
+    const eventual = this.#context.catalog.retainedNamespaces().filter(({ mode }) => mode === 'eventual');
     const ids = eventual.map(({ id }) => id);
     const counts = emptyCounts();
     await this.#compareStore(store, ids, counts, options);
@@ -174,10 +179,10 @@ export class StoreComparison implements ComparisonService {
    * store had accepted before, or a later proposal.
    * @throws CallFailed, MeridianError
    */
-  async takeRegistersOf(peer: Peer, id: NamespaceId, options: RequestOptions): Promise<boolean> {
+  async syncRegistersWith(peer: Peer, id: NamespaceId, options: RequestOptions): Promise<boolean> {
     const counts = emptyCounts();
     await this.#compareNamespace({ peer, counts, options }, id, true);
-    return counts.refused === 0;
+    return counts.unacceptedProposals === 0;
   }
 
   /** Compares the namespaces `ids` with one store. With `mayRecheck`, writes in flight get time to replicate before keys are compared. */
@@ -189,7 +194,7 @@ export class StoreComparison implements ComparisonService {
     mayRecheck = false,
   ): Promise<void> {
     const { peers, metrics } = this.#context;
-    const peer = peers.ofStore(store);
+    const peer = peers.bestNodeOfStore(store);
     if (!peer || !peers.isLive(peer)) throw unreachableStoresError([store]);
     const { sent, received } = counts;
     try {
@@ -208,7 +213,7 @@ export class StoreComparison implements ComparisonService {
    */
   #filterSharedNamespaces(ids: readonly NamespaceId[], { storeName }: Peer): readonly NamespaceId[] {
     const { catalog, self } = this.#context;
-    const shared = withSomePartition(catalog.held(), (namespace, partition) =>
+    const shared = filterByAnyPartition(catalog.retainedNamespaces(), (namespace, partition) =>
       [self.store, storeName].every((store) => catalog.isPartitionHeldBy(store, namespace, partition)),
     );
     const sharedIds = new Set([CATALOG_NAMESPACE, ...shared.map(({ id }) => id)]);
@@ -222,26 +227,26 @@ export class StoreComparison implements ComparisonService {
     if (this.#countSharedPartitions(run, id) === 0) return;
     const whole = { after: recordKey(id, ''), upTo: endOfNamespace(id) };
     const differing = mayRecheck
-      ? differingForLonger(this.#context, peer, whole, options)
-      : differingIn(this.#context, peer, whole, options);
+      ? findRangesThatKeepDiffering(this.#context, peer, whole, options)
+      : findDifferingRanges(this.#context, peer, whole, options);
     for await (const range of differing) {
-      const keysBefore = counts.keys;
+      const keysBefore = counts.differingKeys;
       await this.#compareKeys(run, range);
       // The digests differed but no key did, so a cached digest is out of date.
-      if (counts.keys === keysBefore) scanAgain(this.#context, range);
+      if (counts.differingKeys === keysBefore) scanAgain(this.#context, range);
     }
   }
 
-  async #compareKeys(run: Run, range: DigestRange): Promise<void> {
+  async #compareKeys(run: Run, range: ComparedKeyRange): Promise<void> {
     const { store, calls } = this.#context;
     const { requestId, timeoutMs } = run.options;
-    // The range excludes the key `after` and includes `upTo`. `above` returns the smallest key above a given one.
-    const to = range.upTo === endOfNamespace(namespaceIdOf(range.after)) ? range.upTo : above(range.upTo);
-    for (let from: RecordKey | undefined = above(range.after); from !== undefined; ) {
+    // The range excludes the key `after` and includes `upTo`.
+    const to = range.upTo === endOfNamespace(namespaceIdOf(range.after)) ? range.upTo : smallestKeyAfter(range.upTo);
+    for (let from: RecordKey | undefined = smallestKeyAfter(range.after); from !== undefined; ) {
       // Ask the peer for a page of keys with their fingerprints.
       const call = [SCAN, from, to, PAGE.rowsMax, PAGE.bytesMax, null, true] as const;
       const [, theirRows, theirsComplete] = await calls.call(run.peer.node, requestId, { timeoutMs }, call, scanResult);
-      const localRows = await store.scan(from, to, PAGE).catch(asMeridianError);
+      const localRows = await store.scan(from, to, PAGE).catch(rethrowAsMeridianError);
       // The two pages may end at different keys. Compare only up to the earlier end, and continue from there.
       const boundary = lowerKey(
         localRows.isComplete ? undefined : localRows.rows.at(-1)?.key,
@@ -251,7 +256,7 @@ export class StoreComparison implements ComparisonService {
       const peerFingerprints = new Map(theirRows.filter(([key]) => isWithin(key)));
       const rows = localRows.rows.filter(({ key }) => isWithin(key));
       await this.#exchange(run, rows, peerFingerprints);
-      from = boundary && above(boundary);
+      from = boundary && smallestKeyAfter(boundary);
     }
   }
 
@@ -267,7 +272,7 @@ export class StoreComparison implements ComparisonService {
           : catalog.isPartitionHeldBy(self.store, namespace, partition as Partition) &&
             catalog.isPartitionHeldBy(peer.storeName, namespace, partition as Partition);
       if (!isShared) continue;
-      counts.compared.add(partition);
+      counts.comparedPartitions.add(partition);
       shared += 1;
     }
     return shared;
@@ -295,13 +300,15 @@ export class StoreComparison implements ComparisonService {
     }
     for (const key of peerFingerprints.keys()) if (catalog.isHeldHere(key)) toFetch.push(key);
     // A key that the peer lacks may be new to it, or deleted and garbage-collected there. `MissingRows` decides.
-    const checked = await this.#missingRows.onMissingAt(peer, missingAtPeer, options);
+    const checked = await this.#missingRows.onMissingAtPeer(peer, missingAtPeer, options);
     toSend.push(...checked.toSend);
     if (!checked.isConclusive) counts.inconclusive += 1;
-    counts.keys += missingAtPeer.length + toSend.length + toFetch.length;
+    counts.differingKeys += missingAtPeer.length + toSend.length + toFetch.length;
     for (const key of [...toSend, ...toFetch]) {
       const namespace = catalog.byId(namespaceIdOf(key));
-      counts.different.add(partitionOf(hashes.text, key, namespace === 'dropped' ? undefined : namespace?.partitionBy));
+      counts.differingPartitions.add(
+        partitionOf(hashes.text, key, namespace === 'dropped' ? undefined : namespace?.partitionBy),
+      );
     }
     let fetched = new Map<RecordKey, Uint8Array>();
     if (toFetch.length > 0) {
@@ -321,7 +328,9 @@ export class StoreComparison implements ComparisonService {
       // Count the peer's undecided Paxos proposals that this store has still not accepted after the merge.
       const undecided = rows.filter(([, bytes]) => isUndecided(bytes));
       const localRegisters = undecided.length > 0 ? await localStore.readAllBytes(undecided.map(([key]) => key)) : [];
-      counts.refused += undecided.filter(([, bytes], at) => hasAcceptedLess(localRegisters[at], bytes)).length;
+      counts.unacceptedProposals += undecided.filter(([, bytes], at) =>
+        hasAcceptedLess(localRegisters[at], bytes),
+      ).length;
     }
     // A store that is being bootstrapped gets all rows from the streams.
     const found = peer.isBootstrapped ? await localStore.readAllBytes(toSend) : [];
@@ -353,13 +362,13 @@ export async function compareInBootstrap(
   const unchecked: StoreName[] = [];
   const options = { requestId: 'fill', level: 'eventual', timeoutMs: BOOTSTRAP_CALL_TIMEOUT_MS } as const;
   await inParallel(peers.otherStores(), CONCURRENT_PEERS, async ([store]) => {
-    const peer = peers.ofStore(store);
+    const peer = peers.bestNodeOfStore(store);
     const isChecked =
       peer?.isBootstrapped && peers.isLive(peer) && (await comparison.compareEventualWith(store, options));
     if (!isChecked) unchecked.push(store);
   });
   if (unchecked.length > 0 && context.bootstrap.mayHaveMissedDeletes)
-    await missedDeletes.add(unchecked, appliedSequences.allClaims());
+    await missedDeletes.addWitnesses(unchecked, appliedSequences.claimsIncludingOwn());
 }
 
 /**
@@ -383,7 +392,15 @@ function hasAcceptedLess(localRow: Uint8Array | undefined, peerRow: Uint8Array):
 }
 
 function emptyCounts(): Counts {
-  return { different: new Set(), compared: new Set(), keys: 0, sent: 0, received: 0, refused: 0, inconclusive: 0 };
+  return {
+    differingPartitions: new Set(),
+    comparedPartitions: new Set(),
+    differingKeys: 0,
+    sent: 0,
+    received: 0,
+    unacceptedProposals: 0,
+    inconclusive: 0,
+  };
 }
 
 function isUnreachable(error: unknown): boolean {

@@ -16,7 +16,7 @@ const EU = ['eu' as StoreName];
 
 /** The comparisons of us, while eu is up and ap is down. */
 function started({ store, clock }: StoreAlone) {
-  const eu = { isBootstrapped: true, applied: vector({ 'ap.a': 1 }) };
+  const eu = { isBootstrapped: true, claims: vector({ 'ap.a': 1 }) };
   const [compareWith, onCompared] = [vi.fn(), vi.fn()];
   const context = stub<NodeContext>({
     self: { store: 'us' },
@@ -30,16 +30,16 @@ function started({ store, clock }: StoreAlone) {
         ['eu', []],
         ['ap', []],
       ],
-      ofStore: () => eu,
+      bestNodeOfStore: () => eu,
       isStoreLive: (name) => name === 'eu',
     },
   });
   const pending = new PendingComparisons(
     { ...context, store, clock },
     stub<StoreComparison>({ compareWith }),
-    stub<ClaimsOfLostStores>({ due: () => [], reportOf: vi.fn(), onCompared }),
-    stub<RegularComparisons>({ due: () => [], onCompared: vi.fn() }),
-    stub<RetirementComparisons>({ due: () => [], begin: vi.fn(), onCompared: vi.fn() }),
+    stub<ClaimsOfLostStores>({ storesToCompare: () => [], snapshotPeerClaims: vi.fn(), onCompared }),
+    stub<RegularComparisons>({ storesToCompare: () => [], onCompared: vi.fn() }),
+    stub<RetirementComparisons>({ storesToCompare: () => [], begin: vi.fn(), onCompared: vi.fn() }),
   );
   pending.job.start();
   return { pending, eu, compareWith, onCompared };
@@ -86,7 +86,7 @@ describe('a comparison with another store', () => {
         expect(compareWith).toHaveBeenCalledTimes(before);
         await alone.time.sleep(100_000);
         expect(compareWith).toHaveBeenCalledTimes(before + 1);
-        eu.applied = vector({ 'ap.a': 2 });
+        eu.claims = vector({ 'ap.a': 2 });
       }
     }));
 });

@@ -140,7 +140,7 @@ describe('a corrupt register', () => {
         log: SILENT_LOG,
         self: { store: 'us' },
         catalog: { replicasRequiredForGc: () => replicas.map((name) => ({ store: name })) },
-        peers: { ofStore: () => ({ isBootstrapped }), isLive: () => true },
+        peers: { bestNodeOfStore: () => ({ isBootstrapped }), isLive: () => true },
         calls: { call: async () => [[key, copies[calls++ % copies.length]]] },
       }),
       CORRUPTION_REPORTED_MS,

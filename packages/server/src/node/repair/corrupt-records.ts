@@ -4,7 +4,7 @@ import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { isReadable } from '@meridian/core/replication/stored-record';
 import type { UpdateDecision, UpdateView } from '../../ports/store.ts';
-import { Job, type PassEnd } from '../runtime/job.ts';
+import { Job, type PassResult } from '../runtime/job.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
 import { type MergeRules, mergeRows, type RowToMerge } from '../store/rows/merge-rows.ts';
 
@@ -70,7 +70,7 @@ export class CorruptRecords {
    * Attempts to repair each corrupt record, even if some attempts fail. Records that cannot be replaced
    * yet stay queued for the next pass.
    */
-  async #replaceEach(): Promise<PassEnd> {
+  async #replaceEach(): Promise<PassResult> {
     const errors: unknown[] = [];
     for (const key of [...this.#foundAtMs.keys()]) {
       if (this.job.isStopped) break;
@@ -103,7 +103,7 @@ export class CorruptRecords {
     const others = catalog.replicasRequiredForGc(key).filter(({ store }) => store !== self.store);
     const rows: RowToMerge[] = [];
     for (const { store } of others) {
-      const peer = peers.ofStore(store);
+      const peer = peers.bestNodeOfStore(store);
       if (!peer?.isBootstrapped || !peers.isLive(peer)) return undefined;
       const found = await calls.call(peer.node, 'scrub', { timeoutMs: FETCH_TIMEOUT_MS }, [FETCH, [key]], fetchResult);
       rows.push(...found.map(([, bytes]) => ({ key, bytes })));
@@ -130,7 +130,7 @@ function decideReplacement(
   const empty: UpdateView = {
     store: view.store,
     nextSequence: view.nextSequence,
-    applied: EMPTY_VECTOR,
+    claims: EMPTY_VECTOR,
     record: () => undefined,
     position: () => undefined,
     metadataEntry: () => undefined,
@@ -139,10 +139,10 @@ function decideReplacement(
     wallMs,
     // These rules make the merge keep everything in `rows`, as in a bootstrap, and drop nothing as already deleted.
     isBootstrap: true,
-    takesAll: true,
+    ignoresRemovalFloor: true,
     addChosen: (_key, state) => state,
     isArriving: () => false,
-    missingRecords: { isCopying: () => true, removedWrites: () => undefined },
+    missingRecords: { isBootstrapCopying: () => true, removedWrites: () => undefined },
   };
   return { writes: mergeRows(empty, rows, rules).writes, result: true };
 }

@@ -222,7 +222,7 @@ it.each([
   async (stage, isBootstrapped, hasAny, expected) => {
     const metrics = { filesCorrupt: 0 };
     const context = stub<ConstructorParameters<typeof CorruptStore>[0]>({
-      bootstrap: { isBootstrapped: () => isBootstrapped, begin: async () => {} },
+      bootstrap: { isBootstrapped: () => isBootstrapped, restart: async () => {} },
       lostKeys: { salvage: { stage, files: ['a'] }, hasAny },
       metrics,
       store: { setMetadataEntry: async () => {} },

@@ -45,7 +45,7 @@ export class CorruptStore {
     const { salvage } = lostKeys;
     if (salvage && this.#isUnrepaired) metrics.filesCorrupt = corruptFileCount(salvage.files);
     if (salvage?.stage !== 'salvaged') return;
-    await bootstrap.begin('some files of this store were corrupt');
+    await bootstrap.restart('some files of this store were corrupt');
     await this.#recordSalvage({ ...salvage, stage: 'filling' });
   }
 
@@ -90,7 +90,7 @@ export class CorruptStore {
     const { salvage } = lostKeys;
     if (!salvage) return;
     // Include dropped namespaces, because they may still be restored.
-    const lost = lostKeys.withoutReplica(catalog.held());
+    const lost = lostKeys.unrecoverableRanges(catalog.retainedNamespaces());
     await this.#recordSalvage({ ...salvage, stage: 'filled', lost });
     const { files } = salvage;
     if (lost.length === 0) log.info({ event: 'store.repaired', files }, 'the other replicas have mended this store');

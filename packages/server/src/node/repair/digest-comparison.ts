@@ -6,11 +6,11 @@ import { DIGESTS, type DigestsCall, type DigestsResult, digestsResult } from '@m
 import { EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
 import type { Chunk } from '@meridian/core/replication/digests/chunk-list';
 import {
-  type DigestRange,
+  type ComparedKeyRange,
+  combineIntoRangeDigests,
   decodeRanges,
   differingRanges,
   encodeRanges,
-  rangesOf,
   type StorePair,
 } from '@meridian/core/replication/digests/range-digests';
 import { CallFailed } from '../cluster/calls.ts';
@@ -18,7 +18,7 @@ import type { Peer } from '../cluster/peer.ts';
 import { sleep } from '../runtime/timing.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
-import { asMeridianError } from '../store/store-errors.ts';
+import { rethrowAsMeridianError } from '../store/store-errors.ts';
 
 type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'hashes' | 'placement' | 'storeChunks'>;
 
@@ -42,7 +42,7 @@ const WORK_MS = 10;
 export interface ComparisonOptions extends RequestOptions {
   /**
    * If set, each store in a shared database first rereads some chunks whose last scan is at least this old
-   * (`StoreChunks.spotCheck`). That detects rows which other programs have deleted.
+   * (`StoreChunks.flagOldestForRescan`). That detects rows which other programs have deleted.
    */
   readonly spotCheckAgeMs?: number;
 }
@@ -52,14 +52,14 @@ export interface ComparisonOptions extends RequestOptions {
  * Every differing key is in one of the ranges, unless it was written during the comparison.
  * @throws CallFailed, MeridianError
  */
-export async function* differingIn(
+export async function* findDifferingRanges(
   context: Dependencies,
   peer: Peer,
-  range: DigestRange,
+  range: ComparedKeyRange,
   options: ComparisonOptions,
-): AsyncGenerator<DigestRange> {
+): AsyncGenerator<ComparedKeyRange> {
   const { spotCheckAgeMs: ageMs } = options;
-  if (ageMs !== undefined) context.storeChunks.spotCheck(namespaceIdOf(range.after), ageMs);
+  if (ageMs !== undefined) context.storeChunks.flagOldestForRescan(namespaceIdOf(range.after), ageMs);
   const extras: Extras = ageMs !== undefined && peer.isStoreShared ? [[EXTRA.spotCheck, ageMs]] : [];
   for await (const coarseRange of compare(context, peer, range, CHUNKS_PER_DIGEST, options, extras))
     yield* compare(context, peer, coarseRange, 1, options);
@@ -69,14 +69,14 @@ export async function* differingIn(
  * Yields the key ranges in which this store and the peer's store differ for longer than replication takes. Compares digests,
  * waits `REPLICATED_MS`, and compares the differing ranges again. That filters out differences that were only writes in flight.
  */
-export async function* differingForLonger(
+export async function* findRangesThatKeepDiffering(
   context: Dependencies,
   peer: Peer,
-  range: DigestRange,
+  range: ComparedKeyRange,
   options: ComparisonOptions,
-): AsyncGenerator<DigestRange> {
-  const ranges: DigestRange[] = [];
-  for await (const differing of differingIn(context, peer, range, options)) {
+): AsyncGenerator<ComparedKeyRange> {
+  const ranges: ComparedKeyRange[] = [];
+  for await (const differing of findDifferingRanges(context, peer, range, options)) {
     const previousRange = ranges.at(-1);
     if (previousRange?.upTo === differing.after)
       ranges[ranges.length - 1] = { ...differing, after: previousRange.after };
@@ -91,11 +91,11 @@ export async function* differingForLonger(
 async function* compare(
   context: Dependencies,
   peer: Peer,
-  { after, upTo }: DigestRange,
+  { after, upTo }: ComparedKeyRange,
   chunksPerDigest: number,
   options: ComparisonOptions,
   firstExtras: Extras = [],
-): AsyncGenerator<DigestRange> {
+): AsyncGenerator<ComparedKeyRange> {
   const { store, storeChunks } = context;
   const keys = chunksPerDigest * storeChunks.chunkKeys;
   const pair = storePairWith(context, peer.storeName);
@@ -108,7 +108,7 @@ async function* compare(
       options,
       rangeStart === after ? firstExtras : [],
     );
-    await store.shared?.refresh().catch(asMeridianError);
+    await store.shared?.refresh().catch(rethrowAsMeridianError);
     const { chunks } = await readChunks(
       context,
       { after: rangeStart, upTo: coveredUpTo },
@@ -142,8 +142,8 @@ async function requestDigests(
  * Schedules the digests of a range of keys to be recomputed. Call it if the digests of two stores differed although all their records were
  * equal. The cached digest is then out of date, because a record was removed or changed without a commit that this node saw.
  */
-export function scanAgain(context: Dependencies, { after, upTo }: DigestRange): void {
-  context.storeChunks.of(namespaceIdOf(after))?.list.scanAgain(after, upTo);
+export function scanAgain(context: Dependencies, { after, upTo }: ComparedKeyRange): void {
+  context.storeChunks.chunksOf(namespaceIdOf(after))?.list.markRangeStale(after, upTo);
 }
 
 /** Responds to a peer's anti-entropy request with this store's digests for a range of keys. */
@@ -155,17 +155,17 @@ export async function handleDigestsCall(
 ): Promise<DigestsResult> {
   const { store, placement } = context;
   const pair = storePairWith(context, placement.node(from)?.store as StoreName);
-  await store.shared?.refresh().catch(asMeridianError);
-  if (spotCheckAgeMs !== undefined) context.storeChunks.spotCheck(namespaceIdOf(after), spotCheckAgeMs);
+  await store.shared?.refresh().catch(rethrowAsMeridianError);
+  if (spotCheckAgeMs !== undefined) context.storeChunks.flagOldestForRescan(namespaceIdOf(after), spotCheckAgeMs);
   const read = await readChunks(context, { after, upTo }, RECOMPUTE_MS_MAX, pair);
-  return [store.id, read.upTo, encodeRanges(rangesOf(read.chunks, pair, keys))];
+  return [store.id, read.upTo, encodeRanges(combineIntoRangeDigests(read.chunks, pair, keys))];
 }
 
 /** Restricts digests to the keys that both this store and `other` hold. */
 function storePairWith(context: Dependencies, other: StoreName): StorePair {
   const { storeChunks, catalog, hashes } = context;
   return {
-    digestOf: (chunk) => storeChunks.digests.sharedWith(other, chunk),
+    digestOf: (chunk) => storeChunks.digests.digestSharedWith(other, chunk),
     isShared: (key) => catalog.isHeldHere(key) && catalog.isHeldBy(other, key),
     hash: hashes.text,
   };
@@ -178,7 +178,7 @@ function storePairWith(context: Dependencies, other: StoreName): StorePair {
  */
 async function readChunks(
   context: Dependencies,
-  { after, upTo }: DigestRange,
+  { after, upTo }: ComparedKeyRange,
   timeLimitMs: number,
   { isShared }: StorePair,
 ) {
@@ -186,10 +186,10 @@ async function readChunks(
   let workingSinceMs = clock.monotonicMs();
   const untilMs = workingSinceMs + timeLimitMs;
   const chunks: Chunk[] = [];
-  const namespaceChunks = storeChunks.of(namespaceIdOf(after));
+  const namespaceChunks = storeChunks.chunksOf(namespaceIdOf(after));
   if (!namespaceChunks) return { chunks, upTo };
   for (let last = after; ; ) {
-    const { chunk } = await namespaceChunks.next(last).catch(asMeridianError);
+    const { chunk } = await namespaceChunks.freshChunkAfter(last).catch(rethrowAsMeridianError);
     chunks.push(chunk);
     last = chunk.upTo;
     if (compareKeys(last, upTo) >= 0) return { chunks, upTo };

@@ -22,40 +22,40 @@ type Situation = Partial<typeof REPLACED>;
 
 async function lossesOf(situation: Situation) {
   const given = { ...REPLACED, ...situation };
-  const [add, save] = [vi.fn(), vi.fn()];
+  const [recordDetectedLoss, save] = [vi.fn(), vi.fn()];
   const peerOf = (storeName: string) => ({
     storeName,
     lacksFormerData: given.empty.includes(storeName),
     reportedAtMs: given.reportedAtMs,
-    applied: vector({ [given.knownAs]: 1, 'ap.a': 1 }),
+    claims: vector({ [given.knownAs]: 1, 'ap.a': 1 }),
     ...(given.haveReported && { layout: {} }),
   });
   const context = stub<NodeContext>({
     self: { store: 'us' },
     store: { id: 'us.new', positions: { has: (id) => id === 'us.renamed' } },
     incompleteStores: { ids: () => [], has: () => false },
-    losses: { add, save, isStoreFenced: () => false },
+    losses: { recordDetectedLoss, save, isStoreFenced: () => false },
     appliedSequences: { claims: () => vector({}) },
     lostKeys: { salvage: { stage: 'filling' } },
     bootstrap: { isBootstrapped: () => given.isBootstrapped, isNeverBootstrapped: !given.isCorrupt },
     peers: {
       all: () => ['eu', 'ap'].map(peerOf),
       otherStores: () => [['eu'], ['ap']],
-      ofStore: peerOf,
+      bestNodeOfStore: peerOf,
       isLive: () => true,
       isRetired: () => false,
     },
     catalog: {
-      held: () => [{ id: 'locks' }],
+      retainedNamespaces: () => [{ id: 'locks' }],
       quorum: () => ({}),
       replicas: () => replicasOn('us', 'eu', 'ap'),
-      replicasAt: () => replicasOn(...given.holders),
+      replicasOfPartition: () => replicasOn(...given.holders),
       layout: { latest: { regions: [{ stores: given.voters.map((name) => ({ name })) }] } },
     },
   });
   await onStore(({ clock }) => recordLostMajority({ ...context, clock }));
   expect(save).toHaveBeenCalledOnce();
-  return add.mock.lastCall;
+  return recordDetectedLoss.mock.lastCall;
 }
 
 describe('a store that is being bootstrapped', () => {
@@ -123,8 +123,15 @@ describe('a store whose only other copy of some keys may be incomplete', () => {
     ],
     ['the incomplete store is not a replica', { ...newDisk, incomplete: ['ap.a'], retired: ['eu'] }, undefined],
   ])('decides whether keys are lost if %s', async (_name, situation, stores) => {
-    const { currentUpTo, incomplete, holders, retired, live, isEuBootstrapped } = { ...REFILL, ...situation };
-    const add = vi.fn();
+    const {
+      currentUpTo: refillStartSequence,
+      incomplete,
+      holders,
+      retired,
+      live,
+      isEuBootstrapped,
+    } = { ...REFILL, ...situation };
+    const recordDetectedLoss = vi.fn();
     const peerOf = (storeName: string) => ({
       storeName,
       storeId: `${storeName}.a`,
@@ -135,25 +142,29 @@ describe('a store whose only other copy of some keys may be incomplete', () => {
         self: { store: 'us' },
         store: { id: 'us.new' },
         incompleteStores: { ids: () => incomplete, has: (id) => incomplete.includes(id ?? '') },
-        losses: { add, save: async () => {} },
+        losses: { recordDetectedLoss, save: async () => {} },
         appliedSequences: { claims: () => vector({}) },
         lostKeys: {},
-        bootstrap: { isBootstrapped: () => false, isNeverBootstrapped: currentUpTo === undefined, currentUpTo },
+        bootstrap: {
+          isBootstrapped: () => false,
+          isNeverBootstrapped: refillStartSequence === undefined,
+          refillStartSequence,
+        },
         peers: {
           all: () => [],
           otherStores: () => [['eu'], ['ap']],
-          ofStore: peerOf,
+          bestNodeOfStore: peerOf,
           isStoreLive: (name) => live.includes(name),
         },
         catalog: {
-          held: () => [{ id: 'carts' }],
+          retainedNamespaces: () => [{ id: 'carts' }],
           quorum: () => ({}),
           replicas: () => replicasOn('us', 'eu', 'ap', 'sa'),
-          replicasAt: () => replicasOn(...holders),
+          replicasOfPartition: () => replicasOn(...holders),
           layout: { isRetiredAndAway: (name) => retired.includes(name) },
         },
       }),
     );
-    expect(add.mock.calls).toEqual(stores ? [[stores, ['carts']]] : []);
+    expect(recordDetectedLoss.mock.calls).toEqual(stores ? [[stores, ['carts']]] : []);
   });
 });

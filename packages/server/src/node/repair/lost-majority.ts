@@ -7,16 +7,16 @@
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { type NamespaceId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
-import { LAYOUT_NAME } from '@meridian/core/cluster/definitions/layout-definition';
+import { LAYOUT_DEFINITION_NAME } from '@meridian/core/cluster/definitions/layout-definition';
 import { areMajorityOf } from '@meridian/core/cluster/definitions/loss';
 import { CATALOG_NAMESPACE, definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
 import type { Replica } from '@meridian/core/cluster/placement/by-distance';
-import { withSomePartition } from '@meridian/core/cluster/placement/by-placement';
+import { filterByAnyPartition } from '@meridian/core/cluster/placement/by-placement';
 import type { Peer } from '../cluster/peer.ts';
-import { isDoneWithin } from '../runtime/timing.ts';
+import { pollUntil } from '../runtime/timing.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
-import { lacksFormerData } from '../store/health/readiness.ts';
-import { olderStores, seemsOlder, seenByAny } from './older-disks.ts';
+import { isBootstrappingWithoutData } from '../store/health/readiness.ts';
+import { findRolledBackStores, highestClaimsInCluster, seemsRolledBack } from './older-disks.ts';
 
 type Dependencies = ClusterView &
   Pick<NodeContext, 'appliedSequences' | 'bootstrap' | 'clock' | 'incompleteStores' | 'losses' | 'lostKeys'>;
@@ -35,7 +35,7 @@ export async function recordLostMajority(context: Dependencies): Promise<void> {
   const { peers, losses, bootstrap } = context;
   // The store is empty, and once had data. The stores of a new cluster are empty too, but have lost nothing.
   const isEmptyAfterLoss =
-    lacksFormerData(context) &&
+    isBootstrappingWithoutData(context) &&
     (!bootstrap.isNeverBootstrapped || hadAnotherDisk(context) || (await haveVotedBefore(context)));
   if (isEmptyAfterLoss) {
     // A peer's `layout` is `undefined` until its first report.
@@ -47,11 +47,12 @@ export async function recordLostMajority(context: Dependencies): Promise<void> {
       context,
       (replicas) => (replicas.length > 1 || bootstrap.isNeverBootstrapped) && areMajorityOf(stores, replicas),
     );
-    if (namespaces.length > 0) await losses.add(stores, namespaces);
+    if (namespaces.length > 0) await losses.recordDetectedLoss(stores, namespaces);
   }
   if (isEmptyAfterLoss || bootstrap.rollback) await recordRolledBackMajority(context, isEmptyAfterLoss);
-  // `currentUpTo` is set only during a refill.
-  if (lacksFormerData(context) || bootstrap.currentUpTo !== undefined) await recordLastCopyLost(context);
+  // `refillStartSequence` is set only during a refill.
+  if (isBootstrappingWithoutData(context) || bootstrap.refillStartSequence !== undefined)
+    await recordLastCopyLost(context);
   await losses.save();
 }
 
@@ -62,7 +63,7 @@ export async function recordLostMajority(context: Dependencies): Promise<void> {
  */
 async function recordLastCopyLost(context: Dependencies): Promise<void> {
   const { bootstrap, catalog, incompleteStores, losses, peers, self } = context;
-  const isRefill = bootstrap.currentUpTo !== undefined;
+  const isRefill = bootstrap.refillStartSequence !== undefined;
   const everIncomplete = incompleteStores.ids().map(storeNameOf);
   const lacksRows = ({ storeId, storeName, isBootstrapped }: Peer): boolean =>
     incompleteStores.has(storeId) || (!isBootstrapped && everIncomplete.includes(storeName));
@@ -85,19 +86,23 @@ async function recordLastCopyLost(context: Dependencies): Promise<void> {
       names.every((name) => suspects.includes(name))
     );
   });
-  if (lost.length > 0) await losses.add([...new Set(suspects)], lost);
+  if (lost.length > 0) await losses.recordDetectedLoss([...new Set(suspects)], lost);
 }
 
 /** Records a loss for the keys whose majority is lost only if the rolled-back (older) disks are counted too. */
 async function recordRolledBackMajority(context: Dependencies, isEmptyAfterLoss: boolean): Promise<void> {
   const { peers, losses, self } = context;
-  const highestSeenSequences = seenByAny(context);
-  if (!isEmptyAfterLoss && !olderStores(context, highestSeenSequences).includes(self.store)) return;
+  const highestSeenSequences = highestClaimsInCluster(context);
+  if (!isEmptyAfterLoss && !findRolledBackStores(context, highestSeenSequences).includes(self.store)) return;
   // The loss that there would be if the peers `suspects` were rolled back too.
   const lossIfRolledBack = (suspects: readonly Peer[]) => {
     const empty = emptyStores(context).filter((name) => isEmptyAfterLoss || name !== self.store);
     const stores = [
-      ...new Set([...empty, ...olderStores(context, highestSeenSequences), ...suspects.map((peer) => peer.storeName)]),
+      ...new Set([
+        ...empty,
+        ...findRolledBackStores(context, highestSeenSequences),
+        ...suspects.map((peer) => peer.storeName),
+      ]),
     ];
     // If a key's only replica was rolled back, that counts as a loss only in a strong namespace, whose versions serve
     // as fencing tokens and would go backwards.
@@ -106,19 +111,19 @@ async function recordRolledBackMajority(context: Dependencies, isEmptyAfterLoss:
     return { stores, namespaces: stores.length > empty.length ? namespacesWhere(context, isLost) : [] };
   };
   const live = otherStores(context).filter((peer) => peers.isLive(peer));
-  const suspects = live.filter((peer) => !peer.isBootstrapped || seemsOlder(peer, highestSeenSequences));
+  const suspects = live.filter((peer) => !peer.isBootstrapped || seemsRolledBack(peer, highestSeenSequences));
   if (lossIfRolledBack(suspects).namespaces.length === 0) return;
   await waitForFreshReports(context, () => suspects);
   // Wait for peers that seem older but have not detected it yet. They will, once a report shows them the writes that
   // they lack. Without the wait, each store would check in turn, and take itself for the only rolled-back one.
-  const unaware = suspects.filter((peer) => seemsOlder(peer, highestSeenSequences));
+  const unaware = suspects.filter((peer) => seemsRolledBack(peer, highestSeenSequences));
   if (unaware.length > 0 && lossIfRolledBack(unaware).namespaces.length > 0) throw reportsMissingError();
   const lost = lossIfRolledBack([]);
-  if (lost.namespaces.length > 0) await losses.add(lost.stores, lost.namespaces, /* isRollback */ true);
+  if (lost.namespaces.length > 0) await losses.recordDetectedLoss(lost.stores, lost.namespaces, /* isRollback */ true);
 }
 
 function otherStores({ peers }: Dependencies): readonly Peer[] {
-  return peers.otherStores().flatMap(([name]) => peers.ofStore(name) ?? []);
+  return peers.otherStores().flatMap(([name]) => peers.bestNodeOfStore(name) ?? []);
 }
 
 function emptyPeers(context: Dependencies): readonly Peer[] {
@@ -149,7 +154,7 @@ async function haveVotedBefore(context: Dependencies): Promise<boolean> {
 async function waitForFreshReports({ clock }: Dependencies, awaitedPeers: () => readonly Peer[]): Promise<void> {
   const sinceMs = clock.monotonicMs();
   const areFresh = (): boolean => awaitedPeers().every(({ reportedAtMs }) => reportedAtMs > sinceMs);
-  if (!(await isDoneWithin(clock, FRESH_PINGS_MS_MAX, areFresh))) throw reportsMissingError();
+  if (!(await pollUntil(clock, FRESH_PINGS_MS_MAX, areFresh))) throw reportsMissingError();
 }
 
 function reportsMissingError(): MeridianError {
@@ -164,7 +169,7 @@ function reportsMissingError(): MeridianError {
  * A disk recognizes its own former ids, because it keeps a replication position for each.
  */
 function hadAnotherDisk({ peers, self, store }: Dependencies): boolean {
-  const ids = [...peers.all()].flatMap(({ applied }) => [...applied.keys()]);
+  const ids = [...peers.all()].flatMap(({ claims }) => [...claims.keys()]);
   return ids.some((id) => storeNameOf(id) === self.store && id !== store.id && !store.positions.has(id));
 }
 
@@ -179,9 +184,9 @@ function namespacesWhere(
     const replicas = catalog.quorum(quorumReplicas).layouts?.[0] ?? quorumReplicas;
     return replicas.some(({ store }) => store === self.store) && areLost(replicas, isStrong);
   };
-  const lost = withSomePartition(catalog.held(), (namespace, partition) =>
-    isLost(catalog.replicasAt(namespace, partition), namespace.mode === 'strong'),
+  const lost = filterByAnyPartition(catalog.retainedNamespaces(), (namespace, partition) =>
+    isLost(catalog.replicasOfPartition(namespace, partition), namespace.mode === 'strong'),
   );
   const ids = lost.map(({ id }) => id);
-  return isLost(catalog.replicas(definitionKey(LAYOUT_NAME)), false) ? [CATALOG_NAMESPACE, ...ids] : ids;
+  return isLost(catalog.replicas(definitionKey(LAYOUT_DEFINITION_NAME)), false) ? [CATALOG_NAMESPACE, ...ids] : ids;
 }

@@ -1,5 +1,5 @@
 import { EXTRA } from '@meridian/core/protocol/extra-fields';
-import { hasExtras } from '@meridian/core/protocol/messages';
+import { hasExtraFields } from '@meridian/core/protocol/messages';
 import { expect, it } from 'vitest';
 import {
   compareAt,
@@ -16,7 +16,7 @@ for (const [name, play] of Object.entries(scenarios)) it(name, () => play());
 it('a node reports an incomplete peer that ignores the new fields, and says that it needs an upgrade', () =>
   onCluster({ us: 1, eu: 1 }, async (cluster) => {
     cluster.passes = (_from, to, message) => {
-      const extras = to === 'us-1' && hasExtras(message) ? (message.at(-1) as [number][]) : [];
+      const extras = to === 'us-1' && hasExtraFields(message) ? (message.at(-1) as [number][]) : [];
       extras.splice(0, extras.length, ...extras.filter(([tag]) => tag !== EXTRA.incomplete && tag !== EXTRA.refill));
       return true;
     };

@@ -13,7 +13,7 @@ const OPTIONS = stub<RequestOptions>({ timeoutMs: 1_000 });
 const vector = (entries: Record<string, number>) => new Map(Object.entries(entries) as [StoreId, Sequence][]);
 
 /** A value that ap wrote at the time 10, and perhaps gave a TTL afterwards. */
-function written(expiresAtMs: number | null, ttl?: { isImplied: boolean }): Uint8Array {
+function written(expiresAtMs: number | null, ttl?: { isDefaultTtl: boolean }): Uint8Array {
   const entry = (sequence: number) => ({
     dot: { store: 'ap.a' as StoreId, sequence: sequence as Sequence },
     timeMs: 10,
@@ -23,7 +23,7 @@ function written(expiresAtMs: number | null, ttl?: { isImplied: boolean }): Uint
     vector: vector({ 'ap.a': 2 }),
     siblings: [{ ...entry(1), body: Uint8Array.of(1), contentType: '', expiresAtMs }],
     ledger: [],
-    changes: ttl && CrdtTable.of([[{ ...entry(2), ...ttl, kind: 'ttl', path: '', endMs: 9_000, over: [] }]]),
+    changes: ttl && CrdtTable.of([[{ ...entry(2), ...ttl, kind: 'ttl', path: '', endMs: 9_000, seenValueDots: [] }]]),
   });
 }
 
@@ -36,11 +36,11 @@ const LOST = {
   witnesses: [] as string[],
   holders: ['us', 'eu', 'ap'],
   mayHaveMissedDeletes: false,
-  isCounted: true,
+  countsTowardQuorum: true,
   isReplica: true,
   isArriving: false,
   promisedPastMs: 0,
-  currentUpTo: undefined as number | undefined,
+  refillStartSequence: undefined as number | undefined,
   /** What has changed by the last check before a report. */
   later: {} as { id?: string; ownSequence?: number; isArriving?: boolean },
 };
@@ -49,13 +49,13 @@ type Situation = Partial<typeof LOST>;
 function missingRowsWith(situation: Situation) {
   const given = { ...LOST, id: 'us.a', ownSequence: 5, ...situation };
   const done: string[] = [];
-  const [call, removeCopied] = [vi.fn(), vi.fn()];
-  const peer = stub<Peer>({ storeName: 'eu', promisedPastMs: given.promisedPastMs });
+  const [call, removeIfGoneAtSources] = [vi.fn(), vi.fn()];
+  const peer = stub<Peer>({ storeName: 'eu', expiryPromiseMs: given.promisedPastMs });
   const missingRows = new MissingRows(
     stub({
       appliedSequences: {
-        allClaims: () => vector({ 'eu.a': 5, 'us.a': given.ownSequence }),
-        wait: async (isCovered: () => boolean) => isCovered(),
+        claimsIncludingOwn: () => vector({ 'eu.a': 5, 'us.a': given.ownSequence }),
+        waitUntilCovered: async (isCovered: () => boolean) => isCovered(),
       },
       bootstrap: given,
       calls: { call },
@@ -63,7 +63,7 @@ function missingRowsWith(situation: Situation) {
         isHeldHere: () => given.holders.includes('us'),
         isHeldBy: (name: string) => given.holders.includes(name),
         isReplicaHere: () => given.isReplica,
-        isArriving: () => given.isArriving,
+        mayLackAfterLayoutChange: () => given.isArriving,
         layout: {
           latest: given,
           isRetiredAndAway: (name: string) => given.retired.some(({ store }) => store === name),
@@ -72,16 +72,20 @@ function missingRowsWith(situation: Situation) {
       clusterClock: manualClock(100),
       incompleteStores: {
         has: (id: unknown) => given.incomplete.includes(id as string),
-        hasOwn: given.incomplete.includes('us.a'),
+        includesThisStore: given.incomplete.includes('us.a'),
         add: async (ids: readonly string[]) => void done.push(`reports ${ids.join()}`),
       },
       localStore: { readAllBytes: async () => (done.includes('removes') ? [] : [given.bytes]) },
       log: SILENT_LOG,
       missedDeletes: {
         witnesses: () => given.witnesses,
-        upTo: (name: string) => vector(given.witnesses.includes(name) ? given.claims : {}),
+        possiblyDeletedWrites: (name: string) => vector(given.witnesses.includes(name) ? given.claims : {}),
       },
-      peers: { otherStores: () => [['eu'], ['ap']], isStoreLive: (name: string) => name === 'eu', ofStore: () => peer },
+      peers: {
+        otherStores: () => [['eu'], ['ap']],
+        isStoreLive: (name: string) => name === 'eu',
+        bestNodeOfStore: () => peer,
+      },
       self: { store: 'us' },
       status: given,
       store: {
@@ -94,31 +98,31 @@ function missingRowsWith(situation: Situation) {
       },
     }),
     stub({
-      ask: async () => ({ id: 'eu.a', keys: [KEY], claims: vector(given.claims) }),
+      queryAbsentKeys: async () => ({ id: 'eu.a', keys: [KEY], claims: vector(given.claims) }),
       remove: async (keys: readonly RecordKey[], claims: VersionVector) => {
         if (keys.length === 0 || !descends(claims, decodeVector(given.bytes))) return new Set<RecordKey>();
         done.push('removes');
         return new Set(keys);
       },
-      removeCopied,
+      removeIfGoneAtSources,
     }),
   );
-  return { missingRows, peer, done, call, removeCopied, bytes: given.bytes };
+  return { missingRows, peer, done, call, removeIfGoneAtSources: removeIfGoneAtSources, bytes: given.bytes };
 }
 
 describe('a store with a value that a peer lacks', () => {
   const retired = [{ store: 'ap', retiredAtMs: 50 }];
-  const bytes = written(null, { isImplied: false });
+  const bytes = written(null, { isDefaultTtl: false });
   const outcomeOf = async (situation: Situation) => {
     const { missingRows, peer, done } = missingRowsWith(situation);
-    return { ...(await missingRows.onMissingAt(peer, [KEY], OPTIONS)), done };
+    return { ...(await missingRows.onMissingAtPeer(peer, [KEY], OPTIONS)), done };
   };
 
   it.each<[string, Situation]>([
     ['it has always been current', {}],
     ['it may have missed deletes only of a store without the key', { witnesses: ['sa'] }],
     ['it may have missed deletes only of a retired store', { witnesses: ['ap'], retired }],
-    ['a retired store wrote the value with the default TTL', { retired, bytes: written(null, { isImplied: true }) }],
+    ['a retired store wrote the value with the default TTL', { retired, bytes: written(null, { isDefaultTtl: true }) }],
     ['the TTL is not from the retired store', { bytes, retired: [{ store: 'sa', retiredAtMs: 50 }] }],
     ['the value is newer than the retirement', { bytes, retired: [{ store: 'ap', retiredAtMs: 9 }] }],
   ])('keeps it and reports the peer as incomplete if %s', async (_name, situation) => {
@@ -136,7 +140,7 @@ describe('a store with a value that a peer lacks', () => {
 
   it.each<[string, Situation]>([
     ['the peer is known to be incomplete', { incomplete: ['eu.a'], mayHaveMissedDeletes: true }],
-    ['it does not count towards quorums', { isCounted: false }],
+    ['it does not count towards quorums', { countsTowardQuorum: false }],
     ['it is not a replica of the key', { isReplica: false }],
     ['the key is still moving to it', { isArriving: true }],
     ['it may have missed the delete of another replica', { witnesses: ['ap'] }],
@@ -162,15 +166,15 @@ describe('a store with a value that a peer lacks', () => {
     [4, [KEY]],
     [5, []],
   ])('in a refill that began at %i, lets live stores disprove only newer rows', async (currentUpTo, copied) => {
-    const { missingRows, peer, removeCopied } = missingRowsWith({ currentUpTo });
-    await missingRows.onMissingAt(peer, [KEY], OPTIONS);
-    expect(removeCopied.mock.calls).toEqual([[[peer], copied, OPTIONS]]);
+    const { missingRows, peer, removeIfGoneAtSources } = missingRowsWith({ refillStartSequence: currentUpTo });
+    await missingRows.onMissingAtPeer(peer, [KEY], OPTIONS);
+    expect(removeIfGoneAtSources.mock.calls).toEqual([[[peer], copied, OPTIONS]]);
   });
 
   it('looks for no copied rows outside a refill', async () => {
-    const { missingRows, peer, removeCopied } = missingRowsWith({});
-    await missingRows.onMissingAt(peer, [KEY], OPTIONS);
-    expect(removeCopied).not.toHaveBeenCalled();
+    const { missingRows, peer, removeIfGoneAtSources } = missingRowsWith({});
+    await missingRows.onMissingAtPeer(peer, [KEY], OPTIONS);
+    expect(removeIfGoneAtSources).not.toHaveBeenCalled();
   });
 });
 

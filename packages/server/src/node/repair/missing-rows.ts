@@ -4,13 +4,13 @@ import { ABSENT, absentResult } from '@meridian/core/protocol/calls';
 import { EXTRA } from '@meridian/core/protocol/extra-fields';
 import { descends, meet } from '@meridian/core/record/causality/version-vector';
 import { decodeRecord, decodeVector } from '@meridian/core/record/codec/record-codec';
-import { deadFromMs, isReadable } from '@meridian/core/replication/stored-record';
+import { collectableFromMs, isReadable } from '@meridian/core/replication/stored-record';
 import type { Peer } from '../cluster/peer.ts';
 import type { Absence, AbsentRecords } from '../eventual/absent-records.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
-import { recordedPromise } from '../store/metadata/expiry-promise-entry.ts';
-import { asMeridianError } from '../store/store-errors.ts';
+import { readExpiryPromise } from '../store/metadata/expiry-promise-entry.ts';
+import { rethrowAsMeridianError } from '../store/store-errors.ts';
 
 type Dependencies = ClusterView &
   Pick<NodeContext, 'appliedSequences' | 'bootstrap' | 'incompleteStores' | 'missedDeletes' | 'status'> &
@@ -44,9 +44,9 @@ export class MissingRows {
    * Handles local rows that the peer seems to lack. This store is A, and the peer is B.
    * @throws CallFailed, MeridianError
    */
-  async onMissingAt(peer: Peer, keys: readonly RecordKey[], options: RequestOptions): Promise<MissingKeysResult> {
+  async onMissingAtPeer(peer: Peer, keys: readonly RecordKey[], options: RequestOptions): Promise<MissingKeysResult> {
     if (keys.length === 0) return { toSend: keys, isConclusive: true };
-    const absence = await this.#absentRecords.ask(peer, keys, options);
+    const absence = await this.#absentRecords.queryAbsentKeys(peer, keys, options);
     // A peer sends no claims if it cannot confirm that its data is complete.
     if (absence.claims.size === 0) return { toSend: keys, isConclusive: false };
     const isKnownIncomplete = this.#context.incompleteStores.has(absence.id);
@@ -60,8 +60,8 @@ export class MissingRows {
 
   /**
    * The reverse case, in which this store is B: it lacks these rows of the peer, although it claims to have merged
-   * them. Only the peer knows whether it has always been current, so it is asked to run `onMissingAt`. That is needless
-   * if this store is already known to be incomplete (`hasOwn`).
+   * them. Only the peer knows whether it has always been current, so it is asked to run `onMissingAtPeer`. That is
+   * needless if this store is already known to be incomplete (`includesThisStore`).
    * @throws CallFailed, MeridianError
    */
   async onMissingHere(
@@ -71,7 +71,7 @@ export class MissingRows {
   ): Promise<void> {
     const { calls, incompleteStores } = this.#context;
     const keys = rows.filter(([, bytes]) => !isRegisterBytes(bytes) && this.#isLive(bytes, peer)).map(([key]) => key);
-    if (keys.length === 0 || incompleteStores.hasOwn) return;
+    if (keys.length === 0 || incompleteStores.includesThisStore) return;
     await calls.call(peer.node, options.requestId, options.timeoutMs, [ABSENT, keys], absentResult, [
       [EXTRA.senderLacks, true],
     ]);
@@ -80,7 +80,7 @@ export class MissingRows {
   /** Handles the call of a peer's `onMissingHere`. */
   async onCall(from: NodeName, keys: readonly RecordKey[], options: RequestOptions): Promise<void> {
     const peer = this.#context.peers.get(from);
-    if (peer) await this.onMissingAt(peer, keys, options);
+    if (peer) await this.onMissingAtPeer(peer, keys, options);
   }
 
   /**
@@ -96,8 +96,12 @@ export class MissingRows {
     const isExempt = (key: RecordKey, at: number): boolean =>
       !catalog.isHeldHere(key) || this.#mayHaveExpired(localRecords[at]);
     const removedExemptKeys = await this.#absentRecords.remove(keys.filter(isExempt), claims);
-    // `missedDeletes.upTo` covers the writes whose deletion this store may have missed. `meet` takes the minimum.
-    const removedOutdatedKeys = await this.#absentRecords.remove(keys, meet(claims, missedDeletes.upTo(storeName)));
+    // `missedDeletes.possiblyDeletedWrites` covers the writes whose deletion this store may have missed. `meet` takes
+    // the minimum.
+    const removedOutdatedKeys = await this.#absentRecords.remove(
+      keys,
+      meet(claims, missedDeletes.possiblyDeletedWrites(storeName)),
+    );
     return new Set([...removedExemptKeys, ...removedOutdatedKeys]);
   }
 
@@ -108,12 +112,14 @@ export class MissingRows {
   async #removeCopiedInRefill(keys: readonly RecordKey[], options: RequestOptions): Promise<void> {
     const { bootstrap, peers, store } = this.#context;
     // This store's sequence when the refill started, or `undefined` if there is no refill.
-    const { currentUpTo } = bootstrap;
-    if (currentUpTo === undefined) return;
-    const rows = await Promise.all(keys.map((key) => store.getRow(key))).catch(asMeridianError);
-    const keysCopiedInRefill = rows.flatMap((row) => (row && row.sequence > currentUpTo ? row.key : []));
-    const sources = peers.otherStores().flatMap(([name]) => (peers.isStoreLive(name) && peers.ofStore(name)) || []);
-    await this.#absentRecords.removeCopied(sources, keysCopiedInRefill, options);
+    const { refillStartSequence } = bootstrap;
+    if (refillStartSequence === undefined) return;
+    const rows = await Promise.all(keys.map((key) => store.getRow(key))).catch(rethrowAsMeridianError);
+    const keysCopiedInRefill = rows.flatMap((row) => (row && row.sequence > refillStartSequence ? row.key : []));
+    const sources = peers
+      .otherStores()
+      .flatMap(([name]) => (peers.isStoreLive(name) && peers.bestNodeOfStore(name)) || []);
+    await this.#absentRecords.removeIfGoneAtSources(sources, keysCopiedInRefill, options);
   }
 
   /**
@@ -125,12 +131,12 @@ export class MissingRows {
     const retired = this.#context.catalog.layout.latest?.retired ?? [];
     if (retired.length === 0 || !bytes || isRegisterBytes(bytes) || !isReadable(bytes)) return false;
     const { vector, siblings, changes: table } = decodeRecord(bytes);
-    // The CRDT entries of the whole key. A TTL entry `isImplied` if it is only the default, which no client has set.
-    const changes = table?.ofKey ?? [];
+    // The CRDT entries of the whole key. `isDefaultTtl` marks a TTL that no client has set.
+    const changes = table?.keyLevelChanges ?? [];
     const writers = new Set([...vector.keys()].map(storeNameOf));
     const hasEntryBefore = (ms: number): boolean => [...siblings, ...changes].some(({ timeMs }) => timeMs <= ms);
     return (
-      changes.some((change) => change.kind === 'ttl' && !change.isImplied) &&
+      changes.some((change) => change.kind === 'ttl' && !change.isDefaultTtl) &&
       retired.some(({ store, retiredAtMs }) => writers.has(store) && hasEntryBefore(retiredAtMs))
     );
   }
@@ -151,12 +157,14 @@ export class MissingRows {
   #keysLostByPeer(merged: ReadonlyMap<RecordKey, Uint8Array>, peer: Peer): readonly RecordKey[] {
     const { catalog, missedDeletes, status } = this.#context;
     // A store that does not count in quorums, as during a bootstrap, cannot judge its peers.
-    if (!status.isCounted) return [];
+    if (!status.countsTowardQuorum) return [];
     // The witnesses are the stores that may have removed tombstones which this store never saw.
-    // A key `isArriving` while a layout change is still copying it to this store.
+    // `mayLackAfterLayoutChange` is true while a layout change is still copying the key to this store.
     const witnesses = missedDeletes.witnesses().filter((name) => !catalog.layout.isRetiredAndAway(name));
     const isCurrent = (key: RecordKey): boolean =>
-      catalog.isReplicaHere(key) && !catalog.isArriving(key) && !witnesses.some((name) => catalog.isHeldBy(name, key));
+      catalog.isReplicaHere(key) &&
+      !catalog.mayLackAfterLayoutChange(key) &&
+      !witnesses.some((name) => catalog.isHeldBy(name, key));
     return [...merged].filter(([key, bytes]) => this.#isLive(bytes, peer) && isCurrent(key)).map(([key]) => key);
   }
 
@@ -165,12 +173,12 @@ export class MissingRows {
    * because the clock may have been set back since a removal. So this also uses each store's *expiry promise*: the
    * recorded time up to which that store treats values as expired.
    */
-  #isLive(bytes: Uint8Array, { promisedPastMs }: Peer): boolean {
+  #isLive(bytes: Uint8Array, { expiryPromiseMs }: Peer): boolean {
     const { clusterClock, store } = this.#context;
     // `pastMs` is this store's promise, and `ahead.pastMs` an earlier one, given while the clock ran ahead.
-    const { pastMs, ahead } = recordedPromise(store);
-    const expiredUpToMs = Math.max(clusterClock.wallMs(), pastMs, ahead.pastMs, promisedPastMs);
-    return (deadFromMs(bytes) ?? Number.POSITIVE_INFINITY) > expiredUpToMs;
+    const { pastMs, ahead } = readExpiryPromise(store);
+    const expiredUpToMs = Math.max(clusterClock.wallMs(), pastMs, ahead.pastMs, expiryPromiseMs);
+    return (collectableFromMs(bytes) ?? Number.POSITIVE_INFINITY) > expiredUpToMs;
   }
 
   /**
@@ -182,17 +190,17 @@ export class MissingRows {
   async #reportIfLost(peer: Peer, absence: Absence, { timeoutMs }: RequestOptions): Promise<void> {
     const { appliedSequences, incompleteStores, log, self, store } = this.#context;
     const ofBoth = new Map([...absence.claims].filter(([id]) => id === absence.id || storeNameOf(id) === self.store));
-    const isCaughtUp = (): boolean => descends(appliedSequences.allClaims(), ofBoth);
-    if (!(await appliedSequences.wait(isCaughtUp, timeoutMs / 2))) return;
+    const isCaughtUp = (): boolean => descends(appliedSequences.claimsIncludingOwn(), ofBoth);
+    if (!(await appliedSequences.waitUntilCovered(isCaughtUp, timeoutMs / 2))) return;
     const { id } = store;
     const merged = await this.#recordsClaimedButAbsent(absence);
-    await store.shared?.refresh().catch(asMeridianError);
+    await store.shared?.refresh().catch(rethrowAsMeridianError);
     const [lost] = this.#keysLostByPeer(merged, peer);
     if (lost === undefined || store.id !== id || !isCaughtUp()) return;
     log.error(
       { event: 'store.peer_incomplete', store: absence.id, namespaceId: namespaceIdOf(lost) },
       `another store has lost rows; copy them back with: meridian layout refill ${peer.storeName}`,
     );
-    await incompleteStores.add([absence.id]).catch(asMeridianError);
+    await incompleteStores.add([absence.id]).catch(rethrowAsMeridianError);
   }
 }

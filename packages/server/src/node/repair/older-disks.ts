@@ -1,8 +1,8 @@
 import { type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import type { AnnouncedRollback } from '@meridian/core/protocol/extra-fields';
-import { vectorOf } from '@meridian/core/protocol/vector-entries';
+import { vectorFromWire } from '@meridian/core/protocol/vector-entries';
 import { join, sequenceIn, type VersionVector } from '@meridian/core/record/causality/version-vector';
-import { claimsOf, type Peer } from '../cluster/peer.ts';
+import { lastClaimReport, type Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../store/context.ts';
 
 // Detects stores that have come back with an older (rolled-back) disk. A disk counts as older only if some node has seen a write
@@ -14,14 +14,14 @@ type Dependencies = Pick<NodeContext, 'appliedSequences' | 'bootstrap' | 'losses
  * For each store id, the highest sequence that any store has merged. Omits fenced disks, which an operator has
  * accepted as lost.
  */
-export function seenByAny({ appliedSequences, losses, peers }: Dependencies): VersionVector {
+export function highestClaimsInCluster({ appliedSequences, losses, peers }: Dependencies): VersionVector {
   const trustedPeers = [...peers.all()].filter((peer) => !peers.isRetired(peer) && !peer.isFenced);
-  const highestSeen = trustedPeers.reduce((all, { applied }) => join(all, applied), appliedSequences.claims());
+  const highestSeen = trustedPeers.reduce((all, { claims }) => join(all, claims), appliedSequences.claims());
   return new Map([...highestSeen].filter(([id]) => !losses.isStoreFenced(id)));
 }
 
 /** The stores that have come back with an older disk, and have not caught up yet. This store may be among them. */
-export function olderStores(
+export function findRolledBackStores(
   { bootstrap, peers, store }: Dependencies,
   highestSeen: VersionVector,
 ): readonly StoreName[] {
@@ -34,11 +34,12 @@ export function olderStores(
     // of its former ids it has. If it has 90 writes of a former id, and a peer has merged 100, it was rolled back.
     // Only the former ids are checked: for the current id, the store is assumed to have all writes that were seen.
     const [isProven, presentWrites] = rollbackReport;
-    return isProven || lacksOwnWrites(id, vectorOf([...presentWrites, [id, sequenceIn(highestSeen, id)]]), highestSeen)
+    return isProven ||
+      lacksOwnWrites(id, vectorFromWire([...presentWrites, [id, sequenceIn(highestSeen, id)]]), highestSeen)
       ? [storeNameOf(id)]
       : [];
   };
-  const others = peers.otherStores().flatMap(([name]) => peers.ofStore(name) ?? []);
+  const others = peers.otherStores().flatMap(([name]) => peers.bestNodeOfStore(name) ?? []);
   return [
     ...nameIfRolledBack(store.id, bootstrap.rollback),
     ...others.flatMap((peer) => (peer.isBootstrapped ? [] : nameIfRolledBack(peer.storeId, peer.rollback))),
@@ -49,8 +50,8 @@ export function olderStores(
  * Whether a peer lacks some of its own writes, and has not detected that. This is certain only if its last ping is
  * newer than `highestSeen`.
  */
-export function seemsOlder(peer: Peer, highestSeen: VersionVector): boolean {
-  const report = claimsOf(peer);
+export function seemsRolledBack(peer: Peer, highestSeen: VersionVector): boolean {
+  const report = lastClaimReport(peer);
   return peer.isBootstrapped && report !== undefined && lacksOwnWrites(report.id, report.claims, highestSeen);
 }
 

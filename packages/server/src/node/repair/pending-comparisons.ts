@@ -1,17 +1,17 @@
 import { type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import type { LayoutStore } from '@meridian/core/cluster/placement/layout';
 import type { Peer } from '../cluster/peer.ts';
-import { Job, type PassEnd, WHOLE_STORE_MS } from '../runtime/job.ts';
+import { FULL_SCAN_BEHIND_AFTER_MS, Job, type PassResult } from '../runtime/job.ts';
 import { publicReason } from '../runtime/public-reason.ts';
 import { inBackground } from '../runtime/timing.ts';
 import { namespacesLostWith } from '../store/catalog/only-replicas.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
 import {
-  changePendingEntry,
-  encodePending,
-  PENDING_ENTRY,
-  pendingIn,
+  encodePendingComparisons,
+  PENDING_COMPARISONS_ENTRY,
+  parsePendingComparisons,
   scheduleComparisons,
+  updatePendingComparisons,
 } from '../store/metadata/comparison-schedule.ts';
 import type { ClaimsOfLostStores } from './claims-of-lost-stores.ts';
 import type { StoreComparison } from './compare-stores.ts';
@@ -58,8 +58,8 @@ export class PendingComparisons {
   readonly #regularComparisons: RegularComparisons;
   readonly #retirements: RetirementComparisons;
   /**
-   * The stores with which an anti-entropy comparison is pending. They are kept in memory as well as on disk (`PENDING_ENTRY`), in case the
-   * write to the disk fails.
+   * The stores with which an anti-entropy comparison is pending. They are kept in memory as well as on disk
+   * (`PENDING_COMPARISONS_ENTRY`), in case the write to the disk fails.
    */
   readonly #pendingInMemory = new Set<StoreName>();
   /**
@@ -96,13 +96,13 @@ export class PendingComparisons {
     this.#startedAtMs = context.clock.monotonicMs();
     this.job = new Job(context, {
       name: 'repair',
-      firstMs: () => (this.hasAny ? COMPARE_AFTER_MS : CHECK_EVERY_MS),
+      firstDelayMs: () => (this.hasAny ? COMPARE_AFTER_MS : CHECK_EVERY_MS),
       everyMs: () => CHECK_EVERY_MS,
       // A longer pause would also delay the comparisons with healthy stores.
       retryMs: { min: COMPARE_AFTER_MS, max: COMPARE_AFTER_MS },
       pass: () => this.#compareAll(),
       backlog: () => this.pendingStores().length,
-      behindAfterMs: WHOLE_STORE_MS,
+      behindAfterMs: FULL_SCAN_BEHIND_AFTER_MS,
     });
   }
 
@@ -150,28 +150,28 @@ export class PendingComparisons {
   /** The stores with which an anti-entropy comparison is scheduled but not done yet. */
   pendingStores(): readonly StoreName[] {
     // The stored entry may name a whole region, which stands for all its stores.
-    const { pending } = pendingIn(this.#context.store.metadataEntry(PENDING_ENTRY));
+    const { pending } = parsePendingComparisons(this.#context.store.metadataEntry(PENDING_COMPARISONS_ENTRY));
     return this.#otherStores()
       .filter(({ name, region }) => pending.has(name) || pending.has(region) || this.#pendingInMemory.has(name))
       .map(({ name }) => name);
   }
 
   /** Runs all due comparisons concurrently, so that a slow store delays no other. It fails if any of them does. */
-  async #compareAll(): Promise<PassEnd> {
+  async #compareAll(): Promise<PassResult> {
     const { peers } = this.#context;
     this.#forgetFormerStores();
     // A store that is being bootstrapped is sent nothing, so its second comparison waits until it is bootstrapped.
     // The witnesses are the stores that may have removed tombstones which this store never saw.
     const dueAgain = [...this.#needSecondComparison, ...this.#context.missedDeletes.witnesses()].filter(
-      (name) => peers.ofStore(name)?.isBootstrapped,
+      (name) => peers.bestNodeOfStore(name)?.isBootstrapped,
     );
     const dueForLostStores = [
       ...this.#peersWithWritesOfDownStores(),
-      ...this.#lostClaims.due(),
-      ...this.#retirements.due(),
+      ...this.#lostClaims.storesToCompare(),
+      ...this.#retirements.storesToCompare(),
     ];
     const urgent = new Set([...this.pendingStores(), ...dueAgain, ...dueForLostStores]);
-    const due = new Set([...urgent, ...this.#regularComparisons.due()]);
+    const due = new Set([...urgent, ...this.#regularComparisons.storesToCompare()]);
     const reachable = [...due].filter((name) => peers.isStoreLive(name));
     const problems = await Promise.all(reachable.map((name) => this.#compare(name, !urgent.has(name))));
     return { problem: problems.find((problem) => problem !== undefined) };
@@ -207,7 +207,7 @@ export class PendingComparisons {
       if (name === other || peers.isStoreLive(name)) continue;
       const pair = `${other} ${name}`;
       const lastMessageAtMs = Math.max(this.#startedAtMs, ...nodes.map((peer) => peer.lastMessageAtMs));
-      const claims = [...(peers.ofStore(other)?.applied ?? [])].filter(([id]) => storeNameOf(id) === name);
+      const claims = [...(peers.bestNodeOfStore(other)?.claims ?? [])].filter(([id]) => storeNameOf(id) === name);
       const state = `${lastMessageAtMs} ${claims.join(' ')}`;
       const last = this.#lastStates.get(pair);
       if (last?.state !== state) this.#lastStates.set(pair, { state, sinceMs: nowMs });
@@ -226,12 +226,12 @@ export class PendingComparisons {
     const { log, store } = this.#context;
     const isFirstComparison = this.pendingStores().includes(other);
     const wasPending = this.#pendingInMemory.delete(other);
-    const wasBootstrapped = this.#context.peers.ofStore(other)?.isBootstrapped;
-    // `added` is a counter that increases whenever comparisons are scheduled.
-    const { added } = pendingIn(store.metadataEntry(PENDING_ENTRY));
+    const wasBootstrapped = this.#context.peers.bestNodeOfStore(other)?.isBootstrapped;
+    // `scheduleCount` is a counter that increases whenever comparisons are scheduled.
+    const { scheduleCount } = parsePendingComparisons(store.metadataEntry(PENDING_COMPARISONS_ENTRY));
     const timeoutMs = this.#timeoutsMs.get(other) ?? COMPARE_TIMEOUT_MS;
     const downStoreWrites = this.#writesFromDownStores(other);
-    const peerClaimsBefore = this.#lostClaims.reportOf(other);
+    const peerClaimsBefore = this.#lostClaims.snapshotPeerClaims(other);
     const retirementComparison = this.#retirements.begin(other);
     try {
       const options = { requestId: 'compare', level: 'eventual', timeoutMs } as const;
@@ -241,7 +241,7 @@ export class PendingComparisons {
       if (!wasBootstrapped) this.#needSecondComparison.add(other);
       else if (!isFirstComparison) this.#needSecondComparison.delete(other);
       for (const { pair, state } of downStoreWrites) this.#comparedStates.set(pair, state);
-      if (!this.job.isStopped) await this.#clearPending(other, added);
+      if (!this.job.isStopped) await this.#clearPending(other, scheduleCount);
       if (!this.job.isStopped) await this.#retirements.onCompared(other, retirementComparison);
       if (!this.job.isStopped) await this.#lostClaims.onCompared(other, peerClaimsBefore);
       return undefined;
@@ -261,10 +261,12 @@ export class PendingComparisons {
    * finished one ran, because the finished one may have started too early to satisfy the new request.
    */
   #clearPending(other: StoreName, addedBefore: number): Promise<void> {
-    return changePendingEntry(this.#context.store, ({ pending, added }) => {
+    return updatePendingComparisons(this.#context.store, ({ pending, scheduleCount }) => {
       const recorded = this.#otherStores().filter(({ name, region }) => pending.has(name) || pending.has(region));
       const stillPending = new Set(recorded.map(({ name }) => name));
-      return added === addedBefore && stillPending.delete(other) ? encodePending(stillPending, added) : undefined;
+      return scheduleCount === addedBefore && stillPending.delete(other)
+        ? encodePendingComparisons(stillPending, scheduleCount)
+        : undefined;
     });
   }
 }

@@ -25,7 +25,7 @@ function refillsWith(situation: Situation) {
   const eu = { ...EU, ...given.eu };
   const store = { id: 'us.a' };
   const asked: string[] = [];
-  const renewIncomplete = vi.fn(() => {
+  const takeNewIdForRefill = vi.fn(() => {
     if (given.savesId) store.id = 'us.b';
   });
   const call = async (node: string) => {
@@ -43,7 +43,7 @@ function refillsWith(situation: Situation) {
     peers: {
       all: () => (given.otherNode ? [eu, { ...EU, node: 'other', ...given.otherNode }] : [eu]),
       otherStores: () => [['eu']],
-      ofStore: (name: string) => (name === 'eu' ? eu : undefined),
+      bestNodeOfStore: (name: string) => (name === 'eu' ? eu : undefined),
       isLive: (peer: typeof EU) => peer.isLive,
       sharesStore: (peer: typeof EU) => peer.isSharing,
       isStoreServing: () => eu.isServing,
@@ -53,7 +53,12 @@ function refillsWith(situation: Situation) {
     status: { ...given, state: 'no-room' },
     store,
   };
-  return { refills: new Refills(context as never, { renewIncomplete }), renewIncomplete, asked, given };
+  return {
+    refills: new Refills(context as never, { takeNewIdForRefill }),
+    takeNewIdForRefill: takeNewIdForRefill,
+    asked,
+    given,
+  };
 }
 
 describe("a refill of the node's own store", () => {
@@ -62,9 +67,9 @@ describe("a refill of the node's own store", () => {
     ['does not restart a bootstrap', { isBootstrapped: false }, 0],
     ['takes no further id if the store got one meanwhile', { isRenewedMeanwhile: true }, 0],
   ])('%s', async (_name, situation, renewals) => {
-    const { refills, renewIncomplete } = refillsWith(situation);
+    const { refills, takeNewIdForRefill } = refillsWith(situation);
     await Promise.all([refills.start('us', OPTIONS), refills.start('us', OPTIONS)]);
-    expect(renewIncomplete).toHaveBeenCalledTimes(renewals);
+    expect(takeNewIdForRefill).toHaveBeenCalledTimes(renewals);
   });
 
   it.each<[string, Situation, string]>([
@@ -75,9 +80,9 @@ describe("a refill of the node's own store", () => {
     ['another store is bootstrapping', { eu: { isBootstrapped: false } }, 'being refilled: eu.'],
     ['another node objects', { response: new Error('an objection') }, 'an objection'],
   ])('is rejected if %s', async (_name, situation, message) => {
-    const { refills, renewIncomplete } = refillsWith(situation);
+    const { refills, takeNewIdForRefill } = refillsWith(situation);
     await expect(refills.start('us', OPTIONS)).rejects.toThrow(message);
-    expect(renewIncomplete).not.toHaveBeenCalled();
+    expect(takeNewIdForRefill).not.toHaveBeenCalled();
   });
 
   it.each([{ isLive: false }, { isServing: false }, { isSharing: true }])(

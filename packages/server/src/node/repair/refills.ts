@@ -4,12 +4,12 @@ import { ABSENT, absentResult } from '@meridian/core/protocol/calls';
 import { EXTRA } from '@meridian/core/protocol/extra-fields';
 import { CallFailed } from '../cluster/calls.ts';
 import type { Peer } from '../cluster/peer.ts';
-import { isDoneWithin } from '../runtime/timing.ts';
+import { pollUntil } from '../runtime/timing.ts';
 import type { RefillService, StartedRefill } from '../service/replication.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
 import type { StoreIdentity } from '../store/identity/identity.ts';
-import { asMeridianError } from '../store/store-errors.ts';
+import { rethrowAsMeridianError } from '../store/store-errors.ts';
 
 type Dependencies = ClusterView &
   Pick<NodeContext, 'bootstrap' | 'calls' | 'clock' | 'incompleteStores' | 'placement' | 'status'>;
@@ -22,10 +22,10 @@ type Dependencies = ClusterView &
  */
 export class Refills implements RefillService {
   readonly #context: Dependencies;
-  readonly #identity: Pick<StoreIdentity, 'renewIncomplete'>;
+  readonly #identity: Pick<StoreIdentity, 'takeNewIdForRefill'>;
   #starting: Promise<void> | undefined;
 
-  constructor(context: Dependencies, identity: Pick<StoreIdentity, 'renewIncomplete'>) {
+  constructor(context: Dependencies, identity: Pick<StoreIdentity, 'takeNewIdForRefill'>) {
     this.#context = context;
     this.#identity = identity;
   }
@@ -38,7 +38,7 @@ export class Refills implements RefillService {
 
   async #startAt(store: StoreName, options: RequestOptions): Promise<void> {
     const { peers } = this.#context;
-    const peer = peers.ofStore(store);
+    const peer = peers.bestNodeOfStore(store);
     if (!peer) {
       const truncatedName = store.slice(0, 64);
       const storeOfNamedNode = this.#context.placement.node(truncatedName as NodeName)?.store;
@@ -77,9 +77,9 @@ export class Refills implements RefillService {
     // Record the current id as incomplete, because the operator may know of lost rows that anti-entropy has not found
     // yet.
     // That also tells a later restore not to trust the backups that were made under this id.
-    await incompleteStores.add([id]).catch(asMeridianError);
-    if (store.id === id) this.#identity.renewIncomplete();
-    if (!(await isDoneWithin(clock, halfTimeout.timeoutMs, () => store.id !== id)))
+    await incompleteStores.add([id]).catch(rethrowAsMeridianError);
+    if (store.id === id) this.#identity.takeNewIdForRefill();
+    if (!(await pollUntil(clock, halfTimeout.timeoutMs, () => store.id !== id)))
       throw new MeridianError(
         'OUTCOME_UNKNOWN',
         `The refill of ${self.store} was requested, but did not start in time, because the store has not saved its new id yet. Check "meridian status" to see whether it is bootstrapping.`,
@@ -93,7 +93,9 @@ export class Refills implements RefillService {
       throw conflict(`No other store has the data of ${self.store}. Restore it from a backup instead.`);
     if (!status.mayWrite || !status.isStoreWorking)
       throw conflict(`${self.node} is in the state "${status.state}". Resolve that first: see "meridian status".`);
-    const missing = others.filter((name) => !peers.isStoreServing(name) || !peers.ofStore(name)?.isBootstrapped);
+    const missing = others.filter(
+      (name) => !peers.isStoreServing(name) || !peers.bestNodeOfStore(name)?.isBootstrapped,
+    );
     if (missing.length > 0) throw mustWaitFor(missing);
   }
 

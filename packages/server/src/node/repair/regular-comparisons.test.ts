@@ -97,14 +97,14 @@ describe('a regular comparison', () => {
       stub({
         clock,
         bootstrap: { isBootstrapped: () => facts().isOwnBootstrapped },
-        peers: { otherStores: () => [['eu']], isStoreLive: () => facts().isLive, ofStore: facts },
+        peers: { otherStores: () => [['eu']], isStoreLive: () => facts().isLive, bestNodeOfStore: facts },
       }),
-      stub({ isDoneHere: () => facts().isOwner }),
+      stub({ isTaskAssignedHere: () => facts().isOwner }),
       3_600_000,
     );
     const minutes: number[] = [];
     for (; clock.nowMs <= 7_200_000; clock.nowMs += 30_000) {
-      if (regular.due().length === 0) continue;
+      if (regular.storesToCompare().length === 0) continue;
       regular.onCompared('eu' as StoreName);
       minutes.push(clock.nowMs / 60_000);
     }

@@ -35,7 +35,7 @@ export class RegularComparisons {
   }
 
   /** The stores to compare with now. Call it every few seconds. */
-  due(): readonly StoreName[] {
+  storesToCompare(): readonly StoreName[] {
     const { peers, clock, bootstrap } = this.#context;
     const nowMs = clock.monotonicMs();
     const due: StoreName[] = [];
@@ -48,9 +48,10 @@ export class RegularComparisons {
       const awayMs = nowMs - (schedule.awaySinceMs ?? nowMs);
       schedule.awaySinceMs = undefined;
       if (awayMs >= AWAY_MS) schedule.dueAtMs = Math.min(schedule.dueAtMs, nowMs + COMPARE_AFTER_RETURN_MS);
-      const areBothBootstrapped = bootstrap.isBootstrapped() && peers.ofStore(name)?.isBootstrapped;
-      // If several nodes share this store, `isDoneHere` picks the one that runs the comparisons.
-      if (nowMs >= schedule.dueAtMs && areBothBootstrapped && this.#linkOwner.isDoneHere('comparisons')) due.push(name);
+      const areBothBootstrapped = bootstrap.isBootstrapped() && peers.bestNodeOfStore(name)?.isBootstrapped;
+      // If several nodes share this store, `isTaskAssignedHere` picks the one that runs the comparisons.
+      if (nowMs >= schedule.dueAtMs && areBothBootstrapped && this.#linkOwner.isTaskAssignedHere('comparisons'))
+        due.push(name);
     }
     return due;
   }

@@ -1,9 +1,9 @@
 // The entry file of repair/: anti-entropy, and recovery from corruption and lost disks. Other directories import only this file.
 // A *comparison* is one run of anti-entropy between this store and another.
 
-import { flag, whole } from '@meridian/core/base/shape';
+import { flag, wholeNumber } from '@meridian/core/base/shape';
 import { ABSENT, DIGESTS } from '@meridian/core/protocol/calls';
-import { EXTRA, extraOf } from '@meridian/core/protocol/extra-fields';
+import { EXTRA, readExtraField } from '@meridian/core/protocol/extra-fields';
 import { REQUEST_FIELD } from '@meridian/core/protocol/messages';
 import type { CallHandlers } from '../cluster/handlers.ts';
 import type { AbsentRecords } from '../eventual/absent-records.ts';
@@ -25,7 +25,7 @@ import { MissingRows } from './missing-rows.ts';
 import { PendingComparisons } from './pending-comparisons.ts';
 import { Refills } from './refills.ts';
 import { RegularComparisons } from './regular-comparisons.ts';
-import { backUpRepairedStore } from './repaired-store.ts';
+import { forceFullBackupIfRepaired } from './repaired-store.ts';
 import { RetirementComparisons } from './retirement-comparisons.ts';
 
 type Dependencies = Pick<
@@ -58,24 +58,24 @@ interface Collaborators {
   readonly namespaces: Namespaces;
   readonly absentRecords: AbsentRecords;
   readonly linkOwner: LinkOwner;
-  readonly identity: Pick<StoreIdentity, 'renewIncomplete'>;
+  readonly identity: Pick<StoreIdentity, 'takeNewIdForRefill'>;
 }
 
 export interface Repair {
   /** Compares this store with other stores on demand. */
-  readonly comparison: ComparisonService & Pick<StoreComparison, 'takeRegistersOf'>;
+  readonly comparison: ComparisonService & Pick<StoreComparison, 'syncRegistersWith'>;
   /** Bootstraps a store again at an operator's request, to restore rows that it has lost. */
   readonly refills: RefillService;
   /** The pending comparisons, which are the only way in which the last writes of a lost disk propagate. */
-  readonly pending: Pick<PendingComparisons, 'onStoreReplaced' | 'hasAny' | 'pendingStores'>;
+  readonly pendingComparisons: Pick<PendingComparisons, 'onStoreReplaced' | 'hasAny' | 'pendingStores'>;
   /** Detects when this store has all surviving writes of a retired store (one that was declared lost). */
-  readonly retirements: Pick<RetirementComparisons, 'hasAllOf'>;
+  readonly retirements: Pick<RetirementComparisons, 'hasAllSurvivingWrites'>;
   /** Lets the remaining stores agree on how many writes of a lost disk they have. */
-  readonly lostClaims: Pick<ClaimsOfLostStores, 'comparedAt'>;
+  readonly claimsOfLostStores: Pick<ClaimsOfLostStores, 'claimsAtLastComparison'>;
   readonly corruptRecords: Pick<CorruptRecords, 'onCorrupt'>;
   readonly corruptStore: Pick<CorruptStore, 'beginBootstrap'>;
   /** At startup: makes the next backup a full one if the store has repaired itself. */
-  backUpRepairedStore(): Promise<void>;
+  forceFullBackupIfRepaired(): Promise<void>;
   /** During a bootstrap: compares the eventual namespaces with each live store. */
   compareInBootstrap(): Promise<void>;
   /** During a bootstrap: records a data loss if a majority of some keys' replicas has lost its data. */
@@ -91,14 +91,20 @@ export function buildRepair(context: Dependencies, collaborators: Collaborators,
   const missingRows = new MissingRows(context, collaborators.absentRecords);
   const refills = new Refills(context, collaborators.identity);
   const comparison = new StoreComparison(context, collaborators.namespaces, missingRows);
-  const lostClaims = new ClaimsOfLostStores(context);
+  const claimsOfLostStores = new ClaimsOfLostStores(context);
   const regularComparisons = new RegularComparisons(
     context,
     collaborators.linkOwner,
     options.compareEveryMs ?? COMPARE_EVERY_MS,
   );
   const retirements = new RetirementComparisons(context);
-  const pending = new PendingComparisons(context, comparison, lostClaims, regularComparisons, retirements);
+  const pendingComparisons = new PendingComparisons(
+    context,
+    comparison,
+    claimsOfLostStores,
+    regularComparisons,
+    retirements,
+  );
   const { corruptionReportedMs = CORRUPTION_REPORTED_MS } = options;
   const corruptRecords = new CorruptRecords(context, corruptionReportedMs);
   const corruptStore = new CorruptStore(context, options.onStoreCorrupt, corruptionReportedMs);
@@ -106,17 +112,17 @@ export function buildRepair(context: Dependencies, collaborators: Collaborators,
   return {
     comparison,
     refills,
-    pending,
+    pendingComparisons,
     retirements,
-    lostClaims,
+    claimsOfLostStores,
     corruptRecords,
     corruptStore,
-    backUpRepairedStore: () => backUpRepairedStore(context),
+    forceFullBackupIfRepaired: () => forceFullBackupIfRepaired(context),
     compareInBootstrap: () => compareInBootstrap(context, comparison),
     recordLostMajority: () => recordLostMajority(context),
     calls: {
       [DIGESTS]: (call, from, request) =>
-        handleDigestsCall(context, from, call, extraOf(request, EXTRA.spotCheck, whole)),
+        handleDigestsCall(context, from, call, readExtraField(request, EXTRA.spotCheck, wholeNumber)),
       // ABSENT asks which of some keys this store lacks. Its extra fields carry three more requests:
       // - `refill: true`: bootstrap this store again, to restore rows that it has lost.
       // - `refill: false`: check that this store can vote, so that the sender may start its own refill.
@@ -125,17 +131,17 @@ export function buildRepair(context: Dependencies, collaborators: Collaborators,
         const [, keys] = call;
         const [requestId, timeoutMs] = [request[REQUEST_FIELD.requestId], request[REQUEST_FIELD.timeoutMs]];
         const callOptions = { requestId, timeoutMs, level: 'eventual' } as const;
-        const refill = extraOf(request, EXTRA.refill, flag);
+        const refill = readExtraField(request, EXTRA.refill, flag);
         if (refill === true) await refills.startHere(callOptions);
         if (refill === false) refills.ensureVoting();
-        if (extraOf(request, EXTRA.senderLacks, flag)) await missingRows.onCall(from, keys, callOptions);
+        if (readExtraField(request, EXTRA.senderLacks, flag)) await missingRows.onCall(from, keys, callOptions);
         return collaborators.absentRecords.onCall(call);
       },
     },
     tasks: {
       corruptFiles: corruptStore.job,
-      comparisons: pending.job,
-      retirements: { onTick: () => pending.hurryAfterRetirement() },
+      comparisons: pendingComparisons.job,
+      retirements: { onTick: () => pendingComparisons.hurryAfterRetirement() },
       corruptRecords: corruptRecords.job,
       scannedSizes: { stop: () => scan.saveSizes() },
       scan: scan.job,

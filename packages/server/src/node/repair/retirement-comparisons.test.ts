@@ -25,16 +25,19 @@ function afterRetirement(situation: Situation = {}) {
       appliedSequences: { onProgress: () => {} },
       bootstrap: {
         isBootstrapped: () => given.isBootstrapped,
-        get count() {
+        get startedCount() {
           return given.count;
         },
       },
       catalog: {
-        layout: { away: () => given.away, isRetiredAndAway: (name: string) => name === 'ap' && given.isAway },
+        layout: {
+          absentRetiredStores: () => given.away,
+          isRetiredAndAway: (name: string) => name === 'ap' && given.isAway,
+        },
       },
       peers: {
         otherStores: () => (given.isAway ? [['eu'], ['ap']] : [['eu']]),
-        ofStore: () => (given.unreachable ? { layout: { unreachable: given.unreachable } } : {}),
+        bestNodeOfStore: () => (given.unreachable ? { layout: { unreachable: given.unreachable } } : {}),
         isStoreLive: () => given.isEuLive,
         nodesOf: () => given.nodesOfAp,
       },
@@ -75,10 +78,10 @@ it.each<[string, Situation, boolean]>([
   ['the retired store is back', { isAway: false }, false],
 ])('sessions stop waiting for a retired store after a comparison, or not, if %s', async (_name, meanwhile, hasAll) => {
   const { comparisons, given } = afterRetirement();
-  expect(comparisons.hasAllOf(RETIRED_ID, () => true)).toBe(false);
+  expect(comparisons.hasAllSurvivingWrites(RETIRED_ID, () => true)).toBe(false);
   const begun = comparisons.begin(EU);
   Object.assign(given, meanwhile);
   await comparisons.onCompared(EU, begun);
-  expect(comparisons.hasAllOf(RETIRED_ID, () => true)).toBe(hasAll);
-  expect(comparisons.hasAllOf('ap.new' as StoreId, () => true)).toBe(false);
+  expect(comparisons.hasAllSurvivingWrites(RETIRED_ID, () => true)).toBe(hasAll);
+  expect(comparisons.hasAllSurvivingWrites('ap.new' as StoreId, () => true)).toBe(false);
 });

@@ -1,9 +1,9 @@
 import { type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import type { NodeContext } from '../store/context.ts';
 import {
-  comparedSinceIn,
   entryWithComparison,
-  isComparedSince,
+  isComparedSinceRetirement,
+  parseRetirementComparisons,
   RETIREMENT_ENTRY,
 } from '../store/metadata/retirement-metadata.ts';
 
@@ -26,7 +26,7 @@ interface ComparisonStart {
  */
 export class RetirementComparisons {
   readonly #context: Dependencies;
-  /** The result of `due` at the last call of `hasNewlyDue`, each name with the retirement's version. */
+  /** The result of `storesToCompare` at the last call of `hasNewlyDue`, each name with the retirement's version. */
   #previouslyDue = new Set<string>();
 
   constructor(context: Dependencies) {
@@ -37,33 +37,33 @@ export class RetirementComparisons {
    * Whether this store has every surviving write of the retired disk `id` to the keys that the caller needs.
    * `isRelevantStore` must return true for every replica of those keys.
    */
-  hasAllOf(id: StoreId, isRelevantStore: (store: StoreName) => boolean): boolean {
+  hasAllSurvivingWrites(id: StoreId, isRelevantStore: (store: StoreName) => boolean): boolean {
     const { bootstrap, catalog } = this.#context;
     // An id that the retirement does not list may be the store's new id, after a return that this node has not learned of yet.
-    // `away` lists the retired stores that have not returned. `since` is the layout version of a retirement.
-    const retired = catalog.layout.away().find(({ ids }) => ids.includes(id));
+    // `since` is the layout version of a retirement.
+    const retired = catalog.layout.absentRetiredStores().find(({ ids }) => ids.includes(id));
     if (!retired || !catalog.layout.isRetiredAndAway(storeNameOf(id)) || !bootstrap.isBootstrapped()) return false;
     return !this.#storesNotComparedSince(retired.since).some(isRelevantStore);
   }
 
   /** The stores with which a comparison is required, and would be final if it began now (see `#wouldBeFinal`). */
-  due(): readonly StoreName[] {
+  storesToCompare(): readonly StoreName[] {
     const version = this.#latestRetirementVersion();
     return version === 0 ? [] : this.#storesNotComparedSince(version).filter((name) => this.#wouldBeFinal(name));
   }
 
-  /** Whether `due` has gained a store since the last call. */
+  /** Whether `storesToCompare` has gained a store since the last call. */
   hasNewlyDue(): boolean {
     const before = this.#previouslyDue;
-    this.#previouslyDue = new Set(this.due().map((name) => `${name} ${this.#latestRetirementVersion()}`));
+    this.#previouslyDue = new Set(this.storesToCompare().map((name) => `${name} ${this.#latestRetirementVersion()}`));
     return [...this.#previouslyDue].some((entry) => !before.has(entry));
   }
 
   /** Call it just before a comparison with `other`, and pass the result to `onCompared`. */
   begin(other: StoreName): ComparisonStart | undefined {
     const { bootstrap, store } = this.#context;
-    if (!this.due().includes(other)) return undefined;
-    return { version: this.#latestRetirementVersion(), id: store.id, bootstrapCount: bootstrap.count };
+    if (!this.storesToCompare().includes(other)) return undefined;
+    return { version: this.#latestRetirementVersion(), id: store.id, bootstrapCount: bootstrap.startedCount };
   }
 
   /**
@@ -72,7 +72,7 @@ export class RetirementComparisons {
    */
   async onCompared(other: StoreName, comparisonStart: ComparisonStart | undefined): Promise<void> {
     const { appliedSequences, bootstrap, store } = this.#context;
-    while (comparisonStart?.id === store.id && comparisonStart.bootstrapCount === bootstrap.count) {
+    while (comparisonStart?.id === store.id && comparisonStart.bootstrapCount === bootstrap.startedCount) {
       const before = store.metadataEntry(RETIREMENT_ENTRY);
       const after = entryWithComparison(
         before,
@@ -87,7 +87,7 @@ export class RetirementComparisons {
 
   /** The layout version of the latest retirement whose store has not returned, or 0. */
   #latestRetirementVersion(): number {
-    return Math.max(0, ...this.#context.catalog.layout.away().map(({ since }) => since));
+    return Math.max(0, ...this.#context.catalog.layout.absentRetiredStores().map(({ since }) => since));
   }
 
   #survivors(): readonly StoreName[] {
@@ -97,8 +97,8 @@ export class RetirementComparisons {
 
   #storesNotComparedSince(version: number): readonly StoreName[] {
     const { store } = this.#context;
-    const compared = comparedSinceIn(store.metadataEntry(RETIREMENT_ENTRY), store.id);
-    return this.#survivors().filter((name) => !isComparedSince(compared, name, version));
+    const compared = parseRetirementComparisons(store.metadataEntry(RETIREMENT_ENTRY), store.id);
+    return this.#survivors().filter((name) => !isComparedSinceRetirement(compared, name, version));
   }
 
   /**
@@ -107,8 +107,10 @@ export class RetirementComparisons {
    */
   #wouldBeFinal(other: StoreName): boolean {
     const { bootstrap, catalog, peers } = this.#context;
-    const unreachable = peers.ofStore(other)?.layout?.unreachable;
+    const unreachable = peers.bestNodeOfStore(other)?.layout?.unreachable;
     if (!unreachable || !peers.isStoreLive(other) || !bootstrap.isBootstrapped()) return false;
-    return catalog.layout.away().every(({ store }) => unreachable.includes(store) || peers.nodesOf(store).length === 0);
+    return catalog.layout
+      .absentRetiredStores()
+      .every(({ store }) => unreachable.includes(store) || peers.nodesOf(store).length === 0);
   }
 }

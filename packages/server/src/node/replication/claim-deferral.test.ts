@@ -36,7 +36,7 @@ it.each<[string, Partial<typeof USUAL>, boolean]>([
 
 function deferring(store = {}) {
   const positions = new Map([[ORIGIN, { cursor: MERGED, applied: MERGED, isFilled: true }]]);
-  const [clock, origin] = [manualClock(), { storeId: ORIGIN as string, isQuiet: false }];
+  const [clock, origin] = [manualClock(), { storeId: ORIGIN as string, isPingOverdue: false }];
   const update = vi.fn(() => Promise.reject(new Error('the disk has failed')));
   const deferral = new ClaimDeferral(
     stub({
@@ -44,7 +44,7 @@ function deferring(store = {}) {
       catalog: { hasRegionOfSeveralStores: true, layout: {} },
       clock,
       localStore: { deferredClaims: new DeferredClaims({ positions }), update },
-      peers: { nodesOf: () => [origin], ofStore: () => origin, isQuiet: () => origin.isQuiet },
+      peers: { nodesOf: () => [origin], bestNodeOfStore: () => origin, isPingOverdue: () => origin.isPingOverdue },
       store,
     }),
   );
@@ -68,7 +68,7 @@ it.each([
 it.each([
   ['waits while it is recent', DEFERRED_MS_MAX - 1, {}, 0],
   ['is saved after some time', DEFERRED_MS_MAX, {}, 1],
-  ['is saved when its origin falls quiet', 0, { isQuiet: true }, 1],
+  ['is saved when its origin falls quiet', 0, { isPingOverdue: true }, 1],
   ['is saved when its origin has a new id', 0, { storeId: 'eu-1.b' }, 1],
 ])('a deferred claim %s', (_name, nowMs, change, commits) => {
   const { deferral, tryDefer, clock, origin, update } = deferring();
@@ -88,7 +88,7 @@ it('saves a deferred claim when its origin goes down, and pauses before it retri
   expect(update).not.toHaveBeenCalled();
   deferral.onDown(stub({ storeId: ORIGIN }));
   await new Promise(setImmediate);
-  origin.isQuiet = true;
+  origin.isPingOverdue = true;
   deferral.onTick();
   expect(update).toHaveBeenCalledOnce();
   clock.nowMs = DEFERRED_MS_MAX;

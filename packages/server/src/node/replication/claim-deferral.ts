@@ -47,7 +47,7 @@ export class ClaimDeferral {
    * claims are saved as soon as the store goes down.
    */
   onDown({ storeId }: Peer): void {
-    if (this.#context.localStore.deferredClaims.waiting().some(([origin]) => origin === storeId)) this.save();
+    if (this.#context.localStore.deferredClaims.deferredOrigins().some(([origin]) => origin === storeId)) this.save();
   }
 
   onTick(): void {
@@ -55,10 +55,10 @@ export class ClaimDeferral {
     const dueMs = clock.monotonicMs() - DEFERRED_MS_MAX;
     if (this.#isSaving || this.#failedAtMs > dueMs) return;
     const isAway = (origin: StoreId): boolean => {
-      const peer = peers.ofStore(storeNameOf(origin));
-      return peer?.storeId !== origin || peers.isQuiet(peer);
+      const peer = peers.bestNodeOfStore(storeNameOf(origin));
+      return peer?.storeId !== origin || peers.isPingOverdue(peer);
     };
-    if (localStore.deferredClaims.waiting().some(([origin, sinceMs]) => sinceMs <= dueMs || isAway(origin)))
+    if (localStore.deferredClaims.deferredOrigins().some(([origin, sinceMs]) => sinceMs <= dueMs || isAway(origin)))
       this.save();
   }
 
@@ -66,7 +66,7 @@ export class ClaimDeferral {
   save(): void {
     const { clock, localStore } = this.#context;
     const { deferredClaims } = localStore;
-    if (deferredClaims.waiting().length === 0) return;
+    if (deferredClaims.deferredOrigins().length === 0) return;
     this.#isSaving = true;
     void localStore
       .update([], (view) => deferredClaims.addTo({ writes: [], result: undefined }, view))

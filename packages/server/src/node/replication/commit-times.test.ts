@@ -9,8 +9,8 @@ describe('commit times', () => {
     const times = new CommitTimes(sequence(10), 0);
     times.add(sequence(12), 100);
     times.add(sequence(20), 200);
-    expect([10, 11, 12, 19].map((at) => times.after(sequence(at)))).toEqual([100, 100, 200, 200]);
-    expect(times.after(sequence(3))).toBe(0);
+    expect([10, 11, 12, 19].map((at) => times.firstCommitAfterMs(sequence(at)))).toEqual([100, 100, 200, 200]);
+    expect(times.firstCommitAfterMs(sequence(3))).toBe(0);
   });
 
   it('never overstate a lag, and stay close to it after any number of commits', () => {
@@ -18,7 +18,7 @@ describe('commit times', () => {
     const count = 50_000;
     for (let at = 1; at <= count; at++) times.add(sequence(at), at);
     for (let at = 0; at < count; at += 97) {
-      const told = times.after(sequence(at));
+      const told = times.firstCommitAfterMs(sequence(at));
       expect(told).toBeGreaterThanOrEqual(at === 0 ? 0 : at + 1);
       if (at > count - 1_000) expect(told).toBe(at + 1);
     }

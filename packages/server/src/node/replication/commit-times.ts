@@ -1,8 +1,8 @@
 import type { Sequence } from '@meridian/core/base/ids';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
-import { ROW_FIELD, type RowEntries } from '@meridian/core/protocol/message-fields';
+import { ROW_FIELD, type WireRows } from '@meridian/core/protocol/message-fields';
 import { decodeRecord } from '@meridian/core/record/codec/record-codec';
-import { lastTimeOf } from '@meridian/core/record/entries/record';
+import { latestWriteTimeMs } from '@meridian/core/record/entries/record';
 import { isReadable } from '@meridian/core/replication/stored-record';
 
 const CHECKPOINTS_MAX = 2048;
@@ -11,9 +11,9 @@ const CHECKPOINTS_MAX = 2048;
  * When the first of these records was last written, by the cluster clock. Registers are skipped,
  * because a read can rewrite a register's row.
  */
-export function firstWrittenAtMs(rows: RowEntries): number | undefined {
+export function firstWrittenAtMs(rows: WireRows): number | undefined {
   const first = rows.find(([, row]) => !isRegisterBytes(row) && isReadable(row));
-  return first && lastTimeOf(decodeRecord(first[ROW_FIELD.bytes]));
+  return first && latestWriteTimeMs(decodeRecord(first[ROW_FIELD.bytes]));
 }
 
 /** Tracks roughly when sequences were committed, in bounded memory. Replication lag is computed from it. */
@@ -33,7 +33,7 @@ export class CommitTimes {
   }
 
   /** Returns roughly when the first write after `sequence` was committed: the time of the first checkpoint that covers it. */
-  after(sequence: Sequence): number {
+  firstCommitAfterMs(sequence: Sequence): number {
     let low = 0;
     let high = this.#checkpoints.length - 1;
     while (low < high) {

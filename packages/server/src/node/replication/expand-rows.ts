@@ -1,5 +1,5 @@
 import { backoffMs } from '@meridian/core/base/backoff';
-import { groupsOf } from '@meridian/core/base/groups';
+import { splitIntoGroups } from '@meridian/core/base/groups';
 import {
   type NodeName,
   namespaceIdOf,
@@ -10,10 +10,10 @@ import {
 } from '@meridian/core/base/ids';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
-import { deltaRow, deltaRows, EXTRA, extraOf } from '@meridian/core/protocol/extra-fields';
+import { deltaRow, deltaRows, EXTRA, readExtraField } from '@meridian/core/protocol/extra-fields';
 import { REPLICATION_BATCH_FIELD, type ReplicationBatch, rowsOf } from '@meridian/core/protocol/messages';
 import { sequenceIn } from '@meridian/core/record/causality/version-vector';
-import { applyDelta, lengthAfter } from '@meridian/core/replication/delta';
+import { applyDelta, deltaTargetLength } from '@meridian/core/replication/delta';
 import { MESSAGE_BYTES_MAX } from '../../ports/transport.ts';
 import type { Peer } from '../cluster/peer.ts';
 import { FLOW } from '../links/traffic.ts';
@@ -21,8 +21,8 @@ import { LARGE_BYTES, STREAM_STALL_MS } from '../runtime/limits.ts';
 import { sleep } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { fetchDifferences } from './fetch-differences.ts';
-import { baseIn, gatewayOf, lastWriteIn } from './row-sources.ts';
-import { StreamBases, type StreamName } from './stream-bases.ts';
+import { decodeLastWriteSequence, extractDeltaBase, gatewayOf } from './row-sources.ts';
+import { StreamBases, type StreamId } from './stream-bases.ts';
 
 // To save bandwidth, the *origin* (the store that sends a replication stream) may send a row as a *delta*: its
 // difference from a *base*, a row that the receiver can find nearby. This file turns such deltas back into whole rows.
@@ -47,7 +47,7 @@ const DISTRUST_MS = 60_000;
 const FETCH_MAX = { keys: 1_000, bytes: 1024 * 1024 };
 
 /** The stream that the batches belong to. */
-export interface SourceStream extends StreamName {
+export interface SourceStream extends StreamId {
   readonly storeId: StoreId;
   readonly isBootstrap: boolean;
   isCurrent(): boolean;
@@ -59,19 +59,19 @@ interface Row {
   /** The last sequence of the row's batch. */
   readonly upTo: Sequence;
   /** The bytes as they arrived: a delta, or the whole row. */
-  readonly sent: Uint8Array;
+  readonly receivedBytes: Uint8Array;
   /** The previous row with the same key, among the batches that are expanded together. */
-  readonly earlier: Row | undefined;
+  readonly previousRow: Row | undefined;
   /** Whether the origin has sent the row to a neighbour, from which this store should fetch it. */
   readonly isAtNeighbour: boolean;
   /** The sequence of the origin's last write in the record, or 0 if the batch does not state it. */
   readonly sequence: number;
   /** The reconstructed row, once it is known. */
-  whole: Uint8Array | undefined;
+  wholeRow: Uint8Array | undefined;
 }
 
 export function hasDeltas(batch: ReplicationBatch): boolean {
-  return extraOf(batch, EXTRA.deltas, deltaRows) !== undefined;
+  return readExtraField(batch, EXTRA.deltas, deltaRows) !== undefined;
 }
 
 /**
@@ -105,10 +105,10 @@ export class RowExpander {
     await this.#fetchAsDifferences(source, rows.filter(isUnresolved).filter(isBasedOnStream));
     const unresolved = rows.filter(isUnresolved);
     const fetched = await this.#fetch(source.node, unresolved);
-    for (const row of unresolved) row.whole = fetched.get(row.key);
+    for (const row of unresolved) row.wholeRow = fetched.get(row.key);
     if (unresolved.some(isUnresolved)) return undefined;
     return batches.map(([kind, origin, follower, from, upTo, isWhole, , stream], at) => {
-      const entries = (byBatch[at] as Row[]).map(({ key, whole }) => [key, whole as Uint8Array] as const);
+      const entries = (byBatch[at] as Row[]).map(({ key, wholeRow }) => [key, wholeRow as Uint8Array] as const);
       return [kind, origin, follower, from, upTo, isWhole, entries, stream];
     });
   }
@@ -140,10 +140,10 @@ export class RowExpander {
     const localRows = await localStore.readAllBytes(unresolved.map(({ key }) => key));
     for (const [at, row] of unresolved.entries()) {
       if (isBasedOnStream(row)) this.#expandFromStreamBase(source, row, localRows[at]);
-      else this.#tryRowsAsBase(row, row.earlier?.whole, localRows[at]);
-      // `recent` is the local store's cache of recent values, which may serve as bases too.
-      this.#tryBase(row, localStore.recent.get(row.key)?.bytes);
-      this.#tryRowsAsBase(row, ...localStore.recent.earlierRows(row.key));
+      else this.#tryRowsAsBase(row, row.previousRow?.wholeRow, localRows[at]);
+      // The local store's cached recent values may serve as bases too.
+      this.#tryBase(row, localStore.recentValues.get(row.key)?.bytes);
+      this.#tryRowsAsBase(row, ...localStore.recentValues.earlierRows(row.key));
     }
     const stillUnresolved = unresolved.filter(isUnresolved);
     const byNeighbour = Map.groupBy(stillUnresolved, (row) => this.#neighbourFor(row));
@@ -151,7 +151,10 @@ export class RowExpander {
       ({ key, isAtNeighbour }) => isAcceptArriving && !isAtNeighbour && isStrong(catalog, key),
     );
     // The large request that is arriving may be for another key. So wait for it only if fetching these rows would be expensive.
-    const acceptedBytes = rowsAwaitingAccept.reduce((sum, { sent }) => sum + lengthAfter(sent), 0);
+    const acceptedBytes = rowsAwaitingAccept.reduce(
+      (sum, { receivedBytes }) => sum + deltaTargetLength(receivedBytes),
+      0,
+    );
     const awaited = new Set(acceptedBytes >= LARGE_BYTES ? rowsAwaitingAccept : []);
     const neighbours: Peer[] = [];
     for (const [peer, rows] of byNeighbour) {
@@ -159,7 +162,7 @@ export class RowExpander {
       const rowsOnWayToNeighbour = rows.filter((row) => this.#mayStillReceive(peer, source, row));
       const neighbourRows = await this.#fetch(peer.node, rows).catch(() => undefined);
       if (!neighbourRows) continue;
-      for (const row of rows) this.#tryRowsAsBase(row, row.earlier?.whole, neighbourRows.get(row.key));
+      for (const row of rows) this.#tryRowsAsBase(row, row.previousRow?.wholeRow, neighbourRows.get(row.key));
       const lateRows = rowsOnWayToNeighbour.filter(
         (row) => isUnresolved(row) && isNeighbourRowOlder(neighbourRows.get(row.key), source.storeId, row),
       );
@@ -168,8 +171,8 @@ export class RowExpander {
     }
     // A row may be based on the previous row, which a neighbour has only just supplied, or which is still awaited.
     for (const row of stillUnresolved) {
-      this.#tryRowsAsBase(row, row.earlier?.whole);
-      if (row.earlier && awaited.has(row.earlier)) awaited.add(row);
+      this.#tryRowsAsBase(row, row.previousRow?.wholeRow);
+      if (row.previousRow && awaited.has(row.previousRow)) awaited.add(row);
     }
     return { rows: stillUnresolved.filter((row) => isUnresolved(row) && awaited.has(row)), neighbours };
   }
@@ -178,9 +181,9 @@ export class RowExpander {
     const { key, sequence } = row;
     const last = this.#streamBases.get(source, key);
     // A record that was fetched already includes the writes of the rows that were in flight meanwhile.
-    if (last && last.sequence >= sequence) row.whole = last.row;
-    this.#tryRowsAsBase(row, last?.row, row.earlier?.whole, localRow);
-    if (row.whole) this.#streamBases.keepIfNewer(source, key, { row: row.whole, sequence });
+    if (last && last.sequence >= sequence) row.wholeRow = last.row;
+    this.#tryRowsAsBase(row, last?.row, row.previousRow?.wholeRow, localRow);
+    if (row.wholeRow) this.#streamBases.keepIfNewer(source, key, { row: row.wholeRow, sequence });
   }
 
   /** Fetches rows from the origin as deltas against this store's own records, and caches them as the next bases. */
@@ -190,24 +193,25 @@ export class RowExpander {
     );
     const fetched = new Map((await Promise.all(calls)).flat());
     for (const [key, row] of fetched)
-      this.#streamBases.keep(source, key, { row, sequence: lastWriteIn(row, source.storeId) });
-    for (const row of rows) row.whole = fetched.get(row.key);
+      this.#streamBases.keep(source, key, { row, sequence: decodeLastWriteSequence(row, source.storeId) });
+    for (const row of rows) row.wholeRow = fetched.get(row.key);
   }
 
-  /** Tries each candidate as the delta's base, and sets `row.whole` if one matches. */
+  /** Tries each candidate as the delta's base, and sets `row.wholeRow` if one matches. */
   #tryRowsAsBase(row: Row, ...candidates: readonly (Uint8Array | undefined)[]): void {
-    for (const candidate of candidates) if (candidate && isUnresolved(row)) this.#tryBase(row, baseIn(candidate));
+    for (const candidate of candidates)
+      if (candidate && isUnresolved(row)) this.#tryBase(row, extractDeltaBase(candidate));
   }
 
   #tryBase(row: Row, base: Uint8Array | undefined): void {
     if (base && isUnresolved(row))
-      row.whole = applyDelta(base, row.sent, this.#context.hashes.bytes, MESSAGE_BYTES_MAX);
+      row.wholeRow = applyDelta(base, row.receivedBytes, this.#context.hashes.bytes, MESSAGE_BYTES_MAX);
   }
 
   #neighbourFor({ key, isAtNeighbour }: Row): Peer | undefined {
     const { peers, self } = this.#context;
     const gateway = isAtNeighbour ? gatewayOf(this.#context, key, self.region) : undefined;
-    return gateway === undefined || gateway === self.store ? undefined : peers.ofStore(gateway);
+    return gateway === undefined || gateway === self.store ? undefined : peers.bestNodeOfStore(gateway);
   }
 
   /** Whether the origin's stream to the neighbour may still deliver the row there. */
@@ -218,7 +222,7 @@ export class RowExpander {
       isTrusted &&
       !isCutOff &&
       !(isBootstrap && neighbour.isBootstrapped) &&
-      sequenceIn(neighbour.applied, storeId) < upTo
+      sequenceIn(neighbour.claims, storeId) < upTo
     );
   }
 
@@ -241,25 +245,25 @@ function isBasedOnStream({ isAtNeighbour, sequence }: Row): boolean {
   return !isAtNeighbour && sequence > 0;
 }
 
-function isUnresolved({ whole }: Row): boolean {
-  return whole === undefined;
+function isUnresolved({ wholeRow }: Row): boolean {
+  return wholeRow === undefined;
 }
 
 function parseBatchRows(batch: ReplicationBatch, latest: Map<RecordKey, Row>): Row[] {
   const deltas = new Map(
-    (extraOf(batch, EXTRA.deltas, deltaRows) ?? []).map((delta) => [delta[deltaRow.field.rowIndex], delta]),
+    (readExtraField(batch, EXTRA.deltas, deltaRows) ?? []).map((delta) => [delta[deltaRow.field.rowIndex], delta]),
   );
-  return rowsOf(batch).map(([key, sent], at) => {
+  return rowsOf(batch).map(([key, receivedBytes], at) => {
     const [, isAtNeighbour = false, sequence = 0] = deltas.get(at) ?? [];
-    const whole = deltas.has(at) ? undefined : sent;
+    const wholeRow = deltas.has(at) ? undefined : receivedBytes;
     const row = {
       key,
       upTo: batch[REPLICATION_BATCH_FIELD.upTo],
-      sent,
-      earlier: latest.get(key),
+      receivedBytes,
+      previousRow: latest.get(key),
       isAtNeighbour,
       sequence,
-      whole,
+      wholeRow,
     };
     latest.set(key, row);
     return row;
@@ -268,11 +272,16 @@ function parseBatchRows(batch: ReplicationBatch, latest: Map<RecordKey, Row>): R
 
 /** Whether a neighbour's row is older than the row that the origin sent. If it is newer, waiting for the neighbour is pointless. */
 function isNeighbourRowOlder(neighbourRow: Uint8Array | undefined, origin: StoreId, { sequence }: Row): boolean {
-  return neighbourRow === undefined || (!isRegisterBytes(neighbourRow) && lastWriteIn(neighbourRow, origin) < sequence);
+  return (
+    neighbourRow === undefined ||
+    (!isRegisterBytes(neighbourRow) && decodeLastWriteSequence(neighbourRow, origin) < sequence)
+  );
 }
 
 /** Splits the rows' distinct keys into groups, one per fetch call. */
 function groupKeysForFetch(rows: readonly Row[]): Generator<readonly RecordKey[]> {
-  const deltas = new Map(rows.map(({ key, sent }) => [key, sent]));
-  return groupsOf(deltas.keys(), FETCH_MAX.keys, FETCH_MAX.bytes, (key) => lengthAfter(deltas.get(key) as Uint8Array));
+  const deltas = new Map(rows.map(({ key, receivedBytes }) => [key, receivedBytes]));
+  return splitIntoGroups(deltas.keys(), FETCH_MAX.keys, FETCH_MAX.bytes, (key) =>
+    deltaTargetLength(deltas.get(key) as Uint8Array),
+  );
 }

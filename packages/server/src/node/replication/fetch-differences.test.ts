@@ -4,7 +4,7 @@ import { expect, it, vi } from 'vitest';
 import { xxh3Hashes } from '../../adapters/system/xxh3-hashes.ts';
 import { LARGE_BYTES } from '../runtime/limits.ts';
 import { storedKey, stub } from '../store/context.testing.ts';
-import { differencesOf, fetchDifferences } from './fetch-differences.ts';
+import { buildDeltaResponse, fetchDifferences } from './fetch-differences.ts';
 
 const [near, far, absent] = [storedKey('near'), storedKey('far'), storedKey('absent')];
 
@@ -19,7 +19,7 @@ it.each([
     [absent, Uint8Array.of(3)],
   ]);
   const call = vi.fn().mockImplementation(async (_node, _id, _timeout, [, keys], _shape, [[, held]]) =>
-    differencesOf(
+    buildDeltaResponse(
       { hashes },
       keys,
       held,

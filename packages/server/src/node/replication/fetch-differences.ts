@@ -1,8 +1,8 @@
 import type { NodeName, RecordKey } from '@meridian/core/base/ids';
 import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
 import { EXTRA, type HeldRows } from '@meridian/core/protocol/extra-fields';
-import type { RowEntries } from '@meridian/core/protocol/message-fields';
-import { blockSumsOf, deltaBySums } from '@meridian/core/replication/block-sums';
+import type { WireRows } from '@meridian/core/protocol/message-fields';
+import { computeBlockSums, computeDeltaFromSums } from '@meridian/core/replication/block-sums';
 import { applyDelta } from '@meridian/core/replication/delta';
 import { MESSAGE_BYTES_MAX } from '../../ports/transport.ts';
 import { LARGE_BYTES, STREAM_STALL_MS } from '../runtime/limits.ts';
@@ -24,16 +24,16 @@ export async function fetchDifferences(
   node: NodeName,
   keys: readonly RecordKey[],
   stream: number | null,
-): Promise<RowEntries> {
+): Promise<WireRows> {
   const localRows = await localStore.readAllBytes(keys);
   const bases = new Map(
     keys.flatMap((key, at) => (localRows[at] || stream !== null ? [[key, localRows[at] ?? NO_ROW] as const] : [])),
   );
   if (bases.size === 0) return [];
-  const localChecksums: HeldRows = [stream, [...bases.values()].map(blockSumsOf)];
+  const localChecksums: HeldRows = [stream, [...bases.values()].map(computeBlockSums)];
   const timeout = { timeoutMs: STREAM_STALL_MS + (peers.get(node)?.rttMs ?? 0) };
   const deltas = await calls.call(node, 'stream', timeout, [FETCH, [...bases.keys()]], fetchResult, [
-    [EXTRA.held, localChecksums],
+    [EXTRA.heldRows, localChecksums],
   ]);
   return deltas.flatMap(([key, delta]) => {
     const row = applyDelta(bases.get(key) ?? NO_ROW, delta, hashes.bytes, MESSAGE_BYTES_MAX);
@@ -45,14 +45,14 @@ export async function fetchDifferences(
  * Builds the response to a `fetchDifferences` call, from this store's rows for the requested keys.
  * @throws MalformedBytes
  */
-export function differencesOf(
+export function buildDeltaResponse(
   { hashes }: Pick<NodeContext, 'hashes'>,
   keys: readonly RecordKey[],
   [stream, sums]: HeldRows,
-  rows: RowEntries,
-): RowEntries {
+  rows: WireRows,
+): WireRows {
   const sumsByKey = new Map(keys.map((key, at) => [key, sums[at]]));
   return rows
-    .map(([key, row]) => [key, deltaBySums(sumsByKey.get(key) ?? NO_ROW, row, hashes.bytes)] as const)
+    .map(([key, row]) => [key, computeDeltaFromSums(sumsByKey.get(key) ?? NO_ROW, row, hashes.bytes)] as const)
     .filter(([, delta]) => stream !== null || delta.length < LARGE_BYTES);
 }

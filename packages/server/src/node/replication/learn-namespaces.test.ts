@@ -9,7 +9,7 @@ const ROWS = [{ key: storedKey('a', 'new'), bytes: new Uint8Array() }];
 function learn(fetch: (timeoutMs: unknown) => Promise<unknown[]>, isUp = true, isFollowed = true): Promise<void> {
   return learnNamespaces(
     stub({
-      catalog: { knows: () => false },
+      catalog: { knowsNamespaceOf: () => false },
       localStore: { merge: async () => ({}) },
       peers: { get: () => ({ isUp }) },
       calls: { call: (_node, _id, timeoutMs) => fetch(timeoutMs) },

@@ -1,7 +1,7 @@
 import { type NodeName, namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import { definitionKey, namespaceNameOf } from '@meridian/core/cluster/definitions/namespace-definition';
 import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
-import type { RowEntries } from '@meridian/core/protocol/message-fields';
+import type { WireRows } from '@meridian/core/protocol/message-fields';
 import { CallFailed } from '../cluster/calls.ts';
 import { STREAM_STALL_MS } from '../runtime/limits.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -29,12 +29,12 @@ export async function learnNamespaces(
   isFollowed: () => boolean,
 ): Promise<void> {
   const { catalog, localStore } = context;
-  const rowsWithoutDefinition = rows.filter(({ key }) => !catalog.knows(key));
+  const rowsWithoutDefinition = rows.filter(({ key }) => !catalog.knowsNamespaceOf(key));
   if (rowsWithoutDefinition.length === 0) return;
   const unknown = new Set(rowsWithoutDefinition.map(({ key }) => definitionKey(namespaceNameOf(namespaceIdOf(key)))));
   const found = await fetchRecords(context, sender, [...unknown], isFollowed);
   await localStore.merge(found.map(([key, bytes]) => ({ key, bytes })));
-  const missing = rows.find(({ key }) => !catalog.knows(key));
+  const missing = rows.find(({ key }) => !catalog.knowsNamespaceOf(key));
   if (missing)
     throw new Error(
       `no definition found for the namespace ${namespaceIdOf(missing.key)}, so its changes replicated from ${sender} cannot be applied yet; they will be requested again`,
@@ -50,7 +50,7 @@ async function fetchRecords(
   node: NodeName,
   keys: readonly RecordKey[],
   isFollowed: () => boolean,
-): Promise<RowEntries> {
+): Promise<WireRows> {
   for (let timeoutMs = STREAM_STALL_MS; ; timeoutMs *= 2) {
     try {
       return await calls.call(node, 'catalog', timeoutMs, [FETCH, keys], fetchResult);

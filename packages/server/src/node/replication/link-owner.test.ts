@@ -16,10 +16,11 @@ function sharing({ live = NODES, isBootstrapped = true, isUp = true, sequence = 
       bootstrap: { isBootstrapped: () => isBootstrapped },
       store: { positions: { get: () => position } },
       peers: {
-        sharingStore: () => NODES.filter((other) => other !== node).map((other) => ({ node: other, isServing: true })),
+        nodesSharingOwnStore: () =>
+          NODES.filter((other) => other !== node).map((other) => ({ node: other, isServing: true })),
         nodesOf: () => [{ troubledLinks: NODES.map((to) => [to, fullSeconds] as const) }],
         isLive: (peer) => live.includes(peer.node),
-        ofStore: () => ({ isUp, sequence, storeId: 'eu.a' }),
+        bestNodeOfStore: () => ({ isUp, sequence, storeId: 'eu.a' }),
       },
     });
     return new LinkOwner({ ...context, clock, hashes: xxh3Hashes });
@@ -39,7 +40,7 @@ describe('nodes that share a store', () => {
   ])('give each stream and task to one node: with %j, streams go to %j', (situation, expected) => {
     const { owners, followers } = sharing(situation);
     expect(new Set(ORIGINS.map((origin) => followers(origin).join()))).toEqual(new Set(expected));
-    expect(owners.filter((owner) => owner.isDoneHere('backup'))).toHaveLength(1);
+    expect(owners.filter((owner) => owner.isTaskAssignedHere('backup'))).toHaveLength(1);
   });
 
   it.each(['cursor', 'applied'] as const)('all step in after a standstill of five seconds, until %s moves', (part) => {

@@ -44,12 +44,12 @@ export class LinkOwner {
 
   /** Whether this node, among the nodes that share its store, should replicate from the store `origin`. */
   isFollowedHere(origin: StoreName): boolean {
-    const peer = this.#context.peers.ofStore(origin);
+    const peer = this.#context.peers.bestNodeOfStore(origin);
     return this.#ownsOrigin(origin) || (peer !== undefined && this.#isStalled(origin, peer));
   }
 
   /** Whether this node is the one that runs `task` for its store. Always true if no other live node shares the store. */
-  isDoneHere(task: string): boolean {
+  isTaskAssignedHere(task: string): boolean {
     return this.#winsRendezvousHash(task, this.#liveNodes());
   }
 
@@ -72,13 +72,13 @@ export class LinkOwner {
 
   #liveNodes(): readonly NodeName[] {
     const { self, peers } = this.#context;
-    const live = peers.sharingStore().filter((peer) => peers.isLive(peer));
+    const live = peers.nodesSharingOwnStore().filter((peer) => peers.isLive(peer));
     return [self.node, ...live.map(({ node }) => node)].sort(compareKeys);
   }
 
   #isStalled(origin: StoreName, peer: Peer): boolean {
     const { store, clock, peers } = this.#context;
-    if (peers.sharingStore().length === 0 || !peer.isUp || !peer.storeId) return false;
+    if (peers.nodesSharingOwnStore().length === 0 || !peer.isUp || !peer.storeId) return false;
     const { cursor, applied } = store.positions.get(peer.storeId) ?? START_POSITION;
     const lastPosition = this.#behindSinceMs.get(origin);
     if (applied >= peer.sequence) this.#behindSinceMs.delete(origin);
@@ -96,7 +96,7 @@ export class LinkOwner {
   #isStallTooLong(origin: StoreName, stalledMs: number): boolean {
     if (stalledMs <= STALL_MS) return false;
     const { peers } = this.#context;
-    const serving = peers.sharingStore().filter((peer) => peer.isServing && peers.isLive(peer));
+    const serving = peers.nodesSharingOwnStore().filter((peer) => peer.isServing && peers.isLive(peer));
     // Each entry of `troubledLinks` names a node, and says for how many seconds the link to it has been saturated.
     const isLinkFull = peers
       .nodesOf(origin)

@@ -34,15 +34,15 @@ function positionsAfter(
   const view = {
     store: FOLLOWER,
     nextSequence: 1 as Sequence,
-    applied: new Map(),
+    claims: new Map(),
     record: () => undefined,
     position: () => stored as StreamPosition,
     metadataEntry: () => undefined,
   };
   const { positions } = mergeChanges(view, [batch], {
-    missingRecords: { isCopying: () => false, removedWrites: () => undefined },
+    missingRecords: { isBootstrapCopying: () => false, removedWrites: () => undefined },
     origin: ORIGIN,
-    deferredClaims: { extend: (_origin, position) => position },
+    deferredClaims: { withDeferredClaim: (_origin, position) => position },
     stream: { mergedTo: mergedTo as Sequence, isBootstrap: true },
     isBootstrapped,
     isBootstrapEnding: false,
@@ -72,7 +72,8 @@ describe('a batch of a bootstrap', () => {
     expect(positionsAfter(stored, 10, [30, 60], true)).toBeUndefined();
   });
 
-  // The origin was being bootstrapped itself when it was read, so `readAgain` moved the cursor to 0. This batch was on its way.
+  // The origin was being bootstrapped itself when it was read, so `resetStreamCursor` moved the cursor to 0. This batch
+  // was on its way.
   it('claims nothing if the origin must be read again from the start', () => {
     const stored = { cursor: 0, applied: 50, isFilled: false };
     expect(positionsAfter(stored, 50, [50, 60], false)).toBeUndefined();

@@ -1,6 +1,6 @@
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
-import type { AddChosen } from '@meridian/core/consensus/paxos/merge-register';
+import type { MarkIfKnownChosen } from '@meridian/core/consensus/paxos/merge-register';
 import type { ReplicationBatch } from '@meridian/core/protocol/messages';
 import type { Decompress } from '@meridian/core/record/values/compressed-value';
 import {
@@ -11,7 +11,7 @@ import {
 } from '@meridian/core/replication/change-stream';
 import type { UpdateDecision, UpdateView } from '../../ports/store.ts';
 import type { DeferredClaims } from '../store/freshness/deferred-claims.ts';
-import { type MergeView, type MissingRecords, mergeRows, type RowToMerge } from '../store/rows/merge-rows.ts';
+import { type MergeView, type MissingRecordRules, mergeRows, type RowToMerge } from '../store/rows/merge-rows.ts';
 
 // Computes the commit in which `receiver.ts` merges batches of a replication stream. It does no I/O.
 // The *origin* is the store that sends a replication stream. This store keeps a *position* for each origin: `cursor` is
@@ -30,7 +30,7 @@ interface Stream {
 interface Receiver {
   readonly origin: StoreId;
   readonly stream: Stream;
-  readonly deferredClaims: Pick<DeferredClaims, 'extend'>;
+  readonly deferredClaims: Pick<DeferredClaims, 'withDeferredClaim'>;
   /** Whether this store has completed its bootstrap. */
   readonly isBootstrapped: boolean;
   /** Whether this store's bootstrap is in its last step, which removes the records that the peers have garbage-collected. */
@@ -44,10 +44,10 @@ interface Receiver {
    */
   readonly missingOfFormerIds: () => readonly (readonly [StoreId, Sequence])[];
   /** Helps to decide whether a record that this store lacks is new to it, or was deleted and garbage-collected. */
-  readonly missingRecords: MissingRecords;
+  readonly missingRecords: MissingRecordRules;
   readonly wallMs: number;
   /** Marks a register's accepted value as chosen, if this node knows that only in memory so far. */
-  readonly addChosen: AddChosen;
+  readonly addChosen: MarkIfKnownChosen;
   readonly decompress?: Decompress;
 }
 
@@ -75,7 +75,7 @@ export function mergeChanges(
   let { mergedTo } = stream;
   const storedPosition = view.position(origin) ?? START_POSITION;
   // The position may have advanced in memory only, through batches without rows.
-  let position = receiver.deferredClaims.extend(origin, storedPosition) ?? storedPosition;
+  let position = receiver.deferredClaims.withDeferredClaim(origin, storedPosition) ?? storedPosition;
   const positionBefore = position;
   const isBootstrap = !positionBefore.isFilled && !receiver.isBootstrapped;
   const rowsToMerge: RowToMerge[] = [];
@@ -111,12 +111,12 @@ export function mergeChanges(
   );
   const viewOfMergedRows = viewOfRows(view, viewIndexes);
   // A merge normally skips a Paxos register that may be older than a tombstone which this store has removed. With
-  // `takesAll`, it keeps such registers too.
-  const takesAll = isBootstrap && !isBootstrapEnding;
+  // `ignoresRemovalFloor`, it keeps such registers too.
+  const ignoresRemovalFloor = isBootstrap && !isBootstrapEnding;
   const rules = {
     wallMs,
     isBootstrap,
-    takesAll,
+    ignoresRemovalFloor,
     addChosen,
     isArriving: receiver.isArriving,
     missingRecords: receiver.missingRecords,

@@ -25,7 +25,7 @@ it('a stream that stands for a tick is overtaken once, by rows that its follower
       'eu-1' as NodeName,
       ({ key }) => key !== storedKey('private'),
     );
-    const [small, large] = [[MERGE, [[storedKey('small'), rowOf(1)]]], [[EXTRA.changed, [storedKey('large')]]]];
+    const [small, large] = [[MERGE, [[storedKey('small'), rowOf(1)]]], [[EXTRA.changedKeys, [storedKey('large')]]]];
     for (const expected of [[], [small, large], []]) {
       overtaker.onTick(NO_SEQUENCE);
       await time.sleep(500);

@@ -2,7 +2,7 @@ import { NO_SEQUENCE, type NodeName, type RecordKey, type Sequence } from '@meri
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { MERGE, mergeResult } from '@meridian/core/protocol/calls';
 import { CHANGED_KEYS_MAX, EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
-import { bytesOfRows, type RowEntries } from '@meridian/core/protocol/message-fields';
+import { bytesOfRows, type WireRows } from '@meridian/core/protocol/message-fields';
 import type { StoreCommit, StoredRow } from '../../ports/store.ts';
 import { LARGE_BYTES, STREAM_STALL_MS } from '../runtime/limits.ts';
 import { sleep } from '../runtime/timing.ts';
@@ -61,14 +61,17 @@ export class Overtaker {
   async #sendRound(): Promise<void> {
     const { calls } = this.#context;
     const { small, large } = await this.#readRound();
-    const send = (rows: RowEntries, extras?: Extras) =>
+    const send = (rows: WireRows, extras?: Extras) =>
       calls.call(this.#node, 'ahead', { timeoutMs: STREAM_STALL_MS }, [MERGE, rows], mergeResult, extras);
-    await Promise.allSettled([small.length > 0 && send(small), large.length > 0 && send([], [[EXTRA.changed, large]])]);
+    await Promise.allSettled([
+      small.length > 0 && send(small),
+      large.length > 0 && send([], [[EXTRA.changedKeys, large]]),
+    ]);
   }
 
-  async #readRound(): Promise<{ readonly small: RowEntries; readonly large: readonly RecordKey[] }> {
+  async #readRound(): Promise<{ readonly small: WireRows; readonly large: readonly RecordKey[] }> {
     const { store, clock } = this.#context;
-    const small: RowEntries[number][] = [];
+    const small: WireRows[number][] = [];
     const large: RecordKey[] = [];
     for (let [pages, readBytes] = [0, 0]; pages < ROUND_MAX.pages && this.#readTo < store.sequence; pages++) {
       // Client requests run between the pages.

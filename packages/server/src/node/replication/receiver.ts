@@ -25,7 +25,11 @@ import type { Peer } from '../cluster/peer.ts';
 import { FLOW } from '../links/traffic.ts';
 import { STREAM_STALL_MS, type StreamLimits } from '../runtime/limits.ts';
 import { inBackground } from '../runtime/timing.ts';
-import { readAgain, recordSource, wasReadIncomplete } from '../store/bootstrap/sources.ts';
+import {
+  recordSourceBootstrapState,
+  resetStreamCursor,
+  wasReadWhileBootstrapping,
+} from '../store/bootstrap/sources.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { RowToMerge } from '../store/rows/merge-rows.ts';
 import { ClaimDeferral } from './claim-deferral.ts';
@@ -60,7 +64,7 @@ interface Origin {
   /** Whether the current stream carries all records that the origin holds, and not only the origin's own writes. */
   isBootstrap: boolean;
   /** The monotonic time at which the stream was last requested or last made progress. Used to detect a stalled stream. */
-  movedAtMs: number;
+  lastProgressAtMs: number;
 }
 
 interface Collaborators {
@@ -137,7 +141,7 @@ export class StreamReceiver {
    */
   follow(peer: Peer): void {
     if (
-      this.#context.peers.ofStore(peer.storeName) !== peer ||
+      this.#context.peers.bestNodeOfStore(peer.storeName) !== peer ||
       !this.#collaborators.linkOwner.isFollowedHere(peer.storeName)
     )
       return;
@@ -164,8 +168,8 @@ export class StreamReceiver {
         claims:
           this.#context.store.positions.get(peer.storeId)?.isFilled && !this.#context.bootstrap.isBootstrapped()
             ? EMPTY_VECTOR
-            : peer.applied,
-        movedAtMs: this.#context.clock.monotonicMs(),
+            : peer.claims,
+        lastProgressAtMs: this.#context.clock.monotonicMs(),
       });
     }
     this.#requestStream(this.#origins.get(peer.node) as Origin);
@@ -195,7 +199,7 @@ export class StreamReceiver {
     if (hasNewBootstrapBegun) this.followAllAgain();
     for (const [store, nodes] of this.#context.peers.otherStores()) {
       if (this.#collaborators.linkOwner.isFollowedHere(store)) {
-        const peer = this.#context.peers.ofStore(store);
+        const peer = this.#context.peers.bestNodeOfStore(store);
         if (peer?.isUp && this.#origins.get(peer.node)?.storeId !== peer.storeId) this.#follow(peer);
       } else for (const { node } of nodes) this.#unfollow(node);
     }
@@ -215,7 +219,7 @@ export class StreamReceiver {
     const fullyReadOrigins = [...this.#origins.values()]
       .filter(({ storeId }) => this.#context.store.positions.get(storeId)?.isFilled)
       .map(({ storeId, claims }) => ({ store: storeNameOf(storeId), claims }));
-    const placements = placementsOf(this.#context.catalog.held());
+    const placements = placementsOf(this.#context.catalog.retainedNamespaces());
     return inheritedClaims(storeNameOf(this.#context.store.id), fullyReadOrigins, placements, this.#context.placement);
   }
 
@@ -226,7 +230,7 @@ export class StreamReceiver {
     origin.stream = stream;
     origin.inbox = [];
     origin.inboxBytes = 0;
-    origin.movedAtMs = clock.monotonicMs();
+    origin.lastProgressAtMs = clock.monotonicMs();
     const { node, storeId } = origin;
     const { cursor, applied, isFilled } = store.positions.get(storeId) ?? START_POSITION;
     // `isBootstrap` asks for all of the origin's records, and not only its own writes. A bootstrapped store needs that
@@ -243,13 +247,15 @@ export class StreamReceiver {
     };
     const isSourceBootstrapped = peers.get(node)?.isBootstrapped ?? false;
     const recorded =
-      isBootstrap && !bootstrap.isBootstrapped() ? recordSource(store, storeId, isSourceBootstrapped) : undefined;
+      isBootstrap && !bootstrap.isBootstrapped()
+        ? recordSourceBootstrapState(store, storeId, isSourceBootstrapped)
+        : undefined;
     if (!recorded) {
       send();
       return;
     }
-    // Send the request only once `recordSource` has recorded on disk whether the origin is itself fully bootstrapped. If that write fails,
-    // `onTick` requests the stream again.
+    // Send the request only once `recordSourceBootstrapState` has recorded on disk whether the origin is itself fully
+    // bootstrapped. If that write fails, `onTick` requests the stream again.
     const sent = recorded.then(() => this.#isFollowed(origin) && origin.stream === stream && send());
     inBackground(log, 'recording the source store of a stream', sent);
   }
@@ -263,13 +269,13 @@ export class StreamReceiver {
     if (!peer.isBootstrapped) {
       // Mark the peer as still bootstrapping, so that it is read again later. The check made when the stream was requested is not enough,
       // because the peer may have begun a new bootstrap since.
-      const recorded = recordSource(this.#context.store, origin.storeId, false);
+      const recorded = recordSourceBootstrapState(this.#context.store, origin.storeId, false);
       if (recorded) inBackground(this.#context.log, 'bootstrapping', recorded);
       return;
     }
-    if (!wasReadIncomplete(this.#context.store, origin.storeId)) return;
+    if (!wasReadWhileBootstrapping(this.#context.store, origin.storeId)) return;
     this.#beingReset.add(origin.storeId);
-    const reset = readAgain(this.#context.store, origin.storeId)
+    const reset = resetStreamCursor(this.#context.store, origin.storeId)
       .then(() => {
         if (!this.#isFollowed(origin)) return;
         this.#origins.delete(origin.node);
@@ -308,11 +314,11 @@ export class StreamReceiver {
       if (!peer?.isUp || peer.storeId !== origin.storeId || origin.isMerging) continue;
       this.#readAgainAfterBootstrap(origin, peer);
       if (this.#context.links.isArriving(origin.node, FLOW.stream))
-        origin.movedAtMs = this.#context.clock.monotonicMs();
+        origin.lastProgressAtMs = this.#context.clock.monotonicMs();
       const position = this.#context.localStore.deferredClaims.positionOf(origin.storeId) ?? START_POSITION;
       const isBehind =
         position.applied < peer.sequence || (!position.isFilled && !this.#context.bootstrap.isBootstrapped());
-      if (isBehind && peer.ackedPingSentAtMs - origin.movedAtMs > STREAM_STALL_MS) this.#requestStream(origin);
+      if (isBehind && peer.ackedPingSentAtMs - origin.lastProgressAtMs > STREAM_STALL_MS) this.#requestStream(origin);
     }
   }
 
@@ -329,7 +335,7 @@ export class StreamReceiver {
     if (origin.inboxBytes > 2 * this.#collaborators.limits.windowBytesMax) return;
     if (!origin.isMerging && this.#deferral.tryDefer(changes, origin.mergedTo)) {
       origin.mergedTo = changes[REPLICATION_BATCH_FIELD.upTo];
-      origin.movedAtMs = this.#context.clock.monotonicMs();
+      origin.lastProgressAtMs = this.#context.clock.monotonicMs();
       this.#collaborators.onProgress(origin.storeId);
       return;
     }
@@ -380,7 +386,7 @@ export class StreamReceiver {
       const batches = origin.inbox.splice(0, count);
       for (const batch of batches) origin.inboxBytes -= bytesOfRows(rowsOf(batch));
       const rows = batches.flatMap((batch) => rowsOf(batch).map(([key, bytes]): RowToMerge => ({ key, bytes })));
-      this.#context.localStore.recent.onReceivedRows(rows);
+      this.#context.localStore.recentValues.onReceivedRows(rows);
       await learnNamespaces(this.#context, origin.node, rows, () => this.#isFollowed(origin));
       const merged = await this.#context.localStore.update(
         rows.map((row) => row.key),
@@ -393,7 +399,7 @@ export class StreamReceiver {
             isBootstrapped: this.#context.bootstrap.isBootstrapped(),
             isBootstrapEnding: this.#context.bootstrap.isEnding,
             isHeldHere: (key) => this.#context.catalog.isHeldHere(key) && !this.#isCopiedLater(origin, key),
-            isArriving: (key) => this.#context.catalog.isArriving(key),
+            isArriving: (key) => this.#context.catalog.mayLackAfterLayoutChange(key),
             missingOfFormerIds: () => this.#missingOfFormerIds(origin),
             missingRecords: this.#context.localStore.missingRecords,
             wallMs: this.#context.clock.wallMs(),
@@ -431,15 +437,17 @@ export class StreamReceiver {
 
   /**
    * Whether to skip a streamed record because it could resurrect a deleted value. That risk exists if a layout change
-   * is moving the key to this store (`isArriving`), and the sender is still bootstrapping. The sender may then hold
-   * values that the other stores have garbage-collected. This store cannot recognize them as old, because its claims do
-   * not cover a key that is new to it. The layout change copies the key later (`Arrivals`).
+   * is moving the key to this store (`mayLackAfterLayoutChange`), and the sender is still bootstrapping. The sender may
+   * then hold values that the other stores have garbage-collected. This store cannot recognize them as old, because its
+   * claims do not cover a key that is new to it. The layout change copies the key later (`GainedKeys`).
    * Nothing is skipped while this store is bootstrapping too. Two such stores may each finish without
    * reading the other again, so a skipped record might never arrive.
    */
   #isCopiedLater({ node }: Origin, key: RecordKey): boolean {
     const { catalog, peers, bootstrap } = this.#context;
-    return bootstrap.isBootstrapped() && catalog.isArriving(key) && peers.get(node)?.isBootstrapped === false;
+    return (
+      bootstrap.isBootstrapped() && catalog.mayLackAfterLayoutChange(key) && peers.get(node)?.isBootstrapped === false
+    );
   }
 
   #afterMerge(origin: Origin, stream: number, { position, mergedTo, rows, missingOwnSequence }: MergedBatches): void {
@@ -451,7 +459,7 @@ export class StreamReceiver {
       this.#requestStream(origin);
       return;
     }
-    origin.movedAtMs = this.#context.clock.monotonicMs();
+    origin.lastProgressAtMs = this.#context.clock.monotonicMs();
     this.#rowsMerged += rows;
     this.#context.links.send(origin.node, [
       APPLIED,

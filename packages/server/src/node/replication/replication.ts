@@ -64,11 +64,14 @@ export interface Replication {
 export function buildReplication(context: Dependencies, collaborators: Collaborators): Replication {
   const { peers, store, status } = context;
   const { random, limits = STREAM_LIMITS, gate, knownStores, sendHello } = collaborators;
-  const identity = new StoreIdentity(context, gate, { sendHello, followAllAgain: () => receiver.followAllAgain() });
+  const identity = new StoreIdentity(context, gate, {
+    sendHello,
+    resubscribeToAllPeers: () => receiver.followAllAgain(),
+  });
   const sender = new StreamSender(context, {
     limits,
     onOwnWriteMissing: (seen, isSurelyBehind) => identity.takeNewIdIfBehind(seen, isSurelyBehind),
-    learn: (id) => knownStores.learn(id),
+    saveStoreId: (id) => knownStores.recordStoreId(id),
     onClaim: (...claim) => awaitedClaims.onClaim(...claim),
   });
   const awaitedClaims: AwaitedClaims = new AwaitedClaims(context, sender);
@@ -108,7 +111,7 @@ export function buildReplication(context: Dependencies, collaborators: Collabora
  */
 function onProgress({ catchUp, peers, appliedSequences, bootstrap }: Dependencies, origin: StoreId): void {
   for (const peer of peers.nodesOf(storeNameOf(origin)))
-    if (peer.storeId === origin) peers.refresh(peer, appliedSequences.appliedOf);
+    if (peer.storeId === origin) peers.updateCaughtUpTimes(peer, appliedSequences.appliedSequenceOf);
   appliedSequences.onProgress();
   catchUp.onProgress();
   bootstrap.onProgress();

@@ -2,15 +2,15 @@ import { MeridianError } from '@meridian/core/base/errors';
 import type { NodeName, RecordKey } from '@meridian/core/base/ids';
 import { flag } from '@meridian/core/base/shape';
 import { FETCH, LATEST, MERGE } from '@meridian/core/protocol/calls';
-import { changedKeys, EXTRA, extraOf, heldRows } from '@meridian/core/protocol/extra-fields';
-import type { RowEntries } from '@meridian/core/protocol/message-fields';
+import { changedKeys, EXTRA, heldRows, readExtraField } from '@meridian/core/protocol/extra-fields';
+import type { WireRows } from '@meridian/core/protocol/message-fields';
 import type { Request } from '@meridian/core/protocol/messages';
 import { isReadable } from '@meridian/core/replication/stored-record';
 import type { CallHandlers } from '../cluster/handlers.ts';
 import type { Handover } from '../eventual/handover.ts';
 import type { NodeContext } from '../store/context.ts';
-import { handleLatest } from '../store/shared-store-nodes.ts';
-import { differencesOf, fetchDifferences } from './fetch-differences.ts';
+import { handleLatestTransactionCall } from '../store/shared-store-nodes.ts';
+import { buildDeltaResponse, fetchDifferences } from './fetch-differences.ts';
 import type { StreamSender } from './sender.ts';
 
 type Dependencies = Pick<
@@ -19,7 +19,7 @@ type Dependencies = Pick<
 >;
 
 /** Handles the calls by which peers push and fetch single rows outside the streams, and request the latest commit of a shared store. */
-export function rowCalls(
+export function createRowCallHandlers(
   context: Dependencies,
   sender: Pick<StreamSender, 'onFetched'>,
   handover: Pick<Handover, 'onAnnounced'>,
@@ -28,7 +28,7 @@ export function rowCalls(
     // Instead of rows, the peer may send the keys of large records that have changed. Those are then fetched as deltas.
     // The `null` says that no replication stream is waiting for them.
     [MERGE]: ([, rows], from, request) => {
-      const changed = extraOf(request, EXTRA.changed, changedKeys);
+      const changed = readExtraField(request, EXTRA.changedKeys, changedKeys);
       if (!changed) return merge(context, rows);
       return fetchDifferences(context, from, changed, null).then((fetched) => merge(context, fetched));
     },
@@ -36,14 +36,14 @@ export function rowCalls(
     // handles the announcement before it reads them, so that two replicas cannot both commit an update from the same
     // value.
     [FETCH]: ([, keys], from, request) =>
-      extraOf(request, EXTRA.isDeciding, flag)
+      readExtraField(request, EXTRA.isDeciding, flag)
         ? handover.onAnnounced(from, keys).then(() => read(context, sender, from, request, keys))
         : read(context, sender, from, request, keys),
-    [LATEST]: (_call, from, request) => handleLatest(context, from, request),
+    [LATEST]: (_call, from, request) => handleLatestTransactionCall(context, from, request),
   };
 }
 
-async function merge({ catalog, localStore, store }: Dependencies, rows: RowEntries): Promise<readonly unknown[]> {
+async function merge({ catalog, localStore, store }: Dependencies, rows: WireRows): Promise<readonly unknown[]> {
   // Learn new definitions before writing them. Even if the disk turns out to be full, this node must stop using the old ones.
   catalog.learnRows(rows);
   const replicatedRows = rows.filter(([key]) => catalog.isHeldHere(key));
@@ -63,7 +63,7 @@ async function read(
   from: NodeName,
   request: Request,
   keys: readonly RecordKey[],
-): Promise<RowEntries> {
+): Promise<WireRows> {
   const localRecords = await context.localStore.readAllBytes(keys);
   const rows = keys.flatMap((key, at) => {
     const bytes = localRecords[at];
@@ -71,8 +71,8 @@ async function read(
     return bytes && isReadable(bytes) ? [[key, bytes] as const] : [];
   });
   // If the caller has sent checksums of the records that it already holds, respond with deltas against those.
-  const callerChecksums = extraOf(request, EXTRA.held, heldRows);
+  const callerChecksums = readExtraField(request, EXTRA.heldRows, heldRows);
   if (!callerChecksums) return rows;
   sender.onFetched(from, callerChecksums[heldRows.field.stream], rows);
-  return differencesOf(context, keys, callerChecksums, rows);
+  return buildDeltaResponse(context, keys, callerChecksums, rows);
 }

@@ -20,7 +20,7 @@ it.each([
   const catalog = { layout: { isChanging }, replicasInRegion: () => [{ store: 'b' }, { store: 'a' }] };
   const peers = {
     isStoreServing: (name: string) => name !== down,
-    ofStore: (name: string) => ({
+    bestNodeOfStore: (name: string) => ({
       isBootstrapped: name !== bootstrapping,
       reportedGrades: { disk: Number(name === slow), links: 0 },
     }),

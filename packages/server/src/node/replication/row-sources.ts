@@ -5,9 +5,9 @@
 import { compareKeys, type RecordKey, type RegionName, type StoreId, type StoreName } from '@meridian/core/base/ids';
 import { decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { decodeSequence } from '@meridian/core/record/codec/record-codec';
-import { ALL_WELL } from '../cluster/peer.ts';
+import { ALL_HEALTHY } from '../cluster/peer.ts';
 import type { NodeContext } from '../store/context.ts';
-import { bytesOf } from '../store/rows/recent-values.ts';
+import { encodedProposalValue } from '../store/rows/recent-values.ts';
 
 type Dependencies = Pick<NodeContext, 'bootstrap' | 'catalog' | 'peers' | 'self'>;
 
@@ -15,18 +15,18 @@ type Dependencies = Pick<NodeContext, 'bootstrap' | 'catalog' | 'peers' | 'self'
  * The part of a row that serves as a delta's base. For a register that is the accepted value, because the ballots
  * around it differ between replicas. `undefined` if the row has no accepted value, or is corrupt.
  */
-export function baseIn(row: Uint8Array): Uint8Array | undefined {
+export function extractDeltaBase(row: Uint8Array): Uint8Array | undefined {
   if (!isRegisterBytes(row)) return row;
   try {
     const { accepted } = decodeRegister(row);
-    return accepted && bytesOf(accepted);
+    return accepted && encodedProposalValue(accepted);
   } catch {
     return undefined;
   }
 }
 
 /** The sequence of the origin's last write in a record, or 0 for a register. */
-export function lastWriteIn(row: Uint8Array, origin: StoreId): number {
+export function decodeLastWriteSequence(row: Uint8Array, origin: StoreId): number {
   return isRegisterBytes(row) ? 0 : decodeSequence(row, origin);
 }
 
@@ -41,12 +41,12 @@ export function gatewayOf(context: Dependencies, key: RecordKey, region: RegionN
   const replicas = catalog.replicasInRegion(key, region);
   if (replicas.length < 2 || catalog.layout.isChanging) return undefined;
   const isBootstrapped = (store: StoreName): boolean =>
-    store === self.store ? bootstrap.isBootstrapped() : peers.ofStore(store)?.isBootstrapped === true;
+    store === self.store ? bootstrap.isBootstrapped() : peers.bestNodeOfStore(store)?.isBootstrapped === true;
   // Use only the health grade that a store reports about itself, because only that is known at both ends.
   // A lower grade is healthier.
   const gradeOf = (store: StoreName): number => {
-    const { disk, links } = peers.ofStore(store)?.reportedGrades ?? ALL_WELL;
-    return store === self.store ? peers.own.grade : Math.max(disk, links);
+    const { disk, links } = peers.bestNodeOfStore(store)?.reportedGrades ?? ALL_HEALTHY;
+    return store === self.store ? peers.ownHealth.grade : Math.max(disk, links);
   };
   return replicas
     .map(({ store }) => store)

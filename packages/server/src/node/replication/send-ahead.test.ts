@@ -5,7 +5,9 @@ import { SendAhead } from './send-ahead.ts';
 
 it('sends ahead at most 8 KiB of a namespace in a tick, and half a window of all together', () => {
   let sent = 0;
-  const ahead = new SendAhead(stub({ links: { measuredBytes: () => 24_000 }, calls: { call: async () => sent++ } }));
+  const ahead = new SendAhead(
+    stub({ links: { measuredWindowBytes: () => 24_000 }, calls: { call: async () => sent++ } }),
+  );
   const offer = (namespace: string) =>
     ahead.offer('eu-1' as NodeName, [
       { key: storedKey('a', namespace), sequence: NO_SEQUENCE, record: new Uint8Array(5_000) },

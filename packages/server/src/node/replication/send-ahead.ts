@@ -43,7 +43,10 @@ export class SendAhead {
     for (const [namespace, namespaceRows] of Map.groupBy(records, ({ key }) => namespaceIdOf(key))) {
       const bytes = namespaceRows.reduce((sum, { key, record }) => sum + key.length + record.length, 0);
       const namespaceBytes = (spent.byNamespace.get(namespace) ?? 0) + bytes;
-      if (namespaceBytes > NAMESPACE_BYTES_MAX || spent.bytes + bytes > WINDOW_SHARE_MAX * links.measuredBytes(node))
+      if (
+        namespaceBytes > NAMESPACE_BYTES_MAX ||
+        spent.bytes + bytes > WINDOW_SHARE_MAX * links.measuredWindowBytes(node)
+      )
         continue;
       spent.byNamespace.set(namespace, namespaceBytes);
       spent.bytes += bytes;

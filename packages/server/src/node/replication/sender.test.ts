@@ -50,7 +50,7 @@ function shipping(heard: number, rows: readonly StoredRow[]) {
     limits: LINK_LIMITS,
     isUp: () => true,
     queuedBytes: () => 0,
-    transfer: (_to: NodeName, message: Message): object | undefined => {
+    sendTracked: (_to: NodeName, message: Message): object | undefined => {
       if (message[KIND] === REPLICATION_BATCH) batches.push(message);
       return { cancel: () => false };
     },
@@ -74,7 +74,7 @@ function shipping(heard: number, rows: readonly StoredRow[]) {
       limits: LIMITS,
       onOwnWriteMissing: () => undefined,
       onClaim: () => undefined,
-      learn: () => Promise.resolve(),
+      saveStoreId: () => Promise.resolve(),
     },
   );
   const run = (ms: number): Promise<void> => {
@@ -113,7 +113,7 @@ describe('sending from a store that other nodes write to', () => {
     follow();
     await run(1);
     store.sequence = 4 as Sequence;
-    sender.onCommit({ from: 3 as Sequence, upTo: 4 as Sequence, rows: [row(4)], isWhole: true });
+    sender.onCommit({ from: 3 as Sequence, upTo: 4 as Sequence, rows: [row(4)], listsAllRows: true });
     expect(batches.filter(([, , , , , isWhole]) => isWhole)).toEqual([]);
   });
 
@@ -122,7 +122,7 @@ describe('sending from a store that other nodes write to', () => {
     follow();
     await run(5);
     store.sequence = 6 as Sequence;
-    sender.onCommit({ from: 5 as Sequence, upTo: 6 as Sequence, rows: [row(6)], isWhole: true });
+    sender.onCommit({ from: 5 as Sequence, upTo: 6 as Sequence, rows: [row(6)], listsAllRows: true });
     const [, , , from, upTo, isWhole, rows] = batches.at(-1) as ReplicationBatch;
     expect([from, upTo, isWhole, rows.length]).toEqual([5, 6, true, 1]);
   });
@@ -135,13 +135,13 @@ describe('sending from a store that other nodes write to', () => {
     // Row 2 is held back for the pace. Another node writes row 3, which must be read from the database.
     rows.push(row(2), row(3));
     store.sequence = 2 as Sequence;
-    sender.onCommit({ from: 1 as Sequence, upTo: 2 as Sequence, rows: [row(2)], isWhole: true });
+    sender.onCommit({ from: 1 as Sequence, upTo: 2 as Sequence, rows: [row(2)], listsAllRows: true });
     store.sequence = 3 as Sequence;
-    const [{ changes }, { transfer }] = [store, links];
+    const [{ changes }, { sendTracked: transfer }] = [store, links];
     store.changes = (after, limits) => {
-      links.transfer = () => undefined;
-      sender.hurry({ node: US });
-      links.transfer = transfer;
+      links.sendTracked = () => undefined;
+      sender.sendBatchNow({ node: US });
+      links.sendTracked = transfer;
       store.changes = changes;
       return changes(after, limits);
     };
@@ -157,13 +157,13 @@ describe('sending over a full transport', () => {
   it('waits for the next tick before it reads on', async () => {
     const { store, links, sender, batches, run, follow } = shipping(5, [row(1), row(2), row(3), row(4), row(5)]);
     const { changes } = store;
-    const { transfer } = links;
+    const { sendTracked: transfer } = links;
     let reads = 0;
     store.changes = (after, limits) => {
       reads += 1;
       return changes(after, limits);
     };
-    links.transfer = () => undefined;
+    links.sendTracked = () => undefined;
     follow();
     await run(100);
     expect(reads).toBe(1);
@@ -172,7 +172,7 @@ describe('sending over a full transport', () => {
       await run(100);
     }
     expect(reads).toBe(4);
-    links.transfer = transfer;
+    links.sendTracked = transfer;
     sender.onTick();
     await run(100);
     expect(batches.map(([, , , from, upTo, isWhole]) => [from, upTo, isWhole])).toEqual([
@@ -195,7 +195,7 @@ describe('a follower that ends a stream', () => {
     sender.onUnfollow(US, [UNFOLLOW, ORIGIN, FOLLOWER, stream]);
     rows.push(row(2));
     store.sequence = 2 as Sequence;
-    sender.onCommit({ from: 1 as Sequence, upTo: 2 as Sequence, rows: [row(2)], isWhole: true });
+    sender.onCommit({ from: 1 as Sequence, upTo: 2 as Sequence, rows: [row(2)], listsAllRows: true });
     await run(1_000);
     expect(batches.map(([, , , , upTo]) => upTo).at(-1)).toBe(sentUpTo);
   });
@@ -204,8 +204,8 @@ describe('a follower that ends a stream', () => {
 describe('a follower that has not acknowledged anything', () => {
   it('has received its claim once the batch has arrived, and is not waited for while it is down', async () => {
     const { sender, links, run, follow } = shipping(1, [row(1)]);
-    const [transfer, requestConfirmation] = [{ isMoving: true }, vi.fn()];
-    Object.assign(links, { transfer: () => transfer, requestConfirmation });
+    const [transfer, requestConfirmation] = [{ isPending: true }, vi.fn()];
+    Object.assign(links, { sendTracked: () => transfer, requestConfirmation });
     follow();
     await run(1);
     sender.onTick();
@@ -213,7 +213,7 @@ describe('a follower that has not acknowledged anything', () => {
     const hasReceived = (sequence: number) => sender.sendClaims(sequence as Sequence);
     expect([hasReceived(0), hasReceived(1)]).toEqual([true, false]);
     expect(requestConfirmation.mock.calls).toEqual([[US]]);
-    transfer.isMoving = false;
+    transfer.isPending = false;
     expect([hasReceived(1), hasReceived(2)]).toEqual([true, false]);
     links.isUp = () => false;
     expect(hasReceived(2)).toBe(true);

@@ -7,10 +7,10 @@ import {
   type StoreName,
   storeNameOf,
 } from '@meridian/core/base/ids';
-import { decodeBallots, isRegisterBytes, isSettledRegister } from '@meridian/core/consensus/codec/register-codec';
+import { decodeBallots, isLastAcceptedChosen, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { proposerStoreOf } from '@meridian/core/consensus/paxos/ballot';
 import { EXTRA, withExtras } from '@meridian/core/protocol/extra-fields';
-import { bytesOfRows, type RowEntries } from '@meridian/core/protocol/message-fields';
+import { bytesOfRows, type WireRows } from '@meridian/core/protocol/message-fields';
 import {
   APPLIED,
   type Applied,
@@ -26,10 +26,10 @@ import type { Transfer } from '../links/bulk-sender.ts';
 import { FLOW } from '../links/traffic.ts';
 import { LARGE_BYTES, type StreamLimits } from '../runtime/limits.ts';
 import type { NodeContext } from '../store/context.ts';
-import { heldAtStart } from '../store/metadata/disk-metadata.ts';
+import { readStartSequence } from '../store/metadata/disk-metadata.ts';
 import { CommitTimes, firstWrittenAtMs } from './commit-times.ts';
 import { Overtaker } from './overtaker.ts';
-import { lastWriteIn } from './row-sources.ts';
+import { decodeLastWriteSequence } from './row-sources.ts';
 import { SendAhead } from './send-ahead.ts';
 import { RowShortener, type ShortenDependencies } from './shorten-rows.ts';
 
@@ -94,7 +94,7 @@ interface Follower {
   /** Whether the follower needs all records, and not only this store's own writes. */
   isBootstrap: boolean;
   /** The last sequence of the latest batch that reached the end of the index. Only such a batch advances the follower's claim. */
-  wholeTo: Sequence;
+  lastWholeBatchTo: Sequence;
   /**
    * Determines whether the follower is lagging: it lags while its claim is below this sequence. This is
    * the end of the latest commit or index page that had a row for the follower.
@@ -106,7 +106,7 @@ interface Follower {
    */
   wantedFrom: Sequence;
   /** A write from before this node started that the follower lacked, and its monotonic time. `CommitTimes` does not cover such writes. */
-  oldWrite: { readonly upTo: Sequence; readonly atMs: number } | undefined;
+  writeFromBeforeStart: { readonly upTo: Sequence; readonly atMs: number } | undefined;
   /** Batches that were sent and not acknowledged, in order. */
   readonly inFlight: SentBatch[];
   inFlightBytes: number;
@@ -124,10 +124,10 @@ interface Follower {
   /** The monotonic time at which the last batch was sent to the follower. */
   sentAtMs: number;
   /** The rows between `sentTo` and `readTo` that are buffered for the next batch. They never exceed one batch. */
-  held: RowEntries[number][];
-  heldBytes: number;
+  bufferedRows: WireRows[number][];
+  bufferedBytes: number;
   /** Whether a timer is running that will send the buffered rows. */
-  isPaced: boolean;
+  hasPacingTimer: boolean;
 }
 
 interface Collaborators {
@@ -135,7 +135,7 @@ interface Collaborators {
   /** Called if a follower has seen writes of this store that the disk may lack, as after a rollback to a snapshot. */
   readonly onOwnWriteMissing: (seenByFollower: Sequence, isSurelyBehind: boolean) => void;
   /** Records on this store's disk the id of a peer that is about to be bootstrapped from this store. */
-  readonly learn: (id: StoreId) => Promise<void>;
+  readonly saveStoreId: (id: StoreId) => Promise<void>;
   /** Called with each claim that a follower reports about the writes of the store `origin`. */
   readonly onClaim: (peer: Peer, origin: StoreId, claim: Sequence) => void;
 }
@@ -173,7 +173,7 @@ export class StreamSender {
     this.#collaborators = collaborators;
     this.#sendAhead = new SendAhead(context);
     this.#shortener = new RowShortener(context);
-    this.#startSequence = store.shared ? store.sequence : heldAtStart(store);
+    this.#startSequence = store.shared ? store.sequence : readStartSequence(store);
     this.#commitTimes = new CommitTimes(store.sequence, clock.monotonicMs());
   }
 
@@ -215,9 +215,9 @@ export class StreamSender {
   }
 
   /** Immediately sends the rows that are buffered for this peer. */
-  hurry({ node }: Pick<Peer, 'node'>): void {
+  sendBatchNow({ node }: Pick<Peer, 'node'>): void {
     const follower = this.#followers.get(node);
-    if (follower?.held.length && this.#context.status.mayReplicate) this.#send(follower, follower.isWhole);
+    if (follower?.bufferedRows.length && this.#context.status.mayReplicate) this.#send(follower, follower.isWhole);
   }
 
   /**
@@ -234,7 +234,7 @@ export class StreamSender {
       if (!batch) {
         this.#pump(follower);
         this.#sendProgress(follower);
-      } else if (!batch.transfer.isMoving) continue;
+      } else if (!batch.transfer.isPending) continue;
       links.requestConfirmation(follower.node);
       haveArrived = false;
     }
@@ -242,7 +242,7 @@ export class StreamSender {
   }
 
   stop(): void {
-    for (const follower of this.#followers.values()) this.hurry(follower);
+    for (const follower of this.#followers.values()) this.sendBatchNow(follower);
     this.#isStopped = true;
     this.#followers.clear();
   }
@@ -257,15 +257,18 @@ export class StreamSender {
   lagMs(node: NodeName): number | undefined {
     const follower = this.#followers.get(node);
     if (!follower) return undefined;
-    const { claim, oldWrite } = follower;
-    const oldMs = oldWrite && claim < oldWrite.upTo ? this.#context.clock.monotonicMs() - oldWrite.atMs : 0;
+    const { claim, writeFromBeforeStart } = follower;
+    const oldMs =
+      writeFromBeforeStart && claim < writeFromBeforeStart.upTo
+        ? this.#context.clock.monotonicMs() - writeFromBeforeStart.atMs
+        : 0;
     return Math.max(oldMs, this.#lagSinceStartMs(follower));
   }
 
   #lagSinceStartMs(follower: Follower): number {
     if (follower.claim >= follower.wantedTo) return 0;
     const lagStartSequence = Math.max(follower.claim, follower.wantedFrom) as Sequence;
-    return Math.max(0, this.#context.clock.monotonicMs() - this.#commitTimes.after(lagStartSequence));
+    return Math.max(0, this.#context.clock.monotonicMs() - this.#commitTimes.firstCommitAfterMs(lagStartSequence));
   }
 
   /**
@@ -274,7 +277,7 @@ export class StreamSender {
    */
   lagOfClaimMs(claim: Sequence): number {
     if (claim >= this.#context.store.sequence) return 0;
-    return Math.max(0, this.#context.clock.monotonicMs() - this.#commitTimes.after(claim));
+    return Math.max(0, this.#context.clock.monotonicMs() - this.#commitTimes.firstCommitAfterMs(claim));
   }
 
   /** Handles a follower's request for the changes after its cursor. */
@@ -315,10 +318,11 @@ export class StreamSender {
       sentTo: cursor,
       claim: applied,
       isBootstrap,
-      wholeTo: isBootstrap ? NO_SEQUENCE : applied,
+      lastWholeBatchTo: isBootstrap ? NO_SEQUENCE : applied,
       wantedTo: previousFollower?.storeId === followerId ? previousFollower.wantedTo : NO_SEQUENCE,
       wantedFrom: previousFollower?.storeId === followerId ? previousFollower.wantedFrom : NO_SEQUENCE,
-      oldWrite: previousFollower?.storeId === followerId ? previousFollower.oldWrite : undefined,
+      writeFromBeforeStart:
+        previousFollower?.storeId === followerId ? previousFollower.writeFromBeforeStart : undefined,
       inFlight: [],
       inFlightBytes: 0,
       largeDeltasTo: NO_SEQUENCE,
@@ -330,9 +334,9 @@ export class StreamSender {
       ),
       isReading: false,
       sentAtMs: this.#context.clock.monotonicMs(),
-      held: [],
-      heldBytes: 0,
-      isPaced: false,
+      bufferedRows: [],
+      bufferedBytes: 0,
+      hasPacingTimer: false,
     };
     this.#followers.set(node, follower);
     if (cursor < this.#context.store.sequence) {
@@ -389,7 +393,7 @@ export class StreamSender {
    */
   #saveFollowerIdThenPump(follower: Follower): void {
     follower.isReading = true;
-    this.#collaborators.learn(follower.storeId).then(
+    this.#collaborators.saveStoreId(follower.storeId).then(
       () => {
         follower.isReading = false;
         if (this.#isStopped || this.#followers.get(follower.node) !== follower) return;
@@ -423,7 +427,7 @@ export class StreamSender {
    * Records rows that a follower has fetched outside its stream, as bases for later deltas. See
    * `RowShortener.onFetched`.
    */
-  onFetched(node: NodeName, stream: number | null, rows: RowEntries): void {
+  onFetched(node: NodeName, stream: number | null, rows: WireRows): void {
     const follower = this.#followers.get(node);
     if (follower?.stream === stream) this.#shortener.onFetched(follower, rows);
   }
@@ -439,14 +443,14 @@ export class StreamSender {
   /** Sends a new commit to each follower that has been sent all earlier ones. The other followers catch up from the index. */
   onCommit(commit: StoreCommit): void {
     this.#commitTimes.add(commit.upTo, this.#context.clock.monotonicMs());
-    const isGroupedByStore = this.#followers.size > FEW_FOLLOWERS && !this.#context.catalog.change;
+    const isGroupedByStore = this.#followers.size > FEW_FOLLOWERS && !this.#context.catalog.layoutChange;
     const rowsByStore = isGroupedByStore ? this.#ownRowsByStore(commit) : undefined;
     for (const follower of this.#followers.values()) {
       const candidateRows = rowsByStore && !follower.isBootstrap ? rowsByStore.get(follower.storeName) : commit.rows;
       // No candidate rows: the commit has nothing for this follower, so only its read position advances.
       if (!candidateRows && !follower.isReading && follower.readTo === commit.from && this.#knowsIndexEnd(follower)) {
         follower.readTo = commit.upTo;
-        follower.isWhole = commit.isWhole;
+        follower.isWhole = commit.listsAllRows;
         continue;
       }
       if (this.#hasBacklog(follower)) {
@@ -455,7 +459,7 @@ export class StreamSender {
       }
       if (follower.isReading) continue;
       if (follower.readTo === commit.from && this.#knowsIndexEnd(follower) && this.#hasRoom(follower)) {
-        this.#bufferRows(follower, candidateRows ?? [], commit.upTo, commit.isWhole);
+        this.#bufferRows(follower, candidateRows ?? [], commit.upTo, commit.listsAllRows);
         this.#sendPaced(follower);
       } else {
         if (commit.rows.some((row) => this.#isWantedBy(follower, row))) {
@@ -500,11 +504,13 @@ export class StreamSender {
     const cursor = follower.inFlight[0]?.from;
     if (cursor === undefined || cursor >= follower.largeRowsTo) return undefined;
     // Only links to other regions are measured.
-    return this.#context.links.measuredBytes(follower.node) > 0 && this.#maySendAhead(follower) ? cursor : undefined;
+    return this.#context.links.measuredWindowBytes(follower.node) > 0 && this.#maySendAhead(follower)
+      ? cursor
+      : undefined;
   }
 
   /** Called when the link to `node` has sent some of the stream's queued data. */
-  onRoom(node: NodeName): void {
+  onLinkHasRoom(node: NodeName): void {
     const follower = this.#followers.get(node);
     if (follower) this.#pump(follower);
   }
@@ -526,18 +532,18 @@ export class StreamSender {
   /** Sends a batch, even an empty one, if that would advance the follower's cursor or claim. */
   #sendProgress(follower: Follower): void {
     const isAtEnd = follower.readTo === this.#context.store.sequence && this.#knowsIndexEnd(follower);
-    const mustAdvanceClaim = isAtEnd && (follower.wholeTo < follower.readTo || follower.isBootstrap);
+    const mustAdvanceClaim = isAtEnd && (follower.lastWholeBatchTo < follower.readTo || follower.isBootstrap);
     if (follower.isReading || !this.#hasRoom(follower) || !(mustAdvanceClaim || follower.sentTo < follower.readTo))
       return;
     this.#send(follower, isAtEnd);
   }
 
-  /** Whether flow control allows another batch. `measuredBytes` is the link's bandwidth-delay product. */
+  /** Whether flow control allows another batch. `measuredWindowBytes` is the link's bandwidth-delay product. */
   #hasRoom({ node, inFlightBytes }: Follower): boolean {
     const { links } = this.#context;
     const { windowBytes, windowBytesMax, batchBytesMax } = this.#collaborators.limits;
     const isInWindow =
-      inFlightBytes < windowBytes || inFlightBytes < Math.min(windowBytesMax, 2 * links.measuredBytes(node));
+      inFlightBytes < windowBytes || inFlightBytes < Math.min(windowBytesMax, 2 * links.measuredWindowBytes(node));
     return (
       isInWindow &&
       this.#context.status.mayReplicate &&
@@ -591,7 +597,7 @@ export class StreamSender {
     if (follower.readTo !== readToBefore) return;
     this.#bufferRows(follower, page.rows, page.upTo, page.isComplete);
     if (readToBefore < this.#startSequence) this.#recordOldWrite(follower);
-    if (follower.held.length > 0) this.#send(follower, follower.isWhole);
+    if (follower.bufferedRows.length > 0) this.#send(follower, follower.isWhole);
     // A long stretch of the index may have nothing for this follower. Report the progress, or it would consider the stream lost.
     const isSilent = this.#context.clock.monotonicMs() - follower.sentAtMs >= SILENCE_MS_MAX;
     if (isSilent && follower.sentTo < follower.readTo && this.#hasRoom(follower))
@@ -606,29 +612,36 @@ export class StreamSender {
    * all records, so their age does not reflect its lag.
    */
   #recordOldWrite(follower: Follower): void {
-    const wallMs = follower.oldWrite || follower.isBootstrap ? undefined : firstWrittenAtMs(follower.held);
+    const wallMs =
+      follower.writeFromBeforeStart || follower.isBootstrap ? undefined : firstWrittenAtMs(follower.bufferedRows);
     if (wallMs === undefined) return;
     const { clock, clusterClock } = this.#context;
-    follower.oldWrite = { upTo: follower.readTo, atMs: clock.monotonicMs() - (clusterClock.wallMs() - wallMs) };
+    follower.writeFromBeforeStart = {
+      upTo: follower.readTo,
+      atMs: clock.monotonicMs() - (clusterClock.wallMs() - wallMs),
+    };
   }
 
   /**
    * Adds the rows that the follower needs to its next batch. If there are none, a later batch or tick reports how far the index was read.
    */
   #bufferRows(follower: Follower, rows: readonly StoredRow[], upTo: Sequence, isWhole: boolean): void {
-    const wanted: RowEntries = rows
+    const wanted: WireRows = rows
       .filter((row) => this.#isWantedBy(follower, row) && !this.#hasNoNewOwnWrite(follower, row))
       .map((row) => [row.key, row.record] as const);
     const [from, bytes] = [follower.readTo, bytesOfRows(wanted)];
     if (wanted.length > 0) this.#recordWanted(follower, from, upTo);
-    const exceedsBatch = this.#isBatchFull(follower.held.length + wanted.length, follower.heldBytes + bytes);
-    if (exceedsBatch && follower.held.length > 0) this.#send(follower, follower.isWhole);
+    const exceedsBatch = this.#isBatchFull(
+      follower.bufferedRows.length + wanted.length,
+      follower.bufferedBytes + bytes,
+    );
+    if (exceedsBatch && follower.bufferedRows.length > 0) this.#send(follower, follower.isWhole);
     // If the transport has rejected that batch, these rows are read from the index later.
     if (follower.readTo !== from) return;
     follower.readTo = upTo;
     follower.isWhole = isWhole;
-    for (const row of wanted) follower.held.push(row);
-    follower.heldBytes += bytes;
+    for (const row of wanted) follower.bufferedRows.push(row);
+    follower.bufferedBytes += bytes;
   }
 
   #isBatchFull(rows: number, bytes: number): boolean {
@@ -637,16 +650,16 @@ export class StreamSender {
 
   /** Sends the buffered rows, at most once per pacing interval. After an idle period they are sent immediately. */
   #sendPaced(follower: Follower): void {
-    if (follower.held.length === 0) return;
+    if (follower.bufferedRows.length === 0) return;
     const { clock } = this.#context;
     const waitMs = follower.sentAtMs + follower.paceMs - clock.monotonicMs();
-    if (waitMs <= 0 || this.#isBatchFull(follower.held.length, follower.heldBytes))
+    if (waitMs <= 0 || this.#isBatchFull(follower.bufferedRows.length, follower.bufferedBytes))
       this.#send(follower, follower.isWhole);
-    else if (!follower.isPaced) {
-      follower.isPaced = true;
+    else if (!follower.hasPacingTimer) {
+      follower.hasPacingTimer = true;
       clock.timer(waitMs, () => {
-        follower.isPaced = false;
-        this.hurry(follower);
+        follower.hasPacingTimer = false;
+        this.sendBatchNow(follower);
       });
     }
   }
@@ -664,10 +677,10 @@ export class StreamSender {
    * own writes in it are covered by an earlier whole batch, which the follower may not have acknowledged yet. Small
    * records are not worth the check.
    */
-  #hasNoNewOwnWrite({ isBootstrap, wholeTo }: Follower, { record }: StoredRow): boolean {
-    if (isBootstrap || record.length < this.#context.links.limits.deltasFromBytes || isRegisterBytes(record))
+  #hasNoNewOwnWrite({ isBootstrap, lastWholeBatchTo }: Follower, { record }: StoredRow): boolean {
+    if (isBootstrap || record.length < this.#context.links.limits.deltaBytesMin || isRegisterBytes(record))
       return false;
-    return lastWriteIn(record, this.#context.store.id) <= wholeTo;
+    return decodeLastWriteSequence(record, this.#context.store.id) <= lastWholeBatchTo;
   }
 
   /**
@@ -676,16 +689,16 @@ export class StreamSender {
    * The caller need not check rows at or below the follower's claim, because every change of a register gives its row a new sequence.
    */
   #isChosenOwnProposal(record: Uint8Array): boolean {
-    if (!isSettledRegister(record)) return false;
+    if (!isLastAcceptedChosen(record)) return false;
     const { committed } = decodeBallots(record);
     return committed !== undefined && proposerStoreOf(committed.proposer) === this.#context.store.id;
   }
 
   /** Sends the buffered rows, which may be none, as the batch that ends at the read position in the index. */
   #send(follower: Follower, isWhole: boolean): void {
-    const { held: rows, heldBytes: bytes, readTo: upTo } = follower;
-    follower.held = [];
-    follower.heldBytes = 0;
+    const { bufferedRows: rows, bufferedBytes: bytes, readTo: upTo } = follower;
+    follower.bufferedRows = [];
+    follower.bufferedBytes = 0;
     const { links, store } = this.#context;
     const { node, storeId, sentTo, stream } = follower;
     // Replace rows by deltas where the follower can reconstruct them.
@@ -700,7 +713,7 @@ export class StreamSender {
       shortened?.rows ?? rows,
       stream,
     ];
-    const transfer = links.transfer(
+    const transfer = links.sendTracked(
       node,
       shortened ? withExtras(batch, [[EXTRA.deltas, shortened.deltas]]) : batch,
       'replication',
@@ -720,7 +733,7 @@ export class StreamSender {
     if (bytes >= LARGE_BYTES && rows.some(([, row]) => row.length >= LARGE_BYTES)) follower.largeRowsTo = upTo;
     if (isWhole) {
       follower.isBootstrap = false;
-      follower.wholeTo = upTo;
+      follower.lastWholeBatchTo = upTo;
     }
     this.#rowsSent += rows.length;
     this.#batchesSent += 1;

@@ -1,19 +1,19 @@
 import type { RecordKey } from '@meridian/core/base/ids';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import type { DeltaRows } from '@meridian/core/protocol/extra-fields';
-import type { RowEntries } from '@meridian/core/protocol/message-fields';
-import { deltaOf } from '@meridian/core/replication/delta';
-import { deadFromMs } from '@meridian/core/replication/stored-record';
+import type { WireRows } from '@meridian/core/protocol/message-fields';
+import { computeDelta } from '@meridian/core/replication/delta';
+import { collectableFromMs } from '@meridian/core/replication/stored-record';
 import type { Peer } from '../cluster/peer.ts';
 import { SMALL_BYTES } from '../runtime/limits.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
-import { baseIn, gatewayOf, lastWriteIn } from './row-sources.ts';
-import { StreamBases, type StreamName } from './stream-bases.ts';
+import { decodeLastWriteSequence, extractDeltaBase, gatewayOf } from './row-sources.ts';
+import { StreamBases, type StreamId } from './stream-bases.ts';
 
 export type ShortenDependencies = ClusterView &
   Pick<NodeContext, 'cacheLimits' | 'bootstrap' | 'clusterClock' | 'hashes' | 'links' | 'localStore'>;
 
-interface Stream extends StreamName {
+interface Stream extends StreamId {
   readonly isBootstrap: boolean;
 }
 
@@ -40,14 +40,14 @@ export class RowShortener {
   }
 
   /** Returns the rows to send, and which of them are deltas. Returns `undefined` if all rows must be sent in full. */
-  shorten(stream: Stream, fullRows: RowEntries): { readonly rows: RowEntries; readonly deltas: DeltaRows } | undefined {
+  shorten(stream: Stream, fullRows: WireRows): { readonly rows: WireRows; readonly deltas: DeltaRows } | undefined {
     const { links, peers, self, store } = this.#context;
     const peer = peers.get(stream.node);
     if (!peer || peer.region === self.region) return undefined;
     const deltas: DeltaRows[number][] = [];
     const rows = fullRows.map((entry, at) => {
       const [key, row] = entry;
-      if (row.length < links.limits.deltasFromBytes) {
+      if (row.length < links.limits.deltaBytesMin) {
         this.#sent.forget(key);
         return entry;
       }
@@ -55,23 +55,23 @@ export class RowShortener {
       if (!stream.isBootstrap && (directDelta || row.length >= SMALL_BYTES))
         this.#sent.keepIfNewer(stream, key, {
           row,
-          sequence: lastWriteIn(row, store.id),
+          sequence: decodeLastWriteSequence(row, store.id),
           isOnlyAtOrigin: !directDelta,
         });
       // A row's delta against itself is only a short reference, which the follower resolves with the neighbour's row.
       const delta = directDelta ?? (this.#isAtNeighbour(peer, key) ? this.#deltaAgainst(row, row) : undefined);
       if (!delta) return entry;
       // The row's index in the batch, whether its base is at a neighbour, and this store's last write to the row.
-      deltas.push([at, !directDelta, lastWriteIn(row, store.id)]);
+      deltas.push([at, !directDelta, decodeLastWriteSequence(row, store.id)]);
       return [key, delta] as const;
     });
     return deltas.length > 0 ? { rows, deltas } : undefined;
   }
 
   /** The follower had no base for these records, and has fetched them. The next deltas are based on them. */
-  onFetched(stream: StreamName, rows: RowEntries): void {
+  onFetched(stream: StreamId, rows: WireRows): void {
     for (const [key, row] of rows)
-      this.#sent.keep(stream, key, { row, sequence: lastWriteIn(row, this.#context.store.id) });
+      this.#sent.keep(stream, key, { row, sequence: decodeLastWriteSequence(row, this.#context.store.id) });
   }
 
   /** Clears the delta cache, because a record that is kept as a base must not keep its own base in memory. */
@@ -84,12 +84,12 @@ export class RowShortener {
     if (isRegisterBytes(row)) return this.#deltaAgainst(row, row);
     const { localStore, clusterClock } = this.#context;
     const sent = this.#sent.get(stream, key);
-    const replaced = localStore.replaced.baseOf(row);
+    const replaced = localStore.replacedRows.baseOf(row);
     // `isOnlyAtOrigin` means that the record was sent in full, so the follower has not cached it as a base.
     if (!sent || sent.isOnlyAtOrigin) {
       if (replaced || !sent) return this.#deltaAgainst(replaced, row);
       // The follower has this base only in its store, which may have garbage-collected it if it is deleted or expired.
-      const mayBeRemoved = (deadFromMs(sent.row) ?? Number.POSITIVE_INFINITY) <= clusterClock.wallMs();
+      const mayBeRemoved = (collectableFromMs(sent.row) ?? Number.POSITIVE_INFINITY) <= clusterClock.wallMs();
       return mayBeRemoved ? undefined : this.#deltaAgainst(sent.row, row);
     }
     const delta = this.#deltaAgainst(sent.row, row);
@@ -110,8 +110,8 @@ export class RowShortener {
     if (!earlier) return undefined;
     const cachedDelta = this.#deltas.get(row);
     if (cachedDelta?.earlier === earlier) return cachedDelta.delta;
-    const base = baseIn(earlier);
-    const delta = base && deltaOf(base, row, this.#context.hashes.bytes);
+    const base = extractDeltaBase(earlier);
+    const delta = base && computeDelta(base, row, this.#context.hashes.bytes);
     // Evict the base's own delta, or each version of a hot key would keep the previous one in memory until the next
     // tick.
     this.#deltas.delete(earlier);

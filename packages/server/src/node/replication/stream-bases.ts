@@ -7,7 +7,7 @@ import { CACHE_LIMITS } from '../runtime/limits.ts';
 const ENTRY_BYTES = 512;
 
 /** Identifies a stream by the node at its other end and the number of its request. */
-export interface StreamName {
+export interface StreamId {
   readonly node: NodeName;
   readonly stream: number;
 }
@@ -29,7 +29,7 @@ interface Base {
  * as bases: while several regions write a key, no two stores hold the same record.
  */
 export class StreamBases {
-  readonly #byKey = new AgedMap<RecordKey, readonly (Base & StreamName)[]>();
+  readonly #byKey = new AgedMap<RecordKey, readonly (Base & StreamId)[]>();
   #bytes = 0;
   readonly #bytesMax: number;
 
@@ -37,7 +37,7 @@ export class StreamBases {
     this.#bytesMax = bytesMax;
   }
 
-  get({ node, stream }: StreamName, key: RecordKey): Base | undefined {
+  get({ node, stream }: StreamId, key: RecordKey): Base | undefined {
     return this.#byKey.get(key)?.find((base) => base.node === node && base.stream === stream);
   }
 
@@ -45,11 +45,11 @@ export class StreamBases {
    * Caches a base unless a newer one is cached. A receiver that lacks a base fetches the record separately, and that
    * record overtakes the batches in flight. They must not replace it, or the two ends would keep different bases.
    */
-  keepIfNewer(name: StreamName, key: RecordKey, base: Base): void {
+  keepIfNewer(name: StreamId, key: RecordKey, base: Base): void {
     if (base.sequence > (this.get(name, key)?.sequence ?? 0)) this.keep(name, key, base);
   }
 
-  keep({ node, stream }: StreamName, key: RecordKey, base: Base): void {
+  keep({ node, stream }: StreamId, key: RecordKey, base: Base): void {
     const basesOfOtherNodes = this.#byKey.get(key)?.filter((other) => other.node !== node) ?? [];
     const identicalBase = basesOfOtherNodes.find(({ row }) => row === base.row || sameBytes(row, base.row));
     // Copy a row that is a small view of a large buffer, because the view would keep the entire buffer in memory.
@@ -59,7 +59,7 @@ export class StreamBases {
     this.forget(key);
     this.#byKey.put(key, bases);
     this.#bytes += bytesOf(bases);
-    while (this.#bytes > this.#bytesMax) this.forget(this.#byKey.oldest as RecordKey);
+    while (this.#bytes > this.#bytesMax) this.forget(this.#byKey.oldestKey as RecordKey);
   }
 
   forget(key: RecordKey): void {

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { AWAY, type Grade, SLOW, VERY_SLOW, WELL } from '../cluster/grade.ts';
+import { type Grade, SLOW, UNAVAILABLE, VERY_SLOW, WELL } from '../cluster/grade.ts';
 import { optionsOf } from '../cluster.testing.ts';
 import type { RequestOptions } from '../service/request.ts';
-import { compareRegions, gradeToleratedBy } from './by-grade.ts';
+import { compareByGradeAndDistance, worstToleratedGrade } from './by-grade.ts';
 
 it.each<[Partial<RequestOptions>, Grade, string]>([
   [{ level: 'strong' }, WELL, 'stays'],
@@ -12,12 +12,12 @@ it.each<[Partial<RequestOptions>, Grade, string]>([
   [{ level: 'eventual' }, VERY_SLOW, 'leaves'],
   [{ isOrderedWithUpdates: true }, VERY_SLOW, 'stays'],
   [{ rejectsOverlap: true }, VERY_SLOW, 'stays'],
-  [{ rejectsOverlap: true }, AWAY, 'leaves'],
+  [{ rejectsOverlap: true }, UNAVAILABLE, 'leaves'],
 ])('a request with %j, in a region whose replica has grade %i, %s', (options, grade, choice) => {
-  const order = compareRegions(
+  const order = compareByGradeAndDistance(
     { grade, distance: 0 },
     { grade: WELL, distance: 1 },
-    gradeToleratedBy(optionsOf(options)),
+    worstToleratedGrade(optionsOf(options)),
   );
   expect(order < 0 ? 'stays' : 'leaves').toBe(choice);
 });

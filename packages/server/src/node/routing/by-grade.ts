@@ -15,7 +15,7 @@ interface Choice {
 }
 
 /** Sorts by grade, then by distance. All grades up to `tolerated` count as equal, so among them the nearest wins. */
-export function compareRegions(one: Choice, other: Choice, tolerated: Grade): number {
+export function compareByGradeAndDistance(one: Choice, other: Choice, tolerated: Grade): number {
   return Math.max(tolerated, one.grade) - Math.max(tolerated, other.grade) || one.distance - other.distance;
 }
 
@@ -26,13 +26,13 @@ export function compareRegions(one: Choice, other: Choice, tolerated: Grade): nu
  * - An increment in another region could return the same number twice. So a request that must be ordered with the
  *   key's read-modify-writes, which one node runs in sequence, stays in its region as long as possible.
  */
-export function gradeToleratedBy({ level, isOrderedWithUpdates, rejectsOverlap }: RequestOptions): Grade {
+export function worstToleratedGrade({ level, isOrderedWithUpdates, rejectsOverlap }: RequestOptions): Grade {
   if (isOrderedWithUpdates || rejectsOverlap) return VERY_SLOW;
   return level === 'quorum' || level === 'strong' ? WELL : SLOW;
 }
 
 /** The replicas of a key, best first. A node whose own links are bad gains nothing by leaving its region. */
-export function replicasByGrade(
+export function replicasByHealthAndDistance(
   { catalog, peers, self }: Pick<NodeContext, 'catalog' | 'peers' | 'self'>,
   key: RecordKey,
   tolerated: Grade,
@@ -40,7 +40,7 @@ export function replicasByGrade(
   const replicas = preferenceList(catalog.replicas(key), self, (region) => peers.rttMs(region));
   const gradeOf = ({ store }: Replica): Grade => {
     // For this node's own store, the grade is that of the other nodes that share the store.
-    const peer = peers.ofStore(store);
+    const peer = peers.bestNodeOfStore(store);
     return peer ? peers.gradeOf(peer) : WELL;
   };
   if (replicas.every((replica) => gradeOf(replica) === WELL)) return replicas;
@@ -52,6 +52,7 @@ export function replicasByGrade(
   return sortFew(
     choices,
     (one, other) =>
-      compareRegions(one, other, peers.own.links === WELL ? tolerated : VERY_SLOW) || one.grade - other.grade,
+      compareByGradeAndDistance(one, other, peers.ownHealth.links === WELL ? tolerated : VERY_SLOW) ||
+      one.grade - other.grade,
   ).map(({ replica }) => replica);
 }

@@ -23,7 +23,7 @@ export function tooStale(stalenessMs: number | null, { maxStalenessMs }: Request
  * any bound, because the majority may lack writes that were made at lower levels, however old those writes are.
  * @throws INVALID_PARAMETER
  */
-export function rejectBoundOnMajority({ level, maxStalenessMs }: RequestOptions): void {
+export function rejectMaxStalenessAtQuorum({ level, maxStalenessMs }: RequestOptions): void {
   if (maxStalenessMs === undefined || level === 'eventual' || level === 'session') return;
   throw new MeridianError(
     'INVALID_PARAMETER',

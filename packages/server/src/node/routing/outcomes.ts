@@ -8,7 +8,7 @@ import type { SessionToken } from '@meridian/core/replication/quorums/session';
 import type { Hop } from '../service/key-values.ts';
 
 /** How a request was served: by which node, and with how many replicas and messages. */
-export interface Served {
+export interface ServedBy {
   readonly node: NodeName;
   readonly region: RegionName;
   readonly store: StoreId;
@@ -23,10 +23,10 @@ export interface Served {
   /** Set if this store served a strong read alone, under a read lease. */
   readonly isByLease?: true | undefined;
   /** Set if this was an optimistic read. See `RequestOptions.allowsOptimisticRead`. */
-  readonly isGuess?: true | undefined;
+  readonly isOptimistic?: true | undefined;
 }
 
-export interface ReadOutcome extends Served {
+export interface ReadOutcome extends ServedBy {
   readonly record: VersionedRecord | undefined;
   /**
    * The responding replica's claims from before the read. Set only if that replica is bootstrapped and has no record
@@ -34,13 +34,13 @@ export interface ReadOutcome extends Served {
    * its value is write 70 of store A. The replica had merged A's writes up to 90, yet has no record, so the value was
    * deleted.
    */
-  readonly mergedBefore?: VersionVector | undefined;
+  readonly claimsBeforeRead?: VersionVector | undefined;
   /** An upper bound on how stale the result is. `null` if unknown. */
   readonly stalenessMs: number | null;
 }
 
 export interface WriteOutcome {
-  readonly served: Served;
+  readonly served: ServedBy;
   /** The key's record after the write, if this store applied the write. */
   readonly record?: VersionedRecord | undefined;
   /** The sequence of the write at the store that applied it. 0 if nothing was written. */

@@ -3,7 +3,7 @@
 import type { RecordKey } from '@meridian/core/base/ids';
 import { sortFew } from '@meridian/core/base/sort-few';
 import { READ, type ReadResult, readResult } from '@meridian/core/protocol/calls';
-import { vectorEntries } from '@meridian/core/protocol/vector-entries';
+import { vectorToWire } from '@meridian/core/protocol/vector-entries';
 import type { SessionToken } from '@meridian/core/replication/quorums/session';
 import { type Grade, SLOW } from '../cluster/grade.ts';
 import type { Peer } from '../cluster/peer.ts';
@@ -12,7 +12,7 @@ import { HEDGE_MS } from '../runtime/limits.ts';
 import { roundMs } from '../runtime/timing.ts';
 import type { Hop } from '../service/key-values.ts';
 import type { NodeContext } from '../store/context.ts';
-import { replicasByGrade } from './by-grade.ts';
+import { replicasByHealthAndDistance } from './by-grade.ts';
 
 type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'peers' | 'self' | 'sharedCalls'>;
 
@@ -20,16 +20,16 @@ type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'peers' | 
  * One node per other live replica, best first. Stores that are being bootstrapped come last, as they may lack the key.
  * `tolerated` is the worst health grade at which a nearer region is still preferred to a healthier one.
  */
-export function liveReplicas(context: Dependencies, key: RecordKey, tolerated: Grade = SLOW): Peer[] {
+export function liveReplicaPeers(context: Dependencies, key: RecordKey, tolerated: Grade = SLOW): Peer[] {
   const { peers, self } = context;
-  const live = replicasByGrade(context, key, tolerated)
+  const live = replicasByHealthAndDistance(context, key, tolerated)
     .filter(({ store }) => store !== self.store && peers.isStoreLive(store))
-    .map(({ store }) => peers.ofStore(store) as Peer);
+    .map(({ store }) => peers.bestNodeOfStore(store) as Peer);
   return sortFew(live, (a, b) => Number(b.isBootstrapped) - Number(a.isBootstrapped));
 }
 
 /** Describes a call to `peer` that has just finished, for the list of calls (*hops*) that the client is shown. */
-export function hopTo(context: Dependencies, peer: Peer, startedAtMs: number): Hop {
+export function finishedHop(context: Dependencies, peer: Peer, startedAtMs: number): Hop {
   const ms = roundMs(context.clock.monotonicMs() - startedAtMs);
   return { node: peer.node, region: peer.region, round: 1, atMs: 0, ms };
 }
@@ -47,7 +47,7 @@ export function readFromPeer(
     peer.node,
     request.requestId,
     request.deadline.leftMs,
-    [READ, key, vectorEntries(token)],
+    [READ, key, vectorToWire(token)],
     readResult,
   );
 }

@@ -5,16 +5,16 @@ import { MalformedBytes } from '@meridian/core/base/bytes';
 import { MeridianError } from '@meridian/core/base/errors';
 import type { RecordKey } from '@meridian/core/base/ids';
 import type { SessionToken } from '@meridian/core/replication/quorums/session';
-import { decodeStored } from '@meridian/core/replication/stored-record';
-import { claimsOf, type Peer } from '../cluster/peer.ts';
+import { decodeRowAsRecord } from '@meridian/core/replication/stored-record';
+import { lastClaimReport, type Peer } from '../cluster/peer.ts';
 import type { Deadline, RunningRequest } from '../runtime/deadline.ts';
-import { noneInTime, noReplicaReached, storeTooSlow } from '../runtime/errors.ts';
+import { noReplicaReached, noReplicaRespondedInTime, storeTooSlow } from '../runtime/errors.ts';
 import { firstSuccess, type HedgedAttempt } from '../runtime/timing.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
-import { corruptRecord, lostToCorruption } from '../store/store-errors.ts';
-import { gradeToleratedBy } from './by-grade.ts';
+import { corruptRecordError, lostToCorruptionError } from '../store/store-errors.ts';
+import { worstToleratedGrade } from './by-grade.ts';
 import type { ReadOutcome } from './outcomes.ts';
-import { hedgeDelayFor, hopTo, liveReplicas, readFromPeer } from './peer-reads.ts';
+import { finishedHop, hedgeDelayFor, liveReplicaPeers, readFromPeer } from './peer-reads.ts';
 
 type Dependencies = ClusterView &
   Pick<NodeContext, 'calls' | 'clock' | 'bootstrap' | 'incompleteStores' | 'localStore' | 'lostKeys' | 'sharedCalls'>;
@@ -36,25 +36,30 @@ const STORE_HEDGE_DELAY_MS = 250;
  * Reads a key for which this store is not a replica, from the nearest replica.
  * @throws REPLICA_UNAVAILABLE
  */
-export function readNearest(context: Dependencies, read: ReplicaRead): Promise<ReadOutcome> {
+export function readFromNearestReplica(context: Dependencies, read: ReplicaRead): Promise<ReadOutcome> {
   const attempts = attemptsAtOthers(context, read);
   if (attempts.length === 0) throw noReplicaReached(context.catalog.replicas(read.key));
-  return hedged(context, attempts, read.request.deadline, noneInTime);
+  return runHedged(context, attempts, read.request.deadline, noReplicaRespondedInTime);
 }
 
 /**
  * Reads from the nearest replica that has finished its bootstrap. Returns `undefined` if none responds within half of the remaining time.
  * @throws REPLICA_UNAVAILABLE instead, if this store may have lost the key in a corrupt file
  */
-export async function readBootstrapped(context: Dependencies, read: ReplicaRead): Promise<ReadOutcome | undefined> {
+export async function readFromBootstrappedReplica(
+  context: Dependencies,
+  read: ReplicaRead,
+): Promise<ReadOutcome | undefined> {
   // Check before the wait whether a corrupt file may have held this key. The key may be recovered during
   // the wait, but the caller's local read would still have missed it.
-  const mayBeLostToCorruption = context.lostKeys.has(read.key);
-  const withoutResponse = () => (mayBeLostToCorruption ? Promise.reject(lostToCorruption()) : undefined);
-  const bootstrapped = liveReplicas(context, read.key).filter(({ isBootstrapped }) => isBootstrapped);
+  const mayBeLostToCorruption = context.lostKeys.mayBeLost(read.key);
+  const withoutResponse = () => (mayBeLostToCorruption ? Promise.reject(lostToCorruptionError()) : undefined);
+  const bootstrapped = liveReplicaPeers(context, read.key).filter(({ isBootstrapped }) => isBootstrapped);
   if (bootstrapped.length === 0) return withoutResponse();
-  const attempts = bootstrapped.map((peer) => attemptAt(context, peer, read));
-  return hedged(context, attempts, read.request.deadline.share(1 / 2), noneInTime).catch(withoutResponse);
+  const attempts = bootstrapped.map((peer) => hedgedReadAttempt(context, peer, read));
+  return runHedged(context, attempts, read.request.deadline.subDeadline(1 / 2), noReplicaRespondedInTime).catch(
+    withoutResponse,
+  );
 }
 
 /** Reads from another replica if `error` indicates that this store's record of the key is corrupt. Any other error is rethrown. */
@@ -62,8 +67,8 @@ export function readElsewhereIfCorrupt(context: Dependencies, read: ReplicaRead,
   if (!(error instanceof MalformedBytes)) throw error;
   context.localStore.onCorrupt(read.key);
   const attempts = attemptsAtOthers(context, read);
-  if (attempts.length === 0) throw corruptRecord(read.key);
-  return hedged(context, attempts, read.request.deadline, noneInTime);
+  if (attempts.length === 0) throw corruptRecordError(read.key);
+  return runHedged(context, attempts, read.request.deadline, noReplicaRespondedInTime);
 }
 
 /**
@@ -79,13 +84,13 @@ export async function readLocalFirst<Result>(
   if (!context.store.shared) return localRead;
   const { deadline } = read.request;
   try {
-    return await deadline.share(1 / 2, STORE_HEDGE_DELAY_MS).race(localRead, storeTooSlow);
+    return await deadline.subDeadline(1 / 2, STORE_HEDGE_DELAY_MS).race(localRead, storeTooSlow);
   } catch {
     const others = attemptsAtOthers(context, read).map(({ hedgeDelayMs, run }) => ({
       hedgeDelayMs,
       run: () => run().then(toResult),
     }));
-    return hedged(context, [{ hedgeDelayMs: 0, run: () => localRead }, ...others], deadline, storeTooSlow);
+    return runHedged(context, [{ hedgeDelayMs: 0, run: () => localRead }, ...others], deadline, storeTooSlow);
   }
 }
 
@@ -93,37 +98,40 @@ export async function readLocalFirst<Result>(
  * Runs hedged attempts until the deadline, and resolves with the first success.
  * @throws the last rejection from a replica, the error from `timeoutError`, or REPLICA_UNAVAILABLE
  */
-export function hedged<Result>(
+export function runHedged<Result>(
   { clock }: Dependencies,
   attempts: readonly HedgedAttempt<Result>[],
   deadline: Deadline,
   timeoutError: () => Error,
 ): Promise<Result> {
   return deadline.race(firstSuccess(clock, attempts), timeoutError).catch((error: unknown) => {
-    throw error instanceof MeridianError ? error : noneInTime();
+    throw error instanceof MeridianError ? error : noReplicaRespondedInTime();
   });
 }
 
 function attemptsAtOthers(context: Dependencies, read: ReplicaRead): readonly HedgedAttempt<ReadOutcome>[] {
-  return liveReplicas(context, read.key, gradeToleratedBy(read.request)).map((peer) => attemptAt(context, peer, read));
+  return liveReplicaPeers(context, read.key, worstToleratedGrade(read.request)).map((peer) =>
+    hedgedReadAttempt(context, peer, read),
+  );
 }
 
 /** One attempt of a hedged read, at `peer`. */
-export function attemptAt(context: Dependencies, peer: Peer, read: ReplicaRead): HedgedAttempt<ReadOutcome> {
+export function hedgedReadAttempt(context: Dependencies, peer: Peer, read: ReplicaRead): HedgedAttempt<ReadOutcome> {
   return { hedgeDelayMs: hedgeDelayFor(peer), run: () => readAt(context, peer, read) };
 }
 
 async function readAt(context: Dependencies, peer: Peer, { key, token, request }: ReplicaRead): Promise<ReadOutcome> {
   const startedAtMs = context.clock.monotonicMs();
-  // A store that may have missed deletes keeps the peer's last reported claims and store id, for `mergedBefore` below.
-  const claimsBeforeRead = context.bootstrap.mayHaveMissedDeletes ? claimsOf(peer) : undefined;
+  // A store that may have missed deletes keeps the peer's last reported claims and store id, for `claimsBeforeRead`
+  // below.
+  const claimsBeforeRead = context.bootstrap.mayHaveMissedDeletes ? lastClaimReport(peer) : undefined;
   const [bytes, store, countsInQuorums, stalenessMs] = await readFromPeer(context, peer, key, token, request);
-  const hop = hopTo(context, peer, startedAtMs);
+  const hop = finishedHop(context, peer, startedAtMs);
   return {
-    record: bytes ? decodeStored(bytes) : undefined,
+    record: bytes ? decodeRowAsRecord(bytes) : undefined,
     // If the peer had merged a write (its claims covered it) and now has no record, the value was deleted. That holds
     // only if the peer's store counts in quorums, still has the same id, and is not known to have lost rows.
-    mergedBefore:
+    claimsBeforeRead:
       !bytes && countsInQuorums && claimsBeforeRead?.id === store && !context.incompleteStores.has(store)
         ? claimsBeforeRead.claims
         : undefined,

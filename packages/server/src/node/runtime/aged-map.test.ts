@@ -49,7 +49,7 @@ describe('a map that knows the age of its entries', () => {
             listed[what as 'put' | 'replace'](key, value);
           }
           expect([...map]).toEqual(listed.entries);
-          expect([map.size, map.oldest, map.get(key)]).toEqual([
+          expect([map.size, map.oldestKey, map.get(key)]).toEqual([
             listed.entries.length,
             listed.entries[0]?.[0],
             listed.get(key),

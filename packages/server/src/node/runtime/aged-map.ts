@@ -70,7 +70,7 @@ export class AgedMap<Key, Value extends object> {
   }
 
   /** The key of the oldest entry. */
-  get oldest(): Key | undefined {
+  get oldestKey(): Key | undefined {
     return this.#occupied.younger.key;
   }
 

@@ -1,10 +1,10 @@
 import { statusWith } from '@meridian/core/cluster/node-status.testing';
 import { expect, it } from 'vitest';
 import { stub } from '../store/context.testing.ts';
-import { requiredBeyond, whyMissing } from './errors.ts';
+import { explainMissingReplicas, requiredReplicasToReport } from './errors.ts';
 
 it('never reports that a failed request has reached as many replicas as it needs', () => {
-  expect([0, 2].map((reached) => requiredBeyond(stub({ required: 2 }), reached))).toEqual([2, 3]);
+  expect([0, 2].map((reached) => requiredReplicasToReport(stub({ required: 2 }), reached))).toEqual([2, 3]);
 });
 
 it.each([
@@ -14,5 +14,5 @@ it.each([
 ])('says if its own store is the missing one (bootstrapped: %s, responding: %s)', (isDone, isResponding, text) => {
   const bootstrap = { isBootstrapped: () => isDone };
   const status = statusWith(() => (isResponding ? {} : { store: 'unreachable' }));
-  expect(whyMissing({ bootstrap, status }, 'Nothing was read.')).toMatch(text);
+  expect(explainMissingReplicas({ bootstrap, status }, 'Nothing was read.')).toMatch(text);
 });

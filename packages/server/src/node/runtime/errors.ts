@@ -5,7 +5,7 @@ import type { NodeStatus } from '@meridian/core/cluster/node-status';
 import { type Replica, regionsOf } from '@meridian/core/cluster/placement/by-distance';
 import type { Quorum } from '@meridian/core/cluster/placement/quorum';
 
-export const NOT_READY = 'This store is still checking with its peers whether its disk is out of date.';
+export const STORE_NOT_READY_TEXT = 'This store is still checking with its peers whether its disk is out of date.';
 
 /** The error for a request that reached too few replicas. `outcome` is a sentence that tells the client whether anything was done. */
 export function quorumUnavailable(
@@ -14,7 +14,7 @@ export function quorumUnavailable(
   missing: readonly Replica[],
   outcome = 'Nothing was written.',
 ): MeridianError {
-  const required = requiredBeyond(quorum, reached);
+  const required = requiredReplicasToReport(quorum, reached);
   const missingRegions = regionsOf(missing);
   const missingText = missingRegions.length > 0 ? ` Missing: ${missingRegions.join(', ')}.` : '';
   const detail = `The request needs ${required} replicas but reached ${reached}.${missingText} ${outcome} Try again later.`;
@@ -26,7 +26,7 @@ export function quorumUnavailable(
  * whether anything was done. If this node's own store is unavailable, a sentence that says so comes
  * first, so that operators do not search for a network fault.
  */
-export function whyMissing(
+export function explainMissingReplicas(
   { bootstrap, status }: { readonly bootstrap: { isBootstrapped(): boolean }; readonly status: NodeStatus },
   outcome: string,
 ): string {
@@ -39,7 +39,7 @@ export function whyMissing(
  * The number of required replicas to report in an error: always more than were `reached`. During a layout change a quorum is needed in
  * both layouts, so a request can fail although it reached the nominal number.
  */
-export function requiredBeyond({ required }: Quorum, reached: number): number {
+export function requiredReplicasToReport({ required }: Quorum, reached: number): number {
   return Math.max(required, reached + 1);
 }
 
@@ -59,7 +59,7 @@ export function noReplicaReached(replicas: readonly Replica[], outcome = 'Nothin
 }
 
 /** The error for a listing or a watch, if none of the replicas of one of its partitions can serve it. */
-export function noSourceReached(replicas: readonly Replica[]): MeridianError {
+export function noPartitionReplicaReached(replicas: readonly Replica[]): MeridianError {
   const stores = replicas.map(({ store }) => store).join(', ');
   const detail = `Some of these keys are stored only on ${stores}, and none of these stores can be reached. Try again later.`;
   return new MeridianError('REPLICA_UNAVAILABLE', detail, { missingRegions: regionsOf(replicas) });
@@ -70,23 +70,26 @@ export function noReplicaHere(): MeridianError {
   return new MeridianError('REPLICA_UNAVAILABLE', 'This node holds no replica of the key. Ask another node.');
 }
 
-/** The error for a request to a node that is outside the cluster. `rejection` says why, as a phrase about the node. */
-export function notInLayout({ rejection }: NodeStatus): MeridianError {
+/**
+ * The error for a request to a node that is outside the cluster. `readRejectionReason` says why, as a phrase about the
+ * node.
+ */
+export function notInLayout({ readRejectionReason }: NodeStatus): MeridianError {
   return new MeridianError(
     'REPLICA_UNAVAILABLE',
-    `${rejection?.replace(/^it/, 'This node')}. Nothing was done. Ask another node.`,
+    `${readRejectionReason?.replace(/^it/, 'This node')}. Nothing was done. Ask another node.`,
   );
 }
 
 export function notReady(): MeridianError {
-  return new MeridianError('REPLICA_UNAVAILABLE', `${NOT_READY} Try again in a moment.`);
+  return new MeridianError('REPLICA_UNAVAILABLE', `${STORE_NOT_READY_TEXT} Try again in a moment.`);
 }
 
 export function notReadyToWrite(): MeridianError {
-  return new MeridianError('STORE_UNAVAILABLE', `${NOT_READY} Nothing was written. Try again in a moment.`);
+  return new MeridianError('STORE_UNAVAILABLE', `${STORE_NOT_READY_TEXT} Nothing was written. Try again in a moment.`);
 }
 
-export function noneInTime(): MeridianError {
+export function noReplicaRespondedInTime(): MeridianError {
   return new MeridianError('REPLICA_UNAVAILABLE', 'No replica responded in time. Try again later.');
 }
 

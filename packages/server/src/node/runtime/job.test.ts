@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { StoreFailedError } from '../../ports/store.ts';
 import { recordedLog } from '../recorded-log.testing.ts';
 import { onStore } from '../store/store.testing.ts';
-import { noneInTime } from './errors.ts';
-import { Job, type PassEnd, type Work } from './job.ts';
+import { noReplicaRespondedInTime } from './errors.ts';
+import { Job, type JobDefinition, type PassResult } from './job.ts';
 
 const [SECOND, MINUTE] = [1_000, 60_000];
 const BROKEN = new StoreFailedError('cannot write /data/secret');
@@ -12,7 +12,7 @@ const EVERY_10_S = { everyMs: () => 10 * SECOND };
 interface Scene {
   readonly job: Job;
   /** What the next pass does. */
-  readonly next: { isDue: boolean; takesMs: number; end: PassEnd | Error };
+  readonly next: { isDue: boolean; takesMs: number; end: PassResult | Error };
   /** The seconds at which passes began. */
   readonly starts: number[];
   readonly lines: readonly object[];
@@ -20,12 +20,12 @@ interface Scene {
   readonly wait: (seconds: number) => Promise<void>;
 }
 
-function onJob(work: Partial<Work>, play: (scene: Scene) => Promise<void>): Promise<void> {
+function onJob(work: Partial<JobDefinition>, play: (scene: Scene) => Promise<void>): Promise<void> {
   return onStore(async ({ clock, time }) => {
     const [log, firstMs] = [recordedLog(), clock.monotonicMs()];
     const next: Scene['next'] = { isDue: true, takesMs: 0, end: {} };
     const starts: number[] = [];
-    const pass = async (): Promise<PassEnd> => {
+    const pass = async (): Promise<PassResult> => {
       starts.push(Math.round((clock.monotonicMs() - firstMs) / SECOND));
       if (next.takesMs > 0) await time.sleep(next.takesMs);
       if (next.end instanceof Error) throw next.end;
@@ -44,9 +44,9 @@ function onJob(work: Partial<Work>, play: (scene: Scene) => Promise<void>): Prom
 }
 
 describe('a job', () => {
-  it.each<[string, Partial<Work>, Partial<Scene['next']>, number[]]>([
+  it.each<[string, Partial<JobDefinition>, Partial<Scene['next']>, number[]]>([
     ['rests between its passes', EVERY_10_S, { takesMs: 2_000 }, [10, 22, 34]],
-    ['may begin sooner', { ...EVERY_10_S, firstMs: () => SECOND }, {}, [1, 11, 21, 31]],
+    ['may begin sooner', { ...EVERY_10_S, firstDelayMs: () => SECOND }, {}, [1, 11, 21, 31]],
     ['runs one pass at a time', {}, { takesMs: 14_500 }, [1, 16, 31]],
     ['makes the pause that a pass asks for', {}, { end: { pauseMs: 19_500 } }, [1, 21]],
     [
@@ -92,7 +92,7 @@ describe('a job', () => {
       expect(starts).toEqual([0, 25]);
     }));
 
-  it.each<[string, Partial<Work>, Partial<Scene['next']>, boolean]>([
+  it.each<[string, Partial<JobDefinition>, Partial<Scene['next']>, boolean]>([
     ['succeeds', {}, {}, false],
     ['hangs', {}, { takesMs: 60 * MINUTE }, true],
     ['never finishes', {}, { end: { isUnfinished: true } }, true],
@@ -126,7 +126,7 @@ describe('a job', () => {
 
   it.each([
     [BROKEN, ['warn', 'warn', 'warn', 'warn']],
-    [noneInTime(), ['debug', 'debug', 'warn', 'warn']],
+    [noReplicaRespondedInTime(), ['debug', 'debug', 'warn', 'warn']],
   ])('logs ever fewer failures of the kind %s', (error, levels) =>
     onJob({}, async ({ next, lines, wait }) => {
       next.end = error;
@@ -137,9 +137,9 @@ describe('a job', () => {
 
   it('counts items that run side by side, and backs off if one fails', () =>
     onJob({}, async ({ job }) => {
-      const items = [job.track(() => Promise.resolve()), job.track(() => Promise.reject<void>(BROKEN))];
-      expect(job.running).toBe(2);
+      const items = [job.runItem(() => Promise.resolve()), job.runItem(() => Promise.reject<void>(BROKEN))];
+      expect(job.runningCount).toBe(2);
       await Promise.all(items);
-      expect([job.running, job.mayRun, job.status().failures]).toEqual([0, false, 1]);
+      expect([job.runningCount, job.mayRun, job.status().failures]).toEqual([0, false, 1]);
     }));
 });

@@ -15,7 +15,7 @@ const RETRY_MS = { min: 250, max: 4_000 };
  */
 const BEHIND_MS = 300_000;
 /** The `behindAfterMs` of a job that processes a whole store in one pass. */
-export const WHOLE_STORE_MS = 6 * 3_600_000;
+export const FULL_SCAN_BEHIND_AFTER_MS = 6 * 3_600_000;
 /** The cluster rejects work whenever nodes join or leave, so rejections are logged as warnings only after this many in a row. */
 const REJECTIONS_TO_WARN = 4;
 
@@ -23,7 +23,7 @@ const REJECTIONS_TO_WARN = 4;
  * What a *pass* (one run of a job) may report about its outcome. If no field is set, the pass has done all work that
  * was due.
  */
-export interface PassEnd {
+export interface PassResult {
   /** Some work that is due has to wait for a later pass. */
   readonly isUnfinished?: boolean;
   /** Set if the pass has failed and has already logged the failure. The status shows this text. */
@@ -34,19 +34,19 @@ export interface PassEnd {
   readonly pace?: { readonly share: number; readonly pauseMsMax: number };
 }
 
-type PassPromise = Promise<PassEnd | undefined> | Promise<void>;
+type PassPromise = Promise<PassResult | undefined> | Promise<void>;
 
 /** The description of a component's background work, which `Job` runs. */
-export interface Work {
+export interface JobDefinition {
   /** The job's name, which operators see in the status, the metrics and the log. */
   readonly name: string;
   /** The interval between two checks for work. If unset, the job checks on every tick of the node. */
   readonly everyMs?: () => number;
   /** The delay before the first check, if it differs from `everyMs`. */
-  readonly firstMs?: () => number;
+  readonly firstDelayMs?: () => number;
   /**
    * Called at each check for work, even during a pass or a backoff. It does the component's bookkeeping,
-   * or starts items with `Job.track`.
+   * or starts items with `Job.runItem`.
    */
   readonly onCheck?: () => void;
   /** Whether there is work. Must be cheap and free of side effects. If unset, work is always due. */
@@ -76,7 +76,7 @@ interface Dependencies {
  */
 export class Job {
   readonly #context: Dependencies;
-  readonly #work: Work;
+  readonly #work: JobDefinition;
   #runningCount = 0;
   #isStopped = false;
   #cancelTimer: CancelTimer = () => {};
@@ -88,13 +88,13 @@ export class Job {
   #succeededAtMs: number | undefined;
   #lastError: { readonly reason: string; readonly atMs: number } | undefined;
 
-  constructor(context: Dependencies, work: Work) {
+  constructor(context: Dependencies, work: JobDefinition) {
     this.#context = context;
     this.#work = work;
   }
 
   start(): void {
-    const delayMs = (this.#work.firstMs ?? this.#work.everyMs)?.();
+    const delayMs = (this.#work.firstDelayMs ?? this.#work.everyMs)?.();
     if (delayMs !== undefined) this.checkAfter(delayMs);
   }
 
@@ -109,7 +109,7 @@ export class Job {
   }
 
   /** How many passes or items are in progress. */
-  get running(): number {
+  get runningCount(): number {
     return this.#runningCount;
   }
 
@@ -165,16 +165,16 @@ export class Job {
    * Runs one item of a job that processes several items concurrently instead of in passes. Does not
    * affect the schedule of checks, and never rejects.
    */
-  track(item: () => PassPromise): Promise<void> {
+  runItem(item: () => PassPromise): Promise<void> {
     return this.#runAndRecord(item, () => {
       this.#pausedUntilMs = this.#nowMs + (this.#backoffMs() ?? 0);
     });
   }
 
-  async #runAndRecord(work: () => PassPromise, onEnd: (end: PassEnd) => void): Promise<void> {
+  async #runAndRecord(work: () => PassPromise, onEnd: (end: PassResult) => void): Promise<void> {
     this.#runningCount += 1;
     this.#unfinishedSinceMs ??= this.#nowMs;
-    let end: PassEnd;
+    let end: PassResult;
     try {
       end = (await work()) ?? {};
     } catch (error) {
@@ -201,7 +201,7 @@ export class Job {
     );
   }
 
-  #record({ problem, isUnfinished }: PassEnd): void {
+  #record({ problem, isUnfinished }: PassResult): void {
     const nowMs = this.#nowMs;
     if (problem !== undefined) {
       this.#failures += 1;
@@ -223,7 +223,7 @@ export class Job {
     return this.#failureStreak && backoffMs(this.#failureStreak.times - 1, min, max);
   }
 
-  #pauseMs({ pauseMs, pace }: PassEnd, tookMs: number): number {
+  #pauseMs({ pauseMs, pace }: PassResult, tookMs: number): number {
     const usualMs = pauseMs ?? this.#work.everyMs?.() ?? 0;
     return pace ? Math.min(Math.max(usualMs, tookMs / pace.share), pace.pauseMsMax) : usualMs;
   }

@@ -13,7 +13,11 @@ async function startsOf(callers: readonly string[]): Promise<unknown[]> {
       return time.nowMs - 10;
     };
     const hold = (keys: string) =>
-      locks.hold({ namespace: 'default', isExclusive: keys < 'a', timeoutMs: 30 }, keys.toLowerCase().split(''), work);
+      locks.withLocks(
+        { namespace: 'default', isExclusive: keys < 'a', timeoutMs: 30 },
+        keys.toLowerCase().split(''),
+        work,
+      );
     starts = await Promise.all(callers.map((keys) => hold(keys).catch(({ code }) => code)));
     expect(await codeOf(hold('AB'))).toBe('no error');
   });
@@ -38,7 +42,7 @@ it('a lock still holds after the tables of many other namespaces were dropped', 
   onStore(async ({ clock, time }) => {
     const locks = new KeyLocks(clock);
     const hold = <Result>(namespace: string, work: () => Promise<Result>) =>
-      locks.hold({ namespace, isExclusive: true, timeoutMs: 30 }, ['a'], work);
+      locks.withLocks({ namespace, isExclusive: true, timeoutMs: 30 }, ['a'], work);
     const beganAtMs = time.nowMs;
     void hold('default', () => time.sleep(10));
     for (let other = 0; other < 200; other++) await hold(`other-${other}`, async () => undefined);

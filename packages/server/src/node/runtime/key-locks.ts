@@ -14,7 +14,7 @@ interface Lock {
 }
 
 /** The kind of lock that a caller requests, and how long the caller may wait. */
-export interface WantedLock {
+export interface LockRequest {
   readonly namespace: string;
   readonly isExclusive: boolean;
   readonly timeoutMs: number;
@@ -37,7 +37,7 @@ export class KeyLocks {
    * Runs `work` while holding the locks of `keys`, which must be distinct. `work` must not throw, but may reject.
    * @throws RATE_LIMITED if the wait for a lock took longer than `timeoutMs`, because the client may have given up by then
    */
-  hold<Result>(lockRequest: WantedLock, keys: readonly string[], work: () => Promise<Result>): Promise<Result> {
+  withLocks<Result>(lockRequest: LockRequest, keys: readonly string[], work: () => Promise<Result>): Promise<Result> {
     const { namespace, isExclusive } = lockRequest;
     const locks = this.#locksIn(namespace);
     let acquired: Lock[] = [];
@@ -74,7 +74,7 @@ export class KeyLocks {
 
   /** Acquires the locks in key order. Adds each lock to `acquired` immediately, even if this method then throws. */
   async #acquireInKeyOrder(
-    lockRequest: WantedLock,
+    lockRequest: LockRequest,
     keys: readonly string[],
     locks: KeyMap<Lock>,
     acquired: Lock[],

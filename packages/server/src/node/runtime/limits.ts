@@ -6,35 +6,35 @@
  */
 export const PING_MS = 500;
 /** A peer that was silent for this long counts as disconnected: four pings, well above the longest round trip between regions. */
-export const SUSPECT_MS = 2_000;
+export const PEER_TIMEOUT_MS = 2_000;
 /**
  * After a peer was silent for this long, this node assumes that its catalog may be stale. A peer stops sending changed
- * namespace definitions to a node from which it has received nothing for `SUSPECT_MS`. This limit is shorter, because
- * the peer may detect the broken link before this node does, by up to a ping interval and a long round trip.
+ * namespace definitions to a node from which it has received nothing for `PEER_TIMEOUT_MS`. This limit is shorter,
+ * because the peer may detect the broken link before this node does, by up to a ping interval and a long round trip.
  */
-export const SILENCE_MS = 1_000;
+export const CATALOG_STALE_AFTER_MS = 1_000;
 /**
  * If a peer sends messages but responds to none for this long plus a round trip, the link is treated as broken in one
  * direction. The time spans ten pings, so that a lossy link is rarely mistaken for a broken one: if a third of all messages
  * is lost in each direction, ten pings in a row get no response only a few times in a thousand.
  */
-export const UNANSWERED_MS = 5_000;
+export const ONE_WAY_LINK_TIMEOUT_MS = 5_000;
 /**
  * The longest delay between Paxos choosing a register's value and replication sending it. Replication sends the value
  * only after its row is flagged as chosen. The proposer writes that flag after five seconds. If the proposer dies,
  * its proposal is completed in less than eight seconds.
  */
-export const UNFLAGGED_MS = 8_000;
+export const CHOSEN_VALUE_DELAY_MS_MAX = 8_000;
 /**
  * How long a restarted store delays its first write, to learn whether a peer has seen writes of this
  * store that are missing from its disk.
  */
-export const FIRST_HELLO_MS = 1_000;
+export const STARTUP_HELLO_WAIT_MS = 1_000;
 /**
  * How long a store whose disk may have been rolled back to a snapshot waits for a hello (a peer's first message) from
  * all other stores. If any store does not respond, this store takes a new id.
  */
-export const OLD_COPY_HELLOS_MS = 3_000;
+export const ROLLBACK_HELLO_WAIT_MS = 3_000;
 
 /** The batch and window sizes of a replication stream. The simulator uses small ones, so that a few keys fill many batches. */
 export interface StreamLimits {
@@ -76,7 +76,7 @@ export interface LinkLimits {
    */
   readonly urgentBytesMax: number;
   /** From this size on, a row or value is omitted or sent as a delta if the receiver should have a similar one. */
-  readonly deltasFromBytes: number;
+  readonly deltaBytesMin: number;
   /** The cap on bulk traffic from this node to each node of another region, if the operator has set one. */
   readonly bulkBytesPerSecondMax?: number;
 }
@@ -86,7 +86,7 @@ export const LARGE_BYTES = 64 * 1024;
 
 export const LINK_LIMITS: LinkLimits = {
   urgentBytesMax: 4 * 1024,
-  deltasFromBytes: 512,
+  deltaBytesMin: 512,
 };
 
 /**
@@ -129,7 +129,7 @@ export const WRITE_BYTES_PENDING_MAX = 64 * 1024 * 1024;
  * The maximum bytes of pending writes in strong namespaces. It is higher than `WRITE_BYTES_PENDING_MAX`, the limit for eventual namespaces,
  * because strong writes wait for other regions as well as for the disk.
  */
-export const CHANGE_BYTES_PENDING_MAX = 256 * 1024 * 1024;
+export const STRONG_WRITE_BYTES_PENDING_MAX = 256 * 1024 * 1024;
 /** Values up to this size are exempt from the limits on pending bytes, so that large writes cannot crowd out small ones. */
 export const SMALL_BYTES = 8 * 1024;
 
@@ -164,10 +164,10 @@ export const TOMBSTONES_KEPT_MS = 10_000;
  */
 export const EXPIRED_KEPT_MS = 3_000;
 /** How long readers of the change feed can learn that a key was removed. */
-export const REMOVED_LISTED_MS = 3_600_000;
+export const REMOVED_KEY_RETENTION_MS = 3_600_000;
 /**
  * The memory limit for the removed keys that the change feed lists. Beyond it, the oldest are evicted
- * before `REMOVED_LISTED_MS` has passed.
+ * before `REMOVED_KEY_RETENTION_MS` has passed.
  */
 export const REMOVED_BYTES_MAX = 32 * 1024 * 1024;
 
@@ -184,12 +184,12 @@ export const PLANNED_STORES_MAX = 1_000;
  * A *read lease* lets a store serve strong reads without asking other replicas. This is how long the holder relies on
  * the lease, by its own clock, from when it sent the request.
  */
-export const LEASE_HELD_MS = 2_000;
+export const LEASE_HOLDER_MS = 2_000;
 /**
  * How long the grantor honours a read lease, by its own clock, from when it responded. It exceeds
- * `LEASE_HELD_MS` to allow for clock drift.
+ * `LEASE_HOLDER_MS` to allow for clock drift.
  */
-export const LEASE_KEPT_MS = 2_500;
+export const LEASE_GRANTOR_MS = 2_500;
 
 /** The sizes of caches whose entries may be lost at any time. The simulator lowers them, so that a few keys evict each other. */
 export interface CacheLimits {
@@ -229,7 +229,7 @@ export interface WatchLimits {
   /** Before each batch of this many bytes of events, the node checks the watcher's connection for backpressure. */
   readonly batchBytesMax: number;
   /** How many watchers are sent a page before the node yields to other work. That takes about 2 ms. */
-  readonly watchersInTurn: number;
+  readonly watchersPerTimeSlice: number;
   /** How many new or lagging watchers may read their own pages concurrently. */
   readonly readersMax: number;
   /**
@@ -244,7 +244,7 @@ export const WATCH_LIMITS: WatchLimits = {
   pageRowsMax: 512,
   pageBytesMax: 512 * 1024,
   batchBytesMax: 16 * 1024,
-  watchersInTurn: 128,
+  watchersPerTimeSlice: 128,
   readersMax: 8,
   partialExpiriesMax: 50_000,
 };
@@ -255,7 +255,7 @@ export const CHANNEL_LIMITS = {
   /** The maximum number of subscriptions per node. Each takes about half a KiB in addition to its name. */
   subscriptionsMax: 200_000,
   /** The maximum number of subscriptions per connection, so that one connection cannot take them all. */
-  ownSubscriptionsMax: 50_000,
+  subscriptionsPerConnectionMax: 50_000,
   /** The maximum total size of one namespace's distinct patterns on one node. Each message is matched against all of them. */
   patternBytesMax: 256 * 1024,
   /** The maximum number of channels that one node counts or lists per request. They are sent in one message. */

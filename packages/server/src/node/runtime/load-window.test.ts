@@ -6,11 +6,11 @@ import { LoadWindow } from './load-window.ts';
 function runningIf(lateMs: number, cleanUps = 0, places = 1): number {
   let [nowMs, running, timers] = [0, 0, [] as (() => void)[]];
   const clock = { monotonicMs: () => nowMs, timer: (_ms: number, fire: () => void) => timers.push(fire) };
-  const window = new LoadWindow(clock as unknown as Clock, { isOn: true, refused: 0 });
-  for (let count = 0; count < cleanUps; count++) void window.cleanUp(places, new Promise(() => {}));
+  const window = new LoadWindow(clock as unknown as Clock, { isOn: true, rejectedCount: 0 });
+  for (let count = 0; count < cleanUps; count++) void window.trackCleanUp(places, new Promise(() => {}));
   for (let looks = 0; looks < 100; looks++) {
     for (; running > 0; running--) window.onEnd(places);
-    for (; window.room > 0; running++) window.onBegin(places);
+    for (; window.freeSlots > 0; running++) window.onBegin(places);
     nowMs += 20 + lateMs;
     for (const fire of timers.splice(0)) fire();
   }

@@ -32,7 +32,7 @@ export function isOverloaded(waitingCount: number, longestMs: number): boolean {
 /** Whether this node sheds load by rejecting requests, and how many requests its queues have rejected. */
 export interface LoadShedding {
   readonly isOn: boolean;
-  refused: number;
+  rejectedCount: number;
 }
 
 /**
@@ -57,13 +57,13 @@ export class LoadWindow {
   }
 
   /** Counts a request that was not admitted in time, and returns its error. */
-  rejection(detail: string): MeridianError {
-    this.#shedding.refused += 1;
+  rejectRequest(detail: string): MeridianError {
+    this.#shedding.rejectedCount += 1;
     return new MeridianError('RATE_LIMITED', detail, { limit: 'nodeLoad' });
   }
 
   /** The number of free slots. A request of any size may start if at least one slot is free. */
-  get room(): number {
+  get freeSlots(): number {
     if (!this.#shedding.isOn) return Number.POSITIVE_INFINITY;
     return Math.max(Math.floor(this.#size) - this.#slotsInUse, REQUESTS_MIN - this.#requestSlots);
   }
@@ -85,15 +85,15 @@ export class LoadWindow {
    * Counts the clean-up after a transaction against the window, without making it wait for room. If
    * clean-ups fell behind, the other replicas would start to run them too, which triples the work.
    */
-  async cleanUp<Result>(slots: number, work: Promise<Result>): Promise<Result> {
+  async trackCleanUp<Result>(slots: number, work: Promise<Result>): Promise<Result> {
     this.#cleanUpSlots += slots;
     this.#measureTimerDelay();
     try {
       return await work;
     } finally {
-      const wasFull = this.room <= 0;
+      const wasFull = this.freeSlots <= 0;
       this.#cleanUpSlots -= slots;
-      if (wasFull && this.room > 0) this.onRoom();
+      if (wasFull && this.freeSlots > 0) this.onRoom();
     }
   }
 
@@ -103,11 +103,11 @@ export class LoadWindow {
     const dueAtMs = this.#clock.monotonicMs() + CHECK_INTERVAL_MS;
     this.#isMeasuring = true;
     this.#clock.timer(CHECK_INTERVAL_MS, () => {
-      const wasFull = this.room <= 0;
+      const wasFull = this.freeSlots <= 0;
       if (this.#clock.monotonicMs() - dueAtMs >= LATE_MS)
         this.#size = Math.max(SIZE.min, FACTOR.late * Math.min(this.#size, this.#slotsInUse));
       else if (this.#size < 1.5 * this.#slotsInUse) this.#size *= FACTOR.inTime;
-      if (wasFull && this.room > 0) this.onRoom();
+      if (wasFull && this.freeSlots > 0) this.onRoom();
       this.#isMeasuring = false;
       this.#measureTimerDelay();
     });

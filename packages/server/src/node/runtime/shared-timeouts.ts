@@ -8,10 +8,10 @@ const EARLY_BY_MAX = 0.005;
 interface SharedTimer {
   readonly atMs: number;
   /** One callback per piece of work, which rejects it on timeout. An entry is cleared when its work ends. */
-  failures: ((() => void) | undefined)[];
+  timeoutCallbacks: ((() => void) | undefined)[];
   readonly cancel: CancelTimer;
   /** How many pieces of work still use this timer. */
-  running: number;
+  runningCount: number;
 }
 
 /** Like `Deadline.race`, with one timer for all work whose deadlines are almost the same, such as the writes of a batch. */
@@ -26,9 +26,9 @@ export class SharedTimeouts {
   race<Result>(deadline: Deadline, work: Promise<Result>, timeoutError: () => Error): Promise<Result> {
     return new Promise((resolve, reject) => {
       const timer = this.#timerFor(deadline);
-      const index = timer.failures.length;
-      timer.failures = appended(timer.failures, () => reject(timeoutError()));
-      timer.running += 1;
+      const index = timer.timeoutCallbacks.length;
+      timer.timeoutCallbacks = appended(timer.timeoutCallbacks, () => reject(timeoutError()));
+      timer.runningCount += 1;
       work.then(
         (result) => {
           this.#leave(timer, index);
@@ -48,16 +48,21 @@ export class SharedTimeouts {
     if (latest && latest.atMs <= atMs && atMs - latest.atMs <= EARLY_BY_MAX * timeoutMs) return latest;
     const fire = (): void => {
       if (this.#latest === timer) this.#latest = undefined;
-      for (const fail of timer.failures) fail?.();
+      for (const fail of timer.timeoutCallbacks) fail?.();
     };
-    const timer: SharedTimer = { atMs, failures: [], cancel: this.#clock.timer(deadline.leftMs, fire), running: 0 };
+    const timer: SharedTimer = {
+      atMs,
+      timeoutCallbacks: [],
+      cancel: this.#clock.timer(deadline.leftMs, fire),
+      runningCount: 0,
+    };
     this.#latest = timer;
     return timer;
   }
 
   #leave(timer: SharedTimer, index: number): void {
-    timer.failures[index] = undefined;
-    if (--timer.running > 0) return;
+    timer.timeoutCallbacks[index] = undefined;
+    if (--timer.runningCount > 0) return;
     timer.cancel();
     if (this.#latest === timer) this.#latest = undefined;
   }

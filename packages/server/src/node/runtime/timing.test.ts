@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { KeptLog } from '../../../../../test/conformance/transport-networks.ts';
 import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
 import { onStore } from '../store/store.testing.ts';
-import { firstSuccess, inBackground, inParallel, inTimeSlices, within } from './timing.ts';
+import { firstSuccess, inBackground, inParallel, inTimeSlices, withTimeout } from './timing.ts';
 
 async function inTime<Result>(play: (clock: ProcessClock, time: VirtualTime) => Promise<Result>): Promise<Result> {
   const time = new VirtualTime();
@@ -52,13 +52,13 @@ describe('a deadline', () => {
       let ended = 0;
       const work = (tookMs: number) => time.sleep(tookMs).then(() => ++ended);
       const late = () => new Error('late');
-      expect(await within(clock, 10, work(5), late)).toBe(1);
-      await expect(within(clock, 10, work(20), late)).rejects.toThrow('late');
+      expect(await withTimeout(clock, 10, work(5), late)).toBe(1);
+      await expect(withTimeout(clock, 10, work(20), late)).rejects.toThrow('late');
       expect(ended).toBe(1);
       await time.sleep(20);
       expect(ended).toBe(2);
-      await expect(within(clock, 10, Promise.reject(new Error('own')), late)).rejects.toThrow('own');
-      await expect(within(clock, -5, work(1), late)).rejects.toThrow('late');
+      await expect(withTimeout(clock, 10, Promise.reject(new Error('own')), late)).rejects.toThrow('own');
+      await expect(withTimeout(clock, -5, work(1), late)).rejects.toThrow('late');
     }));
 });
 

@@ -17,7 +17,7 @@ export function yieldToOthers(clock: Pick<Clock, 'soon'>): Promise<void> {
  * Resolves with the result of `work`, or rejects with the error from `timeoutError` after `timeoutMs`. The work is not
  * cancelled.
  */
-export function within<Result>(
+export function withTimeout<Result>(
   clock: Clock,
   timeoutMs: number,
   work: Promise<Result>,
@@ -41,7 +41,7 @@ export function within<Result>(
 const POLL_MS = 50;
 
 /** Polls `isDone` until it is true, for at most `timeoutMs`. Returns its last result. */
-export async function isDoneWithin(clock: Clock, timeoutMs: number, isDone: () => boolean): Promise<boolean> {
+export async function pollUntil(clock: Clock, timeoutMs: number, isDone: () => boolean): Promise<boolean> {
   const deadlineMs = clock.monotonicMs() + timeoutMs;
   while (!isDone() && clock.monotonicMs() < deadlineMs) await sleep(clock, POLL_MS);
   return isDone();
@@ -95,7 +95,7 @@ export function firstSuccess<Result>(clock: Clock, attempts: readonly HedgedAtte
 }
 
 /** Pauses background work for as long as its last step took, which leaves half of the time to client requests. */
-export function restAfter(clock: Clock, startedAtMs: number): Promise<void> {
+export function pauseForElapsedTime(clock: Clock, startedAtMs: number): Promise<void> {
   const tookMs = clock.monotonicMs() - startedAtMs;
   return sleep(clock, Math.max(1, tookMs));
 }

@@ -6,7 +6,7 @@ import type { Deadline } from './deadline.ts';
 export interface QueuedRequest {
   readonly deadline: Deadline;
   /** The time left until the request's deadline when it arrived. */
-  readonly hadMs: number;
+  readonly leftOnArrivalMs: number;
 }
 
 /**
@@ -15,6 +15,9 @@ export interface QueuedRequest {
  * queue would otherwise keep serving only requests that are about to time out. Those requests fail, and meanwhile the
  * next ones age just as much.
  */
-export function hasWaitedTooLong({ deadline: { leftMs }, hadMs }: QueuedRequest, last: QueuedRequest): boolean {
-  return 3 * leftMs < hadMs && 2 * leftMs < last.deadline.leftMs;
+export function hasWaitedTooLong(
+  { deadline: { leftMs }, leftOnArrivalMs }: QueuedRequest,
+  last: QueuedRequest,
+): boolean {
+  return 3 * leftMs < leftOnArrivalMs && 2 * leftMs < last.deadline.leftMs;
 }

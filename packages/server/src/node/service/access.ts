@@ -2,7 +2,7 @@
 
 import type { Grant } from '@meridian/core/cluster/access/grants';
 import type { AccessDefinition } from '@meridian/core/cluster/definitions/access-definition';
-import { onAccess, type PermissionRules } from './permissions.ts';
+import { type PermissionRules, requiresAccessAdmin } from './permissions.ts';
 import type { Caller, RequestOptions } from './request.ts';
 
 /**
@@ -47,17 +47,18 @@ export interface AccessService {
 }
 
 /**
- * The permission that each call requires. `show` computes what the client gets, and `act` names the audit log entry.
+ * The permission that each call requires. `filterResult` computes what the client gets, and `auditAction` names the
+ * audit log entry.
  */
 export const ACCESS_PERMISSIONS: PermissionRules<AccessService> = {
-  grants: { show: (guard) => guard.grants },
-  tokens: onAccess(),
-  createToken: onAccess('create token'),
-  revokeToken: onAccess('revoke token'),
-  roles: onAccess(),
-  putRole: onAccess('set role'),
-  deleteRole: onAccess('delete role'),
-  restore: { ...onAccess(), act: 'restore roles and tokens' },
+  grants: { filterResult: (guard) => guard.grants },
+  tokens: requiresAccessAdmin(),
+  createToken: requiresAccessAdmin('create token'),
+  revokeToken: requiresAccessAdmin('revoke token'),
+  roles: requiresAccessAdmin(),
+  putRole: requiresAccessAdmin('set role'),
+  deleteRole: requiresAccessAdmin('delete role'),
+  restore: { ...requiresAccessAdmin(), auditAction: 'restore roles and tokens' },
 };
 
 /** An API token, without its secret. */

@@ -2,15 +2,15 @@
 
 import type { NamespaceId, NodeName, RegionName, StoreName } from '@meridian/core/base/ids';
 import type { BackedUpNamespace } from '@meridian/core/cluster/definitions/namespace-changes';
-import type { RegisterPast } from '@meridian/core/consensus/paxos/restored-requests';
+import type { RestoredMetadata } from '@meridian/core/consensus/paxos/restored-requests';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
-import type { BackupPlace } from '../../ports/backup-target.ts';
+import type { BackupDestination } from '../../ports/backup-target.ts';
 import type { NamespaceChange } from './namespaces.ts';
-import { onCluster, type PermissionRules } from './permissions.ts';
+import { type PermissionRules, requiresOnCluster } from './permissions.ts';
 import type { RequestOptions } from './request.ts';
 
 /** The target (storage location) to which a backup is written. */
-export interface BackupStart extends BackupPlace {
+export interface BackupRequest extends BackupDestination {
   /**
    * Declares that this cluster replaces the cluster of the same name that has used this backup location.
    * This cluster's backups then count as the latest there.
@@ -24,7 +24,7 @@ export interface BackupService {
    * same target that is already running continues.
    * @throws INVALID_BODY if the target cannot be used
    */
-  start(target: BackupStart, options: RequestOptions): Promise<BackupStatus>;
+  start(target: BackupRequest, options: RequestOptions): Promise<BackupStatus>;
   status(options: RequestOptions): Promise<BackupStatus>;
 }
 
@@ -55,10 +55,13 @@ export interface RestoreService {
   ): Promise<RestoreCounts>;
 }
 
-/** `act` names a call in the audit log, and `target` is the index of the argument that is logged with it. */
+/**
+ * `auditAction` names a call in the audit log, and `auditTargetIndex` is the index of the argument that is logged with
+ * it.
+ */
 export const RESTORE_PERMISSIONS: PermissionRules<RestoreService> = {
-  prepare: onCluster('admin', { act: 'restore namespace', target: 0 }),
-  write: onCluster('admin'),
+  prepare: requiresOnCluster('admin', { auditAction: 'restore namespace', auditTargetIndex: 0 }),
+  write: requiresOnCluster('admin'),
 };
 
 export interface RestoreWriteOptions {
@@ -79,7 +82,7 @@ export interface RestoredRecord {
    * If this is set, `values` may be empty, and `key` may be an internal key that stores a transaction's result for
    * retries.
    */
-  readonly past?: RegisterPast | undefined;
+  readonly past?: RestoredMetadata | undefined;
   /** For an eventual key with partial updates (such as increments): the writes already applied to its values. */
   readonly includes?: VersionVector | undefined;
 }
@@ -105,8 +108,8 @@ export interface RestoreCounts {
 }
 
 export const BACKUP_PERMISSIONS: PermissionRules<BackupService> = {
-  start: onCluster('admin', { act: 'start backup' }),
-  status: onCluster('admin'),
+  start: requiresOnCluster('admin', { auditAction: 'start backup' }),
+  status: requiresOnCluster('admin'),
 };
 
 export interface BackupStatus {

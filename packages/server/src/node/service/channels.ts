@@ -54,7 +54,7 @@ export interface Pattern {
   readonly kind: 'pattern';
   readonly name: string;
   /** The literal prefix that all matching channel names share. */
-  readonly start: string;
+  readonly prefix: string;
   /** Patterns with the same name must match the same channels, because their subscribers share one of these functions. */
   readonly matches: (channel: string) => boolean;
 }
@@ -103,7 +103,7 @@ function permissionKeyOf(name: string): string {
  */
 export function permissionsToSubscribe(namespace: string, topic: Topic): readonly RequiredPermission[] {
   if (topic.kind !== 'pattern') return [{ verb: 'read', namespace, key: permissionKeyOf(topic.name) }];
-  return (['list', 'read'] as const).map((verb) => ({ verb, namespace, prefix: permissionKeyOf(topic.start) }));
+  return (['list', 'read'] as const).map((verb) => ({ verb, namespace, prefix: permissionKeyOf(topic.prefix) }));
 }
 
 const PUBLISHING: PermissionRule = {
@@ -121,7 +121,7 @@ export const CHANNEL_PERMISSIONS: PermissionRules<ChannelService> = {
   },
   count: {
     check: (guard, caller, namespace: string, { names, start }: CountRequest) => {
-      guard.checkAnythingIn(namespace, caller);
+      guard.checkAnyPermissionIn(namespace, caller);
       if (!names) guard.check({ verb: 'list', namespace, prefix: permissionKeyOf(start) }, caller);
       for (const name of names ?? []) guard.check({ verb: 'read', namespace, key: permissionKeyOf(name) }, caller);
     },

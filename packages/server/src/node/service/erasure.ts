@@ -1,7 +1,7 @@
 // The service interface for erasure, which physically removes the data of deleted and expired keys from a node's store.
 
 import type { StoreName } from '@meridian/core/base/ids';
-import { type Guard, onCluster, type PermissionRules } from './permissions.ts';
+import { type Guard, type PermissionRules, requiresOnCluster } from './permissions.ts';
 import type { Caller } from './request.ts';
 
 /**
@@ -14,7 +14,7 @@ import type { Caller } from './request.ts';
 export type ErasureStep = 'remove' | 'erase';
 
 /** The data that an erasure could not remove from the store. */
-export interface Unerased {
+export interface UnerasedData {
   /** How many keys may hold values that no read returns, such as ledger values. */
   readonly keyCount: number;
   /** The first few of these keys. */
@@ -35,7 +35,7 @@ export interface ErasureStatus {
   /** Until when strong namespaces keep the results of requests with idempotency keys. These results can contain deleted values. */
   readonly answersUntilMs: number | null;
   /** Set once the `erase` step has scanned all rows. */
-  readonly unerased?: Unerased | undefined;
+  readonly unerased?: UnerasedData | undefined;
   /** Why the erasure failed. */
   readonly problem: string | null;
 }
@@ -48,14 +48,14 @@ export interface ErasureService {
 }
 
 export const ERASURE_PERMISSIONS: PermissionRules<ErasureService> = {
-  begin: onCluster('admin', { act: 'erase deleted keys' }),
-  status: { ...onCluster('monitor'), show: withPermittedNames },
+  begin: requiresOnCluster('admin', { auditAction: 'erase deleted keys' }),
+  status: { ...requiresOnCluster('monitor'), filterResult: withPermittedNames },
 };
 
 function withPermittedNames(guard: Guard, status: ErasureStatus): ErasureStatus {
   const { unerased } = status;
   if (!unerased) return status;
   const keys = unerased.keys.filter(({ namespace, key }) => guard.mayRead(namespace, key));
-  const restores = unerased.restores.filter((name) => guard.sees({ name }));
+  const restores = unerased.restores.filter((name) => guard.maySeeNamespace({ name }));
   return { ...status, unerased: { ...unerased, keys, restores } };
 }

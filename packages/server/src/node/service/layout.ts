@@ -4,8 +4,8 @@ import type { NodeName, StoreId, StoreName } from '@meridian/core/base/ids';
 import type { LayoutNode, PlacedRegion } from '@meridian/core/cluster/placement/layout';
 import type { LayoutPhase } from '@meridian/core/cluster/placement/layout-phases';
 import type { LayoutPlan } from '@meridian/core/cluster/placement/plan/layout-plan';
-import type { Size } from '@meridian/core/cluster/placement/plan/placement-groups';
-import { onCluster, type PermissionRules } from './permissions.ts';
+import type { DataSize } from '@meridian/core/cluster/placement/plan/placement-groups';
+import { type PermissionRules, requiresOnCluster } from './permissions.ts';
 import type { Caller, RequestOptions } from './request.ts';
 
 export interface LayoutService {
@@ -30,7 +30,7 @@ export interface LayoutService {
    * Lets this node serve although it has not reached any peer: with an empty store, or after the cluster was renamed.
    * @throws LAYOUT_CONFLICT if something else keeps the node from serving, such as peers that reject it
    */
-  startAlone(options: RequestOptions): Promise<LoneStart>;
+  startAlone(options: RequestOptions): Promise<StartAloneResult>;
   /**
    * Computes what a change to the layout `regions` would move, without changing anything. Without `regions`, it plans a layout that
    * balances the stores of each region.
@@ -54,21 +54,24 @@ export interface LayoutService {
   status(caller: Caller): LayoutChangeStatus;
 }
 
-/** `act` names a call in the audit log, and `target` is the index of the argument that is logged with it. */
+/**
+ * `auditAction` names a call in the audit log, and `auditTargetIndex` is the index of the argument that is logged with
+ * it.
+ */
 export const LAYOUT_PERMISSIONS: PermissionRules<LayoutService> = {
-  agreed: onCluster('monitor'),
-  status: onCluster('monitor'),
-  retire: onCluster('admin', { act: 'retire store', target: 0 }),
-  acceptLoss: onCluster('admin', { act: 'accept loss' }),
-  startAlone: onCluster('admin', { act: 'start alone' }),
+  agreed: requiresOnCluster('monitor'),
+  status: requiresOnCluster('monitor'),
+  retire: requiresOnCluster('admin', { auditAction: 'retire store', auditTargetIndex: 0 }),
+  acceptLoss: requiresOnCluster('admin', { auditAction: 'accept loss' }),
+  startAlone: requiresOnCluster('admin', { auditAction: 'start alone' }),
   // Planning changes nothing, but still requires `admin`: the result names all namespaces, and is expensive to compute.
-  plan: onCluster('admin'),
-  change: onCluster('admin', { act: 'change layout' }),
-  steer: onCluster('admin', { act: (action: string) => `${action} change of layout` }),
+  plan: requiresOnCluster('admin'),
+  change: requiresOnCluster('admin', { auditAction: 'change layout' }),
+  steer: requiresOnCluster('admin', { auditAction: (action: string) => `${action} change of layout` }),
 };
 
 /** The result of `startAlone`. */
-export interface LoneStart {
+export interface StartAloneResult {
   readonly node: NodeName;
   /** `false` if the node was serving already. */
   readonly wasWaiting: boolean;
@@ -129,9 +132,9 @@ export interface LayoutChangeStatus {
   readonly step: number;
   readonly steps: number;
   /** The keys and bytes that stores have received so far for their new key ranges. */
-  readonly copied: Size;
+  readonly copied: DataSize;
   /** The keys and bytes that the plan expected to be copied. `null` if there was no plan, or the change is being rolled back. */
-  readonly planned: Size | null;
+  readonly planned: DataSize | null;
   /** The stores that have not done their work in this phase. */
   readonly waitingFor: readonly { readonly store: StoreName; readonly reachable: boolean }[];
 }

@@ -3,8 +3,14 @@
 import type { DroppedNamespace } from '@meridian/core/cluster/definitions/namespace-definition';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { NamespaceChange } from '@meridian/core/cluster/placement/namespace-settings';
-import type { KeyWriteResult, SeenValue } from './key-values.ts';
-import { onCluster, onKey, onlyVisibleNamespaces, onNamespace, type PermissionRules } from './permissions.ts';
+import type { KeyWriteResult, ReturnedValue } from './key-values.ts';
+import {
+  onlyVisibleNamespaces,
+  type PermissionRules,
+  requiresNamespaceAdmin,
+  requiresOnCluster,
+  requiresOnKey,
+} from './permissions.ts';
 import type { Caller, RequestOptions } from './request.ts';
 
 export type { NamespaceChange };
@@ -34,16 +40,16 @@ export interface NamespaceService {
    */
   permitNonAtomic(
     name: string,
-    command: NonAtomic['command'],
+    command: NonAtomicCount['command'],
     obstacle: unknown,
     options: RequestOptions,
   ): void | Promise<void>;
   /** The commands that this node has allowed to run non-atomically since it started. */
-  nonAtomic(caller: Caller): readonly NonAtomic[];
+  nonAtomic(caller: Caller): readonly NonAtomicCount[];
 }
 
 /** How often one kind of Redis command has run non-atomically in one namespace. */
-export interface NonAtomic {
+export interface NonAtomicCount {
   readonly namespace: string;
   readonly command: 'multi' | 'mset' | 'del' | 'rename' | 'eval' | 'read';
   readonly count: number;
@@ -51,11 +57,11 @@ export interface NonAtomic {
 
 export const NAMESPACE_PERMISSIONS: PermissionRules<NamespaceService> = {
   all: onlyVisibleNamespaces,
-  find: { check: (guard, caller, name: string) => guard.checkAnythingIn(name, caller) },
-  create: onNamespace('set namespace'),
-  put: onNamespace('set namespace'),
-  permitNonAtomic: { check: (guard, caller, name: string) => guard.checkAnythingIn(name, caller) },
-  nonAtomic: onCluster('monitor'),
+  find: { check: (guard, caller, name: string) => guard.checkAnyPermissionIn(name, caller) },
+  create: requiresNamespaceAdmin('set namespace'),
+  put: requiresNamespaceAdmin('set namespace'),
+  permitNonAtomic: { check: (guard, caller, name: string) => guard.checkAnyPermissionIn(name, caller) },
+  nonAtomic: requiresOnCluster('monitor'),
 };
 
 export interface DropService {
@@ -75,10 +81,10 @@ export interface DropService {
 
 export const DROP_PERMISSIONS: PermissionRules<DropService> = {
   restorable: onlyVisibleNamespaces,
-  drop: onNamespace('drop namespace'),
-  purge: onNamespace('purge namespace'),
-  restore: onNamespace('restore namespace'),
-  replace: onNamespace('replace namespace'),
+  drop: requiresNamespaceAdmin('drop namespace'),
+  purge: requiresNamespaceAdmin('purge namespace'),
+  restore: requiresNamespaceAdmin('restore namespace'),
+  replace: requiresNamespaceAdmin('replace namespace'),
 };
 
 /** Gives access to the *ledger* of a key in a last-writer-wins namespace: the values that lost against a concurrent write. */
@@ -92,16 +98,16 @@ export interface LedgerService {
 }
 
 export const LEDGER_PERMISSIONS: PermissionRules<LedgerService> = {
-  list: onKey('read'),
+  list: requiresOnKey('read'),
   // Also requires `read`, because the result reveals whether the ledger has the value.
-  restore: onKey('read', 'write'),
+  restore: requiresOnKey('read', 'write'),
 };
 
 export interface LedgerItem {
   /** Identifies the value for `restore`. */
   readonly id: string;
   readonly key: string;
-  readonly value: SeenValue;
+  readonly value: ReturnedValue;
   /** When the value lost its conflict and moved to the ledger. */
   readonly hiddenAtMs: number;
 }

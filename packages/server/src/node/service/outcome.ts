@@ -1,18 +1,18 @@
 /** The result or error for one key of an operation whose keys succeed or fail independently. */
 export type Outcome<Result> = Result | Error;
 
-export function asFailure(thrown: unknown): Error {
+export function toError(thrown: unknown): Error {
   return thrown instanceof Error ? thrown : new Error(String(thrown));
 }
 
 /** Returns the result, or throws the failure. */
-export function resultOf<Result>(outcome: Outcome<Result> | undefined): Result {
+export function unwrapOutcome<Result>(outcome: Outcome<Result> | undefined): Result {
   if (outcome instanceof Error) throw outcome;
   return outcome as Result;
 }
 
 /** Maps items to results, and awaits the results that are promises. If there are no promises, returns or throws synchronously. */
-export function mapAll<Item, Result>(
+export function mapMaybeAsync<Item, Result>(
   items: readonly Item[],
   resultFor: (item: Item, at: number) => Result | Promise<Result>,
 ): readonly Result[] | Promise<readonly Result[]> {

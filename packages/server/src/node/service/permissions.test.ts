@@ -72,7 +72,7 @@ describe('a call on keys', () => {
     ['channels.publish', ['write'], { name: key }],
     ['channels.reach', ['write'], { name: key }],
     ['channels.subscribe', ['read'], { kind: 'channel', name: key }],
-    ['channels.subscribe', ['list', 'read'], { kind: 'pattern', name: 'a/*', start: 'a/' }],
+    ['channels.subscribe', ['list', 'read'], { kind: 'pattern', name: 'a/*', prefix: 'a/' }],
     ['channels.count', ['list'], { start: 'a/' }],
     ['channels.count', ['read'], { start: '', names: [key] }],
   ])('%s needs exactly %j on its keys (%#)', async (call, verbs, ...args) => {
@@ -115,9 +115,12 @@ describe('a call on keys', () => {
     ['delete', true],
   ] as const)('reserves a key for a reader that may also %s: %s', async (verb, reserves) => {
     const grants = inShop(['read', verb]);
-    const hasTurn = (_namespace: string, _key: string, { turn }: RequestOptions) => turn !== undefined;
+    const hasTurn = (_namespace: string, _key: string, { reservationName }: RequestOptions) =>
+      reservationName !== undefined;
     for (const call of ['keyValues.get', 'watches.readWhenChanged'] as const)
-      expect(await callWith(grants, call, ['shop', key, { ...CALLER, turn: 'mine' }], hasTurn)).toBe(reserves);
+      expect(await callWith(grants, call, ['shop', key, { ...CALLER, reservationName: 'mine' }], hasTurn)).toBe(
+        reserves,
+      );
     const args = ['shop', { operations: doing('get'), forUpdate: true }, CALLER];
     expect(await callWith(grants, 'transactions.run', args, (_namespace, asked) => asked)).toMatchObject({
       forUpdate: reserves,

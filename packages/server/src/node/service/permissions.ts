@@ -23,11 +23,11 @@ export interface PermissionRule {
    */
   readonly checkEach?: (guard: Guard, caller: Caller, namespace: never, item: never) => void;
   /** Filters the call's result, so that it contains only what the client may see. */
-  readonly show?: (guard: Guard, result: never) => unknown;
+  readonly filterResult?: (guard: Guard, result: never) => unknown;
   /** The name of the administrative action, if the call is such an action. It is logged with its outcome. */
-  readonly act?: string | ((...args: never[]) => string | undefined);
+  readonly auditAction?: string | ((...args: never[]) => string | undefined);
   /** The index of the argument that names the action's target, for the log. Without one, the target is the whole cluster. */
-  readonly target?: number;
+  readonly auditTargetIndex?: number;
 }
 
 /** The access rule for each call of an interface. A new call does not compile until it has one. */
@@ -69,36 +69,36 @@ export interface Guard {
    * Throws unless the client has at least one permission in the namespace.
    * @throws FORBIDDEN, UNAUTHENTICATED
    */
-  checkAnythingIn(namespace: string, caller: Caller): void;
+  checkAnyPermissionIn(namespace: string, caller: Caller): void;
   mayRead(namespace: string, key: string): boolean;
   /** Whether the client may write or delete this key. */
   mayChange(namespace: string, key: string): boolean;
   /** Whether the client may write or delete at least one key of the namespace. */
   mayChangeIn(namespace: string): boolean;
   /** Whether the client may learn that the namespace exists. */
-  sees(namespace: { readonly name: string }): boolean;
+  maySeeNamespace(namespace: { readonly name: string }): boolean;
 }
 
-export const forEverybody: PermissionRule = {};
+export const requiresNoPermission: PermissionRule = {};
 
 /** The rule for a call whose first arguments are a namespace and a key. It requires all `verbs` on that key. */
-export const onKey = (...verbs: readonly Verb[]): PermissionRule => ({
+export const requiresOnKey = (...verbs: readonly Verb[]): PermissionRule => ({
   check: (guard, caller, namespace: string, key: string) => {
     for (const verb of verbs) guard.check({ verb, namespace, key }, caller);
   },
 });
 
 /**
- * The rule for reading a key. A read can request a reservation of the key (the option `turn`), which blocks writers.
- * So that option is removed for a client that has no permission to write or delete the key.
+ * The rule for reading a key. A read can request a reservation of the key (the option `reservationName`), which blocks
+ * writers. So that option is removed for a client that has no permission to write or delete the key.
  */
-export const toReadKey: PermissionRule = {
-  ...onKey('read'),
+export const requiresKeyRead: PermissionRule = {
+  ...requiresOnKey('read'),
   // `given` holds the call's arguments: the namespace first, then the key, and the request options last.
   guardArguments: (guard, caller, ...given: unknown[]) =>
-    (caller as RequestOptions).turn === undefined || guard.mayChange(given[0] as string, given[1] as string)
+    (caller as RequestOptions).reservationName === undefined || guard.mayChange(given[0] as string, given[1] as string)
       ? given
-      : given.with(-1, { ...caller, turn: undefined }),
+      : given.with(-1, { ...caller, reservationName: undefined }),
 };
 
 /** Returns the options of a call on these keys, adding those that the client may not change as `readOnlyKeys`. */
@@ -112,21 +112,22 @@ export function withReadOnlyKeys(
   return readOnly.length === 0 ? caller : { ...caller, readOnlyKeys: [...new Set(readOnly)] };
 }
 
-/** The rule for administering the namespace in the first argument. `act` names the action in the audit log. */
-export const onNamespace = (act: string): PermissionRule => ({
+/** The rule for administering the namespace in the first argument. */
+export const requiresNamespaceAdmin = (auditAction: string): PermissionRule => ({
   check: (guard, caller, namespace: string) => guard.check({ verb: 'admin', namespace }, caller),
-  act,
-  target: 0,
+  auditAction,
+  auditTargetIndex: 0,
 });
 
 export const onlyVisibleNamespaces: PermissionRule = {
-  show: (guard, namespaces: readonly { readonly name: string }[]) => namespaces.filter((one) => guard.sees(one)),
+  filterResult: (guard, namespaces: readonly { readonly name: string }[]) =>
+    namespaces.filter((one) => guard.maySeeNamespace(one)),
 };
 
 /** The rule for a call that requires a cluster-wide permission. */
-export const onCluster = (
+export const requiresOnCluster = (
   verb: 'monitor' | 'admin',
-  auditFields: Pick<PermissionRule, 'act' | 'target'> = {},
+  auditFields: Pick<PermissionRule, 'auditAction' | 'auditTargetIndex'> = {},
 ): PermissionRule => ({
   check: (guard, caller) => guard.check({ verb }, caller),
   ...auditFields,
@@ -136,7 +137,7 @@ export const onCluster = (
  * The rule for managing tokens and roles. It is enforced even in access mode `log`: otherwise anybody could create a token that still
  * works once access control is enforced.
  */
-export const onAccess = (act?: string): PermissionRule => ({
+export const requiresAccessAdmin = (auditAction?: string): PermissionRule => ({
   check: (guard, caller) => guard.check({ verb: 'admin' }, caller, true),
-  ...(act === undefined ? {} : { act, target: 0 }),
+  ...(auditAction === undefined ? {} : { auditAction, auditTargetIndex: 0 }),
 });

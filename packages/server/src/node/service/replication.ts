@@ -1,7 +1,7 @@
 // The service interfaces for importing records, running anti-entropy, refilling a store and reading the change feed.
 
 import type { StoreId, StoreName } from '@meridian/core/base/ids';
-import { onCluster, type PermissionRules } from './permissions.ts';
+import { type PermissionRules, requiresOnCluster } from './permissions.ts';
 import type { Caller, RequestOptions } from './request.ts';
 
 export interface ImportService {
@@ -9,9 +9,12 @@ export interface ImportService {
   importRecords(records: readonly PortableRecord[], options: RequestOptions): Promise<ReplicateResult>;
 }
 
-/** Here and below, `act` names a call in the audit log, and `target` is the index of the argument logged with it. */
+/**
+ * Here and below, `auditAction` names a call in the audit log, and `auditTargetIndex` is the index of the argument
+ * logged with it.
+ */
 export const IMPORT_PERMISSIONS: PermissionRules<ImportService> = {
-  importRecords: onCluster('admin', { act: 'import records' }),
+  importRecords: requiresOnCluster('admin', { auditAction: 'import records' }),
 };
 
 export interface ComparisonService {
@@ -24,7 +27,7 @@ export interface ComparisonService {
 }
 
 export const COMPARISON_PERMISSIONS: PermissionRules<ComparisonService> = {
-  compareRegions: onCluster('admin', { act: 'compare regions', target: 1 }),
+  compareRegions: requiresOnCluster('admin', { auditAction: 'compare regions', auditTargetIndex: 1 }),
 };
 
 export interface RefillService {
@@ -41,7 +44,7 @@ export interface StartedRefill {
 }
 
 export const REFILL_PERMISSIONS: PermissionRules<RefillService> = {
-  start: onCluster('admin', { act: 'refill store', target: 0 }),
+  start: requiresOnCluster('admin', { auditAction: 'refill store', auditTargetIndex: 0 }),
 };
 
 export interface ChangeService {
@@ -50,7 +53,7 @@ export interface ChangeService {
 }
 
 export const CHANGE_PERMISSIONS: PermissionRules<ChangeService> = {
-  after: onCluster('admin'),
+  after: requiresOnCluster('admin'),
 };
 
 /** A record in the JSON form of `/replicate/`. */

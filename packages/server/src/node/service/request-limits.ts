@@ -5,14 +5,14 @@ import type { ClientIdentity } from './service.ts';
 /**
  * The rate limits on clients. A front end consults them before it does any work for a request.
  *
- * `countAddress` and `countClient` charge `count` requests. If that would exceed the limit, they charge nothing and return the limit.
- * `alreadyCharged` says how many of these requests were charged already: a batch is charged as one request before its
- * size is known.
+ * `chargeAddress` and `chargeClient` charge `count` requests. If that would exceed the limit, they charge nothing and
+ * return the limit. `alreadyCharged` says how many of these requests were charged already: a batch is charged as one
+ * request before its size is known.
  */
 export interface RequestLimits {
   /** Charges requests to the IP address that they come from. */
-  countAddress(address: string, count: number, alreadyCharged?: number): LimitReached | undefined;
-  countClient(client: ClientIdentity, count: number, alreadyCharged?: number): LimitReached | undefined;
+  chargeAddress(address: string, count: number, alreadyCharged?: number): LimitReached | undefined;
+  chargeClient(client: ClientIdentity, count: number, alreadyCharged?: number): LimitReached | undefined;
   /** Logs the rejection, and returns the error for the client. */
   reject(reached: LimitReached, caller: Caller): MeridianError;
 }

@@ -5,7 +5,7 @@ import { RequestTrace } from './request-trace.ts';
 describe('the trace of a request', () => {
   it('shows a disk that has not responded until the end', () => {
     const trace = new RequestTrace();
-    trace.follow(undefined, new Promise(() => {}), { monotonicMs: () => 5 });
+    trace.recordWaitFor(undefined, new Promise(() => {}), { monotonicMs: () => 5 });
     expect(trace.end(90)).toMatchObject([{ name: 'disk', startMs: 5, endMs: 90 }]);
   });
 

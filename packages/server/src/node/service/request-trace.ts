@@ -39,7 +39,7 @@ export class RequestTrace {
   }
 
   /** Records a wait that lasts until `work` settles, or the request ends. */
-  follow(peer: CalledPeer | undefined, work: Promise<unknown>, clock: Pick<Clock, 'monotonicMs'>): void {
+  recordWaitFor(peer: CalledPeer | undefined, work: Promise<unknown>, clock: Pick<Clock, 'monotonicMs'>): void {
     const wait = { peer, startMs: clock.monotonicMs(), endMs: Number.POSITIVE_INFINITY };
     this.#unfinished.add(wait);
     const end = (): void => {

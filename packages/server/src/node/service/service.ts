@@ -96,7 +96,7 @@ export interface ServiceAccess {
   /** The service for requests that need no credentials. It rejects every call that requires a permission. */
   readonly publicService: Service;
   /** Logs that a request was rejected because of its credentials, and returns the error for the client. */
-  refuse(identity: Identity, caller: Caller): MeridianError;
+  rejectCredentials(identity: Identity, caller: Caller): MeridianError;
   /** Logs the number of rejected requests that were too many to log individually. Call this when the node stops. */
   stop(): void;
 }

@@ -5,9 +5,9 @@ import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import {
   type KeyOperationResult,
   type KeyReadResult,
-  type Updated,
+  requiredVerbs,
   type UpdateMutation,
-  verbsFor,
+  type UpdaterDecision,
 } from './key-values.ts';
 import type { Outcome } from './outcome.ts';
 import { type PermissionRules, withReadOnlyKeys } from './permissions.ts';
@@ -46,7 +46,7 @@ export interface SeveralKeysService {
    */
   update<Result>(
     namespace: string,
-    keys: UpdatedKeys,
+    keys: KeysToUpdate,
     updater: KeysUpdater<Result>,
     options: RequestOptions,
   ): Promise<Result>;
@@ -67,7 +67,7 @@ export interface StepOperation {
   readonly action: 'get' | UpdateMutation;
 }
 
-export interface UpdatedKeys {
+export interface KeysToUpdate {
   readonly read: readonly string[];
   /** Further keys, which the update may replace without reading them. */
   readonly replaced?: readonly string[] | undefined;
@@ -85,7 +85,7 @@ export interface KeysUpdater<Result> {
     readResults: readonly KeyReadResult[],
     namespace: Namespace,
     isOptimistic?: boolean,
-  ) => Promise<KeysUpdated<Result>>;
+  ) => Promise<KeysUpdaterDecision<Result>>;
 }
 
 /**
@@ -94,24 +94,24 @@ export interface KeysUpdater<Result> {
  */
 export class OptimisticReadDeclined extends Error {}
 
-export interface KeysUpdated<Result> {
+export interface KeysUpdaterDecision<Result> {
   readonly result: Result;
   /** At most one per key. */
-  readonly writes: readonly KeyUpdated[];
+  readonly writes: readonly KeyUpdateWrite[];
 }
 
 /** What an update writes to one key: a mutation, edits, or both. */
-export type KeyUpdated = { readonly key: string } & Omit<Updated<unknown>, 'result'>;
+export type KeyUpdateWrite = { readonly key: string } & Omit<UpdaterDecision<unknown>, 'result'>;
 
 /** Why keys cannot be used in one step: they are too many or too large, or this node's store lacks some of them. */
-export type Obstacle = 'size' | 'placement';
+export type AtomicityObstacle = 'size' | 'placement';
 
 const ERROR_CODES = { size: 'VALUE_TOO_LARGE', placement: 'INVALID_PARAMETER' } as const;
 
 export class NotAtomic extends MeridianError {
-  readonly obstacle: Obstacle;
+  readonly obstacle: AtomicityObstacle;
 
-  constructor(obstacle: Obstacle, why: string) {
+  constructor(obstacle: AtomicityObstacle, why: string) {
     super(ERROR_CODES[obstacle], why);
     this.obstacle = obstacle;
   }
@@ -125,7 +125,7 @@ export function stepTooLarge(): NotAtomic {
 }
 
 /** @throws NotAtomic if a step has read more than `STEP_BYTES_MAX` */
-export function ensureStepBytes(bytes: number): void {
+export function checkStepBytesLimit(bytes: number): void {
   if (bytes > STEP_BYTES_MAX) throw stepTooLarge();
 }
 
@@ -133,15 +133,15 @@ export function ensureStepBytes(bytes: number): void {
 export const SEVERAL_KEYS_PERMISSIONS: PermissionRules<SeveralKeysService> = {
   get: {
     check: (guard, caller, namespace: string, keys: readonly string[]) => {
-      guard.checkAnythingIn(namespace, caller);
+      guard.checkAnyPermissionIn(namespace, caller);
       for (const key of keys) guard.check({ verb: 'read', namespace, key }, caller);
     },
   },
   commit: {
     check: (guard, caller, namespace: string, operations: readonly StepOperation[]) => {
-      guard.checkAnythingIn(namespace, caller);
+      guard.checkAnyPermissionIn(namespace, caller);
       for (const operation of operations)
-        for (const verb of verbsFor(operation)) guard.check({ verb, namespace, key: operation.key }, caller);
+        for (const verb of requiredVerbs(operation)) guard.check({ verb, namespace, key: operation.key }, caller);
     },
     guardArguments: (guard, caller, namespace: string, operations: readonly StepOperation[]) => {
       const keys = operations.map(({ key }) => key);
@@ -150,12 +150,12 @@ export const SEVERAL_KEYS_PERMISSIONS: PermissionRules<SeveralKeysService> = {
   },
   // Which keys an update writes is known only once `decide` has returned, so those permissions are checked then.
   update: {
-    check: (guard, caller, namespace: string, { read, replaced = [] }: UpdatedKeys) => {
-      guard.checkAnythingIn(namespace, caller);
+    check: (guard, caller, namespace: string, { read, replaced = [] }: KeysToUpdate) => {
+      guard.checkAnyPermissionIn(namespace, caller);
       for (const key of read) guard.check({ verb: 'read', namespace, key }, caller);
       for (const key of replaced) guard.check({ verb: 'write', namespace, key }, caller);
     },
-    guardArguments: (guard, caller, namespace: string, keys: UpdatedKeys, updater: KeysUpdater<unknown>) => {
+    guardArguments: (guard, caller, namespace: string, keys: KeysToUpdate, updater: KeysUpdater<unknown>) => {
       const decide: KeysUpdater<unknown>['decide'] = async (...args) => {
         const updated = await updater.decide(...args);
         for (const { key, mutation, edits = [] } of updated.writes) {

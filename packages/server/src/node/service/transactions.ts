@@ -1,7 +1,7 @@
 // The service interface for transactions in strong namespaces, and the permissions that they require.
 
 import { type Figures, MeridianError } from '@meridian/core/base/errors';
-import { type KeyOperation, type KeyOperationResult, verbsFor } from './key-values.ts';
+import { type KeyOperation, type KeyOperationResult, requiredVerbs } from './key-values.ts';
 import { type PermissionRules, withReadOnlyKeys } from './permissions.ts';
 import type { RequestOptions } from './request.ts';
 
@@ -25,9 +25,9 @@ export interface TransactionResult {
   /** Whether the transaction had already been applied, under the same idempotency key. */
   readonly isRepeat: boolean;
   /** Whether the keys are reserved: other transactions on them wait briefly for the next transaction with the same idempotency key. */
-  readonly hasTurn: boolean;
+  readonly hasReservation: boolean;
   /** Whether the read was optimistic, so that its value may be stale. See `RequestOptions.allowsOptimisticRead`. */
-  readonly isGuess: boolean;
+  readonly isOptimistic: boolean;
 }
 
 export interface FailedOperation {
@@ -49,9 +49,9 @@ export class TransactionFailed extends MeridianError {
 export const TRANSACTION_PERMISSIONS: PermissionRules<TransactionService> = {
   run: {
     check: (guard, caller, namespace: string, { operations }: RequestedTransaction) => {
-      guard.checkAnythingIn(namespace, caller);
+      guard.checkAnyPermissionIn(namespace, caller);
       for (const operation of operations)
-        for (const verb of verbsFor(operation)) guard.check({ verb, namespace, key: operation.key }, caller);
+        for (const verb of requiredVerbs(operation)) guard.check({ verb, namespace, key: operation.key }, caller);
     },
     // A read with `forUpdate` obtains Paxos promises for its commit, which can delay other writers. So the flag is
     // ignored for a client that has no permission to write or delete.

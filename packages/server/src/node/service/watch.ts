@@ -2,8 +2,8 @@
 
 import type { ResetReason } from '@meridian/core/replication/watch/checkpoint';
 import type { WatchScope } from '@meridian/core/replication/watch/scope';
-import type { KeyReadResult, SeenValue } from './key-values.ts';
-import { type PermissionRules, type RequiredPermission, toReadKey } from './permissions.ts';
+import type { KeyReadResult, ReturnedValue } from './key-values.ts';
+import { type PermissionRules, type RequiredPermission, requiresKeyRead } from './permissions.ts';
 import type { RequestOptions } from './request.ts';
 
 export interface WatchService {
@@ -14,7 +14,12 @@ export interface WatchService {
    */
   open(namespace: string, request: WatchRequest, sink: WatchSink, options: RequestOptions): Promise<Watch>;
   /** A long poll: reads a key repeatedly, until the result is new to the client or the wait times out. Returns the latest result. */
-  readWhenChanged(namespace: string, key: string, poll: ReadWait, options: RequestOptions): Promise<LongPollResult>;
+  readWhenChanged(
+    namespace: string,
+    key: string,
+    poll: LongPollOptions,
+    options: RequestOptions,
+  ): Promise<LongPollResult>;
 }
 
 export interface WatchRequest {
@@ -28,7 +33,7 @@ export interface WatchRequest {
    * Set by a client that is looking for a better connected node than its current one. With 0.5, the watch is rejected
    * unless this node can reach more than half of the namespace's replicas.
    */
-  readonly reachAbove?: number | undefined;
+  readonly reachableFractionAbove?: number | undefined;
 }
 
 export interface Watch {
@@ -60,19 +65,19 @@ export interface WatchSink {
 }
 
 /** How long a long poll waits, and what ends the wait. */
-export interface ReadWait {
+export interface LongPollOptions {
   readonly waitMs: number;
   /** The ETags of the versions that the client has. An older result never counts as new. */
-  readonly tags?: readonly string[] | undefined;
+  readonly knownEtags?: readonly string[] | undefined;
   /** Whether a result differs from what the client has, and so ends the wait. */
-  readonly isNews: (result: KeyReadResult) => boolean;
+  readonly isNewToClient: (result: KeyReadResult) => boolean;
   readonly reidentify: Reidentify;
   /** Resolves if the wait must end early, because the client has disconnected or the node is stopping. */
   readonly ended: Promise<void>;
 }
 
 export interface LongPollResult extends KeyReadResult {
-  /** The replica has not caught up with one of the client's `tags`. The client must not get these values. */
+  /** The replica has not caught up with one of the client's `knownEtags`. The client must not get these values. */
   readonly isBehind?: true;
 }
 
@@ -89,13 +94,13 @@ interface KeyEventBase {
   readonly key: string;
   readonly context: string;
   /** The context for a client that may only list the key. Unlike `context`, it reveals no counter values. */
-  readonly bareContext: string;
+  readonly listOnlyContext: string;
   /** Only strong namespaces have versions. */
   readonly version: number | undefined;
 }
 
 export type KeyEvent =
-  | (KeyEventBase & { readonly type: 'put'; readonly values: readonly SeenValue[] })
+  | (KeyEventBase & { readonly type: 'put'; readonly values: readonly ReturnedValue[] })
   | (KeyEventBase & { readonly type: 'delete'; readonly isExpired: boolean });
 
 export type WatchEvent =
@@ -124,5 +129,5 @@ export const WATCH_PERMISSIONS: PermissionRules<WatchService> = {
       for (const permission of permissionsToWatch(namespace, request)) guard.check(permission, caller);
     },
   },
-  readWhenChanged: toReadKey,
+  readWhenChanged: requiresKeyRead,
 };

@@ -3,7 +3,7 @@
 import type { NodeName, RegionName, StoreId, StoreName } from '@meridian/core/base/ids';
 import type { NodeStatus } from '@meridian/core/cluster/node-status';
 import type { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
-import type { AlertNews } from '../../ports/alerts.ts';
+import type { AlertGossip } from '../../ports/alerts.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Hashes } from '../../ports/hash.ts';
 import type { Log } from '../../ports/log.ts';
@@ -16,7 +16,7 @@ import type { Membership } from '../cluster/membership.ts';
 import type { Unstreamed } from '../cluster/peer.ts';
 import type { Peers } from '../cluster/peers.ts';
 import type { Rejections } from '../cluster/rejections.ts';
-import type { sharedCallsOf } from '../cluster/shared-calls.ts';
+import type { createSharedCalls } from '../cluster/shared-calls.ts';
 import type { Upgrade } from '../cluster/upgrade.ts';
 import type { Links } from '../links/links.ts';
 import type { RequestLimiter } from '../rate-limits/request-limits.ts';
@@ -30,7 +30,7 @@ import type { NamespaceQuotas } from './chunks/namespace-quotas.ts';
 import type { StoreChunks } from './chunks/store-chunks.ts';
 import type { AppliedSequences } from './freshness/applied-sequences.ts';
 import type { CatchUp } from './freshness/catch-up.ts';
-import type { SplitStore } from './identity/split-store.ts';
+import type { DatabaseMismatchDetector } from './identity/split-store.ts';
 import type { LocalStore } from './local-store.ts';
 import type { IncompleteStores } from './losses/incomplete-stores.ts';
 import type { Losses } from './losses/losses.ts';
@@ -66,7 +66,7 @@ export interface NodeMetrics {
   readRepairs: number;
   writesAcknowledged: number;
   /** Writes that were forwarded to another node. */
-  writesPassedOn: number;
+  writesForwarded: number;
   conflicts: number;
   outcomesUnknown: number;
   storesReplaced: number;
@@ -112,7 +112,7 @@ export interface NodeContext {
   /** Keeps a store that started empty from serving until it has contacted its cluster. */
   readonly emptyStart: EmptyStart;
   /** Detects that the nodes of one shared store use different databases. */
-  readonly splitStore: SplitStore;
+  readonly splitStore: DatabaseMismatchDetector;
   /** Tracks whether this store still lacks writes that were made while its node was down or partitioned. */
   readonly catchUp: CatchUp;
   readonly peers: Peers;
@@ -122,7 +122,7 @@ export interface NodeContext {
   readonly links: Links;
   readonly calls: Calls;
   /** Batches the calls of several requests to the same peer into one call. */
-  readonly sharedCalls: ReturnType<typeof sharedCallsOf>;
+  readonly sharedCalls: ReturnType<typeof createSharedCalls>;
   /** Tracks a rolling upgrade, and whether features that the previous release lacks may be used yet. */
   readonly upgrade: Upgrade;
   /** The rate limits on clients. `undefined` if none are configured. */
@@ -141,7 +141,7 @@ export interface NodeContext {
   readonly log: Log;
   readonly metrics: NodeMetrics;
   /** Shares the state of alerts with peers. `undefined` if the cluster file configures no alert receiver. */
-  readonly alertNews: AlertNews | undefined;
+  readonly alertGossip: AlertGossip | undefined;
   /** Lists problems of the adapters for operators, such as a certificate that is about to expire. One phrase each. */
   readonly adapterProblems: () => readonly string[];
   readonly backupWarnings: () => readonly string[];
@@ -149,7 +149,7 @@ export interface NodeContext {
   readonly cacheProblem: (() => string | undefined) | undefined;
   readonly processLoad: (() => ProcessLoad) | undefined;
   /** Whether stores may differ in a way that no replication stream fixes. For example, an import needs anti-entropy. */
-  readonly unstreamed: () => Unstreamed;
+  readonly unstreamedDifferences: () => Unstreamed;
   /** What this node may do, and the reasons for any restriction. Always current, and reading it has no side effects. */
   readonly status: NodeStatus;
   /**
@@ -158,7 +158,7 @@ export interface NodeContext {
    * writes, or has a new id. If no peer has responded since the node started, the call makes the store take a new id.
    * To check without that side effect, use `status`.
    */
-  readonly askToWrite: () => Promise<void> | undefined;
+  readonly waitUntilWritable: () => Promise<void> | undefined;
 }
 
 /** The members needed to find the replicas of a key, and to distinguish this node's store from its peers' stores. */
@@ -174,7 +174,7 @@ export function newMetrics(): NodeMetrics {
     readsByLease: 0,
     readRepairs: 0,
     writesAcknowledged: 0,
-    writesPassedOn: 0,
+    writesForwarded: 0,
     conflicts: 0,
     outcomesUnknown: 0,
     storesReplaced: 0,

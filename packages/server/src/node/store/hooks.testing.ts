@@ -4,7 +4,7 @@ import type { LocalStoreHooks } from './local-store.ts';
 export const HOOKS_OF_LONE_STORE: LocalStoreHooks = {
   monotonicMs: () => 0,
   mayVote: () => true,
-  isCopying: () => false,
+  isBootstrapCopying: () => false,
   isIncomplete: () => false,
   deltasFromBytes: Number.POSITIVE_INFINITY,
   onConflicts: () => undefined,

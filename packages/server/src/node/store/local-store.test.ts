@@ -58,7 +58,7 @@ describe('a local store', () => {
       byId: () => ({ quotaBytes: 9_999 }),
       holders: () => Array(replicas),
       isHeldHere: (key) => key === KEY,
-      isArriving: () => false,
+      mayLackAfterLayoutChange: () => false,
     });
     return new LocalStore(store, catalog, clock, NO_COMPRESSION, { ...HOOKS_OF_LONE_STORE, ...hooks });
   }
@@ -76,10 +76,10 @@ describe('a local store', () => {
       const local = localAt(alone);
       const givenUp = { ...putOf(WRITE_BYTES_PENDING_MAX), permit: { leftMs: () => 0, end: () => {} } };
       const codes = [givenUp, putOf(SMALL_BYTES + 1), putOf(SMALL_BYTES)].map((write) =>
-        codeOf(local.writeTogether([write])),
+        codeOf(local.writeAtomically([write])),
       );
       expect(await Promise.all(codes)).toEqual(['REPLICA_UNAVAILABLE', 'RATE_LIMITED', 'no error']);
-      expect(await codeOf(local.writeTogether([putOf(SMALL_BYTES + 1)]))).toBe('no error');
+      expect(await codeOf(local.writeAtomically([putOf(SMALL_BYTES + 1)]))).toBe('no error');
     }));
 
   it.each([
@@ -91,7 +91,7 @@ describe('a local store', () => {
       const corrupt: RecordKey[] = [];
       await putRow(alone.store, KEY, Uint8Array.of(255));
       expect(
-        await codeOf(localAt(alone, { onCorrupt: (key) => corrupt.push(key) }, replicas).writeTogether([write])),
+        await codeOf(localAt(alone, { onCorrupt: (key) => corrupt.push(key) }, replicas).writeAtomically([write])),
       ).toBe(code);
       expect(corrupt).toEqual([KEY]);
     }),
@@ -114,7 +114,8 @@ describe('a local store', () => {
       Object.assign(alone.store, { onRowChanges: undefined });
       const growth: number[] = [];
       const local = localAt(alone, { onGrowth: ({ bytes }) => growth.push(bytes) });
-      for (const write of [putOf(1_000), putOf(3_000), writeOf({ kind: 'delete' })]) await local.writeTogether([write]);
+      for (const write of [putOf(1_000), putOf(3_000), writeOf({ kind: 'delete' })])
+        await local.writeAtomically([write]);
       expect(growth.map((bytes) => Math.round(bytes / 1_000))).toEqual([1, 2, -3]);
       expect(growth.reduce((sum, bytes) => sum + bytes)).toBe(0);
     }));
@@ -130,7 +131,7 @@ describe('a local store', () => {
         );
         expect(local.isFull).toBe(true);
       }
-      await local.tryWriting();
+      await local.makeTestWrite();
       expect(local.isFull).toBe(false);
     }));
 });

@@ -7,7 +7,7 @@ it.each([
   ['the highest sequence as of the oldest report', 'us.a', [[9, 10]]],
   ['nothing while one of them has another store id', 'us.b', []],
 ])('the other nodes of a store vouch for %s', (_title, storeId, told) => {
-  const othersReached = vi.fn();
+  const recordOthersSequence = vi.fn();
   const others = [
     { storeId: 'us.a', sequence: 9, reportedAtMs: 10 },
     { storeId, sequence: 7, reportedAtMs: 20 },
@@ -15,11 +15,11 @@ it.each([
   reportOthersProgress(
     stub({
       clock: manualClock(30),
-      peers: { sharingStore: () => others },
-      store: { id: 'us.a', shared: { othersReached } },
+      peers: { nodesSharingOwnStore: () => others },
+      store: { id: 'us.a', shared: { recordOthersSequence } },
     }),
   );
-  expect(othersReached.mock.calls).toEqual(told);
+  expect(recordOthersSequence.mock.calls).toEqual(told);
 });
 
 it.each([
@@ -30,15 +30,15 @@ it.each([
   async (failures, latest) => {
     const onReconnected = vi.fn();
     const others = [
-      { isUp: true, upAtMs: 0 },
-      { isUp: false, upAtMs: -Infinity },
+      { isUp: true, connectedAtMs: 0 },
+      { isUp: false, connectedAtMs: -Infinity },
     ];
     let asked = 0;
     const call = async () => (asked++ < failures ? Promise.reject(new CallFailed('lost', true)) : ['us.a', 4, 'last']);
     shareCommits(
       stub({
         calls: { call },
-        peers: { sharingStore: () => others },
+        peers: { nodesSharingOwnStore: () => others },
         store: { shared: { onChange: vi.fn(), onReconnected } },
       }),
     );

@@ -9,7 +9,7 @@ import { COMMITTED, type Committed, type Request } from '@meridian/core/protocol
 import type { CommitNotice, StoredRow, TransactionRef } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from './context.ts';
-import { followTimelineIn, timelineFields } from './shared-timelines.ts';
+import { followReportedTimeline, timelineFields } from './shared-timelines.ts';
 
 type Dependencies = Pick<NodeContext, 'appliedSequences' | 'calls' | 'clock' | 'links' | 'peers' | 'store'>;
 
@@ -36,7 +36,9 @@ export function shareCommits(context: Dependencies): void {
  * lost commits. Nodes that were never connected are skipped, so that a node can start alone.
  */
 function askForLatest(context: Dependencies): Promise<readonly (TransactionRef | undefined)[]> {
-  const everConnected = context.peers.sharingStore().filter(({ upAtMs }) => Number.isFinite(upAtMs));
+  const everConnected = context.peers
+    .nodesSharingOwnStore()
+    .filter(({ connectedAtMs }) => Number.isFinite(connectedAtMs));
   return Promise.all(everConnected.map((peer) => fetchLatestTransaction(context, peer)));
 }
 
@@ -67,9 +69,13 @@ async function fetchLatestTransaction(
  * Responds to another node of this shared store with the latest database transaction that this node knows.
  * @throws REPLICA_UNAVAILABLE if this node shares its store with no other
  */
-export async function handleLatest(context: Dependencies, from: NodeName, request: Request): Promise<LatestResult> {
-  followTimelineIn(context, from, request);
-  const latest = context.store.shared?.latest;
+export async function handleLatestTransactionCall(
+  context: Dependencies,
+  from: NodeName,
+  request: Request,
+): Promise<LatestResult> {
+  followReportedTimeline(context, from, request);
+  const latest = context.store.shared?.latestTransaction;
   if (!latest)
     throw new MeridianError(
       'REPLICA_UNAVAILABLE',
@@ -79,7 +85,7 @@ export async function handleLatest(context: Dependencies, from: NodeName, reques
 }
 
 function sendCommit(context: Dependencies, { store, from, upTo, rows, changesState, transaction }: CommitNotice): void {
-  const otherNodes = context.peers.sharingStore();
+  const otherNodes = context.peers.nodesSharingOwnStore();
   if (otherNodes.length === 0) return;
   const entries = rows?.map(({ key, sequence, record }) => [key, sequence, record] as const) ?? null;
   // `before` names the previous database transaction, by which the receiver detects a missed commit.
@@ -100,7 +106,7 @@ export function onCommitted(
   const { shared } = context.store;
   if (!shared) return;
   const rows = entries?.map(([key, sequence, record]): StoredRow => ({ key, sequence, record }));
-  shared.notice({ store, from, upTo, rows, changesState, transaction: { version, name, before } });
+  shared.applyCommitNotice({ store, from, upTo, rows, changesState, transaction: { version, name, before } });
   if (!changesState) return;
   // Reload the store's state and wake waiting sessions. They may be waiting for claims, which can advance without any row changing.
   shared.refresh().then(
@@ -116,10 +122,10 @@ export function onCommitted(
 export function reportOthersProgress({ peers, store, clock }: Dependencies): void {
   let highestSequence = NO_SEQUENCE;
   let asOfMs = clock.monotonicMs();
-  for (const { storeId, sequence, reportedAtMs } of peers.sharingStore()) {
+  for (const { storeId, sequence, reportedAtMs } of peers.nodesSharingOwnStore()) {
     if (storeId !== store.id) return;
     if (sequence > highestSequence) highestSequence = sequence;
     asOfMs = Math.min(asOfMs, reportedAtMs);
   }
-  store.shared?.othersReached(highestSequence, asOfMs);
+  store.shared?.recordOthersSequence(highestSequence, asOfMs);
 }

@@ -11,7 +11,7 @@ import {
 import { describe, expect, it, vi } from 'vitest';
 import type { Process } from '../../../../../test/simulation/cluster/member.ts';
 import { SimulatedServer } from '../../../../../test/simulation/ports/simulated-database.ts';
-import { type Shared, StoreFullError } from '../../ports/store.ts';
+import { type SharedStoreAccess, StoreFullError } from '../../ports/store.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster } from '../cluster.testing.ts';
 import type { RequestOptions } from '../service/request.ts';
 
@@ -177,7 +177,7 @@ describe('two nodes on one store', () => {
       cluster.crash('eu-2');
       await cluster.start('eu-2');
       const { store } = cluster.member('eu-2').process as Process;
-      const shared = store.shared as Shared;
+      const shared = store.shared as SharedStoreAccess;
       const refresh = shared.refresh.bind(shared);
       vi.spyOn(shared, 'refresh').mockImplementation(async () => {
         await refresh();

@@ -4,7 +4,7 @@ import { PONG, type Pong } from '@meridian/core/protocol/messages';
 import { expect, it, vi } from 'vitest';
 import { manualClock, stub } from './context.testing.ts';
 import type { NodeContext } from './context.ts';
-import { abandonUnusedTimeline, followTimelineIn, timelineFields } from './shared-timelines.ts';
+import { abandonUnusedTimeline, followReportedTimeline, timelineFields } from './shared-timelines.ts';
 
 function node({ system = 'a', number = 2, isUnused = true, connectedAtMs = 0, learnedAtMs = 50, isLive = true }) {
   const timeline = { system, number, seenAtMs: 0 };
@@ -13,7 +13,7 @@ function node({ system = 'a', number = 2, isUnused = true, connectedAtMs = 0, le
   const peer = {};
   const context = stub<NodeContext>({
     clock: manualClock(100),
-    peers: { get: () => peer, sharingStore: () => [peer], isLive: () => isLive },
+    peers: { get: () => peer, nodesSharingOwnStore: () => [peer], isLive: () => isLive },
     store: { shared: { timeline, unusedTimeline, followTimeline } },
   });
   return { context, abandon, followTimeline };
@@ -32,19 +32,19 @@ it.each([
 ])('a node has not used a promoted server, and %s', (_what, own, other, outcome) => {
   const { context, abandon, followTimeline } = node(own);
   for (const sender of [node({}), node(other)])
-    followTimelineIn(context, 'us-2' as NodeName, withExtras<Pong>([PONG, 0], timelineFields(sender.context)));
+    followReportedTimeline(context, 'us-2' as NodeName, withExtras<Pong>([PONG, 0], timelineFields(sender.context)));
   abandonUnusedTimeline(context);
   expect({ returns: abandon.mock.calls.length, follows: followTimeline.mock.calls.length }).toEqual(outcome);
 });
 
 it('a node that has used its timeline follows a newer one, and never returns', () => {
   const { context, followTimeline } = node({ isUnused: false });
-  followTimelineIn(context, 'us-2' as NodeName, [PONG, 0] as unknown as Pong);
-  followTimelineIn(
+  followReportedTimeline(context, 'us-2' as NodeName, [PONG, 0] as unknown as Pong);
+  followReportedTimeline(
     context,
     'us-2' as NodeName,
     withExtras<Pong>([PONG, 0], timelineFields(node({ number: 3 }).context)),
   );
   expect(followTimeline.mock.calls).toEqual([[{ system: 'a', number: 3, seenAtMs: 0 }]]);
-  expect(() => abandonUnusedTimeline(stub({ peers: { sharingStore: () => [] }, store: {} }))).not.toThrow();
+  expect(() => abandonUnusedTimeline(stub({ peers: { nodesSharingOwnStore: () => [] }, store: {} }))).not.toThrow();
 });

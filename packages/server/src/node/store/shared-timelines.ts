@@ -10,7 +10,7 @@ import {
   announcedUnusedTimeline,
   EXTRA,
   type Extras,
-  extraOf,
+  readExtraField,
 } from '@meridian/core/protocol/extra-fields';
 import type { Message } from '@meridian/core/protocol/messages';
 import type { Peer } from '../cluster/peer.ts';
@@ -33,10 +33,10 @@ export function timelineFields({ clock, store }: Dependencies): Extras {
 }
 
 /** Follows the timeline reported in a message. `from` must be another node of this store. */
-export function followTimelineIn(context: Dependencies, from: NodeName, message: Message): void {
+export function followReportedTimeline(context: Dependencies, from: NodeName, message: Message): void {
   const peer = context.peers.get(from);
   if (peer) peer.unusedTimeline = decodeUnusedTimeline(message, context.clock.monotonicMs());
-  const received = extraOf(message, EXTRA.timeline, announcedTimeline);
+  const received = readExtraField(message, EXTRA.timeline, announcedTimeline);
   // Ignore the timeline of a peer that is about to return to the previous primary. This node may have returned already,
   // and would otherwise switch to the promoted server again.
   if (!received || (peer && matchingUnusedReport(context, peer))) return;
@@ -54,7 +54,9 @@ export function abandonUnusedTimeline(context: Dependencies): void {
   if (!ownReport) return;
   const reports = [
     ownReport,
-    ...peers.sharingStore().map((peer) => (peers.isLive(peer) ? matchingUnusedReport(context, peer) : undefined)),
+    ...peers
+      .nodesSharingOwnStore()
+      .map((peer) => (peers.isLive(peer) ? matchingUnusedReport(context, peer) : undefined)),
   ];
   if (!reports.every((report) => report !== undefined)) return;
   // `learnedAtMs` is when a node learned of the newer timeline, so the earliest stands for the time of the promotion.
@@ -63,7 +65,7 @@ export function abandonUnusedTimeline(context: Dependencies): void {
 }
 
 function decodeUnusedTimeline(message: Message, nowMs: number): Peer['unusedTimeline'] {
-  const received = extraOf(message, EXTRA.unusedTimeline, announcedUnusedTimeline);
+  const received = readExtraField(message, EXTRA.unusedTimeline, announcedUnusedTimeline);
   if (!received) return undefined;
   const [system, number, connectedAgoMs, learnedAgoMs] = received;
   return { system, number, connectedAtMs: nowMs - connectedAgoMs, learnedAtMs: nowMs - learnedAgoMs };

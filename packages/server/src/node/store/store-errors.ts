@@ -5,11 +5,11 @@ import { plainKeyOf, type RecordKey } from '@meridian/core/base/ids';
 import { StoreFailedError, StoreFullError } from '../../ports/store.ts';
 
 /** The message of an error's innermost cause, which is the most specific: for example, that a database is read-only. */
-export function reasonOf(error: Error): string {
-  return error.cause instanceof Error ? reasonOf(error.cause) : error.message;
+export function rootCauseMessage(error: Error): string {
+  return error.cause instanceof Error ? rootCauseMessage(error.cause) : error.message;
 }
 
-export function storeFull(): MeridianError {
+export function storeFullError(): MeridianError {
   return new MeridianError(
     'STORE_FULL',
     'The disk of this store is full. Nothing was written. Free some disk space, or write in another region.',
@@ -17,8 +17,8 @@ export function storeFull(): MeridianError {
 }
 
 /** Rethrows a store failure as the error that clients receive, and any other error unchanged. */
-export function asMeridianError(error: unknown): never {
-  if (error instanceof StoreFullError) throw storeFull();
+export function rethrowAsMeridianError(error: unknown): never {
+  if (error instanceof StoreFullError) throw storeFullError();
   // `isDoubtful`: the failed write may have reached the disk.
   if (error instanceof StoreFailedError && error.isDoubtful)
     throw new MeridianError(
@@ -37,21 +37,21 @@ export function asMeridianError(error: unknown): never {
  * The error for a write to a key that a layout change has moved away from this store. Nothing was
  * written, so another node can accept the write.
  */
-export function otherLayout(): MeridianError {
+export function layoutChangedError(): MeridianError {
   return new MeridianError(
     'REPLICA_UNAVAILABLE',
     'The layout has changed, and this store no longer accepts writes to this key. Nothing was written. Try again.',
   );
 }
 
-export function lostToCorruption(): MeridianError {
+export function lostToCorruptionError(): MeridianError {
   return new MeridianError(
     'REPLICA_UNAVAILABLE',
     'This store has corrupt files, and may have lost the data in them. Nothing was done. Try again when other replicas can be reached. If there is no other replica, the operator has to restore a backup or accept the loss, as "meridian status" explains.',
   );
 }
 
-export function corruptRecord(key: RecordKey): MeridianError {
+export function corruptRecordError(key: RecordKey): MeridianError {
   return new MeridianError(
     'REPLICA_UNAVAILABLE',
     'The record of a key is corrupt on disk. Nothing was done. The record is repaired automatically once all other replicas can be reached. If the key has no other replica, write the key again or delete it.',

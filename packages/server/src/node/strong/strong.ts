@@ -15,7 +15,7 @@ import {
   RESOLVE,
   TRANSACT,
 } from '@meridian/core/protocol/calls';
-import { EXTRA, extraOf, knownValues, leaseScope } from '@meridian/core/protocol/extra-fields';
+import { EXTRA, knownValues, leaseScope, readExtraField } from '@meridian/core/protocol/extra-fields';
 import { CHOSEN, DECIDED, REQUEST_FIELD } from '@meridian/core/protocol/messages';
 import type { Random } from '../../ports/random.ts';
 import type { StoreCommit } from '../../ports/store.ts';
@@ -28,15 +28,15 @@ import { Reservations } from './contention/reservations.ts';
 import type { ChosenFlags } from './registers/chosen/chosen-flags.ts';
 import type { ChosenNotices } from './registers/chosen/chosen-notices.ts';
 import { Learner } from './registers/chosen/learner.ts';
-import type { PromptFlags } from './registers/chosen/prompt-flags.ts';
+import type { WatchedFlagWriter } from './registers/chosen/prompt-flags.ts';
 import type { UnfinishedProposals } from './registers/chosen/unfinished-proposals.ts';
 import type { VisibleRegister } from './registers/chosen/visible-register.ts';
 import { DurableAcceptor } from './registers/durable-acceptor.ts';
 import { IntentReads } from './registers/intents/intent-reads.ts';
 import type { KnownStores } from './registers/known-stores.ts';
-import { type Grantor, readersOf } from './registers/leases/grantor.ts';
+import { type Grantor, leaseHoldersOfKey } from './registers/leases/grantor.ts';
 import type { HeldLeases } from './registers/leases/held-leases.ts';
-import { leaseHolders } from './registers/leases/lease-holders.ts';
+import { listLeaseHolderRegions } from './registers/leases/lease-holders.ts';
 import { LeasedReads } from './registers/leases/leased-reads.ts';
 import { buildLeases } from './registers/leases/leases.ts';
 import { LocalRequests } from './registers/local-requests.ts';
@@ -61,7 +61,7 @@ type Dependencies = Pick<
       | 'store'
       | 'localStore'
       | 'valueCompressor'
-      | 'askToWrite'
+      | 'waitUntilWritable'
       | 'bootstrap'
       | 'incompleteStores'
       | 'losses'
@@ -93,38 +93,41 @@ export interface Strong {
   /** Reads that do not contact a majority. */
   readonly relaxedReads: Pick<RelaxedReads, 'read' | 'readFresh'>;
   /** Optimistic reads for an update, which the update's commit validates. */
-  readonly optimisticReads: Pick<OptimisticReads, 'ofAll'>;
+  readonly optimisticReads: Pick<OptimisticReads, 'tryReadAll'>;
   /** The keys on which requests have recently conflicted. */
   readonly hotKeys: Pick<HotKeys, 'isHot'>;
   /** The value of a row that listings and eventual reads see. */
-  readonly view: Pick<VisibleRegister, 'ofBytes' | 'isDeleted'>;
+  readonly visibleRegister: Pick<VisibleRegister, 'visibleBytes' | 'isDeleted'>;
 
   // For the other subsystems.
 
   /** Runs Paxos from this node, without routing. */
-  readonly proposer: Pick<Proposer, 'read' | 'change' | 'spread' | 'onLayoutChange'>;
+  readonly proposer: Pick<Proposer, 'read' | 'change' | 'ensureAcceptedByQuorum' | 'onLayoutChange'>;
   /** Finds out which accepted values are chosen. */
-  readonly learner: Pick<Learner, 'isOverdue' | 'saveNow'>;
+  readonly learner: Pick<Learner, 'isOverdue' | 'writeFlagNow'>;
   /** The values that are known to be chosen, although their rows are not marked as chosen yet. */
-  readonly chosenFlags: Pick<ChosenFlags, 'of' | 'withChosen' | 'onRow' | 'watchPresent' | 'hurry' | 'count'>;
+  readonly chosenFlags: Pick<
+    ChosenFlags,
+    'get' | 'withChosen' | 'onRow' | 'trackCurrentBacklog' | 'stopDelayingWrites' | 'count'
+  >;
   /** Marks those rows as chosen immediately in namespaces that have watchers. */
-  readonly promptFlags: Pick<PromptFlags, 'watch'>;
+  readonly promptFlags: Pick<WatchedFlagWriter, 'watch'>;
   /** Notifies the other replicas of chosen values. */
   readonly notices: Pick<ChosenNotices, 'onPeerReconnected'>;
   /** The values that this store has accepted, and that are not known to be chosen. */
-  readonly unfinished: Pick<UnfinishedProposals, 'hasHandedOver' | 'count'>;
+  readonly unfinishedProposals: Pick<UnfinishedProposals, 'hasHandedOver' | 'count'>;
   /** The rows in which transactions have left *markers*: intents, or the proofs of commit that replace them. */
-  readonly markerSweep: Pick<MarkerSweep, 'watchPresent' | 'count'>;
+  readonly markerSweep: Pick<MarkerSweep, 'trackCurrentBacklog' | 'count'>;
   /** The keys whose rows may not reflect an acknowledged write yet. A key can appear twice. */
   pendingKeys(): Iterable<RecordKey>;
   /** Whether `pendingKeys` is complete. False until the store has been scanned. */
-  knowsAllPending(): boolean;
+  arePendingKeysComplete(): boolean;
   /** The current id of each store, so that the votes of lost disks do not count. */
-  readonly knownStores: Pick<KnownStores, 'idOf' | 'learn'>;
+  readonly knownStores: Pick<KnownStores, 'idOf' | 'recordStoreId'>;
   /** The read leases that this store has granted. */
-  readonly grants: Pick<Grantor, 'isOverIn'>;
+  readonly grants: Pick<Grantor, 'haveLeasesExpiredBefore'>;
   /** The read leases that this store holds. */
-  readonly heldLeases: Pick<HeldLeases, 'in'>;
+  readonly heldLeases: Pick<HeldLeases, 'unexpiredIn'>;
   leaseHolders(): readonly LeaseHolders[];
 
   // Entry points that the node calls.
@@ -165,15 +168,15 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Collab
     knownStores,
     (key, register) => chosenFlags.withChosen(key, register),
     mayAccept,
-    (key) => readersOf(grants, catalog, key),
+    (key) => leaseHoldersOfKey(grants, catalog, key),
   );
   const learner: Learner = new Learner(context, acceptor, {
     random,
     proposer: () => proposer,
-    isLeftToOthers: (key) => hotKeys.isLeftToOthers(key),
+    shouldDeferBackgroundWork: (key) => hotKeys.shouldDeferBackgroundWork(key),
     onScanned: (rows) => markerSweep.onRows(rows),
   });
-  const { flags: chosenFlags, promptFlags, notices, unfinished, view } = learner;
+  const { flags: chosenFlags, promptFlags, notices, unfinished: unfinishedProposals, visibleRegister } = learner;
   const proposer: Proposer = new Proposer(context, {
     acceptor,
     knownStores,
@@ -181,12 +184,12 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Collab
     leaseEnds,
     confirmed,
     random,
-    onConflict: (key, rival) => hotKeys.onLost(key, rival, true),
+    onConflict: (key, rival) => hotKeys.onConflictLost(key, rival, true),
   });
 
   // Reads, which may encounter the intents of transactions.
   const { intentProposer, decisions, statusCache } = proposer;
-  const reads = new LeasedReads(context, { proposer, acceptor, held: heldLeases, confirmed });
+  const reads = new LeasedReads(context, { proposer, acceptor, heldLeases, confirmed });
   const intentReads = new IntentReads(context, { reads, acceptor, intentProposer, decisions, statusCache });
   const intents = { intentProposer, decisions, statusCache, intentReads, acceptor };
 
@@ -195,10 +198,10 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Collab
   const reservations = new Reservations(clock);
   const hotKeys = new HotKeys(context, statusNotices, reservations);
   const intentResolver = new IntentResolver(context, intents, statusNotices, hotKeys);
-  const markerSweep = new MarkerSweep(context, intents, intentResolver, () => unfinished.scanAgain());
+  const markerSweep = new MarkerSweep(context, intents, intentResolver, () => unfinishedProposals.scanAgain());
   const snapshots = new Snapshots(intents);
   const coordinator = new Coordinator(context, { ...intents, snapshots, intentResolver, hotKeys, random });
-  const transactions = new TransactionRouting(context, coordinator, hotKeys, reservations, intentResolver.window);
+  const transactions = new TransactionRouting(context, coordinator, hotKeys, reservations, intentResolver.loadWindow);
 
   // Requests for one key.
   const localRequests = new LocalRequests(context, {
@@ -207,55 +210,55 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Collab
     intentReads,
     acceptor,
     hotKeys,
-    turns: reservations,
+    reservations,
   });
-  const optimisticReads = new OptimisticReads(context, { localRequests, hotKeys, turns: reservations });
+  const optimisticReads = new OptimisticReads(context, { localRequests, hotKeys, reservations });
   const requests = new RegisterRequests(context, localRequests, hotKeys, optimisticReads);
 
   return {
     requests,
     changes: new OverflowingChanges(context, requests, transactions),
     transactions,
-    relaxedReads: new RelaxedReads(context, chosenFlags, view, unfinished),
+    relaxedReads: new RelaxedReads(context, chosenFlags, visibleRegister, unfinishedProposals),
     optimisticReads,
     hotKeys,
-    view,
+    visibleRegister,
     proposer,
     learner,
     chosenFlags,
     promptFlags,
     notices,
-    unfinished,
+    unfinishedProposals,
     markerSweep,
     *pendingKeys() {
-      yield* unfinished.keys();
+      yield* unfinishedProposals.keys();
       yield* markerSweep.keysWithIntents();
       yield* chosenFlags.keys();
     },
-    knowsAllPending: () => unfinished.knowsAll && markerSweep.knowsAll,
+    arePendingKeysComplete: () => unfinishedProposals.isTrackingAll && markerSweep.tracksAllMarkedRows,
     knownStores,
     grants,
     heldLeases,
-    leaseHolders: () => leaseHolders(context, grants, heldLeases),
+    leaseHolders: () => listLeaseHolderRegions(context, grants, heldLeases),
     onCommit(commit) {
       const { rows } = commit;
       if (!rows.some(({ record }) => isRegisterBytes(record))) return commit;
-      for (const row of rows) if (isRegisterBytes(row.record)) localStore.recent.onStored(row);
-      unfinished.onRows(rows);
+      for (const row of rows) if (isRegisterBytes(row.record)) localStore.recentValues.onStored(row);
+      unfinishedProposals.onRows(rows);
       markerSweep.onRows(rows);
       // Skip no row while the layout changes, because added replicas lack values that all former ones had accepted.
       return catalog.layout.isChanging ? commit : { ...commit, rows: chosenFlags.rowsToReplicate(rows) };
     },
     calls: {
       [REGISTER]: (call, from, request, deadline) =>
-        acceptor.onCall(from, call, deadline.leftMs, extraOf(request, EXTRA.known, knownValues)),
-      [CHANGE]: (call, from, request, deadline) => requests.onChange(from, request, call, deadline),
-      [CONSULT]: (call, from, request, deadline) => requests.onConsult(from, request, call, deadline),
+        acceptor.onCall(from, call, deadline.leftMs, readExtraField(request, EXTRA.knownValues, knownValues)),
+      [CHANGE]: (call, from, request, deadline) => requests.onForwardedChange(from, request, call, deadline),
+      [CONSULT]: (call, from, request, deadline) => requests.onForwardedRead(from, request, call, deadline),
       [LEASE]: (call, from, request) =>
-        Promise.resolve(grants.onLease(from, call, extraOf(request, EXTRA.scope, leaseScope) ?? 'all')),
+        Promise.resolve(grants.onLease(from, call, readExtraField(request, EXTRA.scope, leaseScope) ?? 'all')),
       [RENEW_LEASES]: (call, from) => leaseLists.onRenew(from, call),
-      [END_LEASE]: (call) => grants.onEnd(call),
-      [TRANSACT]: (call, from, request, deadline) => transactions.onCall(from, request, call, deadline),
+      [END_LEASE]: (call) => grants.onEndLease(call),
+      [TRANSACT]: (call, from, request, deadline) => transactions.onForwardedTransaction(from, request, call, deadline),
       [INSPECT]: (call, _from, request, deadline) => intentReads.onInspect(request, call, deadline),
       [RESOLVE]: (call, _from, request, deadline) =>
         intentResolver.onResolve(call, request[REQUEST_FIELD.requestId], deadline),
@@ -267,8 +270,8 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Collab
     tasks: {
       chosenFlags: chosenFlags.job,
       notices,
-      proposals: unfinished.job,
-      proposalSearch: unfinished.scanJob,
+      proposals: unfinishedProposals.job,
+      proposalSearch: unfinishedProposals.scanJob,
       markerSweep: markerSweep.job,
       grants,
       leaseLists,

@@ -7,11 +7,11 @@
 import type { StoreId } from '@meridian/core/base/ids';
 import {
   awaitsPartialExpiry,
-  basisOf,
   cursorActionFor,
-  type Focus,
-  isWalking,
+  isInInitialScan,
+  pickCursorBasis,
   type ResetReason,
+  type SinglePartitionInfo,
 } from '@meridian/core/replication/watch/checkpoint';
 import { offsetBefore, type SourceOffset } from '@meridian/core/replication/watch/offset';
 import { isInScope } from '@meridian/core/replication/watch/scope';
@@ -20,9 +20,16 @@ import type { Clock } from '../../ports/clock.ts';
 import { yieldToOthers } from '../runtime/timing.ts';
 import type { Moves } from './moves.ts';
 import type { WantedKeys } from './page.ts';
-import { type FetchedPage, type PageEntry, type Pages, partsUntilMsOf } from './pages.ts';
-import { afterPage, offsetIn, progressAt, type WatchProgress, withOffset, withPartsUntil } from './progress.ts';
-import { Review } from './review.ts';
+import { type FetchedPage, lastPartialExpiryOf, type PageEntry, type PageFetcher } from './pages.ts';
+import {
+  offsetInSource,
+  progressAfterPage,
+  progressFromCheckpoint,
+  type WatchProgress,
+  withOffset,
+  withPartialExpiry,
+} from './progress.ts';
+import { PartialExpiryScan } from './review.ts';
 import type { NamespaceView, Views } from './views.ts';
 import type { Watcher } from './watcher.ts';
 
@@ -38,7 +45,7 @@ interface CatchUpDependencies {
   readonly clock: Clock;
   readonly views: Views;
   readonly moves: Moves;
-  readonly pages: Pages;
+  readonly pages: PageFetcher;
   readonly readersMax: number;
   readonly onReset: () => void;
   readonly onCaughtUp: (watcher: Watcher, view: NamespaceView, progress: WatchProgress) => void;
@@ -59,13 +66,13 @@ export class WatcherCatchUp {
   }
 
   add(watcher: Watcher): void {
-    if (watcher.isOver) return;
+    if (watcher.isClosed) return;
     this.#waiting.add(watcher);
     if (this.#activeReaders < this.#dependencies.readersMax) void this.#read();
   }
 
-  addWhenItTakesEvents(watcher: Watcher): void {
-    watcher.whenItTakesEvents(() => this.add(watcher));
+  addWhenWritable(watcher: Watcher): void {
+    watcher.whenWritable(() => this.add(watcher));
   }
 
   async #read(): Promise<void> {
@@ -78,24 +85,24 @@ export class WatcherCatchUp {
       const next = await this.#step(watcher).catch((error: unknown) => watcher.fail(error));
       if (next === 'again') this.#waiting.add(watcher);
       if (next === 'later') clock.timer(RETRY_MS, () => this.add(watcher));
-      if (next === 'blocked') this.addWhenItTakesEvents(watcher);
+      if (next === 'blocked') this.addWhenWritable(watcher);
     }
     this.#activeReaders -= 1;
   }
 
   /** Reads one page from each source. */
   async #step(watcher: Watcher): Promise<StepOutcome> {
-    if (!watcher.takesEvents()) return 'blocked';
+    if (!watcher.canReceiveEvents()) return 'blocked';
     const { views, moves, pages } = this.#dependencies;
     // `own` is the watcher's progress. A watcher without progress has a string instead: the reason why it needs the
     // full state, or `now` if it wants only future changes.
     // A *detour* is a view whose sources are not the nearest replicas.
-    const { namespace, own } = watcher;
-    const { scope } = watcher.asked;
+    const { namespace, progressOrReason: own } = watcher;
+    const { scope } = watcher.request;
     const next =
-      typeof own === 'string' || !watcher.takesDetours
-        ? views.of(namespace, scope)
-        : moves.next(namespace, scope, own.checkpoint, watcher.view);
+      typeof own === 'string' || !watcher.allowsDetours
+        ? views.nearestView(namespace, scope)
+        : moves.chooseNextView(namespace, scope, own.checkpoint, watcher.view);
     if (next instanceof Promise) return next.then(() => 'again');
     // `focus` is set if all watched keys are in one partition.
     const { view, focus } = next;
@@ -106,42 +113,42 @@ export class WatcherCatchUp {
     // A source learns partial expiries only from the rows that it serves, and forgets them when it restarts. So if
     // other processes serve the watcher now than before, they must first scan its keys.
     if (
-      watcher.knownTo !== view.servers &&
-      view.of.mode === 'eventual' &&
+      watcher.expiriesKnownTo !== view.sourceProcesses &&
+      view.definition.mode === 'eventual' &&
       awaitsPartialExpiry(startProgress.checkpoint)
     )
       return this.#scanForPartialExpiries(watcher, view, keys, startProgress);
-    watcher.knownTo = view.servers;
-    watcher.review = undefined;
+    watcher.expiriesKnownTo = view.sourceProcesses;
+    watcher.partialExpiryScan = undefined;
     const fetchedPages = await Promise.all(
-      view.sources.map((source) => pages.fetch(view, source, keys, offsetIn(startProgress, source))),
+      view.sources.map((source) => pages.fetch(view, source, keys, offsetInSource(startProgress, source))),
     );
     for (const page of fetchedPages) {
       if (page?.reset) {
-        watcher.own = page.reset;
+        watcher.progressOrReason = page.reset;
         return 'later';
       }
       if (page && !(await this.#deliver(watcher, view, page, keys))) return 'blocked';
     }
     if (fetchedPages.includes(undefined)) return 'later';
     if (!fetchedPages.every((page) => page?.isComplete)) return 'again';
-    const progress = watcher.own as WatchProgress;
+    const progress = watcher.progressOrReason as WatchProgress;
     if (!watcher.isReady) {
       // A store that has just restarted may lag. At `ready`, the client would treat the keys that it lacks as absent.
       // So wait while a source does not know how stale it is (`freshAtMs` is `null`).
-      const mayLackKeys = watcher.getsAllKeys && views.hasJustRestarted;
+      const mayLackKeys = watcher.receivesFullState && views.hasJustRestarted;
       if (mayLackKeys && fetchedPages.some((page) => page?.freshAtMs === null)) return 'later';
       watcher.sendReady(progress);
     }
     // Say the watcher has seen the expiries up to 12:00:02 at a source with a fast clock, and its new source's clock
     // reads 12:00:00. Its TTLs are then evaluated at 12:00:02, so it cannot share the feed's pages until that time.
-    if (fetchedPages.some((page) => page && page.shownAtMs > page.clockMs)) return 'later';
-    if (!watcher.isOver) this.#dependencies.onCaughtUp(watcher, view, progress);
+    if (fetchedPages.some((page) => page && page.ttlEvaluatedAtMs > page.clockMs)) return 'later';
+    if (!watcher.isClosed) this.#dependencies.onCaughtUp(watcher, view, progress);
     return 'caught up';
   }
 
   /**
-   * Runs one step of a `Review`: a scan of the watcher's keys that sends no events, and from which the
+   * Runs one step of a `PartialExpiryScan`: a scan of the watcher's keys that sends no events, and from which the
    * sources learn their partial expiries. The watcher's offsets do not advance meanwhile, so it receives the expiries
    * from that period afterwards.
    */
@@ -151,12 +158,15 @@ export class WatcherCatchUp {
     keys: WantedKeys,
     progress: WatchProgress,
   ): Promise<StepOutcome> {
-    const review = watcher.review?.view === view ? watcher.review : new Review(view);
-    watcher.review = review;
+    const review = watcher.partialExpiryScan?.view === view ? watcher.partialExpiryScan : new PartialExpiryScan(view);
+    watcher.partialExpiryScan = review;
     if (!(await review.readNextPages(this.#dependencies.pages, keys))) return 'later';
     if (review.isDone) {
-      watcher.own = { ...progress, checkpoint: { ...progress.checkpoint, partsUntilMs: review.partsUntilMs } };
-      watcher.knownTo = view.servers;
+      watcher.progressOrReason = {
+        ...progress,
+        checkpoint: { ...progress.checkpoint, lastPartialExpiryMs: review.lastPartialExpiryMs },
+      };
+      watcher.expiriesKnownTo = view.sourceProcesses;
     }
     return 'again';
   }
@@ -166,17 +176,19 @@ export class WatcherCatchUp {
     watcher: Watcher,
     view: NamespaceView,
     keys: WantedKeys,
-    focus?: Focus,
+    focus?: SinglePartitionInfo,
   ): Promise<WatchProgress | undefined> {
-    const { own: progressOrReason } = watcher;
+    const { progressOrReason } = watcher;
     if (typeof progressOrReason === 'string') return this.#startFromScratch(watcher, view, keys, progressOrReason);
     const step = cursorActionFor(progressOrReason.checkpoint, view, focus);
     if (step.kind === 'reset') return this.#startFromScratch(watcher, view, keys, step.reason);
     assertValidContinuation(progressOrReason.checkpoint, step, view);
-    watcher.own =
-      step.kind === 'stays' ? { ...progressOrReason, checkpoint: step.checkpoint } : progressAt(step.checkpoint);
+    watcher.progressOrReason =
+      step.kind === 'stays'
+        ? { ...progressOrReason, checkpoint: step.checkpoint }
+        : progressFromCheckpoint(step.checkpoint);
     if (step.kind === 'moves') watcher.sendControl({ type: 'moved' }, step.checkpoint);
-    return watcher.own;
+    return watcher.progressOrReason;
   }
 
   /**
@@ -195,13 +207,18 @@ export class WatcherCatchUp {
       view.sources.map((source) => this.#dependencies.pages.fetch(view, source, keys, null)),
     )) {
       if (!page) return undefined;
-      // `walkFrom: ''` starts a scan of all keys at the first key. `null` means no scan.
-      offsets.set(page.source, { ...page.to, walkFrom: why === 'now' ? null : '' });
+      // `initialScanFrom: ''` starts a scan of all keys at the first key. `null` means no scan.
+      offsets.set(page.source, { ...page.to, initialScanFrom: why === 'now' ? null : '' });
     }
-    const progress = progressAt({ ...basisOf(view), offsets, watermark: undefined, partsUntilMs: 0 });
-    watcher.own = progress;
+    const progress = progressFromCheckpoint({
+      ...pickCursorBasis(view),
+      offsets,
+      watermark: undefined,
+      lastPartialExpiryMs: 0,
+    });
+    watcher.progressOrReason = progress;
     watcher.isReady = false;
-    watcher.getsAllKeys = why !== 'now';
+    watcher.receivesFullState = why !== 'now';
     if (why !== 'now') watcher.sendControl({ type: 'reset', reason: why }, progress.checkpoint);
     if (why !== 'now' && why !== 'start') this.#dependencies.onReset();
     return progress;
@@ -209,20 +226,20 @@ export class WatcherCatchUp {
 
   /** Returns whether the client accepted the whole page. */
   async #deliver(watcher: Watcher, view: NamespaceView, page: FetchedPage, keys: WantedKeys): Promise<boolean> {
-    const entries = await this.#dependencies.pages.entriesOf(view, page, keys, watcher.asked.withValues);
-    const startProgress = withPartsUntil(watcher.own as WatchProgress, partsUntilMsOf(entries));
-    const endProgress = afterPage(startProgress, page, view.epoch);
+    const entries = await this.#dependencies.pages.renderEntries(view, page, keys, watcher.request.withValues);
+    const startProgress = withPartialExpiry(watcher.progressOrReason as WatchProgress, lastPartialExpiryOf(entries));
+    const endProgress = progressAfterPage(startProgress, page, view.epoch);
     const progressBefore = (entry: PageEntry): WatchProgress =>
-      withOffset(startProgress, page.source, offsetBefore(entry, offsetIn(startProgress, page.source), page.to));
+      withOffset(startProgress, page.source, offsetBefore(entry, offsetInSource(startProgress, page.source), page.to));
     // Until `ready`, each event gets its own cursor, so that a client that accepts only a few events per connection
     // still makes progress. The exception is the scan of all keys: the full state must be received in one go.
-    const hasCursorPerEvent = !watcher.isReady && !isWalking(startProgress.checkpoint);
+    const hasCursorPerEvent = !watcher.isReady && !isInInitialScan(startProgress.checkpoint);
     const firstUnsent = watcher.deliver(
       entries,
       endProgress.checkpoint,
       hasCursorPerEvent ? (entry) => progressBefore(entry).checkpoint : undefined,
     );
-    watcher.own = firstUnsent ? progressBefore(firstUnsent) : endProgress;
+    watcher.progressOrReason = firstUnsent ? progressBefore(firstUnsent) : endProgress;
     return !firstUnsent;
   }
 }

@@ -32,11 +32,11 @@ export class Cursors {
     this.#hashes = hashes;
   }
 
-  tagOf(namespace: string, { text, isPrefix }: WatchScope): string {
+  computeScopeTag(namespace: string, { text, isPrefix }: WatchScope): string {
     return BigInt.asUintN(32, this.#hashes.text(`${namespace}\0${isPrefix}\0${text}`)).toString(36);
   }
 
-  textOf(checkpoint: Checkpoint, tag: string): string {
+  encodeCursor(checkpoint: Checkpoint, tag: string): string {
     const text = this.#signedCheckpoints.get(checkpoint) ?? this.#seal.seal(PURPOSE, encodeCheckpoint(checkpoint));
     this.#signedCheckpoints.set(checkpoint, text);
     return `${text}.${tag}`;
@@ -46,7 +46,7 @@ export class Cursors {
    * Returns `undefined` for a cursor that is corrupt, or signed with another secret.
    * @throws INVALID_CURSOR if the text is not a cursor, or is a cursor for other keys
    */
-  open(text: string, tag: string): Checkpoint | undefined {
+  decodeCursor(text: string, tag: string): Checkpoint | undefined {
     const [, signedCheckpoint, tagInCursor] = CURSOR.exec(text) ?? [];
     if (signedCheckpoint === undefined)
       throw invalidCursor('The watch cursor is not valid. Send the "id" of a watch event, or "now".');
@@ -63,27 +63,34 @@ function invalidCursor(detail: string): MeridianError {
 
 /**
  * Serializes a checkpoint. Optional numbers are written plus one, so that 0 means absent.
- * - `file`, `epoch`, `assignment`: a hash of the cluster file, the layout's version, and a hash of which store the
- *   watcher reads for each partition. They tell a node whether the offsets are still valid.
+ * - `clusterFileFingerprint`, `epoch`, `assignmentHash`: a hash of the cluster file, the layout's version, and a hash
+ *   of which store the watcher reads for each partition. They tell a node whether the offsets are still valid.
  * - `watermark`: for each store in `ids`, the sequence at which the watcher could resume if it switched to that store.
  * - `offsets`: for each store being read, the position among its writes (`sequence`), among its expiries (`timeMs`,
- *   `expiredUpTo`), and in the initial key scan (`walkFrom`). `untraced` changes when the store removes a value without
- *   leaving a tombstone.
- * - `partsUntilMs`: the latest time at which part of a delivered key, such as one sibling, expires.
+ *   `expiredUpTo`), and in the initial key scan (`initialScanFrom`). `untracedRemovalTimeSum` changes when the store
+ *   removes a value without leaving a tombstone.
+ * - `lastPartialExpiryMs`: the latest time at which part of a delivered key, such as one sibling, expires.
  */
 function encodeCheckpoint({
   namespace,
   isLww,
-  file,
+  clusterFileFingerprint,
   epoch,
-  assignment,
+  assignmentHash,
   ids,
   offsets,
   watermark,
-  partsUntilMs,
+  lastPartialExpiryMs,
 }: Checkpoint): Uint8Array {
   writer.shortText(namespace);
-  for (const number of [Number(isLww), file, epoch, assignment, (watermark?.epoch ?? -1) + 1, ids.length])
+  for (const number of [
+    Number(isLww),
+    clusterFileFingerprint,
+    epoch,
+    assignmentHash,
+    (watermark?.epoch ?? -1) + 1,
+    ids.length,
+  ])
     writer.varint(number);
   for (const id of ids) {
     const offset = offsets.get(id);
@@ -94,14 +101,14 @@ function encodeCheckpoint({
     for (const number of [
       offset.timeMs,
       offset.expiredUpTo,
-      (offset.untraced ?? -1) + 1,
-      Number(offset.walkFrom !== null),
+      (offset.untracedRemovalTimeSum ?? -1) + 1,
+      Number(offset.initialScanFrom !== null),
     ])
       writer.varint(number);
-    if (offset.walkFrom !== null) writer.blob(utf8BytesOf(offset.walkFrom));
+    if (offset.initialScanFrom !== null) writer.blob(utf8BytesOf(offset.initialScanFrom));
   }
   // Release 0.4.0 stops reading before this field, so that release and this one accept each other's cursors.
-  if (partsUntilMs !== undefined) writer.varint(Math.ceil(partsUntilMs));
+  if (lastPartialExpiryMs !== undefined) writer.varint(Math.ceil(lastPartialExpiryMs));
   return writer.take();
 }
 
@@ -114,9 +121,9 @@ function decodeCheckpoint(reader: ByteReader): Checkpoint {
   const basis = {
     namespace,
     isLww: reader.varint() === 1,
-    file: reader.varint(),
+    clusterFileFingerprint: reader.varint(),
     epoch: reader.varint(),
-    assignment: reader.varint(),
+    assignmentHash: reader.varint(),
   };
   const watermarkEpoch = readOptionalNumber();
   const [ids, sequences, offsets] = [[] as StoreId[], new Map<StoreId, Sequence>(), new Map<StoreId, SourceOffset>()];
@@ -133,10 +140,10 @@ function decodeCheckpoint(reader: ByteReader): Checkpoint {
       sequence,
       timeMs: reader.varint(),
       expiredUpTo: reader.varint() as Sequence,
-      untraced: readOptionalNumber(),
+      untracedRemovalTimeSum: readOptionalNumber(),
     };
-    offsets.set(id, { ...offset, walkFrom: reader.varint() === 1 ? textOfUtf8(reader.blob()) : null });
+    offsets.set(id, { ...offset, initialScanFrom: reader.varint() === 1 ? textOfUtf8(reader.blob()) : null });
   }
   const watermark = watermarkEpoch === null ? undefined : { sequences, epoch: watermarkEpoch };
-  return { ...basis, ids, offsets, watermark, partsUntilMs: reader.isAtEnd ? undefined : reader.varint() };
+  return { ...basis, ids, offsets, watermark, lastPartialExpiryMs: reader.isAtEnd ? undefined : reader.varint() };
 }

@@ -6,7 +6,13 @@
 import { plainKeyOf, type RecordKey, type StoreId } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
 import { WATCH_SCOPES_MAX } from '@meridian/core/protocol/calls';
-import { earlierOf, isBeyond, isSameOffset, offsetBefore, WRITTEN } from '@meridian/core/replication/watch/offset';
+import {
+  isRowAfterOffset,
+  isSameOffset,
+  offsetBefore,
+  sharedPageStart,
+  WRITTEN,
+} from '@meridian/core/replication/watch/offset';
 import { isInScope, ScopeIndex, type WatchScope } from '@meridian/core/replication/watch/scope';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
@@ -15,8 +21,15 @@ import { sleep, yieldToOthers } from '../runtime/timing.ts';
 import type { KeyEvent } from '../service/watch.ts';
 import type { WatcherCatchUp } from './catch-up.ts';
 import type { WantedKeys } from './page.ts';
-import { type FetchedPage, type PageEntry, type Pages, partsUntilMsOf } from './pages.ts';
-import { afterPage, offsetIn, progressAt, type WatchProgress, withOffset, withPartsUntil } from './progress.ts';
+import { type FetchedPage, lastPartialExpiryOf, type PageEntry, type PageFetcher } from './pages.ts';
+import {
+  offsetInSource,
+  progressAfterPage,
+  progressFromCheckpoint,
+  type WatchProgress,
+  withOffset,
+  withPartialExpiry,
+} from './progress.ts';
 import type { NamespaceView } from './views.ts';
 import type { Watcher } from './watcher.ts';
 
@@ -29,7 +42,7 @@ const VERSIONS_MAX = 4_096;
 export interface FeedDependencies {
   readonly clock: Clock;
   readonly log: Log;
-  readonly pages: Pages;
+  readonly pages: PageFetcher;
   readonly catchUp: WatcherCatchUp;
   /** How many watchers are sent a page before the feed yields to other work. */
   readonly watchersInTurn: number;
@@ -41,11 +54,11 @@ export interface FeedDependencies {
 interface Member {
   readonly watcher: Watcher;
   /** The number of watchers that joined before this member. */
-  readonly number: number;
+  readonly joinIndex: number;
   /** The member's own progress. `undefined` once it has reached the feed's offsets in all sources, and shares them. */
-  own: WatchProgress | undefined;
+  ownProgress: WatchProgress | undefined;
   /** The sources from which the member has not yet received a complete page of the feed. */
-  unserved: Set<StoreId> | undefined;
+  unservedSources: Set<StoreId> | undefined;
 }
 
 /**
@@ -81,7 +94,9 @@ export class Feed {
     // The feed starts with its first member's progress, including the *watermark*: where that member could resume in
     // other stores. In a view for single-partition watchers (only these have `unrelated`), the watermark is dropped,
     // because it may omit stores that hold the keys of later members.
-    this.#progress = view.unrelated ? progressAt({ ...progress.checkpoint, watermark: undefined }) : progress;
+    this.#progress = view.unrelated
+      ? progressFromCheckpoint({ ...progress.checkpoint, watermark: undefined })
+      : progress;
     this.#dependencies = dependencies;
   }
 
@@ -97,24 +112,29 @@ export class Feed {
       });
   }
 
-  join(watcher: Watcher, own: WatchProgress): void {
-    const member: Member = { watcher, number: this.#joinCount++, own, unserved: new Set(this.view.sources) };
-    const { scope } = watcher.asked;
+  join(watcher: Watcher, ownProgress: WatchProgress): void {
+    const member: Member = {
+      watcher,
+      joinIndex: this.#joinCount++,
+      ownProgress,
+      unservedSources: new Set(this.view.sources),
+    };
+    const { scope } = watcher.request;
     this.#members.add(member);
     this.#joining.add(member);
     this.#byScope.add(scope, member);
     if (!this.#scopes?.some((requestedScope) => covers(requestedScope, scope))) this.#scopes = undefined;
-    watcher.membership = { progress: () => member.own ?? this.#progress, leave: () => this.#remove(member) };
+    watcher.membership = { progress: () => member.ownProgress ?? this.#progress, leave: () => this.#remove(member) };
     for (const interrupt of this.#interrupts.values()) interrupt();
   }
 
-  #remove(member: Member, progress = member.own ?? this.#progress): void {
+  #remove(member: Member, progress = member.ownProgress ?? this.#progress): void {
     const { watcher } = member;
     this.#members.delete(member);
     this.#joining.delete(member);
-    this.#byScope.delete(watcher.asked.scope, member);
+    this.#byScope.delete(watcher.request.scope, member);
     watcher.membership = undefined;
-    watcher.own = progress;
+    watcher.progressOrReason = progress;
     if (this.#members.size === 0) this.end();
     else if (this.#members.size < (this.#scopes?.length ?? 0)) this.#scopes = undefined;
   }
@@ -135,10 +155,10 @@ export class Feed {
     while (!this.#isOver && isCurrent(this.view)) {
       // A watcher that joins during the fetch does not get this page, which may start too late or lack its keys.
       const joining = new Set(this.#joining);
-      let [from, waitMs] = [offsetIn(this.#progress, source), WAIT_MS];
-      for (const { own, unserved } of joining) {
-        from = earlierOf(from, offsetIn(own as WatchProgress, source));
-        if (unserved?.has(source)) waitMs = 0;
+      let [from, waitMs] = [offsetInSource(this.#progress, source), WAIT_MS];
+      for (const { ownProgress, unservedSources } of joining) {
+        from = sharedPageStart(from, offsetInSource(ownProgress as WatchProgress, source));
+        if (unservedSources?.has(source)) waitMs = 0;
       }
       const keys = this.#wantedKeys();
       const page = await new Promise<FetchedPage | 'interrupted' | undefined>((resolve, reject) => {
@@ -153,13 +173,13 @@ export class Feed {
   }
 
   #wantedKeys(): WantedKeys {
-    this.#scopes ??= this.#byScope.covering(WATCH_SCOPES_MAX);
+    this.#scopes ??= this.#byScope.coveringScopes(WATCH_SCOPES_MAX);
     return { scopes: this.#scopes, has: (key) => this.#byScope.has(key) };
   }
 
   async #processPage(page: FetchedPage, keys: WantedKeys, joining: ReadonlySet<Member>): Promise<void> {
     if (page.reset || mayShowExpiredValues(page, this.#progress)) return this.end();
-    const entries = await this.#dependencies.pages.entriesOf(this.view, page, keys);
+    const entries = await this.#dependencies.pages.renderEntries(this.view, page, keys);
     const delivered = this.#lastDelivery.then(() => this.#deliver(page, entries, joining));
     this.#lastDelivery = delivered;
     await delivered;
@@ -167,9 +187,9 @@ export class Feed {
 
   async #deliver(page: FetchedPage, entries: readonly PageEntry[], joining: ReadonlySet<Member>): Promise<void> {
     const { clock, watchersInTurn } = this.#dependencies;
-    // `partsUntilMs` is the latest time at which part of a delivered key, such as one sibling, expires.
-    this.#progress = withPartsUntil(this.#progress, partsUntilMsOf(entries));
-    const endProgress = afterPage(this.#progress, page, this.view.epoch);
+    // `lastPartialExpiryMs` is the latest time at which part of a delivered key, such as one sibling, expires.
+    this.#progress = withPartialExpiry(this.#progress, lastPartialExpiryOf(entries));
+    const endProgress = progressAfterPage(this.#progress, page, this.view.epoch);
     let membersServed = 0;
     for (const [member, memberEntries] of this.#entriesByMember(page, entries, joining)) {
       if (++membersServed % watchersInTurn === 0) await yieldToOthers(clock);
@@ -178,16 +198,16 @@ export class Feed {
     this.#progress = endProgress;
     // A joining member that has reached the feed's offsets in all sources shares the feed's progress from now on.
     for (const member of joining) {
-      const { own, unserved } = member;
+      const { ownProgress, unservedSources } = member;
       if (
-        !own ||
-        unserved?.size ||
-        !this.view.sources.every((id) => isSameOffset(offsetIn(own, id), offsetIn(endProgress, id)))
+        !ownProgress ||
+        unservedSources?.size ||
+        !this.view.sources.every((id) => isSameOffset(offsetInSource(ownProgress, id), offsetInSource(endProgress, id)))
       )
         continue;
-      this.#progress = withPartsUntil(this.#progress, own.checkpoint.partsUntilMs ?? 0);
-      member.own = undefined;
-      member.unserved = undefined;
+      this.#progress = withPartialExpiry(this.#progress, ownProgress.checkpoint.lastPartialExpiryMs ?? 0);
+      member.ownProgress = undefined;
+      member.unservedSources = undefined;
       this.#joining.delete(member);
     }
   }
@@ -199,13 +219,18 @@ export class Feed {
     joining: ReadonlySet<Member>,
   ): ReadonlyMap<Member, readonly PageEntry[]> {
     const batches = new Map<Member, PageEntry[]>([...joining].map((member) => [member, []]));
-    const offset = offsetIn(this.#progress, source);
+    const offset = offsetInSource(this.#progress, source);
     for (const entry of entries) {
-      const firstMemberLacking = isBeyond(entry, offset) ? this.#firstMemberLacking(entry) : this.#joinCount;
+      const firstMemberLacking = isRowAfterOffset(entry, offset) ? this.#firstMemberLacking(entry) : this.#joinCount;
       for (const member of this.#byScope.itemsOf(plainKeyOf(entry.key))) {
         // A joining member is judged by its own offset. For the others, the feed's offset and deduplication decide.
-        const isNew = member.number >= firstMemberLacking;
-        if (!(member.own ? joining.has(member) && isBeyond(entry, offsetIn(member.own, source)) : isNew)) continue;
+        const isNew = member.joinIndex >= firstMemberLacking;
+        if (
+          !(member.ownProgress
+            ? joining.has(member) && isRowAfterOffset(entry, offsetInSource(member.ownProgress, source))
+            : isNew)
+        )
+          continue;
         const batch = batches.get(member);
         if (batch) batch.push(entry);
         else batches.set(member, [entry]);
@@ -215,7 +240,8 @@ export class Feed {
   }
 
   /**
-   * Deduplicates a register's events. Returns the lowest `Member.number` that may lack this event: 0 for a new event.
+   * Deduplicates a register's events. Returns the lowest `Member.joinIndex` that may lack this event: 0 for a new
+   * event.
    * - A repeated put goes to nobody.
    * - A repeated delete goes to the members that have joined since it was last sent. A tombstone can be removed and
    *   written again, and a member that joined in between has never seen it.
@@ -239,26 +265,26 @@ export class Feed {
     feedEndProgress: WatchProgress,
   ): void {
     const { watcher } = member;
-    const memberProgress = member.own && withPartsUntil(member.own, partsUntilMsOf(entries));
+    const memberProgress = member.ownProgress && withPartialExpiry(member.ownProgress, lastPartialExpiryOf(entries));
     const startProgress = memberProgress ?? this.#progress;
     if (memberProgress && mayShowExpiredValues(page, memberProgress)) {
       this.#remove(member);
       this.#dependencies.catchUp.add(watcher);
       return;
     }
-    const endProgress = memberProgress ? afterPage(memberProgress, page, this.view.epoch) : feedEndProgress;
+    const endProgress = memberProgress ? progressAfterPage(memberProgress, page, this.view.epoch) : feedEndProgress;
     const firstUnsent = watcher.deliver(entries, endProgress.checkpoint);
-    if (firstUnsent && !watcher.isOver) {
-      const offset = offsetBefore(firstUnsent, offsetIn(startProgress, page.source), page.to);
+    if (firstUnsent && !watcher.isClosed) {
+      const offset = offsetBefore(firstUnsent, offsetInSource(startProgress, page.source), page.to);
       invariant(
-        isBeyond(firstUnsent, offset),
+        isRowAfterOffset(firstUnsent, offset),
         'rule 10 of watch: a watcher leaves its feed before its first unsent event',
       );
       this.#remove(member, withOffset(startProgress, page.source, offset));
-      this.#dependencies.catchUp.addWhenItTakesEvents(watcher);
+      this.#dependencies.catchUp.addWhenWritable(watcher);
     } else if (memberProgress) {
-      member.own = endProgress;
-      if (page.isComplete) member.unserved?.delete(page.source);
+      member.ownProgress = endProgress;
+      if (page.isComplete) member.unservedSources?.delete(page.source);
     }
   }
 }
@@ -269,8 +295,8 @@ function covers(outerScope: WatchScope, scope: WatchScope): boolean {
 
 /**
  * Whether the page may show values that have already expired for a reader, because the source's clock has moved
- * backward. The page's TTLs were evaluated at `shownAtMs`, and the reader has seen all expiries before `timeMs`.
+ * backward. The page's TTLs were evaluated at `ttlEvaluatedAtMs`, and the reader has seen all expiries before `timeMs`.
  */
-function mayShowExpiredValues({ source, shownAtMs }: FetchedPage, progress: WatchProgress): boolean {
-  return shownAtMs < offsetIn(progress, source).timeMs - 1;
+function mayShowExpiredValues({ source, ttlEvaluatedAtMs }: FetchedPage, progress: WatchProgress): boolean {
+  return ttlEvaluatedAtMs < offsetInSource(progress, source).timeMs - 1;
 }

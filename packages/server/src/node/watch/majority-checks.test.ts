@@ -1,9 +1,9 @@
 import { setImmediate } from 'node:timers/promises';
 import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
-import { majorityOf } from '@meridian/core/cluster/placement/quorum';
+import { majorityQuorum } from '@meridian/core/cluster/placement/quorum';
 import { describe, expect, it, vi } from 'vitest';
 import type { StoreComparison } from '../repair/compare-stores.ts';
-import { OLD_COPY_HELLOS_MS } from '../runtime/limits.ts';
+import { ROLLBACK_HELLO_WAIT_MS } from '../runtime/limits.ts';
 import { Sleeps } from '../runtime/sleeps.ts';
 import { replicasOn } from '../store/catalog/replicas.testing.ts';
 import { manualClock, SILENT_LOG, stub } from '../store/context.testing.ts';
@@ -15,7 +15,7 @@ const UNKNOWN = Number.NEGATIVE_INFINITY;
 const USUAL = {
   serving: ['eu'],
   isBootstrapped: true,
-  upAtMs: 0,
+  connectedAtMs: 0,
   isChanging: false,
   isTaken: true,
   mayLackNotices: false,
@@ -35,17 +35,17 @@ function watching(situation: Partial<typeof USUAL> = {}) {
       layout,
       byId: () => ({ id: ID, placement: 'all' }),
       replicaListsIn: () => [replicas],
-      quorum: () => majorityOf(3),
+      quorum: () => majorityQuorum(3),
     },
     peers: {
       otherStores: () => [['eu'], ['ap']],
-      ofStore: (storeName) => ({ ...peer, storeName, unstreamed: { registers: true } }),
+      bestNodeOfStore: (storeName) => ({ ...peer, storeName, unstreamed: { registers: true } }),
       isStoreServing: (name) => serving.includes(name),
     },
   });
   const checks = new MajorityChecks(
     context,
-    stub<StoreComparison>({ takeRegistersOf: vi.fn().mockResolvedValue(isTaken) }),
+    stub<StoreComparison>({ syncRegistersWith: vi.fn().mockResolvedValue(isTaken) }),
   );
   const checkedAt = async (nowMs: number) => {
     clock.nowMs = nowMs;
@@ -71,7 +71,7 @@ describe('a watched strong namespace', () => {
     ['all stores stream', { serving: ['eu', 'ap'] }],
     ['no majority is up', { serving: [] }],
     ['the other store is being bootstrapped', { isBootstrapped: false }],
-    ['the other store has just started', { upAtMs: NOW_MS - OLD_COPY_HELLOS_MS }],
+    ['the other store has just started', { connectedAtMs: NOW_MS - ROLLBACK_HELLO_WAIT_MS }],
     ['the layout changes', { isChanging: true }],
     ['not all registers were taken', { isTaken: false }],
   ])('gets no freshness from a comparison if %s', async (_name, situation) => {

@@ -1,9 +1,9 @@
 import type { NamespaceId } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { Peer } from '../cluster/peer.ts';
-import { quorumProblem } from '../kv/listing/listed-stores.ts';
+import { findQuorumError } from '../kv/listing/listed-stores.ts';
 import type { Repair } from '../repair/repair.ts';
-import { OLD_COPY_HELLOS_MS } from '../runtime/limits.ts';
+import { ROLLBACK_HELLO_WAIT_MS } from '../runtime/limits.ts';
 import { inBackground } from '../runtime/timing.ts';
 import { replicasPerRegion } from '../store/catalog/catalog.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
@@ -94,13 +94,13 @@ export class MajorityChecks {
 
   async #compare(namespace: Namespace, beganAtMs: number): Promise<boolean> {
     // A store that has just started may still discover that its disk was rolled back to an old snapshot.
-    // It waits up to `OLD_COPY_HELLOS_MS` for its peers to tell it. `upAtMs` is when the peer connected.
+    // It waits up to `ROLLBACK_HELLO_WAIT_MS` for its peers to tell it. `connectedAtMs` is when the peer connected.
     const countsForMajority = (peer: Peer): boolean =>
-      this.#isServing(peer) && peer.upAtMs < beganAtMs - OLD_COPY_HELLOS_MS;
+      this.#isServing(peer) && peer.connectedAtMs < beganAtMs - ROLLBACK_HELLO_WAIT_MS;
     const queriedPeers = this.#otherStorePeers(namespace).filter(countsForMajority);
     if (!this.#isMajority(namespace, queriedPeers)) return false;
     const succeeded = await Promise.all(
-      queriedPeers.map((peer) => this.#comparison.takeRegistersOf(peer, namespace.id, OPTIONS).catch(() => false)),
+      queriedPeers.map((peer) => this.#comparison.syncRegistersWith(peer, namespace.id, OPTIONS).catch(() => false)),
     );
     return this.#isMajority(
       namespace,
@@ -110,7 +110,7 @@ export class MajorityChecks {
 
   #isMajority(namespace: Namespace, others: readonly Peer[]): boolean {
     const stores = new Set([this.#context.self.store, ...others.map(({ storeName }) => storeName)]);
-    return quorumProblem(this.#context, { namespace }, stores) === undefined;
+    return findQuorumError(this.#context, { namespace }, stores) === undefined;
   }
 
   /**
@@ -127,7 +127,7 @@ export class MajorityChecks {
   /** One node of each other store in the namespace's regions. */
   #otherStorePeers(namespace: Namespace): readonly Peer[] {
     const { peers } = this.#context;
-    const all = peers.otherStores().flatMap(([name]) => peers.ofStore(name) ?? []);
+    const all = peers.otherStores().flatMap(([name]) => peers.bestNodeOfStore(name) ?? []);
     return all.filter(({ region }) => replicasPerRegion(namespace, region) > 0);
   }
 }

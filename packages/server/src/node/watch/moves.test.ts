@@ -18,32 +18,33 @@ const USUAL = {
   isSourceGone: false,
   mode: 'eventual',
   hasDetours: true,
-  isCalm: true,
+  isMembershipStable: true,
   silent: [] as string[],
   withoutWatermark: [] as string[],
 };
 
 async function nextSource(situation: Partial<typeof USUAL>): Promise<string> {
-  const { source, reaches, mode, isCalm, silent, withoutWatermark, ...is } = { ...USUAL, ...situation };
+  const { source, reaches, mode, isMembershipStable, silent, withoutWatermark, ...is } = { ...USUAL, ...situation };
   const basis = (id: string) => ({ assignment: STORES.indexOf(id), ids: [], epoch: 1 });
   const reading = (id = 'us') => ({
-    view: stub<NamespaceView>({ ...basis(id), of: { mode }, sources: [id], staysFromEpoch: 0 }),
+    view: stub<NamespaceView>({ ...basis(id), definition: { mode }, sources: [id], minEpochToKeepOffsets: 0 }),
   });
   const sequences = (ids: readonly string[]) => vector(Object.fromEntries(ids.map((id) => [id, 1])));
-  const usable = STORES.filter((id) => !is.isSourceGone || id !== source);
-  const detours = stub<Detours>({ usable, isCalm });
+  const usableStores = STORES.filter((id) => !is.isSourceGone || id !== source);
+  const detours = stub<Detours>({ usableStores, isMembershipStable });
   const moves = new Moves(
     stub({
-      of: () => reading(),
-      detoursIn: () => (is.hasDetours ? detours : undefined),
-      keeping: ({ sources }) => (is.isSourceGone ? undefined : reading(sources[0])),
-      avoiding: (_name, _scope, avoided) => reading(usable.find((id) => !avoided.includes(id as StoreId))),
+      nearestView: () => reading(),
+      allowedDetours: () => (is.hasDetours ? detours : undefined),
+      viewKeepingSources: ({ sources }) => (is.isSourceGone ? undefined : reading(sources[0])),
+      viewAvoidingStores: (_name, _scope, avoided) =>
+        reading(usableStores.find((id) => !avoided.includes(id as StoreId))),
     }),
     stub({
       fetch: async (_view, id) =>
         silent.includes(id)
           ? undefined
-          : { watermark: sequences(withoutWatermark.includes(id) ? [] : usable.filter((other) => other !== id)) },
+          : { watermark: sequences(withoutWatermark.includes(id) ? [] : usableStores.filter((other) => other !== id)) },
     }),
   );
   const checkpoint = stub<Checkpoint>({
@@ -52,23 +53,28 @@ async function nextSource(situation: Partial<typeof USUAL>): Promise<string> {
     watermark: { sequences: sequences(reaches) },
   });
   for (;;) {
-    const next = moves.next('shop', stub({}), checkpoint, is.isFromOtherNode ? undefined : reading(source).view);
+    const next = moves.chooseNextView(
+      'shop',
+      stub({}),
+      checkpoint,
+      is.isFromOtherNode ? undefined : reading(source).view,
+    );
     if (!(next instanceof Promise)) return next.view.sources.join();
     await next;
   }
 }
 
 const GONE = { isSourceGone: true };
-const ARRIVING = { isFromOtherNode: true, mode: 'strong', isCalm: false };
+const ARRIVING = { isFromOtherNode: true, mode: 'strong', isMembershipStable: false };
 
 it.each<[string, Partial<typeof USUAL>, string]>([
   ['moves back to the nearest store in calm times', {}, 'us'],
-  ['stays while stores come and go', { isCalm: false }, 'ap'],
-  ['reads the nearest store once detours are over', { isCalm: false, hasDetours: false }, 'us'],
+  ['stays while stores come and go', { isMembershipStable: false }, 'ap'],
+  ['reads the nearest store once detours are over', { isMembershipStable: false, hasDetours: false }, 'us'],
   ['stays rather than be reset', { reaches: [] }, 'ap'],
   ['stays if the nearest store has no watermark', { withoutWatermark: ['us'] }, 'ap'],
   ['stays if the nearest store does not respond', { silent: ['us'] }, 'ap'],
-  ['leaves a lost source for the nearest store, even in unsteady times', { ...GONE, isCalm: false }, 'us'],
+  ['leaves a lost source for the nearest store, even in unsteady times', { ...GONE, isMembershipStable: false }, 'us'],
   ['leaves a lost source for a store with a watermark', { ...GONE, withoutWatermark: ['us'] }, 'eu'],
   ['prefers a restarted store to a silent one', { ...GONE, silent: ['us'], withoutWatermark: ['eu'] }, 'eu'],
   ['takes no detour that would reset it', { ...GONE, withoutWatermark: ['us'], reaches: ['us'] }, 'us'],

@@ -7,12 +7,12 @@
 import type { StoreId } from '@meridian/core/base/ids';
 import { type Checkpoint, cursorActionFor } from '@meridian/core/replication/watch/checkpoint';
 import type { WatchScope } from '@meridian/core/replication/watch/scope';
-import { keysIn } from './page.ts';
-import type { Pages } from './pages.ts';
+import { toWantedKeys } from './page.ts';
+import type { PageFetcher } from './pages.ts';
 import type { Detours, NamespaceView, ScopedView, Views } from './views.ts';
 
 /** Matches no key, because keys are never empty. A page for this scope has a watermark and no rows. */
-const NO_KEYS = keysIn([{ text: '', isPrefix: false }]);
+const NO_KEYS = toWantedKeys([{ text: '', isPrefix: false }]);
 
 /** A test of whether a store currently provides a watermark. `outcome` is unset while the test runs. */
 interface Probe {
@@ -27,11 +27,11 @@ interface Probe {
  */
 export class Moves {
   readonly #views: Views;
-  readonly #pages: Pages;
+  readonly #pages: PageFetcher;
   /** Watchers share the probes, which are discarded together with the detours chosen from their results. */
   readonly #probes = new WeakMap<Detours, Map<StoreId, Probe>>();
 
-  constructor(views: Views, pages: Pages) {
+  constructor(views: Views, pages: PageFetcher) {
     this.#views = views;
     this.#pages = pages;
   }
@@ -41,7 +41,7 @@ export class Moves {
    * that stores are being probed: call again once it settles.
    * @throws NAMESPACE_NOT_FOUND, REPLICA_UNAVAILABLE
    */
-  next(
+  chooseNextView(
     name: string,
     scope: WatchScope,
     checkpoint: Checkpoint,
@@ -49,23 +49,23 @@ export class Moves {
   ): ScopedView | Promise<unknown> {
     // What switching to a view would do to the watcher: it `stays` at its read positions, `moves`, or gets a `reset`.
     const actionFor = ({ view, focus }: ScopedView) => cursorActionFor(checkpoint, view, focus).kind;
-    const nearest = this.#views.of(name, scope);
+    const nearest = this.#views.nearestView(name, scope);
     const nearestAction = actionFor(nearest);
-    const detours = nearestAction === 'stays' ? undefined : this.#views.detoursIn(name);
+    const detours = nearestAction === 'stays' ? undefined : this.#views.allowedDetours(name);
     if (!detours) return nearest;
-    const usableStoresExcept = (ids: readonly StoreId[]) => detours.usable.filter((id) => !ids.includes(id));
+    const usableStoresExcept = (ids: readonly StoreId[]) => detours.usableStores.filter((id) => !ids.includes(id));
     // Look for a detour on which the watcher keeps its sources. Normally these are the sources of `formerView`.
     // A watcher that arrives from another node has only its cursor, which names, say, store A. If this node's nearest
     // store B would reset the watcher, it stays with A, provided that this node assigns A the same partitions. Only
     // strong namespaces try this: in an eventual namespace, a store gets a watermark within seconds unless it lags.
-    const triesCursorSources = !formerView && nearestAction === 'reset' && nearest.view.of.mode === 'strong';
+    const triesCursorSources = !formerView && nearestAction === 'reset' && nearest.view.definition.mode === 'strong';
     const formerSourcesView = triesCursorSources
-      ? this.#views.avoiding(name, scope, usableStoresExcept([...checkpoint.offsets.keys()]))
-      : formerView && this.#views.keeping(formerView, scope);
+      ? this.#views.viewAvoidingStores(name, scope, usableStoresExcept([...checkpoint.offsets.keys()]))
+      : formerView && this.#views.viewKeepingSources(formerView, scope);
     const unchangedView = formerSourcesView && actionFor(formerSourcesView) === 'stays' ? formerSourcesView : undefined;
     if (nearestAction === 'reset') return unchangedView ?? nearest;
     // Do not move voluntarily while stores are still coming and going.
-    if (unchangedView && !detours.isCalm) return unchangedView;
+    if (unchangedView && !detours.isMembershipStable) return unchangedView;
 
     // Prefer *safe* sources: those that have not failed a probe, so that the watcher can move again later.
     const probes = this.#probes.get(detours) ?? new Map<StoreId, Probe>();
@@ -75,14 +75,14 @@ export class Moves {
     const unsafeStores = [...storesWith('no watermark'), ...storesWith('no response')];
     const isSafe = ({ view }: ScopedView) => !view.sources.some((id) => unsafeStores.includes(id));
     if (unchangedView && !isSafe(nearest)) return unchangedView;
-    const safest = isSafe(nearest) ? nearest : this.#views.avoiding(name, scope, unsafeStores);
+    const safest = isSafe(nearest) ? nearest : this.#views.viewAvoidingStores(name, scope, unsafeStores);
     // Without safe sources, any choice rules out another move. So pick the stores that have no watermark: they have
     // just restarted, and are the least likely to stop next.
     const target = isSafe(safest)
       ? safest
-      : this.#views.avoiding(name, scope, usableStoresExcept(storesWith('no watermark')));
+      : this.#views.viewAvoidingStores(name, scope, usableStoresExcept(storesWith('no watermark')));
     const runningProbes = target.view.sources.flatMap((id) => {
-      const probe = probes.get(id) ?? this.#probe(target.view, id, detours.usable);
+      const probe = probes.get(id) ?? this.#probe(target.view, id, detours.usableStores);
       probes.set(id, probe);
       return probe.outcome ? [] : probe.ended;
     });

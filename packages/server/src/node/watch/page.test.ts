@@ -3,14 +3,22 @@ import { withExtras } from '@meridian/core/protocol/extra-fields';
 import { REQUEST } from '@meridian/core/protocol/messages';
 import { EXPIRED, type SourceOffset } from '@meridian/core/replication/watch/offset';
 import { expect, it } from 'vitest';
-import { callOf, extrasOf, keysIn, pageIn, requestIn, resultOf, type WatchPage } from './page.ts';
+import {
+  decodePage,
+  decodePageRequest,
+  encodePage,
+  encodePageCall,
+  encodePageExtras,
+  toWantedKeys,
+  type WatchPage,
+} from './page.ts';
 
 const OFFSET: SourceOffset = {
   sequence: 1 as Sequence,
   timeMs: 2,
   expiredUpTo: 3 as Sequence,
-  untraced: 4,
-  walkFrom: 'a/1',
+  untracedRemovalTimeSum: 4,
+  initialScanFrom: 'a/1',
 };
 const STORE = 'us-1.a' as StoreId;
 
@@ -21,9 +29,12 @@ it('asks another node for the same keys from the same offset', () => {
     { text: 'a/', isPrefix: true },
     { text: 'b', isPrefix: false },
   ];
-  const request = { ...asked, keys: keysIn(scopes) };
-  const call = callOf(request);
-  const { keys, ...arrived } = requestIn(call, withExtras([REQUEST, 1, 'watch', 100, call], extrasOf(request)));
+  const request = { ...asked, keys: toWantedKeys(scopes) };
+  const call = encodePageCall(request);
+  const { keys, ...arrived } = decodePageRequest(
+    call,
+    withExtras([REQUEST, 1, 'watch', 100, call], encodePageExtras(request)),
+  );
   expect(arrived).toEqual(asked);
   expect(['a/1', 'b', 'b1'].filter(keys.has)).toEqual(['a/1', 'b']);
 });
@@ -42,5 +53,5 @@ it('gets the whole page back', () => {
     waitedMs: 11,
     stalenessMs: 12,
   };
-  expect(pageIn(resultOf(page))).toEqual(page);
+  expect(decodePage(encodePage(page))).toEqual(page);
 });

@@ -3,9 +3,9 @@
 
 import type { NamespaceId, StoreId, StoreName } from '@meridian/core/base/ids';
 import { WATCH, type WatchCall, type WatchOffset, type WatchResult } from '@meridian/core/protocol/calls';
-import { EXTRA, type Extras, extraOf, unrelatedStores } from '@meridian/core/protocol/extra-fields';
+import { EXTRA, type Extras, readExtraField, unrelatedStores } from '@meridian/core/protocol/extra-fields';
 import type { Request } from '@meridian/core/protocol/messages';
-import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
+import { vectorFromWire, vectorToWire } from '@meridian/core/protocol/vector-entries';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { ResetReason } from '@meridian/core/replication/watch/checkpoint';
 import type { RowOffset, SourceOffset } from '@meridian/core/replication/watch/offset';
@@ -57,29 +57,32 @@ export interface WatchPage {
   readonly stalenessMs: number | null;
 }
 
-export function keysIn(scopes: readonly WatchScope[]): WantedKeys {
+export function toWantedKeys(scopes: readonly WatchScope[]): WantedKeys {
   const index = new ScopeIndex<true>();
   for (const scope of scopes) index.add(scope, true);
   return { scopes, has: (key) => index.has(key) };
 }
 
-export function callOf({ namespace, store, keys, from, waitMs }: PageRequest): WatchCall {
+export function encodePageCall({ namespace, store, keys, from, waitMs }: PageRequest): WatchCall {
   const scopes = keys.scopes.map(({ text, isPrefix }) => [text, isPrefix] as const);
   return [WATCH, namespace, store, scopes, from && encodeOffset(from), waitMs];
 }
 
 /** Fields that are sent next to the call, and not in its tuple. */
-export function extrasOf({ unrelated }: PageRequest): Extras {
-  return unrelated?.length ? [[EXTRA.unrelated, unrelated]] : [];
+export function encodePageExtras({ unrelated }: PageRequest): Extras {
+  return unrelated?.length ? [[EXTRA.unrelatedStores, unrelated]] : [];
 }
 
-export function requestIn([, namespace, store, scopes, from, waitMs]: WatchCall, request: Request): PageRequest {
-  const keys = keysIn(scopes.map(([text, isPrefix]) => ({ text, isPrefix })));
-  const unrelated = extraOf(request, EXTRA.unrelated, unrelatedStores);
+export function decodePageRequest(
+  [, namespace, store, scopes, from, waitMs]: WatchCall,
+  request: Request,
+): PageRequest {
+  const keys = toWantedKeys(scopes.map(([text, isPrefix]) => ({ text, isPrefix })));
+  const unrelated = readExtraField(request, EXTRA.unrelatedStores, unrelatedStores);
   return { namespace, store, keys, from: from && decodeOffset(from), waitMs, unrelated };
 }
 
-export function resultOf({
+export function encodePage({
   reset,
   rows,
   to,
@@ -99,14 +102,14 @@ export function resultOf({
     encodeOffset(to),
     isComplete,
     clockMs,
-    vectorEntries(watermark),
+    vectorToWire(watermark),
     epoch,
     waitedMs,
     stalenessMs,
   ];
 }
 
-export function pageIn([
+export function decodePage([
   reset,
   wireRows,
   to,
@@ -130,7 +133,7 @@ export function pageIn([
     to: decodeOffset(to),
     isComplete,
     clockMs,
-    watermark: vectorOf(watermark),
+    watermark: vectorFromWire(watermark),
     epoch,
     waitedMs,
     stalenessMs,
@@ -139,12 +142,25 @@ export function pageIn([
 
 /**
  * An offset has a position among the store's writes (`sequence`), among its expiries (`timeMs`, `expiredUpTo`), and in
- * the initial key scan (`walkFrom`). `untraced` changes when the store removes a value without leaving a tombstone.
+ * the initial key scan (`initialScanFrom`). `untracedRemovalTimeSum` changes when the store removes a value without
+ * leaving a tombstone.
  */
-function encodeOffset({ sequence, timeMs, expiredUpTo, untraced, walkFrom }: SourceOffset): WatchOffset {
-  return [sequence, timeMs, expiredUpTo, untraced, walkFrom];
+function encodeOffset({
+  sequence,
+  timeMs,
+  expiredUpTo,
+  untracedRemovalTimeSum,
+  initialScanFrom,
+}: SourceOffset): WatchOffset {
+  return [sequence, timeMs, expiredUpTo, untracedRemovalTimeSum, initialScanFrom];
 }
 
-function decodeOffset([sequence, timeMs, expiredUpTo, untraced, walkFrom]: WatchOffset): SourceOffset {
-  return { sequence, timeMs, expiredUpTo, untraced, walkFrom };
+function decodeOffset([
+  sequence,
+  timeMs,
+  expiredUpTo,
+  untracedRemovalTimeSum,
+  initialScanFrom,
+]: WatchOffset): SourceOffset {
+  return { sequence, timeMs, expiredUpTo, untracedRemovalTimeSum, initialScanFrom };
 }

@@ -5,21 +5,28 @@ import { plainKeyOf, type RecordKey, type Sequence, type StoreId, storeNameOf } 
 import { BrokenInvariant } from '@meridian/core/base/invariant';
 import { watchResult } from '@meridian/core/protocol/calls';
 import type { VersionedRecord } from '@meridian/core/record/entries/record';
-import { contextOfAll } from '@meridian/core/record/view/contexts';
+import { contextOfWholeRecord } from '@meridian/core/record/view/contexts';
 import { isPlainRecord } from '@meridian/core/record/view/key-parts';
 import { isShown } from '@meridian/core/record/view/whole-values';
-import { decodeStored } from '@meridian/core/replication/stored-record';
+import { decodeRowAsRecord } from '@meridian/core/replication/stored-record';
 import type { RowOffset, SourceOffset } from '@meridian/core/replication/watch/offset';
-import { ABSENT_ENTRY } from '../kv/register-conditions.ts';
-import { seenValues, type ValueReader, viewOptionsOf } from '../kv/seen-values.ts';
+import { ABSENT_MARKER_ID } from '../kv/register-conditions.ts';
+import { toSeenValues, type ValueReader, viewOptionsOf } from '../kv/seen-values.ts';
 import type { Tokens } from '../kv/tokens.ts';
-import { noneInTime } from '../runtime/errors.ts';
-import { within } from '../runtime/timing.ts';
-import type { SeenValue } from '../service/key-values.ts';
+import { noReplicaRespondedInTime } from '../runtime/errors.ts';
+import { withTimeout } from '../runtime/timing.ts';
+import type { ReturnedValue } from '../service/key-values.ts';
 import type { KeyEvent } from '../service/watch.ts';
 import type { NodeContext } from '../store/context.ts';
-import { callOf, extrasOf, type PageRequest, pageIn, type WantedKeys, type WatchPage } from './page.ts';
-import { partialEndsOf } from './partial-expiries.ts';
+import {
+  decodePage,
+  encodePageCall,
+  encodePageExtras,
+  type PageRequest,
+  type WantedKeys,
+  type WatchPage,
+} from './page.ts';
+import { partialExpiryTimes } from './partial-expiries.ts';
 import type { WatchSource } from './source.ts';
 import type { NamespaceView, Views } from './views.ts';
 
@@ -36,7 +43,7 @@ export interface FetchedPage extends WatchPage {
   /** The offset after which the page was read. `null` if only the current offset was requested. */
   readonly from: SourceOffset | null;
   /** The time at which the expiry of the page's values is evaluated. */
-  readonly shownAtMs: number;
+  readonly ttlEvaluatedAtMs: number;
   /**
    * The source had all writes made before this time. `null` if unknown. The time is by this node's `uptimeMs`, a
    * monotonic clock that keeps running while the machine is suspended.
@@ -52,16 +59,16 @@ export interface PageEntry extends RowOffset {
    * The last time at which a part of the key expires while the rest remains, or 0 if that never happens. If one sibling
    * expires at noon and another has no TTL, this is noon.
    */
-  readonly partsUntilMs: number;
+  readonly lastPartialExpiryMs: number;
 }
 
-/** The latest `partsUntilMs` of these entries. */
-export function partsUntilMsOf(entries: readonly PageEntry[]): number {
-  return entries.reduce((lastMs, { partsUntilMs }) => Math.max(lastMs, partsUntilMs), 0);
+/** The latest `lastPartialExpiryMs` of these entries. */
+export function lastPartialExpiryOf(entries: readonly PageEntry[]): number {
+  return entries.reduce((lastMs, { lastPartialExpiryMs }) => Math.max(lastMs, lastPartialExpiryMs), 0);
 }
 
 /** Fetches pages from this node's store or from a peer, and converts their rows to events. */
-export class Pages {
+export class PageFetcher {
   readonly #context: Dependencies;
   readonly #source: WatchSource;
   readonly #views: Views;
@@ -104,35 +111,38 @@ export class Pages {
     this.#views.onPage(source);
     const freshAtMs = page.stalenessMs === null ? null : askedAtMs + page.waitedMs - page.stalenessMs;
     // A value that has expired for this watcher must not reappear because the source's clock is behind.
-    return { ...page, source, from, shownAtMs: Math.max(page.clockMs, (from?.timeMs ?? 0) - 1), freshAtMs };
+    return { ...page, source, from, ttlEvaluatedAtMs: Math.max(page.clockMs, (from?.timeMs ?? 0) - 1), freshAtMs };
   }
 
   async #requestPage(request: PageRequest): Promise<WatchPage> {
     const { self, peers, calls, clock } = this.#context;
     const [name, timeoutMs] = [storeNameOf(request.store), request.waitMs + PAGE_MS];
-    if (name === self.store) return within(clock, timeoutMs, this.#source.page(request), noneInTime);
-    const peer = peers.ofStore(name);
-    if (!peer) throw noneInTime();
+    if (name === self.store)
+      return withTimeout(clock, timeoutMs, this.#source.readPage(request), noReplicaRespondedInTime);
+    const peer = peers.bestNodeOfStore(name);
+    if (!peer) throw noReplicaRespondedInTime();
     const timeout = { timeoutMs: timeoutMs + (peer.rttMs ?? 0) };
-    return pageIn(await calls.call(peer.node, 'watch', timeout, callOf(request), watchResult, extrasOf(request)));
+    return decodePage(
+      await calls.call(peer.node, 'watch', timeout, encodePageCall(request), watchResult, encodePageExtras(request)),
+    );
   }
 
   /** Renders the rows as a read would. Omits rows of unwatched keys, and rows whose source is another store. */
-  async entriesOf(
+  async renderEntries(
     view: NamespaceView,
     page: FetchedPage,
     keys: WantedKeys,
     withValues = true,
   ): Promise<readonly PageEntry[]> {
     const entries = page.rows.flatMap(({ list, key, sequence, timeMs, record: bytes }) => {
-      const record = keys.has(plainKeyOf(key)) && view.sourceOf(key) === page.source && decodeStored(bytes);
+      const record = keys.has(plainKeyOf(key)) && view.sourceOf(key) === page.source && decodeRowAsRecord(bytes);
       if (!record) return [];
-      const event = this.#buildEvent(view, key, record, page.shownAtMs);
+      const event = this.#buildEvent(view, key, record, page.ttlEvaluatedAtMs);
       const size = valuesOf(event).reduce(
         (sum, { plainBytes, body }) => sum + (plainBytes ?? body.length),
         EVENT_BYTES,
       );
-      const partsUntilMs = Math.max(0, ...partialEndsOf(record, bytes));
+      const lastPartialExpiryMs = Math.max(0, ...partialExpiryTimes(record, bytes));
       return {
         list,
         key,
@@ -140,7 +150,7 @@ export class Pages {
         timeMs,
         event,
         bytes: key.length + (withValues ? size : EVENT_BYTES),
-        partsUntilMs,
+        lastPartialExpiryMs,
       };
     });
     const values = withValues ? entries.flatMap(({ event }) => valuesOf(event)) : [];
@@ -152,31 +162,38 @@ export class Pages {
       return event.type === 'put'
         ? {
             ...entry,
-            event: { ...event, values: event.values.map(() => decompressedValues.next().value as SeenValue) },
+            event: { ...event, values: event.values.map(() => decompressedValues.next().value as ReturnedValue) },
           }
         : entry;
     });
   }
 
   /** Builds the put or delete event for a record, with its TTLs evaluated at `nowMs`. */
-  #buildEvent({ of: namespace }: NamespaceView, key: RecordKey, record: VersionedRecord, nowMs: number): KeyEvent {
+  #buildEvent(
+    { definition: namespace }: NamespaceView,
+    key: RecordKey,
+    record: VersionedRecord,
+    nowMs: number,
+  ): KeyEvent {
     const viewOptions = { ...viewOptionsOf(this.#context, namespace, record), nowMs };
-    const values = seenValues(this.#context, this.#tokens, key, record, viewOptions);
+    const values = toSeenValues(this.#context, this.#tokens, key, record, viewOptions);
     const [firstSibling] = record.siblings;
     const isStrong = namespace.mode === 'strong';
-    // For a deleted strong key, `ABSENT_ENTRY` marks the context token as coming from a read that found no value.
+    // For a deleted strong key, `ABSENT_MARKER_ID` marks the context token as coming from a read that found no value.
     const seenWrites =
       isStrong && firstSibling?.body === null
-        ? { vector: new Map([...record.vector, [ABSENT_ENTRY, 1 as Sequence]]) }
-        : contextOfAll(record);
-    const context = this.#tokens.context(key, seenWrites);
-    // `bareContext` is for clients that may list the key but not read it. Unlike `context`, it hides counter values.
-    // A *plain* record has no CRDT entries, and so no counters to hide.
-    const bareContext = isPlainRecord(record) ? context : this.#tokens.context(key, contextOfAll(record, false));
+        ? { vector: new Map([...record.vector, [ABSENT_MARKER_ID, 1 as Sequence]]) }
+        : contextOfWholeRecord(record);
+    const context = this.#tokens.signContext(key, seenWrites);
+    // `listOnlyContext` is for clients that may list the key but not read it. Unlike `context`, it hides counter
+    // values. A *plain* record has no CRDT entries, and so no counters to hide.
+    const listOnlyContext = isPlainRecord(record)
+      ? context
+      : this.#tokens.signContext(key, contextOfWholeRecord(record, false));
     const commonFields = {
       key: plainKeyOf(key),
       context,
-      bareContext,
+      listOnlyContext,
       version: isStrong ? firstSibling?.dot.sequence : undefined,
     };
     if (values.length > 0) return { type: 'put', ...commonFields, values };
@@ -185,6 +202,6 @@ export class Pages {
   }
 }
 
-function valuesOf(event: KeyEvent): readonly SeenValue[] {
+function valuesOf(event: KeyEvent): readonly ReturnedValue[] {
   return event.type === 'put' ? event.values : [];
 }

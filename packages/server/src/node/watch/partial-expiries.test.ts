@@ -34,6 +34,6 @@ it('keeps the nearest expiries when it is full, and has watchers reset at the fi
   const expiries = new PartialExpiries(2);
   for (const endMs of [300, 100, 200]) expiries.onServed(rowOf(`${endMs}`, 1, endMs, null), 0);
   expect(timesIn(expiries)).toEqual([100]);
-  expect([expiries.hasForgotten(SHOP, 0, 200), expiries.hasForgotten(SHOP, 200, 201)]).toEqual([false, true]);
-  expect(expiries.hasForgotten('other.1' as NamespaceId, 0, 999)).toBe(false);
+  expect([expiries.hasEvictedBetween(SHOP, 0, 200), expiries.hasEvictedBetween(SHOP, 200, 201)]).toEqual([false, true]);
+  expect(expiries.hasEvictedBetween('other.1' as NamespaceId, 0, 999)).toBe(false);
 });

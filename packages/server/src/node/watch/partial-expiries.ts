@@ -2,8 +2,8 @@ import { type NamespaceId, namespaceIdOf, type RecordKey, type Sequence } from '
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { decodeRecord } from '@meridian/core/record/codec/record-codec';
 import type { VersionedRecord } from '@meridian/core/record/entries/record';
-import { endsIn } from '@meridian/core/record/view/key-parts';
-import { deadFromMs } from '@meridian/core/replication/stored-record';
+import { expiryTimesOf } from '@meridian/core/record/view/key-parts';
+import { collectableFromMs } from '@meridian/core/replication/stored-record';
 import { EXPIRED, type RowOffset } from '@meridian/core/replication/watch/offset';
 import type { StoredRow } from '../../ports/store.ts';
 
@@ -11,11 +11,11 @@ import type { StoredRow } from '../../ports/store.ts';
  * The times of a record's partial expiries, at which one part expires while the rest remains. For example, one of two
  * siblings expires at noon, or a value expires before the entries in its ledger.
  */
-export function partialEndsOf(record: VersionedRecord, bytes: Uint8Array): readonly number[] {
+export function partialExpiryTimes(record: VersionedRecord, bytes: Uint8Array): readonly number[] {
   // A single value without CRDT entries (`changes`) can only expire as a whole.
   if (record.siblings.length + record.ledger.length < 2 && !record.changes) return [];
-  const wholeRowExpiryMs = deadFromMs(bytes) ?? Number.POSITIVE_INFINITY;
-  return [...new Set(endsIn(record))].filter((expiryMs) => expiryMs < wholeRowExpiryMs);
+  const wholeRowExpiryMs = collectableFromMs(bytes) ?? Number.POSITIVE_INFINITY;
+  return [...new Set(expiryTimesOf(record))].filter((expiryMs) => expiryMs < wholeRowExpiryMs);
 }
 
 /**
@@ -38,7 +38,7 @@ export class PartialExpiries {
     // Pages are read concurrently, so an older version of the row can arrive last.
     if ((this.#byKey.get(key)?.sequence ?? 0) > sequence) return;
     this.#byKey.delete(key);
-    const endsMs = partialEndsOf(decodeRecord(bytes), bytes);
+    const endsMs = partialExpiryTimes(decodeRecord(bytes), bytes);
     if (endsMs.length > 0) this.#byKey.set(key, { sequence, endsMs });
     if (this.#byKey.size > this.#keysMax) this.#evictHalf(nowMs);
   }
@@ -51,7 +51,7 @@ export class PartialExpiries {
   }
 
   /** Whether a watcher that advances from `fromMs` to `toMs` could miss an expiry. */
-  hasForgotten(namespace: NamespaceId, fromMs: number, toMs: number): boolean {
+  hasEvictedBetween(namespace: NamespaceId, fromMs: number, toMs: number): boolean {
     return this.#resetsAtMs.get(namespace)?.some((atMs) => atMs >= fromMs && atMs < toMs) ?? false;
   }
 

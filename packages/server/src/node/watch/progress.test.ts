@@ -1,10 +1,10 @@
 import type { StoreId } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
-import { afterPage, progressAt, stalenessOf, type WatchProgress } from './progress.ts';
+import { progressAfterPage, progressFromCheckpoint, stalenessOf, type WatchProgress } from './progress.ts';
 
 const [ONE, TWO] = ['us-1.a', 'us-2.a'] as [StoreId, StoreId];
-const OFFSET = { sequence: 5, timeMs: 100, expiredUpTo: 0, untraced: null, walkFrom: null };
-const START = progressAt({
+const OFFSET = { sequence: 5, timeMs: 100, expiredUpTo: 0, untracedRemovalTimeSum: null, initialScanFrom: null };
+const START = progressFromCheckpoint({
   offsets: new Map([
     [ONE, OFFSET],
     [TWO, OFFSET],
@@ -12,7 +12,7 @@ const START = progressAt({
 } as never);
 
 const after = (progress: WatchProgress, source: StoreId, more = {}) =>
-  afterPage(
+  progressAfterPage(
     progress,
     {
       source,
@@ -20,7 +20,7 @@ const after = (progress: WatchProgress, source: StoreId, more = {}) =>
       to: OFFSET,
       reset: null,
       isComplete: true,
-      shownAtMs: 100,
+      ttlEvaluatedAtMs: 100,
       freshAtMs: 10,
       watermark: new Map(),
       epoch: 1,
@@ -40,7 +40,7 @@ it.each([
   ['comes from another store', 6, { source: 'eu-1.a' }],
   ['asks for a reset', 3, { reset: 'removed' }],
   ['leaves a gap', 10, { from: { ...OFFSET, sequence: 6 } }],
-  ['could show expired values again', 4, { shownAtMs: 98 }],
+  ['could show expired values again', 4, { ttlEvaluatedAtMs: 98 }],
 ])('stops at a page that %s, by rule %i', (_what, rule, page) => {
   expect(() => after(START, ONE, page)).toThrow(`rule ${rule} `);
 });

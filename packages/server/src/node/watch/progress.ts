@@ -8,10 +8,10 @@ import { invariant } from '@meridian/core/base/invariant';
 import {
   type Checkpoint,
   commonWatermark,
-  isWalking,
+  isInInitialScan,
   type Watermark,
 } from '@meridian/core/replication/watch/checkpoint';
-import { isAtOrBefore, laterOf, type SourceOffset } from '@meridian/core/replication/watch/offset';
+import { isAtOrBefore, offsetAfterPage, type SourceOffset } from '@meridian/core/replication/watch/offset';
 import type { FetchedPage } from './pages.ts';
 
 /** What a source guaranteed with its last complete page. */
@@ -25,62 +25,62 @@ interface SourceGuarantee {
 export interface WatchProgress {
   readonly checkpoint: Checkpoint;
   /** The guarantee of each source that has sent a complete page. */
-  readonly vouched: ReadonlyMap<StoreId, SourceGuarantee>;
+  readonly guarantees: ReadonlyMap<StoreId, SourceGuarantee>;
 }
 
-export function progressAt(checkpoint: Checkpoint): WatchProgress {
-  return { checkpoint, vouched: new Map() };
+export function progressFromCheckpoint(checkpoint: Checkpoint): WatchProgress {
+  return { checkpoint, guarantees: new Map() };
 }
 
-export function offsetIn({ checkpoint }: WatchProgress, source: StoreId): SourceOffset {
+export function offsetInSource({ checkpoint }: WatchProgress, source: StoreId): SourceOffset {
   return checkpoint.offsets.get(source) as SourceOffset;
 }
 
 export function withOffset(
-  { checkpoint, vouched }: WatchProgress,
+  { checkpoint, guarantees }: WatchProgress,
   source: StoreId,
   offset: SourceOffset,
 ): WatchProgress {
-  return { checkpoint: { ...checkpoint, offsets: new Map(checkpoint.offsets).set(source, offset) }, vouched };
+  return { checkpoint: { ...checkpoint, offsets: new Map(checkpoint.offsets).set(source, offset) }, guarantees };
 }
 
 /**
- * Records that part of a key, such as one sibling, may expire as late as `partsUntilMs`. Call it before the watcher
- * receives that key's row.
+ * Records that part of a key, such as one sibling, may expire as late as `lastPartialExpiryMs`. Call it before the
+ * watcher receives that key's row.
  */
-export function withPartsUntil(progress: WatchProgress, partsUntilMs: number): WatchProgress {
+export function withPartialExpiry(progress: WatchProgress, lastPartialExpiryMs: number): WatchProgress {
   const { checkpoint } = progress;
-  return partsUntilMs > (checkpoint.partsUntilMs ?? 0)
-    ? { ...progress, checkpoint: { ...checkpoint, partsUntilMs } }
+  return lastPartialExpiryMs > (checkpoint.lastPartialExpiryMs ?? 0)
+    ? { ...progress, checkpoint: { ...checkpoint, lastPartialExpiryMs } }
     : progress;
 }
 
 /** The progress after all events of a page. `epoch` is the layout version under which this node requested it. */
-export function afterPage(startProgress: WatchProgress, page: FetchedPage, epoch: number): WatchProgress {
+export function progressAfterPage(startProgress: WatchProgress, page: FetchedPage, epoch: number): WatchProgress {
   const { source, to, freshAtMs } = page;
   assertContinues(startProgress, page);
-  const progress = withOffset(startProgress, source, laterOf(offsetIn(startProgress, source), to));
+  const progress = withOffset(startProgress, source, offsetAfterPage(offsetInSource(startProgress, source), to));
   // A rewritten row moves to the end of the change index. So only a complete page proves that the watcher has
   // everything that the source had.
   if (!page.isComplete) return progress;
   const watermark = { sequences: new Map(page.watermark).set(source, to.sequence), epoch: Math.min(epoch, page.epoch) };
-  const vouched = new Map(startProgress.vouched).set(source, { watermark, freshAtMs });
+  const guarantees = new Map(startProgress.guarantees).set(source, { watermark, freshAtMs });
   const { checkpoint } = progress;
   // The watermark advances only once every source has sent a complete page, and the initial key scan (*walk*) is over.
-  if (vouched.size < checkpoint.offsets.size || isWalking(checkpoint)) return { checkpoint, vouched };
-  const watermarkOfAllSources = commonWatermark([...vouched.values()].map((one) => one.watermark));
+  if (guarantees.size < checkpoint.offsets.size || isInInitialScan(checkpoint)) return { checkpoint, guarantees };
+  const watermarkOfAllSources = commonWatermark([...guarantees.values()].map((one) => one.watermark));
   return {
     checkpoint: {
       ...checkpoint,
       epoch: watermarkOfAllSources.epoch,
       watermark: mergeWatermarks(checkpoint.watermark, watermarkOfAllSources),
     },
-    vouched,
+    guarantees,
   };
 }
 
 /** Checks a page before any of its events is sent. The rules are those of docs/internals/watch.md. */
-function assertContinues({ checkpoint }: WatchProgress, { source, from, reset, shownAtMs }: FetchedPage): void {
+function assertContinues({ checkpoint }: WatchProgress, { source, from, reset, ttlEvaluatedAtMs }: FetchedPage): void {
   const offset = checkpoint.offsets.get(source);
   invariant(offset !== undefined, 'rule 6 of watch: only the sources of a watcher vouch for its watermark');
   invariant(reset === null, 'rule 3 of watch: a watcher does not read on after its source has asked for a reset');
@@ -88,7 +88,10 @@ function assertContinues({ checkpoint }: WatchProgress, { source, from, reset, s
     from !== null && isAtOrBefore(from, offset),
     'rule 10 of watch: a page begins no later than the offset of any watcher that gets it',
   );
-  invariant(shownAtMs >= offset.timeMs - 1, 'rule 4 of watch: what has expired for a watcher is not shown to it again');
+  invariant(
+    ttlEvaluatedAtMs >= offset.timeMs - 1,
+    'rule 4 of watch: what has expired for a watcher is not shown to it again',
+  );
 }
 
 /**
@@ -106,7 +109,7 @@ function mergeWatermarks(oldWatermark: Watermark | undefined, newWatermark: Wate
 }
 
 /** The watcher's staleness: 200 means that it has every write acknowledged more than 200 ms ago. `null` if unknown. */
-export function stalenessOf({ checkpoint, vouched }: WatchProgress, nowMs: number): number | null {
-  const times = [...checkpoint.offsets.keys()].map((source) => vouched.get(source)?.freshAtMs ?? null);
+export function stalenessOf({ checkpoint, guarantees }: WatchProgress, nowMs: number): number | null {
+  const times = [...checkpoint.offsets.keys()].map((source) => guarantees.get(source)?.freshAtMs ?? null);
   return times.includes(null) ? null : Math.max(0, Math.ceil(nowMs - Math.min(...(times as number[]))));
 }

@@ -2,7 +2,7 @@ import { statusWith } from '@meridian/core/cluster/node-status.testing';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { expect, it } from 'vitest';
 import { layoutOf } from '../cluster.testing.ts';
-import { reachOf } from './reach.ts';
+import { reachableReplicaFraction } from './reach.ts';
 
 it.each([
   ['a region counts by its replicas, not by its stores', { us: 1, eu: 1, ap: 1 }, { down: 'eu' }, 0.667],
@@ -18,5 +18,5 @@ it.each([
     catalog: { layout: { isRetiredAndAway: (name: string) => name === retired } },
     peers: { isStoreServing: (name: string) => !name.startsWith(down) },
   };
-  expect(reachOf(context as never, { placement } as Namespace)).toBe(reach);
+  expect(reachableReplicaFraction(context as never, { placement } as Namespace)).toBe(reach);
 });

@@ -9,7 +9,10 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'peers' | 'placement' | 'self'
  * it, so that a client can look for a better-connected node. A region is weighted by its replicas per key, not by its
  * number of stores, so the majority side of a network partition has more than half.
  */
-export function reachOf({ placement, catalog, peers, self, status }: Dependencies, namespace: Namespace): number {
+export function reachableReplicaFraction(
+  { placement, catalog, peers, self, status }: Dependencies,
+  namespace: Namespace,
+): number {
   // A store that was retired (declared permanently lost) and has not returned does not count.
   const activeStores = placement.allStores().filter(({ name }) => !catalog.layout.isRetiredAndAway(name));
   let [reachableReplicas, allReplicas] = [0, 0];

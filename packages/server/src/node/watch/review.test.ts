@@ -1,13 +1,17 @@
 import type { SourceOffset } from '@meridian/core/replication/watch/offset';
 import { expect, it } from 'vitest';
-import { keysIn } from './page.ts';
-import { Review } from './review.ts';
+import { toWantedKeys } from './page.ts';
+import { PartialExpiryScan } from './review.ts';
 
 it('walks all keys of a source, waits while it is away, and begins again after a reset', async () => {
-  const pageTo = (walkFrom: string | null, more = {}) => ({ to: { walkFrom }, partsUntilMs: 0, ...more });
+  const pageTo = (initialScanFrom: string | null, more = {}) => ({
+    to: { initialScanFrom },
+    lastPartialExpiryMs: 0,
+    ...more,
+  });
   const responses = [
     pageTo(null),
-    pageTo('m', { partsUntilMs: 9 }),
+    pageTo('m', { lastPartialExpiryMs: 9 }),
     undefined,
     { reset: 'removed' },
     pageTo(null),
@@ -16,14 +20,14 @@ it('walks all keys of a source, waits while it is away, and begins again after a
   const askedFrom: unknown[] = [];
   const pages = {
     fetch: async (_view: unknown, _source: string, _keys: unknown, from: SourceOffset | null) =>
-      responses[askedFrom.push(from?.walkFrom) - 1],
-    entriesOf: async (_view: unknown, page: unknown) => [page],
+      responses[askedFrom.push(from?.initialScanFrom) - 1],
+    renderEntries: async (_view: unknown, page: unknown) => [page],
   };
-  const review = new Review({ sources: ['us-1.a'] } as never);
+  const review = new PartialExpiryScan({ sources: ['us-1.a'] } as never);
   for (const hasRead of [true, true, false, false, true, true]) {
     expect(review.isDone).toBe(false);
-    expect(await review.readNextPages(pages as never, keysIn([]))).toBe(hasRead);
+    expect(await review.readNextPages(pages as never, toWantedKeys([]))).toBe(hasRead);
   }
   expect(askedFrom).toEqual([undefined, '', 'm', 'm', undefined, '']);
-  expect([review.isDone, review.partsUntilMs]).toEqual([true, 9]);
+  expect([review.isDone, review.lastPartialExpiryMs]).toEqual([true, 9]);
 });

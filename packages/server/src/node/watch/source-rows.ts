@@ -4,7 +4,7 @@
 // - *Expired* rows, from the index of dead (deleted or expired) rows, in time order. The position is `timeMs`, and
 //   `expiredUpTo` is the last sequence already read among the rows that expire at exactly that time.
 // - *Existing* rows, from a scan in key order, only while the watcher fetches the full state. The position is the key
-//   `walkFrom`, or `null` if no scan runs.
+//   `initialScanFrom`, or `null` if no scan runs.
 
 import {
   endOfNamespace,
@@ -16,15 +16,21 @@ import {
 } from '@meridian/core/base/ids';
 import { endOfPrefix } from '@meridian/core/cluster/placement/key-range';
 import {
-  beyondIdempotencyRecords,
   isIdempotencyRecordKey,
+  keyPastIdempotencyRecords,
 } from '@meridian/core/consensus/transactions/idempotency-records';
-import { deadFromMs, unseenFromMs } from '@meridian/core/replication/stored-record';
-import { EXISTING, EXPIRED, isBeyond, type SourceOffset, WRITTEN } from '@meridian/core/replication/watch/offset';
+import { collectableFromMs, hiddenFromReadsAtMs } from '@meridian/core/replication/stored-record';
+import {
+  EXISTING,
+  EXPIRED,
+  isRowAfterOffset,
+  type SourceOffset,
+  WRITTEN,
+} from '@meridian/core/replication/watch/offset';
 import type { WatchScope } from '@meridian/core/replication/watch/scope';
-import { deadPlaceOf, parseDeadPlace } from '../../ports/dead-place.ts';
+import { encodeDeadRowCursor, parseDeadRowCursor } from '../../ports/dead-place.ts';
 import type { PageLimits, Store, StoredRow } from '../../ports/store.ts';
-import { above } from '../store/rows/pages.ts';
+import { smallestKeyAfter } from '../store/rows/pages.ts';
 import type { PageRequest, PageRow } from './page.ts';
 import type { PartialExpiries } from './partial-expiries.ts';
 
@@ -46,20 +52,24 @@ type WrittenBatch = ListBatch<'sequence'>;
 type ExpiredBatch = ListBatch<'timeMs' | 'expiredUpTo'>;
 
 /** The key range of a scope (a watched key or prefix), starting at `fromKey`. */
-export function rangeOf(
+export function keyRangeOfScope(
   { namespace }: PageRequest,
   { text, isPrefix }: WatchScope,
   fromKey = '',
 ): readonly [RecordKey, RecordKey] {
   const first = recordKey(namespace, text);
   const end = isPrefix ? endOfPrefix(text) : undefined;
-  // `above` returns the next possible key, so the range of a single key holds only that key.
-  const to = !isPrefix ? above(first) : end === undefined ? endOfNamespace(namespace) : recordKey(namespace, end);
+  // `smallestKeyAfter` returns the next possible key, so the range of a single key holds only that key.
+  const to = !isPrefix
+    ? smallestKeyAfter(first)
+    : end === undefined
+      ? endOfNamespace(namespace)
+      : recordKey(namespace, end);
   return [fromKey === '' ? first : recordKey(namespace, fromKey), to];
 }
 
 /** Idempotency records are internal rows, with which retried transactions are recognized. Watchers never get them. */
-export function isWanted({ namespace, keys }: PageRequest, key: RecordKey): boolean {
+export function isWatchedKey({ namespace, keys }: PageRequest, key: RecordKey): boolean {
   return namespaceIdOf(key) === namespace && keys.has(plainKeyOf(key)) && !isIdempotencyRecordKey(key);
 }
 
@@ -76,7 +86,7 @@ export class SourceRows {
   }
 
   /** Reads the next rows of all three lists after the offset `from`. */
-  async after(request: PageRequest, from: SourceOffset, nowMs: number): Promise<ListBatch<keyof SourceOffset>> {
+  async readAfter(request: PageRequest, from: SourceOffset, nowMs: number): Promise<ListBatch<keyof SourceOffset>> {
     const [written, fullyExpired] = (await this.#readKeysDirectly(request, from, nowMs)) ?? [
       await this.#readWritten(request, from),
       await this.#readExpired(request, from, nowMs),
@@ -85,12 +95,13 @@ export class SourceRows {
     const isAtEnd = written.isComplete && expired.isComplete;
     // The key scan continues only once both indexes are exhausted. Otherwise, during a long scan, garbage collection
     // could remove tombstones that the watcher has not read yet.
-    const existing = isAtEnd && from.walkFrom !== null ? await this.#readExisting(request, from.walkFrom) : undefined;
+    const existing =
+      isAtEnd && from.initialScanFrom !== null ? await this.#readExisting(request, from.initialScanFrom) : undefined;
     const to = { ...from, ...written.to, ...expired.to, ...existing?.to };
     return {
       rows: [...written.rows, ...expired.rows, ...(existing?.rows ?? [])],
       to,
-      isComplete: isAtEnd && to.walkFrom === null,
+      isComplete: isAtEnd && to.initialScanFrom === null,
     };
   }
 
@@ -107,14 +118,14 @@ export class SourceRows {
     const [scope, secondScope] = request.keys.scopes;
     const isBehind = sequence - from.sequence > this.#limits.rowsMax || nowMs - from.timeMs > BEHIND_MS;
     if (!scope || secondScope || !isBehind || sequence < from.sequence) return undefined;
-    const page = await this.#store.scan(...rangeOf(request, scope), this.#limits);
+    const page = await this.#store.scan(...keyRangeOfScope(request, scope), this.#limits);
     if (!page.isComplete) return undefined;
     const rows = page.rows
-      .filter(({ key }) => isWanted(request, key))
+      .filter(({ key }) => isWatchedKey(request, key))
       .sort((one, other) => one.sequence - other.sequence);
     const written = rows.filter((row) => row.sequence > from.sequence).map((row) => listed(WRITTEN, row));
     const expired = toExpiredRows(rows.filter((row) => row.sequence <= from.sequence)).filter(
-      (row) => row.timeMs <= nowMs && isBeyond(row, from),
+      (row) => row.timeMs <= nowMs && isRowAfterOffset(row, from),
     );
     return [
       { rows: written, to: { sequence }, isComplete: true },
@@ -126,7 +137,7 @@ export class SourceRows {
     const rows: PageRow[] = [];
     for (let [sequence, pages] = [from.sequence, 1]; ; pages++) {
       const { upTo, isComplete, rows: changedRows } = await this.#store.changes(sequence, this.#limits);
-      for (const row of changedRows) if (isWanted(request, row.key)) rows.push(listed(WRITTEN, row));
+      for (const row of changedRows) if (isWatchedKey(request, row.key)) rows.push(listed(WRITTEN, row));
       if (isComplete || pages === INDEX_PAGES_MAX || this.#isFull(rows))
         return { rows, to: { sequence: upTo }, isComplete };
       sequence = upTo;
@@ -146,12 +157,12 @@ export class SourceRows {
       return { rows: [], to: { timeMs, expiredUpTo }, isComplete: true };
     const page = await this.#store.deadRows(
       nowMs,
-      deadPlaceOf({ deadFromMs: timeMs, sequence: expiredUpTo }),
+      encodeDeadRowCursor({ deadFromMs: timeMs, sequence: expiredUpTo }),
       this.#limits,
     );
-    const rows = toExpiredRows(page.rows.filter(({ key }) => isWanted(request, key)));
+    const rows = toExpiredRows(page.rows.filter(({ key }) => isWatchedKey(request, key)));
     if (page.next === undefined) return { rows, to: expiryPositionAfter(from, nowMs), isComplete: true };
-    const next = parseDeadPlace(page.next);
+    const next = parseDeadRowCursor(page.next);
     return { rows, to: { timeMs: next.deadFromMs, expiredUpTo: next.sequence }, isComplete: false };
   }
 
@@ -160,7 +171,7 @@ export class SourceRows {
     const to = { ...from, ...expired.to };
     if (to.timeMs === from.timeMs && to.expiredUpTo === from.expiredUpTo) return expired;
     const dueExpiries = [...this.#partialExpiries.between(from.timeMs, to.timeMs)].filter(
-      (one) => isWanted(request, one.key) && isBeyond(one, from) && !isBeyond(one, to),
+      (one) => isWatchedKey(request, one.key) && isRowAfterOffset(one, from) && !isRowAfterOffset(one, to),
     );
     const rows = [...expired.rows];
     for (const one of dueExpiries) {
@@ -174,13 +185,15 @@ export class SourceRows {
    * Continues the key scan. Deleted rows are included, because a watcher needs their versions to recognize an older
    * value that another store sends later.
    */
-  async #readExisting(request: PageRequest, walkFrom: string): Promise<ListBatch<'walkFrom'>> {
-    const range = rangeOf(request, request.keys.scopes[0] as WatchScope, walkFrom);
+  async #readExisting(request: PageRequest, initialScanFrom: string): Promise<ListBatch<'initialScanFrom'>> {
+    const range = keyRangeOfScope(request, request.keys.scopes[0] as WatchScope, initialScanFrom);
     const { rows, isComplete } = await this.#store.scan(...range, this.#limits);
     const last = isComplete ? undefined : rows.at(-1);
     const to = {
-      walkFrom: last
-        ? plainKeyOf(isIdempotencyRecordKey(last.key) ? beyondIdempotencyRecords(last.key, false) : above(last.key))
+      initialScanFrom: last
+        ? plainKeyOf(
+            isIdempotencyRecordKey(last.key) ? keyPastIdempotencyRecords(last.key, false) : smallestKeyAfter(last.key),
+          )
         : null,
     };
     return {
@@ -201,8 +214,10 @@ function listed(list: PageRow['list'], { key, sequence, record }: StoredRow, tim
  * tombstone, at the time when its idempotency keys expire, but no value expires then.
  */
 function toExpiredRows(rows: readonly StoredRow[]): readonly PageRow[] {
-  // `unseenFromMs` is 0 for a deleted row, and `undefined` for a row that never expires.
-  return rows.flatMap((row) => (unseenFromMs(row.record) ? listed(EXPIRED, row, deadFromMs(row.record)) : []));
+  // `hiddenFromReadsAtMs` is 0 for a deleted row, and `undefined` for a row that never expires.
+  return rows.flatMap((row) =>
+    hiddenFromReadsAtMs(row.record) ? listed(EXPIRED, row, collectableFromMs(row.record)) : [],
+  );
 }
 
 /** The position among expired rows once all expiries up to `nowMs` have been read. It never moves backward. */

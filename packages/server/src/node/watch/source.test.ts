@@ -32,12 +32,12 @@ it.each([
       status: { mayVote },
       clusterClock: { wallMs: () => 200 },
       catalog: { byId: () => (isDropped ? 'dropped' : { mode: 'eventual' }), layout: { epoch: 0 } },
-      localStore: { removedFrom: () => removed },
-      peers: { otherStores: () => [], sharingStore: () => [] },
+      localStore: { removalSummaryOf: () => removed },
+      peers: { otherStores: () => [], nodesSharingOwnStore: () => [] },
     });
     const source = new WatchSource(
       { ...context, store, clock, sleeps: new Sleeps(clock) },
-      stub({ of: vi.fn() }),
+      stub({ watermarkFor: vi.fn() }),
       stub({}),
       stub({}),
       WATCH_LIMITS,
@@ -46,10 +46,10 @@ it.each([
       namespace: namespaceIdFor('default', 1),
       store: isSameDisk ? store.id : 'us-1.other',
       keys: { scopes: [], has: () => true },
-      from: { sequence, timeMs, expiredUpTo: 0, untraced: 0, walkFrom: null },
+      from: { sequence, timeMs, expiredUpTo: 0, untracedRemovalTimeSum: 0, initialScanFrom: null },
       waitMs: 0,
     });
-    const page = source.page(request);
+    const page = source.readPage(request);
     expect(
       await page.then(
         ({ reset }) => reset,

@@ -9,7 +9,7 @@ import { invariant } from '@meridian/core/base/invariant';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { isIdempotencyRecordKey } from '@meridian/core/consensus/transactions/idempotency-records';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
-import { isReadable, plainLengthOf } from '@meridian/core/replication/stored-record';
+import { isReadable, uncompressedRowLength } from '@meridian/core/replication/stored-record';
 import type { ResetReason } from '@meridian/core/replication/watch/checkpoint';
 import { offsetBefore, type SourceOffset } from '@meridian/core/replication/watch/offset';
 import { assertInOrder } from '@meridian/core/replication/watch/watch-invariants';
@@ -17,14 +17,14 @@ import type { StoreCommit } from '../../ports/store.ts';
 import { notReady } from '../runtime/errors.ts';
 import type { WatchLimits } from '../runtime/limits.ts';
 import type { Clocks, NodeContext } from '../store/context.ts';
-import { isWrittenByReplicasOnly, stalenessMsIn } from '../store/freshness/staleness.ts';
-import { untracedRemovalMs } from '../store/metadata/removed-summaries.ts';
-import { asMeridianError } from '../store/store-errors.ts';
+import { isWrittenByReplicasOnly, namespaceStalenessMs } from '../store/freshness/staleness.ts';
+import { readUntracedRemovalAtMs } from '../store/metadata/removed-summaries.ts';
+import { rethrowAsMeridianError } from '../store/store-errors.ts';
 import type { Strong } from '../strong/strong.ts';
 import type { PageRequest, PageRow, WatchPage } from './page.ts';
 import { PartialExpiries } from './partial-expiries.ts';
-import { isWanted, rangeOf, SourceRows } from './source-rows.ts';
-import type { UnshownValues } from './unshown-values.ts';
+import { isWatchedKey, keyRangeOfScope, SourceRows } from './source-rows.ts';
+import type { StrongWatchStaleness } from './unshown-values.ts';
 import type { Watermarks } from './watermarks.ts';
 
 type Dependencies = Clocks &
@@ -47,7 +47,7 @@ export class WatchSource {
   readonly #watermarks: Watermarks;
   readonly #chosenFlagWriter: Strong['promptFlags'];
   readonly #limits: WatchLimits;
-  readonly #strongStaleness: UnshownValues;
+  readonly #strongStaleness: StrongWatchStaleness;
   readonly #partialExpiries: PartialExpiries;
   readonly #rows: SourceRows;
   readonly #waiters = new Set<Waiter>();
@@ -56,7 +56,7 @@ export class WatchSource {
     context: Dependencies,
     watermarks: Watermarks,
     flags: Strong['promptFlags'],
-    strongStaleness: UnshownValues,
+    strongStaleness: StrongWatchStaleness,
     limits: WatchLimits,
   ) {
     this.#context = context;
@@ -76,7 +76,7 @@ export class WatchSource {
    * Reads the page after `request.from`. If nothing is new, first waits up to `request.waitMs` for a change.
    * @throws REPLICA_UNAVAILABLE, STORE_UNAVAILABLE
    */
-  async page(request: PageRequest): Promise<WatchPage> {
+  async readPage(request: PageRequest): Promise<WatchPage> {
     const { clock, store } = this.#context;
     const beganAtMs = clock.monotonicMs();
     const namespace = this.#ensureServing(request);
@@ -93,16 +93,17 @@ export class WatchSource {
       if (first && (request.waitMs === 0 || first.rows.length > 0 || !first.isComplete)) return first;
       return await this.#read(request, await this.#waitForWatchedCommit(request, first?.to ?? request.from), beganAtMs);
     } catch (error) {
-      return asMeridianError(error);
+      return rethrowAsMeridianError(error);
     }
   }
 
   /** A commit only wakes the waiters. They read its rows from the store, which may have newer rows by then. */
-  onCommit({ from, upTo, rows, isWhole }: StoreCommit): void {
+  onCommit({ from, upTo, rows, listsAllRows }: StoreCommit): void {
     for (const waiter of this.#waiters) {
       if (upTo <= waiter.sequence) continue;
       // If the commit lists only some of its rows, or follows a gap, a wanted key may have changed unnoticed.
-      if (!isWhole || from > waiter.sequence || rows.some(({ key }) => isWanted(waiter.request, key))) waiter.wake();
+      if (!listsAllRows || from > waiter.sequence || rows.some(({ key }) => isWatchedKey(waiter.request, key)))
+        waiter.wake();
       else waiter.sequence = upTo;
     }
   }
@@ -138,7 +139,7 @@ export class WatchSource {
         'The watched namespace was dropped, or its creation has not reached this store yet. Try again later.',
       );
     // Throws if the range includes keys whose data this store has lost.
-    for (const scope of request.keys.scopes) lostKeys.rejectIfLost(...rangeOf(request, scope));
+    for (const scope of request.keys.scopes) lostKeys.rejectIfLost(...keyRangeOfScope(request, scope));
     return namespace;
   }
 
@@ -147,8 +148,14 @@ export class WatchSource {
     await store.shared?.refresh();
     this.#ensureServing(request);
     const clockMs = clusterClock.wallMs();
-    const untraced = sumOf(this.#untracedTimes(request, clockMs));
-    const to = { sequence: store.sequence, timeMs: clockMs + 1, expiredUpTo: NO_SEQUENCE, untraced, walkFrom: null };
+    const untracedRemovalTimeSum = sumOf(this.#untracedTimes(request, clockMs));
+    const to = {
+      sequence: store.sequence,
+      timeMs: clockMs + 1,
+      expiredUpTo: NO_SEQUENCE,
+      untracedRemovalTimeSum,
+      initialScanFrom: null,
+    };
     const { epoch } = catalog.layout;
     return {
       reset: null,
@@ -169,7 +176,7 @@ export class WatchSource {
     // The page's guarantees must be determined before its rows are read.
     const guarantees = {
       clockMs: clusterClock.wallMs(),
-      watermark: this.#watermarks.of(namespace, request.unrelated),
+      watermark: this.#watermarks.watermarkFor(namespace, request.unrelated),
       epoch: catalog.layout.epoch,
       waitedMs: Math.floor(clock.monotonicMs() - beganAtMs),
       stalenessMs:
@@ -177,7 +184,7 @@ export class WatchSource {
           ? this.#strongStaleness.stalenessMs(request)
           : this.#eventualStalenessMs(namespace, request),
     };
-    const batch = await this.#rows.after(request, from, guarantees.clockMs);
+    const batch = await this.#rows.readAfter(request, from, guarantees.clockMs);
     // Only after the read, check whether garbage collection has removed rows that the watcher needs. If several nodes
     // share the store (`shared`), another node may have removed them.
     await store.shared?.refreshMetadata(0);
@@ -185,7 +192,7 @@ export class WatchSource {
     // Two phases of a layout change (`epoch`) have passed during the read, so rows may have moved to other stores.
     if (catalog.layout.epoch > guarantees.epoch + 1) throw notReady();
     const untracedTimes = this.#untracedTimes(request, guarantees.clockMs);
-    const to = { ...batch.to, untraced: sumOf(untracedTimes) };
+    const to = { ...batch.to, untracedRemovalTimeSum: sumOf(untracedTimes) };
     const reset =
       to.sequence < from.sequence
         ? 'disk'
@@ -199,7 +206,7 @@ export class WatchSource {
       ...guarantees,
       reset,
       rows: servedRows,
-      to: next ? offsetBefore(next, { ...from, untraced: to.untraced }, to) : to,
+      to: next ? offsetBefore(next, { ...from, untracedRemovalTimeSum: to.untracedRemovalTimeSum }, to) : to,
       isComplete: batch.isComplete && !next,
     };
   }
@@ -207,9 +214,9 @@ export class WatchSource {
   /** `unrelated` names stores that hold none of the watched keys. If only replicas write, these stores are ignored. */
   #eventualStalenessMs(namespace: Namespace, { unrelated }: PageRequest): number | null {
     if (!unrelated?.length || !isWrittenByReplicasOnly(this.#context, namespace))
-      return stalenessMsIn(this.#context, namespace);
+      return namespaceStalenessMs(this.#context, namespace);
     const writers = this.#context.peers.otherStores().flatMap(([name]) => (unrelated.includes(name) ? [] : [name]));
-    return stalenessMsIn(this.#context, namespace, writers);
+    return namespaceStalenessMs(this.#context, namespace, writers);
   }
 
   #findResetReason(
@@ -221,17 +228,17 @@ export class WatchSource {
   ): ResetReason | null {
     if (from.timeMs > clockMs + CLOCK_SKEW_MS_MAX) return 'clock';
     // The highest sequence, and the latest expiry time, among the rows that garbage collection has removed.
-    const { upTo = 0, expiredUpToMs = 0 } = this.#context.localStore.removedFrom(namespace) ?? {};
+    const { upTo = 0, expiredUpToMs = 0 } = this.#context.localStore.removalSummaryOf(namespace) ?? {};
     if (upTo > from.sequence) return 'removed';
     if (expiredUpToMs >= from.timeMs && expiredUpToMs <= clockMs + CLOCK_SKEW_MS_MAX) return 'removed';
-    if (this.#partialExpiries.hasForgotten(namespace, from.timeMs, to.timeMs)) return 'removed';
+    if (this.#partialExpiries.hasEvictedBetween(namespace, from.timeMs, to.timeMs)) return 'removed';
     // The sum of `untracedTimes` (see below) serves as a checksum: if it differs from the sum in the offset, another
     // untraced removal has happened. A watcher that is new to this store has no sum yet (`null`), and is reset if such
     // a removal may be later than its offset's time.
     const isUntraced =
-      from.untraced === null
+      from.untracedRemovalTimeSum === null
         ? Math.max(...untracedTimes) > from.timeMs - CLOCK_SKEW_MS_MAX
-        : from.untraced !== sumOf(untracedTimes);
+        : from.untracedRemovalTimeSum !== sumOf(untracedTimes);
     return isUntraced ? 'removed' : null;
   }
 
@@ -243,9 +250,9 @@ export class WatchSource {
    * 3. It removed a row whose expiry time came from a faulty clock.
    */
   #untracedTimes({ namespace }: PageRequest, clockMs: number): readonly number[] {
-    const { unshownAtMs = 0, expiredUpToMs = 0 } = this.#context.localStore.removedFrom(namespace) ?? {};
+    const { unshownAtMs = 0, expiredUpToMs = 0 } = this.#context.localStore.removalSummaryOf(namespace) ?? {};
     return [
-      untracedRemovalMs(this.#context.store),
+      readUntracedRemovalAtMs(this.#context.store),
       unshownAtMs,
       expiredUpToMs > clockMs + CLOCK_SKEW_MS_MAX ? expiredUpToMs : 0,
     ];
@@ -256,7 +263,7 @@ export class WatchSource {
     let bytes = 0;
     const end = rows.findIndex(({ record }) => {
       const isFull = bytes >= this.#limits.pageBytesMax;
-      bytes += isFull ? 0 : plainLengthOf(record);
+      bytes += isFull ? 0 : uncompressedRowLength(record);
       return isFull;
     });
     return end < 0 ? rows : rows.slice(0, end);

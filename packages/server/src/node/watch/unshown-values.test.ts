@@ -6,24 +6,28 @@ import { PING_MS } from '../runtime/limits.ts';
 import { Sleeps } from '../runtime/sleeps.ts';
 import { manualClock, putRow, SILENT_LOG, storedKey, stub } from '../store/context.testing.ts';
 import { onStore } from '../store/store.testing.ts';
-import { UnshownValues } from './unshown-values.ts';
+import { StrongWatchStaleness } from './unshown-values.ts';
 
 it('a key with an open proposal is only as fresh as the last version that its row shows', () =>
   onStore(async ({ store, time }) => {
     const [clock, key] = [manualClock(), storedKey('busy')];
     const open = new Set<RecordKey>();
-    const knowsAllPending = vi.fn().mockReturnValue(true);
-    const values = new UnshownValues(
+    const arePendingKeysComplete = vi.fn().mockReturnValue(true);
+    const values = new StrongWatchStaleness(
       stub({
         clock,
         sleeps: new Sleeps(clock),
         log: SILENT_LOG,
         store: { getRow: (of) => store.getRow(of) },
-        peers: { otherStores: () => [], sharingStore: () => [] },
+        peers: { otherStores: () => [], nodesSharingOwnStore: () => [] },
         catalog: { byId: () => undefined, layout: {} },
       }),
       stub({
-        strong: { knowsAllPending, pendingKeys: vi.fn().mockReturnValue(open), chosenFlags: { of: () => undefined } },
+        strong: {
+          arePendingKeysComplete,
+          pendingKeys: vi.fn().mockReturnValue(open),
+          chosenFlags: { get: () => undefined },
+        },
       }),
     );
     const ageOf = (name: string) =>
@@ -42,7 +46,7 @@ it('a key with an open proposal is only as fresh as the last version that its ro
     expect(await aSecondLater(3, 1)).toBe(3_000);
     expect(await aSecondLater(3, 2)).toBe(2_000);
     expect(await aSecondLater(3, 3)).toBe(0);
-    knowsAllPending.mockReturnValue(false);
+    arePendingKeysComplete.mockReturnValue(false);
     clock.nowMs += 1_000;
     expect(ageOf('other')).toBeNull();
   }));

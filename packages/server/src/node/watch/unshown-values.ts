@@ -8,7 +8,7 @@ import { stalenessMs } from '../store/freshness/staleness.ts';
 import type { Strong } from '../strong/strong.ts';
 import { MajorityChecks, type MajorityContext } from './majority-checks.ts';
 import type { PageRequest } from './page.ts';
-import { isWanted } from './source-rows.ts';
+import { isWatchedKey } from './source-rows.ts';
 
 /**
  * The interval between scans of the pending keys. It is slightly shorter than the time for which idle watchers wait for
@@ -21,8 +21,8 @@ const KEPT_MS = 10_000;
 const READS_MAX = 256;
 const UNKNOWN = Number.NEGATIVE_INFINITY;
 
-export interface UnshownDependencies {
-  readonly strong: Pick<Strong, 'chosenFlags' | 'knowsAllPending' | 'pendingKeys'>;
+export interface StrongStalenessDependencies {
+  readonly strong: Pick<Strong, 'chosenFlags' | 'arePendingKeysComplete' | 'pendingKeys'>;
   readonly storeComparison: Repair['comparison'];
 }
 
@@ -36,10 +36,10 @@ interface PendingKey {
 
 interface PendingScan {
   readonly atMs: number;
-  /** The rows of all keys that are not in `doubted` reflect all writes acknowledged by this time. */
+  /** The rows of all keys that are not in `unconfirmedKeys` reflect all writes acknowledged by this time. */
   readonly freshAtMs: number;
   /** The keys that were pending at this scan. */
-  readonly doubted: ReadonlyMap<RecordKey, PendingKey>;
+  readonly unconfirmedKeys: ReadonlyMap<RecordKey, PendingKey>;
 }
 
 /**
@@ -48,14 +48,14 @@ interface PendingScan {
  * The same happens while version 8 is a transaction's intent (its provisional write). Such a key is *pending*, and
  * keeps the freshness that it had at the last scan before it became pending.
  */
-export class UnshownValues {
+export class StrongWatchStaleness {
   readonly #context: MajorityContext;
-  readonly #dependencies: UnshownDependencies;
+  readonly #dependencies: StrongStalenessDependencies;
   readonly #scans = new Map<NamespaceId, PendingScan>();
   readonly #majority: MajorityChecks;
   #reads = 0;
 
-  constructor(context: MajorityContext, dependencies: UnshownDependencies) {
+  constructor(context: MajorityContext, dependencies: StrongStalenessDependencies) {
     this.#context = context;
     this.#dependencies = dependencies;
     this.#majority = new MajorityChecks(context, dependencies.storeComparison);
@@ -68,8 +68,8 @@ export class UnshownValues {
     const scan =
       lastScan && lastScan.atMs > nowMs - SCAN_MS ? lastScan : this.#scan(request.namespace, lastScan, nowMs);
     let { freshAtMs } = scan;
-    for (const [key, pendingKey] of scan.doubted)
-      if (pendingKey.freshAtMs < freshAtMs && isWanted(request, key)) freshAtMs = pendingKey.freshAtMs;
+    for (const [key, pendingKey] of scan.unconfirmedKeys)
+      if (pendingKey.freshAtMs < freshAtMs && isWatchedKey(request, key)) freshAtMs = pendingKey.freshAtMs;
     return freshAtMs === UNKNOWN ? null : Math.ceil(nowMs - freshAtMs);
   }
 
@@ -79,12 +79,12 @@ export class UnshownValues {
     // While another store is down, a periodic comparison with a majority (`#majority`) can give the later time.
     const storeFreshAtMs = Math.max(behindMs === null ? UNKNOWN : nowMs - behindMs, this.#majority.freshAtMs(id));
     // Unless this node knows all pending keys, any row may lag.
-    const freshAtMs = strong.knowsAllPending() ? storeFreshAtMs : UNKNOWN;
-    const pendingKeys = new Map<RecordKey, PendingKey>();
+    const freshAtMs = strong.arePendingKeysComplete() ? storeFreshAtMs : UNKNOWN;
+    const unconfirmedKeys = new Map<RecordKey, PendingKey>();
     for (const key of strong.pendingKeys()) {
-      if (namespaceIdOf(key) !== id || pendingKeys.has(key)) continue;
-      const keyAtLastScan = lastScan?.doubted.get(key);
-      pendingKeys.set(key, keyAtLastScan ?? { freshAtMs: lastScan?.freshAtMs ?? UNKNOWN });
+      if (namespaceIdOf(key) !== id || unconfirmedKeys.has(key)) continue;
+      const keyAtLastScan = lastScan?.unconfirmedKeys.get(key);
+      unconfirmedKeys.set(key, keyAtLastScan ?? { freshAtMs: lastScan?.freshAtMs ?? UNKNOWN });
       // Most keys are no longer pending by the next scan. A hot key is always pending, so read its row to see progress.
       if (keyAtLastScan && this.#reads < READS_MAX)
         inBackground(this.#context.log, 'reading a row for watchers', this.#update(key, keyAtLastScan, freshAtMs));
@@ -94,7 +94,7 @@ export class UnshownValues {
       this.#scans.delete(scannedNamespace);
       this.#majority.forget(scannedNamespace);
     }
-    const scan = { atMs: nowMs, freshAtMs, doubted: pendingKeys };
+    const scan = { atMs: nowMs, freshAtMs, unconfirmedKeys };
     this.#scans.set(id, scan);
     return scan;
   }
@@ -105,7 +105,7 @@ export class UnshownValues {
    * even if version 9 is pending by then.
    */
   async #update(key: RecordKey, pendingKey: PendingKey, freshAtMs: number): Promise<void> {
-    const flag = this.#dependencies.strong.chosenFlags.of(key);
+    const flag = this.#dependencies.strong.chosenFlags.get(key);
     this.#reads += 1;
     const state = await this.#readRegister(key).finally(() => this.#reads--);
     if (!state) return;

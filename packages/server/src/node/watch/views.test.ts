@@ -22,7 +22,7 @@ function inThreeRegions() {
     isUpgraded: true,
     isChanging: false,
     links: WELL,
-    eu: { grade: WELL, state: 'up', upAtMs: -10_000 },
+    eu: { grade: WELL, state: 'up', connectedAtMs: -10_000 },
   };
   const views = new Views(
     stub({
@@ -31,31 +31,31 @@ function inThreeRegions() {
       self: { store: 'us', region: 'us' },
       store: { id: 'us.a' },
       hashes: { text: (text) => BigInt(text.charCodeAt(0)) },
-      upgrade: { isOn: () => facts.isUpgraded },
+      upgrade: { isEnabled: () => facts.isUpgraded },
       catalog: {
         get: (name) => (name === 'shop' ? { name, placement: 'all' } : undefined),
         restorable: () => [],
-        replicasAt: () => stores.filter(({ name }) => facts.replicas.includes(name)),
+        replicasOfPartition: () => stores.filter(({ name }) => facts.replicas.includes(name)),
         partitionIn: () => 7,
         get hasRegionOfSeveralStores() {
           return facts.hasRegionOfSeveralStores;
         },
-        get change() {
+        get layoutChange() {
           return facts.isChanging ? {} : undefined;
         },
         layout: { isRetired: () => false },
       },
       placement: { allStores: () => stores, layout: { regions: stores }, regionOfStore: (name) => name },
       peers: {
-        own: facts,
-        ofStore: (name) => ({ storeId: `${name}.a`, isBootstrapped: true, ...(name === 'eu' && facts.eu) }),
+        ownHealth: facts,
+        bestNodeOfStore: (name) => ({ storeId: `${name}.a`, isBootstrapped: true, ...(name === 'eu' && facts.eu) }),
         isStoreServing: (name) => !down.has(name),
-        pastGradeOf: ({ storeId }) => (storeId === 'eu.a' ? facts.eu.grade : WELL),
+        recentGradeOf: ({ storeId }) => (storeId === 'eu.a' ? facts.eu.grade : WELL),
         rttMs: (region) => (region === 'eu' ? 80 : 200),
       },
     }),
   );
-  return { clock, status, facts, down, views, source: () => views.of('shop', ALL).view.sources.join() };
+  return { clock, status, facts, down, views, source: () => views.nearestView('shop', ALL).view.sources.join() };
 }
 
 it('passes over a store for three seconds once it has given no page for one', () => {
@@ -79,13 +79,13 @@ it('waits a moment for its own store, and then stays with another region while t
   expect(source).toThrow('just started');
   clock.nowMs = 3_000;
   down.add('eu');
-  const { view } = views.of('shop', ALL);
+  const { view } = views.nearestView('shop', ALL);
   down.clear();
   expect(source()).toBe('ap.a');
-  expect(views.of('shop', ALL).view).toBe(view);
+  expect(views.nearestView('shop', ALL).view).toBe(view);
   down.add('eu').add('ap');
   expect(source).toThrow('stored only on ap, eu, us');
-  expect(() => views.of('other', ALL)).toThrow(expect.objectContaining({ code: 'NAMESPACE_NOT_FOUND' }));
+  expect(() => views.nearestView('other', ALL)).toThrow(expect.objectContaining({ code: 'NAMESPACE_NOT_FOUND' }));
 });
 
 describe('a node whose own store is no replica', () => {
@@ -99,17 +99,20 @@ describe('a node whose own store is no replica', () => {
     expect(source()).toBe(expected);
   });
 
-  it.each([{ state: 'verifying' }, { upAtMs: 0 }])('does not move to a store that is just returning: %j', (peer) => {
-    const [reading, moving] = [inThreeRegions(), inThreeRegions()];
-    for (const { facts } of [reading, moving]) Object.assign(facts.eu, peer);
-    reading.facts.replicas = ['ap', 'eu'];
-    expect([reading.source(), reading.source(), moving.source()]).toEqual(['eu.a', 'eu.a', 'us.a']);
-    moving.down.add('ap');
-    moving.source();
-    moving.down.clear();
-    moving.facts.replicas = ['ap', 'eu'];
-    expect(moving.source()).toBe('ap.a');
-  });
+  it.each([{ state: 'verifying' }, { connectedAtMs: 0 }])(
+    'does not move to a store that is just returning: %j',
+    (peer) => {
+      const [reading, moving] = [inThreeRegions(), inThreeRegions()];
+      for (const { facts } of [reading, moving]) Object.assign(facts.eu, peer);
+      reading.facts.replicas = ['ap', 'eu'];
+      expect([reading.source(), reading.source(), moving.source()]).toEqual(['eu.a', 'eu.a', 'us.a']);
+      moving.down.add('ap');
+      moving.source();
+      moving.down.clear();
+      moving.facts.replicas = ['ap', 'eu'];
+      expect(moving.source()).toBe('ap.a');
+    },
+  );
 });
 
 describe('the view for a single key', () => {
@@ -120,7 +123,7 @@ describe('the view for a single key', () => {
   ])('is not used for %j with %j', (scope, changes) => {
     const { facts, views } = inThreeRegions();
     Object.assign(facts, changes);
-    expect(views.of('shop', scope).focus).toBeUndefined();
+    expect(views.nearestView('shop', scope).focus).toBeUndefined();
   });
 
   it.each([
@@ -130,13 +133,13 @@ describe('the view for a single key', () => {
     const { facts, down, views } = inThreeRegions();
     Object.assign(facts, { replicas: ['eu', 'us'], isChanging });
     down.add('ap').add('eu');
-    const { view, focus } = views.of('shop', ONE_KEY);
+    const { view, focus } = views.nearestView('shop', ONE_KEY);
     expect([view.unrelated, focus?.replicas]).toEqual([unrelated, replicas]);
   });
 
   it('outlasts a change of grades, but not a change of the absent stores', () => {
     const { facts, down, views } = inThreeRegions();
-    const [{ view }, { view: whole }] = [views.of('shop', ONE_KEY), views.of('shop', ALL)];
+    const [{ view }, { view: whole }] = [views.nearestView('shop', ONE_KEY), views.nearestView('shop', ALL)];
     facts.eu.grade = SLOW;
     expect(views.isCurrent(view)).toBe(true);
     down.add('ap');
@@ -145,7 +148,7 @@ describe('the view for a single key', () => {
 
   it('is no longer current once no replica can be read', () => {
     const { status, views } = inThreeRegions();
-    const { view } = views.of('shop', ONE_KEY);
+    const { view } = views.nearestView('shop', ONE_KEY);
     status.mayVote = false;
     expect(views.isCurrent(view)).toBe(false);
   });
@@ -154,10 +157,10 @@ describe('the view for a single key', () => {
 describe('a detour', () => {
   it('is current until the stores have been calm for 15 seconds, and possible for two minutes', () => {
     const { clock, facts, down, views } = inThreeRegions();
-    const { view } = views.avoiding('shop', ALL, OWN);
+    const { view } = views.viewAvoidingStores('shop', ALL, OWN);
     const at = (nowMs: number) => {
       clock.nowMs = nowMs;
-      return [views.isCurrent(view), views.detoursIn('shop')?.isCalm];
+      return [views.isCurrent(view), views.allowedDetours('shop')?.isMembershipStable];
     };
     expect(at(14_999)).toEqual([true, false]);
     expect(at(15_000)).toEqual([false, true]);
@@ -176,18 +179,18 @@ describe('a detour', () => {
     ['is no longer a replica', { replicas: ['ap', 'us'] }, undefined],
   ])('keeps a former source, or not, that %s', (_what, changes, sources) => {
     const { facts, views } = inThreeRegions();
-    const { view } = views.avoiding('shop', ONE_KEY, OWN);
+    const { view } = views.viewAvoidingStores('shop', ONE_KEY, OWN);
     Object.assign(facts, changes);
-    expect(views.keeping(view, ONE_KEY)?.view.sources).toEqual(sources);
+    expect(views.viewKeepingSources(view, ONE_KEY)?.view.sources).toEqual(sources);
   });
 
   it('for a single key ignores the same stores as the nearest view, and accepts no cursor of all partitions', () => {
     const { facts, down, views } = inThreeRegions();
     facts.replicas = ['eu', 'us'];
     down.add('ap');
-    const { view, focus } = views.avoiding('shop', ONE_KEY, OWN);
-    expect(view).toMatchObject({ assigned: ['eu.a'], unrelated: ['ap'] });
-    expect(focus).toEqual({ replicas: ['eu', 'us'], wholeAssignment: undefined });
-    expect(views.avoiding('shop', ALL, OWN).focus).toBeUndefined();
+    const { view, focus } = views.viewAvoidingStores('shop', ONE_KEY, OWN);
+    expect(view).toMatchObject({ sourceByPartition: ['eu.a'], unrelated: ['ap'] });
+    expect(focus).toEqual({ replicas: ['eu', 'us'], fullAssignmentHash: undefined });
+    expect(views.viewAvoidingStores('shop', ALL, OWN).focus).toBeUndefined();
   });
 });

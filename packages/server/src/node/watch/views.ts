@@ -13,11 +13,11 @@ import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { ALL_PARTITIONS, type Partition, partitionOf } from '@meridian/core/cluster/placement/partition';
 import { chooseSources } from '@meridian/core/cluster/placement/sources';
 import { FOCUSED_WATCHES_SINCE } from '@meridian/core/protocol/protocol';
-import type { Focus, View } from '@meridian/core/replication/watch/checkpoint';
+import type { SinglePartitionInfo, WatchView } from '@meridian/core/replication/watch/checkpoint';
 import { isSinglePartition, type WatchScope } from '@meridian/core/replication/watch/scope';
 import { type Grade, SLOW, VERY_SLOW, WELL } from '../cluster/grade.ts';
 import { namespaceNotFound } from '../namespaces/namespace-errors.ts';
-import { noSourceReached } from '../runtime/errors.ts';
+import { noPartitionReplicaReached } from '../runtime/errors.ts';
 import { PING_MS } from '../runtime/limits.ts';
 import { replicasPerRegion } from '../store/catalog/catalog.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -56,14 +56,14 @@ const CALM_MS = 15_000;
  */
 const DETOURS_MS_MAX = 120_000;
 
-export interface NamespaceView extends View {
+export interface NamespaceView extends WatchView {
   /** The namespace's definition. */
-  readonly of: Namespace;
+  readonly definition: Namespace;
   /** The source of each partition, or the only source in a single-partition view. */
-  readonly assigned: readonly StoreId[];
+  readonly sourceByPartition: readonly StoreId[];
   readonly sourceOf: (key: RecordKey) => StoreId;
   /** Identifies the sources and the processes that serve them. It changes when any of these may have restarted. */
-  readonly servers: string;
+  readonly sourceProcesses: string;
   /**
    * Set only in a view for single-partition watchers: the unavailable stores that hold none of their keys, and so must
    * not delay them.
@@ -74,18 +74,18 @@ export interface NamespaceView extends View {
 export interface ScopedView {
   readonly view: NamespaceView;
   /** Set if the watched keys are all in one partition. */
-  readonly focus?: Focus;
+  readonly focus?: SinglePartitionInfo;
 }
 
 /** A namespace's detours. They are discarded when its nearest sources are recomputed, or after at most `CALM_MS`. */
 export interface Detours {
   /** The stores that can currently serve as sources. */
-  readonly usable: readonly StoreId[];
+  readonly usableStores: readonly StoreId[];
   /** Whether no store has come or gone for `CALM_MS`. */
-  readonly isCalm: boolean;
+  readonly isMembershipStable: boolean;
   readonly endMs: number;
   /** A cache of detours, by request. `undefined` if there is no such detour. */
-  readonly found: Map<string, ScopedView | undefined>;
+  readonly byRequest: Map<string, ScopedView | undefined>;
   /** The views by their sources, so that watchers share a feed however they reached a view. */
   readonly views: Map<string, NamespaceView>;
 }
@@ -94,19 +94,19 @@ export interface Detours {
 interface Sourcing {
   readonly namespace: Namespace;
   /** A cache key: all inputs from which this object was computed. */
-  readonly state: string;
+  readonly inputsKey: string;
   readonly ids: readonly StoreId[];
   /** The source of each partition that has one. */
-  readonly assigned: readonly (StoreId | undefined)[];
+  readonly sourceByPartition: readonly (StoreId | undefined)[];
   /** The stores that hold the namespace, but cannot be used as sources at the moment. */
-  readonly absent: readonly StoreName[];
+  readonly unavailableStores: readonly StoreName[];
   /** The view of all partitions, unless a partition has no source. */
-  readonly whole: NamespaceView | undefined;
+  readonly allPartitionsView: NamespaceView | undefined;
   /**
    * The single-partition views. Partitions share a view if they have the same source and the same unavailable replicas.
    */
-  readonly focused: Map<string, NamespaceView>;
-  readonly usable: readonly StoreId[];
+  readonly singlePartitionViews: Map<string, NamespaceView>;
+  readonly usableStores: readonly StoreId[];
   /** Identifies the processes of the usable stores, which have been the same since `serversSinceMs`. */
   readonly servers: string;
   readonly serversSinceMs: number;
@@ -137,58 +137,61 @@ export class Views {
    * as nothing changes for its watchers.
    * @throws NAMESPACE_NOT_FOUND, REPLICA_UNAVAILABLE
    */
-  of(name: string, scope: WatchScope): ScopedView {
+  nearestView(name: string, scope: WatchScope): ScopedView {
     const { catalog } = this.#context;
     const sourcing = this.#sourcingOf(name);
-    const { namespace, assigned, whole } = sourcing;
+    const { namespace, sourceByPartition, allPartitionsView } = sourcing;
     const onlyPartition = this.#onlyPartitionOf(namespace, scope);
-    if (onlyPartition === undefined && whole) return { view: whole };
+    if (onlyPartition === undefined && allPartitionsView) return { view: allPartitionsView };
     // From here on, either the watcher needs one partition, or some partition has no source and an error is thrown.
-    const partition = onlyPartition ?? (assigned.indexOf(undefined) as Partition);
-    const replicas = catalog.replicasAt(namespace, partition, this.#servingSide());
-    const source = assigned[partition];
-    if (!source) throw noSourceReached(replicas);
+    const partition = onlyPartition ?? (sourceByPartition.indexOf(undefined) as Partition);
+    const replicas = catalog.replicasOfPartition(namespace, partition, this.#servingSide());
+    const source = sourceByPartition[partition];
+    if (!source) throw noPartitionReplicaReached(replicas);
     // The stores that hold the partition. `undefined` during a layout change, when any store may hold it.
-    const names = catalog.change ? undefined : replicas.map(({ store }) => store);
-    const unrelated = names ? sourcing.absent.filter((store) => !names.includes(store)) : [];
+    const names = catalog.layoutChange ? undefined : replicas.map(({ store }) => store);
+    const unrelated = names ? sourcing.unavailableStores.filter((store) => !names.includes(store)) : [];
     const cacheKey = cacheKeyOf([source], unrelated);
-    const view = sourcing.focused.get(cacheKey) ?? { ...this.#viewOf(namespace, sourcing.ids, [source]), unrelated };
-    sourcing.focused.set(cacheKey, view);
-    return { view, focus: { replicas: names, wholeAssignment: whole?.assignment } };
+    const view = sourcing.singlePartitionViews.get(cacheKey) ?? {
+      ...this.#viewOf(namespace, sourcing.ids, [source]),
+      unrelated,
+    };
+    sourcing.singlePartitionViews.set(cacheKey, view);
+    return { view, focus: { replicas: names, fullAssignmentHash: allPartitionsView?.assignmentHash } };
   }
 
   /** `undefined` if all watchers must read the nearest sources, as during a layout change. */
-  detoursIn(name: string): Detours | undefined {
+  allowedDetours(name: string): Detours | undefined {
     const { catalog, clock } = this.#context;
     const sourcing = this.#sourcingOf(name);
     const mustUseNearest = clock.monotonicMs() - sourcing.serversSinceMs >= DETOURS_MS_MAX;
-    return catalog.change || mustUseNearest ? undefined : this.#currentDetours(sourcing);
+    return catalog.layoutChange || mustUseNearest ? undefined : this.#currentDetours(sourcing);
   }
 
   /** The detour that keeps the sources of an earlier view, unless one of them is no longer a healthy replica. */
-  keeping(formerChoice: NamespaceView, scope: WatchScope): ScopedView | undefined {
+  viewKeepingSources(formerChoice: NamespaceView, scope: WatchScope): ScopedView | undefined {
     return this.#findDetour(
-      formerChoice.of.name,
+      formerChoice.definition.name,
       scope,
-      `keeping ${formerChoice.assignment}`,
+      `keeping ${formerChoice.assignmentHash}`,
       ({ namespace }, healthyIds) =>
         (partition) => {
-          const id = formerChoice.assigned[formerChoice.sources.length === 1 ? 0 : partition] as StoreId;
-          const replicas = this.#context.catalog.replicasAt(namespace, partition, this.#servingSide());
+          const id = formerChoice.sourceByPartition[formerChoice.sources.length === 1 ? 0 : partition] as StoreId;
+          const replicas = this.#context.catalog.replicasOfPartition(namespace, partition, this.#servingSide());
           return healthyIds.includes(id) && replicas.some(({ store }) => store === storeNameOf(id)) ? id : undefined;
         },
     );
   }
 
   /** The detour that reads the `avoided` stores only for partitions that have no other healthy replica. */
-  avoiding(name: string, scope: WatchScope, avoided: readonly StoreId[]): ScopedView {
+  viewAvoidingStores(name: string, scope: WatchScope, avoided: readonly StoreId[]): ScopedView {
     return this.#findDetour(name, scope, `avoiding ${avoided.join()}`, (sourcing, healthyIds) => {
       const preferredSources = this.#assign(
         sourcing.namespace,
         healthyIds.filter((id) => !avoided.includes(id)),
         sourcing,
       );
-      return (partition) => preferredSources[partition] ?? sourcing.assigned[partition];
+      return (partition) => preferredSources[partition] ?? sourcing.sourceByPartition[partition];
     }) as ScopedView;
   }
 
@@ -198,35 +201,41 @@ export class Views {
     detourName: string,
     chooser: (sourcing: Sourcing, healthyIds: readonly StoreId[]) => (partition: Partition) => StoreId | undefined,
   ): ScopedView | undefined {
-    const { view: nearest, focus } = this.of(name, scope);
+    const { view: nearest, focus } = this.nearestView(name, scope);
     const sourcing = this.#sourcingOf(name);
-    const { namespace, ids, usable } = sourcing;
-    const { found, views } = this.#currentDetours(sourcing);
+    const { namespace, ids, usableStores } = sourcing;
+    const { byRequest, views } = this.#currentDetours(sourcing);
     const onlyPartition = this.#onlyPartitionOf(namespace, scope);
     const cacheKey = `${detourName} ${onlyPartition}`;
-    if (found.has(cacheKey)) return found.get(cacheKey);
-    const healthyIds = usable.filter((id) => this.#gradeOf(id, undefined) <= SLOW);
+    if (byRequest.has(cacheKey)) return byRequest.get(cacheKey);
+    const healthyIds = usableStores.filter((id) => this.#gradeOf(id, undefined) <= SLOW);
     const assigned = (onlyPartition === undefined ? ALL_PARTITIONS : [onlyPartition]).map(
       chooser(sourcing, healthyIds),
     );
-    found.set(cacheKey, undefined);
+    byRequest.set(cacheKey, undefined);
     if (!assigned.every((id) => id !== undefined)) return undefined;
     const newView = { ...this.#viewOf(namespace, ids, assigned), ...(focus && { unrelated: nearest.unrelated }) };
     const view = views.get(detourCacheKeyOf(newView)) ?? newView;
     views.set(detourCacheKeyOf(view), view);
-    // `wholeAssignment` lets a single-partition watcher resume from a cursor that was made for all partitions. Such a
-    // cursor has this partition's position in its nearest source, and not in the detour's source.
-    found.set(cacheKey, { view, ...(focus && { focus: { ...focus, wholeAssignment: undefined } }) });
-    return found.get(cacheKey);
+    // `fullAssignmentHash` lets a single-partition watcher resume from a cursor that was made for all partitions. Such
+    // a cursor has this partition's position in its nearest source, and not in the detour's source.
+    byRequest.set(cacheKey, { view, ...(focus && { focus: { ...focus, fullAssignmentHash: undefined } }) });
+    return byRequest.get(cacheKey);
   }
 
   #currentDetours(sourcing: Sourcing): Detours {
     const nowMs = this.#context.clock.monotonicMs();
     if (sourcing.detours && nowMs < sourcing.detours.endMs) return sourcing.detours;
     const calmAtMs = sourcing.serversSinceMs + CALM_MS;
-    const isCalm = nowMs >= calmAtMs;
-    const endMs = isCalm ? nowMs + CALM_MS : calmAtMs;
-    sourcing.detours = { usable: sourcing.usable, isCalm, endMs, found: new Map(), views: new Map() };
+    const isMembershipStable = nowMs >= calmAtMs;
+    const endMs = isMembershipStable ? nowMs + CALM_MS : calmAtMs;
+    sourcing.detours = {
+      usableStores: sourcing.usableStores,
+      isMembershipStable,
+      endMs,
+      byRequest: new Map(),
+      views: new Map(),
+    };
     return sourcing.detours;
   }
 
@@ -236,17 +245,17 @@ export class Views {
     const isFocused =
       catalog.hasRegionOfSeveralStores &&
       isSinglePartition(scope, namespace.partitionBy) &&
-      upgrade.isOn(FOCUSED_WATCHES_SINCE);
+      upgrade.isEnabled(FOCUSED_WATCHES_SINCE);
     return isFocused ? catalog.partitionIn(namespace, recordKey(namespace.id, scope.text)) : undefined;
   }
 
   /** Whether watchers still use this view of their namespace. */
   isCurrent(view: NamespaceView): boolean {
     try {
-      const sourcing = this.#sourcingOf(view.of.name);
+      const sourcing = this.#sourcingOf(view.definition.name);
       return (
-        view === sourcing.whole ||
-        view === sourcing.focused.get(cacheKeyOf(view.sources, view.unrelated)) ||
+        view === sourcing.allPartitionsView ||
+        view === sourcing.singlePartitionViews.get(cacheKeyOf(view.sources, view.unrelated)) ||
         view === this.#currentDetours(sourcing).views.get(detourCacheKeyOf(view))
       );
     } catch (error) {
@@ -269,22 +278,39 @@ export class Views {
     }
     const stores = placement.allStores().filter(({ region }) => replicasPerRegion(namespace, region) > 0);
     const ids = stores.flatMap((store) => this.#idOf(store.name) ?? []);
-    const usable = ids.filter((id) => this.#isUsable(storeNameOf(id)));
-    const servers = this.#describeProcesses(usable);
-    const state = `${catalog.fingerprint} ${ids.join()} ${servers} ${usable.map((id) => this.#gradeOf(id, previousSourcing)).join()}`;
-    if (previousSourcing?.state === state) return previousSourcing;
-    const assigned = this.#assign(namespace, usable, previousSourcing);
-    const usableNames = new Set(usable.map(storeNameOf));
-    const absent = stores.map((store) => store.name).filter((store) => !usableNames.has(store));
-    const newView = assigned.every((id) => id !== undefined) ? this.#viewOf(namespace, ids, assigned) : undefined;
+    const usableStores = ids.filter((id) => this.#isUsable(storeNameOf(id)));
+    const servers = this.#describeProcesses(usableStores);
+    const inputsKey = `${catalog.fingerprint} ${ids.join()} ${servers} ${usableStores.map((id) => this.#gradeOf(id, previousSourcing)).join()}`;
+    if (previousSourcing?.inputsKey === inputsKey) return previousSourcing;
+    const sourceByPartition = this.#assign(namespace, usableStores, previousSourcing);
+    const usableNames = new Set(usableStores.map(storeNameOf));
+    const unavailableStores = stores.map((store) => store.name).filter((store) => !usableNames.has(store));
+    const newView = sourceByPartition.every((id) => id !== undefined)
+      ? this.#viewOf(namespace, ids, sourceByPartition)
+      : undefined;
     const isUnchanged =
-      newView !== undefined && previousSourcing?.whole !== undefined && isSameView(previousSourcing.whole, newView);
-    const keepsFocused = isUnchanged && previousSourcing.absent.join() === absent.join();
-    const focused = keepsFocused ? previousSourcing.focused : new Map<string, NamespaceView>();
-    const whole = isUnchanged ? previousSourcing.whole : newView;
+      newView !== undefined &&
+      previousSourcing?.allPartitionsView !== undefined &&
+      isSameView(previousSourcing.allPartitionsView, newView);
+    const keepsFocused = isUnchanged && previousSourcing.unavailableStores.join() === unavailableStores.join();
+    const singlePartitionViews = keepsFocused
+      ? previousSourcing.singlePartitionViews
+      : new Map<string, NamespaceView>();
+    const allPartitionsView = isUnchanged ? previousSourcing.allPartitionsView : newView;
     const serversSinceMs =
       previousSourcing?.servers === servers ? previousSourcing.serversSinceMs : clock.monotonicMs();
-    const sourcing = { namespace, state, ids, assigned, absent, whole, focused, usable, servers, serversSinceMs };
+    const sourcing = {
+      namespace,
+      inputsKey,
+      ids,
+      sourceByPartition,
+      unavailableStores,
+      allPartitionsView,
+      singlePartitionViews,
+      usableStores,
+      servers,
+      serversSinceMs,
+    };
     this.#byName.set(name, sourcing);
     return sourcing;
   }
@@ -302,15 +328,15 @@ export class Views {
 
   #idOf(name: StoreName): StoreId | undefined {
     const { self, store, peers, catalog } = this.#context;
-    const id = name === self.store ? store.id : peers.ofStore(name)?.storeId;
+    const id = name === self.store ? store.id : peers.bestNodeOfStore(name)?.storeId;
     return id && !catalog.layout.isRetired(id) ? id : undefined;
   }
 
   #describeProcesses(ids: readonly StoreId[]): string {
     const { self, peers } = this.#context;
     const descriptions = ids.map((id) => {
-      const peer = storeNameOf(id) === self.store ? undefined : peers.ofStore(storeNameOf(id));
-      return peer ? `${id} ${peer.node} ${peer.upAtMs}` : id;
+      const peer = storeNameOf(id) === self.store ? undefined : peers.bestNodeOfStore(storeNameOf(id));
+      return peer ? `${id} ${peer.node} ${peer.connectedAtMs}` : id;
     });
     return descriptions.join();
   }
@@ -321,17 +347,17 @@ export class Views {
    */
   #gradeOf(id: StoreId, before: Sourcing | undefined): Grade {
     const { self, peers, clock } = this.#context;
-    const peer = storeNameOf(id) === self.store ? undefined : peers.ofStore(storeNameOf(id));
+    const peer = storeNameOf(id) === self.store ? undefined : peers.bestNodeOfStore(storeNameOf(id));
     if (!peer) return WELL;
     // A store that has just returned serves no pages yet. Watchers that moved to it would soon move again and be reset.
-    const isReturning = peer.state === 'verifying' || clock.monotonicMs() - peer.upAtMs < RETURNING_MS;
-    return isReturning && before && !before.assigned.includes(id) ? VERY_SLOW : peers.pastGradeOf(peer);
+    const isReturning = peer.state === 'verifying' || clock.monotonicMs() - peer.connectedAtMs < RETURNING_MS;
+    return isReturning && before && !before.sourceByPartition.includes(id) ? VERY_SLOW : peers.recentGradeOf(peer);
   }
 
   #isUsable(name: StoreName): boolean {
     const { self, status, peers, clock } = this.#context;
     if ((this.#avoidedUntilMs.get(name) ?? Number.NEGATIVE_INFINITY) > clock.monotonicMs()) return false;
-    if (name !== self.store) return peers.isStoreServing(name) && peers.ofStore(name)?.isBootstrapped === true;
+    if (name !== self.store) return peers.isStoreServing(name) && peers.bestNodeOfStore(name)?.isBootstrapped === true;
     return status.mayVote && status.isStoreReachable;
   }
 
@@ -343,12 +369,12 @@ export class Views {
     const distances = new Map(placement.layout.regions.map(({ name }) => [name, peers.rttMs(name)]));
     const side = this.#servingSide();
     return ALL_PARTITIONS.map((partition) => {
-      const formerChoice = before?.assigned[partition];
+      const formerChoice = before?.sourceByPartition[partition];
       const formerRegion = formerChoice && placement.regionOfStore(storeNameOf(formerChoice));
-      const [source] = chooseSources(catalog.replicasAt(namespace, partition, side), {
+      const [source] = chooseSources(catalog.replicasOfPartition(namespace, partition, side), {
         rankOf: (store) => grades.get(store) ?? Number.POSITIVE_INFINITY,
         // If this node's own links are slow, all peers look slow, so a worse grade is tolerated.
-        worstToleratedRank: peers.own.links === WELL ? SLOW : VERY_SLOW,
+        worstToleratedRank: peers.ownHealth.links === WELL ? SLOW : VERY_SLOW,
         // Round-trip times are never negative, so the local region ranks first, and the region already read second.
         distanceOf: (region) =>
           region === self.region ? -2 : region === formerRegion ? -1 : (distances.get(region) as number),
@@ -359,7 +385,7 @@ export class Views {
 
   /** Watchers read the replicas from `before` a layout change while these count in quorums, then those `after` it. */
   #servingSide(): 'before' | 'after' {
-    return PHASE_RULES[this.#context.catalog.change?.phase ?? 'stable'].deciding === 'after' ? 'after' : 'before';
+    return PHASE_RULES[this.#context.catalog.layoutChange?.phase ?? 'stable'].deciding === 'after' ? 'after' : 'before';
   }
 
   #viewOf(namespace: Namespace, ids: readonly StoreId[], assigned: readonly StoreId[]): NamespaceView {
@@ -370,21 +396,21 @@ export class Views {
     const isNewLayout = since > 0 && (this.#servingSide() === 'after') !== isCancelled;
     const sources = [...new Set(assigned)];
     return {
-      of: namespace,
+      definition: namespace,
       namespace: namespace.id,
       isLww: namespace.conflict === 'lww',
-      file: layoutFingerprint,
+      clusterFileFingerprint: layoutFingerprint,
       epoch: catalog.layout.epoch,
-      assignment: Number(BigInt.asUintN(32, hashes.text(assigned.join()))),
+      assignmentHash: Number(BigInt.asUintN(32, hashes.text(assigned.join()))),
       ids,
       sources,
-      assigned,
-      servers: this.#describeProcesses(sources),
+      sourceByPartition: assigned,
+      sourceProcesses: this.#describeProcesses(sources),
       // The oldest epochs whose cursors may keep their read positions, and may move to other sources, respectively.
-      staysFromEpoch: since - LAST_PHASES,
+      minEpochToKeepOffsets: since - LAST_PHASES,
       // Only in the second phase of a change is it certain that all stores send their writes to the new replicas too.
-      movesFromEpoch: isNewLayout ? since + 1 : since - LAST_PHASES,
-      standingOf: (id) => {
+      minEpochToMove: isNewLayout ? since + 1 : since - LAST_PHASES,
+      membershipStatusOf: (id) => {
         if (catalog.layout.isRetired(id)) return 'retired';
         const region = placement.regionOfStore(storeNameOf(id));
         return region !== undefined && replicasPerRegion(namespace, region) > 0 ? 'present' : 'left';
@@ -399,11 +425,11 @@ function cacheKeyOf(sources: readonly StoreId[], unrelated: readonly StoreName[]
   return [...sources, ...unrelated].join();
 }
 
-function detourCacheKeyOf({ assignment, unrelated }: NamespaceView): string {
-  return `${assignment} ${unrelated?.join()}`;
+function detourCacheKeyOf({ assignmentHash, unrelated }: NamespaceView): string {
+  return `${assignmentHash} ${unrelated?.join()}`;
 }
 
 function isSameView(one: NamespaceView, other: NamespaceView): boolean {
-  const fields = ['namespace', 'isLww', 'epoch', 'assignment', 'servers'] as const;
+  const fields = ['namespace', 'isLww', 'epoch', 'assignmentHash', 'sourceProcesses'] as const;
   return fields.every((field) => one[field] === other[field]) && one.ids.join() === other.ids.join();
 }

@@ -2,7 +2,7 @@ import { MeridianError } from '@meridian/core/base/errors';
 import { expect, it } from 'vitest';
 import { codeOf } from '../cluster.testing.ts';
 import { notReady } from '../runtime/errors.ts';
-import type { ReadWait, WatchEvent, WatchSink } from '../service/watch.ts';
+import type { LongPollOptions, WatchEvent, WatchSink } from '../service/watch.ts';
 import { onStore, type StoreAlone } from '../store/store.testing.ts';
 import { readWhenChanged } from './waiting-read.ts';
 import { WatcherLimit } from './watcher-limit.ts';
@@ -14,12 +14,12 @@ function waitOn(
   { clock, time }: StoreAlone,
   changesAtMs: number,
   onWatch: (sink: WatchSink) => unknown,
-  more: Partial<ReadWait> = {},
+  more: Partial<LongPollOptions> = {},
 ) {
   const watcherLimit = new WatcherLimit(1);
   const waiting = {
     waitMs: WAIT_MS,
-    isNews: () => time.nowMs >= changesAtMs,
+    isNewToClient: () => time.nowMs >= changesAtMs,
     reidentify: () => ({ checkAhead() {} }),
     ended: new Promise<void>(() => {}),
     ...more,
@@ -32,7 +32,7 @@ function waitOn(
       return watcherLimit.addPolling('shop');
     },
   });
-  return response.then(() => time.nowMs).finally(() => expect(watcherLimit.taken).toBe(0));
+  return response.then(() => time.nowMs).finally(() => expect(watcherLimit.slotsInUse).toBe(0));
 }
 
 const sendEvent = (sink: WatchSink) => sink.send([{ type: 'put', key: 'key' } as WatchEvent], undefined);

@@ -2,12 +2,12 @@
 
 import { backoffMs } from '@meridian/core/base/backoff';
 import { MeridianError } from '@meridian/core/base/errors';
-import { lacksWriteOf, showsExpiredOf } from '@meridian/core/replication/watch/tag-order';
+import { lacksWriteOf, showsValueExpiredIn } from '@meridian/core/replication/watch/tag-order';
 import type { Clock } from '../../ports/clock.ts';
 import { Deadline } from '../runtime/deadline.ts';
 import type { KeyReadResult } from '../service/key-values.ts';
 import type { Level } from '../service/request.ts';
-import type { LongPollResult, PermissionCheck, ReadWait, Watch, WatchSink } from '../service/watch.ts';
+import type { LongPollOptions, LongPollResult, PermissionCheck, Watch, WatchSink } from '../service/watch.ts';
 
 /**
  * After an event, the key is reread with exponential backoff between these bounds. The read may go to a
@@ -38,11 +38,11 @@ interface WaitedKey {
  * Reads the key, and rereads it after each event of a watch on it, until the result is new to the client or the wait
  * ends. The key is also reread when the watch becomes ready, so that no change since the first read is missed.
  */
-export async function readWhenChanged(clock: Clock, waiting: ReadWait, key: WaitedKey): Promise<LongPollResult> {
+export async function readWhenChanged(clock: Clock, waiting: LongPollOptions, key: WaitedKey): Promise<LongPollResult> {
   const deadline = new Deadline(clock, waiting.waitMs);
-  // `tags` are the ETags of the results that the client already has.
-  const reads = new MonotonicReads(clock, key, waiting.tags ?? []);
-  const isNews = (readResult: LongPollResult): boolean => !readResult.isBehind && waiting.isNews(readResult);
+  // `knownEtags` identify the results that the client already has.
+  const reads = new MonotonicReads(clock, key, waiting.knownEtags ?? []);
+  const isNews = (readResult: LongPollResult): boolean => !readResult.isBehind && waiting.isNewToClient(readResult);
   let result = await reads.next();
   if (isNews(result) || deadline.isOver) return result;
   const rereadSignal = new RereadSignal(clock, waiting);
@@ -87,7 +87,7 @@ class MonotonicReads {
     const { etag } = result.head;
     // The result is older than an ETag if it still shows a value that had expired there, or lacks one of its writes.
     this.isBehind =
-      this.#tags.some((tag) => showsExpiredOf(etag, result.values.length, tag)) ||
+      this.#tags.some((tag) => showsValueExpiredIn(etag, result.values.length, tag)) ||
       (this.#lacksWrite(result) && !(await this.#areWritesGone(result, askedAtMs)));
     if (this.isBehind) return this.#newest ?? { ...result, isBehind: true };
     this.#newest = result;
@@ -121,7 +121,7 @@ class MonotonicReads {
 
 /** Signals when to reread the key. */
 class RereadSignal implements WatchSink {
-  readonly reidentify: ReadWait['reidentify'];
+  readonly reidentify: LongPollOptions['reidentify'];
   hasFailed = false;
   hasEnded = false;
   readonly #clock: Clock;
@@ -129,7 +129,7 @@ class RereadSignal implements WatchSink {
   #isDue = false;
   #wake: () => void = () => {};
 
-  constructor(clock: Clock, { reidentify, ended }: ReadWait) {
+  constructor(clock: Clock, { reidentify, ended }: LongPollOptions) {
     this.#clock = clock;
     this.reidentify = reidentify;
     void ended.then(() => {

@@ -25,7 +25,7 @@ it('counts waiting reads too, and gets each slot back once', () => {
   expect(() => watcherLimit.addPolling('shop')).toThrow(LIMITED);
   watcherLimit.remove(watcher);
   watcherLimit.remove(watcher);
-  expect(watcherLimit.taken).toBe(1);
+  expect(watcherLimit.slotsInUse).toBe(1);
   read.close();
-  expect(watcherLimit.taken).toBe(0);
+  expect(watcherLimit.slotsInUse).toBe(0);
 });

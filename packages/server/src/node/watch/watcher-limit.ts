@@ -6,13 +6,13 @@ import type { Watcher } from './watcher.ts';
 interface Share {
   readonly watchers: Set<Watcher>;
   /** The slots in use: watchers, plus waiting reads that poll because no watcher could be opened. */
-  taken: number;
+  slotsInUse: number;
 }
 
 /** Limits the watchers per node. One namespace may take all slots, but must yield them to namespaces with fewer. */
 export class WatcherLimit {
   /** The slots in use, in all namespaces together. */
-  taken = 0;
+  slotsInUse = 0;
   readonly #max: number;
   readonly #shares = new Map<string, Share>();
 
@@ -40,18 +40,18 @@ export class WatcherLimit {
   }
 
   #take(namespace: string): Share {
-    const share = this.#shares.get(namespace) ?? { watchers: new Set(), taken: 0 };
-    if (this.taken >= this.#max) this.#makeRoomFor(share);
+    const share = this.#shares.get(namespace) ?? { watchers: new Set(), slotsInUse: 0 };
+    if (this.slotsInUse >= this.#max) this.#makeRoomFor(share);
     this.#shares.set(namespace, share);
-    share.taken += 1;
-    this.taken += 1;
+    share.slotsInUse += 1;
+    this.slotsInUse += 1;
     return share;
   }
 
   #free(namespace: string): void {
     const share = this.#shares.get(namespace) as Share;
-    this.taken -= 1;
-    if (--share.taken === 0) this.#shares.delete(namespace);
+    this.slotsInUse -= 1;
+    if (--share.slotsInUse === 0) this.#shares.delete(namespace);
   }
 
   /** Ends the newest watcher of the namespace with the most slots. Throws unless that has two more than `requester`. */
@@ -63,11 +63,12 @@ export class WatcherLimit {
       { watchersMax },
     );
     const largestShare = [...this.#shares.values()].reduce(
-      (one, other) => (other.taken > one.taken ? other : one),
+      (one, other) => (other.slotsInUse > one.slotsInUse ? other : one),
       requester,
     );
     // If a lead of one sufficed, two namespaces would take the same slot from each other forever.
-    const newestWatcher = largestShare.taken > requester.taken + 1 ? [...largestShare.watchers].at(-1) : undefined;
+    const newestWatcher =
+      largestShare.slotsInUse > requester.slotsInUse + 1 ? [...largestShare.watchers].at(-1) : undefined;
     if (!newestWatcher) throw limitError;
     newestWatcher.fail(limitError);
   }

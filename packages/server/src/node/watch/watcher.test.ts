@@ -11,7 +11,7 @@ const FORBIDDEN = new MeridianError('FORBIDDEN', 'The right is missing.');
 const reject = (): never => {
   throw FORBIDDEN;
 };
-const ENTRIES = ['a', 'b', 'c'].map((key) => ({ event: { key }, bytes: 5, partsUntilMs: 0 }) as PageEntry);
+const ENTRIES = ['a', 'b', 'c'].map((key) => ({ event: { key }, bytes: 5, lastPartialExpiryMs: 0 }) as PageEntry);
 
 /** A watcher that gets two of these entries in a batch. */
 function newWatcher() {
@@ -25,9 +25,9 @@ function newWatcher() {
   const parts = {
     clock: { monotonicMs: () => 0 },
     sleeps: { uptimeMs: () => 0 },
-    cursors: { tagOf: () => '', textOf: () => 'end' },
+    cursors: { computeScopeTag: () => '', encodeCursor: () => 'end' },
     batchBytesMax: 10,
-    reachIn: () => 1,
+    reachableFraction: () => 1,
     onEnd: vi.fn(),
   };
   const asked = { scope: { text: '', isPrefix: true }, cursor: 'now', withValues: true, progressMs: 700 };
@@ -65,9 +65,9 @@ it.each<[string, Reidentify]>([
 it('takes no events while its token is verified, and goes on afterwards', async () => {
   const { watcher, sink } = newWatcher();
   sink.reidentify.mockResolvedValueOnce({ checkAhead() {} });
-  expect([watcher.takesEvents(), watcher.takesEvents()]).toEqual([false, false]);
-  await new Promise<void>((resolve) => watcher.whenItTakesEvents(resolve));
-  expect(watcher.takesEvents()).toBe(true);
+  expect([watcher.canReceiveEvents(), watcher.canReceiveEvents()]).toEqual([false, false]);
+  await new Promise<void>((resolve) => watcher.whenWritable(resolve));
+  expect(watcher.canReceiveEvents()).toBe(true);
 });
 
 it('tells of progress as often as asked, although the ticks have another period', () => {

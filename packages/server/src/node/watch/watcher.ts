@@ -3,7 +3,7 @@
 // as a signed *cursor*. Watchers that have caught up share the pages of a *feed*.
 
 import { invariant } from '@meridian/core/base/invariant';
-import { type Checkpoint, isWalking, type ResetReason } from '@meridian/core/replication/watch/checkpoint';
+import { type Checkpoint, isInInitialScan, type ResetReason } from '@meridian/core/replication/watch/checkpoint';
 import type { Clock } from '../../ports/clock.ts';
 import type { Sleeps } from '../runtime/sleeps.ts';
 import type { RequestOptions } from '../service/request.ts';
@@ -18,7 +18,7 @@ import {
 import type { Cursors } from './cursors.ts';
 import type { PageEntry } from './pages.ts';
 import { stalenessOf, type WatchProgress } from './progress.ts';
-import type { Review } from './review.ts';
+import type { PartialExpiryScan } from './review.ts';
 import type { NamespaceView } from './views.ts';
 
 export interface WatcherDependencies {
@@ -27,12 +27,12 @@ export interface WatcherDependencies {
   readonly cursors: Cursors;
   readonly batchBytesMax: number;
   /** The fraction of the namespace's replicas that this node can reach. */
-  readonly reachIn: (namespace: string) => number;
+  readonly reachableFraction: (namespace: string) => number;
   readonly onEnd: (watcher: Watcher) => void;
 }
 
 /** A watcher's handle on the feed that it has joined. */
-export interface Membership {
+export interface FeedMembership {
   readonly progress: () => WatchProgress;
   readonly leave: () => void;
 }
@@ -45,32 +45,32 @@ export interface Membership {
 export class Watcher {
   readonly namespace: string;
   /** The client's request: the watched key or prefix (`scope`), and its options. */
-  readonly asked: WatchRequest;
+  readonly request: WatchRequest;
   /**
    * The watcher's progress while it is not in a feed. Until it has offsets, this is a string instead: the reason why
    * it needs the full state, or `now` if it wants only future changes.
    */
-  own: WatchProgress | ResetReason | 'now';
-  membership: Membership | undefined;
+  progressOrReason: WatchProgress | ResetReason | 'now';
+  membership: FeedMembership | undefined;
   /** Whether the client has been sent `ready` since the watch started or was reset. */
   isReady = false;
   /** Whether the client receives the full state, and so treats a key as absent unless it arrives before `ready`. */
-  getsAllKeys = false;
-  isOver = false;
+  receivesFullState = false;
+  isClosed = false;
   /** The view that the watcher read last. */
   view: NamespaceView | undefined;
   /**
    * A long poll takes no detours (views of other than the nearest sources): its events trigger reads of
    * the nearest replica, which may receive a write later than another replica.
    */
-  takesDetours = true;
+  allowsDetours = true;
   /**
-   * Identifies the source processes (`NamespaceView.servers`) that know when parts of this watcher's keys, such as
-   * single siblings, expire. A source learns these times only from the rows that it serves.
+   * Identifies the source processes (`NamespaceView.sourceProcesses`) that know when parts of this watcher's keys, such
+   * as single siblings, expire. A source learns these times only from the rows that it serves.
    */
-  knownTo: string | undefined;
+  expiriesKnownTo: string | undefined;
   /** The running scan from which other source processes learn these times. */
-  review: Review | undefined;
+  partialExpiryScan: PartialExpiryScan | undefined;
   readonly #sink: WatchSink;
   readonly #options: RequestOptions;
   readonly #dependencies: WatcherDependencies;
@@ -85,31 +85,31 @@ export class Watcher {
   constructor(
     namespace: string,
     asked: WatchRequest,
-    own: Watcher['own'],
+    own: Watcher['progressOrReason'],
     sink: WatchSink,
     options: RequestOptions,
     dependencies: WatcherDependencies,
   ) {
     this.namespace = namespace;
-    this.asked = asked;
-    this.own = own;
+    this.request = asked;
+    this.progressOrReason = own;
     this.#sink = sink;
     this.#options = options;
     this.#dependencies = dependencies;
-    this.#tag = dependencies.cursors.tagOf(namespace, asked.scope);
+    this.#tag = dependencies.cursors.computeScopeTag(namespace, asked.scope);
     this.#progressDueAtMs = dependencies.clock.monotonicMs() + asked.progressMs;
   }
 
   /** Whether the client can receive events now. If it has lost its permissions, the watch ends. */
-  takesEvents(): boolean {
-    return !this.isOver && this.#sink.hasRoom() && this.#isAllowed();
+  canReceiveEvents(): boolean {
+    return !this.isClosed && this.#sink.hasRoom() && this.#isAllowed();
   }
 
   /** Calls `then` once the client can receive events again, unless the watch ends. */
-  whenItTakesEvents(then: () => void): void {
-    const resume = (): void => void (this.isOver || then());
+  whenWritable(then: () => void): void {
+    const resume = (): void => void (this.isClosed || then());
     if (this.#runningPermissionCheck) void this.#runningPermissionCheck.then(resume);
-    else if (!this.isOver) this.#sink.onRoom(resume);
+    else if (!this.isClosed) this.#sink.onRoom(resume);
   }
 
   #isAllowed(): boolean {
@@ -131,7 +131,7 @@ export class Watcher {
 
   #check(client: PermissionCheck): true {
     if (client !== this.#checked)
-      for (const permission of permissionsToWatch(this.namespace, this.asked))
+      for (const permission of permissionsToWatch(this.namespace, this.request))
         client.checkAhead(permission, this.#options);
     this.#checked = client;
     return true;
@@ -148,13 +148,13 @@ export class Watcher {
   ): PageEntry | undefined {
     const batchBytesMax = checkpointBefore ? 1 : this.#dependencies.batchBytesMax;
     for (let at = 0; at < entries.length; ) {
-      if (!this.takesEvents()) return entries[at];
+      if (!this.canReceiveEvents()) return entries[at];
       const events: WatchEvent[] = [];
       for (let bytes = 0; at < entries.length && bytes < batchBytesMax; at++) {
         const entry = entries[at] as PageEntry;
-        // `partsUntilMs` is the last time at which part of a key, such as one sibling, expires.
+        // `lastPartialExpiryMs` is the last time at which part of a key, such as one sibling, expires.
         invariant(
-          entry.partsUntilMs <= (end.partsUntilMs ?? 0),
+          entry.lastPartialExpiryMs <= (end.lastPartialExpiryMs ?? 0),
           'rule 4 of watch: a cursor has the last partial expiry of the rows that it covers',
         );
         events.push(entry.event);
@@ -168,27 +168,31 @@ export class Watcher {
 
   /** Sends a control event, which is about the stream and not about a key. It is small, so it ignores backpressure. */
   sendControl(event: WatchEvent, checkpoint: Checkpoint | undefined): void {
-    if (!this.isOver) this.#send([event], checkpoint);
+    if (!this.isClosed) this.#send([event], checkpoint);
   }
 
   /** Tells the client that it has caught up. The initial scan of all keys must be over. */
   sendReady(progress: WatchProgress): void {
-    invariant(!isWalking(progress.checkpoint), 'rule 2 of watch: a watcher is ready only after it has walked all keys');
+    invariant(
+      !isInInitialScan(progress.checkpoint),
+      'rule 2 of watch: a watcher is ready only after it has walked all keys',
+    );
     this.isReady = true;
     this.sendControl({ type: 'ready', ...this.#computeFreshness(progress) }, progress.checkpoint);
   }
 
   sendProgressIfDue(nowMs: number): void {
-    if (nowMs < this.#progressDueAtMs || !this.takesEvents()) return;
+    if (nowMs < this.#progressDueAtMs || !this.canReceiveEvents()) return;
     // Count from the due time, or each interval would be rounded up to the node's ticks.
-    this.#progressDueAtMs = Math.max(this.#progressDueAtMs + this.asked.progressMs, nowMs);
-    const progress = this.membership?.progress() ?? (typeof this.own === 'string' ? undefined : this.own);
+    this.#progressDueAtMs = Math.max(this.#progressDueAtMs + this.request.progressMs, nowMs);
+    const progress =
+      this.membership?.progress() ?? (typeof this.progressOrReason === 'string' ? undefined : this.progressOrReason);
     this.sendControl({ type: 'progress', ...this.#computeFreshness(progress) }, progress?.checkpoint);
   }
 
   #computeFreshness(progress: WatchProgress | undefined): Freshness {
     const nowMs = this.#dependencies.sleeps.uptimeMs();
-    const reach = this.#dependencies.reachIn(this.namespace);
+    const reach = this.#dependencies.reachableFraction(this.namespace);
     return {
       stalenessMs: progress && this.isReady ? stalenessOf(progress, nowMs) : null,
       elapsedMs: Math.floor(nowMs - (this.#firstSentAtMs ?? nowMs)),
@@ -198,17 +202,17 @@ export class Watcher {
 
   #send(events: readonly WatchEvent[], checkpoint: Checkpoint | undefined): void {
     this.#firstSentAtMs ??= this.#dependencies.sleeps.uptimeMs();
-    this.#sink.send(events, checkpoint && this.#dependencies.cursors.textOf(checkpoint, this.#tag));
+    this.#sink.send(events, checkpoint && this.#dependencies.cursors.encodeCursor(checkpoint, this.#tag));
   }
 
   fail(error: unknown): void {
-    if (this.isOver) return;
+    if (this.isClosed) return;
     this.close();
     this.#sink.fail(error);
   }
 
   close(): void {
-    this.isOver = true;
+    this.isClosed = true;
     this.membership?.leave();
     this.#dependencies.onEnd(this);
   }

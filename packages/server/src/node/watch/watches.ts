@@ -7,7 +7,7 @@ import { recordKey } from '@meridian/core/base/ids';
 import { WATCH } from '@meridian/core/protocol/calls';
 import type { StoreCommit } from '../../ports/store.ts';
 import type { CallHandlers } from '../cluster/handlers.ts';
-import type { DecidedReads } from '../eventual/decided-reads.ts';
+import type { DeciderReads } from '../eventual/decided-reads.ts';
 import type { KeyValues } from '../kv/key-values.ts';
 import type { Tokens } from '../kv/tokens.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
@@ -15,19 +15,26 @@ import { Deadline } from '../runtime/deadline.ts';
 import type { WatchLimits } from '../runtime/limits.ts';
 import { inBackground, yieldToOthers } from '../runtime/timing.ts';
 import type { RequestOptions } from '../service/request.ts';
-import type { LongPollResult, ReadWait, Watch, WatchRequest, WatchService, WatchSink } from '../service/watch.ts';
+import type {
+  LongPollOptions,
+  LongPollResult,
+  Watch,
+  WatchRequest,
+  WatchService,
+  WatchSink,
+} from '../service/watch.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { Strong } from '../strong/strong.ts';
 import { WatcherCatchUp } from './catch-up.ts';
 import { Cursors } from './cursors.ts';
 import { Feed, type FeedDependencies } from './feed.ts';
 import { Moves } from './moves.ts';
-import { requestIn, resultOf } from './page.ts';
-import { Pages } from './pages.ts';
-import { progressAt, type WatchProgress } from './progress.ts';
-import { reachOf } from './reach.ts';
+import { decodePageRequest, encodePage } from './page.ts';
+import { PageFetcher } from './pages.ts';
+import { progressFromCheckpoint, type WatchProgress } from './progress.ts';
+import { reachableReplicaFraction } from './reach.ts';
 import { WatchSource } from './source.ts';
-import { type UnshownDependencies, UnshownValues } from './unshown-values.ts';
+import { type StrongStalenessDependencies, StrongWatchStaleness } from './unshown-values.ts';
 import { type NamespaceView, type ViewDependencies, Views } from './views.ts';
 import { readWhenChanged } from './waiting-read.ts';
 import { Watcher, type WatcherDependencies } from './watcher.ts';
@@ -46,14 +53,14 @@ type Dependencies = ViewDependencies &
     | 'sleeps'
     | 'log'
     | 'seal'
-    | 'unstreamed'
+    | 'unstreamedDifferences'
     | 'valueCompressor'
   >;
 
-interface WatchCollaborators extends UnshownDependencies {
+interface WatchCollaborators extends StrongStalenessDependencies {
   readonly namespaces: Namespaces;
-  readonly strong: UnshownDependencies['strong'] & Pick<Strong, 'promptFlags' | 'requests'>;
-  readonly decidedReads: DecidedReads;
+  readonly strong: StrongStalenessDependencies['strong'] & Pick<Strong, 'promptFlags' | 'requests'>;
+  readonly decidedReads: DeciderReads;
   readonly keyValues: KeyValues;
   readonly tokens: Tokens;
 }
@@ -65,7 +72,7 @@ interface WatchCollaborators extends UnshownDependencies {
  */
 export class Watches implements WatchService {
   readonly calls: CallHandlers<typeof WATCH> = {
-    [WATCH]: async (call, _from, request) => resultOf(await this.#source.page(requestIn(call, request))),
+    [WATCH]: async (call, _from, request) => encodePage(await this.#source.readPage(decodePageRequest(call, request))),
   };
   readonly #context: Dependencies;
   readonly #collaborators: WatchCollaborators;
@@ -92,11 +99,11 @@ export class Watches implements WatchService {
       context,
       this.#watermarks,
       collaborators.strong.promptFlags,
-      new UnshownValues(context, collaborators),
+      new StrongWatchStaleness(context, collaborators),
       limits,
     );
     const views = new Views(context);
-    const pages = new Pages(context, this.#source, views, collaborators.tokens);
+    const pages = new PageFetcher(context, this.#source, views, collaborators.tokens);
     const catchUp = new WatcherCatchUp({
       clock,
       views,
@@ -113,7 +120,7 @@ export class Watches implements WatchService {
       sleeps,
       cursors: new Cursors(seal, hashes),
       batchBytesMax: limits.batchBytesMax,
-      reachIn: (name) => this.#reachIn(name),
+      reachableFraction: (name) => this.#reachIn(name),
       onEnd: (watcher) => this.#watcherLimit.remove(watcher),
     };
     this.#feedDependencies = {
@@ -121,14 +128,14 @@ export class Watches implements WatchService {
       log,
       pages,
       catchUp,
-      watchersInTurn: limits.watchersInTurn,
+      watchersInTurn: limits.watchersPerTimeSlice,
       isCurrent: (view) => views.isCurrent(view),
       onEnd: (feed) => this.#feeds.delete(feed.view),
     };
   }
 
   metrics(): { readonly watchers: number; readonly resets: number } {
-    return { watchers: this.#watcherLimit.taken, resets: this.#resets };
+    return { watchers: this.#watcherLimit.slotsInUse, resets: this.#resets };
   }
 
   open(namespace: string, watchRequest: WatchRequest, sink: WatchSink, options: RequestOptions): Promise<Watch> {
@@ -147,11 +154,16 @@ export class Watches implements WatchService {
     const { cursor } = watchRequest;
     await this.#collaborators.namespaces.find(namespace, options);
     const checkpoint =
-      cursor && cursor !== 'now' ? cursors.open(cursor, cursors.tagOf(namespace, watchRequest.scope)) : undefined;
+      cursor && cursor !== 'now'
+        ? cursors.decodeCursor(cursor, cursors.computeScopeTag(namespace, watchRequest.scope))
+        : undefined;
     // Throws if the keys cannot be watched from this node at the moment.
-    this.#views.of(namespace, watchRequest.scope);
-    // A client that seeks a better-connected node sends its current node's reach as `reachAbove`.
-    if (watchRequest.reachAbove !== undefined && this.#reachIn(namespace) <= watchRequest.reachAbove)
+    this.#views.nearestView(namespace, watchRequest.scope);
+    // A client that seeks a better-connected node sends its current node's reach as `reachableFractionAbove`.
+    if (
+      watchRequest.reachableFractionAbove !== undefined &&
+      this.#reachIn(namespace) <= watchRequest.reachableFractionAbove
+    )
       throw new MeridianError(
         'REPLICA_UNAVAILABLE',
         "The watch was not moved to this node, because this node cannot reach more replicas than the watcher's current node. Keep the current connection.",
@@ -162,19 +174,19 @@ export class Watches implements WatchService {
     const watcher = new Watcher(
       namespace,
       watchRequest,
-      checkpoint ? progressAt(checkpoint) : startWithoutCheckpoint,
+      checkpoint ? progressFromCheckpoint(checkpoint) : startWithoutCheckpoint,
       sink,
       options,
       this.#watcherDependencies,
     );
-    watcher.takesDetours = takesDetours;
+    watcher.allowsDetours = takesDetours;
     this.#watcherLimit.add(watcher);
     this.#catchUp.add(watcher);
     return watcher;
   }
 
   /**
-   * A long poll: a read that waits until the key changes. `turn`, if given, names the client's reservation:
+   * A long poll: a read that waits until the key changes. `reservationName`, if given, names the client's reservation:
    * - In an eventual namespace, the reservation is released, and an ordinary long poll follows.
    * - In a strong namespace, the client waits in the queue of those who want to create the key, as for a lock, and then
    *   reads it. If that queue cannot be used, an ordinary long poll follows.
@@ -182,19 +194,19 @@ export class Watches implements WatchService {
   async readWhenChanged(
     namespace: string,
     key: string,
-    waiting: ReadWait,
-    { turn, ...options }: RequestOptions,
+    waiting: LongPollOptions,
+    { reservationName, ...options }: RequestOptions,
   ): Promise<LongPollResult> {
     const { catalog, clock } = this.#context;
-    const definition = turn === undefined ? undefined : catalog.get(namespace);
-    if (turn !== undefined && definition?.mode === 'eventual')
-      this.#collaborators.decidedReads.endReservation([recordKey(definition.id, key)], turn, options);
+    const definition = reservationName === undefined ? undefined : catalog.get(namespace);
+    if (reservationName !== undefined && definition?.mode === 'eventual')
+      this.#collaborators.decidedReads.endReservation([recordKey(definition.id, key)], reservationName, options);
     if (definition?.mode !== 'strong') return this.#readWhenChanged(namespace, key, waiting, options);
     const deadline = new Deadline(clock, waiting.waitMs);
     const waitInQueue = (ms: number) =>
       this.#collaborators.strong.requests.waitToCreate(recordKey(definition.id, key), ms, {
         requestId: options.requestId,
-        turn,
+        reservationName,
       });
     this.#ensureRunning();
     const slot = this.#watcherLimit.addPolling(namespace);
@@ -214,7 +226,7 @@ export class Watches implements WatchService {
   #readWhenChanged(
     namespace: string,
     key: string,
-    waiting: ReadWait,
+    waiting: LongPollOptions,
     options: RequestOptions,
   ): Promise<LongPollResult> {
     const watchRequest = {
@@ -238,7 +250,7 @@ export class Watches implements WatchService {
 
   #reachIn(name: string): number {
     const namespace = this.#context.catalog.get(name);
-    return namespace ? reachOf(this.#context, namespace) : 1;
+    return namespace ? reachableReplicaFraction(this.#context, namespace) : 1;
   }
 
   #ensureRunning(): void {
@@ -260,7 +272,7 @@ export class Watches implements WatchService {
   onTick(): void {
     this.#watermarks.onTick();
     for (const feed of this.#feeds.values()) if (!this.#views.isCurrent(feed.view)) feed.end();
-    if (this.#watcherLimit.taken > 0 && !this.#isSendingProgress)
+    if (this.#watcherLimit.slotsInUse > 0 && !this.#isSendingProgress)
       inBackground(this.#context.log, 'sending progress to watchers', this.#sendProgress());
   }
 
@@ -271,7 +283,7 @@ export class Watches implements WatchService {
       let [nowMs, count] = [clock.monotonicMs(), 0];
       for (const watcher of this.#watcherLimit.watchers()) {
         watcher.sendProgressIfDue(nowMs);
-        if (++count % this.#limits.watchersInTurn !== 0) continue;
+        if (++count % this.#limits.watchersPerTimeSlice !== 0) continue;
         await yieldToOthers(clock);
         nowMs = clock.monotonicMs();
       }

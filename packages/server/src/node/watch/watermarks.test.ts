@@ -1,7 +1,7 @@
 import { statusWith } from '@meridian/core/cluster/node-status.testing';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { describe, expect, it } from 'vitest';
-import { UNFLAGGED_MS } from '../runtime/limits.ts';
+import { CHOSEN_VALUE_DELAY_MS_MAX } from '../runtime/limits.ts';
 import { Sleeps } from '../runtime/sleeps.ts';
 import { replicasOn } from '../store/catalog/replicas.testing.ts';
 import { manualClock, stub } from '../store/context.testing.ts';
@@ -15,20 +15,22 @@ const USUAL = {
   isUp: true,
   isBootstrapped: true,
   isOwnBootstrapped: true,
-  freshAtMs: 1,
+  caughtUpAsOfMs: 1,
 };
 
-/** A peer reports the sequence 5 at the time 0, and later 6. By then, this store has all writes up to `freshAtMs`. */
+/**
+ * A peer reports the sequence 5 at the time 0, and later 6. By then, this store has all writes up to `caughtUpAsOfMs`.
+ */
 function tracking(situation: Partial<typeof USUAL>) {
   const { mode, own, isOwnBootstrapped, ...given } = { ...USUAL, ...situation };
-  const peer = { ...given, storeId: 'eu.a', sequence: 5, registersFreshAtMs: given.freshAtMs };
+  const peer = { ...given, storeId: 'eu.a', sequence: 5, registersCaughtUpAsOfMs: given.caughtUpAsOfMs };
   const [clock, store] = [manualClock(), { id: 'us.a' }];
   const watermarks = new Watermarks(
     stub<NodeContext>({
       clock,
       sleeps: new Sleeps(clock),
       store,
-      unstreamed: () => own,
+      unstreamedDifferences: () => own,
       self: { store: 'us' },
       bootstrap: { isBootstrapped: () => isOwnBootstrapped },
       catalog: { layout: { epoch: 0 }, replicaListsIn: () => [replicasOn('us', 'eu')] },
@@ -36,25 +38,25 @@ function tracking(situation: Partial<typeof USUAL>) {
       peers: {
         all: () => [peer],
         otherStores: () => [['eu', [peer]]],
-        ofStore: () => peer,
+        bestNodeOfStore: () => peer,
         nodesOf: (name) => (name === 'eu' ? [peer] : []),
         sharesStore: () => false,
-        sharingStore: () => [],
+        nodesSharingOwnStore: () => [],
       },
     }),
   );
   watermarks.onTick();
-  [clock.nowMs, peer.sequence] = [2 * UNFLAGGED_MS, 6];
+  [clock.nowMs, peer.sequence] = [2 * CHOSEN_VALUE_DELAY_MS_MAX, 6];
   watermarks.onTick();
   return {
     watermarks,
     store,
-    sequences: () => [...watermarks.of(stub<Namespace>({ mode, placement: 'all' })).values()],
+    sequences: () => [...watermarks.watermarkFor(stub<Namespace>({ mode, placement: 'all' })).values()],
   };
 }
 
 describe('the point from which a watcher can go on at another store', () => {
-  const strong = { mode: 'strong', freshAtMs: UNFLAGGED_MS + 1 };
+  const strong = { mode: 'strong', caughtUpAsOfMs: CHOSEN_VALUE_DELAY_MS_MAX + 1 };
 
   it.each<Partial<typeof USUAL>>([
     {},
@@ -66,8 +68,8 @@ describe('the point from which a watcher can go on at another store', () => {
   });
 
   it.each<Partial<typeof USUAL>>([
-    { freshAtMs: 0 },
-    { ...strong, freshAtMs: UNFLAGGED_MS },
+    { caughtUpAsOfMs: 0 },
+    { ...strong, caughtUpAsOfMs: CHOSEN_VALUE_DELAY_MS_MAX },
     { ...strong, own: { registers: true } },
     { own: { records: true } },
     { unstreamed: { records: true } },

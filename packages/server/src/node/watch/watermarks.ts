@@ -4,21 +4,21 @@ import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { storesSharingReplicasWith } from '@meridian/core/cluster/placement/sources';
 import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { Peer, Unstreamed } from '../cluster/peer.ts';
-import { PING_MS, UNFLAGGED_MS } from '../runtime/limits.ts';
+import { CHOSEN_VALUE_DELAY_MS_MAX, PING_MS } from '../runtime/limits.ts';
 import { replicasPerRegion } from '../store/catalog/catalog.ts';
 import type { NodeContext } from '../store/context.ts';
-import { isWrittenByReplicasOnly, stalenessMsIn } from '../store/freshness/staleness.ts';
+import { isWrittenByReplicasOnly, namespaceStalenessMs } from '../store/freshness/staleness.ts';
 
 type Dependencies = Pick<
   NodeContext,
-  'bootstrap' | 'catalog' | 'clock' | 'peers' | 'self' | 'sleeps' | 'status' | 'store' | 'unstreamed'
+  'bootstrap' | 'catalog' | 'clock' | 'peers' | 'self' | 'sleeps' | 'status' | 'store' | 'unstreamedDifferences'
 >;
 
 /**
- * The number of reports to keep. `UNFLAGGED_MS` is the time that a node may take to flag a strong value as chosen.
- * If the store lags, a report takes up to twice that time to take effect, and must be kept until then.
+ * The number of reports to keep. `CHOSEN_VALUE_DELAY_MS_MAX` is the time that a node may take to flag a strong value as
+ * chosen. If the store lags, a report takes up to twice that time to take effect, and must be kept until then.
  */
-const REPORTS_MAX = (3 * UNFLAGGED_MS) / PING_MS;
+const REPORTS_MAX = (3 * CHOSEN_VALUE_DELAY_MS_MAX) / PING_MS;
 
 /** The sequence numbers that the other stores had reported by a given time. */
 interface Report {
@@ -34,10 +34,10 @@ interface ReportHistory {
   /** The recent reports, oldest first. */
   readonly reports: readonly Report[];
   /** Per store S, the newest report that has taken effect: all of S's writes until then have been merged locally. */
-  readonly counted: ReadonlyMap<StoreName, Report>;
+  readonly effectiveReports: ReadonlyMap<StoreName, Report>;
 }
 
-const EMPTY_HISTORY: ReportHistory = { reports: [], counted: new Map() };
+const EMPTY_HISTORY: ReportHistory = { reports: [], effectiveReports: new Map() };
 
 /**
  * Computes the *watermark* of the local store: the sequence at which a watcher that has read all of this store could
@@ -50,7 +50,7 @@ const EMPTY_HISTORY: ReportHistory = { reports: [], counted: new Map() };
 export class Watermarks {
   readonly #context: Dependencies;
   #byMode: Record<Namespace['mode'], ReportHistory> = { eventual: EMPTY_HISTORY, strong: EMPTY_HISTORY };
-  /** Caches the results of `of` until the next tick. */
+  /** Caches the results of `watermarkFor` until the next tick. */
   readonly #found = new Map<string, VersionVector>();
   #storeId: StoreId | undefined;
 
@@ -62,7 +62,7 @@ export class Watermarks {
    * The watermark for a namespace. `unrelated` names unavailable stores whose writes are not awaited, so the result is
    * valid only for keys that they do not hold.
    */
-  of(namespace: Namespace, unrelated: readonly StoreName[] = []): VersionVector {
+  watermarkFor(namespace: Namespace, unrelated: readonly StoreName[] = []): VersionVector {
     const { catalog, store } = this.#context;
     if (this.#storeId !== store.id) return EMPTY_VECTOR;
     const cacheKey = `${namespace.id} ${catalog.layout.epoch} ${unrelated.join()}`;
@@ -73,9 +73,9 @@ export class Watermarks {
 
   #compute(namespace: Namespace, unrelated: readonly StoreName[]): VersionVector {
     const { catalog, peers, self } = this.#context;
-    const { counted } = this.#byMode[namespace.mode];
+    const { effectiveReports } = this.#byMode[namespace.mode];
     const oldestFor = (writers: readonly StoreName[]): Report =>
-      oldestOf([self.store, ...writers].map((name) => counted.get(name) ?? NO_REPORT));
+      oldestOf([self.store, ...writers].map((name) => effectiveReports.get(name) ?? NO_REPORT));
     const otherStores = peers
       .otherStores()
       .flatMap(([name, [node]]) => (node && replicasPerRegion(namespace, node.region) > 0 ? [name] : []));
@@ -96,7 +96,7 @@ export class Watermarks {
   onTick(): void {
     const { clock, store, status } = this.#context;
     // Whether this store has rows that its replication stream omits. That is assumed while it may not count in quorums.
-    const ownUnstreamed = status.mayVote ? this.#context.unstreamed() : { records: true, registers: true };
+    const ownUnstreamed = status.mayVote ? this.#context.unstreamedDifferences() : { records: true, registers: true };
     const report = { atMs: clock.monotonicMs(), sequences: this.#reportedSequences() };
     const advanceMode = (mode: Namespace['mode']): ReportHistory =>
       this.#addReport(this.#storeId === store.id ? this.#byMode[mode] : EMPTY_HISTORY, mode, ownUnstreamed, report);
@@ -107,7 +107,7 @@ export class Watermarks {
 
   /** Adds the `latest` report, and determines for each store which report has taken effect. */
   #addReport(
-    { reports, counted }: ReportHistory,
+    { reports, effectiveReports }: ReportHistory,
     mode: Namespace['mode'],
     ownUnstreamed: Unstreamed,
     latest: Report,
@@ -119,26 +119,26 @@ export class Watermarks {
     const hasUnstreamedRows = ({ records, registers }: Unstreamed): boolean => records || (isStrong && registers);
     const peerHasUnstreamedRows = (peer: Peer): boolean => peer.isUp && hasUnstreamedRows(peer.unstreamed);
     if (hasUnstreamedRows(ownUnstreamed) || [...peers.all()].some(peerHasUnstreamedRows))
-      return { reports: [], counted };
+      return { reports: [], effectiveReports };
     const nowMs = latest.atMs;
     // A strong value is replicated only once its row is flagged as chosen, so allow time for that. A node that takes
     // longer says so in its pings (`unstreamed.registers`).
-    const marginMs = isStrong ? UNFLAGGED_MS : 0;
+    const marginMs = isStrong ? CHOSEN_VALUE_DELAY_MS_MAX : 0;
     const mergedReportOf = (name: StoreName): Report => {
-      const behindMs = stalenessMsIn(this.#context, { mode, placement: 'all' }, [name]);
+      const behindMs = namespaceStalenessMs(this.#context, { mode, placement: 'all' }, [name]);
       const freshAtMs = nowMs - (behindMs ?? Number.POSITIVE_INFINITY);
       const report = reports.findLast(({ atMs }) => atMs + marginMs < freshAtMs);
       invariant(
-        !isStrong || !report || report.atMs + UNFLAGGED_MS < nowMs,
+        !isStrong || !report || report.atMs + CHOSEN_VALUE_DELAY_MS_MAX < nowMs,
         'rule 7 of watch: the watermark of a strong namespace waits until chosen values are flagged',
       );
       // A store that has just joined had made no writes by the time of the earlier reports.
-      return report ?? counted.get(name) ?? oldestOf([...counted.values()]);
+      return report ?? effectiveReports.get(name) ?? oldestOf([...effectiveReports.values()]);
     };
     const names = [self.store, ...peers.otherStores().map(([name]) => name)];
     return {
       reports: [...reports.slice(-REPORTS_MAX), latest],
-      counted: new Map(names.map((name) => [name, mergedReportOf(name)])),
+      effectiveReports: new Map(names.map((name) => [name, mergedReportOf(name)])),
     };
   }
 
@@ -146,7 +146,7 @@ export class Watermarks {
     const { peers } = this.#context;
     const sequences = new Map<StoreName, readonly [StoreId, Sequence]>();
     for (const [name] of peers.otherStores()) {
-      const peer = peers.ofStore(name);
+      const peer = peers.bestNodeOfStore(name);
       if (peer?.storeId && peer.isBootstrapped) sequences.set(name, [peer.storeId, peer.sequence]);
     }
     return sequences;

@@ -3,10 +3,10 @@ import { PauseMonitor } from '../cluster/pause-monitor.ts';
 import { FLOW } from '../links/traffic.ts';
 import type { BackgroundTask } from '../runtime/background-task.ts';
 import { Deadline } from '../runtime/deadline.ts';
-import { SUSPECT_MS } from '../runtime/limits.ts';
+import { PEER_TIMEOUT_MS } from '../runtime/limits.ts';
 import { sleep } from '../runtime/timing.ts';
 import { gradeComponents } from '../store/health/slow-components.ts';
-import { warningLog } from '../store/health/warnings.ts';
+import { createWarningLogTask } from '../store/health/warnings.ts';
 import type { NodeComponents } from './connect-components.ts';
 
 /**
@@ -49,7 +49,7 @@ export function backgroundTasks(components: NodeComponents): readonly Background
   const { context, strong, replication, layout, repair, gc, purge, backups } = components;
   const { catalog, bootstrap, upgrade, requestLimits } = context;
   const purgeDropped = (): void => {
-    for (const id of catalog.dropped()) purge.add(id);
+    for (const id of catalog.droppedNamespaceIds()) purge.schedule(id);
   };
   return [
     // The disk.
@@ -63,12 +63,12 @@ export function backgroundTasks(components: NodeComponents): readonly Background
     context.peers, // Detects pauses of this process, so that they are not blamed on peers.
     context.links, // Keeps the bulk lanes moving.
     context.catchUp, // Detects that this node is cut off, or has caught up.
-    new PauseMonitor(context.clock, context.peers.own.processor), // Detects CPU starvation.
+    new PauseMonitor(context.clock, context.peers.ownHealth.processor), // Detects CPU starvation.
     { onTick: () => gradeComponents(context) }, // Grades the disk and the links.
     components.catalogMonitor, // Rereads the namespaces after the process was suspended.
     components.writeProbe.job, // Sends test writes to a failing or slow store.
     repair.tasks.corruptFiles, // Recovers from corrupt files.
-    warningLog(context), // Reports a risky database configuration.
+    createWarningLogTask(context), // Reports a risky database configuration.
     context.splitStore, // Detects that this store's nodes use different databases.
     components.clockMonitor, // Reports clock skew.
     { onTick: () => upgrade.onTick() }, // Tracks a rolling upgrade.
@@ -139,9 +139,9 @@ export function backgroundTasks(components: NodeComponents): readonly Background
 function onWake({ context, closedAccess }: NodeComponents, sleptMs: number): void {
   context.clusterClock.onWake();
   context.store.shared?.onWake();
-  if (sleptMs <= SUSPECT_MS) return;
+  if (sleptMs <= PEER_TIMEOUT_MS) return;
   // The peers may have considered this node down, and stopped waiting for it, so it may have missed writes.
-  context.catchUp.onMissed();
+  context.catchUp.onWritesMissed();
   // `closedAccess` is the access control. It exists only if the cluster has access rules.
   closedAccess?.onWake();
 }
@@ -151,16 +151,16 @@ async function flush({ context, replication, strong, heartbeat }: NodeComponents
   const { clock, calls, links, peers, store } = context;
   const [{ sender }, { chosenFlags }] = [replication, strong];
   const deadline = new Deadline(clock, FLUSH_MS);
-  chosenFlags.hurry();
+  chosenFlags.stopDelayingWrites();
   // Closing the main connection could overtake data that is still in flight in the bulk lane.
   const hasUndeliveredData = (node: NodeName): boolean =>
     links.queuedBytes(node) > 0 ||
-    links.isSending(node, FLOW.answers) ||
+    links.isSending(node, FLOW.responses) ||
     links.isSending(node, FLOW.channels) ||
     (sender.lagMs(node) ?? 0) > 0;
   const hasUnfinishedWork = (): boolean =>
-    !heartbeat.hasLeft ||
-    calls.isWorking ||
+    !heartbeat.isShutdownAcknowledged ||
+    calls.isExecutingCall ||
     links.isArrivingFromAny(FLOW.requests) ||
     chosenFlags.count > 0 ||
     [...peers.all()].some(({ node }) => links.isUp(node) && hasUndeliveredData(node));

@@ -9,7 +9,7 @@ import { buildEventual } from '../eventual/eventual.ts';
 import { buildGc } from '../gc/gc.ts';
 import { Heartbeat } from '../heartbeat/heartbeat.ts';
 import { buildKv } from '../kv/kv.ts';
-import { buildLayout, strandsNothingIn } from '../layout/layout.ts';
+import { buildLayout, buildStrandingGuard } from '../layout/layout.ts';
 import { CatalogMonitor } from '../namespaces/catalog-monitor.ts';
 import { DefaultNamespace } from '../namespaces/default-namespace.ts';
 import { DefinitionRegisters } from '../namespaces/definition-registers.ts';
@@ -19,7 +19,7 @@ import { Channels } from '../pubsub/channels.ts';
 import { Relay } from '../pubsub/relay.ts';
 import { buildRepair } from '../repair/repair.ts';
 import { buildReplication } from '../replication/replication.ts';
-import { rowCalls } from '../replication/row-calls.ts';
+import { createRowCallHandlers } from '../replication/row-calls.ts';
 import { WATCH_LIMITS } from '../runtime/limits.ts';
 import type { JobStatus } from '../service/jobs.ts';
 import { WriteProbe } from '../store/health/write-probe.ts';
@@ -47,10 +47,10 @@ export function connectComponents(options: NodeOptions, jobs: () => readonly Job
     onOwnWriteMissing: (sequence) => replication.identity.takeNewIdIfBehind(sequence),
     hasMetOthers: (): boolean => replication.identity.hasMetOthers,
     inheritedClaims: () => replication.receiver.inheritedClaims(),
-    mayLack: (key) => layout.arrivals.mayLack(key),
+    mayLack: (key) => layout.gainedKeys.mayLack(key),
     onCorrupt: (key) => repair.corruptRecords.onCorrupt(key),
-    pendingComparisons: () => repair.pending.pendingStores(),
-    hasAllOfRetired: (id, matters): boolean => repair.retirements.hasAllOf(id, matters),
+    pendingComparisons: () => repair.pendingComparisons.pendingStores(),
+    hasAllOfRetired: (id, matters): boolean => repair.retirements.hasAllSurvivingWrites(id, matters),
     earlyWriteProblems: () => earlyWrites.problems(),
     recordLosses: (): Promise<void> => repair.recordLostMajority().then(() => layout.recordStrandedKeys()),
     backupProblems: () => backups.checks.problems(),
@@ -59,14 +59,14 @@ export function connectComponents(options: NodeOptions, jobs: () => readonly Job
     // Whether replicas may differ in ways that replication streams will not fix. Eventual keys may while anti-entropy
     // is due or an import is being distributed, and strong keys while this node is late in flagging chosen values.
     unstreamed: (): Unstreamed => ({
-      records: repair.pending.hasAny || frontEndApi.unguarded.recordImport.isSpreading,
+      records: repair.pendingComparisons.hasAny || frontEndApi.unguarded.recordImport.isImporting,
       registers: strong.learner.isOverdue,
     }),
   });
 
   // The two namespace modes, and the replication streams between stores.
   // `mayAccept` rejects a namespace definition that the running layout change would leave without replicas.
-  const strong = buildStrong(context, { random, mayAccept: strandsNothingIn(context.catalog) });
+  const strong = buildStrong(context, { random, mayAccept: buildStrandingGuard(context.catalog) });
   const replication = buildReplication(context, {
     random,
     limits: options.streamLimits,
@@ -75,8 +75,8 @@ export function connectComponents(options: NodeOptions, jobs: () => readonly Job
     sendHello: (peer) => heartbeat.sendHello(peer),
   });
   const { linkOwner, awaitedClaims } = replication;
-  const eventual = buildEventual(context, { awaitedClaims, view: strong.view });
-  const { absentRecords, decidedReads } = eventual;
+  const eventual = buildEventual(context, { awaitedClaims, view: strong.visibleRegister });
+  const { absentRecords, deciderReads } = eventual;
 
   // State that the nodes agree on.
   const definitions = new DefinitionRegisters(context, strong.proposer);
@@ -100,7 +100,7 @@ export function connectComponents(options: NodeOptions, jobs: () => readonly Job
     options,
   );
   const backups = new Backups(context, linkOwner, options);
-  const purge = new Purge(context, (id) => earlyWrites.needs(id));
+  const purge = new Purge(context, (id) => earlyWrites.needsRowsOf(id));
   const { leftoverBytes } = layout;
   const gc = buildGc(
     context,
@@ -122,7 +122,7 @@ export function connectComponents(options: NodeOptions, jobs: () => readonly Job
   const { keyValues, tokens } = kv;
   const watches = new Watches(
     context,
-    { namespaces, keyValues, strong, decidedReads, tokens, storeComparison: repair.comparison },
+    { namespaces, keyValues, strong, decidedReads: deciderReads, tokens, storeComparison: repair.comparison },
     { ...WATCH_LIMITS, ...options.watchLimits },
   );
   const channels = new Channels(context, namespaces, new Relay(context.links, clock, random));
@@ -140,11 +140,11 @@ export function connectComponents(options: NodeOptions, jobs: () => readonly Job
   });
   const peerCalls: PeerCalls = new PeerCalls(
     context,
-    { layoutNews: layout.news, namespaces },
+    { layoutNews: layout.propagation, namespaces },
     {
       ...strong.calls,
       ...eventual.calls,
-      ...rowCalls(context, replication.sender, eventual.recordWrites.handover),
+      ...createRowCallHandlers(context, replication.sender, eventual.recordWrites.handover),
       ...repair.calls,
       ...backups.calls,
       ...gc.calls,
@@ -157,7 +157,7 @@ export function connectComponents(options: NodeOptions, jobs: () => readonly Job
   );
   const peerMessages = new PeerMessages(
     context,
-    { heartbeat, layoutNews: layout.news, notices: strong.notices, sender: replication.sender },
+    { heartbeat, layoutNews: layout.propagation, notices: strong.notices, sender: replication.sender },
     {
       ...context.calls.messages,
       ...strong.messages,

@@ -1,5 +1,5 @@
 import type { RecordKey, StoreId, StoreName } from '@meridian/core/base/ids';
-import { statusOf } from '@meridian/core/cluster/node-status';
+import { createNodeStatus } from '@meridian/core/cluster/node-status';
 import { layoutFingerprint } from '@meridian/core/cluster/placement/layout';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import { Calls } from '../cluster/calls.ts';
@@ -7,14 +7,14 @@ import { ClusterClock } from '../cluster/cluster-clock.ts';
 import { Membership } from '../cluster/membership.ts';
 import { Peers } from '../cluster/peers.ts';
 import { Rejections } from '../cluster/rejections.ts';
-import { sharedCallsOf } from '../cluster/shared-calls.ts';
+import { createSharedCalls } from '../cluster/shared-calls.ts';
 import { Upgrade } from '../cluster/upgrade.ts';
 import type { PeerCalls } from '../dispatch/peer-calls.ts';
 import { Links } from '../links/links.ts';
 import { RequestLimiter } from '../rate-limits/request-limits.ts';
 import { Deadline } from '../runtime/deadline.ts';
 import { notReadyToWrite } from '../runtime/errors.ts';
-import { CACHE_LIMITS, LINK_LIMITS, OLD_COPY_HELLOS_MS } from '../runtime/limits.ts';
+import { CACHE_LIMITS, LINK_LIMITS, ROLLBACK_HELLO_WAIT_MS } from '../runtime/limits.ts';
 import { Sleeps } from '../runtime/sleeps.ts';
 import { sleep } from '../runtime/timing.ts';
 import { Bootstrap, type RemoveAbsent } from '../store/bootstrap/bootstrap.ts';
@@ -28,7 +28,7 @@ import { CatchUp } from '../store/freshness/catch-up.ts';
 import { hasOutsideWitness } from '../store/freshness/outside-witness.ts';
 import { LiveFacts } from '../store/health/live-facts.ts';
 import { untilWritable } from '../store/health/readiness.ts';
-import { SplitStore } from '../store/identity/split-store.ts';
+import { DatabaseMismatchDetector } from '../store/identity/split-store.ts';
 import type { WriteGate } from '../store/identity/write-gate.ts';
 import { LocalStore, type LocalStoreHooks } from '../store/local-store.ts';
 import { IncompleteStores } from '../store/losses/incomplete-stores.ts';
@@ -57,7 +57,7 @@ interface Upcalls extends Pick<LocalStoreHooks, 'addChosen' | 'onOwnWriteMissing
    */
   readonly hasAllOfRetired: (id: StoreId, matters: (store: StoreName) => boolean) => boolean;
   /** Whether stores may differ in a way that no replication stream will fix, as during an import. */
-  readonly unstreamed: NodeContext['unstreamed'];
+  readonly unstreamed: NodeContext['unstreamedDifferences'];
   /** The claims that a bootstrapping store may adopt from the stores that it has copied. */
   readonly inheritedClaims: () => VersionVector;
   /** Records that acknowledged writes may be gone, for example because a majority of replicas lost their disks. */
@@ -76,7 +76,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
     log,
     codec: options.messageCodec,
     limits: { ...LINK_LIMITS, ...options.linkLimits },
-    isFar: (name) => placement.node(name)?.region !== region,
+    isInOtherRegion: (name) => placement.node(name)?.region !== region,
   });
   const sleeps = new Sleeps(clock);
   // `epoch` is the layout's version number.
@@ -107,8 +107,8 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
   const metrics = newMetrics();
   const localStore = new LocalStore(store, catalog, clusterClock, valueCompressor.synchronous, {
     mayVote: () => status.mayVote,
-    isCopying: () => !bootstrap.isBootstrapped() && !bootstrap.isEnding,
-    isIncomplete: () => incompleteStores.hasOwn,
+    isBootstrapCopying: () => !bootstrap.isBootstrapped() && !bootstrap.isEnding,
+    isIncomplete: () => incompleteStores.includesThisStore,
     onConflicts: (count) => {
       metrics.conflicts += count;
     },
@@ -116,12 +116,12 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
     // bring it back to 100 and hide the loss. So merges wait until such a rollback is ruled out.
     readyToMerge: () =>
       store.shared && !status.mayReplicate
-        ? untilWritable({ askToWrite: gate.wait }, new Deadline(clock, OLD_COPY_HELLOS_MS), notReadyToWrite)
+        ? untilWritable({ waitUntilWritable: gate.wait }, new Deadline(clock, ROLLBACK_HELLO_WAIT_MS), notReadyToWrite)
         : undefined,
     addChosen: above.addChosen,
     onOwnWriteMissing: above.onOwnWriteMissing,
     onCorrupt: above.onCorrupt,
-    deltasFromBytes: links.limits.deltasFromBytes,
+    deltasFromBytes: links.limits.deltaBytesMin,
     monotonicMs: () => clock.monotonicMs(),
     pause: (ms) => sleep(clock, ms),
     onGrowth: (growth) => storeChunks.onGrowth(growth),
@@ -153,7 +153,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
       hasAllOfLostStores: () => bootstrap.isBootstrapped() && above.pendingComparisons().every(isRetired),
       hasAllOfRetired: above.hasAllOfRetired,
       // A store in another region or zone, or a majority, must have confirmed that this disk was not rolled back.
-      isIntact: () => status.mayVote && hasOutsideWitness({ peers, placement, self }),
+      hasSettledWrites: () => status.mayVote && hasOutsideWitness({ peers, placement, self }),
     }),
     bootstrap,
     peers,
@@ -163,7 +163,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
       bootstrap,
       clock.wallMs() >= (options.emptyNodesWaitFromMs ?? Number.POSITIVE_INFINITY),
     ),
-    splitStore: new SplitStore({ clock, log, peers, store }),
+    splitStore: new DatabaseMismatchDetector({ clock, log, peers, store }),
     catchUp: new CatchUp({ bootstrap, clock, deferredClaims, isRetired, peers, region }),
     rejections,
     membership: new Membership({
@@ -181,11 +181,11 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
     }),
     links,
     calls,
-    sharedCalls: sharedCallsOf(calls, clock),
+    sharedCalls: createSharedCalls(calls, clock),
     upgrade,
     requestLimits: options.rateLimits && new RequestLimiter(options.rateLimits, clock, log),
     cacheLimits: options.cacheLimits ?? CACHE_LIMITS,
-    shedding: options.shedding ?? { isOn: true, refused: 0 },
+    shedding: options.shedding ?? { isOn: true, rejectedCount: 0 },
     quotas: new NamespaceQuotas({ catalog, storeChunks, placement, peers, storeName }),
     clock,
     sleeps,
@@ -194,7 +194,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
     hashes,
     log,
     metrics,
-    alertNews: options.alertNews,
+    alertGossip: options.alertGossip,
     adapterProblems: () => [
       ...(options.adapterProblems?.() ?? []),
       ...above.backupProblems(),
@@ -203,9 +203,9 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
     backupWarnings: above.backupWarnings,
     cacheProblem: options.cacheProblem,
     processLoad: options.processLoad,
-    unstreamed: above.unstreamed,
-    askToWrite: gate.wait,
+    unstreamedDifferences: above.unstreamed,
+    waitUntilWritable: gate.wait,
   };
-  const status = statusOf(new LiveFacts({ ...components, gate, hasMetOthers: above.hasMetOthers }));
+  const status = createNodeStatus(new LiveFacts({ ...components, gate, hasMetOthers: above.hasMetOthers }));
   return { ...components, status };
 }

@@ -2,7 +2,7 @@ import type { NodeName, RegionName, StoreName } from '@meridian/core/base/ids';
 import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
 import type { RateLimits } from '@meridian/core/cluster/access/rate-limits';
 import type { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
-import type { AlertNews } from '../../ports/alerts.ts';
+import type { AlertGossip } from '../../ports/alerts.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Compressor } from '../../ports/compressor.ts';
 import type { Sha256 } from '../../ports/digest.ts';
@@ -47,7 +47,7 @@ export interface NodeOptions extends BackupOptions, GcOptions, RepairOptions {
   /** Verifies the JSON Web Tokens of the issuers that the access rules name. */
   readonly jwtVerifier?: JwtVerifier | undefined;
   /** The alert state that this node exchanges with its peers in pings. */
-  readonly alertNews?: AlertNews | undefined;
+  readonly alertGossip?: AlertGossip | undefined;
   readonly log: Log;
   /** Records the latency and outcome of each operation. */
   readonly meter?: Meter;

@@ -14,7 +14,7 @@ it.each([
 ])('%s, seen by %j, is active since the first of them saw it: %s', (name, nodes, isActive) => {
   const alert = (sinceMs: number) => ({ name, subject: 'ap', sinceMs });
   const reports = new Map(
-    nodes.map((node, at) => [node as NodeName, { alerts: [alert(nodes.length - at)], isFailing: false }]),
+    nodes.map((node, at) => [node as NodeName, { alerts: [alert(nodes.length - at)], cannotReachReceivers: false }]),
   );
   expect(agreedAlerts(reports, LIVE)).toEqual(isActive ? [alert(1)] : []);
 });

@@ -1,17 +1,17 @@
 import type { NodeName, RegionName } from '@meridian/core/base/ids';
-import { type Alert, idOf, ruleOf } from './alert.ts';
+import { type Alert, alertIdOf, findAlertRule } from './alert.ts';
 
 /** The alert state that one node has reported. */
 export interface AlertReport {
   readonly alerts: readonly Alert[];
   /** Whether the node cannot reach the alert receivers. */
-  readonly isFailing: boolean;
+  readonly cannotReachReceivers: boolean;
 }
 
 /**
  * Combines the nodes' alert reports into the cluster's alerts: those that enough nodes report. An alert's rule
- * (`seenBy`) requires all live nodes, all live nodes of some region, or by default any one node. `reports` has each
- * node's latest report, even if the node is down. `live` has the region of each live node.
+ * (`mustBeSeenBy`) requires all live nodes, all live nodes of some region, or by default any one node. `reports` has
+ * each node's latest report, even if the node is down. `live` has the region of each live node.
  */
 export function agreedAlerts(
   reports: ReadonlyMap<NodeName, AlertReport>,
@@ -19,18 +19,18 @@ export function agreedAlerts(
 ): readonly Alert[] {
   const sightingsByAlert = Map.groupBy(
     [...reports].flatMap(([node, { alerts }]) => alerts.map((alert) => ({ node, alert }))),
-    ({ alert }) => idOf(alert),
+    ({ alert }) => alertIdOf(alert),
   );
   return [...sightingsByAlert.values()].flatMap((sightings) => {
     const [{ alert }] = sightings as [(typeof sightings)[number]];
-    const rule = ruleOf(alert);
+    const rule = findAlertRule(alert);
     if (!rule) return [];
     const nodes = new Set(sightings.map((sighting) => sighting.node));
     // The groups of nodes that could agree. `undefined` stands for the whole cluster.
-    const regions = rule.seenBy === 'region' ? [...new Set(live.values())] : [undefined];
+    const regions = rule.mustBeSeenBy === 'region' ? [...new Set(live.values())] : [undefined];
     const isAgreed = (region: RegionName | undefined): boolean =>
       [...live].every(([node, nodeRegion]) => nodes.has(node) || (region !== undefined && nodeRegion !== region));
-    if (rule.seenBy !== undefined && !regions.some(isAgreed)) return [];
+    if (rule.mustBeSeenBy !== undefined && !regions.some(isAgreed)) return [];
     return [{ ...alert, sinceMs: Math.min(...sightings.map((sighting) => sighting.alert.sinceMs)) }];
   });
 }

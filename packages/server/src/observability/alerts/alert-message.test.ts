@@ -5,7 +5,8 @@ import { alertMessage } from './alert-message.ts';
 
 const alertOf = (name: string, subject: string): Alert => ({ name, subject, sinceMs: 0 });
 const corrupt = alertOf('MeridianStoreDamaged', 'us-1');
-const messageWith = (...ended: Alert[]) => alertMessage('shop', { begun: [corrupt], ended, still: [] }, 1, xxh3Hashes);
+const messageWith = (...newlyResolved: Alert[]) =>
+  alertMessage('shop', { newlyFiring: [corrupt], newlyResolved, stillFiring: [] }, 1, xxh3Hashes);
 
 it('has all labels and annotations of a single alert in common', () => {
   const { commonLabels, commonAnnotations, alerts } = messageWith();
@@ -21,8 +22,8 @@ it('has in common only what the resolved alerts share too', () => {
 });
 
 it('is resolved only once no alert is active', () => {
-  const messageBeside = (...still: Alert[]) =>
-    alertMessage('shop', { begun: [], ended: [alertOf('Later', 'eu')], still }, 1, xxh3Hashes);
+  const messageBeside = (...stillFiring: Alert[]) =>
+    alertMessage('shop', { newlyFiring: [], newlyResolved: [alertOf('Later', 'eu')], stillFiring }, 1, xxh3Hashes);
   expect(messageBeside()).toMatchObject({ status: 'resolved', text: 'shop: over: Later eu' });
   expect(messageBeside(corrupt)).toMatchObject({
     status: 'firing',

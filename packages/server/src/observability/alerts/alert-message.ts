@@ -1,13 +1,13 @@
 import type { Hashes } from '../../ports/hash.ts';
-import { type Alert, idOf, ruleOf } from './alert.ts';
+import { type Alert, alertIdOf, findAlertRule } from './alert.ts';
 
 export interface AlertChanges {
   /** Newly firing. */
-  readonly begun: readonly Alert[];
+  readonly newlyFiring: readonly Alert[];
   /** Newly resolved. */
-  readonly ended: readonly Alert[];
+  readonly newlyResolved: readonly Alert[];
   /** Still active, and already known to the receiver. */
-  readonly still: readonly Alert[];
+  readonly stillFiring: readonly Alert[];
 }
 
 type Pairs = Readonly<Record<string, string>>;
@@ -20,11 +20,16 @@ const NOT_ENDED = '0001-01-01T00:00:00Z';
  * Builds the message for a receiver: the fields of an Alertmanager webhook (version 4), and a `text` for chat tools. As
  * in Alertmanager, the message has all active alerts, so that a receiver can group them into one incident.
  */
-export function alertMessage(cluster: string, { begun, ended, still }: AlertChanges, wallMs: number, hashes: Hashes) {
-  const active = [...begun, ...still];
-  const all = [...begun, ...ended, ...still];
+export function alertMessage(
+  cluster: string,
+  { newlyFiring, newlyResolved, stillFiring }: AlertChanges,
+  wallMs: number,
+  hashes: Hashes,
+) {
+  const active = [...newlyFiring, ...stillFiring];
+  const all = [...newlyFiring, ...newlyResolved, ...stillFiring];
   const alerts = all.slice(0, ALERTS_SHOWN_MAX).map((alert) => {
-    const isResolved = ended.includes(alert);
+    const isResolved = newlyResolved.includes(alert);
     return {
       status: isResolved ? 'resolved' : 'firing',
       labels: labelsOf(alert, cluster),
@@ -32,7 +37,7 @@ export function alertMessage(cluster: string, { begun, ended, still }: AlertChan
       startsAt: new Date(alert.sinceMs).toISOString(),
       endsAt: isResolved ? new Date(wallMs).toISOString() : NOT_ENDED,
       generatorURL: '',
-      fingerprint: hashes.text(idOf(alert)).toString(16).padStart(16, '0'),
+      fingerprint: hashes.text(alertIdOf(alert)).toString(16).padStart(16, '0'),
     };
   });
   return {
@@ -47,9 +52,9 @@ export function alertMessage(cluster: string, { begun, ended, still }: AlertChan
     externalURL: '',
     alerts,
     text: [
-      ...begun.map((alert) => `${cluster}: ${summaryOf(alert)}`),
-      ...ended.map((alert) => `${cluster}: over: ${summaryOf(alert)}`),
-      ...still.map((alert) => `${cluster}: still: ${summaryOf(alert)}`),
+      ...newlyFiring.map((alert) => `${cluster}: ${summaryOf(alert)}`),
+      ...newlyResolved.map((alert) => `${cluster}: over: ${summaryOf(alert)}`),
+      ...stillFiring.map((alert) => `${cluster}: still: ${summaryOf(alert)}`),
     ]
       .slice(0, ALERTS_SHOWN_MAX)
       .join('\n'),
@@ -62,10 +67,10 @@ function commonPairs([first = {}, ...others]: readonly Pairs[]): Pairs {
 }
 
 function labelsOf(alert: Alert, cluster: string): Pairs {
-  const { label = 'subject', severity = 'ticket' } = ruleOf(alert) ?? {};
+  const { label = 'subject', severity = 'ticket' } = findAlertRule(alert) ?? {};
   return { alertname: alert.name, cluster, severity, [label]: alert.subject };
 }
 
 function summaryOf(alert: Alert): string {
-  return ruleOf(alert)?.summary.replace('{}', () => alert.subject) ?? idOf(alert);
+  return findAlertRule(alert)?.summary.replace('{}', () => alert.subject) ?? alertIdOf(alert);
 }

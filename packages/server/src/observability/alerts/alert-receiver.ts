@@ -1,5 +1,5 @@
 import { backoffMs } from '@meridian/core/base/backoff';
-import type { CallReceiver } from '../../ports/alerts.ts';
+import type { SendToAlertReceiver } from '../../ports/alerts.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 
@@ -15,7 +15,7 @@ const FAILURE_REPORTED_MS = 30_000;
 export class AlertReceiver {
   /** The setting's name in the cluster file. It is shown instead of the URL, which may contain a secret. */
   readonly #name: string;
-  readonly #call: CallReceiver;
+  readonly #call: SendToAlertReceiver;
   readonly #clock: Clock;
   readonly #log: Log;
   readonly #stopping = new AbortController();
@@ -24,7 +24,7 @@ export class AlertReceiver {
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
   #lastFailureReason = '';
 
-  constructor(name: string, call: CallReceiver, { clock, log }: { readonly clock: Clock; readonly log: Log }) {
+  constructor(name: string, call: SendToAlertReceiver, { clock, log }: { readonly clock: Clock; readonly log: Log }) {
     this.#name = name;
     this.#call = call;
     this.#clock = clock;

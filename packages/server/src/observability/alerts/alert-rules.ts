@@ -16,16 +16,16 @@ export interface AlertRule {
   /** The message, with `{}` as the placeholder for the subject. */
   readonly summary: string;
   /** Which nodes must see the condition: all nodes of a region, or all nodes. If unset, one node is enough. */
-  readonly seenBy?: 'region' | 'all';
+  readonly mustBeSeenBy?: 'region' | 'all';
   /** Returns the subjects for which the condition currently holds, as seen by this node. */
-  readonly find: (now: ObservedMetrics) => readonly string[];
+  readonly findSubjects: (now: ObservedMetrics) => readonly string[];
 }
 
 const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
 
-/** Builds `find` for rules that concern the node itself. */
+/** Builds `findSubjects` for rules that concern the node itself. */
 const thisNodeIf =
-  (isTrue: (now: ObservedMetrics) => boolean): AlertRule['find'] =>
+  (isTrue: (now: ObservedMetrics) => boolean): AlertRule['findSubjects'] =>
   (now) =>
     isTrue(now) ? [now.self.node] : [];
 
@@ -36,7 +36,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: 2 * MINUTE,
     label: 'region',
     summary: '{}: more than 1% of the requests fail',
-    find: ({ requests, self }) =>
+    findSubjects: ({ requests, self }) =>
       requests.failedShare > 0.01 && requests.rejectedPerSecond > 0.1 ? [self.region] : [],
   },
   {
@@ -45,7 +45,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: MINUTE,
     label: 'node',
     summary: '{} rejects writes: its disk is full, failing or stalled, or its database does not respond',
-    find: thisNodeIf(({ node }) => !node.isWritable),
+    findSubjects: thisNodeIf(({ node }) => !node.isWritable),
   },
   {
     name: 'MeridianStoreDamaged',
@@ -53,7 +53,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: MINUTE,
     label: 'node',
     summary: '{} rejects requests, because corrupt files held data that no other store has',
-    find: thisNodeIf(({ node }) => node.isCorrupt),
+    findSubjects: thisNodeIf(({ node }) => node.isCorrupt),
   },
   {
     name: 'MeridianStoreIncomplete',
@@ -61,7 +61,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: MINUTE,
     label: 'node',
     summary: 'The store of {} has lost rows that other replicas still have',
-    find: thisNodeIf(({ node }) => node.isIncomplete),
+    findSubjects: thisNodeIf(({ node }) => node.isIncomplete),
   },
   {
     name: 'MeridianMajorityLost',
@@ -70,7 +70,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     label: 'node',
     summary: '{} reports that a majority of replicas lost their data, so acknowledged writes may be lost',
     // A data loss is *open* until an operator has accepted it.
-    find: thisNodeIf(({ node }) => node.openLosses > 0),
+    findSubjects: thisNodeIf(({ node }) => node.openLosses > 0),
   },
   {
     name: 'MeridianRegionAway',
@@ -78,8 +78,8 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: 5 * MINUTE,
     label: 'peer_region',
     summary: '{} cannot be reached from another region',
-    seenBy: 'region',
-    find: unreachableRegions,
+    mustBeSeenBy: 'region',
+    findSubjects: unreachableRegions,
   },
   {
     name: 'MeridianLinkFailing',
@@ -87,7 +87,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: 5 * MINUTE,
     label: 'peer_region',
     summary: 'large messages do not get through a network link to {}: check the MTU and packet loss',
-    find: ({ node: { peers } }) => regionsOf(peers.filter(({ link }) => link.isFailing)),
+    findSubjects: ({ node: { peers } }) => regionsOf(peers.filter(({ link }) => link.isFailing)),
   },
   {
     name: 'MeridianDiskFullSoon',
@@ -95,7 +95,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: 15 * MINUTE,
     label: 'node',
     summary: 'the disk of {} will soon be full',
-    find: thisNodeIf(({ isDiskFullSoon }) => isDiskFullSoon),
+    findSubjects: thisNodeIf(({ isDiskFullSoon }) => isDiskFullSoon),
   },
   {
     name: 'MeridianBackupTooOld',
@@ -104,7 +104,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     label: 'target',
     summary: 'the backup {} has received nothing from a store for six hours',
     // Manual backups have URLs as targets. Only targets in the cluster file have names.
-    find: ({ node: { backups } }) =>
+    findSubjects: ({ node: { backups } }) =>
       backups
         .filter(
           ({ target, ageSeconds }) => !/[:/]/.test(target) && (ageSeconds === null || 1_000 * ageSeconds > 6 * HOUR),
@@ -117,9 +117,9 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: 5 * MINUTE,
     label: 'node',
     summary: '{} does not respond to the other nodes',
-    seenBy: 'all',
+    mustBeSeenBy: 'all',
     // If the whole region is unreachable, a single alert (`MeridianRegionAway`) reports that.
-    find: (now) =>
+    findSubjects: (now) =>
       now.node.peers
         .filter(({ reachable, region }) => !reachable && !unreachableRegions(now).includes(region))
         .map(({ node }) => node),
@@ -130,7 +130,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: 10 * MINUTE,
     label: 'peer',
     summary: 'replication to {} is more than a minute behind',
-    find: ({ node: { peers } }) =>
+    findSubjects: ({ node: { peers } }) =>
       peers.filter(({ reachable, lagMs }) => reachable && (lagMs ?? 0) > MINUTE).map(({ node }) => node),
   },
   {
@@ -139,7 +139,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: 15 * MINUTE,
     label: 'peer_region',
     summary: 'a network link to {} is saturated',
-    find: ({ node: { peers } }) => regionsOf(peers.filter(({ link }) => link.fullForMs > 0)),
+    findSubjects: ({ node: { peers } }) => regionsOf(peers.filter(({ link }) => link.fullForMs > 0)),
   },
   {
     name: 'MeridianLinkDetoured',
@@ -147,7 +147,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: 5 * MINUTE,
     label: 'peer_region',
     summary: 'a link to {} is down, and a third node carries its traffic',
-    find: ({ node: { peers } }) => regionsOf(peers.filter(({ link }) => link.via !== null)),
+    findSubjects: ({ node: { peers } }) => regionsOf(peers.filter(({ link }) => link.via !== null)),
   },
   {
     name: 'MeridianDiskSlow',
@@ -155,7 +155,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: 5 * MINUTE,
     label: 'node',
     summary: 'the disk or database of {} is much slower than the others',
-    find: thisNodeIf(({ node }) => node.slow.disk),
+    findSubjects: thisNodeIf(({ node }) => node.slow.disk),
   },
   {
     name: 'MeridianNodeSlow',
@@ -163,7 +163,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: 5 * MINUTE,
     label: 'node',
     summary: '{} responds slowly: its CPU is overloaded, or its network is unstable',
-    find: thisNodeIf(({ node }) => node.slow.node),
+    findSubjects: thisNodeIf(({ node }) => node.slow.node),
   },
   {
     name: 'MeridianLinkUnsteady',
@@ -171,7 +171,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: 5 * MINUTE,
     label: 'peer',
     summary: 'a link to {} loses packets, or keeps disconnecting',
-    find: ({ node }) => node.slow.links,
+    findSubjects: ({ node }) => node.slow.links,
   },
   {
     name: 'MeridianClockOff',
@@ -180,7 +180,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     label: 'node',
     summary: 'the clock of {} is out of sync with the other nodes: check NTP',
     // The offset from the cluster's median clock, reported as 0 if it is within a second.
-    find: thisNodeIf(({ node }) => node.clockAheadMs !== 0),
+    findSubjects: thisNodeIf(({ node }) => node.clockAheadMs !== 0),
   },
   {
     name: 'MeridianCertificateExpires',
@@ -188,7 +188,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: HOUR,
     label: 'node',
     summary: 'a certificate of {} expires within two weeks',
-    find: thisNodeIf(({ certificateExpiresAtMs, wallMs }) => certificateExpiresAtMs - wallMs < 14 * DAY),
+    findSubjects: thisNodeIf(({ certificateExpiresAtMs, wallMs }) => certificateExpiresAtMs - wallMs < 14 * DAY),
   },
   {
     name: 'MeridianTokenExpires',
@@ -196,9 +196,9 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: HOUR,
     label: 'token',
     summary: 'the token {} expires within two weeks',
-    // `tokenEnds` lists the valid tokens that have an expiry time.
-    find: ({ tokenEnds = [], wallMs }) => [
-      ...new Set(tokenEnds.filter(({ expiresAtMs }) => expiresAtMs - wallMs < 14 * DAY).map(({ name }) => name)),
+    // `tokenExpiries` lists only tokens that are still valid.
+    findSubjects: ({ tokenExpiries = [], wallMs }) => [
+      ...new Set(tokenExpiries.filter(({ expiresAtMs }) => expiresAtMs - wallMs < 14 * DAY).map(({ name }) => name)),
     ],
   },
   {
@@ -207,7 +207,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: 15 * MINUTE,
     label: 'namespace',
     summary: '{} uses more than 80% of its quota',
-    find: ({ node: { quotas } }) =>
+    findSubjects: ({ node: { quotas } }) =>
       quotas.filter(({ bytes, quotaBytes }) => bytes / quotaBytes > 0.8).map(({ name }) => name),
   },
   {
@@ -216,7 +216,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: 0,
     label: 'target',
     summary: 'the scheduled backup of a store to {} is overdue',
-    find: ({ node }) => node.lateBackups,
+    findSubjects: ({ node }) => node.lateBackups,
   },
   {
     name: 'MeridianNamespaceNotBackedUp',
@@ -224,7 +224,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: 15 * MINUTE,
     label: 'namespace',
     summary: 'no backup includes the namespace {}',
-    find: ({ node }) => node.namespacesWithoutBackup,
+    findSubjects: ({ node }) => node.namespacesWithoutBackup,
   },
   {
     name: 'MeridianRemovalHeldUp',
@@ -232,7 +232,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: 5 * MINUTE,
     label: 'store',
     summary: 'deleted data cannot be removed from disk until the store {} is back',
-    find: ({ node: { removal }, wallMs }) =>
+    findSubjects: ({ node: { removal }, wallMs }) =>
       removal.waitingFor.filter(({ sinceMs }) => wallMs - sinceMs > 6 * HOUR).map(({ store }) => store),
   },
   {
@@ -241,7 +241,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: 15 * MINUTE,
     label: 'node',
     summary: '{} falls behind in removing deleted and expired keys',
-    find: thisNodeIf(({ node }) => node.removal.lagMs > 5 * MINUTE),
+    findSubjects: thisNodeIf(({ node }) => node.removal.lagMs > 5 * MINUTE),
   },
   {
     name: 'MeridianJobBehind',
@@ -249,7 +249,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: 15 * MINUTE,
     label: 'node',
     summary: 'a background job of {} keeps failing, or falls behind',
-    find: thisNodeIf(({ node }) => node.jobs().some(({ isBehind }) => isBehind)),
+    findSubjects: thisNodeIf(({ node }) => node.jobs().some(({ isBehind }) => isBehind)),
   },
   {
     name: 'MeridianStoreNotFilled',
@@ -258,7 +258,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     label: 'node',
     summary: 'the store of {} has not finished copying data from its peers, and does not count towards quorums',
     // *Filled* means bootstrapped.
-    find: thisNodeIf(({ node }) => !node.isFilled),
+    findSubjects: thisNodeIf(({ node }) => !node.isFilled),
   },
   {
     name: 'MeridianDiskDamagesData',
@@ -266,7 +266,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: 0,
     label: 'node',
     summary: 'the disk of {} has returned corrupt data',
-    find: thisNodeIf(({ node, hasRisen }) => node.filesCorrupt > 0 || hasRisen('recordsCorrupt', HOUR)),
+    findSubjects: thisNodeIf(({ node, hasRisen }) => node.filesCorrupt > 0 || hasRisen('recordsCorrupt', HOUR)),
   },
   {
     name: 'MeridianSecretRefused',
@@ -274,7 +274,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: 5 * MINUTE,
     label: 'node',
     summary: '{} rejects peer connections that use a wrong cluster secret: its log has their addresses',
-    find: thisNodeIf(({ hasRisen }) => hasRisen('secretsRejected', 15 * MINUTE)),
+    findSubjects: thisNodeIf(({ hasRisen }) => hasRisen('secretsRejected', 15 * MINUTE)),
   },
   {
     name: 'MeridianBug',
@@ -282,7 +282,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: 0,
     label: 'node',
     summary: '{} failed to serve a request: its log says why',
-    find: thisNodeIf(({ hasRisen }) => hasRisen('internalErrors', 15 * MINUTE)),
+    findSubjects: thisNodeIf(({ hasRisen }) => hasRisen('internalErrors', 15 * MINUTE)),
   },
 ];
 

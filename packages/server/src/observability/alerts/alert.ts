@@ -11,13 +11,13 @@ export interface Alert {
 }
 
 /** An alert's id, which is the same on all nodes. */
-export function idOf({ name, subject }: Pick<Alert, 'name' | 'subject'>): string {
+export function alertIdOf({ name, subject }: Pick<Alert, 'name' | 'subject'>): string {
   return `${name} ${subject}`;
 }
 
 const BY_NAME = new Map(ALERT_RULES.map((rule) => [rule.name, rule]));
 
 /** `undefined` for an alert that exists only in later releases. */
-export function ruleOf({ name }: Pick<Alert, 'name'>): AlertRule | undefined {
+export function findAlertRule({ name }: Pick<Alert, 'name'>): AlertRule | undefined {
   return BY_NAME.get(name);
 }

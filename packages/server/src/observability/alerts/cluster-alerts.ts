@@ -1,11 +1,11 @@
 import type { NodeName, RegionName } from '@meridian/core/base/ids';
 import { type AnnouncedAlerts, SENT_ALERTS_MAX } from '@meridian/core/protocol/extra-fields';
-import type { AlertNews, CallReceiver } from '../../ports/alerts.ts';
+import type { AlertGossip, SendToAlertReceiver } from '../../ports/alerts.ts';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import type { Hashes } from '../../ports/hash.ts';
 import type { Log } from '../../ports/log.ts';
 import { type AlertReport, agreedAlerts } from './agreed-alerts.ts';
-import { type Alert, ruleOf } from './alert.ts';
+import { type Alert, findAlertRule } from './alert.ts';
 import { type AlertChanges, alertMessage } from './alert-message.ts';
 import { AlertReceiver } from './alert-receiver.ts';
 import { type AlertMetrics, MetricSamples } from './metric-samples.ts';
@@ -31,9 +31,9 @@ export interface ClusterAlertsOptions {
   readonly hashes: Hashes;
   readonly log: Log;
   /** Gets a message when an alert fires, and when it is resolved. */
-  readonly webhook: CallReceiver | undefined;
+  readonly webhook: SendToAlertReceiver | undefined;
   /** Called every minute, unless an alert of severity `page` is active. */
-  readonly heartbeat: CallReceiver | undefined;
+  readonly heartbeat: SendToAlertReceiver | undefined;
 }
 
 /**
@@ -41,7 +41,7 @@ export interface ClusterAlertsOptions {
  * others in its pings, because a dead node cannot report itself. One live node, the *sender*, calls the *receivers*:
  * the webhook and the heartbeat URL. In a network partition, one node on each side does.
  */
-export class ClusterAlerts implements AlertNews {
+export class ClusterAlerts implements AlertGossip {
   readonly #options: ClusterAlertsOptions;
   readonly #samples: MetricSamples;
   readonly #ownAlerts = new OwnAlerts();
@@ -84,31 +84,31 @@ export class ClusterAlerts implements AlertNews {
 
   /** This node's firing alerts and the notifications known to be sent, for its next ping. `undefined` if not due. */
   announce(): AnnouncedAlerts | undefined {
-    const { alerts, isFailing } = this.#reportOfSelf();
+    const { alerts, cannotReachReceivers } = this.#reportOfSelf();
     if (!this.#isAnnouncementDue) return undefined;
     this.#isAnnouncementDue = false;
     return [
-      isFailing,
+      cannotReachReceivers,
       alerts.slice(0, SENT_ALERTS_MAX).map(({ name, subject, sinceMs }) => [name, subject, sinceMs] as const),
       this.#sentAlerts.all
         .slice(-SENT_ALERTS_MAX)
-        .map((sent) => [sent.name, sent.subject, sent.sinceMs, sent.atMs, sent.isOver, sent.seenAtMs] as const),
+        .map((sent) => [sent.name, sent.subject, sent.sinceMs, sent.atMs, sent.isResolved, sent.seenAtMs] as const),
     ];
   }
 
-  onAnnounced(node: NodeName, [isFailing, alerts, sent]: AnnouncedAlerts): void {
+  onAnnounced(node: NodeName, [cannotReachReceivers, alerts, sent]: AnnouncedAlerts): void {
     this.#reports.set(node, {
-      isFailing,
+      cannotReachReceivers,
       alerts: alerts.map(([name, subject, sinceMs]) => ({ name, subject, sinceMs })),
       receivedAtMs: this.#options.clock.monotonicMs(),
     });
-    this.#sentAlerts.learn(
+    this.#sentAlerts.merge(
       sent.map(([name, subject, sinceMs, atMs, isOver, seenAtMs]) => ({
         name,
         subject,
         sinceMs,
         atMs,
-        isOver,
+        isResolved: isOver,
         seenAtMs,
       })),
       this.#wallMs,
@@ -117,8 +117,8 @@ export class ClusterAlerts implements AlertNews {
 
   #reportOfSelf(): AlertReport {
     const { node } = this.#options;
-    const isFailing = (this.#webhook?.isFailing ?? false) || (this.#heartbeat?.isFailing ?? false);
-    return { alerts: this.#reports.get(node)?.alerts ?? [], isFailing };
+    const cannotReachReceivers = (this.#webhook?.isFailing ?? false) || (this.#heartbeat?.isFailing ?? false);
+    return { alerts: this.#reports.get(node)?.alerts ?? [], cannotReachReceivers };
   }
 
   #scheduleEvaluation(metrics: () => AlertMetrics): void {
@@ -143,8 +143,14 @@ export class ClusterAlerts implements AlertNews {
     const nowMs = clock.monotonicMs();
     this.#wallMs = clock.wallMs() - snapshot.node.clockAheadMs;
     const observedMetrics = await this.#samples.observe(snapshot, nowMs, this.#wallMs);
-    const alerts = this.#ownAlerts.evaluate(observedMetrics, nowMs, (alert) => this.#sentAlerts.isKnown(alert));
-    this.#reports.set(node, { alerts, isFailing: this.#reportOfSelf().isFailing, receivedAtMs: nowMs });
+    const alerts = this.#ownAlerts.evaluate(observedMetrics, nowMs, (alert) =>
+      this.#sentAlerts.isNotifiedAsFiring(alert),
+    );
+    this.#reports.set(node, {
+      alerts,
+      cannotReachReceivers: this.#reportOfSelf().cannotReachReceivers,
+      receivedAtMs: nowMs,
+    });
     const { peers } = snapshot.node;
     this.#forgetSilent(peers, nowMs);
     const reportingPeers = peers.filter((peer) => peer.reachable && this.#reports.has(peer.node));
@@ -155,7 +161,7 @@ export class ClusterAlerts implements AlertNews {
     if (nowMs - this.#startedAtMs < STARTUP_DELAY_MS || !this.#isSender([...live.keys()])) return;
     void this.#send(changes);
     if (nowMs - this.#lastHeartbeatAtMs < HEARTBEAT_EVERY_MS) return;
-    if (active.some((alert) => ruleOf(alert)?.severity === 'page')) return;
+    if (active.some((alert) => findAlertRule(alert)?.severity === 'page')) return;
     void this.#heartbeat?.send().then((hasArrived) => {
       if (hasArrived) this.#lastHeartbeatAtMs = nowMs;
     });
@@ -178,12 +184,12 @@ export class ClusterAlerts implements AlertNews {
   #diffAgainstSent(active: readonly Alert[]): AlertChanges {
     const sent = this.#sentAlerts;
     sent.markActive(active, this.#wallMs);
-    const notifiedAlerts = sent.all.filter((alert) => sent.isKnown(alert));
+    const notifiedAlerts = sent.all.filter((alert) => sent.isNotifiedAsFiring(alert));
     const isResolved = ({ seenAtMs }: SentAlert): boolean => this.#wallMs - seenAtMs >= RESOLVE_AFTER_MS;
     return {
-      begun: active.filter((alert) => !sent.isKnown(alert)),
-      ended: notifiedAlerts.filter(isResolved),
-      still: notifiedAlerts.filter((alert) => !isResolved(alert)),
+      newlyFiring: active.filter((alert) => !sent.isNotifiedAsFiring(alert)),
+      newlyResolved: notifiedAlerts.filter(isResolved),
+      stillFiring: notifiedAlerts.filter((alert) => !isResolved(alert)),
     };
   }
 
@@ -192,17 +198,17 @@ export class ClusterAlerts implements AlertNews {
     const { hashes, node } = this.#options;
     const weight = (name: NodeName): bigint => hashes.text(`alerts|${name}`);
     const ranked = live.toSorted((one, other) => (weight(one) > weight(other) ? -1 : 1)).slice(0, SENDERS_MAX);
-    return (ranked.find((name) => !this.#reports.get(name)?.isFailing) ?? ranked[0]) === node;
+    return (ranked.find((name) => !this.#reports.get(name)?.cannotReachReceivers) ?? ranked[0]) === node;
   }
 
   async #send(changes: AlertChanges): Promise<void> {
-    const { begun, ended } = changes;
-    if (begun.length + ended.length === 0) return;
+    const { newlyFiring, newlyResolved } = changes;
+    if (newlyFiring.length + newlyResolved.length === 0) return;
     const { cluster, hashes } = this.#options;
     const atMs = this.#wallMs;
     if (!(await this.#webhook?.send(alertMessage(cluster, changes, atMs, hashes)))) return;
-    this.#sentAlerts.recordSent(begun, false, atMs);
-    this.#sentAlerts.recordSent(ended, true, atMs);
+    this.#sentAlerts.recordSent(newlyFiring, false, atMs);
+    this.#sentAlerts.recordSent(newlyResolved, true, atMs);
     // Inform the other nodes with the next ping, because this node may stop before its next evaluation.
     this.#isAnnouncementDue = true;
   }

@@ -1,7 +1,7 @@
 import type { NodeName, RegionName } from '@meridian/core/base/ids';
 import type { MeridianNode } from '../../node/node.ts';
 import type { TokenExpiry } from '../../ports/machine.ts';
-import { COUNTED_FROM_START } from '../operation-times.ts';
+import { CLUSTER_ERROR_CODES } from '../operation-times.ts';
 
 type NodeMetricsSnapshot = ReturnType<MeridianNode['metrics']>;
 
@@ -15,20 +15,20 @@ export interface AlertMetrics {
   /** The earliest certificate expiry. `Infinity` without certificates. */
   readonly certificateExpiresAtMs: number;
   /** The valid tokens that have an expiry time. */
-  readonly tokenEnds?: readonly TokenExpiry[];
+  readonly tokenExpiries?: readonly TokenExpiry[];
 }
 
 type Counter = 'recordsCorrupt' | 'secretsRejected' | 'internalErrors';
 
 /** A node's name and region. */
-export interface NodePlace {
+export interface NodeAndRegion {
   readonly node: NodeName;
   readonly region: RegionName;
 }
 
 /** A node's current metrics, plus values derived from earlier samples. */
 export interface ObservedMetrics extends AlertMetrics {
-  readonly self: NodePlace;
+  readonly self: NodeAndRegion;
   readonly wallMs: number;
   /** Over the last five minutes: the fraction that failed because of the cluster, and the rate of all failures. */
   readonly requests: { readonly failedShare: number; readonly rejectedPerSecond: number };
@@ -56,12 +56,12 @@ const DISK_TREND_MS_MIN = 3_600_000;
 
 /** Keeps earlier metric samples, from which it derives the rates and trends that the alert rules need. */
 export class MetricSamples {
-  readonly #self: NodePlace;
+  readonly #self: NodeAndRegion;
   readonly #rises = new Map<Counter, { readonly value: number; readonly roseAtMs: number }>();
   #requests: readonly Sample[] = [];
   #disk: readonly Sample[] = [];
 
-  constructor(self: NodePlace) {
+  constructor(self: NodeAndRegion) {
     this.#self = self;
   }
 
@@ -74,7 +74,7 @@ export class MetricSamples {
     this.#recordRise('internalErrors', count(['INTERNAL']), nowMs);
     const all = count(outcomes.keys());
     // All requests, those that failed because of the cluster, and those that did not succeed for any reason.
-    const values = [all, count(COUNTED_FROM_START), all - count(['ok'])];
+    const values = [all, count(CLUSTER_ERROR_CODES), all - count(['ok'])];
     this.#requests = [...samplesSince(this.#requests, nowMs - REQUESTS_MS), { atMs: nowMs, values }];
     return {
       ...metrics,

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { idOf } from './alert.ts';
+import { alertIdOf } from './alert.ts';
 import type { ObservedMetrics } from './metric-samples.ts';
 import { OwnAlerts } from './own-alerts.ts';
 
@@ -35,7 +35,7 @@ const WELL = {
   requests: { failedShare: 0.01, rejectedPerSecond: 1 },
   isDiskFullSoon: false,
   certificateExpiresAtMs: 14 * DAY,
-  tokenEnds: [{ name: 'app', expiresAtMs: 14 * DAY }],
+  tokenExpiries: [{ name: 'app', expiresAtMs: 14 * DAY }],
   hasRisen: () => false,
 };
 
@@ -67,7 +67,7 @@ it.each([
   ['NamespaceNotBackedUp shop', node({ namespacesWithoutBackup: ['shop'] })],
   ['ClockOff us-1', node({ clockAheadMs: -2_000 })],
   ['CertificateExpires us-1', { certificateExpiresAtMs: 14 * DAY - 1 }],
-  ['TokenExpires app', { tokenEnds: [1, 2].map((ms) => ({ name: 'app', expiresAtMs: 14 * DAY - ms })) }],
+  ['TokenExpires app', { tokenExpiries: [1, 2].map((ms) => ({ name: 'app', expiresAtMs: 14 * DAY - ms })) }],
   ['QuotaNearlyUsed shop', node({ quotas: [{ name: 'shop', bytes: 81, quotaBytes: 100 }] })],
   ['RemovalHeldUp eu-1', node({ removal: { waitingFor: [{ store: 'eu-1', sinceMs: -6 * HOUR - 1 }] } })],
   ['JobBehind us-1', node({ jobs: () => [{ isBehind: false }, { isBehind: true }] })],
@@ -78,7 +78,7 @@ it.each([
   ['SecretRefused us-1', risen('secretsRejected')],
   ['Bug us-1', { ...risen('internalErrors'), requests: { failedShare: 1, rejectedPerSecond: 0.1 } }],
 ])('finds %s and nothing else, at once if the receivers know of it (%#)', (alert, change) => {
-  expect(new OwnAlerts().evaluate(seen(change), 0, () => true).map(idOf)).toEqual([`Meridian${alert}`]);
+  expect(new OwnAlerts().evaluate(seen(change), 0, () => true).map(alertIdOf)).toEqual([`Meridian${alert}`]);
 });
 
 it('reports a new alert once it has been true without a break for the time of its rule', () => {

@@ -1,4 +1,4 @@
-import { type Alert, idOf } from './alert.ts';
+import { type Alert, alertIdOf } from './alert.ts';
 import { ALERT_RULES } from './alert-rules.ts';
 import type { ObservedMetrics } from './metric-samples.ts';
 
@@ -18,12 +18,12 @@ export class OwnAlerts {
    */
   evaluate(now: ObservedMetrics, nowMs: number, wasNotified: (alert: Alert) => boolean): readonly Alert[] {
     const matches = ALERT_RULES.flatMap((rule) =>
-      rule.find(now).map((subject) => {
+      rule.findSubjects(now).map((subject) => {
         const alert = { name: rule.name, subject, sinceMs: now.wallMs };
-        return { rule, pending: this.#pending.get(idOf(alert)) ?? { alert, fromMs: nowMs } };
+        return { rule, pending: this.#pending.get(alertIdOf(alert)) ?? { alert, fromMs: nowMs } };
       }),
     );
-    this.#pending = new Map(matches.map(({ pending }) => [idOf(pending.alert), pending]));
+    this.#pending = new Map(matches.map(({ pending }) => [alertIdOf(pending.alert), pending]));
     return matches
       .filter(({ rule, pending }) => nowMs - pending.fromMs >= rule.forMs || wasNotified(pending.alert))
       .map(({ pending }) => pending.alert);

@@ -8,10 +8,10 @@ it('keeps the latest message, even if the clock went back or an older one arrive
   const told = new SentAlerts();
   told.recordSent([US], false, 100);
   const older = told.all;
-  expect([told.isKnown(US), told.isKnown(EU)]).toEqual([true, false]);
+  expect([told.isNotifiedAsFiring(US), told.isNotifiedAsFiring(EU)]).toEqual([true, false]);
   told.recordSent([US], true, 50);
-  told.learn(older, 50);
-  expect(told.isKnown(US)).toBe(false);
+  told.merge(older, 50);
+  expect(told.isNotifiedAsFiring(US)).toBe(false);
 });
 
 it('knows when each alert was last seen, and forgets only those that have been over for ten minutes', () => {

@@ -4,16 +4,16 @@
 import type { MeridianNode } from '../../node/node.ts';
 import type { HistoryEvent } from '../../ports/history.ts';
 
-export type WatchedMetrics = Pick<
+export type PolledMetrics = Pick<
   ReturnType<MeridianNode['metrics']>,
   'peers' | 'isWritable' | 'isFilled' | 'isCorrupt' | 'clockAheadMs' | 'layout' | 'namespaces' | 'quotas' | 'backups'
 >;
 
 /** An event that has no timestamp yet. */
-export type News = Omit<HistoryEvent, 'atMs'>;
+export type UntimedEvent = Omit<HistoryEvent, 'atMs'>;
 
 /** The current state of one subject, such as a peer. A change of its text produces an event. */
-interface Fact extends News {
+interface Fact extends UntimedEvent {
   /** Whether this is the normal state, which produces no event when the subject first appears. */
   readonly isExpected: boolean;
   /** The text of the event to record when the subject disappears. */
@@ -23,7 +23,7 @@ interface Fact extends News {
 /** The current facts, by subject. */
 export type Facts = ReadonlyMap<string, Fact>;
 
-export function factsOf(metrics: WatchedMetrics): Facts {
+export function factsFromMetrics(metrics: PolledMetrics): Facts {
   const { peers, layout, namespaces, quotas, backups } = metrics;
   const facts = new Map<string, Fact>();
   const check = (subject: string, isHealthy: boolean, problem: string, recovery: string): void => {
@@ -76,13 +76,13 @@ export function factsOf(metrics: WatchedMetrics): Facts {
 }
 
 /** The events for the changes from `before` to `now`. The first poll has no `before`, and reports only problems. */
-export function newsOf(before: Facts | undefined, now: Facts): readonly News[] {
+export function eventsBetween(before: Facts | undefined, now: Facts): readonly UntimedEvent[] {
   const changed = [...now].filter(([subject, { kind, text, isExpected }]) => {
     if (!before) return kind === 'problem';
     const previousFact = before.get(subject);
     return previousFact ? previousFact.text !== text : !isExpected;
   });
-  const disappearanceEvents = [...(before ?? [])].flatMap(([subject, { endText }]): News[] =>
+  const disappearanceEvents = [...(before ?? [])].flatMap(([subject, { endText }]): UntimedEvent[] =>
     endText === undefined || now.has(subject) ? [] : [{ kind: 'change', text: endText }],
   );
   return [...changed.map(([, { kind, text }]) => ({ kind, text })), ...disappearanceEvents];
@@ -92,6 +92,6 @@ export function newsOf(before: Facts | undefined, now: Facts): readonly News[] {
  * A peer's replication lag, or `null` if unknown. A lag of 0 to an unreachable peer counts as unknown: it only means
  * that no change is waiting, and not that the peer is up to date.
  */
-export function knownLagMs({ reachable, lagMs }: WatchedMetrics['peers'][number]): number | null {
+export function knownLagMs({ reachable, lagMs }: PolledMetrics['peers'][number]): number | null {
   return lagMs === 0 && !reachable ? null : lagMs;
 }

@@ -3,7 +3,7 @@ import { stub } from '../../node/store/context.testing.ts';
 import type { CacheReads } from '../../ports/machine.ts';
 import { metricsSummary } from '../metrics-summary.ts';
 import { OperationTimes } from '../operation-times.ts';
-import type { WatchedMetrics } from './facts.ts';
+import type { PolledMetrics } from './facts.ts';
 import { cacheReadsIn, HISTORY_EVENTS_MAX, HISTORY_PERIODS_MAX, History } from './history.ts';
 
 const peer = (reachable: boolean, lagMs = 0, version: string | null = '0.4.0') => ({
@@ -38,7 +38,7 @@ function started(cache?: CacheReads) {
   const history = new History({
     clock: { wallMs: () => nowMs, monotonicMs: () => nowMs, timer },
     log: { error: (_fields, event) => expect.unreachable(event) },
-    metrics: () => node.figures as unknown as WatchedMetrics,
+    metrics: () => node.figures as unknown as PolledMetrics,
     counts: () => ({
       buckets: meter.buckets(),
       sumMs: meter.sumMs(),
@@ -62,7 +62,7 @@ function started(cache?: CacheReads) {
   const summary = () =>
     metricsSummary(
       { node: 'us-1', region: 'us', engine: 'postgres' },
-      node.figures as unknown as WatchedMetrics,
+      node.figures as unknown as PolledMetrics,
       history.lastMinute(),
     );
   return { history, meter, node, pass, texts, summary };
@@ -71,13 +71,13 @@ function started(cache?: CacheReads) {
 describe('the history of a node', () => {
   it('has the operations of each period, their times, and the failures that clients did not cause', () => {
     const { history, meter, node, pass } = started();
-    for (let at = 0; at < 97; at++) meter.operation('get', 'eventual', 'ok', 0.7);
-    meter.operation('get', 'eventual', 'KEY_NOT_FOUND', 0.7);
-    meter.operation('put', 'quorum', 'QUORUM_UNAVAILABLE', 200);
-    meter.operation('transaction', 'strong', 'OUTCOME_UNKNOWN', 200);
+    for (let at = 0; at < 97; at++) meter.recordOperation('get', 'eventual', 'ok', 0.7);
+    meter.recordOperation('get', 'eventual', 'KEY_NOT_FOUND', 0.7);
+    meter.recordOperation('put', 'quorum', 'QUORUM_UNAVAILABLE', 200);
+    meter.recordOperation('transaction', 'strong', 'OUTCOME_UNKNOWN', 200);
     node.refused = 5;
     pass(20);
-    meter.operation('put', 'quorum', 'ok', 60_000);
+    meter.recordOperation('put', 'quorum', 'ok', 60_000);
     pass(10);
     expect(history.read().periods).toMatchObject([
       { endMs: 10_000, lengthMs: 10_000, operations: 100, failed: 2, refused: 5, meanMs: 4.69, p99Ms: 250 },
@@ -159,9 +159,9 @@ describe('the metrics summary', () => {
     };
     expect(summary().lastMinute).toEqual({ ...idle, seconds: 0 });
     pass(8);
-    meter.operation('get', 'eventual', 'ok', 0.7, 90);
-    meter.operation('create', 'eventual', 'KEY_EXISTS', 4, 8);
-    meter.operation('put', 'quorum', 'QUORUM_UNAVAILABLE', 200, 2);
+    meter.recordOperation('get', 'eventual', 'ok', 0.7, 90);
+    meter.recordOperation('create', 'eventual', 'KEY_EXISTS', 4, 8);
+    meter.recordOperation('put', 'quorum', 'QUORUM_UNAVAILABLE', 200, 2);
     node.refused = 5;
     expect(summary().lastMinute).toEqual({
       seconds: 8,

@@ -2,7 +2,14 @@ import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import type { HistoryEvent, HistoryPeriod, HistorySource, NodeHistory } from '../../ports/history.ts';
 import type { Log } from '../../ports/log.ts';
 import type { CacheReads } from '../../ports/machine.ts';
-import { type Facts, factsOf, knownLagMs, type News, newsOf, type WatchedMetrics } from './facts.ts';
+import {
+  eventsBetween,
+  type Facts,
+  factsFromMetrics,
+  knownLagMs,
+  type PolledMetrics,
+  type UntimedEvent,
+} from './facts.ts';
 import { type HistoryCounters, statsBetween } from './period.ts';
 
 /**
@@ -37,7 +44,7 @@ export function cacheReadsIn({ before, now }: RecentCounters): CacheReads | unde
 export interface HistoryDependencies {
   readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs' | 'timer'>;
   readonly log: Pick<Log, 'error'>;
-  readonly metrics: () => WatchedMetrics;
+  readonly metrics: () => PolledMetrics;
   readonly counts: () => HistoryCounters;
 }
 
@@ -95,21 +102,21 @@ export class History implements HistorySource {
           "failed to record this node's metrics history; the console's charts may have a gap",
         );
       }
-      this.#schedulePoll(runningPeriod.looks < POLLS_PER_PERIOD ? runningPeriod : this.#periodAfter(runningPeriod));
+      this.#schedulePoll(runningPeriod.pollCount < POLLS_PER_PERIOD ? runningPeriod : this.#periodAfter(runningPeriod));
     });
   }
 
   #poll(runningPeriod: RunningPeriod): void {
     const snapshot = this.#dependencies.metrics();
-    const facts = factsOf(snapshot);
-    for (const event of newsOf(this.#facts, facts)) this.#recordEvent(event);
+    const facts = factsFromMetrics(snapshot);
+    for (const event of eventsBetween(this.#facts, facts)) this.#recordEvent(event);
     this.#facts = facts;
     for (const peer of snapshot.peers) {
       const lagMs = knownLagMs(peer);
       if (lagMs !== null)
         runningPeriod.lagMs.set(peer.region, Math.max(lagMs, runningPeriod.lagMs.get(peer.region) ?? 0));
     }
-    runningPeriod.looks += 1;
+    runningPeriod.pollCount += 1;
   }
 
   /** Records a period that has ended, and starts the next. */
@@ -127,13 +134,13 @@ export class History implements HistorySource {
 
   #newPeriod(): RunningPeriod {
     const { clock, counts } = this.#dependencies;
-    const period: RunningPeriod = { beganAtMs: clock.monotonicMs(), counts: counts(), looks: 0, lagMs: new Map() };
+    const period: RunningPeriod = { beganAtMs: clock.monotonicMs(), counts: counts(), pollCount: 0, lagMs: new Map() };
     this.#recentPeriods.push(period);
     if (this.#recentPeriods.length > RECENT_PERIODS) this.#recentPeriods.shift();
     return period;
   }
 
-  #recordEvent(event: News): void {
+  #recordEvent(event: UntimedEvent): void {
     this.#events.push({ atMs: this.#dependencies.clock.wallMs(), ...event });
     if (this.#events.length > HISTORY_EVENTS_MAX) this.#events.shift();
   }
@@ -144,7 +151,7 @@ interface RunningPeriod {
   /** The values of the counters at the start of the period. */
   readonly counts: HistoryCounters;
   /** The number of polls so far in this period. */
-  looks: number;
+  pollCount: number;
   /** The highest replication lag so far in this period, by region. */
   readonly lagMs: Map<string, number>;
 }

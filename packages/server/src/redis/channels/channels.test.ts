@@ -154,13 +154,13 @@ describe('permissions on channels', () => {
   it.each(['a', '__keyevent@0__:set'])('end with the token of an idle subscriber of %s', async (channel) => {
     const { connect, access, inTime, logged } = await open({ rules });
     const token = { id: '1', name: 'app', sha256: sha256('apps'), roles: ['reader'], expiresAtMs: null };
-    (access as ClosedAccess).learn({ ...NO_ACCESS_DEFINITION, tokens: [token] });
+    (access as ClosedAccess).setApiTokensAndRoles({ ...NO_ACCESS_DEFINITION, tokens: [token] });
     const client = connect();
     expect(await inTime(client.pipeline('AUTH apps', ['SUBSCRIBE', channel]))).toEqual([
       '+OK',
       ['subscribe', channel, 1],
     ]);
-    (access as ClosedAccess).learn(NO_ACCESS_DEFINITION);
+    (access as ClosedAccess).setApiTokensAndRoles(NO_ACCESS_DEFINITION);
     expect(await inTime(client.reply())).toBe('closed');
     expect(logged.join()).toMatch(/redis\.subscription_failed.*NOAUTH/);
   });

@@ -9,7 +9,7 @@ import type { RequestOptions } from '../../node/service/request.ts';
 import type { Service } from '../../node/service/service.ts';
 import type { KeyEvent, Watch, WatchEvent, WatchSink } from '../../node/service/watch.ts';
 import { unsupported } from '../protocol/replies.ts';
-import { binaryOfKey, keyOf, utf8StartOf } from '../protocol/values.ts';
+import { keyToBinaryString, parseKey, validUtf8KeyPrefix } from '../protocol/values.ts';
 
 /** The event classes that are always enabled, as flags of Redis's `notify-keyspace-events` setting. */
 export const KEY_EVENT_FLAGS = 'g$xKE';
@@ -31,22 +31,23 @@ export interface WatchedKeys {
   readonly scope: WatchScope;
 }
 
-export function isAboutKeys({ kind, name }: Topic): boolean {
+export function isKeyEventTopic({ kind, name }: Topic): boolean {
   return kind !== 'shard' && (kind === 'pattern' ? KEY_EVENT_PATTERN : KEY_EVENT_CHANNEL).test(name);
 }
 
 /**
- * Works out which keys to watch for a topic that satisfies `isAboutKeys`. A pattern that names no database applies to the `selected` one.
+ * Works out which keys to watch for a topic that satisfies `isKeyEventTopic`. A pattern that names no database applies
+ * to the `selected` one.
  * @throws RedisError, INVALID_KEY
  */
-export function watchedBy(topic: Topic, selected: number): WatchedKeys {
-  // A pattern's `start` is its literal prefix, before the first wildcard.
+export function keysToWatchFor(topic: Topic, selected: number): WatchedKeys {
+  // A pattern's `prefix` is its literal prefix, before the first wildcard.
   const [, channelKind, , keyOrEvent = ''] =
-    KEY_EVENT_CHANNEL.exec(topic.kind === 'pattern' ? topic.start : topic.name) ?? [];
+    KEY_EVENT_CHANNEL.exec(topic.kind === 'pattern' ? topic.prefix : topic.name) ?? [];
   const database = Number(DATABASE_NUMBER.exec(topic.name.split(':', 1)[0] as string)?.[1] ?? selected);
   if (channelKind === 'space') {
     const isPrefix = topic.kind === 'pattern';
-    return { database, scope: { text: isPrefix ? utf8StartOf(keyOrEvent) : keyOf(keyOrEvent), isPrefix } };
+    return { database, scope: { text: isPrefix ? validUtf8KeyPrefix(keyOrEvent) : parseKey(keyOrEvent), isPrefix } };
   }
   if (!EVENTS.some((event) => (topic.kind === 'pattern' ? event.startsWith(keyOrEvent) : event === keyOrEvent)))
     throw unsupported(
@@ -71,7 +72,7 @@ export function checkKeyEventFlags(flags: string): void {
 /**
  * Turns a watch into keyspace notifications. A connection's subscriptions to the same keys share one watch, so their events stay in order.
  */
-export class KeyEvents implements WatchSink {
+export class KeyEventPublisher implements WatchSink {
   /** Authenticates the client again, because a subscription can outlive its token. */
   readonly reidentify: WatchSink['reidentify'];
   readonly #sink: ChannelSink;
@@ -166,7 +167,7 @@ export class KeyEvents implements WatchSink {
 
   #publish(event: KeyEvent): void {
     const eventName = event.type === 'put' ? 'set' : event.isExpired ? 'expired' : 'del';
-    const key = binaryOfKey(event.key);
+    const key = keyToBinaryString(event.key);
     this.#publishTo(`__keyspace@${this.#database}__:${key}`, eventName);
     this.#publishTo(`__keyevent@${this.#database}__:${eventName}`, key);
   }

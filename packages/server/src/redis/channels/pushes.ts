@@ -2,11 +2,11 @@
 
 import type { Delivery } from '../../node/service/channels.ts';
 import { LARGE_BYTES } from '../limits.ts';
-import { binaryOfBytes, type OutputPart } from '../protocol/output.ts';
+import { bytesToBinaryString, type OutputPart } from '../protocol/output.ts';
 import type { Protocol } from '../protocol/replies.ts';
 
 /** The interface for pushing data to a connection, outside the replies to its commands. */
-export interface Outlet {
+export interface PushTarget {
   /** Returns `false` if the connection is ending, or was closed because its client does not read. */
   push(parts: readonly OutputPart[]): boolean;
   /** Flushes what has been pushed, and then closes the connection. */
@@ -17,7 +17,12 @@ const bulkString = (text: string): string => `$${text.length}\r\n${text}\r\n`;
 const pushHeader = (protocol: Protocol, length: number): string => `${protocol === 3 ? '>' : '*'}${length}\r\n`;
 
 /** Encodes the confirmation that a command such as `SUBSCRIBE` sends for each name. `count` is the client's number of subscriptions. */
-export function confirmation(protocol: Protocol, command: string, name: string | undefined, count: number): string {
+export function encodeConfirmation(
+  protocol: Protocol,
+  command: string,
+  name: string | undefined,
+  count: number,
+): string {
   const nullReply = protocol === 3 ? '_\r\n' : '$-1\r\n';
   return `${pushHeader(protocol, 3)}${bulkString(command)}${name === undefined ? nullReply : bulkString(name)}:${count}\r\n`;
 }
@@ -33,7 +38,7 @@ function encodeMessages(protocol: Protocol, { channel, pattern, bodies }: Delive
   let texts: string[] = [];
   for (const body of bodies) {
     texts.push(head, `$${body.length}\r\n`);
-    if (body.length < LARGE_BYTES) texts.push(binaryOfBytes(body));
+    if (body.length < LARGE_BYTES) texts.push(bytesToBinaryString(body));
     else {
       parts.push(texts.join(''), body);
       texts = [];
@@ -50,7 +55,7 @@ const ENCODED = {
 };
 
 /** Encodes a delivery once for all its subscribers. */
-export function sharedMessages(protocol: Protocol, delivery: Delivery): readonly OutputPart[] {
+export function encodeDeliveryCached(protocol: Protocol, delivery: Delivery): readonly OutputPart[] {
   let parts = ENCODED[protocol].get(delivery);
   if (!parts) {
     parts = encodeMessages(protocol, delivery);

@@ -7,17 +7,17 @@ import {
   type Topic,
 } from '../../node/service/channels.ts';
 import { permissionsToWatch } from '../../node/service/watch.ts';
-import { type Client, DATABASES, namespaceOf } from '../client.ts';
-import { nameMatcherOf } from '../commands/glob.ts';
+import { type Client, DATABASE_COUNT, namespaceOfDatabase } from '../client.ts';
+import { compileNameMatcher } from '../commands/glob.ts';
 import { hasCode, RedisError, rejection, unsupported } from '../protocol/replies.ts';
-import { copyOf } from '../protocol/values.ts';
-import { isAboutKeys, KeyEvents, watchedBy } from './key-events.ts';
-import { confirmation, sharedMessages } from './pushes.ts';
+import { detachedCopy } from '../protocol/values.ts';
+import { isKeyEventTopic, KeyEventPublisher, keysToWatchFor } from './key-events.ts';
+import { encodeConfirmation, encodeDeliveryCached } from './pushes.ts';
 
-export type Kind = Topic['kind'];
+export type TopicKind = Topic['kind'];
 
 /** The prefix of each kind's commands, as in `PSUBSCRIBE` and `SSUBSCRIBE`. */
-const COMMAND_PREFIXES: Readonly<Record<Kind, string>> = { channel: '', pattern: 'p', shard: 's' };
+const COMMAND_PREFIXES: Readonly<Record<TopicKind, string>> = { channel: '', pattern: 'p', shard: 's' };
 
 const BY_CLIENT = new WeakMap<Client, Subscriptions>();
 
@@ -36,13 +36,13 @@ export function subscriptionsOf(client: Client): Subscriptions {
 class Subscriptions implements ChannelSink {
   readonly reidentify: ChannelSink['reidentify'];
   readonly #client: Client;
-  readonly #openByKind: Readonly<Record<Kind, Map<string, Subscription>>> = {
+  readonly #openByKind: Readonly<Record<TopicKind, Map<string, Subscription>>> = {
     channel: new Map(),
     pattern: new Map(),
     shard: new Map(),
   };
   /** The watches behind keyspace notifications: one per user, database and watched key or prefix. */
-  readonly #keyEvents = new Map<string, KeyEvents>();
+  readonly #keyEvents = new Map<string, KeyEventPublisher>();
 
   constructor(client: Client) {
     this.#client = client;
@@ -55,19 +55,19 @@ class Subscriptions implements ChannelSink {
   }
 
   /** The count for a confirmation. As in Redis, shard channels are counted separately from channels and patterns. */
-  #countOf(kind: Kind): number {
+  #countOf(kind: TopicKind): number {
     const { channel, pattern, shard } = this.#openByKind;
     return kind === 'shard' ? shard.size : channel.size + pattern.size;
   }
 
   /** Checks the permissions for all names first, so that nothing is subscribed to if any permission is missing. */
-  async subscribe(kind: Kind, names: readonly string[]): Promise<void> {
-    // `budget.queue` runs work in time slices, and `budget.isGone` says that the connection has closed.
+  async subscribe(kind: TopicKind, names: readonly string[]): Promise<void> {
+    // `budget.queue` runs work in time slices.
     const { budget } = this.#client;
     await budget.queue.run(eachWithPauses(names, (name) => this.#checkPermissions(topicOf(kind, name))));
     try {
       for (const name of names)
-        if (!budget.isGone) await budget.queue.call(() => this.#add(topicOf(kind, copyOf(name))));
+        if (!budget.isConnectionClosed) await budget.queue.call(() => this.#add(topicOf(kind, detachedCopy(name))));
     } catch (thrown) {
       // `NOT_BUILT` is the node's error for a feature that is not implemented.
       throw hasCode(thrown, 'NOT_BUILT')
@@ -79,10 +79,10 @@ class Subscriptions implements ChannelSink {
   #checkPermissions(topic: Topic): void {
     const { user, database: selected, options } = this.#client;
     const { service } = this.#client.keyspace();
-    const keys = isAboutKeys(topic) ? watchedBy(topic, selected) : undefined;
-    if (keys && keys.database >= DATABASES) throw new RedisError('ERR DB index is out of range');
+    const keys = isKeyEventTopic(topic) ? keysToWatchFor(topic, selected) : undefined;
+    if (keys && keys.database >= DATABASE_COUNT) throw new RedisError('ERR DB index is out of range');
     const permissions = keys
-      ? permissionsToWatch(namespaceOf(user, keys.database), { scope: keys.scope, withValues: false })
+      ? permissionsToWatch(namespaceOfDatabase(user, keys.database), { scope: keys.scope, withValues: false })
       : permissionsToSubscribe(user, topic);
     for (const permission of permissions) service.checkAhead(permission, options);
   }
@@ -92,12 +92,12 @@ class Subscriptions implements ChannelSink {
     const { kind, name } = topic;
     const recordAndConfirm = (subscription: Subscription): void => {
       this.#openByKind[kind].set(name, subscription);
-      if (client.budget.isGone) this.close();
+      if (client.budget.isConnectionClosed) this.close();
       else this.#confirm(kind, 'subscribe', name);
     };
     const subscription =
       this.#openByKind[kind].get(name) ??
-      (isAboutKeys(topic)
+      (isKeyEventTopic(topic)
         ? this.#subscribeToKeyEvents(topic)
         : client.keyspace().service.channels.subscribe(client.user, topic, this, client.options));
     return subscription instanceof Promise ? subscription.then(recordAndConfirm) : recordAndConfirm(subscription);
@@ -105,7 +105,7 @@ class Subscriptions implements ChannelSink {
 
   #subscribeToKeyEvents(topic: Topic): Subscription | Promise<Subscription> {
     const { user, database: selected, options, frontEnd } = this.#client;
-    const { database, scope } = watchedBy(topic, selected);
+    const { database, scope } = keysToWatchFor(topic, selected);
     const id = JSON.stringify([user, database, scope]);
     const { keySubscriptionsMax } = frontEnd.limits;
     const existingEvents = this.#keyEvents.get(id);
@@ -115,15 +115,17 @@ class Subscriptions implements ChannelSink {
         `A connection may have at most ${keySubscriptionsMax} subscriptions to the events of the same keys. Unsubscribe from some first.`,
       );
     if (existingEvents) return existingEvents.add(topic);
-    const events = new KeyEvents(this, database, () => this.#keyEvents.delete(id));
-    return events.open(this.#client.keyspace().service, namespaceOf(user, database), scope, options).then(() => {
-      this.#keyEvents.set(id, events);
-      return events.add(topic);
-    });
+    const events = new KeyEventPublisher(this, database, () => this.#keyEvents.delete(id));
+    return events
+      .open(this.#client.keyspace().service, namespaceOfDatabase(user, database), scope, options)
+      .then(() => {
+        this.#keyEvents.set(id, events);
+        return events.add(topic);
+      });
   }
 
   /** If `names` is empty, ends all subscriptions of this kind. */
-  *unsubscribe(kind: Kind, names: readonly string[]): Coroutine<void> {
+  *unsubscribe(kind: TopicKind, names: readonly string[]): Coroutine<void> {
     const open = this.#openByKind[kind];
     if (names.length === 0 && open.size === 0) this.#confirm(kind, 'unsubscribe', undefined);
     yield* eachWithPauses(names.length > 0 ? names : open.keys(), (name) => {
@@ -133,14 +135,14 @@ class Subscriptions implements ChannelSink {
     });
   }
 
-  #confirm(kind: Kind, action: string, name: string | undefined): void {
-    const { protocol, outlet } = this.#client;
-    outlet?.push([confirmation(protocol, COMMAND_PREFIXES[kind] + action, name, this.#countOf(kind))]);
+  #confirm(kind: TopicKind, action: string, name: string | undefined): void {
+    const { protocol, pushTarget } = this.#client;
+    pushTarget?.push([encodeConfirmation(protocol, COMMAND_PREFIXES[kind] + action, name, this.#countOf(kind))]);
   }
 
   deliver(delivery: Delivery): boolean {
-    const { protocol, outlet } = this.#client;
-    return outlet?.push(sharedMessages(protocol, delivery)) ?? false;
+    const { protocol, pushTarget } = this.#client;
+    return pushTarget?.push(encodeDeliveryCached(protocol, delivery)) ?? false;
   }
 
   /**
@@ -148,13 +150,13 @@ class Subscriptions implements ChannelSink {
    * If the cause persists, the client gets the error when it reconnects and subscribes again.
    */
   fail(error: unknown): void {
-    const { frontEnd, options, outlet, failed } = this.#client;
+    const { frontEnd, options, pushTarget, toErrorReply } = this.#client;
     const { requestId, address } = options;
     frontEnd.log.info(
-      { event: 'redis.subscription_failed', requestId, address, reason: failed(error).message },
+      { event: 'redis.subscription_failed', requestId, address, reason: toErrorReply(error).message },
       'disconnected a Redis subscriber because one of its subscriptions failed; the client has to reconnect and subscribe again',
     );
-    outlet?.end();
+    pushTarget?.end();
     this.close();
   }
 
@@ -168,6 +170,6 @@ class Subscriptions implements ChannelSink {
   }
 }
 
-function topicOf(kind: Kind, name: string): Topic {
-  return kind === 'pattern' ? { kind, name, ...nameMatcherOf(name) } : { kind, name };
+function topicOf(kind: TopicKind, name: string): Topic {
+  return kind === 'pattern' ? { kind, name, ...compileNameMatcher(name) } : { kind, name };
 }

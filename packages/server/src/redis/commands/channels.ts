@@ -1,35 +1,35 @@
-// The Redis pub/sub commands. `withoutKey` takes a command's arity, as in Redis: -2 means at least two words. Work
-// wrapped in `alone` runs while no other command of its connection does. `onCopies` is the variant that runs inside a
-// transaction or script, whose uncommitted state is `copies`.
+// The Redis pub/sub commands. `keylessCommand` takes a command's arity, as in Redis: -2 means at least two words. Work
+// wrapped in `exclusiveWork` runs while no other command of its connection does. `onCopies` is the variant that runs
+// inside a transaction or script, whose uncommitted state is `copies`.
 
 import { mapWithPauses } from '@meridian/core/base/coroutine';
 import type { Channel, CountRequest } from '../../node/service/channels.ts';
-import { isAboutKeys } from '../channels/key-events.ts';
-import { type Kind, subscriptionsOf } from '../channels/subscriptions.ts';
+import { isKeyEventTopic } from '../channels/key-events.ts';
+import { subscriptionsOf, type TopicKind } from '../channels/subscriptions.ts';
 import type { Client } from '../client.ts';
-import { alone, type CommandWork, replying } from '../execution/work.ts';
+import { type CommandWork, exclusiveWork, fixedReplyWork } from '../execution/work.ts';
 import type { WorkingCopies } from '../execution/working-copies.ts';
 import { ReplyOutput } from '../protocol/output.ts';
 import { RedisError, type Reply, rejection, unsupported } from '../protocol/replies.ts';
-import { copyOf } from '../protocol/values.ts';
-import { type Command, type Commands, quoted, withoutKey, wrongArity } from './command.ts';
-import { globOf, nameMatcherOf } from './glob.ts';
+import { detachedCopy } from '../protocol/values.ts';
+import { type Command, type Commands, keylessCommand, quoted, wrongArity } from './command.ts';
+import { compileGlob, compileNameMatcher } from './glob.ts';
 
 /** The empty reply of a command that has already pushed its confirmations. */
 const EMPTY_REPLY = new ReplyOutput();
 
-function subscribeCommand(kind: Kind): Command {
-  return withoutKey(-2, (names, client) =>
-    alone(async () => {
+function subscribeCommand(kind: TopicKind): Command {
+  return keylessCommand(-2, (names, client) =>
+    exclusiveWork(async () => {
       await subscriptionsOf(client).subscribe(kind, names);
       return EMPTY_REPLY;
     }),
   );
 }
 
-function unsubscribeCommand(kind: Kind): Command {
-  return withoutKey(-1, (names, client) =>
-    alone(async () => {
+function unsubscribeCommand(kind: TopicKind): Command {
+  return keylessCommand(-1, (names, client) =>
+    exclusiveWork(async () => {
       await client.budget.queue.run(subscriptionsOf(client).unsubscribe(kind, names));
       return EMPTY_REPLY;
     }),
@@ -38,12 +38,12 @@ function unsubscribeCommand(kind: Kind): Command {
 
 /** Publishing waits for the connection's earlier commands to finish, because a message often announces that a key has changed. */
 function publishCommand(kind: Channel['kind']): Command {
-  return withoutKey(3, ([name = '', message = ''], client) => {
+  return keylessCommand(3, ([name = '', message = ''], client) => {
     const { user, options } = client;
     const { channels } = client.keyspace().service;
     // Copy the name, because a slice would keep the whole input buffer in memory while the message is queued for another node.
-    const channel = { kind, name: copyOf(name) };
-    if (isAboutKeys(channel))
+    const channel = { kind, name: detachedCopy(name) };
+    if (isKeyEventTopic(channel))
       throw unsupported(
         'publish of key events',
         'Clients cannot publish to the channels of keyspace notifications. Use another channel.',
@@ -57,7 +57,7 @@ function publishCommand(kind: Channel['kind']): Command {
       copies.afterCommit(() => publishOrLog(client, run));
       return receivers;
     };
-    return { ...alone(run), onCopies };
+    return { ...exclusiveWork(run), onCopies };
   });
 }
 
@@ -86,7 +86,7 @@ async function publishOrLog(client: Client, publish: () => unknown): Promise<voi
   } catch (thrown) {
     const { requestId } = client.options;
     client.frontEnd.log.warn(
-      { event: 'redis.publish_failed', requestId, reason: client.failed(thrown).message },
+      { event: 'redis.publish_failed', requestId, reason: client.toErrorReply(thrown).message },
       'a transaction committed, but one of its pub/sub messages could not be published and is lost',
     );
   }
@@ -99,24 +99,24 @@ function countSubscribers(client: Client, request: CountRequest): Promise<Readon
   return client.keyspace().service.channels.count(client.user, request, client.options);
 }
 
-function listChannelsSubcommand(kind: Kind): PubsubSubcommand {
+function listChannelsSubcommand(kind: TopicKind): PubsubSubcommand {
   return ([pattern = '*', ...more], client, name) => {
     if (more.length > 0)
       throw new RedisError(`ERR unknown subcommand or wrong number of arguments for ${quoted(name)}. Try PUBSUB HELP.`);
-    return alone(async () => {
+    return exclusiveWork(async () => {
       const subscriberCounts = await countSubscribers(client, {
         kind,
         names: undefined,
-        start: nameMatcherOf(pattern).start,
+        start: compileNameMatcher(pattern).prefix,
       });
-      return client.budget.queue.run(globOf(pattern).matching([...subscriberCounts.keys()]));
+      return client.budget.queue.run(compileGlob(pattern).filterMatching([...subscriberCounts.keys()]));
     });
   };
 }
 
-function countSubscribersSubcommand(kind: Kind): PubsubSubcommand {
+function countSubscribersSubcommand(kind: TopicKind): PubsubSubcommand {
   return (names, client) =>
-    alone(async () => {
+    exclusiveWork(async () => {
       const subscriberCounts = await countSubscribers(client, { kind, names, start: '' });
       return (
         await client.budget.queue.run(mapWithPauses(names, (name): Reply[] => [name, subscriberCounts.get(name) ?? 0]))
@@ -131,15 +131,17 @@ const PUBSUB_SUBCOMMANDS: ReadonlyMap<string, PubsubSubcommand> = new Map([
     'numpat',
     (args, client) => {
       if (args.length > 0) throw wrongArity('pubsub|numpat');
-      return alone(async () => (await countSubscribers(client, { kind: 'pattern', names: undefined, start: '' })).size);
+      return exclusiveWork(
+        async () => (await countSubscribers(client, { kind: 'pattern', names: undefined, start: '' })).size,
+      );
     },
   ],
   ['shardchannels', listChannelsSubcommand('shard')],
   ['shardnumsub', countSubscribersSubcommand('shard')],
-  ['help', () => replying([...PUBSUB_SUBCOMMANDS.keys()].map((name) => `PUBSUB ${name.toUpperCase()}`))],
+  ['help', () => fixedReplyWork([...PUBSUB_SUBCOMMANDS.keys()].map((name) => `PUBSUB ${name.toUpperCase()}`))],
 ]);
 
-export const CHANNELS: Commands = {
+export const PUBSUB_COMMANDS: Commands = {
   publish: publishCommand('channel'),
   subscribe: subscribeCommand('channel'),
   unsubscribe: unsubscribeCommand('channel'),
@@ -149,7 +151,7 @@ export const CHANNELS: Commands = {
   ssubscribe: subscribeCommand('shard'),
   sunsubscribe: unsubscribeCommand('shard'),
   pubsub: {
-    ...withoutKey(-2, ([name = '', ...args], client) => {
+    ...keylessCommand(-2, ([name = '', ...args], client) => {
       const subcommand = PUBSUB_SUBCOMMANDS.get(name.toLowerCase()) as PubsubSubcommand;
       return subcommand(args, client, name);
     }),

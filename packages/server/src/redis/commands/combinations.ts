@@ -5,13 +5,13 @@
 
 import { type Coroutine, eachWithPauses } from '@meridian/core/base/coroutine';
 import type { Client } from '../client.ts';
-import { inAtomicBatch } from '../execution/atomic-batch.ts';
-import { ReplyGathering } from '../execution/gathering.ts';
-import { atomicallyOr, changingAll, keyByKey, reading } from '../execution/work.ts';
+import { runAtomicStep } from '../execution/atomic-batch.ts';
+import { ReplySizeTracker } from '../execution/gathering.ts';
+import { atomicallyOr, atomicUpdateWork, readKeyWork, runKeyByKey } from '../execution/work.ts';
 import type { WorkingCopies } from '../execution/working-copies.ts';
 import type { WorkingCopy } from '../execution/working-copy.ts';
 import { type Reply, rejection } from '../protocol/replies.ts';
-import { type Command, type Commands, onKeys, onTwoKeys } from './command.ts';
+import { type Command, type Commands, multiKeyCommand, twoKeyCommand } from './command.ts';
 import { addFields } from './hashes.ts';
 
 type SetOperation = 'union' | 'intersection' | 'difference';
@@ -19,16 +19,16 @@ type SetOperation = 'union' | 'intersection' | 'difference';
 /** The approximate memory overhead per member of the result. */
 const MEMBER_BYTES = 64;
 
-export const COMBINATIONS: Commands = {
+export const MULTI_SET_COMMANDS: Commands = {
   sunion: combineCommand('union'),
   sinter: combineCommand('intersection'),
   sdiff: combineCommand('difference'),
   sunionstore: combineAndStoreCommand('union'),
   sinterstore: combineAndStoreCommand('intersection'),
   sdiffstore: combineAndStoreCommand('difference'),
-  smove: onTwoKeys(4, (client, from, to, [member = '']) =>
-    changingAll(client, [from, to], function* (copies) {
-      const [source, target] = [copies.of(from), copies.of(to)];
+  smove: twoKeyCommand(4, (client, from, to, [member = '']) =>
+    atomicUpdateWork(client, [from, to], function* (copies) {
+      const [source, target] = [copies.forKey(from), copies.forKey(to)];
       if (!source.type) return 0;
       const members = source.fields('set');
       // Throws if the target is not a set.
@@ -41,25 +41,25 @@ export const COMBINATIONS: Commands = {
 };
 
 function combineCommand(kind: SetOperation): Command {
-  return onKeys('readonly', (keys, client) => {
+  return multiKeyCommand('readonly', (keys, client) => {
     const onCopies = (copies: WorkingCopies): Coroutine<Reply> => combineSets(client, kind, keys, copies);
-    const atomically = (): Promise<Reply> => inAtomicBatch(client, keys, onCopies, { isReadOnly: true });
+    const atomically = (): Promise<Reply> => runAtomicStep(client, keys, onCopies, { isReadOnly: true });
     return {
       keys,
       run: () => atomicallyOr(keys, atomically, (obstacle) => combineKeyByKey(client, kind, keys, obstacle)),
       onCopies,
-      reads: client.keyspace(),
+      readOnlyKeyspace: client.keyspace(),
     };
   });
 }
 
 function combineAndStoreCommand(kind: SetOperation): Command {
-  const command = onKeys('write', (keys, client) =>
-    changingAll(client, keys, function* (copies) {
-      const target = copies.of(keys[0] as string);
+  const command = multiKeyCommand('write', (keys, client) =>
+    atomicUpdateWork(client, keys, function* (copies) {
+      const target = copies.forKey(keys[0] as string);
       const members = [...(yield* combineSets(client, kind, keys.slice(1), copies))];
       // A result that is too large must be rejected before the old value is deleted.
-      const emptyCopy = client.keyspace().copyOf(undefined, undefined, target.nowMs);
+      const emptyCopy = client.keyspace().createWorkingCopy(undefined, undefined, target.nowMs);
       yield* emptyCopy.ensureRoomForFields('set', members);
       target.delete();
       return yield* addFields(target, 'set', members);
@@ -78,7 +78,7 @@ function* combineSets(
   // A repeated key changes nothing, unless it repeats the first key.
   const distinctKeys = [keys[0] as string, ...new Set(keys.slice(1))];
   try {
-    for (const key of distinctKeys) yield* result.add(copies.of(key));
+    for (const key of distinctKeys) yield* result.add(copies.forKey(key));
     return result.members;
   } finally {
     result.end();
@@ -98,10 +98,10 @@ async function combineKeyByKey(
   const space = client.keyspace();
   const result = new Combination(client, kind);
   try {
-    await space.inspect(keys[0] as string, (copy) => result.add(copy));
-    const workOf = (key: string) => reading(space, key, (copy) => result.add(copy));
+    await space.readWorkingCopy(keys[0] as string, (copy) => result.add(copy));
+    const workOf = (key: string) => readKeyWork(space, key, (copy) => result.add(copy));
     const remainingReads = { verb: 'read', keys: keys.slice(1), workOf, combine: () => result.members } as const;
-    return await keyByKey(client, remainingReads, obstacle);
+    return await runKeyByKey(client, remainingReads, obstacle);
   } finally {
     result.end();
   }
@@ -112,13 +112,13 @@ class Combination {
   readonly members = new Set<string>();
   readonly #client: Client;
   readonly #kind: SetOperation;
-  readonly #memoryAccount: ReplyGathering;
+  readonly #memoryAccount: ReplySizeTracker;
   #isFirst = true;
 
   constructor(client: Client, kind: SetOperation) {
     this.#client = client;
     this.#kind = kind;
-    this.#memoryAccount = new ReplyGathering(client);
+    this.#memoryAccount = new ReplySizeTracker(client);
   }
 
   /** After the first set, the others may come in any order. */
@@ -142,11 +142,11 @@ class Combination {
         'VALUE_TOO_LARGE',
         `A union may have at most ${unionMembersMax} members. Ask for fewer sets at once.`,
       );
-    this.#memoryAccount.count(member.length + MEMBER_BYTES);
+    this.#memoryAccount.addBytes(member.length + MEMBER_BYTES);
     this.members.add(member);
   }
 
   end(): void {
-    this.#memoryAccount.end();
+    this.#memoryAccount.release();
   }
 }

@@ -1,15 +1,16 @@
 // The Redis connection commands, such as `AUTH`, `HELLO`, `SELECT` and `PING`. A command's first number is its arity,
-// as in Redis: -2 means at least two words. Work wrapped in `alone` runs while no other command of its connection does.
+// as in Redis: -2 means at least two words. Work wrapped in `exclusiveWork` runs while no other command of its
+// connection does.
 
 import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
-import { changeLike } from '@meridian/core/cluster/placement/namespace-settings';
-import { type Client, DATABASES } from '../client.ts';
-import { alone, replying } from '../execution/work.ts';
+import { changeCopyingSettings } from '@meridian/core/cluster/placement/namespace-settings';
+import { type Client, DATABASE_COUNT } from '../client.ts';
+import { exclusiveWork, fixedReplyWork } from '../execution/work.ts';
 import { hasCode, OK, RedisError, type Reply, rejection, StatusReply } from '../protocol/replies.ts';
-import { copyOf } from '../protocol/values.ts';
-import { type Command, type Commands, quoted, syntaxError, withoutKey, wrongArity } from './command.ts';
+import { detachedCopy } from '../protocol/values.ts';
+import { type Command, type Commands, keylessCommand, quoted, syntaxError, wrongArity } from './command.ts';
 import { REDIS_VERSION } from './info.ts';
-import { integerOf } from './numbers.ts';
+import { parseInt64 } from './numbers.ts';
 import { withSubcommands } from './unsupported.ts';
 
 const PONG = new StatusReply('PONG');
@@ -17,45 +18,45 @@ const PONG = new StatusReply('PONG');
 const NAME_LENGTH_MAX = 256;
 
 /** A command that needs no authentication. */
-const publicCommand = (arity: number, work: Command['work']): Command => ({
-  ...withoutKey(arity, work),
+const publicCommand = (arity: number, work: Command['plan']): Command => ({
+  ...keylessCommand(arity, work),
   isPublic: true,
 });
 /** Marks a command that may change the client's identity or database. */
 const withKeyspaceChange = (command: Command): Command => ({ ...command, changesKeyspace: true });
 
-export const CONNECTION: Commands = {
+export const CONNECTION_COMMANDS: Commands = {
   auth: withKeyspaceChange(
     publicCommand(-2, (args, client) => {
       if (args.length > 2) throw syntaxError();
       client.logIn(args.at(-2) ?? DEFAULT_NAMESPACE, args.at(-1) as string);
-      return alone(() => checkLogin(client).then(() => OK));
+      return exclusiveWork(() => checkLogin(client).then(() => OK));
     }),
   ),
   hello: withKeyspaceChange(publicCommand(-1, hello)),
   select: withKeyspaceChange(
-    withoutKey(2, ([index = ''], client) => {
-      const database = Number(integerOf(index));
-      if (database < 0 || database >= DATABASES) throw new RedisError('ERR DB index is out of range');
+    keylessCommand(2, ([index = ''], client) => {
+      const database = Number(parseInt64(index));
+      if (database < 0 || database >= DATABASE_COUNT) throw new RedisError('ERR DB index is out of range');
       // Select the database even if its namespace cannot be created: some clients continue after the error,
       // and must not write to the previous database.
       client.select(database);
-      return database === 0 ? replying(OK) : alone(() => ensureDatabase(client));
+      return database === 0 ? fixedReplyWork(OK) : exclusiveWork(() => ensureDatabase(client));
     }),
   ),
-  ping: withoutKey(-1, ([text, ...more], client) => {
+  ping: keylessCommand(-1, ([text, ...more], client) => {
     if (more.length > 0) throw wrongArity('ping');
-    return replying(client.isOnlySubscriber ? ['pong', text ?? ''] : (text ?? PONG));
+    return fixedReplyWork(client.isResp2Subscriber ? ['pong', text ?? ''] : (text ?? PONG));
   }),
-  echo: withoutKey(2, ([text = '']) => replying(text)),
+  echo: keylessCommand(2, ([text = '']) => fixedReplyWork(text)),
   quit: publicCommand(-1, (_args, client) => {
-    client.isLeaving = true;
-    return replying(OK);
+    client.hasSentQuit = true;
+    return fixedReplyWork(OK);
   }),
   reset: withKeyspaceChange(
     publicCommand(1, (_args, client) => {
       client.reset();
-      return alone(async () => {
+      return exclusiveWork(async () => {
         client.protocol = 2;
         await client.identify();
         return new StatusReply('RESET');
@@ -75,8 +76,8 @@ export const CONNECTION: Commands = {
     'no-evict': () => OK,
     'no-touch': () => OK,
   }),
-  readonly: withoutKey(1, () => replying(OK)),
-  readwrite: withoutKey(1, () => replying(OK)),
+  readonly: keylessCommand(1, () => fixedReplyWork(OK)),
+  readwrite: keylessCommand(1, () => fixedReplyWork(OK)),
 };
 
 function parseClientName(name: string): string {
@@ -84,7 +85,7 @@ function parseClientName(name: string): string {
     throw rejection('VALUE_TOO_LARGE', `The name of a client may have at most ${NAME_LENGTH_MAX} bytes.`);
   if (!/^[!-~]*$/.test(name))
     throw new RedisError('ERR Client names cannot contain spaces, newlines or special characters.');
-  return copyOf(name);
+  return detachedCopy(name);
 }
 
 /**
@@ -107,7 +108,7 @@ function* hello([version, ...options]: readonly string[], client: Client) {
   const protocol =
     version === undefined
       ? client.protocol
-      : Number(integerOf(version, 'Protocol version is not an integer or out of range'));
+      : Number(parseInt64(version, 'Protocol version is not an integer or out of range'));
   if (protocol !== 2 && protocol !== 3) throw new RedisError('NOPROTO unsupported protocol version');
   let { name } = client;
   let isLogin = false;
@@ -123,7 +124,7 @@ function* hello([version, ...options]: readonly string[], client: Client) {
     at += length;
     yield;
   }
-  return alone(async () => {
+  return exclusiveWork(async () => {
     if (isLogin) await checkLogin(client);
     // Throws if the client is not logged in.
     else client.keyspace();
@@ -157,7 +158,7 @@ async function ensureDatabase(client: Client): Promise<Reply> {
       throw thrown;
     try {
       const userNamespace = await service.namespaces.find(client.user, options);
-      await service.namespaces.put(name, changeLike(userNamespace), options);
+      await service.namespaces.put(name, changeCopyingSettings(userNamespace), options);
       return OK;
     } catch (rejection) {
       // A client that may not create the namespace gets the original error: that it does not exist.

@@ -2,43 +2,44 @@
 // their keys are read into in-memory *working copies*, each command changes the copies (`onCopies`), and the changes
 // are committed together. A step may be retried.
 
-import { type Coroutine, Pace } from '@meridian/core/base/coroutine';
+import { type Coroutine, PauseBudget } from '@meridian/core/base/coroutine';
 import { NotAtomic, STEP_KEYS_MAX } from '../../node/service/several-keys.ts';
-import type { Client, Watched } from '../client.ts';
-import { inAtomicBatch } from '../execution/atomic-batch.ts';
-import { ReplyGathering } from '../execution/gathering.ts';
-import { ALONE, type CommandWork, runAll, runEach } from '../execution/work.ts';
+import type { Client, WatchState } from '../client.ts';
+import { runAtomicStep } from '../execution/atomic-batch.ts';
+import { ReplySizeTracker } from '../execution/gathering.ts';
+import { type CommandWork, EXCLUSIVE, runConcurrently, runEachOnCopies } from '../execution/work.ts';
 import type { WorkingCopies } from '../execution/working-copies.ts';
-import { hasCode, NO_LIST, RedisError, type Reply } from '../protocol/replies.ts';
+import { hasCode, NULL_ARRAY, RedisError, type Reply } from '../protocol/replies.ts';
 
 /** The commands between `MULTI` and `EXEC`. Each has been checked, and turned into *work*: its keys and its code. */
 interface PlannedTransaction {
   readonly works: readonly CommandWork[];
-  readonly watched: Watched | undefined;
+  readonly watched: WatchState | undefined;
   readonly mayWrite: boolean;
 }
 
 /** Plans the work of `EXEC`: collects the watched keys and the keys of all queued commands. */
-export function* executing(client: Client, planned: PlannedTransaction): Coroutine<CommandWork> {
+export function* planExec(client: Client, planned: PlannedTransaction): Coroutine<CommandWork> {
   const { works, watched } = planned;
   const allKeys = [...(watched?.versions.keys() ?? [])];
   const distinctKeys = new Set(allKeys);
-  const pace = new Pace();
+  const pace = new PauseBudget();
   for (const { keys } of works)
-    for (const key of keys === ALONE ? [] : keys) {
+    for (const key of keys === EXCLUSIVE ? [] : keys) {
       allKeys.push(key);
       if (distinctKeys.size <= STEP_KEYS_MAX) distinctKeys.add(key);
-      if (pace.isDue(key.length)) yield;
+      if (pace.shouldPauseAfter(key.length)) yield;
     }
-  // A command that cannot name its keys has `ALONE` instead, and runs while no other command of its connection does.
-  const keys = works.some((work) => work.keys === ALONE) ? ALONE : allKeys;
+  // A command that cannot name its keys has `EXCLUSIVE` instead, and runs while no other command of its connection
+  // does.
+  const keys = works.some((work) => work.keys === EXCLUSIVE) ? EXCLUSIVE : allKeys;
   const mayPublish = works.some((work) => work.mayPublish);
   const run = (): Promise<Reply> => execute(client, planned, [...distinctKeys]);
   if (watched || !works.every(({ onCopies }) => onCopies)) return { keys, mayPublish, run };
   // With `onCopies`, the whole transaction can share an atomic step with other commands of the client's pipeline.
   const onCopies = (copies: WorkingCopies): Promise<Reply> => {
-    const replySize = new ReplyGathering(client);
-    return runEach(client, works, copies, replySize).finally(() => replySize.end());
+    const replySize = new ReplySizeTracker(client);
+    return runEachOnCopies(client, works, copies, replySize).finally(() => replySize.release());
   };
   return {
     keys,
@@ -46,7 +47,7 @@ export function* executing(client: Client, planned: PlannedTransaction): Corouti
     run,
     onCopies,
     hasScript: works.some((work) => work.hasScript),
-    reads: planned.mayWrite ? undefined : client.keyspace(),
+    readOnlyKeyspace: planned.mayWrite ? undefined : client.keyspace(),
   };
 }
 
@@ -58,13 +59,13 @@ export function* executing(client: Client, planned: PlannedTransaction): Corouti
 async function execute(client: Client, planned: PlannedTransaction, keys: readonly string[]): Promise<Reply> {
   const { works, watched, mayWrite } = planned;
   const space = client.keyspace();
-  // `unconfirmed` counts the `WATCH` commands that have not succeeded.
-  if (watched && (watched.unconfirmed > 0 || watched.namespace !== space.name))
+  // `unconfirmedWatchCount` counts the `WATCH` commands that have not succeeded.
+  if (watched && (watched.unconfirmedWatchCount > 0 || watched.namespace !== space.name))
     throw new RedisError(
       'EXECABORT Transaction discarded, because WATCH has failed, or was for another database. Send WATCH again in the selected database, and repeat the transaction.',
     );
   const canBeAtomic = works.every(({ onCopies }) => onCopies);
-  const runAsPipeline = () => runAll(client, works);
+  const runAsPipeline = () => runConcurrently(client, works);
   // Without WATCH, no atomic step is needed for a single command, which is atomic anyway, or for
   // commands that name no keys and cannot run in a step.
   if (!watched && (works.length <= 1 || (keys.length === 0 && !canBeAtomic)))
@@ -73,18 +74,18 @@ async function execute(client: Client, planned: PlannedTransaction, keys: readon
       : runAsPipeline();
   let hasRead = false;
   // The replies stay in memory until the step is committed, so their size is accounted for. Each retry starts a new count.
-  let replySize = new ReplyGathering(client);
+  let replySize = new ReplySizeTracker(client);
   const onCopies = (copies: WorkingCopies): Reply | Promise<Reply> => {
     hasRead = true;
-    replySize.end();
-    replySize = new ReplyGathering(client);
+    replySize.release();
+    replySize = new ReplySizeTracker(client);
     const hasChanged = [...(watched?.versions ?? [])].some(([key, version]) => copies.versionOf(key) !== version);
-    // `NO_LIST` is the null reply with which `EXEC` reports that a watched key has changed.
-    return hasChanged ? NO_LIST : runEach(client, works, copies, replySize);
+    // `EXEC` reports with a null reply that a watched key has changed.
+    return hasChanged ? NULL_ARRAY : runEachOnCopies(client, works, copies, replySize);
   };
   try {
     if (!canBeAtomic) throw KEYLESS_COMMAND_ERROR;
-    return await inAtomicBatch(client, keys, onCopies, { isReadOnly: !mayWrite });
+    return await runAtomicStep(client, keys, onCopies, { isReadOnly: !mayWrite });
   } catch (thrown) {
     // An atomic step needs permission to read all its keys, so it is also impossible for a write-only client.
     const isImpossible =
@@ -93,7 +94,7 @@ async function execute(client: Client, planned: PlannedTransaction, keys: readon
     for (const work of works) await rejectIfKeysSpanStores(client, work);
     return space.runNonAtomic('multi', thrown, runAsPipeline);
   } finally {
-    replySize.end();
+    replySize.release();
   }
 }
 
@@ -102,8 +103,8 @@ async function execute(client: Client, planned: PlannedTransaction, keys: readon
  * transaction starts. Otherwise `DEL live` would run, and the following `RENAME new live` would be rejected.
  */
 async function rejectIfKeysSpanStores(client: Client, { keys, needsOneStore, hasScript }: CommandWork): Promise<void> {
-  if (!(needsOneStore || hasScript) || keys === ALONE || keys.length < 2) return;
-  await inAtomicBatch(client, keys, () => null, { isReadOnly: true }).catch((thrown: unknown) => {
+  if (!(needsOneStore || hasScript) || keys === EXCLUSIVE || keys.length < 2) return;
+  await runAtomicStep(client, keys, () => null, { isReadOnly: true }).catch((thrown: unknown) => {
     if (thrown instanceof NotAtomic && thrown.obstacle === 'placement') throw thrown;
   });
 }

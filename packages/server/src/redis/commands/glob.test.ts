@@ -2,7 +2,7 @@ import { runToCompletion, STEP_LENGTH } from '@meridian/core/base/coroutine';
 import { pausesOf } from '@meridian/core/base/coroutine.testing';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { globOf } from './glob.ts';
+import { compileGlob } from './glob.ts';
 
 /** Parts of patterns, and the regular expressions that mean the same. */
 const PARTS = { a: 'a', b: 'b', '*': '.*', '?': '.', '[ab]': '[ab]', '[^a]': '[^a]', '[c-b]': '[bc]', '\\*': '\\*' };
@@ -16,21 +16,21 @@ describe('a pattern', () => {
     fc.assert(
       fc.property(parts, names, fc.constantFrom(0, 29, 62), (chosen, ends, length) => {
         const start = 'x'.repeat(length);
-        const glob = globOf(start + chosen.map(([part]) => part).join(''));
+        const glob = compileGlob(start + chosen.map(([part]) => part).join(''));
         const expression = new RegExp(`^${start}${chosen.map(([, source]) => source).join('')}$`);
         const all = ends.map((end) => start + end);
-        expect(runToCompletion(glob.matching(all))).toEqual(all.filter((name) => expression.test(name)));
+        expect(runToCompletion(glob.filterMatching(all))).toEqual(all.filter((name) => expression.test(name)));
       }),
       { numRuns: 300 },
     );
   });
 
   it('reads a long name once, in steps', () => {
-    const glob = globOf(`*${'a'.repeat(2_000)}b`);
+    const glob = compileGlob(`*${'a'.repeat(2_000)}b`);
     const name = 'a'.repeat(100_000);
-    const pauses = pausesOf(glob.matching([name]));
+    const pauses = pausesOf(glob.filterMatching([name]));
     // Its 2,001 characters take 63 words of 32 bits.
     expect(pauses / ((63 * name.length) / STEP_LENGTH)).toBeCloseTo(1, 1);
-    expect(runToCompletion(glob.matching([name, `${name}b`])).map(({ length }) => length)).toEqual([100_001]);
+    expect(runToCompletion(glob.filterMatching([name, `${name}b`])).map(({ length }) => length)).toEqual([100_001]);
   });
 });

@@ -1,6 +1,6 @@
 import { totalmem } from 'node:os';
 import type { StoreUsage } from '../../node/service/status.ts';
-import { type Client, DATABASES, namespaceOf } from '../client.ts';
+import { type Client, DATABASE_COUNT, namespaceOfDatabase } from '../client.ts';
 
 /** The Redis version that Meridian reports. Clients use it to decide which commands to send. Valkey reports the same version. */
 export const REDIS_VERSION = '7.2.4';
@@ -60,7 +60,7 @@ const SECTIONS: Readonly<Record<string, (client: Client, usage: StoreUsage) => F
  * Builds the reply to `INFO` without reading from the store. `wanted` has the names of the sections to
  * include. If it is empty, all are included.
  */
-export function info(wanted: readonly string[], client: Client): string {
+export function formatInfoReply(wanted: readonly string[], client: Client): string {
   const { service, options } = client.keyspace();
   const usage = service.status.usage(databaseNamespaces(client), options);
   const names = new Set(wanted.map((name) => name.toLowerCase()));
@@ -75,7 +75,7 @@ export function info(wanted: readonly string[], client: Client): string {
 }
 
 function databaseNamespaces({ user }: Client): readonly string[] {
-  return Array.from({ length: DATABASES }, (_none, database) => namespaceOf(user, database));
+  return Array.from({ length: DATABASE_COUNT }, (_none, database) => namespaceOfDatabase(user, database));
 }
 
 /** As in Redis, an empty database has no line, and an `avg_ttl` of 0 means that there is no estimate. */

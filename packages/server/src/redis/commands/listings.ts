@@ -1,52 +1,53 @@
 // The Redis commands that iterate over a database: `SCAN`, `KEYS`, `DBSIZE`, `FLUSHDB` and `FLUSHALL`. A command's
-// first number is its arity, as in Redis. Work wrapped in `alone` runs while no other command of its connection does.
+// first number is its arity, as in Redis. Work wrapped in `exclusiveWork` runs while no other command of its connection
+// does.
 
 import { randomInt } from 'node:crypto';
 import type { ListItem } from '../../node/service/key-values.ts';
-import { type Client, DATABASES, namespaceOf } from '../client.ts';
-import { ReplyGathering } from '../execution/gathering.ts';
-import { alone } from '../execution/work.ts';
+import { type Client, DATABASE_COUNT, namespaceOfDatabase } from '../client.ts';
+import { ReplySizeTracker } from '../execution/gathering.ts';
+import { exclusiveWork } from '../execution/work.ts';
 import type { Keyspace } from '../keyspace.ts';
-import { OK, partlyDone, RedisError, type Reply, rejection } from '../protocol/replies.ts';
-import { binaryOfKey, typeOf } from '../protocol/values.ts';
-import { type Commands, quoted, syntaxError, withoutKey } from './command.ts';
-import { checkPattern, type Glob, globOf } from './glob.ts';
-import { integerOf } from './numbers.ts';
+import { OK, partialFailureError, RedisError, type Reply, rejection } from '../protocol/replies.ts';
+import { keyToBinaryString, redisTypeOf } from '../protocol/values.ts';
+import { type Commands, keylessCommand, quoted, syntaxError } from './command.ts';
+import { checkPattern, compileGlob, type Glob } from './glob.ts';
+import { parseInt64 } from './numbers.ts';
 
 const PAGE_KEYS = 1_000;
 const COUNT_DEFAULT = 10;
 /** JavaScript clients parse a cursor as a number, so it must be a safe integer. */
 const CURSOR_MAX = 2 ** 48 - 1;
 
-export const LISTINGS: Commands = {
-  scan: withoutKey(
+export const LISTING_COMMANDS: Commands = {
+  scan: keylessCommand(
     -2,
     ([cursor = '', ...words], client) => {
-      const [space, options] = [client.keyspace(), scanOptionsOf(cursor, words, 'type')];
-      return alone(() => scan(space, cursor, options));
+      const [space, options] = [client.keyspace(), parseScanOptions(cursor, words, 'type')];
+      return exclusiveWork(() => scan(space, cursor, options));
     },
     'readonly',
   ),
-  keys: withoutKey(
+  keys: keylessCommand(
     2,
     ([pattern = ''], client) => {
       checkPattern(pattern);
-      return alone(() => allKeys(client, globOf(pattern)));
+      return exclusiveWork(() => listMatchingKeys(client, compileGlob(pattern)));
     },
     'readonly',
   ),
-  dbsize: withoutKey(
+  dbsize: keylessCommand(
     1,
     (_args, client) =>
-      alone(async () => {
+      exclusiveWork(async () => {
         let count = 0;
         for await (const items of listPages(client, '')) count += items.length;
         return count;
       }),
     'readonly',
   ),
-  flushdb: withoutKey(-1, (args, client) => flushWork(args, client, () => [client.keyspace().name]), 'write'),
-  flushall: withoutKey(
+  flushdb: keylessCommand(-1, (args, client) => flushWork(args, client, () => [client.keyspace().name]), 'write'),
+  flushall: keylessCommand(
     -1,
     (args, client) => flushWork(args, client, () => existingDatabaseNamespaces(client)),
     'write',
@@ -61,7 +62,7 @@ export interface ScanOptions {
 }
 
 /** `extraOption` is the option that this command accepts besides `MATCH` and `COUNT`. */
-export function scanOptionsOf(
+export function parseScanOptions(
   cursor: string,
   words: readonly string[],
   extraOption?: 'type' | 'novalues',
@@ -77,7 +78,7 @@ export function scanOptionsOf(
     const value = words[++at];
     if (value === undefined) throw syntaxError();
     if (word === 'match') options.pattern = checkPattern(value);
-    else if (word === 'count' && integerOf(value) > 0n) options.count = Number(value);
+    else if (word === 'count' && parseInt64(value) > 0n) options.count = Number(value);
     else if (word === extraOption) options.type = parseTypeName(value);
     else throw syntaxError();
   }
@@ -92,7 +93,7 @@ function parseTypeName(word: string): string {
 
 /** Keys are listed in sorted order, and a numeric cursor cannot hold a key. So the node remembers where each cursor resumes. */
 async function scan(space: Keyspace, cursor: string, { pattern, count, type }: ScanOptions): Promise<Reply> {
-  const glob = globOf(pattern);
+  const glob = compileGlob(pattern);
   const { frontEnd, service, name, options } = space;
   const start = Number(cursor) === 0 ? '' : frontEnd.cursors.get(`${name} ${cursor}`);
   if (start === undefined)
@@ -112,33 +113,35 @@ async function scan(space: Keyspace, cursor: string, { pattern, count, type }: S
   while (page.items.length === 0 && page.cursor !== undefined)
     page = await service.listing.list(name, { ...range, cursor: page.cursor }, options);
   // Of a key's concurrent values, Redis clients see only the first, the `winner`.
-  const ofType = page.items.filter(({ values: [winner] }) => type === undefined || (winner && typeOf(winner) === type));
-  const keys = await space.budget.queue.run(glob.matching(binaryKeyNames(ofType)));
+  const ofType = page.items.filter(
+    ({ values: [winner] }) => type === undefined || (winner && redisTypeOf(winner) === type),
+  );
+  const keys = await space.budget.queue.run(glob.filterMatching(binaryKeyNames(ofType)));
   if (page.cursor === undefined) return ['0', keys];
   const nextCursor = String(randomInt(1, CURSOR_MAX));
   // Appending a zero byte gives the next possible key.
-  frontEnd.cursors.set(space.owner, `${name} ${nextCursor}`, `${page.items.at(-1)?.key}\0`);
+  frontEnd.cursors.set(space.cacheOwner, `${name} ${nextCursor}`, `${page.items.at(-1)?.key}\0`);
   return [nextCursor, keys];
 }
 
 function binaryKeyNames(items: readonly ListItem[]): readonly string[] {
-  return items.map(({ key }) => binaryOfKey(key));
+  return items.map(({ key }) => keyToBinaryString(key));
 }
 
 /** `isWanted` filters the keys by the type of their value. */
-export async function allKeys(
+export async function listMatchingKeys(
   client: Client,
   glob: Glob,
   isWanted?: (type: string | undefined) => boolean,
 ): Promise<readonly string[]> {
   const { listedKeysMax } = client.frontEnd.limits;
   const keys: string[] = [];
-  const replyMemory = new ReplyGathering(client);
+  const replyMemory = new ReplySizeTracker(client);
   try {
     for await (const items of listPages(client, glob.prefix)) {
-      const wanted = isWanted ? items.filter(({ values: [winner] }) => isWanted(winner && typeOf(winner))) : items;
-      for (const key of await client.budget.queue.run(glob.matching(binaryKeyNames(wanted)))) {
-        replyMemory.count(key.length);
+      const wanted = isWanted ? items.filter(({ values: [winner] }) => isWanted(winner && redisTypeOf(winner))) : items;
+      for (const key of await client.budget.queue.run(glob.filterMatching(binaryKeyNames(wanted)))) {
+        replyMemory.addBytes(key.length);
         keys.push(key);
       }
       if (keys.length > listedKeysMax)
@@ -146,7 +149,7 @@ export async function allKeys(
     }
     return keys;
   } finally {
-    replyMemory.end();
+    replyMemory.release();
   }
 }
 
@@ -171,7 +174,7 @@ async function* listPages(client: Client, prefix: string): AsyncGenerator<readon
 async function yieldAndRecheckClient(client: Client): Promise<Keyspace> {
   await new Promise(setImmediate);
   await client.identify();
-  if (client.budget.isGone)
+  if (client.budget.isConnectionClosed)
     throw new RedisError('ERR The command was aborted, because the client has disconnected. Reconnect to continue.');
   return client.keyspace();
 }
@@ -182,14 +185,14 @@ function existingDatabaseNamespaces(client: Client): readonly string[] {
     .keyspace()
     .service.namespaces.all()
     .map(({ name }) => name);
-  const all = Array.from({ length: DATABASES }, (_none, database) => namespaceOf(client.user, database));
+  const all = Array.from({ length: DATABASE_COUNT }, (_none, database) => namespaceOfDatabase(client.user, database));
   return all.filter((name) => name === client.user || existingNamespaces.includes(name));
 }
 
 /** Even with `ASYNC`, the reply is sent only after the keys are deleted. */
 function flushWork(args: readonly string[], client: Client, namespaces: () => readonly string[]) {
   if (args.length > 1 || !/^a?sync$/i.test(args[0] ?? 'sync')) throw syntaxError();
-  return alone(async () => {
+  return exclusiveWork(async () => {
     const [space, names] = [client.keyspace(), namespaces()];
     for (const namespace of names)
       for (const verb of ['list', 'delete'] as const)
@@ -198,7 +201,7 @@ function flushWork(args: readonly string[], client: Client, namespaces: () => re
       for (const name of names) await deleteAll(client, name);
       return OK;
     } catch (thrown) {
-      return partlyDone(client.failed(thrown));
+      return partialFailureError(client.toErrorReply(thrown));
     }
   });
 }

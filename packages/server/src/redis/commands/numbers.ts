@@ -11,14 +11,14 @@ export function fits64Bits(number: bigint): boolean {
 }
 
 /** @throws RedisError */
-export function integerOf(text: string, errorText = 'value is not an integer or out of range'): bigint {
+export function parseInt64(text: string, errorText = 'value is not an integer or out of range'): bigint {
   const number = INTEGER.test(text) ? BigInt(text) : undefined;
   if (number === undefined || !fits64Bits(number)) throw new RedisError(`ERR ${errorText}`);
   return number;
 }
 
 /** @throws RedisError */
-export function sumOf(number: bigint, by: bigint): bigint {
+export function checkedAdd(number: bigint, by: bigint): bigint {
   if (!fits64Bits(number + by)) throw new RedisError('ERR increment or decrement would overflow');
   return number + by;
 }
@@ -30,7 +30,7 @@ const DECIMAL = /^([-+]?)(?=\.?\d)(\d{0,400})(?:\.(\d{0,400}))?(?:e([-+]?\d{1,3}
  * precision than JavaScript: in Redis, 0.1 + 0.2 is 0.3.
  * @throws RedisError
  */
-export function decimalOf(
+export function parseDecimal(
   text: string,
   { ifInvalid = 'value is not a valid float', ifInfinite = 'increment would produce NaN or Infinity' } = {},
 ): Amount {
@@ -57,8 +57,8 @@ const EXPIRY_MS_MAX = BigInt(TIME_MS_MAX) / 2n;
  * With `mayBePast`, the expiry may be 0 or negative.
  * @throws RedisError
  */
-export function expiryOf(command: string, unit: ExpiryUnit, text: string, mayBePast = false): Expiry {
-  const ms = integerOf(text) * EXPIRY_UNITS[unit];
+export function parseExpiry(command: string, unit: ExpiryUnit, text: string, mayBePast = false): Expiry {
+  const ms = parseInt64(text) * EXPIRY_UNITS[unit];
   const isAbsolute = unit.endsWith('at');
   if ((ms <= 0n && !mayBePast) || !fits64Bits(ms) || (!isAbsolute && !fits64Bits(ms + BigInt(Date.now()))))
     throw new RedisError(`ERR invalid expire time in '${command}' command`);
@@ -66,6 +66,6 @@ export function expiryOf(command: string, unit: ExpiryUnit, text: string, mayBeP
 }
 
 /** The absolute time at which the value expires. */
-export function endOf({ ms, isAbsolute }: Expiry, nowMs: number): number {
+export function absoluteExpiryMs({ ms, isAbsolute }: Expiry, nowMs: number): number {
   return isAbsolute ? ms : nowMs + ms;
 }

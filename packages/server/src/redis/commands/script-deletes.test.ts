@@ -34,7 +34,7 @@ describe('a script that deletes more than a step can hold', () => {
     const { client, server } = await openTagged(mode, count, 'v'.repeat(bytes));
     const replies = await client.pipeline('SET user ada', INVALIDATE, 'SET page:0 new', 'KEYS *');
     expect(replies).toEqual(['+OK', count, '+OK', ['page:0', 'user']]);
-    expect(server.frontEnd.memory.has(server.frontEnd.limits.workingBytesMax)).toBe(true);
+    expect(server.frontEnd.memory.canAcquire(server.frontEnd.limits.workingBytesMax)).toBe(true);
   });
 
   it('sees its own deletes, and keeps what it writes after them', async () => {

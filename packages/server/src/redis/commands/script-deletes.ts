@@ -1,13 +1,13 @@
 // A Lua script runs as one *atomic step*: its keys are read into in-memory working copies, the script changes the
 // copies, and the changes are committed together. Each run of the script is an *attempt*. If an attempt needs keys that
-// the step has not read (`missing`), the step reads them too, and runs the script again.
+// the step has not read (`missingKeys`), the step reads them too, and runs the script again.
 
 import { eachWithPauses } from '@meridian/core/base/coroutine';
 import { LARGE_STEP_KEYS_MAX, NotAtomic } from '../../node/service/several-keys.ts';
 import type { Client } from '../client.ts';
-import { inAtomicBatch } from '../execution/atomic-batch.ts';
-import { ReplyGathering } from '../execution/gathering.ts';
-import { type CommandWork, runAll } from '../execution/work.ts';
+import { runAtomicStep } from '../execution/atomic-batch.ts';
+import { ReplySizeTracker } from '../execution/gathering.ts';
+import { type CommandWork, runConcurrently } from '../execution/work.ts';
 import type { WorkingCopies } from '../execution/working-copies.ts';
 import { type CommandReply, OK, RedisError, type Reply, rejection } from '../protocol/replies.ts';
 
@@ -26,7 +26,7 @@ const KEY_BYTES = 128;
  */
 export class ScriptDeletes {
   /** The keys that the current attempt deletes and its step has not read. */
-  readonly unread = new Set<string>();
+  readonly unreadDeletedKeys = new Set<string>();
   readonly #client: Client;
   /** The deleted keys that were added to the step's read set. */
   #keysAddedToStep: string[] = [];
@@ -38,7 +38,7 @@ export class ScriptDeletes {
   /** Whether each deleted key had a value. Looked up in stage 3. Until then, `DEL` assumes that the keys are empty. */
   #hadValueByKey: Map<string, boolean> | undefined;
   /** The pub/sub messages of the current attempt, if they must wait for its deletes. */
-  #deferredMessages: WorkingCopies['effects'] = [];
+  #deferredMessages: WorkingCopies['afterCommitEffects'] = [];
   /** Why the step was too large. Cleared once the namespace has allowed deletes outside the step. */
   #tooLargeError: NotAtomic | undefined;
 
@@ -48,26 +48,26 @@ export class ScriptDeletes {
 
   /**
    * Runs a script that shares its step with no other command.
-   * @throws the same as `inAtomicBatch`. Nothing is written then.
+   * @throws the same as `runAtomicStep`. Nothing is written then.
    */
   async run(declaredKeys: readonly string[], script: (copies: WorkingCopies) => Promise<Reply>): Promise<Reply> {
     const onCopies = async (copies: WorkingCopies): Promise<Reply> => {
-      this.unread.clear();
+      this.unreadDeletedKeys.clear();
       // An attempt on stale values is discarded, and the keys that it requested are never read. Forget those keys.
       if (this.#keysAddedToStep.length > 0)
         this.#keysAddedToStep = this.#keysAddedToStep.filter((key) => copies.byKey.has(key));
       try {
         return await script(copies);
       } finally {
-        if (this.unread.size > 0) await this.#includeOrDefer(copies);
+        if (this.unreadDeletedKeys.size > 0) await this.#includeOrDefer(copies);
       }
     };
-    const keyNameMemory = new ReplyGathering(this.#client);
+    const keyNameMemory = new ReplySizeTracker(this.#client);
     try {
       for (;;) {
         try {
-          const reply = await inAtomicBatch(this.#client, declaredKeys, onCopies);
-          return this.unread.size === 0 ? reply : await this.#deleteKeysAfterCommit(reply);
+          const reply = await runAtomicStep(this.#client, declaredKeys, onCopies);
+          return this.unreadDeletedKeys.size === 0 ? reply : await this.#deleteKeysAfterCommit(reply);
         } catch (thrown) {
           if (!(thrown instanceof NotAtomic && thrown.obstacle === 'size' && this.#keysAddedToStep.length > 0))
             throw thrown;
@@ -76,7 +76,7 @@ export class ScriptDeletes {
         await this.#takeKeysOutOfStep(keyNameMemory);
       }
     } finally {
-      if (this.#hadValueByKey) keyNameMemory.end();
+      if (this.#hadValueByKey) keyNameMemory.release();
     }
   }
 
@@ -85,9 +85,9 @@ export class ScriptDeletes {
     let count = 0;
     const keysToLookUp: string[] = [];
     for (const key of keys) {
-      if (copies.byKey.has(key)) count += Number(copies.of(key).delete());
-      else if (!this.unread.has(key)) {
-        this.unread.add(key);
+      if (copies.byKey.has(key)) count += Number(copies.forKey(key).delete());
+      else if (!this.unreadDeletedKeys.has(key)) {
+        this.unreadDeletedKeys.add(key);
         if (this.#hadValueByKey?.get(key)) count += 1;
         else if (this.#hadValueByKey?.has(key) === false) keysToLookUp.push(key);
       }
@@ -101,23 +101,24 @@ export class ScriptDeletes {
    * Decides at the end of an attempt whether its step is retried with the unread keys, or committed without them.
    * @throws FORBIDDEN, NotAtomic
    */
-  #includeOrDefer({ missing, effects }: WorkingCopies): void | Promise<void> {
+  #includeOrDefer({ missingKeys, afterCommitEffects }: WorkingCopies): void | Promise<void> {
     // The step is retried anyway for other keys, so the decision can wait for that attempt.
-    if (this.#hadValueByKey && missing.length > 0) return;
-    for (const key of missing) this.unread.delete(key);
-    if (this.#keysAddedToStep.length + this.unread.size < this.#tooLargeKeyCount) {
-      const keys = [...this.unread];
+    if (this.#hadValueByKey && missingKeys.length > 0) return;
+    for (const key of missingKeys) this.unreadDeletedKeys.delete(key);
+    if (this.#keysAddedToStep.length + this.unreadDeletedKeys.size < this.#tooLargeKeyCount) {
+      const keys = [...this.unreadDeletedKeys];
       this.#keysAddedToStep = this.#keysAddedToStep.concat(keys);
       // One key over the limit is enough for the node to reject the step, so the rest need not be added.
-      missing.push(...keys.slice(0, LARGE_STEP_KEYS_MAX + 1));
+      missingKeys.push(...keys.slice(0, LARGE_STEP_KEYS_MAX + 1));
       return;
     }
-    // Commit without these keys. The script's pub/sub messages (`effects`) are held back until the keys are deleted.
-    this.#deferredMessages = effects.splice(0);
+    // Commit without these keys. The script's pub/sub messages (`afterCommitEffects`) are held back until the keys are
+    // deleted.
+    this.#deferredMessages = afterCommitEffects.splice(0);
     const space = this.#client.keyspace();
     const checkPermissions = () => {
       this.#tooLargeError = undefined;
-      return space.budget.queue.run(eachWithPauses(this.unread, (key) => space.checkAhead('delete', key)));
+      return space.budget.queue.run(eachWithPauses(this.unreadDeletedKeys, (key) => space.checkAhead('delete', key)));
     };
     return this.#tooLargeError ? space.runNonAtomic('eval', this.#tooLargeError, checkPermissions) : checkPermissions();
   }
@@ -126,13 +127,13 @@ export class ScriptDeletes {
    * Takes the deleted keys out of the step. With accurate replies, the script may delete fewer keys than it
    * did with assumed ones, so a smaller set gets one more attempt at being atomic.
    */
-  async #takeKeysOutOfStep(keyNameMemory: ReplyGathering): Promise<void> {
+  async #takeKeysOutOfStep(keyNameMemory: ReplySizeTracker): Promise<void> {
     const [space, keys] = [this.#client.keyspace(), this.#keysAddedToStep];
     this.#keysAddedToStep = [];
     this.#tooLargeKeyCount = this.#hadValueByKey ? 0 : Math.min(keys.length, LARGE_STEP_KEYS_MAX + 1);
     const hadValueByKey = this.#hadValueByKey ?? new Map<string, boolean>();
     this.#hadValueByKey = hadValueByKey;
-    keyNameMemory.count(keys.reduce((sum, key) => sum + KEY_BYTES + key.length, 0));
+    keyNameMemory.addBytes(keys.reduce((sum, key) => sum + KEY_BYTES + key.length, 0));
     const failure = await this.#forEach(keys, (key) =>
       space.get(key, ({ values }) => hadValueByKey.set(key, values.length > 0) && OK),
     );
@@ -145,13 +146,13 @@ export class ScriptDeletes {
    * reads must not wait for memory as other reads do.
    */
   async #countExistingKeys(keys: readonly string[]): Promise<number> {
-    const [space, valueMemory] = [this.#client.keyspace(), new ReplyGathering(this.#client)];
+    const [space, valueMemory] = [this.#client.keyspace(), new ReplySizeTracker(this.#client)];
     let count = 0;
     for (const key of keys) {
       try {
-        count += await space.load(key, valueMemory.count, ({ type }) => Number(type !== undefined));
+        count += await space.readWithinReservation(key, valueMemory.addBytes, ({ type }) => Number(type !== undefined));
       } finally {
-        valueMemory.end();
+        valueMemory.release();
       }
     }
     return count;
@@ -160,7 +161,7 @@ export class ScriptDeletes {
   /** Continues even if the client disconnects, because rerunning the script would not find these keys again. */
   async #deleteKeysAfterCommit(reply: Reply): Promise<Reply> {
     const space = this.#client.keyspace();
-    const failure = await this.#forEach(this.unread, (key) => space.delete(key).then(Number));
+    const failure = await this.#forEach(this.unreadDeletedKeys, (key) => space.delete(key).then(Number));
     for (const effect of this.#deferredMessages) effect();
     if (!failure) return reply;
     return rejection(
@@ -174,6 +175,6 @@ export class ScriptDeletes {
     function* works(): Iterable<CommandWork> {
       for (const key of keys) yield { keys: [], run: () => run(key) };
     }
-    return (await runAll(this.#client, works())).find((reply) => reply instanceof RedisError);
+    return (await runConcurrently(this.#client, works())).find((reply) => reply instanceof RedisError);
   }
 }

@@ -1,9 +1,9 @@
 import type { Client } from '../client.ts';
 import type { WorkingCopies } from '../execution/working-copies.ts';
 import type { Reply } from '../protocol/replies.ts';
-import { binaryOfKey } from '../protocol/values.ts';
-import { checkPattern, globOf } from './glob.ts';
-import { allKeys, scanOptionsOf } from './listings.ts';
+import { keyToBinaryString } from '../protocol/values.ts';
+import { checkPattern, compileGlob } from './glob.ts';
+import { listMatchingKeys, parseScanOptions } from './listings.ts';
 
 /**
  * `KEYS` and `SCAN` in a Lua script. A script changes in-memory copies of its keys (`byKey`), which are committed
@@ -20,17 +20,17 @@ export async function listInScript(
 ): Promise<Reply> {
   const { pattern, type } =
     name === 'scan'
-      ? scanOptionsOf(patternOrCursor, words, 'type')
+      ? parseScanOptions(patternOrCursor, words, 'type')
       : { pattern: checkPattern(patternOrCursor), type: undefined };
-  const glob = globOf(pattern);
+  const glob = compileGlob(pattern);
   const isWanted = (keyType: string | undefined): boolean => keyType !== undefined && (type ?? keyType) === keyType;
-  const list = (): Promise<readonly string[]> => allKeys(client, glob, isWanted);
+  const list = (): Promise<readonly string[]> => listMatchingKeys(client, glob, isWanted);
   // `listings` caches the result, so that the script's next attempt need not list the namespace again.
-  const listedKeys = await (listings ? listings.of(`${type} ${pattern}`, list) : list());
-  const keysOfScript = new Set([...byKey.keys(), ...deletedKeys].map(binaryOfKey));
+  const listedKeys = await (listings ? listings.getOrList(`${type} ${pattern}`, list) : list());
+  const keysOfScript = new Set([...byKey.keys(), ...deletedKeys].map(keyToBinaryString));
   const untouchedKeys = listedKeys.filter((key) => !keysOfScript.has(key));
-  const keysWithCopies = [...byKey].flatMap(([key, copy]) => (isWanted(copy.type) ? binaryOfKey(key) : []));
+  const keysWithCopies = [...byKey].flatMap(([key, copy]) => (isWanted(copy.type) ? keyToBinaryString(key) : []));
   // Each attempt must iterate over the keys in the same order, regardless of which it has already read.
-  const keys = [...untouchedKeys, ...(await client.budget.queue.run(glob.matching(keysWithCopies)))].sort();
+  const keys = [...untouchedKeys, ...(await client.budget.queue.run(glob.filterMatching(keysWithCopies)))].sort();
   return name === 'scan' ? ['0', keys] : keys;
 }

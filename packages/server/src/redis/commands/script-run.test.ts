@@ -47,5 +47,5 @@ it('ends a script that sends too many commands, or gets a reply that is too long
       SADD s ${'x'.repeat(101)}
       EVAL "redis.pcall('smembers', 's')" 0 => -VALUE_TOO_LARGE...
     `,
-    { limits: { argumentsMax: 5, answerBytesMax: 100 } },
+    { limits: { argumentsMax: 5, replyBytesMax: 100 } },
   ));

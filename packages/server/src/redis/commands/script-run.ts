@@ -1,15 +1,15 @@
 // Compiles and runs a Lua script, and executes the commands that it sends. The script runs within an *atomic step*: its
-// commands change in-memory working copies of the keys, which are committed together. `EndOfAttempt` aborts one run of
-// the script, for example so that the step can read a further key and run the script again.
+// commands change in-memory working copies of the keys, which are committed together. `AttemptAborted` aborts one run
+// of the script, for example so that the step can read a further key and run the script again.
 
-import { type Coroutine, stepsOf } from '@meridian/core/base/coroutine';
+import { type Coroutine, toCoroutine } from '@meridian/core/base/coroutine';
 import { OptimisticReadDeclined } from '../../node/service/several-keys.ts';
-import type { Script, ScriptEnd, ScriptHost, ScriptLimit } from '../../ports/scripts.ts';
+import type { Script, ScriptHost, ScriptLimit, ScriptRunResult } from '../../ports/scripts.ts';
 import type { Client } from '../client.ts';
 import type { OnCopies } from '../execution/atomic-batch.ts';
-import { type CommandWork, runOn } from '../execution/work.ts';
-import { EndOfAttempt, type WorkingCopies } from '../execution/working-copies.ts';
-import { binaryOfBytes, ReplyOutput } from '../protocol/output.ts';
+import { type CommandWork, runOnCopies } from '../execution/work.ts';
+import { AttemptAborted, type WorkingCopies } from '../execution/working-copies.ts';
+import { bytesToBinaryString, ReplyOutput } from '../protocol/output.ts';
 import { bytesOfCommand, tooLarge } from '../protocol/parser.ts';
 import {
   encodeList,
@@ -28,7 +28,7 @@ import type { ScriptDeletes } from './script-deletes.ts';
 import { listInScript } from './script-listing.ts';
 
 /** A loaded script. */
-export interface Program {
+export interface LoadedScript {
   readonly sha: string;
   /** The script's key in the node's script cache. */
   readonly name: string;
@@ -62,7 +62,7 @@ const WHOLE_NAMESPACE_COMMANDS: ReadonlySet<string> = new Set(['dbsize', 'flusha
 const OPTIMISTIC_MS_MAX = 250;
 
 /** Compiles a script without running it. The reply is the script's hash, or the compiler's error. */
-export async function compile(client: Client, program: Program): Promise<Reply> {
+export async function compileScript(client: Client, program: LoadedScript): Promise<Reply> {
   const script = { ...program, keys: [], args: [] };
   const reply = await runInLuaEngine(client, script, { isOnlyCompiled: true, seed: 0 }, () => '');
   return reply instanceof RedisError ? reply : program.sha;
@@ -71,25 +71,25 @@ export async function compile(client: Client, program: Program): Promise<Reply> 
 /**
  * Runs a script against the in-memory keys in `copies`. If the script raises an error, that error becomes its reply, and the
  * writes that it made before the error are kept. `deletes` lets it delete keys without reading them first.
- * @throws EndOfAttempt, or a rejection. In both cases, the caller must discard the script's writes.
+ * @throws AttemptAborted, or a rejection. In both cases, the caller must discard the script's writes.
  */
 export function runScript(
   client: Client,
   find: FindCommand,
-  script: Program & Pick<Script, 'keys' | 'args'>,
+  script: LoadedScript & Pick<Script, 'keys' | 'args'>,
   copies: WorkingCopies,
   deletes?: ScriptDeletes,
 ): Promise<Reply> {
-  const { commandBytesMax, argumentsMax, answerBytesMax: replyBytesMax } = client.frontEnd.limits;
+  const { commandBytesMax, argumentsMax, replyBytesMax } = client.frontEnd.limits;
   let [count, bytes] = [0, 0];
   const toErrorReplyOrRethrow = (thrown: unknown): RedisError => {
-    if (thrown instanceof EndOfAttempt) throw thrown;
-    return client.failed(thrown);
+    if (thrown instanceof AttemptAborted) throw thrown;
+    return client.toErrorReply(thrown);
   };
   const execute = (work: CommandWork): ReturnType<OnCopies> => {
     const keys = work.keys as readonly string[];
-    const deletesUnread = deletes && work.deletes && !keys.every((key) => copies.byKey.has(key));
-    return deletesUnread ? deletes.delete(keys, copies) : runOn(work, copies);
+    const deletesUnread = deletes && work.onlyDeletes && !keys.every((key) => copies.byKey.has(key));
+    return deletesUnread ? deletes.delete(keys, copies) : runOnCopies(work, copies);
   };
   function* handleCommand(words: readonly string[], protocol: Protocol): Coroutine<string | Promise<string>> {
     if (++count > argumentsMax)
@@ -106,13 +106,13 @@ export function runScript(
       if (name === 'select') return yield* encodeAsResp(OK, protocol, replyBytesMax);
       const outcome =
         name === 'keys' || name === 'scan'
-          ? listInScript(client, name, args, copies, deletes?.unread)
-          : execute(yield* stepsOf(command.work(args, client)));
+          ? listInScript(client, name, args, copies, deletes?.unreadDeletedKeys)
+          : execute(yield* toCoroutine(command.plan(args, client)));
       if (outcome instanceof Promise)
         return outcome
           .catch(toErrorReplyOrRethrow)
           .then((resolvedReply) => client.budget.queue.run(encodeAsResp(resolvedReply, protocol, replyBytesMax)));
-      reply = yield* stepsOf(outcome);
+      reply = yield* toCoroutine(outcome);
     } catch (thrown) {
       reply = toErrorReplyOrRethrow(thrown);
     }
@@ -147,7 +147,7 @@ function findPermittedCommand(
       'A script can select only the database of its connection. Select the other database before you run the script.',
     );
   // The position of a command's first key is 0 if it has no keys.
-  if (name === 'watch' || (command.keys[0] === 0 && !ALLOWED_KEYLESS_COMMANDS.has(name)))
+  if (name === 'watch' || (command.keyPositions[0] === 0 && !ALLOWED_KEYLESS_COMMANDS.has(name)))
     throw new RedisError('ERR This command is not allowed from script');
   if (isReadOnly && (command.effect === 'write' || name.endsWith('publish')))
     throw new RedisError('ERR Write commands are not allowed from read-only scripts.');
@@ -184,20 +184,20 @@ function* encodeAsResp(reply: Reply, protocol: Protocol, bytesMax: number): Coro
   let resp = '';
   while (output.bytes > 0) {
     const part = output.take();
-    resp += typeof part === 'string' ? part : binaryOfBytes(part);
+    resp += typeof part === 'string' ? part : bytesToBinaryString(part);
   }
   return resp;
 }
 
 async function runInLuaEngine(
   client: Client,
-  { sha, name, source, keys, args }: Program & Pick<Script, 'keys' | 'args'>,
+  { sha, name, source, keys, args }: LoadedScript & Pick<Script, 'keys' | 'args'>,
   { isOnlyCompiled, seed, isOptimistic }: Pick<Script, 'isOnlyCompiled' | 'seed'> & { readonly isOptimistic?: boolean },
   call: ScriptHost['call'],
 ): Promise<Reply> {
   const { frontEnd, protocol, options } = client;
-  const { scriptMsMax, scriptAnswerBytesMax: scriptReplyBytesMax } = frontEnd.limits;
-  const end: ScriptEnd = await frontEnd.lua.run(
+  const { scriptMsMax, scriptReplyBytesMax } = frontEnd.limits;
+  const end: ScriptRunResult = await frontEnd.lua.run(
     { sha, source, keys, args, protocol, seed, replyBytesMax: scriptReplyBytesMax, isOnlyCompiled },
     {
       owner: client,
@@ -209,7 +209,7 @@ async function runInLuaEngine(
   // On an optimistic read, both the time limit and the wait for a thread are shorter. Exceeding either ends only this
   // attempt, and does not fail the script.
   if (isOptimistic && end.kind === 'stopped' && (end.limit === 'time' || end.limit === 'busy'))
-    throw new EndOfAttempt(undefined, { cause: new OptimisticReadDeclined() });
+    throw new AttemptAborted(undefined, { cause: new OptimisticReadDeclined() });
   if (end.kind === 'stopped') throw stoppedScriptError(end.limit, client);
   if (end.kind === 'invalid') {
     frontEnd.scripts.delete(name);
@@ -235,7 +235,7 @@ function stoppedScriptError(limit: ScriptLimit, { frontEnd: { limits } }: Client
     time: `ran longer than ${limits.scriptMsMax} ms`,
     memory: 'took too much memory, for its own values or for its reply',
     stack: 'recursed too deeply',
-    reply: `returned more than ${limits.scriptAnswerBytesMax} bytes`,
+    reply: `returned more than ${limits.scriptReplyBytesMax} bytes`,
   }[limit];
   return new Rejection(`script ${limit}`, `SCRIPT_STOPPED The script ${description}. Nothing was written.`);
 }

@@ -68,7 +68,7 @@ describe.each(['eventual', 'strong'] as const)('a script in a namespace of mode 
   });
 
   it('writes nothing if it meets a limit or a rejection, even one that it tries to catch', async () => {
-    const client = await (await open({ limits: { scriptAnswerBytesMax: 100, argumentsMax: 20 } }))();
+    const client = await (await open({ limits: { scriptReplyBytesMax: 100, argumentsMax: 20 } }))();
     for (const [rest, error] of [
       [`return string.rep('x', 100)`, '-SCRIPT_STOPPED The script returned more'],
       [`redis.pcall('ZADD', 'b', 1, 'c')`, '-UNSUPPORTED .*no sorted sets'],

@@ -5,16 +5,16 @@ import { createHash } from 'node:crypto';
 import { type Coroutine, mapWithPauses } from '@meridian/core/base/coroutine';
 import { orUndefined } from '@meridian/core/base/or-undefined';
 import type { Client } from '../client.ts';
-import { inAtomicBatch, type OnCopies } from '../execution/atomic-batch.ts';
-import { ALONE, type CommandWork, replying } from '../execution/work.ts';
+import { type OnCopies, runAtomicStep } from '../execution/atomic-batch.ts';
+import { type CommandWork, EXCLUSIVE, fixedReplyWork } from '../execution/work.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { tooLarge } from '../protocol/parser.ts';
 import { OK, RedisError, type Reply } from '../protocol/replies.ts';
-import { copyOf, keyOf } from '../protocol/values.ts';
-import { type Command, type Commands, quoted, withoutKey, wrongArity } from './command.ts';
-import { integerOf } from './numbers.ts';
+import { detachedCopy, parseKey } from '../protocol/values.ts';
+import { type Command, type Commands, keylessCommand, quoted, wrongArity } from './command.ts';
+import { parseInt64 } from './numbers.ts';
 import { ScriptDeletes } from './script-deletes.ts';
-import { compile, type FindCommand, type Program, runScript } from './script-run.ts';
+import { compileScript, type FindCommand, type LoadedScript, runScript } from './script-run.ts';
 import { withSubcommands } from './unsupported.ts';
 
 /** The accepted shebang flags. Only `no-writes` has an effect: the others concern states that a node is never in. */
@@ -27,32 +27,32 @@ const FLAGS: ReadonlySet<string> = new Set([
 ]);
 
 /** Builds the scripting commands. `find` looks up the commands that scripts send. */
-export function scripts(find: FindCommand): Commands {
+export function scriptCommands(find: FindCommand): Commands {
   const evalCommand = (shaOf: (client: Client, scriptOrHash: string) => string, effect: Command['effect']): Command =>
-    withoutKey(
+    keylessCommand(
       -3,
       function* ([scriptOrHash = '', count = '', ...words], client) {
         const keys = words.splice(0, parseKeyCount(count, words.length));
         const program = cachedProgram(client, shaOf(client, scriptOrHash));
-        if (!program) return replying(new RedisError('NOSCRIPT No matching script.'));
+        if (!program) return fixedReplyWork(new RedisError('NOSCRIPT No matching script.'));
         if (effect === 'readonly' && program.hasShebang && !program.isReadOnly)
           throw new RedisError('ERR Can not execute a script with write flag using *_ro command.');
         const call = { ...program, isReadOnly: program.isReadOnly || effect === 'readonly', keys, args: words };
         const declaredKeys = (yield* mapWithPauses(keys, keyIfValid)).flat();
         const onCopies: OnCopies = (copies) => runScript(client, find, call, copies);
         const run = (): Promise<Reply> => {
-          if (call.isReadOnly) return inAtomicBatch(client, declaredKeys, onCopies, { isReadOnly: true });
+          if (call.isReadOnly) return runAtomicStep(client, declaredKeys, onCopies, { isReadOnly: true });
           const deletes = new ScriptDeletes(client);
           return deletes.run(declaredKeys, (copies) => runScript(client, find, call, copies, deletes));
         };
-        // A script that names no keys may use any, so it must not overtake the commands before it (`ALONE`).
+        // A script that names no keys may use any, so it must not overtake the commands before it (`EXCLUSIVE`).
         return {
-          keys: declaredKeys.length === 0 ? ALONE : declaredKeys,
+          keys: declaredKeys.length === 0 ? EXCLUSIVE : declaredKeys,
           mayPublish: /publish/i.test(call.source),
           run,
           onCopies,
           hasScript: true,
-          reads: call.isReadOnly ? client.keyspace() : undefined,
+          readOnlyKeyspace: call.isReadOnly ? client.keyspace() : undefined,
         };
       },
       effect,
@@ -65,8 +65,8 @@ export function scripts(find: FindCommand): Commands {
     evalsha_ro: evalCommand(normalizeHash, 'readonly'),
     script: {
       ...SCRIPT,
-      work: (args, client) =>
-        /^load$/i.test(args[0] as string) ? scriptLoadWork(args, client) : SCRIPT.work(args, client),
+      plan: (args, client) =>
+        /^load$/i.test(args[0] as string) ? scriptLoadWork(args, client) : SCRIPT.plan(args, client),
     },
     function: withSubcommands('function', { flush: () => OK, list: () => [] }),
   };
@@ -97,13 +97,13 @@ const SCRIPT: Command = {
 
 function scriptLoadWork(args: readonly string[], client: Client): CommandWork {
   if (args.length !== 2) throw wrongArity('script|load');
-  const program = cachedProgram(client, cacheScript(client, args[1] as string, true)) as Program;
-  const run = (): Promise<Reply> => compile(client, program);
+  const program = cachedProgram(client, cacheScript(client, args[1] as string, true)) as LoadedScript;
+  const run = (): Promise<Reply> => compileScript(client, program);
   return { keys: [], run, onCopies: run };
 }
 
 function parseKeyCount(text: string, wordCount: number): number {
-  const count = Number(integerOf(text));
+  const count = Number(parseInt64(text));
   if (count > wordCount) throw new RedisError("ERR Number of keys can't be greater than number of args");
   if (count < 0) throw new RedisError("ERR Number of keys can't be negative");
   return count;
@@ -111,7 +111,7 @@ function parseKeyCount(text: string, wordCount: number): number {
 
 /** Libraries also pass arguments in `KEYS` that are not keys. Such an argument is rejected only if a command uses it as a key. */
 function keyIfValid(word: string): readonly string[] {
-  return orUndefined(() => [keyOf(word)]) ?? [];
+  return orUndefined(() => [parseKey(word)]) ?? [];
 }
 
 /**
@@ -124,7 +124,7 @@ function permittedKeyspace(client: Client): Keyspace {
   return space;
 }
 
-function cachedProgram(client: Client, sha: string): Program | undefined {
+function cachedProgram(client: Client, sha: string): LoadedScript | undefined {
   const name = `${permittedKeyspace(client).name} ${sha}`;
   const text = client.frontEnd.scripts.get(name);
   return text === undefined ? undefined : { sha, name, ...parseShebang(text) };
@@ -141,7 +141,7 @@ function cacheScript(client: Client, text: string, isScriptLoad = false): string
   // could spread its scripts over many namespaces, and so evict the scripts of other clients.
   const owner = service.client?.name ?? name;
   // `EVAL` scripts have their own owner, so that a flood of them evicts no script loaded with `SCRIPT LOAD`.
-  frontEnd.scripts.set(isScriptLoad ? owner : `${owner} EVAL`, `${name} ${sha}`, copyOf(text));
+  frontEnd.scripts.set(isScriptLoad ? owner : `${owner} EVAL`, `${name} ${sha}`, detachedCopy(text));
   return sha;
 }
 
@@ -149,7 +149,7 @@ function cacheScript(client: Client, text: string, isScriptLoad = false): string
  * Strips a first line such as `#!lua flags=no-writes`. Its line break is kept, so that line numbers in errors stay correct.
  * @throws RedisError
  */
-function parseShebang(text: string): Omit<Program, 'sha' | 'name'> {
+function parseShebang(text: string): Omit<LoadedScript, 'sha' | 'name'> {
   if (!text.startsWith('#!')) return { source: text, hasShebang: false, isReadOnly: false };
   const end = text.indexOf('\n');
   if (end < 0) throw new RedisError('ERR Invalid script shebang');

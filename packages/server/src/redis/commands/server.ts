@@ -3,19 +3,19 @@
 
 import { mapWithPauses } from '@meridian/core/base/coroutine';
 import { checkKeyEventFlags, KEY_EVENT_FLAGS } from '../channels/key-events.ts';
-import { DATABASES } from '../client.ts';
-import { replying } from '../execution/work.ts';
+import { DATABASE_COUNT } from '../client.ts';
+import { fixedReplyWork } from '../execution/work.ts';
 import { OK, type Reply, StatusReply } from '../protocol/replies.ts';
-import { type Command, type Commands, withoutKey, wrongArity } from './command.ts';
-import { checkPattern, globOf } from './glob.ts';
-import { info } from './info.ts';
-import { reject, withSubcommands } from './unsupported.ts';
+import { type Command, type Commands, keylessCommand, wrongArity } from './command.ts';
+import { checkPattern, compileGlob } from './glob.ts';
+import { formatInfoReply } from './info.ts';
+import { rejectUnsupported, withSubcommands } from './unsupported.ts';
 
 /** The Redis settings that clients query, with values that describe Meridian. */
 const CONFIG: Readonly<Record<string, string>> = {
   appendfsync: 'always',
   appendonly: 'yes',
-  databases: String(DATABASES),
+  databases: String(DATABASE_COUNT),
   maxmemory: '0',
   'maxmemory-policy': 'noeviction',
   'notify-keyspace-events': KEY_EVENT_FLAGS,
@@ -42,17 +42,19 @@ export function serverCommands(all: () => ReadonlyMap<string, Command>): Command
     list: () => [...all().keys()],
   });
   return {
-    info: withoutKey(-1, (sections, client) => replying(info(sections, client))),
-    time: withoutKey(1, (_args, client) => {
+    info: keylessCommand(-1, (sections, client) => fixedReplyWork(formatInfoReply(sections, client))),
+    time: keylessCommand(1, (_args, client) => {
       const nowMs = client.keyspace().nowMs();
-      return replying([String(Math.floor(nowMs / 1_000)), String((nowMs % 1_000) * 1_000)]);
+      return fixedReplyWork([String(Math.floor(nowMs / 1_000)), String((nowMs % 1_000) * 1_000)]);
     }),
-    role: withoutKey(1, () => replying(['master', 0, []])),
+    role: keylessCommand(1, () => fixedReplyWork(['master', 0, []])),
     config: withSubcommands('config', {
       *get(patterns) {
         const matchingNames = new Set<string>();
         for (const pattern of patterns) {
-          for (const name of yield* globOf(checkPattern(pattern).toLowerCase()).matching(Object.keys(CONFIG)))
+          for (const name of yield* compileGlob(checkPattern(pattern).toLowerCase()).filterMatching(
+            Object.keys(CONFIG),
+          ))
             matchingNames.add(name);
           yield;
         }
@@ -61,7 +63,7 @@ export function serverCommands(all: () => ReadonlyMap<string, Command>): Command
       set: ([name = '', flags, ...more], client) => {
         if (flags === undefined) throw wrongArity('config|set');
         if (name.toLowerCase() !== 'notify-keyspace-events' || more.length > 0)
-          throw reject(client, 'config', 'only notify-keyspace-events can be set', 'CONFIG SET');
+          throw rejectUnsupported(client, 'config', 'only notify-keyspace-events can be set', 'CONFIG SET');
         checkKeyEventFlags(flags);
         return OK;
       },
@@ -70,11 +72,11 @@ export function serverCommands(all: () => ReadonlyMap<string, Command>): Command
     command: {
       ...command,
       arity: -1,
-      work: (args, client) => (args.length === 0 ? replying(allDescriptions()) : command.work(args, client)),
+      plan: (args, client) => (args.length === 0 ? fixedReplyWork(allDescriptions()) : command.plan(args, client)),
     },
   };
 }
 
-function descriptionOf(name: string, { arity, effect, keys }: Command): Reply {
-  return [name, arity, effect === 'none' ? [] : [new StatusReply(effect)], ...keys, [], [], [], []];
+function descriptionOf(name: string, { arity, effect, keyPositions }: Command): Reply {
+  return [name, arity, effect === 'none' ? [] : [new StatusReply(effect)], ...keyPositions, [], [], [], []];
 }

@@ -1,40 +1,41 @@
 import { type Coroutine, eachWithPauses, mapWithPauses } from '@meridian/core/base/coroutine';
-import type { Draws } from '../execution/seeded-random.ts';
-import { type CommandWork, changing, reading } from '../execution/work.ts';
+import type { Uint32Source } from '../execution/seeded-random.ts';
+import { type CommandWork, readKeyWork, updateKeyWork } from '../execution/work.ts';
 import type { WorkingCopy } from '../execution/working-copy.ts';
 import type { Keyspace } from '../keyspace.ts';
 import type { RespLimits } from '../limits.ts';
 import { RedisError, type Reply, rejection } from '../protocol/replies.ts';
-import { COMBINATIONS } from './combinations.ts';
-import { type Commands, onKey, syntaxError } from './command.ts';
-import { globOf } from './glob.ts';
-import { addFields, readingFields, removeFields, removing } from './hashes.ts';
-import { scanOptionsOf } from './listings.ts';
-import { integerOf } from './numbers.ts';
+import { MULTI_SET_COMMANDS } from './combinations.ts';
+import { type Commands, singleKeyCommand, syntaxError } from './command.ts';
+import { compileGlob } from './glob.ts';
+import { addFields, readFieldsCommand, removeFields, removeFieldsCommand } from './hashes.ts';
+import { parseScanOptions } from './listings.ts';
+import { parseInt64 } from './numbers.ts';
 
 const NOT_POSITIVE = 'value is out of range, must be positive';
 
 /**
  * The Redis set commands. They treat a set as a hash whose fields have no values. A command's number is its arity, as
- * in Redis: -3 means at least three words. `reading` and `changing` run a function on an in-memory `copy` of the key.
+ * in Redis: -3 means at least three words. `readKeyWork` and `updateKeyWork` run a function on an in-memory `copy` of
+ * the key.
  */
-export const SETS: Commands = {
-  sadd: onKey('write', -3, (keyspace, key, members) =>
-    changing(keyspace, key, (copy) => addFields(copy, 'set', members)),
+export const SET_COMMANDS: Commands = {
+  sadd: singleKeyCommand('write', -3, (keyspace, key, members) =>
+    updateKeyWork(keyspace, key, (copy) => addFields(copy, 'set', members)),
   ),
-  srem: removing('set'),
-  spop: onKey('write', -2, (keyspace, key, args) => {
+  srem: removeFieldsCommand('set'),
+  spop: singleKeyCommand('write', -2, (keyspace, key, args) => {
     const count = parseOptionalCount(args, NOT_POSITIVE);
     if (count !== undefined && count < 0) throw new RedisError(`ERR ${NOT_POSITIVE}`);
-    return randomPickWork(changing, keyspace, key, function* (copy, random) {
+    return randomPickWork(updateKeyWork, keyspace, key, function* (copy, random) {
       const poppedMembers = yield* pickDistinct(yield* copy.fields('set').names(), count ?? 1, random);
       yield* removeFields(copy, 'set', poppedMembers);
       return count === undefined ? (poppedMembers[0] ?? null) : yield* toSet(poppedMembers);
     });
   }),
-  srandmember: onKey('readonly', -2, (keyspace, key, args) => {
+  srandmember: singleKeyCommand('readonly', -2, (keyspace, key, args) => {
     const count = parseOptionalCount(args);
-    return randomPickWork(reading, keyspace, key, function* (copy, random) {
+    return randomPickWork(readKeyWork, keyspace, key, function* (copy, random) {
       const members = yield* copy.fields('set').names();
       if (count !== undefined && count < 0)
         return yield* pickWithRepeats(members, -count, keyspace.frontEnd.limits, random);
@@ -42,18 +43,18 @@ export const SETS: Commands = {
       return count === undefined ? (chosen[0] ?? null) : chosen;
     });
   }),
-  smembers: readingFields('set', 2, function* (members) {
+  smembers: readFieldsCommand('set', 2, function* (members) {
     return yield* toSet(yield* members.names());
   }),
-  scard: readingFields('set', 2, (members) => members.size),
-  sismember: readingFields('set', 3, (members, [member]) => Number(members.has(member))),
-  smismember: readingFields('set', -3, (members, candidates) =>
+  scard: readFieldsCommand('set', 2, (members) => members.size),
+  sismember: readFieldsCommand('set', 3, (members, [member]) => Number(members.has(member))),
+  smismember: readFieldsCommand('set', -3, (members, candidates) =>
     mapWithPauses(candidates, (member) => Number(members.has(member))),
   ),
-  sscan: readingFields('set', -3, function* (members, [cursor, ...words]) {
-    return ['0', yield* globOf(scanOptionsOf(cursor, words).pattern).matching(yield* members.names())];
+  sscan: readFieldsCommand('set', -3, function* (members, [cursor, ...words]) {
+    return ['0', yield* compileGlob(parseScanOptions(cursor, words).pattern).filterMatching(yield* members.names())];
   }),
-  ...COMBINATIONS,
+  ...MULTI_SET_COMMANDS,
 };
 
 /**
@@ -61,24 +62,24 @@ export const SETS: Commands = {
  * `copies.random`, which yields the same numbers in each attempt.
  */
 function randomPickWork(
-  workOf: typeof reading,
+  workOf: typeof readKeyWork,
   keyspace: Keyspace,
   key: string,
-  onCopy: (copy: WorkingCopy, random: Draws) => Coroutine<Reply>,
+  onCopy: (copy: WorkingCopy, random: Uint32Source) => Coroutine<Reply>,
 ): CommandWork {
   return {
     ...workOf(keyspace, key, (copy) => onCopy(copy, keyspace.frontEnd.random)),
-    onCopies: (copies) => onCopy(copies.of(key), copies.random),
+    onCopies: (copies) => onCopy(copies.forKey(key), copies.random),
   };
 }
 
 function parseOptionalCount([count, ...more]: readonly string[], ifInvalid?: string): number | undefined {
   if (more.length > 0) throw syntaxError();
-  return count === undefined ? undefined : Number(integerOf(count, ifInvalid));
+  return count === undefined ? undefined : Number(parseInt64(count, ifInvalid));
 }
 
 /** Picks up to `count` distinct members at random. */
-function pickDistinct(members: readonly string[], count: number, random: Draws): Coroutine<readonly string[]> {
+function pickDistinct(members: readonly string[], count: number, random: Uint32Source): Coroutine<readonly string[]> {
   const remaining = [...members];
   return mapWithPauses(members.slice(0, count), () => {
     const at = random.uint32() % remaining.length;
@@ -97,7 +98,7 @@ function pickWithRepeats(
   members: readonly string[],
   count: number,
   limits: RespLimits,
-  random: Draws,
+  random: Uint32Source,
 ): Coroutine<readonly string[]> {
   if (count > limits.listedKeysMax)
     throw rejection(

@@ -5,47 +5,70 @@
 import { mapWithPauses } from '@meridian/core/base/coroutine';
 import type { KeyReadResult, PutValue, UpdateMutation } from '../../node/service/key-values.ts';
 import type { Client } from '../client.ts';
-import { type CommandWork, changing, changingAll, type PlainCommand, reading, together } from '../execution/work.ts';
+import {
+  atomicUpdateWork,
+  type CommandWork,
+  multiKeyWork,
+  type PlainCommand,
+  readKeyWork,
+  updateKeyWork,
+} from '../execution/work.ts';
 import type { WorkingCopies } from '../execution/working-copies.ts';
 import type { WorkingCopy } from '../execution/working-copy.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { LARGE_BYTES } from '../limits.ts';
 import { tooLarge } from '../protocol/parser.ts';
 import { type CommandReply, OK, RedisError, type Reply, type SingleReply } from '../protocol/replies.ts';
-import { keyOf, replyOf, storedForm, typeOf, wrongType } from '../protocol/values.ts';
-import { type Command, type Commands, type KeyWork, onKey, onKeys, pairsOf, syntaxError } from './command.ts';
-import { EXPIRY_UNITS, type Expiry, type ExpiryUnit, endOf, expiryOf, integerOf } from './numbers.ts';
+import { bytesToReply, parseKey, redisTypeOf, toStoredValue, wrongType } from '../protocol/values.ts';
+import {
+  type Command,
+  type Commands,
+  type KeyCommandPlanner,
+  multiKeyCommand,
+  singleKeyCommand,
+  splitNamesAndValues,
+  syntaxError,
+} from './command.ts';
+import { absoluteExpiryMs, EXPIRY_UNITS, type Expiry, type ExpiryUnit, parseExpiry, parseInt64 } from './numbers.ts';
 
-export const STRINGS: Commands = {
-  get: onKey('readonly', 2, (keyspace, key) => new GetWork(keyspace, key, true)),
-  set: onKey('write', -3, (keyspace, key, args) => new SetWork(keyspace, key, args[0], parseSetOptions(args))),
-  setex: onKey(
+export const STRING_COMMANDS: Commands = {
+  get: singleKeyCommand('readonly', 2, (keyspace, key) => new GetWork(keyspace, key, true)),
+  set: singleKeyCommand(
+    'write',
+    -3,
+    (keyspace, key, args) => new SetWork(keyspace, key, args[0], parseSetOptions(args)),
+  ),
+  setex: singleKeyCommand(
     'write',
     4,
-    (keyspace, key, [time, value]) => new SetWork(keyspace, key, value, { expiry: expiryOf('setex', 'ex', time) }),
+    (keyspace, key, [time, value]) => new SetWork(keyspace, key, value, { expiry: parseExpiry('setex', 'ex', time) }),
   ),
-  psetex: onKey(
+  psetex: singleKeyCommand(
     'write',
     4,
-    (keyspace, key, [time, value]) => new SetWork(keyspace, key, value, { expiry: expiryOf('psetex', 'px', time) }),
+    (keyspace, key, [time, value]) => new SetWork(keyspace, key, value, { expiry: parseExpiry('psetex', 'px', time) }),
   ),
-  setnx: onKey(
+  setnx: singleKeyCommand(
     'write',
     3,
     (keyspace, key, [value]) => new SetWork(keyspace, key, value, { only: 'nx', returnsCount: true }),
   ),
-  getset: onKey('write', 3, (keyspace, key, [value]) => new SetWork(keyspace, key, value, { returnsOld: true })),
-  getdel: onKey('write', 2, (keyspace, key) =>
-    changing(keyspace, key, (copy) => {
+  getset: singleKeyCommand(
+    'write',
+    3,
+    (keyspace, key, [value]) => new SetWork(keyspace, key, value, { returnsOld: true }),
+  ),
+  getdel: singleKeyCommand('write', 2, (keyspace, key) =>
+    updateKeyWork(keyspace, key, (copy) => {
       const text = copy.text();
       copy.delete();
       return text;
     }),
   ),
-  getex: onKey('write', -2, getAndExpire),
-  mget: onKeys('readonly', (keys, client) => {
+  getex: singleKeyCommand('write', -2, getAndExpire),
+  mget: multiKeyCommand('readonly', (keys, client) => {
     const keyspace = client.keyspace();
-    return together(client, {
+    return multiKeyWork(client, {
       verb: 'read',
       keys,
       workOf: (key) => new GetWork(keyspace, key, false),
@@ -54,28 +77,28 @@ export const STRINGS: Commands = {
   }),
   mset: keyValuePairsCommand('mset', (keys, texts, client) => {
     const keyspace = client.keyspace();
-    return together(client, {
+    return multiKeyWork(client, {
       verb: 'write',
       keys,
       workOf: (key, at) => new SetWork(keyspace, key, texts[at] as string, NO_OPTIONS),
       combine: () => OK,
-      atOnce: () => setAll(keyspace, keys, texts),
+      runAtomically: () => setAll(keyspace, keys, texts),
     });
   }),
   msetnx: keyValuePairsCommand('msetnx', (keys, texts, client) =>
-    changingAll(client, keys, (copies) => {
-      if (keys.some((key) => copies.of(key).type)) return 0;
-      for (const [at, key] of keys.entries()) copies.of(key).setText(texts[at] as string);
+    atomicUpdateWork(client, keys, (copies) => {
+      if (keys.some((key) => copies.forKey(key).type)) return 0;
+      for (const [at, key] of keys.entries()) copies.forKey(key).setText(texts[at] as string);
       return 1;
     }),
   ),
-  append: onKey('write', 3, (keyspace, key, [suffix]) =>
-    changing(keyspace, key, (copy) => replaceText(copy, (copy.text() ?? '') + suffix)),
+  append: singleKeyCommand('write', 3, (keyspace, key, [suffix]) =>
+    updateKeyWork(keyspace, key, (copy) => replaceText(copy, (copy.text() ?? '') + suffix)),
   ),
-  strlen: onKey('readonly', 2, (keyspace, key) => reading(keyspace, key, (copy) => copy.length)),
-  getrange: onKey('readonly', 4, getRange),
-  substr: onKey('readonly', 4, getRange),
-  setrange: onKey('write', 4, setRange),
+  strlen: singleKeyCommand('readonly', 2, (keyspace, key) => readKeyWork(keyspace, key, (copy) => copy.length)),
+  getrange: singleKeyCommand('readonly', 4, getRange),
+  substr: singleKeyCommand('readonly', 4, getRange),
+  setrange: singleKeyCommand('write', 4, setRange),
 };
 
 /** A command whose arguments alternate between keys and their values. */
@@ -85,11 +108,11 @@ function keyValuePairsCommand(
 ): Command {
   return {
     arity: -3,
-    keys: [1, -1, 2],
+    keyPositions: [1, -1, 2],
     effect: 'write',
-    *work(args, client) {
-      const [names, texts] = pairsOf(name, args);
-      const keys = yield* mapWithPauses(names, keyOf);
+    *plan(args, client) {
+      const [names, texts] = splitNamesAndValues(name, args);
+      const keys = yield* mapWithPauses(names, parseKey);
       for (const text of texts) checkLength(client.keyspace(), text);
       return workOf(keys, texts, client);
     },
@@ -101,7 +124,7 @@ async function setAll(keyspace: Keyspace, keys: readonly string[], texts: readon
   await keyspace.budget.withMemory((reserve) => {
     reserve(texts.reduce((sum, text) => sum + text.length, 0));
     return keyspace.writeAll(
-      [...lastTexts].map(([key, text]) => ({ key, action: { kind: 'put', value: storedForm(text) } })),
+      [...lastTexts].map(([key, text]) => ({ key, action: { kind: 'put', value: toStoredValue(text) } })),
     );
   });
   return OK;
@@ -113,23 +136,23 @@ async function setAll(keyspace: Keyspace, keys: readonly string[], texts: readon
  */
 class GetWork implements CommandWork, PlainCommand {
   readonly keys: readonly [string];
-  readonly reads: Keyspace;
+  readonly readOnlyKeyspace: Keyspace;
   /** A *plain* command maps to a single node operation (`action`), and so needs no working copy. */
   readonly plain: PlainCommand = this;
   readonly #rejectsOtherTypes: boolean;
 
   constructor(keyspace: Keyspace, key: string, rejectsOtherTypes: boolean) {
     this.keys = [key];
-    this.reads = keyspace;
+    this.readOnlyKeyspace = keyspace;
     this.#rejectsOtherTypes = rejectsOtherTypes;
   }
 
   run(): CommandReply {
-    return this.reads.get(this.keys[0], (result) => this.replyTo(result));
+    return this.readOnlyKeyspace.get(this.keys[0], (result) => this.replyTo(result));
   }
 
   onCopies(copies: WorkingCopies): Reply {
-    const copy = copies.of(this.keys[0]);
+    const copy = copies.forKey(this.keys[0]);
     return this.#rejectsOtherTypes || copy.type === 'string' ? copy.text() : null;
   }
 
@@ -140,8 +163,8 @@ class GetWork implements CommandWork, PlainCommand {
   replyTo({ values }: KeyReadResult): SingleReply {
     // Of a key's concurrent values, Redis clients see only the first.
     const winner = values[0];
-    this.reads.frontEnd.statistics.countRead(winner !== undefined);
-    if (winner && typeOf(winner) === 'string') return replyOf(winner.body);
+    this.readOnlyKeyspace.frontEnd.statistics.countRead(winner !== undefined);
+    if (winner && redisTypeOf(winner) === 'string') return bytesToReply(winner.body);
     if (winner && this.#rejectsOtherTypes) throw wrongType();
     return null;
   }
@@ -171,7 +194,7 @@ function parseSetOptions(words: readonly string[]): SetOptions {
     else if (word === 'get') options.returnsOld = true;
     else ttl = parseTtlOption(ttl, word, word === 'keepttl' ? null : words[++at]);
   }
-  if (ttl?.unit) options.expiry = expiryOf('set', ttl.unit, ttl.time);
+  if (ttl?.unit) options.expiry = parseExpiry('set', ttl.unit, ttl.time);
   else if (ttl) options.keepsTtl = true;
   return options;
 }
@@ -229,7 +252,7 @@ class SetWork implements CommandWork, PlainCommand {
   }
 
   onCopies(copies: WorkingCopies): Reply {
-    return this.#applyToCopy(copies.of(this.keys[0]));
+    return this.#applyToCopy(copies.forKey(this.keys[0]));
   }
 
   action(): UpdateMutation {
@@ -253,7 +276,7 @@ class SetWork implements CommandWork, PlainCommand {
     if (!isSet) return reply;
     if (!keepsTtl) copy.delete();
     copy.setText(this.#text);
-    if (expiry) copy.expire(endOf(expiry, copy.nowMs), expiry.isAbsolute);
+    if (expiry) copy.expire(absoluteExpiryMs(expiry, copy.nowMs), expiry.isAbsolute);
     return reply;
   }
 
@@ -264,7 +287,7 @@ class SetWork implements CommandWork, PlainCommand {
   }
 
   #value(): PutValue {
-    const { body, contentType } = storedForm(this.#text);
+    const { body, contentType } = toStoredValue(this.#text);
     const { expiry } = this.#options;
     return expiry?.isAbsolute
       ? { body, contentType, expiresAtMs: expiry.ms }
@@ -277,17 +300,17 @@ class SetWork implements CommandWork, PlainCommand {
   }
 }
 
-function getAndExpire(...[keyspace, key, options]: Parameters<KeyWork>): CommandWork {
+function getAndExpire(...[keyspace, key, options]: Parameters<KeyCommandPlanner>): CommandWork {
   let ttl: TtlOption | undefined;
   for (let at = 0; at < options.length; at++) {
     const word = (options[at] as string).toLowerCase();
     ttl = parseTtlOption(ttl, word, word === 'persist' ? null : options[++at]);
   }
   if (!ttl) return new GetWork(keyspace, key, true);
-  const expiry = ttl.unit && expiryOf('getex', ttl.unit, ttl.time);
-  return changing(keyspace, key, (copy) => {
+  const expiry = ttl.unit && parseExpiry('getex', ttl.unit, ttl.time);
+  return updateKeyWork(keyspace, key, (copy) => {
     const text = copy.text();
-    copy.expire(expiry ? endOf(expiry, copy.nowMs) : null, expiry?.isAbsolute);
+    copy.expire(expiry ? absoluteExpiryMs(expiry, copy.nowMs) : null, expiry?.isAbsolute);
     return text;
   });
 }
@@ -299,19 +322,19 @@ function replaceText(copy: WorkingCopy, text: string): number {
 }
 
 /** Both ends are inclusive, and negative offsets count from the end. */
-function getRange(...[keyspace, key, [start, end]]: Parameters<KeyWork>): CommandWork {
-  const [first, last] = [Number(integerOf(start)), Number(integerOf(end))];
-  return reading(keyspace, key, (copy) => {
+function getRange(...[keyspace, key, [start, end]]: Parameters<KeyCommandPlanner>): CommandWork {
+  const [first, last] = [Number(parseInt64(start)), Number(parseInt64(end))];
+  return readKeyWork(keyspace, key, (copy) => {
     const { length } = copy;
     const positionOf = (at: number): number => (at < 0 ? Math.max(0, length + at) : at);
     return first < 0 && last < first ? '' : copy.range(positionOf(first), positionOf(last) + 1);
   });
 }
 
-function setRange(...[keyspace, key, [offset, part]]: Parameters<KeyWork>): CommandWork {
-  const at = Number(integerOf(offset));
+function setRange(...[keyspace, key, [offset, part]]: Parameters<KeyCommandPlanner>): CommandWork {
+  const at = Number(parseInt64(offset));
   if (at < 0) throw new RedisError('ERR offset is out of range');
-  return changing(keyspace, key, (copy) => {
+  return updateKeyWork(keyspace, key, (copy) => {
     const text = copy.text() ?? '';
     if (part === '') return text.length;
     copy.ensureRoomFor(at + part.length);

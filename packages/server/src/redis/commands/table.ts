@@ -2,38 +2,40 @@
 
 import { KeyMap } from '@meridian/core/base/key-map';
 import type { Client } from '../client.ts';
-import { CHANNELS } from './channels.ts';
+import { PUBSUB_COMMANDS } from './channels.ts';
 import { type Command, type Commands, wrongArity } from './command.ts';
-import { CONNECTION } from './connection.ts';
-import { COUNTERS } from './counters.ts';
-import { HASHES } from './hashes.ts';
-import { KEYS } from './keys.ts';
-import { LISTINGS } from './listings.ts';
-import { scripts } from './scripts.ts';
+import { CONNECTION_COMMANDS } from './connection.ts';
+import { COUNTER_COMMANDS } from './counters.ts';
+import { HASH_COMMANDS } from './hashes.ts';
+import { KEY_COMMANDS } from './keys.ts';
+import { LISTING_COMMANDS } from './listings.ts';
+import { scriptCommands } from './scripts.ts';
 import { serverCommands } from './server.ts';
-import { SETS } from './sets.ts';
-import { STRINGS } from './strings.ts';
-import { transactions } from './transactions.ts';
-import { TTLS } from './ttls.ts';
-import { checkSubcommand, NO_MODULES, reject, whyUnsupported } from './unsupported.ts';
+import { SET_COMMANDS } from './sets.ts';
+import { STRING_COMMANDS } from './strings.ts';
+import { transactionCommands } from './transactions.ts';
+import { TTL_COMMANDS } from './ttls.ts';
+import { checkSubcommand, NO_MODULES, rejectUnsupported, whyUnsupported } from './unsupported.ts';
 
 /** All commands, by group. `COMMAND`, `meridian redis-check` and the test of docs/guide/redis.md also read this table. */
-export const GROUPS: Readonly<Record<string, Commands>> = {
-  strings: STRINGS,
-  counters: COUNTERS,
-  TTLs: TTLS,
-  keys: { ...KEYS, ...LISTINGS },
-  hashes: HASHES,
-  sets: SETS,
-  transactions: transactions((client, command) => commandOf(client, command)[1].work(command.slice(1), client)),
-  scripts: scripts(commandOf),
-  channels: CHANNELS,
-  connection: CONNECTION,
+export const COMMAND_GROUPS: Readonly<Record<string, Commands>> = {
+  strings: STRING_COMMANDS,
+  counters: COUNTER_COMMANDS,
+  TTLs: TTL_COMMANDS,
+  keys: { ...KEY_COMMANDS, ...LISTING_COMMANDS },
+  hashes: HASH_COMMANDS,
+  sets: SET_COMMANDS,
+  transactions: transactionCommands((client, command) =>
+    resolveCommand(client, command)[1].plan(command.slice(1), client),
+  ),
+  scripts: scriptCommands(resolveCommand),
+  channels: PUBSUB_COMMANDS,
+  connection: CONNECTION_COMMANDS,
   server: serverCommands(() => COMMANDS),
 };
 
 export const COMMANDS: ReadonlyMap<string, Command> = new Map(
-  Object.values(GROUPS).flatMap((group) => Object.entries(group)),
+  Object.values(COMMAND_GROUPS).flatMap((group) => Object.entries(group)),
 );
 
 /** The commands by their lower-case and upper-case names, the two spellings that clients use. */
@@ -48,7 +50,7 @@ const NAME_LENGTH_MAX = 64;
  * Looks up a command and its lower-case name, and checks that the client is logged in and has sent enough arguments.
  * @throws RedisError, MeridianError
  */
-export function commandOf(client: Client, words: readonly string[]): readonly [name: string, command: Command] {
+export function resolveCommand(client: Client, words: readonly string[]): readonly [name: string, command: Command] {
   const sentName = (words[0] as string).slice(0, NAME_LENGTH_MAX);
   const entryBySpelling = COMMANDS_BY_SPELLING.get(sentName);
   const name = entryBySpelling?.[0] ?? sentName.toLowerCase();
@@ -58,7 +60,7 @@ export function commandOf(client: Client, words: readonly string[]): readonly [n
   if (!command) {
     const reason = whyUnsupported(name);
     const metricLabel = reason === NO_MODULES ? 'module' : name;
-    throw reject(client, reason ? metricLabel : 'other', reason ?? 'Meridian does not know it', sentName);
+    throw rejectUnsupported(client, reason ? metricLabel : 'other', reason ?? 'Meridian does not know it', sentName);
   }
   // A negative arity is a minimum: -3 means at least three words.
   if (command.arity < 0 ? words.length < -command.arity : words.length !== command.arity) throw wrongArity(name);

@@ -1,24 +1,24 @@
 // The Redis transaction commands (`MULTI`, `EXEC`, `DISCARD`, `WATCH`, `UNWATCH`), and the queueing of commands in a transaction.
-// A command's *work* is its keys and the function that runs it. Work wrapped in `alone` runs while no other command of
-// its connection does. A command's `keys` are the positions of its keys, as in Redis: a `first` of 0 means no keys.
+// A command's *work* is its keys and the function that runs it. Work wrapped in `exclusiveWork` runs while no other
+// command of its connection does. A command's `keyPositions` are as in Redis: a `first` of 0 means no keys.
 
-import { type Coroutine, stepsOf } from '@meridian/core/base/coroutine';
+import { type Coroutine, toCoroutine } from '@meridian/core/base/coroutine';
 import type { Verb } from '@meridian/core/cluster/access/grants';
 import { TRANSACTION_KEYS_MAX } from '@meridian/core/consensus/transactions/transaction';
 import { STEP_KEYS_MAX } from '../../node/service/several-keys.ts';
-import type { Client, MultiTransaction, Watched } from '../client.ts';
-import { alone, type CommandWork, replying, runAll } from '../execution/work.ts';
+import type { Client, MultiTransaction, WatchState } from '../client.ts';
+import { type CommandWork, exclusiveWork, fixedReplyWork, runConcurrently } from '../execution/work.ts';
 import { versionOf } from '../execution/working-copies.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { LARGE_BYTES } from '../limits.ts';
 import { bytesOfCommand, tooLarge } from '../protocol/parser.ts';
 import { OK, RedisError, type Reply, rejection, StatusReply, unsupported } from '../protocol/replies.ts';
-import { copyOf, keyOf, utf8TextOf } from '../protocol/values.ts';
-import { type Command, type Commands, onKeys, quoted, withoutKey } from './command.ts';
-import { executing } from './exec.ts';
+import { decodeUtf8Binary, detachedCopy, parseKey } from '../protocol/values.ts';
+import { type Command, type Commands, keylessCommand, multiKeyCommand, quoted } from './command.ts';
+import { planExec } from './exec.ts';
 
 const QUEUED = new StatusReply('QUEUED');
-const REPLY_QUEUED = replying(QUEUED);
+const REPLY_QUEUED = fixedReplyWork(QUEUED);
 /** Commands that run immediately inside `MULTI`, without waiting for `EXEC`. */
 const RUN_IMMEDIATELY: ReadonlySet<string> = new Set(['exec', 'discard', 'multi', 'watch', 'quit', 'reset']);
 /** These commands would change the namespace, the protocol or the kind of replies in the middle of a transaction. */
@@ -37,55 +37,55 @@ const SLICED_LENGTH_MIN = 13;
 /** The approximate memory used by one command's work. */
 const WORK_BYTES = 512;
 
-const WATCH = onKeys('none', (keys, client) => {
-  const [space, watched] = [client.keyspace(), client.watched as Watched];
-  return alone(() => watch(client, space, watched, keys));
+const WATCH = multiKeyCommand('none', (keys, client) => {
+  const [space, watched] = [client.keyspace(), client.watched as WatchState];
+  return exclusiveWork(() => watch(client, space, watched, keys));
 });
 
 /** `workOf` plans a command that was queued. */
-export function transactions(
+export function transactionCommands(
   workOf: (client: Client, command: readonly string[]) => CommandWork | Coroutine<CommandWork>,
 ): Commands {
   return {
-    multi: withoutKey(1, (_args, client) => {
-      if (client.transaction) return replying(new RedisError('ERR MULTI calls can not be nested'));
+    multi: keylessCommand(1, (_args, client) => {
+      if (client.transaction) return fixedReplyWork(new RedisError('ERR MULTI calls can not be nested'));
       client.transaction = { commands: [], bytes: 0, keys: new Set(), isAborted: false, mayWrite: false };
-      return replying(OK);
+      return fixedReplyWork(OK);
     }),
-    exec: withoutKey(1, function* (_args, client) {
+    exec: keylessCommand(1, function* (_args, client) {
       const { watched } = client;
       const { commands, bytes, mayWrite, isAborted } = endTransaction(client, 'EXEC');
       if (isAborted) throw new RedisError('EXECABORT Transaction discarded because of previous errors.');
       const planned: CommandWork[] = [];
       for (const command of commands) {
         try {
-          planned.push(yield* stepsOf(workOf(client, command)));
+          planned.push(yield* toCoroutine(workOf(client, command)));
         } catch (thrown) {
-          planned.push(replying(client.failed(thrown)));
+          planned.push(fixedReplyWork(client.toErrorReply(thrown)));
         }
         yield;
       }
-      const work = yield* executing(client, { works: planned, watched, mayWrite });
+      const work = yield* planExec(client, { works: planned, watched, mayWrite });
       return { ...work, bytes: bytes + WORK_BYTES * planned.length };
     }),
-    discard: withoutKey(1, (_args, client) => {
+    discard: keylessCommand(1, (_args, client) => {
       endTransaction(client, 'DISCARD');
-      return replying(OK);
+      return fixedReplyWork(OK);
     }),
     watch: {
       ...WATCH,
-      work: (args, client) => {
-        if (client.transaction) return replying(new RedisError('ERR WATCH inside MULTI is not allowed'));
+      plan: (args, client) => {
+        if (client.transaction) return fixedReplyWork(new RedisError('ERR WATCH inside MULTI is not allowed'));
         // Count the `WATCH` as unconfirmed before an invalid key or a rate limit can reject it. `EXEC` then fails,
         // instead of running as if the keys were not watched.
-        client.watched ??= { namespace: client.keyspace().name, versions: new Map(), unconfirmed: 0 };
-        client.watched.unconfirmed += 1;
-        return WATCH.work(args, client);
+        client.watched ??= { namespace: client.keyspace().name, versions: new Map(), unconfirmedWatchCount: 0 };
+        client.watched.unconfirmedWatchCount += 1;
+        return WATCH.plan(args, client);
       },
     },
-    unwatch: withoutKey(1, (_args, client) => {
+    unwatch: keylessCommand(1, (_args, client) => {
       client.watched = undefined;
-      return replying(OK);
+      return fixedReplyWork(OK);
     }),
   };
 }
@@ -94,7 +94,7 @@ export function transactions(
  * Adds a command to the transaction. Returns `undefined` for a command that runs immediately.
  * @throws RedisError
  */
-export function queued(
+export function queueInTransaction(
   client: Client,
   transaction: MultiTransaction,
   [name, definition]: readonly [string, Command],
@@ -120,7 +120,7 @@ export function queued(
   transaction.commands.push(words);
   transaction.mayWrite ||= definition.effect === 'write';
   return exceedsKeyLimit(transaction, definition, words)
-    ? alone(() => rejectIfStrong(client, transaction))
+    ? exclusiveWork(() => rejectIfStrong(client, transaction))
     : REPLY_QUEUED;
 }
 
@@ -128,10 +128,10 @@ export function queued(
  * Validates keys at queue time. Redis accepts any key, so clients do not expect this error among the replies of
  * `EXEC`. Only a bounded number of keys is checked, because more would delay other clients.
  */
-function checkKeys({ keys: [first, last, step] }: Command, words: readonly string[]): void {
+function checkKeys({ keyPositions: [first, last, step] }: Command, words: readonly string[]): void {
   if (first === 0) return;
   const end = Math.min(last < 0 ? words.length : last + 1, first + step * TRANSACTION_KEYS_MAX);
-  for (let at = first; at < end; at += step) keyOf(words[at] as string);
+  for (let at = first; at < end; at += step) parseKey(words[at] as string);
 }
 
 /**
@@ -144,15 +144,15 @@ function checkFirstKeyPermission(
   [name, definition]: readonly [string, Command],
   words: readonly string[],
 ): void {
-  if (definition.keys[0] === 0 || definition.effect === 'none') return;
-  const key = utf8TextOf(words[definition.keys[0]] as string);
+  if (definition.keyPositions[0] === 0 || definition.effect === 'none') return;
+  const key = decodeUtf8Binary(words[definition.keyPositions[0]] as string);
   const verb = FIRST_KEY_PERMISSIONS.get(name) ?? (definition.effect === 'write' ? 'write' : 'read');
   if (key !== undefined) client.keyspace().checkAhead(verb, key);
 }
 
 /** Records a command's keys, and returns whether the transaction has just exceeded the key limit of a strong namespace. */
 function exceedsKeyLimit({ keys }: MultiTransaction, definition: Command, words: readonly string[]): boolean {
-  const [first, last, step] = definition.keys;
+  const [first, last, step] = definition.keyPositions;
   if (first === 0 || keys.size > TRANSACTION_KEYS_MAX) return false;
   const end = last < 0 ? words.length : last + 1;
   for (let at = first; at < end && keys.size <= TRANSACTION_KEYS_MAX; at += step) keys.add(words[at] as string);
@@ -182,11 +182,11 @@ async function rejectIfStrong(client: Client, transaction: MultiTransaction): Pr
  * of that in memory, uncounted. V8 copies the shortest slices itself, and large arguments are not copied.
  */
 function copyIfSliced(word: string): string {
-  return word.length < SLICED_LENGTH_MIN || word.length >= LARGE_BYTES ? word : copyOf(word);
+  return word.length < SLICED_LENGTH_MIN || word.length >= LARGE_BYTES ? word : detachedCopy(word);
 }
 
 /** A rejected command aborts its transaction. A rejected `EXEC` still ends the transaction, because the client considers it ended. */
-export function onRejected(client: Client, name: string): void {
+export function abortTransactionIfOpen(client: Client, name: string): void {
   if (!client.transaction) return;
   client.transaction.isAborted = true;
   if (/^(?:exec|discard)$/i.test(name)) endTransaction(client, name);
@@ -200,7 +200,7 @@ function endTransaction(client: Client, commandName: string): MultiTransaction {
   return transaction;
 }
 
-async function watch(client: Client, space: Keyspace, watched: Watched, keys: readonly string[]): Promise<Reply> {
+async function watch(client: Client, space: Keyspace, watched: WatchState, keys: readonly string[]): Promise<Reply> {
   const { versions } = watched;
   if (watched.namespace !== space.name)
     throw unsupported(
@@ -217,7 +217,9 @@ async function watch(client: Client, space: Keyspace, watched: Watched, keys: re
     keys: [key],
     run: () => space.get(key, (found) => versions.set(key, versionOf(found)) && OK),
   });
-  const failure = (await runAll(client, newKeys.map(recordVersionWork))).find((reply) => reply instanceof RedisError);
-  if (!failure) watched.unconfirmed -= 1;
+  const failure = (await runConcurrently(client, newKeys.map(recordVersionWork))).find(
+    (reply) => reply instanceof RedisError,
+  );
+  if (!failure) watched.unconfirmedWatchCount -= 1;
   return failure ?? OK;
 }

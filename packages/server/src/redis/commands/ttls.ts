@@ -2,20 +2,20 @@
 // which has no `type` if the key does not exist. A *touch* is a write that sets only the TTL. A command's number is its
 // arity, as in Redis: -3 means at least three words.
 
-import { changing, reading } from '../execution/work.ts';
-import { touchUntil, type WorkingCopy } from '../execution/working-copy.ts';
+import { readKeyWork, updateKeyWork } from '../execution/work.ts';
+import { expiryEdit, type WorkingCopy } from '../execution/working-copy.ts';
 import { RedisError, type Reply } from '../protocol/replies.ts';
-import { type Command, type Commands, onKey } from './command.ts';
-import { type ExpiryUnit, endOf, expiryOf } from './numbers.ts';
+import { type Command, type Commands, singleKeyCommand } from './command.ts';
+import { absoluteExpiryMs, type ExpiryUnit, parseExpiry } from './numbers.ts';
 
 /** These change only the TTL, so they never restore an old value that another region has replaced meanwhile. */
-export const TTLS: Commands = {
+export const TTL_COMMANDS: Commands = {
   expire: expireCommand('expire', 'ex'),
   pexpire: expireCommand('pexpire', 'px'),
   expireat: expireCommand('expireat', 'exat'),
   pexpireat: expireCommand('pexpireat', 'pxat'),
-  persist: onKey('write', 2, (keyspace, key) =>
-    changing(keyspace, key, (copy) => {
+  persist: singleKeyCommand('write', 2, (keyspace, key) =>
+    updateKeyWork(keyspace, key, (copy) => {
       const wouldExpire = copy.expiresAtMs !== null;
       copy.expire(null);
       return Number(wouldExpire);
@@ -28,7 +28,9 @@ export const TTLS: Commands = {
 };
 
 function readTtlCommand(unitMs: number, isAbsolute: boolean): Command {
-  return onKey('readonly', 2, (keyspace, key) => reading(keyspace, key, (copy) => ttlReply(copy, unitMs, isAbsolute)));
+  return singleKeyCommand('readonly', 2, (keyspace, key) =>
+    readKeyWork(keyspace, key, (copy) => ttlReply(copy, unitMs, isAbsolute)),
+  );
 }
 
 /** -2 if there is no value, and -1 if it never expires. */
@@ -46,11 +48,11 @@ const CONDITIONS: ReadonlyMap<string, (currentExpiryMs: number, newExpiryMs: num
 ]);
 
 function expireCommand(name: string, unit: ExpiryUnit): Command {
-  return onKey('write', -3, (keyspace, key, [time, ...options]) => {
+  return singleKeyCommand('write', -3, (keyspace, key, [time, ...options]) => {
     const conditions = parseConditions(options);
-    const expiry = expiryOf(name, unit, time, true);
+    const expiry = parseExpiry(name, unit, time, true);
     const onCopy = (copy: WorkingCopy): Reply => {
-      const atMs = endOf(expiry, copy.nowMs);
+      const atMs = absoluteExpiryMs(expiry, copy.nowMs);
       if (
         !copy.type ||
         !conditions.every((condition) => CONDITIONS.get(condition)?.(copy.expiresAtMs ?? Infinity, atMs))
@@ -59,13 +61,13 @@ function expireCommand(name: string, unit: ExpiryUnit): Command {
       copy.expire(atMs, expiry.isAbsolute);
       return 1;
     };
-    if (conditions.length > 0) return changing(keyspace, key, onCopy);
+    if (conditions.length > 0) return updateKeyWork(keyspace, key, onCopy);
     // Without a condition, the key need not be read first.
-    return changing(keyspace, key, onCopy, () => {
+    return updateKeyWork(keyspace, key, onCopy, () => {
       const nowMs = keyspace.nowMs();
-      if (endOf(expiry, nowMs) <= nowMs) return keyspace.delete(key).then(Number);
+      if (absoluteExpiryMs(expiry, nowMs) <= nowMs) return keyspace.delete(key).then(Number);
       return keyspace
-        .touch(key, expiry.isAbsolute ? touchUntil(expiry.ms, nowMs) : { kind: 'touch', ttlMs: expiry.ms })
+        .touch(key, expiry.isAbsolute ? expiryEdit(expiry.ms, nowMs) : { kind: 'touch', ttlMs: expiry.ms })
         .then(Number);
     });
   });

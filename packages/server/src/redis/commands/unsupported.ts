@@ -1,8 +1,8 @@
-import { type Coroutine, stepsOf } from '@meridian/core/base/coroutine';
+import { type Coroutine, toCoroutine } from '@meridian/core/base/coroutine';
 import type { Client } from '../client.ts';
-import { replying } from '../execution/work.ts';
+import { fixedReplyWork } from '../execution/work.ts';
 import { RedisError, Rejection, type Reply, unsupported } from '../protocol/replies.ts';
-import { type Command, quoted, withoutKey } from './command.ts';
+import { type Command, keylessCommand, quoted } from './command.ts';
 
 /** The Redis commands that Meridian rejects, grouped by reason. A test compares docs/guide/redis.md with this table. */
 export const UNSUPPORTED: Readonly<Record<string, string>> = {
@@ -47,13 +47,13 @@ const PROBES: ReadonlySet<string> = new Set(['asking', 'cluster', 'sentinel', 'o
  * Counts the rejection, and returns its error. The message says "unknown command" as in Redis, because clients match on these
  * words. `metricLabel` must be a name from the code, so that clients cannot make the metric's cardinality unbounded.
  */
-export function reject(
+export function rejectUnsupported(
   { frontEnd }: Client,
   metricLabel: string,
   reason: string,
   sentName = metricLabel.toUpperCase(),
 ): RedisError {
-  frontEnd.refused.set(metricLabel, (frontEnd.refused.get(metricLabel) ?? 0) + 1);
+  frontEnd.unsupportedCommandCounts.set(metricLabel, (frontEnd.unsupportedCommandCounts.get(metricLabel) ?? 0) + 1);
   const detail = `unknown command ${quoted(sentName)}: ${reason}.`;
   return PROBES.has(metricLabel) ? new Rejection(metricLabel, `ERR ${detail}`) : unsupported(metricLabel, detail);
 }
@@ -66,7 +66,7 @@ export function checkSubcommand(client: Client, name: string, subcommands: reado
   const word = sentName.toLowerCase();
   if (subcommands.includes(word)) return;
   if (OPTIONAL_SUBCOMMANDS.includes(word)) throw new RedisError(`ERR unknown subcommand ${quoted(sentName)}`);
-  throw reject(
+  throw rejectUnsupported(
     client,
     name,
     `Meridian has only ${subcommands.join(', ').toUpperCase()}`,
@@ -80,9 +80,9 @@ type Subcommand = (args: readonly string[], client: Client) => Reply | Coroutine
 export function withSubcommands(name: string, subcommands: Readonly<Record<string, Subcommand>>): Command {
   const names = Object.keys(subcommands);
   return {
-    ...withoutKey(-2, function* ([sentName = '', ...args], client) {
+    ...keylessCommand(-2, function* ([sentName = '', ...args], client) {
       checkSubcommand(client, name, names, sentName);
-      return replying(yield* stepsOf((subcommands[sentName.toLowerCase()] as Subcommand)(args, client)));
+      return fixedReplyWork(yield* toCoroutine((subcommands[sentName.toLowerCase()] as Subcommand)(args, client)));
     }),
     subcommands: names,
   };

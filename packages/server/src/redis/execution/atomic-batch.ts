@@ -8,8 +8,8 @@ import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { TRANSACTION_KEYS_MAX } from '@meridian/core/consensus/transactions/transaction';
 import type { KeyReadResult } from '../../node/service/key-values.ts';
 import {
-  type KeysUpdated,
-  type KeyUpdated,
+  type KeysUpdaterDecision,
+  type KeyUpdateWrite,
   LARGE_STEP_KEYS_MAX,
   NotAtomic,
   STEP_BYTES_MAX,
@@ -18,9 +18,9 @@ import type { Reserve } from '../budget.ts';
 import type { Client } from '../client.ts';
 import { type Keyspace, writtenBytesOf } from '../keyspace.ts';
 import { hasCode, type Reply, rejection } from '../protocol/replies.ts';
-import { KeptListings } from './kept-listings.ts';
+import { KeyListingCache } from './kept-listings.ts';
 import { SeededRandom } from './seeded-random.ts';
-import { EndOfAttempt, MissingKey, WorkingCopies } from './working-copies.ts';
+import { AttemptAborted, MissingKey, WorkingCopies } from './working-copies.ts';
 import type { WorkingCopy } from './working-copy.ts';
 
 /**
@@ -34,14 +34,14 @@ export interface StepOptions {
   readonly isReadOnly?: boolean | undefined;
   /** Further keys, which are replaced without being read, and so need no read permission. Their working copies start empty. */
   readonly replaced?: readonly string[] | undefined;
-  /** Keys that are read without being locked. See `UpdatedKeys.unlocked`. */
+  /** Keys that are read without being locked. See `KeysToUpdate.unlocked`. */
   readonly unlocked?: readonly string[] | undefined;
   /** Set if the caller retries a rejected step in smaller parts. The metrics then omit the rejection. */
   readonly isTentative?: boolean | undefined;
 }
 
 /** The most times that a step is retried to discover keys that it did not name. */
-export const SEARCHES_MAX = 100;
+export const KEY_DISCOVERY_RETRIES_MAX = 100;
 
 /**
  * Runs a transaction, a script or a multi-key command: a function from the values of some keys to
@@ -49,7 +49,7 @@ export const SEARCHES_MAX = 100;
  * again if a value has changed meanwhile (`node/service/several-keys.ts`).
  * @throws NotAtomic, or any error that `onCopies` throws. Nothing is written then.
  */
-export async function inAtomicBatch(
+export async function runAtomicStep(
   client: Client,
   keys: readonly string[],
   onCopies: OnCopies,
@@ -60,7 +60,7 @@ export async function inAtomicBatch(
   const step = {
     space,
     read,
-    named: read.length,
+    declaredKeyCount: read.length,
     seededRandom: new SeededRandom(space.frontEnd.random),
     onCopies,
     options,
@@ -82,7 +82,7 @@ async function discoverKeysSerialized(step: AtomicBatch): Promise<Reply> {
   const { frontEnd, budget, name, options, service } = step.space;
   const untilMs = frontEnd.clock.wallMs() + options.timeoutMs;
   const keys = step.read.filter((key) => service.mayChange(name, key)).map((key) => `${name} ${key}`);
-  const [outcome] = await frontEnd.searches.run(keys, budget.queue, () =>
+  const [outcome] = await frontEnd.keyDiscoverySerializer.run(keys, budget.queue, () =>
     Promise.allSettled([frontEnd.clock.wallMs() < untilMs ? discoverKeys(step) : Promise.reject(QUEUE_TIMEOUT)]),
   );
   if (outcome.status === 'rejected') throw outcome.reason;
@@ -96,9 +96,9 @@ const QUEUE_TIMEOUT = rejection(
 
 /** Retries a step until it has read all keys that it uses. */
 async function discoverKeys(step: AtomicBatch): Promise<Reply> {
-  const stepWithCachedListings = { ...step, listings: new KeptListings() };
+  const stepWithCachedListings = { ...step, listings: new KeyListingCache() };
   // From the second retry on, the results of a script's `KEYS` and `SCAN` are cached, so that they stop changing.
-  for (let count = 0; count < SEARCHES_MAX; count++) {
+  for (let count = 0; count < KEY_DISCOVERY_RETRIES_MAX; count++) {
     try {
       return await runAndCommit(count === 0 ? step : stepWithCachedListings);
     } catch (thrown) {
@@ -107,7 +107,7 @@ async function discoverKeys(step: AtomicBatch): Promise<Reply> {
   }
   throw rejection(
     'VALUE_TOO_LARGE',
-    `The script still used new keys outside KEYS after ${SEARCHES_MAX} runs to find them. Nothing was written. Pass its keys in KEYS, and do not build key names from changing values such as TIME.`,
+    `The script still used new keys outside KEYS after ${KEY_DISCOVERY_RETRIES_MAX} runs to find them. Nothing was written. Pass its keys in KEYS, and do not build key names from changing values such as TIME.`,
   );
 }
 
@@ -128,7 +128,7 @@ function addMissingKeys({ read }: AtomicBatch, thrown: unknown): void {
 async function runAndCommit(step: AtomicBatch): Promise<Reply> {
   const { budget } = step.space;
   const { reply, copies } = await budget.withMemory((reserve) => budget.queue.call(() => callNode(step, reserve)));
-  for (const effect of copies.effects) effect();
+  for (const effect of copies.afterCommitEffects) effect();
   return reply;
 }
 
@@ -136,7 +136,7 @@ async function runAndCommit(step: AtomicBatch): Promise<Reply> {
  * Whether a step did nothing, for a reason that need not prevent processing its keys one by one. Commands
  * whose writes do not depend on what they read, such as `MSET`, then fall back to that.
  */
-export function mayGoKeyByKey(thrown: unknown): boolean {
+export function canFallBackToKeyByKey(thrown: unknown): boolean {
   return thrown instanceof NotAtomic || hasCode(thrown, 'STORE_UNAVAILABLE', 'STORE_FULL');
 }
 
@@ -145,9 +145,9 @@ interface AtomicBatch {
   /** The keys to read: at first, those that the command names. Each attempt adds the keys that it was missing. */
   readonly read: string[];
   /** How many keys were named. */
-  readonly named: number;
+  readonly declaredKeyCount: number;
   readonly seededRandom: SeededRandom;
-  readonly listings?: KeptListings;
+  readonly listings?: KeyListingCache;
   readonly onCopies: OnCopies;
   readonly options: StepOptions;
 }
@@ -167,18 +167,18 @@ async function callNode(step: AtomicBatch, reserve: Reserve): Promise<Outcome> {
   const scheduleDecode = space.budget.queue.call.bind(space.budget.queue);
   const options = {
     ...space.options,
-    takesFields: true,
+    acceptsFields: true,
     onDecompress: reserve,
     scheduleDecode,
-    isLargeStep: read.length > step.named,
-    isTentative: step.options.isTentative,
+    isLargeStep: read.length > step.declaredKeyCount,
+    isRetriedInParts: step.options.isTentative,
   };
   if (isReadOnly) return runAttempt(step, await severalKeys.get(space.name, read, options), reserve);
   const decide = async (
     readResults: readonly KeyReadResult[],
     namespace: Namespace,
     isOptimistic = false,
-  ): Promise<KeysUpdated<Outcome>> => {
+  ): Promise<KeysUpdaterDecision<Outcome>> => {
     const result = await runAttempt(step, readResults, reserve, namespace, isOptimistic);
     return { result, writes: await space.budget.queue.run(collectWrites(result.copies, space.nowMs(), reserve)) };
   };
@@ -190,13 +190,13 @@ async function callNode(step: AtomicBatch, reserve: Reserve): Promise<Outcome> {
  * connection's budget, and throws if the attempt must wait for it.
  */
 async function runAttempt(
-  { space, read, named, seededRandom, listings, onCopies, options }: AtomicBatch,
+  { space, read, declaredKeyCount, seededRandom, listings, onCopies, options }: AtomicBatch,
   readResults: readonly KeyReadResult[],
   reserve: Reserve,
   namespace?: Namespace,
   mayBeOutdated = false,
 ): Promise<Outcome> {
-  const readBytes = readResults.reduce((sum, readResult) => sum + space.memoryOf(readResult), 0);
+  const readBytes = readResults.reduce((sum, readResult) => sum + space.estimateMemoryBytes(readResult), 0);
   reserve(readBytes);
   if (options.isReadOnly) for (const { values } of readResults) space.frontEnd.statistics.countRead(values.length > 0);
   // All keys of a step see the same time, as in Redis.
@@ -206,36 +206,40 @@ async function runAttempt(
   // and stops at the key limit.
   const keysUntilLimit =
     (read.length < TRANSACTION_KEYS_MAX ? TRANSACTION_KEYS_MAX : LARGE_STEP_KEYS_MAX) - read.length;
-  const missingMax = Math.max(1, Math.min(read.length - named, keysUntilLimit));
+  const missingMax = Math.max(1, Math.min(read.length - declaredKeyCount, keysUntilLimit));
   const assumeEmpty = (missing: number): WorkingCopy | undefined =>
-    missing < missingMax ? space.copyOf(undefined, namespace, nowMs) : undefined;
+    missing < missingMax ? space.createWorkingCopy(undefined, namespace, nowMs) : undefined;
   // `madeBytes` is the size of the strings that the commands have built so far.
-  const copies: WorkingCopies = new WorkingCopies(assumeEmpty, seededRandom.fromStart(), (madeBytes) => {
+  const copies: WorkingCopies = new WorkingCopies(assumeEmpty, seededRandom.newGenerator(), (madeBytes) => {
     if (madeBytes > STEP_BYTES_MAX && copies.byKey.size > 1) throw writeSizeError();
     reserve(Math.max(readBytes, madeBytes));
   });
   copies.listings = listings;
   copies.mayBeOutdated = mayBeOutdated;
   for (const [at, key] of read.entries())
-    copies.add(key, space.copyOf(readResults[at], namespace, nowMs), readResults[at]);
-  for (const key of options.replaced ?? []) copies.add(key, space.copyOf(undefined, namespace, nowMs));
+    copies.add(key, space.createWorkingCopy(readResults[at], namespace, nowMs), readResults[at]);
+  for (const key of options.replaced ?? []) copies.add(key, space.createWorkingCopy(undefined, namespace, nowMs));
   try {
     const work = onCopies(copies);
     const reply = await (work instanceof Promise || !isCoroutine(work) ? work : space.budget.queue.run(work));
-    if (copies.missing.length === 0) return { reply, copies };
+    if (copies.missingKeys.length === 0) return { reply, copies };
   } catch (thrown) {
     // After a missing key was assumed to be empty, any failure may be due to that assumption.
-    if (copies.missing.length === 0) throw thrown instanceof EndOfAttempt ? thrown.cause : thrown;
+    if (copies.missingKeys.length === 0) throw thrown instanceof AttemptAborted ? thrown.cause : thrown;
   }
-  throw new MissingKey(copies.missing);
+  throw new MissingKey(copies.missingKeys);
 }
 
-function* collectWrites({ byKey }: WorkingCopies, nowMs: number, reserve: Reserve): Coroutine<readonly KeyUpdated[]> {
-  const writes: KeyUpdated[] = [];
+function* collectWrites(
+  { byKey }: WorkingCopies,
+  nowMs: number,
+  reserve: Reserve,
+): Coroutine<readonly KeyUpdateWrite[]> {
+  const writes: KeyUpdateWrite[] = [];
   let bytes = 0;
   for (const [key, copy] of byKey) {
-    reserve(bytes + copy.madeBytes);
-    const { mutation, edits = [] } = yield* copy.writes(nowMs);
+    reserve(bytes + copy.builtStringBytes);
+    const { mutation, edits = [] } = yield* copy.computeWrites(nowMs);
     if (!mutation && edits.length === 0) continue;
     writes.push({ key, mutation, edits });
     bytes += writtenBytesOf({ mutation, edits });

@@ -121,7 +121,8 @@ describe.each(['eventual', 'strong'] as const)('a pipeline in a namespace of mod
     const counted: string[] = [];
     await node.onCluster(async (cluster) => {
       cluster.simulated.meter = {
-        operation: (kind, _level, outcome, _ms, count) => counted.push(...Array(count).fill(`${kind} ${outcome}`)),
+        recordOperation: (kind, _level, outcome, _ms, count) =>
+          counted.push(...Array(count).fill(`${kind} ${outcome}`)),
       };
       cluster.crash('us-east-1');
       await cluster.start('us-east-1');

@@ -1,24 +1,24 @@
 import { hashedPartOf } from '@meridian/core/base/hash-tag';
-import { OVERDUE, overloaded } from '../../admission/request-queue.ts';
+import { OVERDUE, overloadedError } from '../../admission/request-queue.ts';
 import type { Client } from '../client.ts';
 import type { SingleReply } from '../protocol/replies.ts';
-import { type CommandRunOutcome, runLengthOf, runTogether } from './command-run.ts';
-import { KeyOrder } from './key-order.ts';
-import { attempt, type CommandWork, type EncodedReply } from './work.ts';
+import { type CommandRunOutcome, executeRun, nextRunLength } from './command-run.ts';
+import { PerKeySerializer } from './key-order.ts';
+import { type CommandWork, type EncodedReply, runAndEncodeReply } from './work.ts';
 
 /** A command that waits for earlier commands, or for later commands with which to share a *run* (one batch). */
 export interface WaitingCommand {
   readonly work: CommandWork;
   /** Whether this command must start a new run, because a run that included the preceding commands was rejected. */
   beginsRun: boolean;
-  /** How long the command has waited. Advanced by `CommandOrder.watch`. */
+  /** How long the command has waited. Advanced by `CommandOrder.advanceWaitTimes`. */
   waitedMs: number;
 }
 
 export interface ReplyReceiver<Command> {
   /** Delivers the reply to a command that has waited. */
-  answer(command: Command, reply: SingleReply): void;
-  /** Called after one or more calls of `answer`, unless `CommandOrder.begin` made those calls. */
+  deliverReply(command: Command, reply: SingleReply): void;
+  /** Called after one or more calls of `deliverReply`, unless `CommandOrder.startWaitingCommands` made those calls. */
   onReplied(): void;
 }
 
@@ -41,7 +41,7 @@ export class CommandOrder<Command extends WaitingCommand> {
   /** The number of commands at the front of `#waitingCommands` that are in progress. */
   #runLength = 0;
   /** Set while commands are ordered only per key or hash tag, because they could not run as one atomic step. */
-  #byKey: KeyOrder | undefined;
+  #byKey: PerKeySerializer | undefined;
   /**
    * Whether the previous run consisted of local reads, and did not complete synchronously. The next reads are then
    * batched with the writes that follow them.
@@ -54,8 +54,8 @@ export class CommandOrder<Command extends WaitingCommand> {
   }
 
   /**
-   * Whether a command must go to `enqueue` instead of `start`. If more commands `mayFollow` immediately, a command that
-   * could share a run with them is queued until `begin` is called.
+   * Whether a command must go to `enqueue` instead of `startNow`. If more commands `mayFollow` immediately, a command
+   * that could share a run with them is queued until `startWaitingCommands` is called.
    */
   mustWait(work: CommandWork, mayFollow: boolean): boolean {
     if ((work.keys as readonly string[]).length === 0 || this.#byKey) return false;
@@ -71,7 +71,7 @@ export class CommandOrder<Command extends WaitingCommand> {
   }
 
   /** Starts a command that need not be queued, and returns its reply. Never throws or rejects. */
-  start(work: CommandWork): EncodedReply {
+  startNow(work: CommandWork): EncodedReply {
     const keys = work.keys as readonly string[];
     if (keys.length === 0) return this.#runUnlessDisconnected(work);
     const reply = this.#byKey
@@ -89,7 +89,7 @@ export class CommandOrder<Command extends WaitingCommand> {
   }
 
   /** Runs the waiting commands, until a command or run does not complete synchronously. */
-  begin(): void {
+  startWaitingCommands(): void {
     const { queue } = this.#client.budget;
     while (this.#runningCount === 0 && this.#waitingCommands.length > 0) {
       const outcome = queue.call(this.#runNext);
@@ -107,16 +107,16 @@ export class CommandOrder<Command extends WaitingCommand> {
   }
 
   /** Called periodically, with the time since the previous call. Returns whether a command that has not started is overdue. */
-  watch(sinceMs: number): boolean {
+  advanceWaitTimes(sinceMs: number): boolean {
     for (const command of this.#waitingCommands) command.waitedMs += sinceMs;
     return this.#overdueCount > 0;
   }
 
   rejectOverdue(): void {
     const rejected = this.#waitingCommands.splice(this.#firstRejectableIndex, this.#overdueCount);
-    const reply = this.#client.failed(overloaded());
+    const reply = this.#client.toErrorReply(overloadedError());
     this.#client.frontEnd.rejectedForLoad += rejected.length;
-    for (const command of rejected) this.#receiver.answer(command, reply);
+    for (const command of rejected) this.#receiver.deliverReply(command, reply);
     this.#receiver.onReplied();
   }
 
@@ -137,8 +137,8 @@ export class CommandOrder<Command extends WaitingCommand> {
     this.#runLength = works.length;
     const first = works[0] as CommandWork;
     const outcome =
-      works.length > 1 && !this.#client.budget.isGone
-        ? runTogether(this.#client, works)
+      works.length > 1 && !this.#client.budget.isConnectionClosed
+        ? executeRun(this.#client, works)
         : outcomeOfReply(this.#runUnlessDisconnected(first));
     this.#wasLastReadAsync = outcome instanceof Promise && !this.#wasLastReadAsync && isLocalRead(first);
     return outcome;
@@ -152,10 +152,10 @@ export class CommandOrder<Command extends WaitingCommand> {
       works.push(work);
     }
     const first = works[0] as CommandWork;
-    if (!isLocalRead(first) || this.#wasLastReadAsync) return works.slice(0, runLengthOf(works));
+    if (!isLocalRead(first) || this.#wasLastReadAsync) return works.slice(0, nextRunLength(works));
     // A `plain` read is a `GET`. Only those are batched here.
-    const readCount = first.plain ? works.findIndex((work) => !work.plain || !work.reads) : 1;
-    const readsThatFit = Math.max(1, Math.floor(READ_RUN_LIMITS.bytesMax / (this.#client.expectedBytes + 1)));
+    const readCount = first.plain ? works.findIndex((work) => !work.plain || !work.readOnlyKeyspace) : 1;
+    const readsThatFit = Math.max(1, Math.floor(READ_RUN_LIMITS.bytesMax / (this.#client.expectedReplyBytes + 1)));
     return works.slice(0, Math.min(readCount < 0 ? works.length : readCount, readsThatFit, READ_RUN_LIMITS.keysMax));
   }
 
@@ -169,37 +169,37 @@ export class CommandOrder<Command extends WaitingCommand> {
     if (outcome.kind === 'answered') {
       const { replies } = outcome;
       waiting.splice(0, replies.length).forEach((command, at) => {
-        this.#receiver.answer(command, replies[at] as SingleReply);
+        this.#receiver.deliverReply(command, replies[at] as SingleReply);
       });
     } else if (outcome.kind === 'cut') {
-      for (const command of outcome.before.flatMap((at) => waiting[at] ?? [])) command.beginsRun = true;
+      for (const command of outcome.splitIndexes.flatMap((at) => waiting[at] ?? [])) command.beginsRun = true;
     } else {
-      this.#byKey = new KeyOrder();
+      this.#byKey = new PerKeySerializer();
       for (const command of waiting.splice(0)) this.#startByKey(command);
       if (this.#runningCount === 0) this.#byKey = undefined;
     }
   }
 
   #startByKey(command: Command): void {
-    const reply = this.start(command.work);
+    const reply = this.startNow(command.work);
     if (reply instanceof Promise)
       void reply.then((reply) => {
-        this.#receiver.answer(command, reply);
+        this.#receiver.deliverReply(command, reply);
         this.#receiver.onReplied();
       });
-    else this.#receiver.answer(command, reply);
+    else this.#receiver.deliverReply(command, reply);
   }
 
   /** Skips the work of a disconnected client, which may have resent the command to another node. */
   #runUnlessDisconnected(work: CommandWork): EncodedReply {
-    return this.#client.budget.isGone ? null : attempt(this.#client, work);
+    return this.#client.budget.isConnectionClosed ? null : runAndEncodeReply(this.#client, work);
   }
 
   readonly #onDone = (): void => {
     if (--this.#runningCount > 0) return;
     this.#byKey = undefined;
     if (this.#waitingCommands.length === 0) return;
-    this.begin();
+    this.startWaitingCommands();
     this.#receiver.onReplied();
   };
 }
@@ -209,6 +209,6 @@ function outcomeOfReply(reply: EncodedReply): CommandRunOutcome | Promise<Comman
 }
 
 /** Whether the command only reads, in an eventual namespace, so that it usually needs no other node. */
-function isLocalRead({ reads }: CommandWork): boolean {
-  return reads !== undefined && !reads.seemsStrong;
+function isLocalRead({ readOnlyKeyspace }: CommandWork): boolean {
+  return readOnlyKeyspace !== undefined && !readOnlyKeyspace.seemsStrong;
 }

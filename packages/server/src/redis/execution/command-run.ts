@@ -7,19 +7,19 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { KeyMap } from '@meridian/core/base/key-map';
 import type { KeyReadResult } from '../../node/service/key-values.ts';
-import { type Outcome, resultOf } from '../../node/service/outcome.ts';
+import { type Outcome, unwrapOutcome } from '../../node/service/outcome.ts';
 import { NotAtomic, STEP_KEYS_MAX, type StepOperation } from '../../node/service/several-keys.ts';
 import type { Client } from '../client.ts';
 import { hasCode, RedisError, Rejection, type Reply, rejection, type SingleReply } from '../protocol/replies.ts';
-import { inAtomicBatch } from './atomic-batch.ts';
-import { ReplyGathering } from './gathering.ts';
-import { type CommandWork, type PlainCommand, runEach } from './work.ts';
+import { runAtomicStep } from './atomic-batch.ts';
+import { ReplySizeTracker } from './gathering.ts';
+import { type CommandWork, type PlainCommand, runEachOnCopies } from './work.ts';
 import type { WorkingCopies } from './working-copies.ts';
 
 export type CommandRunOutcome =
   | { readonly kind: 'answered'; readonly replies: readonly SingleReply[] }
   /** Nothing was done. The run must be split before the command at each of these indexes. */
-  | { readonly kind: 'cut'; readonly before: readonly number[] }
+  | { readonly kind: 'cut'; readonly splitIndexes: readonly number[] }
   /** Nothing was done, and a shorter run could not be one atomic step either. */
   | { readonly kind: 'no-steps' };
 
@@ -35,13 +35,13 @@ const READ_NOT_EXECUTED = rejection(
 );
 
 class MustSplit extends RedisError {
-  readonly before: readonly number[];
+  readonly splitIndexes: readonly number[];
 
   constructor(before: readonly number[]) {
     super(
       'ERR These commands cannot run together atomically, because they both create and delete a key. Send them separately.',
     );
-    this.before = before;
+    this.splitIndexes = before;
   }
 }
 
@@ -50,7 +50,7 @@ const keysOf = ({ keys }: CommandWork): readonly string[] => keys as readonly st
 const onlyKeyOf = (work: CommandWork): string => keysOf(work)[0] as string;
 
 /** The number of leading commands that can form a run. */
-export function runLengthOf(works: readonly CommandWork[]): number {
+export function nextRunLength(works: readonly CommandWork[]): number {
   let keys = 0;
   for (let at = 0; at < works.length; at++) {
     const work = works[at] as CommandWork;
@@ -61,7 +61,7 @@ export function runLengthOf(works: readonly CommandWork[]): number {
 }
 
 /** Executes the commands as one run. Never throws or rejects. */
-export function runTogether(
+export function executeRun(
   client: Client,
   works: readonly CommandWork[],
 ): CommandRunOutcome | Promise<CommandRunOutcome> {
@@ -84,16 +84,17 @@ function run(client: Client, works: readonly CommandWork[], replies: SingleReply
   const addReplies = (outcomes: readonly Outcome<KeyReadResult>[], operationIndexes?: readonly number[]): void =>
     works.forEach(({ plain }, at) => {
       try {
-        replies.push((plain as PlainCommand).replyTo(resultOf(outcomes[operationIndexes?.[at] ?? at])));
+        replies.push((plain as PlainCommand).replyTo(unwrapOutcome(outcomes[operationIndexes?.[at] ?? at])));
       } catch (thrown) {
-        replies.push(client.failed(thrown));
+        replies.push(client.toErrorReply(thrown));
       }
     });
   // In a strong namespace, it is worth deduplicating keys that are read several times.
-  if (!space.seemsStrong && works.every(({ reads }) => reads)) return space.getAll(works.map(onlyKeyOf), addReplies);
+  if (!space.seemsStrong && works.every(({ readOnlyKeyspace }) => readOnlyKeyspace))
+    return space.getAll(works.map(onlyKeyOf), addReplies);
   const plain = toPlainRun(works);
   if (!plain) return readAndWrite(client, works, replies);
-  return space.commit(plain.operations, (outcomes) => addReplies(outcomes, plain.places));
+  return space.commit(plain.operations, (outcomes) => addReplies(outcomes, plain.operationIndexByCommand));
 }
 
 /**
@@ -107,11 +108,12 @@ function splitOrFail(
   failedAt: number,
   beganAtMs: number,
 ): CommandRunOutcome {
-  if (thrown instanceof MustSplit) return { kind: 'cut', before: thrown.before };
+  if (thrown instanceof MustSplit) return { kind: 'cut', splitIndexes: thrown.splitIndexes };
   if (thrown instanceof NotAtomic && thrown.obstacle !== 'size') return { kind: 'no-steps' };
   // Split into single commands under contention, around a rejected command, and otherwise in half.
-  if (thrown === CONTENDED || hasCode(thrown, 'RATE_LIMITED')) return { kind: 'cut', before: [...works.keys()] };
-  if (thrown instanceof Rejection && failedAt < works.length) return { kind: 'cut', before: [failedAt, failedAt + 1] };
+  if (thrown === CONTENDED || hasCode(thrown, 'RATE_LIMITED')) return { kind: 'cut', splitIndexes: [...works.keys()] };
+  if (thrown instanceof Rejection && failedAt < works.length)
+    return { kind: 'cut', splitIndexes: [failedAt, failedAt + 1] };
   const wroteNothing =
     thrown instanceof RedisError ||
     (thrown instanceof MeridianError && !hasCode(thrown, 'OUTCOME_UNKNOWN', 'INTERNAL'));
@@ -119,11 +121,13 @@ function splitOrFail(
   const hasWaitedForReplicas =
     hasCode(thrown, 'QUORUM_UNAVAILABLE', 'REPLICA_UNAVAILABLE', 'STORE_UNAVAILABLE') &&
     client.frontEnd.clock.wallMs() - beganAtMs > client.options.timeoutMs / works.length;
-  if (wroteNothing && !hasWaitedForReplicas) return { kind: 'cut', before: [works.length >> 1] };
-  const failure = client.failed(thrown);
+  if (wroteNothing && !hasWaitedForReplicas) return { kind: 'cut', splitIndexes: [works.length >> 1] };
+  const failure = client.toErrorReply(thrown);
   return {
     kind: 'answered',
-    replies: works.map(({ reads }) => (reads && hasCode(thrown, 'OUTCOME_UNKNOWN') ? READ_NOT_EXECUTED : failure)),
+    replies: works.map(({ readOnlyKeyspace }) =>
+      readOnlyKeyspace && hasCode(thrown, 'OUTCOME_UNKNOWN') ? READ_NOT_EXECUTED : failure,
+    ),
   };
 }
 
@@ -131,13 +135,13 @@ function splitOrFail(
 interface PlainRun {
   readonly operations: readonly StepOperation[];
   /** For each command, its index in `operations`. */
-  readonly places: readonly number[];
+  readonly operationIndexByCommand: readonly number[];
 }
 
 /** A key may repeat only if it is read each time, or set each time. Of several puts, the last wins. */
 function toPlainRun(works: readonly CommandWork[]): PlainRun | undefined {
   const operations: StepOperation[] = [];
-  const places: number[] = [];
+  const operationIndexByCommand: number[] = [];
   const operationIndexByKey = new KeyMap<number>();
   for (const work of works) {
     const key = onlyKeyOf(work);
@@ -148,10 +152,10 @@ function toPlainRun(works: readonly CommandWork[]): PlainRun | undefined {
       if (kind !== kindOf(action) || kind === 'delete') return undefined;
       operationIndexByKey.set(key, earlierIndex);
     }
-    places.push(earlierIndex ?? operations.length);
+    operationIndexByCommand.push(earlierIndex ?? operations.length);
     operations[earlierIndex ?? operations.length] = { key, action };
   }
-  return { operations, places };
+  return { operations, operationIndexByCommand };
 }
 
 function kindOf(action: StepOperation['action']): string {
@@ -163,9 +167,9 @@ async function readAndWrite(client: Client, works: readonly CommandWork[], repli
   const space = client.keyspace();
   const writtenKeys = new Set<string>();
   for (const work of works)
-    for (const key of work.reads ? [] : keysOf(work)) {
+    for (const key of work.readOnlyKeyspace ? [] : keysOf(work)) {
       // Check each command's permission here, because the node checks only the run's final writes.
-      space.checkAhead(work.deletes ? 'delete' : 'write', key);
+      space.checkAhead(work.onlyDeletes ? 'delete' : 'write', key);
       writtenKeys.add(key);
     }
   const keys = [...new Set(works.flatMap(keysOf))];
@@ -176,22 +180,22 @@ async function readAndWrite(client: Client, works: readonly CommandWork[], repli
     // unlocked, or there is a single key. Unlike a transaction's keys, a single key gets no reservation.
     let attemptsLeft = unlocked.length > 0 || keys.length === 1 ? ATTEMPTS_MAX : Number.POSITIVE_INFINITY;
     // Counts the replies' bytes against the size and memory limits.
-    let replySize = new ReplyGathering(client);
+    let replySize = new ReplySizeTracker(client);
     const onCopies = (copies: WorkingCopies) => {
       if (attemptsLeft-- === 0) throw CONTENDED;
-      replySize.end();
-      replySize = new ReplyGathering(client);
+      replySize.release();
+      replySize = new ReplySizeTracker(client);
       replies.length = 0;
       return writtenKeys.size > 0
         ? runWithWrites(client, works, copies, replySize, replies)
-        : runEach(client, works, copies, replySize, replies);
+        : runEachOnCopies(client, works, copies, replySize, replies);
     };
-    await inAtomicBatch(client, read, onCopies, {
+    await runAtomicStep(client, read, onCopies, {
       replaced: [...replaced],
       isReadOnly: writtenKeys.size === 0,
       unlocked,
       isTentative: true,
-    }).finally(() => replySize.end());
+    }).finally(() => replySize.release());
   };
   // Read-only keys stay unlocked at first. With a lock on a key that all connections read, their runs would wait for each other's syncs.
   const readOnlyKeys = keys.filter((key) => !writtenKeys.has(key));
@@ -202,8 +206,8 @@ async function readAndWrite(client: Client, works: readonly CommandWork[], repli
 
 /** The keys that need not be read, because nothing but a plain `SET` or an `MSET` uses them. */
 function findOverwrittenKeys(works: readonly CommandWork[]): ReadonlySet<string> {
-  const onlyOverwrites = ({ plain, reads, deletes, replaces }: CommandWork): boolean =>
-    replaces ?? (plain !== undefined && !reads && !deletes);
+  const onlyOverwrites = ({ plain, readOnlyKeyspace, onlyDeletes, overwritesKeys }: CommandWork): boolean =>
+    overwritesKeys ?? (plain !== undefined && !readOnlyKeyspace && !onlyDeletes);
   const keys = new Set(works.some(({ hasScript }) => hasScript) ? [] : works.filter(onlyOverwrites).flatMap(keysOf));
   for (const work of works) if (!onlyOverwrites(work)) for (const key of keysOf(work)) keys.delete(key);
   return keys;
@@ -218,15 +222,15 @@ async function runWithWrites(
   client: Client,
   works: readonly CommandWork[],
   copies: WorkingCopies,
-  replySize: ReplyGathering,
+  replySize: ReplySizeTracker,
   replies: SingleReply[],
 ): Promise<Reply> {
-  const hasValue = (key: string): boolean => copies.of(key).type !== undefined;
+  const hasValue = (key: string): boolean => copies.forKey(key).type !== undefined;
   const keysWithValue = new Set(works.flatMap(keysOf).filter(hasValue));
   // Split before a command that creates or deletes a key which an earlier command has already deleted or created.
   const [createdOrDeletedKeys, splitPoints, hits] = [new Set<string>(), [] as number[], [] as boolean[]];
-  await runEach(client, works, copies, replySize, replies, (work) => {
-    if (work.reads) hits.push(...keysOf(work).map(hasValue));
+  await runEachOnCopies(client, works, copies, replySize, replies, (work) => {
+    if (work.readOnlyKeyspace) hits.push(...keysOf(work).map(hasValue));
     const keysCreatedOrDeletedNow = new Set(keysOf(work).filter((key) => hasValue(key) !== keysWithValue.has(key)));
     if ([...keysCreatedOrDeletedNow].some((key) => createdOrDeletedKeys.has(key))) {
       splitPoints.push(replies.length);

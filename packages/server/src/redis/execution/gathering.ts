@@ -7,7 +7,7 @@ import { encodeList, isList, type RedisError, type Reply, rejection, type Single
  * Counts the bytes of one Redis reply while it is assembled, for the reply size limit and for the memory limit across
  * all connections.
  */
-export class ReplyGathering {
+export class ReplySizeTracker {
   readonly #client: Client;
   #bytes = 0;
   #rejection: RedisError | undefined;
@@ -22,8 +22,8 @@ export class ReplyGathering {
   }
 
   /** @throws RedisError if the reply would become too long */
-  readonly count = (bytes: number): void => {
-    const { answerBytesMax: replyBytesMax } = this.#client.frontEnd.limits;
+  readonly addBytes = (bytes: number): void => {
+    const { replyBytesMax } = this.#client.frontEnd.limits;
     if (this.#bytes + bytes > replyBytesMax)
       this.#rejection ??= rejection(
         'VALUE_TOO_LARGE',
@@ -31,12 +31,12 @@ export class ReplyGathering {
       );
     if (this.#rejection) throw this.#rejection;
     this.#bytes += bytes;
-    this.#client.budget.gather(bytes);
+    this.#client.budget.addAssemblingBytes(bytes);
   };
 
   /** Must be called once the reply is handed on or abandoned. */
-  end(): void {
-    this.#client.budget.gather(-this.#bytes);
+  release(): void {
+    this.#client.budget.addAssemblingBytes(-this.#bytes);
     this.#bytes = 0;
   }
 }
@@ -45,13 +45,13 @@ export class ReplyGathering {
  * Encodes a list, which then takes no more memory than its bytes.
  * @throws RedisError if it is too long
  */
-export function* encoded(client: Client, reply: Reply): Coroutine<SingleReply> {
+export function* encodeListReply(client: Client, reply: Reply): Coroutine<SingleReply> {
   if (!isList(reply)) return reply;
-  const [output, gathering] = [new ReplyOutput(), new ReplyGathering(client)];
+  const [output, gathering] = [new ReplyOutput(), new ReplySizeTracker(client)];
   try {
-    yield* encodeList(reply, client.protocol, output, gathering.count);
+    yield* encodeList(reply, client.protocol, output, gathering.addBytes);
     return output;
   } finally {
-    gathering.end();
+    gathering.release();
   }
 }

@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
 import { LARGE_STEP_KEYS_MAX } from '../../node/service/several-keys.ts';
-import { KeptListings } from './kept-listings.ts';
+import { KeyListingCache } from './kept-listings.ts';
 
 it('replies to a question as it did the first time, until its room is used up', async () => {
-  const listings = new KeptListings();
+  const listings = new KeyListingCache();
   const lengthOf = async (question: string, keys: number) =>
-    (await listings.of(question, async () => new Array<string>(keys).fill('key'))).length;
+    (await listings.getOrList(question, async () => new Array<string>(keys).fill('key'))).length;
   await lengthOf('first', LARGE_STEP_KEYS_MAX);
   await lengthOf('too much', LARGE_STEP_KEYS_MAX - 1);
   await lengthOf('the rest', LARGE_STEP_KEYS_MAX - 2);

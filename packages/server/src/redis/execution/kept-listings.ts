@@ -5,12 +5,12 @@ import { LARGE_STEP_KEYS_MAX } from '../../node/service/several-keys.ts';
  * uses a key that was not read in advance. If each attempt listed `user:*` again, a script that reads all those keys
  * would never finish while other clients create more of them.
  */
-export class KeptListings {
+export class KeyListingCache {
   readonly #keysByQuery = new Map<string, readonly string[]>();
   /** The remaining capacity. A listing costs its number of keys plus one. */
   #capacityLeft = 2 * LARGE_STEP_KEYS_MAX;
 
-  async of(query: string, list: () => Promise<readonly string[]>): Promise<readonly string[]> {
+  async getOrList(query: string, list: () => Promise<readonly string[]>): Promise<readonly string[]> {
     const cachedKeys = this.#keysByQuery.get(query);
     if (cachedKeys) return cachedKeys;
     const keys = await list();

@@ -1,7 +1,7 @@
 import type { WorkQueue } from '../../admission/time-slices.ts';
 
 /** Runs tasks on the same key serially, and all others concurrently. */
-export class KeyOrder {
+export class PerKeySerializer {
   readonly #lastTaskByKey = new Map<string, Promise<unknown>>();
 
   /** `start` neither throws nor rejects. If it has to wait for other tasks, it is then called through `queue`. */

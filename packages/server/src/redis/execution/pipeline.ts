@@ -1,9 +1,9 @@
 import { appended } from '@meridian/core/base/appended';
 import type { Client } from '../client.ts';
 import { ReplyOutput } from '../protocol/output.ts';
-import { bytesOf, encodeReply, type SingleReply } from '../protocol/replies.ts';
+import { encodeReply, replySizeBytes, type SingleReply } from '../protocol/replies.ts';
 import { CommandOrder, type WaitingCommand } from './command-order.ts';
-import { attempt, type CommandWork, type EncodedReply, isAlone } from './work.ts';
+import { type CommandWork, type EncodedReply, isExclusive, runAndEncodeReply } from './work.ts';
 
 /** A command's slot in the sequence of replies. */
 interface ReplySlot extends WaitingCommand {
@@ -13,7 +13,7 @@ interface ReplySlot extends WaitingCommand {
 }
 
 /** A connection's commands that wait for its earlier commands. Under overload, the server rejects the overdue ones. */
-export type Backlog = Pick<CommandOrder<WaitingCommand>, 'watch' | 'rejectOverdue'>;
+export type Backlog = Pick<CommandOrder<WaitingCommand>, 'advanceWaitTimes' | 'rejectOverdue'>;
 
 /**
  * The commands that have been read from one Redis connection. `CommandOrder` decides when each runs. This class keeps
@@ -21,7 +21,7 @@ export type Backlog = Pick<CommandOrder<WaitingCommand>, 'watch' | 'rejectOverdu
  */
 export class Pipeline {
   /** Replies that are ready to send. */
-  readonly ready = new ReplyOutput();
+  readonly readyReplies = new ReplyOutput();
   readonly #client: Client;
   readonly #onProgress: () => void;
   readonly #order: CommandOrder<ReplySlot>;
@@ -40,7 +40,7 @@ export class Pipeline {
   constructor(client: Client, onProgress: () => void, onFailure: (thrown: unknown) => void) {
     this.#client = client;
     this.#order = new CommandOrder(client, {
-      answer: (slot, reply) => this.#receiveReply(slot, reply),
+      deliverReply: (slot, reply) => this.#receiveReply(slot, reply),
       onReplied: this.#onReplied,
     });
     this.#onProgress = onProgress;
@@ -65,46 +65,46 @@ export class Pipeline {
   }
 
   get heldBytes(): number {
-    return this.#bytes + this.ready.bytes + this.#client.budget.gatheredBytes;
+    return this.#bytes + this.readyReplies.bytes + this.#client.budget.assemblingReplyBytes;
   }
 
   /** Whether another command may start. */
   get hasRoom(): boolean {
     const { length } = this.#slots;
-    const { frontEnd, budget, expectedBytes } = this.#client;
-    // `budget.isSpent`: earlier commands are already waiting for event loop time or memory.
-    if (this.#hasExclusiveCommand || length >= frontEnd.limits.pipelinedMax || budget.isSpent) return false;
-    return this.heldBytes + length * expectedBytes < frontEnd.limits.connectionBytesMax;
+    const { frontEnd, budget, expectedReplyBytes } = this.#client;
+    // `budget.isExhausted`: earlier commands are already waiting for event loop time or memory.
+    if (this.#hasExclusiveCommand || length >= frontEnd.limits.pipelinedMax || budget.isExhausted) return false;
+    return this.heldBytes + length * expectedReplyBytes < frontEnd.limits.connectionBytesMax;
   }
 
   /**
    * Starts or queues a command. `argumentBytes` is the memory used by its arguments. If more commands `mayFollow`
-   * immediately, it may be queued to be batched with them, so call `begin` after the last one.
+   * immediately, it may be queued to be batched with them, so call `startWaitingCommands` after the last one.
    */
   add(work: CommandWork, argumentBytes: number, mayFollow = false): void {
     const client = this.#client;
     const bytes = argumentBytes + (work.bytes ?? 0);
-    const mustBeExclusive = isAlone(work);
+    const mustBeExclusive = isExclusive(work);
     if (!mustBeExclusive && this.#order.mustWait(work, mayFollow)) {
       this.#order.enqueue(this.#addSlot(work, bytes));
       return;
     }
     // Skip the work of a disconnected client, which may have resent the command to another node.
     const reply = mustBeExclusive
-      ? this.#runExclusively(() => (client.budget.isGone ? null : attempt(client, work)))
-      : this.#order.start(work);
+      ? this.#runExclusively(() => (client.budget.isConnectionClosed ? null : runAndEncodeReply(client, work)))
+      : this.#order.startNow(work);
     if (reply instanceof Promise) {
       const slot = this.#addSlot(work, bytes);
       reply.then((reply) => {
         this.#receiveReply(slot, reply);
         this.#onReplied();
       }, this.#onFailure);
-    } else if (this.isIdle) encodeReply(reply, client.protocol, this.ready);
+    } else if (this.isIdle) encodeReply(reply, client.protocol, this.readyReplies);
     else this.#storeReply(this.#addSlot(work, 0), reply);
   }
 
-  begin(): void {
-    this.#order.begin();
+  startWaitingCommands(): void {
+    this.#order.startWaitingCommands();
     this.#encodeReadyReplies();
   }
 
@@ -117,19 +117,19 @@ export class Pipeline {
 
   #receiveReply(slot: ReplySlot, reply: SingleReply): void {
     const client = this.#client;
-    if (client.budget.isGone) return;
+    if (client.budget.isConnectionClosed) return;
     this.#storeReply(slot, reply);
     // Estimates the size of the next replies: it follows a large reply at once, and halves with each small one.
-    client.expectedBytes = Math.max(bytesOf(reply), client.expectedBytes >>> 1);
+    client.expectedReplyBytes = Math.max(replySizeBytes(reply), client.expectedReplyBytes >>> 1);
   }
 
   #storeReply(slot: ReplySlot, reply: SingleReply): void {
     slot.reply = reply;
-    this.#bytes += bytesOf(reply) - slot.bytes;
+    this.#bytes += replySizeBytes(reply) - slot.bytes;
   }
 
   readonly #onReplied = (): void => {
-    if (this.#client.budget.isGone) return;
+    if (this.#client.budget.isConnectionClosed) return;
     this.#encodeReadyReplies();
     this.#onProgress();
   };
@@ -152,8 +152,8 @@ export class Pipeline {
     let count = 0;
     try {
       for (let reply = slots[0]?.reply; reply !== undefined; reply = slots[++count]?.reply) {
-        encodeReply(reply, this.#client.protocol, this.ready);
-        this.#bytes -= bytesOf(reply);
+        encodeReply(reply, this.#client.protocol, this.readyReplies);
+        this.#bytes -= replySizeBytes(reply);
       }
       if (count === 0) return;
       slots.splice(0, count);
@@ -174,6 +174,6 @@ export class Pipeline {
   clear(): void {
     this.#slots.length = 0;
     this.#startExclusiveCommand = undefined;
-    while (this.ready.bytes > 0) this.ready.take();
+    while (this.readyReplies.bytes > 0) this.readyReplies.take();
   }
 }

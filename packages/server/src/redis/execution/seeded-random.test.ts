@@ -5,7 +5,7 @@ it('draws the same numbers in each attempt, and other ones in each step', () => 
   let seed = 0;
   const source = { uint32: () => seed++ };
   const attemptOf = (step: SeededRandom) => {
-    const draws = step.fromStart();
+    const draws = step.newGenerator();
     return [draws.uint32(), draws.uint32()];
   };
   const step = new SeededRandom(source);

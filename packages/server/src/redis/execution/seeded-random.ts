@@ -1,27 +1,27 @@
-import { scrambled } from '@meridian/core/record/values/digests';
+import { avalancheBits } from '@meridian/core/record/values/digests';
 import type { Random } from '../../ports/random.ts';
 
-export type Draws = Pick<Random, 'uint32'>;
+export type Uint32Source = Pick<Random, 'uint32'>;
 
 /**
  * The random numbers of one Redis script or transaction, which may be run several times before it commits. Each attempt
  * gets the same numbers, so that a script that derives a key name from them finds that key again.
  */
 export class SeededRandom {
-  readonly #random: Draws;
+  readonly #random: Uint32Source;
   /** Drawn on first use, because most steps need none. */
   #seed: number | undefined;
 
-  constructor(random: Draws) {
+  constructor(random: Uint32Source) {
     this.#random = random;
   }
 
-  fromStart(): Draws {
+  newGenerator(): Uint32Source {
     let count = 0;
     return {
       uint32: () => {
         this.#seed ??= this.#random.uint32();
-        return scrambled(this.#seed + Math.imul(count++, ODD_STRIDE));
+        return avalancheBits(this.#seed + Math.imul(count++, ODD_STRIDE));
       },
     };
   }

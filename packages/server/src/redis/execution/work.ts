@@ -1,31 +1,31 @@
 // The planned work of a Redis command (`CommandWork`), and helpers that build it and run it, atomically or key by key.
 // An atomic step reads some keys, runs commands on in-memory working copies of them, and commits all changes together.
 
-import { type Coroutine, eachWithPauses, stepsOf } from '@meridian/core/base/coroutine';
+import { type Coroutine, eachWithPauses, toCoroutine } from '@meridian/core/base/coroutine';
 import type { KeyReadResult, KeyWriteResult } from '../../node/service/key-values.ts';
 import { NotAtomic, STEP_KEYS_MAX, type StepOperation } from '../../node/service/several-keys.ts';
 import type { Client } from '../client.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { ReplyOutput } from '../protocol/output.ts';
 import {
-  bytesOf,
   type CommandReply,
   isList,
-  partlyDone,
+  partialFailureError,
   RedisError,
   Rejection,
   type Reply,
+  replySizeBytes,
   type SingleReply,
   unsupported,
 } from '../protocol/replies.ts';
-import { inAtomicBatch, mayGoKeyByKey, type OnCopies } from './atomic-batch.ts';
-import { encoded, ReplyGathering } from './gathering.ts';
-import { KeyOrder } from './key-order.ts';
-import { EndOfAttempt, type WorkingCopies } from './working-copies.ts';
+import { canFallBackToKeyByKey, type OnCopies, runAtomicStep } from './atomic-batch.ts';
+import { encodeListReply, ReplySizeTracker } from './gathering.ts';
+import { PerKeySerializer } from './key-order.ts';
+import { AttemptAborted, type WorkingCopies } from './working-copies.ts';
 import type { WorkingCopy } from './working-copy.ts';
 
 /** Marks work that runs alone: it waits for all earlier commands, and all later commands wait for it. */
-export const ALONE = Symbol('alone');
+export const EXCLUSIVE = Symbol('alone');
 
 /** Work on one working copy. Potentially long work is a coroutine, so that it can yield. */
 export type CopyWork = (copy: WorkingCopy) => Reply | Coroutine<Reply>;
@@ -33,7 +33,7 @@ export type CopyWork = (copy: WorkingCopy) => Reply | Coroutine<Reply>;
 /** What a command does, once its arguments are checked. */
 export interface CommandWork {
   /** The keys that the command uses. With an empty list, it does not wait for earlier commands. */
-  readonly keys: readonly string[] | typeof ALONE;
+  readonly keys: readonly string[] | typeof EXCLUSIVE;
   readonly run: () => CommandReply;
   /**
    * The equivalent of `run` on in-memory working copies. Without it, the command cannot be part of a
@@ -41,13 +41,13 @@ export interface CommandWork {
    */
   readonly onCopies?: OnCopies | undefined;
   /** Set only if the command is read-only: the keyspace that it reads. */
-  readonly reads?: Keyspace | undefined;
+  readonly readOnlyKeyspace?: Keyspace | undefined;
   /** Whether the command is rejected if its keys are on different stores, as a script is. */
   readonly needsOneStore?: boolean | undefined;
   /** Whether the command only deletes its keys. */
-  readonly deletes?: boolean | undefined;
+  readonly onlyDeletes?: boolean | undefined;
   /** Set for an `MSET`, which replaces its keys whatever they hold. */
-  readonly replaces?: boolean | undefined;
+  readonly overwritesKeys?: boolean | undefined;
   /** Set for a `GET`, a `SET` without a condition, and a `DEL` of one key. */
   readonly plain?: PlainCommand | undefined;
   /** Whether the work may also use keys that it has not named. */
@@ -70,21 +70,21 @@ export interface PlainCommand {
 
 const NO_KEYS: readonly string[] = [];
 
-export function replying(reply: Reply): CommandWork {
+export function fixedReplyWork(reply: Reply): CommandWork {
   return { keys: NO_KEYS, run: () => reply, onCopies: () => reply };
 }
 
-export function alone(run: () => CommandReply): CommandWork {
-  return { keys: ALONE, run };
+export function exclusiveWork(run: () => CommandReply): CommandWork {
+  return { keys: EXCLUSIVE, run };
 }
 
 /** The work of a command that reads one key. */
-export function reading(space: Keyspace, key: string, onCopy: CopyWork): CommandWork {
+export function readKeyWork(space: Keyspace, key: string, onCopy: CopyWork): CommandWork {
   return {
     keys: [key],
-    run: () => space.inspect(key, onCopy),
-    onCopies: (copies) => onCopy(copies.of(key)),
-    reads: space,
+    run: () => space.readWorkingCopy(key, onCopy),
+    onCopies: (copies) => onCopy(copies.forKey(key)),
+    readOnlyKeyspace: space,
   };
 }
 
@@ -93,7 +93,7 @@ export function reading(space: Keyspace, key: string, onCopy: CopyWork): Command
  * optional `withoutRead` does the same in one call to the node, which is faster, and needs no agreement from other
  * regions.
  */
-export function changing(
+export function updateKeyWork(
   space: Keyspace,
   key: string,
   onCopy: CopyWork,
@@ -101,19 +101,19 @@ export function changing(
   plain?: PlainCommand,
 ): CommandWork {
   const run = withoutRead ?? ((): CommandReply => space.update(key, onCopy));
-  return { keys: [key], run, onCopies: (copies) => onCopy(copies.of(key)), plain };
+  return { keys: [key], run, onCopies: (copies) => onCopy(copies.forKey(key)), plain };
 }
 
 /** The work of a command that changes several keys atomically. */
-export function changingAll(client: Client, keys: readonly string[], onCopies: OnCopies): CommandWork {
-  return { keys, run: () => inAtomicBatch(client, keys, onCopies), onCopies, needsOneStore: true };
+export function atomicUpdateWork(client: Client, keys: readonly string[], onCopies: OnCopies): CommandWork {
+  return { keys, run: () => runAtomicStep(client, keys, onCopies), onCopies, needsOneStore: true };
 }
 
 /**
  * Runs work on in-memory working copies.
- * @throws EndOfAttempt; RedisError if the work cannot run on working copies
+ * @throws AttemptAborted; RedisError if the work cannot run on working copies
  */
-export function runOn(work: CommandWork, copies: WorkingCopies): ReturnType<OnCopies> {
+export function runOnCopies(work: CommandWork, copies: WorkingCopies): ReturnType<OnCopies> {
   if (work.onCopies) return work.onCopies(copies);
   throw unsupported(
     'command in script',
@@ -129,45 +129,46 @@ const TOO_MANY_KEYS = new NotAtomic(
 );
 
 /** A command such as `MSET` or `DEL`: it does the same to each key, and its writes do not depend on what it reads. */
-export interface ForEachKey {
+export interface PerKeyCommand {
   readonly verb: keyof typeof REPORTED_COMMAND_NAMES;
   readonly keys: readonly string[];
   /** Called when a key is about to be processed. It must not throw, and its work must not wait when it runs on working copies. */
   readonly workOf: (key: string, at: number) => CommandWork;
   readonly combine: (replies: readonly Reply[]) => Reply;
   /** Processes all keys in one atomic step. A read-only command does not need this. */
-  readonly atOnce?: (() => Promise<Reply>) | undefined;
+  readonly runAtomically?: (() => Promise<Reply>) | undefined;
 }
 
-/** Runs a `ForEachKey` command as one atomic step if the node can, and otherwise key by key. */
-export function together(client: Client, command: ForEachKey): CommandWork {
+/** Runs a `PerKeyCommand` as one atomic step if the node can, and otherwise key by key. */
+export function multiKeyWork(client: Client, command: PerKeyCommand): CommandWork {
   const { keys, combine, workOf } = command;
   function* onCopies(copies: WorkingCopies): Coroutine<Reply> {
     const replies: Reply[] = [];
-    const replySize = new ReplyGathering(client);
+    const replySize = new ReplySizeTracker(client);
     try {
       for (const [at, key] of keys.entries()) {
-        const reply = yield* encoded(
+        const reply = yield* encodeListReply(
           client,
-          yield* stepsOf(runOn(workOf(key, at), copies) as Reply | Coroutine<Reply>),
+          yield* toCoroutine(runOnCopies(workOf(key, at), copies) as Reply | Coroutine<Reply>),
         );
-        replySize.count(bytesOf(reply));
+        replySize.addBytes(replySizeBytes(reply));
         replies.push(reply);
         yield;
       }
     } finally {
-      replySize.end();
+      replySize.release();
     }
     return combine(replies);
   }
-  const atOnce = command.atOnce ?? ((): Promise<Reply> => inAtomicBatch(client, keys, onCopies, { isReadOnly: true }));
+  const atOnce =
+    command.runAtomically ?? ((): Promise<Reply> => runAtomicStep(client, keys, onCopies, { isReadOnly: true }));
   return {
     keys,
-    run: () => atomicallyOr(keys, atOnce, (obstacle) => keyByKey(client, command, obstacle)),
+    run: () => atomicallyOr(keys, atOnce, (obstacle) => runKeyByKey(client, command, obstacle)),
     onCopies,
-    reads: command.verb === 'read' ? client.keyspace() : undefined,
-    deletes: command.verb === 'delete',
-    replaces: command.verb === 'write',
+    readOnlyKeyspace: command.verb === 'read' ? client.keyspace() : undefined,
+    onlyDeletes: command.verb === 'delete',
+    overwritesKeys: command.verb === 'write',
   };
 }
 
@@ -179,16 +180,18 @@ export function atomicallyOr(
 ): Promise<Reply> {
   if (keys.length === 1) return otherwise();
   if (keys.length > STEP_KEYS_MAX) return otherwise(TOO_MANY_KEYS);
-  return atOnce().catch((thrown: unknown) => (mayGoKeyByKey(thrown) ? otherwise(thrown) : Promise.reject(thrown)));
+  return atOnce().catch((thrown: unknown) =>
+    canFallBackToKeyByKey(thrown) ? otherwise(thrown) : Promise.reject(thrown),
+  );
 }
 
 /**
  * Runs a multi-key command non-atomically. `obstacle` is the error that prevented one atomic step, if any.
  * Does nothing unless the client has permission on all keys. If a key fails later, that failure is the reply.
  */
-export async function keyByKey(
+export async function runKeyByKey(
   client: Client,
-  { verb, keys, workOf, combine }: ForEachKey,
+  { verb, keys, workOf, combine }: PerKeyCommand,
   obstacle: unknown,
 ): Promise<Reply> {
   const space = client.keyspace();
@@ -196,44 +199,44 @@ export async function keyByKey(
     for (const [at, key] of keys.entries()) yield workOf(key, at);
   }
   await client.budget.queue.run(eachWithPauses(keys, (key) => space.checkAhead(verb, key)));
-  const run = () => runAll(client, keyWorks());
+  const run = () => runConcurrently(client, keyWorks());
   const replies = await (obstacle ? space.runNonAtomic(REPORTED_COMMAND_NAMES[verb], obstacle, run) : run());
   const failure = replies.find((reply) => reply instanceof RedisError);
   if (!failure) return combine(replies);
   const wroteNothing = (reply: SingleReply): boolean =>
     reply instanceof Rejection && reply.kind !== 'OUTCOME_UNKNOWN' && reply.kind !== 'INTERNAL';
-  return verb === 'read' || replies.every(wroteNothing) ? failure : partlyDone(failure);
+  return verb === 'read' || replies.every(wroteNothing) ? failure : partialFailureError(failure);
 }
 
 /** A command with more keys runs alone, because tracking the order per key would delay other clients. */
 const ORDERED_KEYS_MAX = 1_000;
 
 /** Whether the work must not run concurrently with any other work of its client. */
-export function isAlone({ keys, mayPublish }: CommandWork): boolean {
-  return keys === ALONE || mayPublish === true || keys.length > ORDERED_KEYS_MAX;
+export function isExclusive({ keys, mayPublish }: CommandWork): boolean {
+  return keys === EXCLUSIVE || mayPublish === true || keys.length > ORDERED_KEYS_MAX;
 }
 
 /** A reply whose lists are encoded. */
 export type EncodedReply = SingleReply | Promise<SingleReply>;
 
 /** Runs work, encodes its reply if that is a list, and converts a failure into an error reply. */
-export function attempt(client: Client, work: CommandWork): EncodedReply {
+export function runAndEncodeReply(client: Client, work: CommandWork): EncodedReply {
   try {
     const result = work.run();
     if (!(result instanceof Promise)) return encodeIfList(client, result);
-    return result.then((reply) => encodeIfList(client, reply), client.failed);
+    return result.then((reply) => encodeIfList(client, reply), client.toErrorReply);
   } catch (thrown) {
-    return client.failed(thrown);
+    return client.toErrorReply(thrown);
   }
 }
 
 function encodeIfList(client: Client, reply: Reply): EncodedReply {
   if (!isList(reply)) return reply;
   try {
-    const output = client.budget.queue.run(encoded(client, reply));
-    return output instanceof Promise ? output.catch(client.failed) : output;
+    const output = client.budget.queue.run(encodeListReply(client, reply));
+    return output instanceof Promise ? output.catch(client.toErrorReply) : output;
   } catch (thrown) {
-    return client.failed(thrown);
+    return client.toErrorReply(thrown);
   }
 }
 
@@ -244,25 +247,25 @@ const CONCURRENCY_MAX = 64;
  * Runs the parts of a command or a transaction concurrently, but in order per key. Once their replies
  * are too long, the remaining parts do not start.
  */
-export async function runAll(client: Client, works: Iterable<CommandWork>): Promise<readonly SingleReply[]> {
+export async function runConcurrently(client: Client, works: Iterable<CommandWork>): Promise<readonly SingleReply[]> {
   const { budget } = client;
-  const replySize = new ReplyGathering(client);
+  const replySize = new ReplySizeTracker(client);
   const countReply = (reply: SingleReply): SingleReply => {
     // The memory of a closed connection is not accounted for, so drop the reply.
-    if (budget.isGone) return null;
+    if (budget.isConnectionClosed) return null;
     try {
-      replySize.count(bytesOf(reply));
+      replySize.addBytes(replySizeBytes(reply));
       return reply instanceof ReplyOutput ? reply.compact() : reply;
     } catch (thrown) {
-      return client.failed(thrown);
+      return client.toErrorReply(thrown);
     }
   };
   const start = (work: CommandWork): EncodedReply => {
     if (replySize.rejection) return replySize.rejection;
-    const result = attempt(client, work);
+    const result = runAndEncodeReply(client, work);
     return result instanceof Promise ? result.then(countReply) : countReply(result);
   };
-  const order = new KeyOrder();
+  const order = new PerKeySerializer();
   const replies: SingleReply[] = [];
   const running: EncodedReply[] = [];
   const awaitRunning = async (): Promise<void> => {
@@ -270,15 +273,15 @@ export async function runAll(client: Client, works: Iterable<CommandWork>): Prom
   };
   try {
     for (const work of works) {
-      const runsAlone = isAlone(work) || work.hasScript;
-      if (runsAlone || running.length === CONCURRENCY_MAX || budget.isSpent) await awaitRunning();
+      const runsAlone = isExclusive(work) || work.hasScript;
+      if (runsAlone || running.length === CONCURRENCY_MAX || budget.isExhausted) await awaitRunning();
       const begin = (): EncodedReply => budget.queue.call(() => start(work));
       running.push(runsAlone ? await begin() : order.run(work.keys as readonly string[], budget.queue, begin));
     }
     await awaitRunning();
     return replies;
   } finally {
-    replySize.end();
+    replySize.release();
   }
 }
 
@@ -286,29 +289,29 @@ export async function runAll(client: Client, works: Iterable<CommandWork>): Prom
  * Runs commands serially on in-memory working copies, and adds their replies to `replies`.
  * An error that Redis itself can return, such as `WRONGTYPE`, becomes one of the replies, and the other commands take
  * effect. No application expects that behavior for Meridian's own errors (`Rejection`), so they abort the whole step.
- * @throws EndOfAttempt, `Rejection`. Nothing is written then.
+ * @throws AttemptAborted, `Rejection`. Nothing is written then.
  */
-export async function runEach(
+export async function runEachOnCopies(
   client: Client,
   works: readonly CommandWork[],
   copies: WorkingCopies,
-  replySize: ReplyGathering,
+  replySize: ReplySizeTracker,
   replies: SingleReply[] = [],
   afterEach?: (work: CommandWork) => void,
 ): Promise<Reply> {
   const toErrorReplyOrRethrow = (thrown: unknown): RedisError => {
-    if (thrown instanceof EndOfAttempt) throw thrown;
-    return client.failed(thrown);
+    if (thrown instanceof AttemptAborted) throw thrown;
+    return client.toErrorReply(thrown);
   };
   function* add(result: Reply | Coroutine<Reply>): Coroutine<void> {
     let reply: SingleReply;
     try {
-      reply = yield* encoded(client, yield* stepsOf(result));
+      reply = yield* encodeListReply(client, yield* toCoroutine(result));
     } catch (thrown) {
       reply = toErrorReplyOrRethrow(thrown);
     }
     if (reply instanceof Rejection) throw reply;
-    replySize.count(bytesOf(reply));
+    replySize.addBytes(replySizeBytes(reply));
     afterEach?.(works[replies.length] as CommandWork);
     replies.push(reply);
     yield;
@@ -316,9 +319,9 @@ export async function runEach(
   /** Runs commands until one of them, such as a script, returns a promise. */
   function* runUntilAsync(): Coroutine<void | Promise<void>> {
     while (replies.length < works.length) {
-      let result: ReturnType<typeof runOn>;
+      let result: ReturnType<typeof runOnCopies>;
       try {
-        result = runOn(works[replies.length] as CommandWork, copies);
+        result = runOnCopies(works[replies.length] as CommandWork, copies);
       } catch (thrown) {
         result = toErrorReplyOrRethrow(thrown);
       }

@@ -1,16 +1,16 @@
 import type { KeyReadResult, ResultHead } from '../../node/service/key-values.ts';
-import type { KeptListings } from './kept-listings.ts';
-import type { Draws } from './seeded-random.ts';
+import type { KeyListingCache } from './kept-listings.ts';
+import type { Uint32Source } from './seeded-random.ts';
 import type { WorkingCopy } from './working-copy.ts';
 
 /**
- * Aborts an attempt in the middle of a command, for the reason in its `cause`. Only `inAtomicBatch`
+ * Aborts an attempt in the middle of a command, for the reason in its `cause`. Only `runAtomicStep`
  * handles it; all other code rethrows it.
  */
-export class EndOfAttempt extends Error {}
+export class AttemptAborted extends Error {}
 
 /** The attempt needs keys which were not read, so the step is retried with those keys added. */
-export class MissingKey extends EndOfAttempt {
+export class MissingKey extends AttemptAborted {
   override readonly name = 'MissingKey';
   readonly keys: readonly string[];
 
@@ -27,14 +27,14 @@ export class MissingKey extends EndOfAttempt {
 export class WorkingCopies {
   readonly byKey = new Map<string, WorkingCopy>();
   /** What to do after the commit, such as publishing a script's pub/sub messages. */
-  readonly effects: (() => unknown)[] = [];
+  readonly afterCommitEffects: (() => unknown)[] = [];
   readonly #readResults = new Map<string, KeyReadResult>();
   /** The keys that the attempt asked for, but that had not been read. If there are any, the attempt is never committed. */
-  readonly missing: string[] = [];
+  readonly missingKeys: string[] = [];
   /** Gives the same numbers in each attempt of the step. */
-  readonly random: Draws;
+  readonly random: Uint32Source;
   /** The cached key listings of earlier attempts. Set if the step has been retried several times. */
-  listings: KeptListings | undefined;
+  listings: KeyListingCache | undefined;
   /** Set if the values come from an optimistic read, and not from a linearizable read. */
   mayBeOutdated = false;
   readonly #assumeEmpty: (missing: number) => WorkingCopy | undefined;
@@ -51,7 +51,7 @@ export class WorkingCopies {
    */
   constructor(
     assumeEmpty: (missing: number) => WorkingCopy | undefined,
-    random: Draws,
+    random: Uint32Source,
     onGrowth: (madeBytes: number) => void,
   ) {
     this.#onGrowth = onGrowth;
@@ -67,14 +67,14 @@ export class WorkingCopies {
 
   /**
    * The working copy of a key. A key that has not been read is recorded as missing, and assumed to be empty.
-   * @throws EndOfAttempt
+   * @throws AttemptAborted
    */
-  of(key: string): WorkingCopy {
+  forKey(key: string): WorkingCopy {
     this.#countBuiltBytes();
-    const copy = this.byKey.get(key) ?? this.#assumeEmpty(this.missing.push(key));
-    if (!copy) throw new MissingKey(this.missing);
+    const copy = this.byKey.get(key) ?? this.#assumeEmpty(this.missingKeys.push(key));
+    if (!copy) throw new MissingKey(this.missingKeys);
     this.byKey.set(key, copy);
-    this.#lastRequested = { copy, madeBytes: copy.madeBytes };
+    this.#lastRequested = { copy, madeBytes: copy.builtStringBytes };
     return copy;
   }
 
@@ -83,13 +83,13 @@ export class WorkingCopies {
    * maximum-size string, so each string is counted before the next command starts.
    */
   #countBuiltBytes(): void {
-    const growth = this.#lastRequested ? this.#lastRequested.copy.madeBytes - this.#lastRequested.madeBytes : 0;
+    const growth = this.#lastRequested ? this.#lastRequested.copy.builtStringBytes - this.#lastRequested.madeBytes : 0;
     this.#lastRequested = undefined;
     this.#builtBytes += growth;
     try {
       if (growth > 0) this.#onGrowth(this.#builtBytes);
     } catch (cause) {
-      throw new EndOfAttempt(
+      throw new AttemptAborted(
         'There is not enough memory for the values of this operation. It is retried automatically when memory is free.',
         { cause },
       );
@@ -105,7 +105,7 @@ export class WorkingCopies {
    * Schedules `effect` for after the commit of this attempt. An abandoned attempt never calls it. `effect` must neither throw nor reject.
    */
   afterCommit(effect: () => unknown): void {
-    this.effects.push(effect);
+    this.afterCommitEffects.push(effect);
   }
 }
 

@@ -1,16 +1,16 @@
 import { runToCompletion } from '@meridian/core/base/coroutine';
 import { expect, it } from 'vitest';
-import type { SeenValue } from '../../node/service/key-values.ts';
+import type { ReturnedValue } from '../../node/service/key-values.ts';
 import { WorkingCopy } from './working-copy.ts';
 
 const NOW_MS = 1_000_000;
 
-function copyOf(read?: SeenValue): WorkingCopy {
+function copyOf(read?: ReturnedValue): WorkingCopy {
   return new WorkingCopy(read, NOW_MS, null, { valueBytesMax: 100, fieldsMax: 100 });
 }
 
 function writtenBy(copy: WorkingCopy): unknown {
-  const { mutation } = runToCompletion(copy.writes());
+  const { mutation } = runToCompletion(copy.computeWrites());
   return mutation?.kind === 'put' && mutation.value;
 }
 
@@ -26,9 +26,9 @@ it.each([
 });
 
 it('does not prolong a short TTL that a value keeps, or takes to another key', () => {
-  const read = { body: Uint8Array.of(65), contentType: 'text/plain', expiresAtMs: NOW_MS + 1 } as SeenValue;
+  const read = { body: Uint8Array.of(65), contentType: 'text/plain', expiresAtMs: NOW_MS + 1 } as ReturnedValue;
   const [kept, copied] = [copyOf(read), copyOf()];
-  copied.copy(kept);
+  copied.copyFrom(kept);
   kept.setText('new');
   for (const copy of [kept, copied]) expect(writtenBy(copy)).toMatchObject({ expiresAtMs: NOW_MS + 1 });
 });
@@ -42,6 +42,6 @@ it('a TTL that has ended while a script ran is written as the shortest one, whic
   text.setText('a');
   hash.fields('hash').set('a', '1');
   for (const copy of [text, hash]) copy.expire(3_000);
-  expect(runToCompletion(text.writes(4_000)).mutation).toMatchObject({ value: { ttlSeconds: 0.001 } });
-  expect(runToCompletion(hash.writes(4_000)).edits?.at(-1)).toEqual({ kind: 'touch', ttlMs: 1 });
+  expect(runToCompletion(text.computeWrites(4_000)).mutation).toMatchObject({ value: { ttlSeconds: 0.001 } });
+  expect(runToCompletion(hash.computeWrites(4_000)).edits?.at(-1)).toEqual({ kind: 'touch', ttlMs: 1 });
 });

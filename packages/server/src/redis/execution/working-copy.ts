@@ -2,14 +2,22 @@ import { type Coroutine, eachWithPauses } from '@meridian/core/base/coroutine';
 import type { Edit } from '@meridian/core/record/edits/edit';
 import { FIELD_ENTRIES_MAX } from '@meridian/core/record/legacy/field-map';
 import { DELETE } from '@meridian/core/record/mutation';
-import { type Amount, amountText } from '@meridian/core/record/values/amount';
+import { type Amount, formatAmount } from '@meridian/core/record/values/amount';
 import type { Collection } from '@meridian/core/record/values/object-types';
-import type { PutValue, SeenValue, Updated } from '../../node/service/key-values.ts';
+import type { PutValue, ReturnedValue, UpdaterDecision } from '../../node/service/key-values.ts';
 import type { RespLimits } from '../limits.ts';
 import { tooLarge } from '../protocol/parser.ts';
 import { RedisError, rejection } from '../protocol/replies.ts';
-import { binaryOf, copyOf, replyOf, storedForm, typeOf, type ValueType, wrongType } from '../protocol/values.ts';
-import { canCount, WorkingFields } from './working-fields.ts';
+import {
+  bytesToReply,
+  detachedCopy,
+  redisTypeOf,
+  toStoredValue,
+  type ValueType,
+  valueToBinaryString,
+  wrongType,
+} from '../protocol/values.ts';
+import { fitsCrdtCounter, WorkingFields } from './working-fields.ts';
 
 /**
  * A script sets a TTL of 5 ms, and runs for 10 ms. The node rejects an expiry time that has passed, and reruns the
@@ -21,22 +29,22 @@ const SHORT_TTL_MS = 1000;
 interface ChangedText {
   readonly text: string;
   /** The text that was last set as a whole, if any was. */
-  readonly written?: string | undefined;
+  readonly assignedText?: string | undefined;
   /** The sum of the increments since then. */
-  readonly step?: Amount | undefined;
+  readonly incrementSum?: Amount | undefined;
   readonly isDecimal?: boolean | undefined;
 }
 
 /**
  * An in-memory copy of a key as it was read. Redis commands read and change it without calling the node. Afterwards
- * `writes` translates their changes into a put or a delete, plus *edits*: partial updates, such as an increment, a
- * changed field or a new TTL (`touch`). The node is responsible for merging those with other regions' writes.
+ * `computeWrites` translates their changes into a put or a delete, plus *edits*: partial updates, such as an increment,
+ * a changed field or a new TTL (`touch`). The node is responsible for merging those with other regions' writes.
  */
 export class WorkingCopy {
   readonly nowMs: number;
   readonly #hadValue: boolean;
   /** The value on which the commands build: the one that was read, or one that was copied from another key. */
-  #baseValue: SeenValue | undefined;
+  #baseValue: ReturnedValue | undefined;
   /** Whether `#baseValue` comes from another key. */
   #isCopied = false;
   readonly #defaultTtlMs: number | null;
@@ -59,7 +67,7 @@ export class WorkingCopy {
 
   /** `read` is the key's winning value, and `defaultTtlMs` the default TTL of its namespace. */
   constructor(
-    read: SeenValue | undefined,
+    read: ReturnedValue | undefined,
     nowMs: number,
     defaultTtlMs: number | null,
     limits: Pick<RespLimits, 'valueBytesMax' | 'fieldsMax'>,
@@ -69,7 +77,7 @@ export class WorkingCopy {
     this.#baseValue = read;
     this.#defaultTtlMs = defaultTtlMs;
     this.#limits = limits;
-    this.#type = read && typeOf(read);
+    this.#type = read && redisTypeOf(read);
     this.#expiresAtMs = read?.expiresAtMs ?? null;
     this.#defaultExpiresAtMs = this.#expiresAtMs;
     // `fields` is an object for a valid hash or set that the node has decoded.
@@ -89,7 +97,7 @@ export class WorkingCopy {
   text(): string | null {
     if (!this.type) return null;
     if (this.#type !== 'string') throw wrongType();
-    return this.#changedText?.text ?? binaryOf(this.#baseValue as SeenValue);
+    return this.#changedText?.text ?? valueToBinaryString(this.#baseValue as ReturnedValue);
   }
 
   /**
@@ -99,7 +107,7 @@ export class WorkingCopy {
   get length(): number {
     if (!this.type) return 0;
     if (this.#type !== 'string') throw wrongType();
-    return (this.#changedText?.text ?? (this.#baseValue as SeenValue).body).length;
+    return (this.#changedText?.text ?? (this.#baseValue as ReturnedValue).body).length;
   }
 
   /**
@@ -108,12 +116,12 @@ export class WorkingCopy {
    */
   range(start: number, end: number): string | Uint8Array {
     if (this.length === 0) return '';
-    if (this.#changedText) return copyOf(this.#changedText.text.slice(start, end));
-    return replyOf((this.#baseValue as SeenValue).body.subarray(start, end));
+    if (this.#changedText) return detachedCopy(this.#changedText.text.slice(start, end));
+    return bytesToReply((this.#baseValue as ReturnedValue).body.subarray(start, end));
   }
 
   /** The length of the string that commands have set. It may take this much memory only later, when it is encoded. */
-  get madeBytes(): number {
+  get builtStringBytes(): number {
     return this.#changedText?.text.length ?? 0;
   }
 
@@ -122,23 +130,23 @@ export class WorkingCopy {
     this.ensureRoomFor(text.length);
     if (!this.type) this.#beginNewValue('string');
     this.#type = 'string';
-    this.#changedText = { text, written: text };
+    this.#changedText = { text, assignedText: text };
     this.#fields = undefined;
   }
 
   /** Adds to the number in a string, which the command has checked. `sum` is the result. */
-  count(by: Amount, sum: string, isDecimal: boolean): void {
-    const step = (this.#changedText?.step ?? 0n) + by;
+  increment(by: Amount, sum: string, isDecimal: boolean): void {
+    const incrementSum = (this.#changedText?.incrementSum ?? 0n) + by;
     // A number that the node's CRDT counters cannot represent is written as plain text.
-    if (!canCount(this.text(), by, step)) {
+    if (!fitsCrdtCounter(this.text(), by, incrementSum)) {
       this.setText(sum);
       return;
     }
     if (!this.type) this.#beginNewValue('string');
     this.#changedText = {
       text: sum,
-      written: this.#changedText?.written,
-      step,
+      assignedText: this.#changedText?.assignedText,
+      incrementSum,
       isDecimal: isDecimal || this.#changedText?.isDecimal,
     };
   }
@@ -195,7 +203,7 @@ export class WorkingCopy {
   }
 
   /** Replaces the value and its TTL with those of another key, which must have a value. */
-  copy(source: WorkingCopy): void {
+  copyFrom(source: WorkingCopy): void {
     if (source.#type !== 'string') source.fields(source.#type as Collection);
     this.#beginNewValue(source.#type as ValueType);
     this.#baseValue = source.#baseValue;
@@ -211,28 +219,30 @@ export class WorkingCopy {
    * for a script can be much later than `nowMs`.
    * @throws RedisError if the value has become too large
    */
-  *writes(writtenAtMs = this.nowMs): Coroutine<Omit<Updated<unknown>, 'result'>> {
+  *computeWrites(writtenAtMs = this.nowMs): Coroutine<Omit<UpdaterDecision<unknown>, 'result'>> {
     const deletion = this.#hadValue ? DELETE : undefined;
     if (!this.type) return { mutation: deletion };
-    const { written, step, isDecimal } = this.#changedText ?? {};
+    const { assignedText, incrementSum, isDecimal } = this.#changedText ?? {};
     const edits: Edit[] =
-      step === undefined ? [] : [{ kind: 'increment', by: amountText(step), needsWhole: !isDecimal }];
-    if (written !== undefined)
-      return { mutation: { kind: 'put', value: this.#withTtl(storedForm(written), writtenAtMs) }, edits };
-    if (this.#fields) edits.push(...(yield* this.#fields.edits(this.#limits.valueBytesMax)));
+      incrementSum === undefined
+        ? []
+        : [{ kind: 'increment', by: formatAmount(incrementSum), requiresInteger: !isDecimal }];
+    if (assignedText !== undefined)
+      return { mutation: { kind: 'put', value: this.#withTtl(toStoredValue(assignedText), writtenAtMs) }, edits };
+    if (this.#fields) edits.push(...(yield* this.#fields.computeEdits(this.#limits.valueBytesMax)));
     if (this.#isCopied) return { mutation: { kind: 'put', value: this.value() }, edits };
     if (this.#expiresAtMs !== this.#defaultExpiresAtMs) {
       const hasExpired = this.#expiresAtMs !== null && this.#expiresAtMs <= writtenAtMs;
-      edits.push(hasExpired ? { kind: 'touch', ttlMs: 1 } : touchUntil(this.#expiresAtMs, this.nowMs));
+      edits.push(hasExpired ? { kind: 'touch', ttlMs: 1 } : expiryEdit(this.#expiresAtMs, this.nowMs));
     }
     return { mutation: this.#wasDeleted ? deletion : undefined, edits };
   }
 
   /** The whole value as it was read, with its TTL. The value must exist. */
   value(): PutValue {
-    const read = this.#baseValue as SeenValue;
+    const read = this.#baseValue as ReturnedValue;
     if (this.#type !== 'string') this.fields(this.#type as Collection);
-    return this.#withTtl(typeof read.fields === 'object' ? read.fields.whole() : read);
+    return this.#withTtl(typeof read.fields === 'object' ? read.fields.toValue() : read);
   }
 
   #withTtl({ body, contentType }: Pick<PutValue, 'body' | 'contentType'>, writtenAtMs = this.nowMs): PutValue {
@@ -262,7 +272,7 @@ export class WorkingCopy {
 }
 
 /** The edit that changes only a key's expiry. `null` removes the expiry. */
-export function touchUntil(expiresAtMs: number | null, nowMs: number): Edit {
+export function expiryEdit(expiresAtMs: number | null, nowMs: number): Edit {
   return expiresAtMs === null
     ? { kind: 'touch', ttlMs: null }
     : { kind: 'touch', ttlMs: expiresAtMs - nowMs, expiresAtMs };

@@ -1,9 +1,9 @@
-import { type Coroutine, Pace } from '@meridian/core/base/coroutine';
+import { type Coroutine, PauseBudget } from '@meridian/core/base/coroutine';
 import type { Edit } from '@meridian/core/record/edits/edit';
 import type { CollectionFields } from '@meridian/core/record/objects/collection-fields';
-import { type Amount, amountOf, bodyOfAmount, isInRange } from '@meridian/core/record/values/amount';
-import { jsonOfEntry, quotedOfBinary } from '@meridian/core/record/values/collection-text';
-import { JSON_NULL, objectOfMembers } from '@meridian/core/record/values/json-members';
+import { type Amount, bodyOfAmount, isAmountInRange, parseAmount } from '@meridian/core/record/values/amount';
+import { binaryToJsonString, entryValueToJson } from '@meridian/core/record/values/collection-text';
+import { JSON_NULL, serializeMembers } from '@meridian/core/record/values/json-members';
 import type { Collection } from '@meridian/core/record/values/object-types';
 import { tooLarge } from '../protocol/parser.ts';
 
@@ -12,9 +12,9 @@ interface Entry {
   /** `undefined` if the entry was removed. */
   readonly value: string | undefined;
   /** The value that commands set, before any increments were added. */
-  readonly set?: string | undefined;
+  readonly assignedValue?: string | undefined;
   /** The sum of the increments since the value was read or set. */
-  readonly step?: Amount | undefined;
+  readonly incrementSum?: Amount | undefined;
 }
 
 /**
@@ -63,15 +63,15 @@ export class WorkingFields {
   /** All entries, in the order in which they were added. */
   *all(): Coroutine<Map<string, string>> {
     const all = new Map<string, string>();
-    const pace = new Pace();
+    const pace = new PauseBudget();
     for (const [name, value] of this.#storedFields?.entries() ?? []) {
       all.set(name, value);
-      if (pace.isDue(name.length + value.length)) yield;
+      if (pace.shouldPauseAfter(name.length + value.length)) yield;
     }
     for (const [name, { value }] of this.#changedEntries) {
       if (value === undefined) all.delete(name);
       else all.set(name, value);
-      if (pace.isDue(name.length)) yield;
+      if (pace.shouldPauseAfter(name.length)) yield;
     }
     return all;
   }
@@ -82,16 +82,21 @@ export class WorkingFields {
 
   /** Returns whether the entry is new. */
   set(name: string, value: string): boolean {
-    return this.#change(name, { value, set: value }) > 0;
+    return this.#change(name, { value, assignedValue: value }) > 0;
   }
 
   /** Adds to the number in a field, which the command has checked. `sum` is the result. */
-  count(name: string, by: Amount, sum: string): void {
+  increment(name: string, by: Amount, sum: string): void {
     const entry = this.#changedEntries.get(name);
-    const step = (entry?.step ?? 0n) + by;
+    const incrementSum = (entry?.incrementSum ?? 0n) + by;
     // A field that an earlier command removed must count from 0, and not from its stored value.
-    const set = entry && entry.value === undefined ? '0' : entry?.set;
-    this.#change(name, canCount(this.get(name), by, step) ? { value: sum, set, step } : { value: sum, set: sum });
+    const assignedValue = entry && entry.value === undefined ? '0' : entry?.assignedValue;
+    this.#change(
+      name,
+      fitsCrdtCounter(this.get(name), by, incrementSum)
+        ? { value: sum, assignedValue, incrementSum }
+        : { value: sum, assignedValue: sum },
+    );
   }
 
   /** Returns whether the entry existed. */
@@ -111,25 +116,25 @@ export class WorkingFields {
    * The edits that apply these changes. Removals come last, so that the collection is never empty in between, which would clear its TTL.
    * @throws RedisError if the collection would grow beyond `bytesMax`
    */
-  *edits(bytesMax: number): Coroutine<readonly Edit[]> {
+  *computeEdits(bytesMax: number): Coroutine<readonly Edit[]> {
     const type = this.#type;
     const [sets, steps, removals]: [Member[], Member[], Member[]] = [[], [], []];
-    const pace = new Pace();
+    const pace = new PauseBudget();
     let addedBytes = 0;
-    for (const [name, { value, set, step }] of this.#changedEntries) {
-      const json = value === undefined ? JSON_NULL : jsonOfEntry(type, set ?? value);
-      const quoted = quotedOfBinary(name);
+    for (const [name, { value, assignedValue, incrementSum }] of this.#changedEntries) {
+      const json = value === undefined ? JSON_NULL : entryValueToJson(type, assignedValue ?? value);
+      const quoted = binaryToJsonString(name);
       if (value === undefined) removals.push([quoted, json]);
-      if (set !== undefined) sets.push([quoted, json]);
-      if (step !== undefined) steps.push([quoted, bodyOfAmount(step)]);
+      if (assignedValue !== undefined) sets.push([quoted, json]);
+      if (incrementSum !== undefined) steps.push([quoted, bodyOfAmount(incrementSum)]);
       if (value !== undefined) addedBytes += quoted.length + json.length;
-      if (pace.isDue(name.length + json.length)) yield;
+      if (pace.shouldPauseAfter(name.length + json.length)) yield;
     }
     if (addedBytes > 0) this.#ensureRoom(addedBytes, bytesMax);
     const edits: Edit[] = [];
-    if (sets.length > 0) edits.push({ kind: 'merge', patch: objectOfMembers(sets), create: true, type });
-    if (steps.length > 0) edits.push({ kind: 'increment-fields', steps: objectOfMembers(steps), type });
-    if (removals.length > 0) edits.push({ kind: 'merge', patch: objectOfMembers(removals), type });
+    if (sets.length > 0) edits.push({ kind: 'merge', patch: serializeMembers(sets), create: true, type });
+    if (steps.length > 0) edits.push({ kind: 'increment-fields', steps: serializeMembers(steps), type });
+    if (removals.length > 0) edits.push({ kind: 'merge', patch: serializeMembers(removals), type });
     return edits;
   }
 
@@ -139,9 +144,10 @@ export class WorkingFields {
     let growth = addedBytes;
     for (const name of this.#changedEntries.keys()) {
       const oldValue = read?.get(name);
-      if (oldValue !== undefined) growth -= quotedOfBinary(name).length + jsonOfEntry(this.#type, oldValue).length;
+      if (oldValue !== undefined)
+        growth -= binaryToJsonString(name).length + entryValueToJson(this.#type, oldValue).length;
     }
-    if (growth > 0 && (read?.whole().body.length ?? 0) + growth > bytesMax) throw tooLarge('A value', bytesMax);
+    if (growth > 0 && (read?.toValue().body.length ?? 0) + growth > bytesMax) throw tooLarge('A value', bytesMax);
   }
 }
 
@@ -151,7 +157,7 @@ type Member = readonly [quotedName: string, json: Uint8Array];
  * Whether the node's counters can add `by` to this text, if all increments add up to `step`. Redis also accepts
  * numbers such as `+.5` and `1e300`. For those, the sum is written in place of the text.
  */
-export function canCount(text: string | null | undefined, by: Amount, step: Amount): boolean {
-  const before = amountOf(text ?? '0');
-  return before !== undefined && [before, before + by, step].every(isInRange);
+export function fitsCrdtCounter(text: string | null | undefined, by: Amount, step: Amount): boolean {
+  const before = parseAmount(text ?? '0');
+  return before !== undefined && [before, before + by, step].every(isAmountInRange);
 }

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { lineArguments } from './inline.ts';
+import { parseInlineCommand } from './inline.ts';
 
 it.each([
   [' set\ta  "" \r', ['set', 'a', '']],
@@ -8,5 +8,5 @@ it.each([
   ['get "a', undefined],
   ['get "a"b', undefined],
 ])('reads %j as %j', (line, words) => {
-  expect(lineArguments(line)).toEqual(words);
+  expect(parseInlineCommand(line)).toEqual(words);
 });

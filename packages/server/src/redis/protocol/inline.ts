@@ -3,7 +3,7 @@ const ARGUMENT = /(?:([^ \t\r"'][^ \t\r]*)|"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*
 const ESCAPES: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', b: '\b', a: '\x07' };
 
 /** Parses an inline (plain text) Redis command, as typed with `nc`. `undefined` if a quote is not closed. */
-export function lineArguments(line: string): readonly string[] | undefined {
+export function parseInlineCommand(line: string): readonly string[] | undefined {
   const words: string[] = [];
   ARGUMENT.lastIndex = line.search(/[^ \t\r]|$/);
   while (ARGUMENT.lastIndex < line.length) {

@@ -3,7 +3,7 @@ import { LARGE_BYTES } from '../limits.ts';
 /** Short values are copied here to be decoded, which is cheaper than creating a `Buffer` for each. */
 const scratch = Buffer.alloc(1024);
 
-export function binaryOfBytes(bytes: Uint8Array): string {
+export function bytesToBinaryString(bytes: Uint8Array): string {
   if (bytes.length > scratch.length)
     return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');
   scratch.set(bytes);
@@ -26,7 +26,7 @@ export class ReplyOutput {
   add(part: OutputPart): void {
     this.bytes += part.length;
     if (part.length < LARGE_BYTES) {
-      this.#text += typeof part === 'string' ? part : binaryOfBytes(part);
+      this.#text += typeof part === 'string' ? part : bytesToBinaryString(part);
       // A string concatenated from many pieces takes several times its length in memory.
       if (this.#text.length >= LARGE_BYTES) this.#moveTextToParts();
       return;

@@ -1,9 +1,9 @@
 // Incremental parser for Redis commands, in RESP (`*2\r\n$3\r\nGET\r\n$1\r\nk\r\n`) and inline form (`GET k\r\n`).
-// `unitAt` returns the character code at an index.
+// `codeUnitAt` returns the character code at an index.
 
-import { unitAt } from '@meridian/core/base/key-map';
+import { codeUnitAt } from '@meridian/core/base/key-map';
 import type { RespLimits } from '../limits.ts';
-import { lineArguments } from './inline.ts';
+import { parseInlineCommand } from './inline.ts';
 import { RedisError, rejection } from './replies.ts';
 
 /** Input after which the start of the next command cannot be determined. The connection must be closed. */
@@ -14,7 +14,7 @@ export class ProtocolError extends RedisError {
 }
 
 /** HTTP input on the Redis port. None of it may run: a web page can make a browser send a request whose body consists of commands. */
-export class HttpInput extends ProtocolError {}
+export class HttpInputError extends ProtocolError {}
 
 type ParserLimits = Pick<
   RespLimits,
@@ -95,7 +95,7 @@ export class CommandParser {
   next(isLoggedIn: boolean): readonly string[] | RedisError | undefined {
     if (this.#argumentsLeft === 0) {
       if (!this.#hasBytes(1)) return undefined;
-      if (unitAt(this.#text, this.#position) !== STAR) return this.#readInlineCommand();
+      if (codeUnitAt(this.#text, this.#position) !== STAR) return this.#readInlineCommand();
       if (!this.#beginArray()) return undefined;
     }
     for (; this.#argumentsLeft > 0; this.#argumentsLeft--) if (!this.#readArgument(isLoggedIn)) return undefined;
@@ -132,7 +132,7 @@ export class CommandParser {
     }
     if (!this.#hasBytes(this.#argumentLength + 2)) return false;
     const end = this.#position + this.#argumentLength;
-    if (unitAt(this.#text, end) !== CR || unitAt(this.#text, end + 1) !== LF)
+    if (codeUnitAt(this.#text, end) !== CR || codeUnitAt(this.#text, end + 1) !== LF)
       throw new ProtocolError('a bulk string does not end at its declared length');
     if (!this.#rejection) this.#arguments[this.#argumentsRead++] = this.#text.slice(this.#position, end);
     this.#commandBytes += this.#argumentLength;
@@ -143,7 +143,7 @@ export class CommandParser {
 
   #beginArgument(isLoggedIn: boolean): boolean {
     if (!this.#hasBytes(1)) return false;
-    if (unitAt(this.#text, this.#position) !== DOLLAR)
+    if (codeUnitAt(this.#text, this.#position) !== DOLLAR)
       throw new ProtocolError(`expected '$', got '${this.#text[this.#position]}'`);
     const length = this.#readLengthHeader('bulk');
     if (length === undefined) return false;
@@ -164,14 +164,14 @@ export class CommandParser {
     let number = 0;
     for (let offset = 1; offset < HEADER_BYTES_MAX; offset++) {
       if (!this.#hasBytes(offset + 1)) return undefined;
-      const code = unitAt(this.#text, this.#position + offset);
+      const code = codeUnitAt(this.#text, this.#position + offset);
       if (code >= ZERO && code <= ZERO + 9) {
         number = number * 10 + code - ZERO;
         continue;
       }
       if (code !== CR || offset === 1) break;
       if (!this.#hasBytes(offset + 2)) return undefined;
-      if (unitAt(this.#text, this.#position + offset + 1) !== LF) break;
+      if (codeUnitAt(this.#text, this.#position + offset + 1) !== LF) break;
       this.#position += offset + 2;
       return number;
     }
@@ -180,7 +180,8 @@ export class CommandParser {
 
   /** Parses an inline command. An empty line has no arguments. */
   #readInlineCommand(): readonly string[] | undefined {
-    if (unitAt(this.#text, this.#position) === TLS_HANDSHAKE) throw new ProtocolError('this port does not accept TLS');
+    if (codeUnitAt(this.#text, this.#position) === TLS_HANDSHAKE)
+      throw new ProtocolError('this port does not accept TLS');
     const { lineBytesMax } = this.#limits;
     let end = this.#text.indexOf('\n', this.#position);
     if (end < 0 && this.#hasBytes(Math.min(this.unreadBytes, lineBytesMax + 1)))
@@ -190,8 +191,8 @@ export class CommandParser {
     if (end < 0) return undefined;
     const line = this.#text.slice(this.#position, end);
     this.#position = end + 1;
-    if (HTTP_LINE.test(line)) throw new HttpInput('this port speaks the Redis protocol, not HTTP');
-    const words = lineArguments(line);
+    if (HTTP_LINE.test(line)) throw new HttpInputError('this port speaks the Redis protocol, not HTTP');
+    const words = parseInlineCommand(line);
     if (!words) throw new ProtocolError('unbalanced quotes in request');
     return words;
   }

@@ -4,7 +4,7 @@ import { ERRORS, type ErrorCode, MeridianError } from '@meridian/core/base/error
 import { describe, expect, it } from 'vitest';
 import { NotAtomic } from '../../node/service/several-keys.ts';
 import { openResp } from '../resp.testing.ts';
-import { redisErrorOf } from './replies.ts';
+import { toRedisError } from './replies.ts';
 
 /** phpredis returns `false` for these, and throws for all others. */
 const HIDDEN = /^(?:ERR|NOSCRIPT|NOQUORUM|NOGOODSLAVE|WRONGTYPE|BUSYGROUP|NOGROUP)/;
@@ -12,7 +12,7 @@ const HIDDEN = /^(?:ERR|NOSCRIPT|NOQUORUM|NOGOODSLAVE|WRONGTYPE|BUSYGROUP|NOGROU
 const REPEATED = /^(?:TRYAGAIN|LOADING|READONLY|CLUSTERDOWN|MASTERDOWN|NOREPLICAS|MOVED|ASK) /;
 
 const CODES = Object.keys(ERRORS) as ErrorCode[];
-const textOf = (code: ErrorCode): string => redisErrorOf(new MeridianError(code, 'Why.'))?.message ?? 'ERR';
+const textOf = (code: ErrorCode): string => toRedisError(new MeridianError(code, 'Why.'))?.message ?? 'ERR';
 const beginning = (text: string) => expect.stringMatching(`^${text}`);
 
 describe("Meridian's own errors", () => {

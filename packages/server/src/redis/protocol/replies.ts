@@ -1,6 +1,6 @@
 // Redis reply types, their RESP encoding, and the mapping of Meridian's errors to Redis errors.
 
-import { type Coroutine, Pace } from '@meridian/core/base/coroutine';
+import { type Coroutine, PauseBudget } from '@meridian/core/base/coroutine';
 import { ERRORS, type ErrorCode, MeridianError } from '@meridian/core/base/errors';
 import { NotAtomic } from '../../node/service/several-keys.ts';
 import { LARGE_BYTES } from '../limits.ts';
@@ -24,7 +24,7 @@ export class RedisError extends Error {
 
 export const OK = new StatusReply('OK');
 /** The null array, which RESP2 encodes differently from the null string. */
-export const NO_LIST = Symbol('no list');
+export const NULL_ARRAY = Symbol('no list');
 
 /**
  * A string is a *binary string*, with one character per byte, as are command arguments. Bytes also represent a
@@ -39,7 +39,7 @@ export type Reply =
   | null
   | StatusReply
   | RedisError
-  | typeof NO_LIST
+  | typeof NULL_ARRAY
   | readonly Reply[]
   | ReadonlyMap<string, Reply>
   | ReadonlySet<string>;
@@ -63,7 +63,7 @@ export function isList(reply: Reply): reply is List {
 export type SingleReply = Exclude<Reply, List>;
 
 /** The bytes that a reply counts toward the reply size limit. */
-export function bytesOf(reply: SingleReply): number {
+export function replySizeBytes(reply: SingleReply): number {
   if (typeof reply === 'string' || reply instanceof Uint8Array) return reply.length;
   return reply instanceof ReplyOutput ? reply.bytes : 0;
 }
@@ -73,20 +73,23 @@ export function encodeReply(reply: SingleReply, protocol: Protocol, output: Repl
   else if (reply instanceof StatusReply) output.add(reply.encoded);
   else if (typeof reply === 'number' || typeof reply === 'bigint') output.add(`:${reply}\r\n`);
   else if (reply === null) output.add(protocol === 3 ? '_\r\n' : '$-1\r\n');
-  else if (reply === NO_LIST) output.add(protocol === 3 ? '_\r\n' : '*-1\r\n');
+  else if (reply === NULL_ARRAY) output.add(protocol === 3 ? '_\r\n' : '*-1\r\n');
   // An error may quote client input, in which a line break would end the reply early.
   else if (reply instanceof RedisError) output.add(`-${reply.message.replace(/[^\x20-\x7e]/g, '?')}\r\n`);
   else if (reply instanceof ReplyOutput) output.addAll(reply);
   else for (const part of [`$${reply.length}\r\n`, reply, '\r\n']) output.add(part);
 }
 
-/** Encodes a list into `output`. `count` first receives the `bytesOf` of each item, and may abort the work by throwing. */
+/**
+ * Encodes a list into `output`. `count` first receives the `replySizeBytes` of each item, and may abort the work by
+ * throwing.
+ */
 export function* encodeList(
   list: List,
   protocol: Protocol,
   output: ReplyOutput,
   count: (bytes: number) => void,
-  pace = new Pace(),
+  pace = new PauseBudget(),
 ): Coroutine<void> {
   const isMap = list instanceof Map;
   const size = 'size' in list ? list.size : list.length;
@@ -97,10 +100,10 @@ export function* encodeList(
       yield* encodeList(item, protocol, output, count, pace);
       continue;
     }
-    const bytes = bytesOf(item);
+    const bytes = replySizeBytes(item);
     count(bytes);
     encodeReply(item, protocol, output);
-    if (pace.isDue(bytes)) yield;
+    if (pace.shouldPauseAfter(bytes)) yield;
   }
 }
 
@@ -149,7 +152,7 @@ export function unsupported(kind: string, detail: string): Rejection {
 }
 
 /** The error for a command that failed after it may have written something. No client retries it automatically. */
-export function partlyDone(failure: RedisError): RedisError {
+export function partialFailureError(failure: RedisError): RedisError {
   const detail = `${failure.message} (The command may have run for some of its keys.)`;
   return detail.startsWith('TRYAGAIN ')
     ? rejection('OUTCOME_UNKNOWN', detail.slice('TRYAGAIN '.length))
@@ -157,7 +160,7 @@ export function partlyDone(failure: RedisError): RedisError {
 }
 
 /** `undefined` for an error that clients must not see. */
-export function redisErrorOf(thrown: unknown): RedisError | undefined {
+export function toRedisError(thrown: unknown): RedisError | undefined {
   if (thrown instanceof RedisError) return thrown;
   if (!(thrown instanceof MeridianError)) return undefined;
   if (thrown.code === 'UNAUTHENTICATED')

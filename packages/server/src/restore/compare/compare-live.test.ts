@@ -4,14 +4,14 @@ import { stub } from '../../node/store/context.testing.ts';
 import type { LiveKey } from '../contract/live-key.ts';
 import type { RestorePlan } from '../plan/restore-plan.ts';
 import { observerOf } from '../segments.testing.ts';
-import { compareLive } from './compare-live.ts';
+import { compareWithLiveCluster } from './compare-live.ts';
 import type { RunningCluster } from './running-cluster.ts';
 
 const [COPIED_MS, NOW_MS] = [1_000, 5_000];
 
 /** Compares an empty backup with a cluster that has this key, and no store that could explain it. */
 function compare(live: LiveKey, namespaceId = async () => 'shop.1') {
-  const rows = { hasDefinition: async () => false, layout: async () => undefined, point: [], atMs: COPIED_MS };
+  const rows = { hasDefinition: async () => false, layout: async () => undefined, storePoints: [], atMs: COPIED_MS };
   const cluster: RunningCluster = {
     nowMs: () => NOW_MS,
     namespaceNames: async () => ['shop'],
@@ -21,7 +21,7 @@ function compare(live: LiveKey, namespaceId = async () => 'shop.1') {
     layoutVersion: async () => 1,
     replicasOf: async () => [],
   };
-  return compareLive(stub<RestorePlan>({ namespaces: [], rows }), cluster, observerOf());
+  return compareWithLiveCluster(stub<RestorePlan>({ namespaces: [], rows }), cluster, observerOf());
 }
 
 it.each([

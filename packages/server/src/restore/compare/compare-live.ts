@@ -1,8 +1,8 @@
 import type { Observer } from '../contract/dependencies.ts';
 import type { LiveKey } from '../contract/live-key.ts';
 import type { BackupKey, BackupNamespace, MergedRows } from '../merge/merged-rows.ts';
-import { areSame, type ComparedBackup } from './compare-reads.ts';
-import { type Difference, type DifferenceFinding, judgeDifferences } from './judge-differences.ts';
+import { type ComparedBackup, haveSameValues } from './compare-reads.ts';
+import { classifyDifferences, type Difference, type DifferenceFinding } from './judge-differences.ts';
 import type { RunningCluster } from './running-cluster.ts';
 
 /** Values that expire within this time are ignored on both sides, because the cluster's clock may differ from the local clock. */
@@ -34,7 +34,7 @@ export interface LiveComparison {
  * `judge-differences.ts` distinguishes a key that is wrong in the backup from a key that has changed since.
  * In `plan`, each `from` is a namespace of the backup, and `rows` reads the backup's keys, merged across its stores.
  */
-export async function compareLive(
+export async function compareWithLiveCluster(
   plan: ComparedBackup,
   cluster: RunningCluster,
   observer: Observer,
@@ -90,17 +90,17 @@ async function compareNamespace(
     examples[finding] = [...(examples[finding] ?? []), key];
   };
   // A namespace with transactions is read from an earlier, transaction-consistent snapshot instead of from `rows`.
-  const source = from ? rows.sourceOf(from.id) : rows;
+  const source = from ? rows.rowsForNamespace(from.id) : rows;
   const mayBeStrong = from?.definition.mode !== 'eventual';
-  const backup = { namespace, mayBeStrong, point: source.point, layoutVersion: (await source.layout())?.version };
+  const backup = { namespace, mayBeStrong, point: source.storePoints, layoutVersion: (await source.layout())?.version };
   const pendingDifferences: Difference[] = [];
   let pendingBytes = 0;
   const classifyPending = async (): Promise<void> => {
     pendingBytes = 0;
-    for await (const [key, finding] of judgeDifferences(pendingDifferences.splice(0), backup, cluster))
+    for await (const [key, finding] of classifyDifferences(pendingDifferences.splice(0), backup, cluster))
       recordFinding(key, finding);
   };
-  for await (const pair of paired(from && rows.keys(from), cluster.list(namespace))) {
+  for await (const pair of joinByKey(from && rows.keys(from), cluster.list(namespace))) {
     onKey();
     const comparison = comparePair(pair, source.atMs, cluster.nowMs());
     if (typeof comparison === 'string') recordFinding(pair.key, comparison);
@@ -117,28 +117,31 @@ async function compareNamespace(
 /** One key, as it is in the backup and in the running cluster. A side is absent if it lacks the key. */
 interface Pair {
   readonly key: string;
-  readonly backed?: BackupKey | undefined;
+  readonly backedUp?: BackupKey | undefined;
   readonly live?: LiveKey;
 }
 
 /** Returns `changed` if a later write or an expiry explains the difference, so that the stores need not be asked. */
 function comparePair(
-  { key, backed, live }: Pair,
+  { key, backedUp, live }: Pair,
   backedUpAtMs: number,
   nowMs: number,
 ): Difference | 'equal' | 'changed' {
   const { values = [], writtenMs = 0 } = live ?? {};
-  if (areSame(values, backed?.values ?? [])) return 'equal';
+  if (haveSameValues(values, backedUp?.values ?? [])) return 'equal';
   const isNotExpiring = ({ expiresAtMs }: { readonly expiresAtMs: number | null }): boolean =>
     expiresAtMs === null || expiresAtMs > Math.max(nowMs, backedUpAtMs) + EXPIRING_MS;
-  if (writtenMs > backedUpAtMs || areSame(values.filter(isNotExpiring), backed?.values.filter(isNotExpiring) ?? []))
+  if (
+    writtenMs > backedUpAtMs ||
+    haveSameValues(values.filter(isNotExpiring), backedUp?.values.filter(isNotExpiring) ?? [])
+  )
     return 'changed';
-  const kind = backed && live ? 'different' : backed ? 'extra' : 'missing';
+  const kind = backedUp && live ? 'different' : backedUp ? 'extra' : 'missing';
   return { key, kind, values, writtenMs, bytes: DIFFERENCE_BYTES + key.length + JSON.stringify(values).length };
 }
 
 /** Merge-joins both lists, which are sorted by the keys' UTF-8 bytes. */
-export async function* paired(
+export async function* joinByKey(
   backed: AsyncGenerator<BackupKey> | undefined,
   liveKeys: AsyncIterable<LiveKey>,
 ): AsyncGenerator<Pair> {
@@ -147,12 +150,12 @@ export async function* paired(
     let backupKey = await next();
     for await (const live of liveKeys) {
       for (; backupKey && isBefore(backupKey.key, live.key); backupKey = await next())
-        yield { key: backupKey.key, backed: backupKey };
+        yield { key: backupKey.key, backedUp: backupKey };
       const isInBoth = backupKey?.key === live.key;
-      yield { key: live.key, live, backed: isInBoth ? backupKey : undefined };
+      yield { key: live.key, live, backedUp: isInBoth ? backupKey : undefined };
       if (isInBoth) backupKey = await next();
     }
-    for (; backupKey; backupKey = await next()) yield { key: backupKey.key, backed: backupKey };
+    for (; backupKey; backupKey = await next()) yield { key: backupKey.key, backedUp: backupKey };
   } finally {
     await backed?.return(undefined);
   }

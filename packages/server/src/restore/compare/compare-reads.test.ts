@@ -7,7 +7,7 @@ import type { Observer } from '../contract/dependencies.ts';
 import type { ReturnedValue } from '../contract/live-key.ts';
 import { planRestore } from '../plan/plan-restore.ts';
 import { writeSegment } from '../segments.testing.ts';
-import { areSame, batchesOf, compareReads } from './compare-reads.ts';
+import { batchesOf, haveSameValues, verifyRestoredKeys } from './compare-reads.ts';
 
 const AT_MS = 1_767_225_600_000;
 const observer: Observer = { warn: async () => {}, progress: () => ({ update: () => {}, stop: () => {} }) };
@@ -32,7 +32,7 @@ it.each<[string, readonly ReturnedValue[], boolean]>([
   await writeSegment(backup, { atMs: AT_MS }, { order });
   const source = { backup, nowMs: AT_MS, scratchDirectory: tmpdir() };
   const plan = await planRestore(source, { kind: 'all' }, { cluster: undefined, observer });
-  const found = await compareReads(plan, { read: async () => [answered], nowMs: () => AT_MS }, observer);
+  const found = await verifyRestoredKeys(plan, { read: async () => [answered], nowMs: () => AT_MS }, observer);
   await plan.rows.close();
   expect(found).toMatchObject({ isEqual });
 });
@@ -45,7 +45,7 @@ it('compares bytes exactly, and takes no text for them', () => {
     { value: '/g==', encoding: 'base64' },
     { value: '\ufffd' },
   ] as const;
-  expect(responses.map((one) => areSame([{ ...one, contentType, expiresAtMs: null }], [bytes]))).toEqual([
+  expect(responses.map((one) => haveSameValues([{ ...one, contentType, expiresAtMs: null }], [bytes]))).toEqual([
     true,
     false,
     false,

@@ -32,7 +32,7 @@ export interface ReadingCluster {
  * returns first), the concurrent values, their types and their TTLs must be those of the backup. Returns how many keys
  * were compared, or the first key that differs.
  */
-export async function compareReads(
+export async function verifyRestoredKeys(
   { namespaces, rows }: ComparedBackup,
   cluster: ReadingCluster,
   observer: Observer,
@@ -54,7 +54,7 @@ export async function compareReads(
           const isUnexpired = ({ expiresAtMs }: Pick<Sibling, 'expiresAtMs'>): boolean =>
             expiresAtMs === null || expiresAtMs > expiryCutoffMs;
           const unexpiredValues = values.filter(isUnexpired);
-          if (!areSame(results[at]?.filter(isUnexpired) ?? [], unexpiredValues))
+          if (!haveSameValues(results[at]?.filter(isUnexpired) ?? [], unexpiredValues))
             return { isEqual: false, namespace: from.name, key };
           if (unexpiredValues.length > 0) keys += 1;
         }
@@ -87,7 +87,7 @@ export async function* batchesOf<Key>(
 }
 
 /** Whether the cluster returned the same winner, and the same set of concurrent values, as the backup has. */
-export function areSame(returned: readonly ReturnedValue[], stored: readonly Sibling[]): boolean {
+export function haveSameValues(returned: readonly ReturnedValue[], stored: readonly Sibling[]): boolean {
   if (!returned[0] || !stored[0]) return returned.length === stored.length;
   const hasAll = stored.every((value) => returned.some((one) => isSame(one, value)));
   return (

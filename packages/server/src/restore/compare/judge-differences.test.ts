@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import type { Segment } from '../../node/backup/listing.ts';
 import { stub } from '../../node/store/context.testing.ts';
 import type { StorePoint } from '../points/restore-point.ts';
-import { type Difference, type DifferenceFinding, judgeDifferences } from './judge-differences.ts';
+import { classifyDifferences, type Difference, type DifferenceFinding } from './judge-differences.ts';
 import type { RunningCluster, RunningStore } from './running-cluster.ts';
 
 const [COPIED_UP_TO, COPIED_MS] = [10 as Sequence, 100_000];
@@ -56,5 +56,5 @@ it.each<[Difference['kind'], string, DifferenceFinding, { layoutVersion?: number
   const point = stories.map((_story, at) => stub<StorePoint>({ id: `${at}` as StoreId, atMs: COPIED_MS, segments }));
   const difference = { key: 'key', kind, values: valuesOf(kind), writtenMs, bytes: 1 };
   const copied = { namespace: 'orders', mayBeStrong: true, point, layoutVersion: 1 };
-  expect(await Readable.from(judgeDifferences([difference], copied, cluster)).toArray()).toEqual([['key', finding]]);
+  expect(await Readable.from(classifyDifferences([difference], copied, cluster)).toArray()).toEqual([['key', finding]]);
 });

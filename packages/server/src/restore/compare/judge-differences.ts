@@ -49,7 +49,7 @@ type Report = 'written' | 'removed' | 'unchanged' | 'forgotten' | 'not-copied' |
 type Reporter = (difference: Difference) => Report;
 
 /** Yields each key with its finding. The values must have been read before this call, or a change in between could be missed. */
-export async function* judgeDifferences(
+export async function* classifyDifferences(
   differences: readonly Difference[],
   backup: BackedUpNamespace,
   cluster: RunningCluster,

@@ -1,6 +1,6 @@
 import type { StoreName } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
-import { storesWithLostEnd } from './lost-ends.ts';
+import { storesMissingLatestBackup } from './lost-ends.ts';
 
 it.each([
   [['us'], {}],
@@ -10,5 +10,5 @@ it.each([
   [[], { store: 'left-out' }],
 ])('finds a lost end at %j if a store reports a later copy with %j', (expected, change) => {
   const report = { store: 'us', state: 'done', startedAtMs: 11, records: 1, ...change };
-  expect(storesWithLostEnd([report], [{ store: 'us' as StoreName, atMs: 10 }])).toEqual(expected);
+  expect(storesMissingLatestBackup([report], [{ store: 'us' as StoreName, atMs: 10 }])).toEqual(expected);
 });

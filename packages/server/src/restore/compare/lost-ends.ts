@@ -14,7 +14,7 @@ interface BackupReport {
  * leave no gap in the backup, so only the store can reveal them.
  * The reports must have been fetched before the backup was listed.
  */
-export function storesWithLostEnd(
+export function storesMissingLatestBackup(
   reports: readonly BackupReport[],
   restorePoints: readonly Pick<StorePoint, 'store' | 'atMs'>[],
 ): readonly string[] {

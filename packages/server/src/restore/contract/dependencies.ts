@@ -32,13 +32,13 @@ export type RestoredSettings = NamespaceSettings & {
 /** The cluster conditions that affect a restore, as seen by the queried node. */
 export interface ClusterCondition {
   /** The unreachable regions, and the unreachable nodes of the other regions. */
-  readonly away: readonly string[];
+  readonly unreachable: readonly string[];
   /** The nodes that run an older release, which restores values but not their metadata, such as idempotency keys. */
-  readonly earlierNodes: readonly string[];
+  readonly olderReleaseNodes: readonly string[];
 }
 
 /** Options for a key listing that gives up instead of retrying. */
-export interface QuickListing {
+export interface FailFastListing {
   readonly prefix: string;
   readonly signal: AbortSignal;
 }
@@ -55,16 +55,16 @@ export interface RestoreCluster {
   hasKeys(namespace: string): Promise<boolean>;
   hasKeysWithTtl(namespace: string, prefix: string): Promise<boolean>;
   /** Lists the keys in order, at level `quorum`. With `quickly`, it fails at the first error, or when the signal aborts. */
-  list(namespace: string, quickly?: QuickListing): AsyncIterable<LiveKey>;
+  list(namespace: string, quickly?: FailFastListing): AsyncIterable<LiveKey>;
   /** The number of stores per region. */
   regions(): Promise<ReadonlyMap<string, number>>;
   condition(): Promise<ClusterCondition>;
   /** Whether the cluster supports the namespace setting `localReads: home`, after an upgrade or from the start. */
-  canReadAtHome(): Promise<boolean>;
+  supportsHomeReads(): Promise<boolean>;
   /** The store of the queried node. `bytesFree` is unknown if that store is an external database. */
   store(): Promise<{ readonly name: string; readonly bytesFree: number | undefined }>;
   /** Creates a namespace that no client sees yet, and returns its id. */
-  prepare(name: string, settings: RestoredSettings): Promise<string>;
+  prepareNamespace(name: string, settings: RestoredSettings): Promise<string>;
   /**
    * Writes keys into the live namespace with this name, or the prepared one with this id. A key that has a value keeps
    * it, unless `replace` is set. `repeated` tells the node that an earlier attempt may have written some of the values.
@@ -75,7 +75,7 @@ export interface RestoreCluster {
     how: { readonly replace: boolean; readonly repeated: boolean },
   ): Promise<RestoreCounts>;
   /** Makes a prepared namespace the live namespace of this name. Any previous live namespace is dropped in the same step. */
-  swap(name: string, id: string): Promise<void>;
+  swapInNamespace(name: string, id: string): Promise<void>;
   droppedNamespaces(): Promise<readonly Pick<DroppedNamespace, 'name' | 'id' | 'droppedAt' | 'restorableUntil'>[]>;
   /** The names of all roles. `undefined` if the cluster has no access control. */
   roleNames(): Promise<readonly string[] | undefined>;
@@ -85,9 +85,9 @@ export interface RestoreCluster {
    * Makes each store check whether a second writer (another machine, such as a clone) backs up under its name, and
    * record that in the backup. It never fails.
    */
-  checkWriters?(): Promise<void>;
+  checkForSecondWriters?(): Promise<void>;
   /** Asks the cluster to resume each backup in its cluster file. Returns the problems that prevented that. */
-  continueBackups(): Promise<readonly string[]>;
+  resumeBackups(): Promise<readonly string[]>;
 }
 
 export interface Time {
@@ -97,26 +97,27 @@ export interface Time {
 }
 
 /** The effect of a data loss on a namespace that is restored anyway. */
-export type Caveat =
+export type DataLossCaveat =
   /**
    * The cluster continued after a loss, and that state is restored. Some transactions may have survived only in part.
    */
   | { readonly kind: 'went-on'; readonly namespace: string }
   /**
-   * The restore omits some writes that the backup has, and `doubts` says which and why. `leads` are other restore
-   * points that may include those writes. `ways` are the points that `plan/alternatives.ts` has tried with success.
+   * The restore omits some writes that the backup has, and `risks` says which and why. `candidatePoints` are other
+   * restore points that may include those writes. `alternatives` are the points that `plan/alternatives.ts` has tried
+   * with success.
    */
   | {
       readonly kind: 'left-out';
       readonly namespace: string;
-      readonly doubts: readonly RestoreRisk[];
-      readonly leads: CandidateRestorePoints;
-      ways?: readonly RestoreAlternative[];
+      readonly risks: readonly RestoreRisk[];
+      readonly candidatePoints: CandidateRestorePoints;
+      alternatives?: readonly RestoreAlternative[];
     };
 
 /** Something that the operator should know, but that does not stop the work. */
 export type Warning =
-  | Caveat
+  | DataLossCaveat
   /** The store has no complete copy from the day before `atMs`, so it is omitted. */
   | { readonly kind: 'store-absent'; readonly store: StoreName; readonly atMs: number }
   /** The copy of the store is older than the newest copy of another store. */
@@ -149,7 +150,7 @@ export type Warning =
   /** The restore is rejected, and the backup is being read again to find a restore that works. */
   | { readonly kind: 'searching' }
   /** The user has accepted these risks. */
-  | { readonly kind: 'in-doubt'; readonly namespace: string; readonly doubts: readonly RestoreRisk[] }
+  | { readonly kind: 'in-doubt'; readonly namespace: string; readonly risks: readonly RestoreRisk[] }
   /** The store has an object that is dated in the future. */
   | { readonly kind: 'dated-ahead'; readonly store: StoreName; readonly atMs: number }
   /** The namespace has had transactions, and no cut covers enough of its stores. So a transaction may be restored only partially. */

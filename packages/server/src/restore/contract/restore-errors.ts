@@ -102,14 +102,14 @@ export class RestoreRejected extends Error {
   override readonly name = 'RestoreRejected';
   readonly rejection: RestoreRejection;
   /** Untested candidates for a restore that works. */
-  readonly leads: CandidateRestorePoints | undefined;
+  readonly candidatePoints: CandidateRestorePoints | undefined;
   /** Filled in by `plan/alternatives.ts`. */
   alternatives: readonly RestoreAlternative[] = [];
 
   constructor(rejection: RestoreRejection, leads?: CandidateRestorePoints) {
     super(`The restore was rejected before it changed anything: ${rejection.kind}`);
     this.rejection = rejection;
-    this.leads = leads;
+    this.candidatePoints = leads;
   }
 }
 

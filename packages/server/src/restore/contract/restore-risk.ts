@@ -47,9 +47,9 @@ export interface RestoreRisk {
   /** The time of the cut that does not have this risk. */
   cutAtMs?: number;
   /** Whether the restore omits the writes in question. It must then report that, and need not fail. */
-  isLeftOut?: true;
+  areWritesOmitted?: true;
   /** The number of affected keys, or 0 if the risk concerns the whole namespace. */
-  keys: number;
+  keyCount: number;
   /** The first few affected keys. */
-  readonly examples: string[];
+  readonly exampleKeys: string[];
 }

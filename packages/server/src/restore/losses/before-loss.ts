@@ -21,13 +21,13 @@ const CUT_MS_MAX = 60_000;
 type Point = readonly StorePoint[];
 
 /** Reads other states of one namespace. Each method returns `undefined` if the state would lack keys. The caller closes the rows. */
-export interface OtherStates {
+export interface StateReader {
   /** The latest cut up to `untilMs` for which `isChosen` holds. */
-  atCut(isChosen: (cut: Point) => boolean, untilMs: number): Promise<MergedRows | undefined>;
+  readLatestCut(isChosen: (cut: Point) => boolean, untilMs: number): Promise<MergedRows | undefined>;
   /** The last copies up to this time, if `isChosen` holds for them. */
-  at(atMs: number, isChosen: (point: Point) => boolean): Promise<MergedRows | undefined>;
+  readAtTime(atMs: number, isChosen: (point: Point) => boolean): Promise<MergedRows | undefined>;
   /** These copies, without any writes added from lost disks. */
-  withoutLost(point: Point): Promise<MergedRows | undefined>;
+  readWithoutLostDisks(point: Point): Promise<MergedRows | undefined>;
 }
 
 /**
@@ -36,20 +36,20 @@ export interface OtherStates {
  * why the result may be wrong). With `allowsPartialTransactions`, it only records the risks.
  * Returns whether the namespace is restored with the state that survived a loss.
  */
-export async function judgeBreak(
+export async function chooseStateAfterLoss(
   rows: MergedRows,
   namespace: BackupNamespace,
-  states: OtherStates,
+  states: StateReader,
   allowsPartialTransactions: boolean,
 ): Promise<boolean> {
   const { id } = namespace;
-  const found = rows.breaks.get(id);
+  const found = rows.historyBreaks.get(id);
   // No break is found once the lost disks' backups have been pruned. The other stores still remember the loss.
   if (!found) return lossesKnownTo(rows.copies).some(({ namespaces }) => namespaces.includes(id));
   if (found.isWrittenSinceLoss) return true;
   const before = await consistentStateBefore(rows, id, found.disks, states);
   if (!before) {
-    const survivingState = allowsPartialTransactions ? undefined : await states.withoutLost(rows.point);
+    const survivingState = allowsPartialTransactions ? undefined : await states.readWithoutLostDisks(rows.storePoints);
     if (survivingState) await useSurvivingState(rows, survivingState, id, found.disks);
     else rows.risks.add(id, 'no-cut-before-loss', found.disks);
     return survivingState !== undefined;
@@ -59,16 +59,16 @@ export async function judgeBreak(
     await flagWritesSinceCut(id, rows, before, found.disks);
     // The state before this loss may itself follow an earlier loss.
     const usesSurvivingState =
-      before.hasTransactions(id) && (await judgeBreak(before, namespace, states, allowsPartialTransactions));
+      before.hasTransactions(id) && (await chooseStateAfterLoss(before, namespace, states, allowsPartialTransactions));
     const differsFromCut = rows.risks.has(id, 'lost-since-cut') || rows.risks.has(id, 'lost-disk');
     // `rows` can stay in use if they equal `before`, and no earlier loss has switched `before` to yet another state.
-    if (allowsPartialTransactions || (!differsFromCut && before.sourceOf(id) === before))
-      rows.risks.takeOver(before.risks, id);
+    if (allowsPartialTransactions || (!differsFromCut && before.rowsForNamespace(id) === before))
+      rows.risks.adoptFrom(before.risks, id);
     else useStateBeforeLoss(rows, before, id, found.disks);
     return usesSurvivingState;
   } finally {
     // If `rows` has switched to `before`, it closes `before` later.
-    if (rows.sourceOf(id) === rows) await before.close();
+    if (rows.rowsForNamespace(id) === rows) await before.close();
   }
 }
 
@@ -80,7 +80,7 @@ async function consistentStateBefore(
   rows: MergedRows,
   id: NamespaceId,
   disks: HistoryBreak['disks'],
-  states: OtherStates,
+  states: StateReader,
 ): Promise<MergedRows | undefined> {
   const isOfLostDisk = (end: StorePoint): boolean =>
     disks.some(({ point, isBootstrapped }) => isBootstrapped && point.id === end.id && end.atMs <= point.atMs);
@@ -88,11 +88,11 @@ async function consistentStateBefore(
     point.some(isOfLostDisk) && point.every(({ atMs }) => atMs < rows.atMs);
   const lostAtMs = Math.max(...disks.map(({ point }) => point.atMs));
   // Bound the search by time, because it opens only a few archives, and would waste them on the time since the loss.
-  const atCut = await states.atCut(isBeforeLoss, lostAtMs + CUT_MS_MAX);
+  const atCut = await states.readLatestCut(isBeforeLoss, lostAtMs + CUT_MS_MAX);
   if (atCut) return atCut;
   // The other stores may have finished their copies a little later, by up to `HOLD_MS_MAX`.
   for (const atMs of [lostAtMs + HOLD_MS_MAX, lostAtMs]) {
-    const stateAtLoss = await states.at(atMs, isBeforeLoss);
+    const stateAtLoss = await states.readAtTime(atMs, isBeforeLoss);
     if (stateAtLoss && !stateAtLoss.hasTransactions(id)) return stateAtLoss;
     await stateAtLoss?.close();
   }
@@ -101,14 +101,14 @@ async function consistentStateBefore(
 
 /** Takes the namespace from the state `before` the loss of `disks`, and records that the later writes are omitted. */
 function useStateBeforeLoss(rows: MergedRows, before: MergedRows, id: NamespaceId, disks: HistoryBreak['disks']): void {
-  rows.takeFrom(before, id);
-  // `recovered` lists the namespaces that include writes from lost disks.
-  const { risks, recovered, atMs } = before.sourceOf(id);
-  risks.takeOver(rows.risks, id, 'lost-since-cut');
+  rows.switchNamespaceTo(before, id);
+  // `recoveredNamespaces` lists the namespaces that include writes from lost disks.
+  const { risks, recoveredNamespaces, atMs } = before.rowsForNamespace(id);
+  risks.adoptFrom(rows.risks, id, 'lost-since-cut');
   risks.add(id, 'lost-since-cut', disks);
   risks.recordCut(id, 'lost-since-cut', atMs);
-  risks.markLeftOut(id, 'lost-since-cut');
-  if (rows.recovered.has(id)) recovered.add(id);
+  risks.markWritesOmitted(id, 'lost-since-cut');
+  if (rows.recoveredNamespaces.has(id)) recoveredNamespaces.add(id);
 }
 
 /** Takes the namespace from the state that survived the loss, and records that the lost disks' writes are omitted. */
@@ -118,8 +118,8 @@ async function useSurvivingState(
   id: NamespaceId,
   disks: HistoryBreak['disks'],
 ): Promise<void> {
-  rows.takeFrom(survivingState, id);
-  survivingState.risks.takeOver(rows.risks, id, 'lost-disk-damaged');
+  rows.switchNamespaceTo(survivingState, id);
+  survivingState.risks.adoptFrom(rows.risks, id, 'lost-disk-damaged');
   await flagLostWrites(id, survivingState, rows, disks);
-  survivingState.risks.markLeftOut(id, 'no-cut-before-loss');
+  survivingState.risks.markWritesOmitted(id, 'no-cut-before-loss');
 }

@@ -1,20 +1,20 @@
 import { type NamespaceId, type RecordKey, storeNameOf } from '@meridian/core/base/ids';
-import { LAYOUT_NAME } from '@meridian/core/cluster/definitions/layout-definition';
+import { LAYOUT_DEFINITION_NAME } from '@meridian/core/cluster/definitions/layout-definition';
 import { versionByClock } from '@meridian/core/cluster/definitions/namespace-changes';
 import { CATALOG_NAMESPACE, definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
-import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
+import { majoritySize } from '@meridian/core/cluster/placement/by-distance';
 import { decodeRegister, encodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { decodeRecord } from '@meridian/core/record/codec/record-codec';
-import { lastTimeOf } from '@meridian/core/record/entries/record';
+import { latestWriteTimeMs } from '@meridian/core/record/entries/record';
 import type { Segment } from '../../node/backup/listing.ts';
 import type { StoreSummary } from '../../node/backup/segment-summary.ts';
 import type { Backup } from '../../ports/backup-target.ts';
-import { namespacesKeptSince } from '../merge/earlier-releases.ts';
+import { namespacesWithWritesBefore } from '../merge/earlier-releases.ts';
 import type { MergedRows } from '../merge/merged-rows.ts';
-import type { Replicas } from '../merge/replica-map.ts';
-import { mergedBytes } from '../merge/row-table.ts';
+import type { ReplicaCopies } from '../merge/replica-map.ts';
+import { mergeEncodedRows } from '../merge/row-table.ts';
 import type { StoreCopy } from '../merge/store-copy.ts';
-import { lastPoints, type StorePoint } from '../points/restore-point.ts';
+import { lastPointPerStore, type StorePoint } from '../points/restore-point.ts';
 import { flagMixedHistories } from './mixed-histories.ts';
 
 /*
@@ -39,22 +39,22 @@ export function lossesKnownTo(copies: readonly StoreCopy[]): readonly KnownLoss[
  * Whether a loss may have affected a namespace. If several stores were lost, the loss's `namespaces` may be incomplete,
  * so the result is true. That list comes from one store, and lacks any namespace whose definition was lost too.
  */
-export const mayHaveLost = ({ stores, namespaces }: KnownLoss, id: NamespaceId): boolean =>
+export const lossMayAffect = ({ stores, namespaces }: KnownLoss, id: NamespaceId): boolean =>
   stores.length > 1 || namespaces.includes(id);
 
 /**
  * Whether the lost stores may have been a majority of a key's replicas. `replicas` maps each replica's copy to the
  * key's replication factor at the time of that copy.
  */
-export const areLostIn = ({ stores }: KnownLoss, replicas: Replicas): boolean =>
-  [...replicas.values()].some((count) => quorumOf(count) <= stores.length);
+export const mayHaveLostMajority = ({ stores }: KnownLoss, replicas: ReplicaCopies): boolean =>
+  [...replicas.values()].some((count) => majoritySize(count) <= stores.length);
 
 /** The stores' last copies from before the loss was detected. */
-export function pointsLostIn({ stores, mark }: KnownLoss, segments: readonly Segment[]): readonly StorePoint[] {
+export function lastPointsBeforeLoss({ stores, mark }: KnownLoss, segments: readonly Segment[]): readonly StorePoint[] {
   const segmentsBeforeLoss = segments.filter(
     ({ store, atMs }) => stores.includes(storeNameOf(store)) && versionByClock(atMs) < mark,
   );
-  return lastPoints(segmentsBeforeLoss, Number.POSITIVE_INFINITY, true);
+  return lastPointPerStore(segmentsBeforeLoss, Number.POSITIVE_INFINITY, true);
 }
 
 /**
@@ -62,7 +62,7 @@ export function pointsLostIn({ stores, mark }: KnownLoss, segments: readonly Seg
  * of a namespace. A has a new disk, whose copy has no write to that namespace from the old disk's time. The namespace
  * then counts as lost.
  */
-export async function suspectedLosses(
+export async function inferUnrecordedLosses(
   backup: Backup,
   rows: MergedRows,
   segments: readonly Segment[],
@@ -70,16 +70,16 @@ export async function suspectedLosses(
   const losses: KnownLoss[] = [];
   for (const copy of rows.copies.filter(({ summary }) => !summary)) {
     const { id, store, atMs } = copy.point;
-    const [previousDisk] = lastPoints(
+    const [previousDisk] = lastPointPerStore(
       segments.filter((one) => storeNameOf(one.store) === store && one.store !== id),
       atMs,
     );
     if (!previousDisk) continue;
     const singleReplicaNamespaces: NamespaceId[] = [];
     for (const namespace of await rows.namespaces())
-      if ((await rows.replicaMap(namespace.id)).isAnyOnlyIn(copy)) singleReplicaNamespaces.push(namespace.id);
+      if ((await rows.replicaMap(namespace.id)).isSoleReplicaOfAnyKey(copy)) singleReplicaNamespaces.push(namespace.id);
     if (singleReplicaNamespaces.length === 0) continue;
-    const survivingNamespaces = await namespacesKeptSince(backup, copy, previousDisk.atMs);
+    const survivingNamespaces = await namespacesWithWritesBefore(backup, copy, previousDisk.atMs);
     losses.push({
       stores: [store],
       namespaces: singleReplicaNamespaces.filter((one) => !survivingNamespaces.has(one)),
@@ -94,7 +94,7 @@ export async function suspectedLosses(
  * contradict those copies are reported in `rows.risks`. They are also omitted where that is safe, unless
  * `allowsMixedHistories` is set. Returns the number of changed rows.
  */
-export async function recoverLost(
+export async function recoverLostWrites(
   rows: MergedRows,
   lostRows: MergedRows,
   loss: KnownLoss,
@@ -103,44 +103,50 @@ export async function recoverLost(
 ): Promise<number> {
   let recovered = 0;
   if (loss.namespaces.includes(CATALOG_NAMESPACE))
-    recovered += await recoverIn(CATALOG_NAMESPACE, rows, lostRows, (key) => key !== definitionKey(LAYOUT_NAME));
+    recovered += await recoverIn(
+      CATALOG_NAMESPACE,
+      rows,
+      lostRows,
+      (key) => key !== definitionKey(LAYOUT_DEFINITION_NAME),
+    );
   for (const { id, definition } of await rows.namespaces()) {
-    if (!mayHaveLost(loss, id)) continue;
+    if (!lossMayAffect(loss, id)) continue;
     const [replicasBeforeLoss, replicasSinceLoss] = [
       await rows.replicaMap(id, lostRows.copies),
       await rows.replicaMap(id, laterCopies),
     ];
-    const wereLost = (replicas: Replicas): boolean => areLostIn(loss, replicas);
-    const isLost = (key: RecordKey): boolean => wereLost(replicasBeforeLoss.of(key));
+    const wereLost = (replicas: ReplicaCopies): boolean => mayHaveLostMajority(loss, replicas);
+    const isLost = (key: RecordKey): boolean => wereLost(replicasBeforeLoss.replicasOf(key));
     const existedBeforeLoss =
       loss.namespaces.includes(id) || lostRows.copies.some(({ namespaces }) => namespaces.has(id));
     // Whether this store has removed tombstones since the lost disks' backup, so that a key it lacks may be deleted.
     // Only the copy's earliest summary matters, because the copy keeps the tombstones that were removed after it.
     const mayHaveDeleted = (copy: StoreCopy): boolean => {
       if (!copy.summary) return true;
-      const removed = copy.first && copy.first.atMs > lostRows.earliestAtMs ? copy.first.removed[id] : undefined;
+      const removed =
+        copy.firstSummary && copy.firstSummary.atMs > lostRows.earliestAtMs ? copy.firstSummary.removed[id] : undefined;
       // A new disk inherits its peers' removal stats, which concern other keys. So only its own removals count.
       return removed !== undefined && (removed.isOwn || !loss.stores.includes(copy.point.store));
     };
-    if (definition.mode === 'strong' && existedBeforeLoss && replicasBeforeLoss.hasKeyWith(wereLost))
+    if (definition.mode === 'strong' && existedBeforeLoss && replicasBeforeLoss.someReplicaSet(wereLost))
       await flagMixedHistories(id, rows, lostRows, loss.mark, isLost);
     const corruptCopies = lostRows.copies.filter(({ corruptUpTo }) => corruptUpTo > 0);
     if (corruptCopies.length > 0) rows.risks.add(id, 'lost-disk-damaged', corruptCopies);
     const mayOmitLostWrites = !allowsMixedHistories && (await hasAllSurvivingData(rows, id));
     if (mayOmitLostWrites && rows.risks.has(id, 'written-since-loss')) {
-      rows.risks.markLeftOut(id, 'written-since-loss');
+      rows.risks.markWritesOmitted(id, 'written-since-loss');
       continue;
     }
     // A key that only the lost disks have is *uncertain* if it may have been deleted since.
     // Omitting individual keys could split a transaction. `read/cut-points.ts` goes back to before the loss instead.
     const omitsUncertainKeys = mayOmitLostWrites && !rows.hasTransactions(id) && !lostRows.hasTransactions(id);
     recovered += await recoverIn(id, rows, lostRows, isLost, (key, row) => {
-      if (![...replicasSinceLoss.of(key).keys()].some(mayHaveDeleted) || !rows.hasValue(row)) return true;
+      if (![...replicasSinceLoss.replicasOf(key).keys()].some(mayHaveDeleted) || !rows.hasValue(row)) return true;
       rows.flagRisk('lost-disk', key, lostRows.copies);
       return !omitsUncertainKeys;
     });
-    if (omitsUncertainKeys) rows.risks.markLeftOut(id, 'lost-disk');
-    rows.risks.takeOver(lostRows.risks, id);
+    if (omitsUncertainKeys) rows.risks.markWritesOmitted(id, 'lost-disk');
+    rows.risks.adoptFrom(lostRows.risks, id);
   }
   return recovered;
 }
@@ -171,16 +177,16 @@ async function recoverIn(
     const changed = new Map<RecordKey, Uint8Array>();
     for (const [at, [key, lostRow]] of page.entries()) {
       const row = await withIntentApplied(id, lostRows, lostRow);
-      const survivingRow = unlessEmpty(found[at]);
+      const survivingRow = ignoreEmptyRegister(found[at]);
       if (!survivingRow && !shouldAddAbsentKey(key, row)) continue;
-      const newest = survivingRow ? newestOf(survivingRow, row, lostRows.atMs) : row;
-      if (newest === survivingRow || !rows.keeps({ key, record: newest })) continue;
+      const newest = survivingRow ? newerRowAcrossLoss(survivingRow, row, lostRows.atMs) : row;
+      if (newest === survivingRow || !rows.shouldMergeRow({ key, record: newest })) continue;
       changed.set(key, newest);
       if (survivingRow || rows.hasValue(newest)) recovered += 1;
     }
     await rows.table.replace(changed);
   }
-  if (recovered > 0) rows.recovered.add(id);
+  if (recovered > 0) rows.recoveredNamespaces.add(id);
   return recovered;
 }
 
@@ -191,21 +197,23 @@ async function recoverIn(
 export async function withIntentApplied(id: NamespaceId, lostRows: MergedRows, row: Uint8Array): Promise<Uint8Array> {
   if (!isRegisterBytes(row)) return row;
   const state = decodeRegister(row);
-  const accepted = await lostRows.decided(id, state.accepted);
+  const accepted = await lostRows.applyCommittedIntent(id, state.accepted);
   return accepted === state.accepted ? row : encodeRegister({ ...state, accepted, committed: undefined });
 }
 
 /** A register that has accepted "no value" is equivalent to a missing row. */
-export function unlessEmpty(row: Uint8Array | undefined): Uint8Array | undefined {
+export function ignoreEmptyRegister(row: Uint8Array | undefined): Uint8Array | undefined {
   return row && isRegisterBytes(row) && !decodeRegister(row).accepted?.value ? undefined : row;
 }
 
 /** Picks the newer row by time first, because ballots and version vectors do not order writes across a loss. */
-export function newestOf(survivingRow: Uint8Array, lostRow: Uint8Array, lostAtMs: number): Uint8Array {
+export function newerRowAcrossLoss(survivingRow: Uint8Array, lostRow: Uint8Array, lostAtMs: number): Uint8Array {
   // A lost namespace may have been created again, in another mode.
   if (isRegisterBytes(survivingRow) !== isRegisterBytes(lostRow)) return survivingRow;
   if (!isRegisterBytes(survivingRow))
-    return (lastTimeOf(decodeRecord(survivingRow)) ?? 0) > lostAtMs ? survivingRow : mergedBytes(survivingRow, lostRow);
+    return (latestWriteTimeMs(decodeRecord(survivingRow)) ?? 0) > lostAtMs
+      ? survivingRow
+      : mergeEncodedRows(survivingRow, lostRow);
   const [survivingValue, lostValue] = [survivingRow, lostRow].map((bytes) => decodeRegister(bytes).accepted?.value);
   return (survivingValue?.timeMs ?? 0) > lostAtMs || (survivingValue?.version ?? 0) >= (lostValue?.version ?? 0)
     ? survivingRow

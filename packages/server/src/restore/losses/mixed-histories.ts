@@ -13,8 +13,8 @@ import type { StoreCopy } from '../merge/store-copy.ts';
  */
 
 /**
- * Records the loss in `rows.breaks`. If clients have since written to a key that is being restored, it also records a
- * risk for each key whose last write only the lost disks have. Call this before the histories are merged.
+ * Records the loss in `rows.historyBreaks`. If clients have since written to a key that is being restored, it also
+ * records a risk for each key whose last write only the lost disks have. Call this before the histories are merged.
  */
 export async function flagMixedHistories(
   id: NamespaceId,
@@ -24,11 +24,12 @@ export async function flagMixedHistories(
   isLost: (key: RecordKey) => boolean,
 ): Promise<void> {
   // `lost` has the copies from before the loss was detected. Some may already be of the new disks, so exclude those.
-  const replacedDisks = lost.copies.filter(({ point }) => !rows.point.some((present) => present.id === point.id));
+  const replacedDisks = lost.copies.filter(({ point }) => !rows.storePoints.some((present) => present.id === point.id));
   const disks = replacedDisks.length > 0 ? replacedDisks : lost.copies;
-  const isWrittenSinceLoss = rows.breaks.get(id)?.isWrittenSinceLoss || (await isWrittenSince(id, rows, lost, mark));
-  if (!rows.breaks.has(id))
-    rows.breaks.set(id, { disks, isWrittenSinceLoss, hasTransactionsLeft: rows.hasTransactions(id) });
+  const isWrittenSinceLoss =
+    rows.historyBreaks.get(id)?.isWrittenSinceLoss || (await isWrittenSince(id, rows, lost, mark));
+  if (!rows.historyBreaks.has(id))
+    rows.historyBreaks.set(id, { disks, isWrittenSinceLoss, hasSurvivingTransactions: rows.hasTransactions(id) });
   if (!isWrittenSinceLoss) return;
   for await (const { key } of newerWrites(id, lost, rows, rows.atMs))
     if (isLost(key)) rows.flagRisk('written-since-loss', key, disks);
@@ -80,8 +81,8 @@ async function* newerWrites(
 ): AsyncGenerator<{ readonly key: RecordKey; readonly version: number }> {
   const readKeyState = async (source: MergedRows, row: Uint8Array | undefined) => {
     const accepted = row && isRegisterBytes(row) ? decodeRegister(row).accepted : undefined;
-    // `decided` applies a transaction's pending write, if the transaction committed.
-    const { version = 0, body, expiresAtMs } = (await source.decided(id, accepted))?.value ?? {};
+    // `applyCommittedIntent` applies a transaction's pending write, if the transaction committed.
+    const { version = 0, body, expiresAtMs } = (await source.applyCommittedIntent(id, accepted))?.value ?? {};
     return { version, hasValue: Boolean(body) && (expiresAtMs ?? Number.POSITIVE_INFINITY) > atMs };
   };
   for await (const page of one.table.pages(id)) {

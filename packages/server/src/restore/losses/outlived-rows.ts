@@ -5,8 +5,14 @@ import type { Segment } from '../../node/backup/listing.ts';
 import type { MergedRows } from '../merge/merged-rows.ts';
 import type { KeyedRow } from '../merge/row-table.ts';
 import type { StoreCopy } from '../merge/store-copy.ts';
-import { pointBefore, type StorePoint } from '../points/restore-point.ts';
-import { type KnownLoss, mayHaveLost, newestOf, unlessEmpty, withIntentApplied } from './lost-disks.ts';
+import { endOfPreviousCopy, type StorePoint } from '../points/restore-point.ts';
+import {
+  ignoreEmptyRegister,
+  type KnownLoss,
+  lossMayAffect,
+  newerRowAcrossLoss,
+  withIntentApplied,
+} from './lost-disks.ts';
 
 /*
  * Keeps a lost disk's backup from resurrecting deleted keys. Example: the lost disk's backup has key K, and Friday's
@@ -22,7 +28,7 @@ import { type KnownLoss, mayHaveLost, newestOf, unlessEmpty, withIntentApplied }
  * lost one, they go back to the loss. For a surviving disk, they go back to the first one that is older than the lost
  * disks' backups. `segments` lists the backup's objects.
  */
-export function copiesBetween(
+export function findCopiesSinceLoss(
   lost: MergedRows,
   loss: KnownLoss,
   copy: StoreCopy,
@@ -31,7 +37,7 @@ export function copiesBetween(
   const diskSegments = segments.filter(({ store, atMs }) => store === copy.point.id && atMs <= copy.point.atMs);
   const hasSurvived = !loss.stores.includes(copy.point.store);
   const between: StorePoint[] = [];
-  for (let one = pointBefore(copy.point, diskSegments); one; one = pointBefore(one, diskSegments)) {
+  for (let one = endOfPreviousCopy(copy.point, diskSegments); one; one = endOfPreviousCopy(one, diskSegments)) {
     if (hasSurvived || versionByClock(one.atMs) >= loss.mark) between.unshift(one);
     if (hasSurvived ? one.atMs < lost.earliestAtMs : versionByClock(one.atMs) < loss.mark) break;
   }
@@ -46,20 +52,20 @@ function wasRolledBack(earlier: StorePoint, { summary }: StoreCopy): boolean {
 }
 
 /** Pages of the values that only the lost disks have, among the keys for which `copy` is a replica. */
-export async function* onlyInLost(
+export async function* rowsOnlyOnLostDisks(
   rows: MergedRows,
   lost: MergedRows,
   loss: KnownLoss,
   copy: StoreCopy,
 ): AsyncGenerator<readonly [NamespaceId, readonly KeyedRow[]]> {
   for (const { id } of await rows.namespaces()) {
-    if (!mayHaveLost(loss, id)) continue;
+    if (!lossMayAffect(loss, id)) continue;
     const replicas = await rows.replicaMap(id, [copy]);
     for await (const page of lost.table.pages(id)) {
       const found = await rows.table.get(page.map(([key]) => key));
       const rowsOnlyInLost: KeyedRow[] = [];
       for (const [at, [key, storedRow]] of page.entries()) {
-        if (unlessEmpty(found[at]) || !replicas.of(key).has(copy)) continue;
+        if (ignoreEmptyRegister(found[at]) || !replicas.replicasOf(key).has(copy)) continue;
         const row = await withIntentApplied(id, lost, storedRow);
         if (rows.hasValue(row)) rowsOnlyInLost.push([key, row]);
       }
@@ -69,7 +75,7 @@ export async function* onlyInLost(
 }
 
 /** `page` has rows that only the lost disks have. Each key stays deleted if `between` has that write or a newer one. */
-export async function keepDeleted(
+export async function preventResurrection(
   [id, page]: readonly [NamespaceId, readonly KeyedRow[]],
   { rows, lost, between }: Readonly<Record<'rows' | 'lost' | 'between', MergedRows>>,
   { mark }: KnownLoss,
@@ -77,9 +83,9 @@ export async function keepDeleted(
   const found = await between.table.get(page.map(([key]) => key));
   const [tombstones, droppedRows] = [new Map<RecordKey, Uint8Array>(), new Map<RecordKey, undefined>()];
   for (const [at, [key, row]] of page.entries()) {
-    const storedRow = unlessEmpty(found[at]);
+    const storedRow = ignoreEmptyRegister(found[at]);
     const betweenRow = storedRow && (await withIntentApplied(id, between, storedRow));
-    if (!betweenRow || newestOf(betweenRow, row, lost.atMs) !== betweenRow) continue;
+    if (!betweenRow || newerRowAcrossLoss(betweenRow, row, lost.atMs) !== betweenRow) continue;
     // A strong key gets a tombstone in `rows` instead of being dropped from `lost`, because its lost row may prove
     // that a transaction on other keys committed.
     if (isRegisterBytes(betweenRow)) tombstones.set(key, tombstoneAfter(betweenRow, mark));

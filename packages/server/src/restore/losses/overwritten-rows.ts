@@ -9,7 +9,7 @@ import { type Backup, BackupTargetError } from '../../ports/backup-target.ts';
 import type { MergedRows } from '../merge/merged-rows.ts';
 import { RowTable } from '../merge/row-table.ts';
 import { readSegments } from '../points/read-segments.ts';
-import { areLostIn, type KnownLoss, mayHaveLost, withIntentApplied } from './lost-disks.ts';
+import { type KnownLoss, lossMayAffect, mayHaveLostMajority, withIntentApplied } from './lost-disks.ts';
 
 /*
  * Finds writes that were lost with some disks, and whose keys clients have written again since. Example: a lost disk's
@@ -27,13 +27,13 @@ interface Source {
 }
 
 /** Records a risk, to warn the operator, for each overwritten write that only `lost` ever had. It changes no row. */
-export async function flagOverwritten(
+export async function flagOverwrittenLostWrites(
   { backup, segments, scratchDirectory }: Source,
   rows: MergedRows,
   lost: MergedRows,
   loss: KnownLoss,
 ): Promise<void> {
-  const ids = (await rows.namespaces()).map(({ id }) => id).filter((id) => mayHaveLost(loss, id));
+  const ids = (await rows.namespaces()).map(({ id }) => id).filter((id) => lossMayAffect(loss, id));
   const unreplicatedRows = await RowTable.open(scratchDirectory);
   try {
     let count = 0;
@@ -47,8 +47,8 @@ export async function flagOverwritten(
     for (const id of ids) {
       for await (const page of unreplicatedRows.pages(id))
         for (const [key] of page)
-          rows.flagRisk('overwritten-since-loss', key, rows.breaks.get(id)?.disks ?? lost.copies);
-      rows.risks.markLeftOut(id, 'overwritten-since-loss');
+          rows.flagRisk('overwritten-since-loss', key, rows.historyBreaks.get(id)?.disks ?? lost.copies);
+      rows.risks.markWritesOmitted(id, 'overwritten-since-loss');
     }
   } finally {
     await unreplicatedRows.close();
@@ -68,7 +68,7 @@ async function* overwrittenPages(
     const overwrittenRows = new Map<RecordKey, Uint8Array>();
     for (const [at, [key, storedRow]] of page.entries()) {
       const currentRow = found[at];
-      if (!currentRow || !rows.isWanted(key) || !areLostIn(loss, replicas.of(key))) continue;
+      if (!currentRow || !rows.isWanted(key) || !mayHaveLostMajority(loss, replicas.replicasOf(key))) continue;
       const row = await withIntentApplied(id, lost, storedRow);
       if (isWrittenOver(currentRow, row, loss) && isWorthReporting(row, currentRow, rows))
         overwrittenRows.set(key, row);

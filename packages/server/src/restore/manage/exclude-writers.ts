@@ -1,9 +1,9 @@
-import { clusterNumbersIn, targetOfCluster } from '../../node/backup/cluster-directories.ts';
+import { listClusterNumbers, targetOfCluster } from '../../node/backup/cluster-directories.ts';
 import { listBackup } from '../../node/backup/listing.ts';
 import { type WriterEntry, WriterLog, writerName } from '../../node/backup/writer-log.ts';
 import type { Backup, BackupTarget } from '../../ports/backup-target.ts';
 import { RestoreRejected } from '../contract/restore-errors.ts';
-import { writerFinder } from '../points/chosen-writers.ts';
+import { createWriterFinder } from '../points/chosen-writers.ts';
 
 /** An excluded writer that has written more recently than the kept writer, and so may be the running store. */
 export interface LaterWriter {
@@ -18,7 +18,7 @@ export interface LaterWriter {
  * @throws RestoreRejected, before any change, if a writer is not in a conflict or both writers of a conflict are named; BackupTargetError
  */
 export async function excludeWriters(location: Backup, writers: readonly string[]): Promise<readonly LaterWriter[]> {
-  const targets = (await clusterNumbersIn(location.target)).map((number) => targetOfCluster(location.target, number));
+  const targets = (await listClusterNumbers(location.target)).map((number) => targetOfCluster(location.target, number));
   const logs = await Promise.all(targets.map((target) => WriterLog.read(target)));
   const pairs = logs.flatMap((log) => log.conflicts().map((conflict) => conflict.map(writerName)));
   const conflictingWriters = new Set(pairs.flat());
@@ -37,7 +37,7 @@ export async function excludeWriters(location: Backup, writers: readonly string[
   );
   for (const target of targets)
     for (const writer of writers)
-      for (const name of (await WriterLog.read(target)).namesToExclude(writer))
+      for (const name of (await WriterLog.read(target)).exclusionObjectNames(writer))
         await target.write(name, Buffer.from('\n'));
   return laterByTarget.flat();
 }
@@ -54,7 +54,7 @@ async function findLaterWriters(
   const isExcluded = (branchStart: WriterEntry): boolean => writers.includes(writerName(branchStart));
   const resolvedConflicts = log.conflicts().filter(([one, other]) => isExcluded(one) !== isExcluded(other));
   if (resolvedConflicts.length === 0) return [];
-  const byWriter = Map.groupBy((await listBackup(target)).segments, writerFinder(log));
+  const byWriter = Map.groupBy((await listBackup(target)).segments, createWriterFinder(log));
   const lastBackupMsOf = (branchStart: WriterEntry): number =>
     log
       .branchOf(branchStart)

@@ -5,7 +5,7 @@ import type { Backup } from '../../ports/backup-target.ts';
 import type { Observer } from '../contract/dependencies.ts';
 import { listClusters } from '../points/listed-clusters.ts';
 
-export interface Pruned {
+export interface PruneTotals {
   readonly objects: number;
   readonly bytes: number;
 }
@@ -17,9 +17,9 @@ export interface Pruned {
 export async function pruneBackup(
   location: Backup,
   fromMs: number,
-  confirm: (pruned: Pruned) => Promise<void>,
+  confirm: (pruned: PruneTotals) => Promise<void>,
   observer: Observer,
-): Promise<Pruned> {
+): Promise<PruneTotals> {
   const removalsPerCluster = (await listClusters(location)).map(({ backup, listing }) => {
     const names = namesToPrune(listing, fromMs);
     const namesToRemove = new Set(names);

@@ -1,14 +1,14 @@
 import { type StoreName, storeNameOf } from '@meridian/core/base/ids';
-import { firstMsOf, folderOf } from '@meridian/core/protocol/backup-names';
+import { chainDirectoryOf, firstMsOf } from '@meridian/core/protocol/backup-names';
 import { isReadable } from '@meridian/core/replication/stored-record';
-import { corruptionName } from '../../node/backup/copy-sidecars.ts';
-import { copiesOf, firstAfterGap, type Segment } from '../../node/backup/listing.ts';
+import { corruptionSidecarName } from '../../node/backup/copy-sidecars.ts';
+import { firstAfterGap, groupByChain, type Segment } from '../../node/backup/listing.ts';
 import { type Backup, BackupTargetError } from '../../ports/backup-target.ts';
 import type { Observer } from '../contract/dependencies.ts';
 import { RestoreRejected } from '../contract/restore-errors.ts';
 import { type ListedCluster, listClusters } from '../points/listed-clusters.ts';
 import { readSegments } from '../points/read-segments.ts';
-import { momentsIn } from '../points/restore-point.ts';
+import { restorePointRange } from '../points/restore-point.ts';
 
 /**
  * A corrupt or incomplete *copy*: a full backup of one store, and the incremental objects (*segments*) that follow it.
@@ -27,28 +27,28 @@ export interface CorruptCopy {
   readonly isReported: boolean;
 }
 
-export interface Verified {
+export interface VerificationResult {
   readonly objects: number;
   readonly records: number;
   readonly bytes: number;
-  readonly damage: readonly CorruptCopy[];
+  readonly corruptCopies: readonly CorruptCopy[];
 }
 
 /**
  * Implements `meridian backup verify`: reads a whole backup, and reports each corrupt copy to the node that writes it.
  * @throws RestoreRejected, and any error of `readSegments`
  */
-export async function verifyBackup(location: Backup, observer: Observer): Promise<Verified> {
+export async function verifyBackup(location: Backup, observer: Observer): Promise<VerificationResult> {
   const clusters = (await listClusters(location)).filter(({ listing }) => listing.segments.some(({ isEnd }) => isEnd));
   if (clusters.length === 0) throw new RestoreRejected({ kind: 'no-complete-copy', atMs: 0, firstMs: undefined });
-  const sum = { objects: 0, records: 0, bytes: 0, damage: [] as CorruptCopy[] };
+  const sum = { objects: 0, records: 0, bytes: 0, corruptCopies: [] as CorruptCopy[] };
   for (const [at, cluster] of clusters.entries()) {
     const laterClusterSegments = clusters.slice(0, at).flatMap(({ listing }) => listing.segments);
-    const { objects, records, bytes, damage } = await verifyCluster(cluster, laterClusterSegments, observer);
+    const { objects, records, bytes, corruptCopies } = await verifyCluster(cluster, laterClusterSegments, observer);
     sum.objects += objects;
     sum.records += records;
     sum.bytes += bytes;
-    sum.damage.push(...damage);
+    sum.corruptCopies.push(...corruptCopies);
   }
   return sum;
 }
@@ -58,18 +58,21 @@ async function verifyCluster(
   { backup, listing: { segments } }: ListedCluster,
   laterClusterSegments: readonly Segment[],
   observer: Observer,
-): Promise<Verified> {
+): Promise<VerificationResult> {
   // The earliest corruption in each copy, by the copy's directory. Here, `copy` is any segment of that copy.
   // A segment's own `copy` field is the time at which its full backup began.
   const corruptionByCopy = new Map<
     string,
     { readonly copy: Segment; readonly fromMs: number; readonly object?: string }
   >();
-  for (const copy of copiesOf(segments)) {
+  for (const copy of groupByChain(segments)) {
     const next = firstAfterGap(copy);
     // When the missing segments were written is unknown, but it was after the preceding segment.
     if (next)
-      corruptionByCopy.set(folderOf(next), { copy: next, fromMs: copy[copy.indexOf(next) - 1]?.atMs ?? next.copy });
+      corruptionByCopy.set(chainDirectoryOf(next), {
+        copy: next,
+        fromMs: copy[copy.indexOf(next) - 1]?.atMs ?? next.copy,
+      });
   }
   const bytes = segments.reduce((sum, { object }) => sum + object.bytes, 0);
   const progress = observer.progress('read', bytes);
@@ -80,8 +83,8 @@ async function verifyCluster(
     const withoutOriginals = segments.map((segment) => ({ ...segment, originals: [] }));
     for await (const { segment, rows, bytes: segmentBytes } of readSegments(backup, withoutOriginals)) {
       const fromMs = firstMsOf(segment);
-      if (!rows && fromMs < (corruptionByCopy.get(folderOf(segment))?.fromMs ?? Number.POSITIVE_INFINITY))
-        corruptionByCopy.set(folderOf(segment), { copy: segment, fromMs, object: segment.object.name });
+      if (!rows && fromMs < (corruptionByCopy.get(chainDirectoryOf(segment))?.fromMs ?? Number.POSITIVE_INFINITY))
+        corruptionByCopy.set(chainDirectoryOf(segment), { copy: segment, fromMs, object: segment.object.name });
       records += rows?.length ?? 0;
       corruptRecords += rows?.filter(({ record }) => !isReadable(record)).length ?? 0;
       bytesRead += segmentBytes;
@@ -91,20 +94,23 @@ async function verifyCluster(
     progress.stop();
   }
   if (corruptRecords > 0) await observer.warn({ kind: 'records-damaged', records: corruptRecords });
-  const damage: CorruptCopy[] = [];
+  const corruptCopies: CorruptCopy[] = [];
   for (const { copy, object, fromMs } of corruptionByCopy.values()) {
     const store = storeNameOf(copy.store);
     const laterCopySegments = segments.filter((one) => storeNameOf(one.store) === store && one.copy > copy.copy);
-    const untilMs = momentsIn([...laterCopySegments, ...laterClusterSegments]).fromMs ?? undefined;
-    damage.push({ store, object, fromMs, untilMs, isReported: await writeCorruptionMarker(backup, copy) });
+    const untilMs = restorePointRange([...laterCopySegments, ...laterClusterSegments]).fromMs ?? undefined;
+    corruptCopies.push({ store, object, fromMs, untilMs, isReported: await writeCorruptionMarker(backup, copy) });
   }
-  return { objects: segments.length, records, bytes, damage };
+  return { objects: segments.length, records, bytes, corruptCopies };
 }
 
 /** Writes the corruption marker. This may fail, because whoever verifies a backup may have only read permission. */
 async function writeCorruptionMarker({ target }: Backup, copy: Segment): Promise<boolean> {
   try {
-    await target.write(corruptionName(copy), Buffer.from('"meridian backup verify" has found damage in this copy.\n'));
+    await target.write(
+      corruptionSidecarName(copy),
+      Buffer.from('"meridian backup verify" has found damage in this copy.\n'),
+    );
     return true;
   } catch (error) {
     if (error instanceof BackupTargetError) return false;

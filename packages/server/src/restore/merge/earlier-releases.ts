@@ -3,11 +3,11 @@ import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { firstMsOf } from '@meridian/core/protocol/backup-names';
 import { EMPTY_VECTOR, join } from '@meridian/core/record/causality/version-vector';
 import { decodeVector } from '@meridian/core/record/codec/record-codec';
-import { decodeStored, isReadable } from '@meridian/core/replication/stored-record';
+import { decodeRowAsRecord, isReadable } from '@meridian/core/replication/stored-record';
 import type { Segment } from '../../node/backup/listing.ts';
 import { type Backup, BackupTargetError } from '../../ports/backup-target.ts';
 import { readSegments } from '../points/read-segments.ts';
-import { pointBefore } from '../points/restore-point.ts';
+import { endOfPreviousCopy } from '../points/restore-point.ts';
 import type { StoreCopy } from './store-copy.ts';
 
 /*
@@ -26,9 +26,10 @@ const REMOVAL_MS_MIN = 1_000;
 export const beganAfter = ({ beganAtMs }: StoreCopy, atMs: number): boolean => beganAtMs > atMs + REMOVAL_MS_MIN;
 
 /**
- * Sets `inferred`, the substitute for a summary, on each copy that began after another copy ended, and so may lack keys
- * that were deleted in between. `inferred.reached` is the last write per origin store that the copy's store has had.
- * `inferred.sinceMs` is when its current disk was first backed up, or 0 if the store has had no other disk.
+ * Sets `inferredSummary`, the substitute for a summary, on each copy that began after another copy ended, and so may
+ * lack keys that were deleted in between. `inferredSummary.reached` is the last write per origin store that the copy's
+ * store has had. `inferredSummary.sinceMs` is when its current disk was first backed up, or 0 if the store has had no
+ * other disk.
  * @throws any error of `readSegments`
  */
 export async function inferSummaries(
@@ -48,7 +49,7 @@ export async function inferSummaries(
           if (!isRegisterBytes(record) && isReadable(record)) reached = join(reached, decodeVector(record));
     };
     await addVectorsOf(segments);
-    const previousCopy = pointBefore(copy.point, allSegments);
+    const previousCopy = endOfPreviousCopy(copy.point, allSegments);
     // The previous copy may have been encrypted with a different key. Without it, more keys are at risk.
     await addVectorsOf(previousCopy?.id === id ? previousCopy.segments : []).catch((error: unknown) => {
       if (!(error instanceof BackupTargetError && error.problem === 'LOCKED')) throw error;
@@ -56,7 +57,7 @@ export async function inferSummaries(
     const storeSegments = allSegments.filter((segment) => storeNameOf(segment.store) === store);
     const first = storeSegments.find((segment) => segment.store === id);
     const hadOtherDisk = storeSegments.some((segment) => segment.store !== id);
-    copy.inferred = { reached, sinceMs: first && hadOtherDisk ? firstMsOf(first) : 0 };
+    copy.inferredSummary = { reached, sinceMs: first && hadOtherDisk ? firstMsOf(first) : 0 };
   }
 }
 
@@ -64,7 +65,7 @@ export async function inferSummaries(
  * The namespaces in which a copy has a write from before `atMs`. A store with a new id has not lost these.
  * @throws any error of `readSegments`
  */
-export async function namespacesKeptSince(
+export async function namespacesWithWritesBefore(
   backup: Backup,
   { point }: StoreCopy,
   atMs: number,
@@ -73,7 +74,7 @@ export async function namespacesKeptSince(
   for await (const { rows = [] } of readSegments(backup, point.segments))
     for (const { key, record } of rows) {
       if (survivingNamespaces.has(namespaceIdOf(key)) || !isReadable(record)) continue;
-      if (decodeStored(record)?.siblings.some(({ timeMs }) => timeMs <= atMs))
+      if (decodeRowAsRecord(record)?.siblings.some(({ timeMs }) => timeMs <= atMs))
         survivingNamespaces.add(namespaceIdOf(key));
     }
   return survivingNamespaces;

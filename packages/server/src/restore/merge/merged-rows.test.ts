@@ -4,11 +4,11 @@ import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import type { VersionedRecord } from '@meridian/core/record/entries/record';
 import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { incrementRecord } from '@meridian/core/record/legacy/counter.testing';
-import { amountOfWhole } from '@meridian/core/record/values/amount';
+import { amountFromInteger } from '@meridian/core/record/values/amount';
 import { expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
 import { listBackup } from '../../node/backup/listing.ts';
-import { pointAt } from '../points/restore-point.ts';
+import { findRestorePointAt } from '../points/restore-point.ts';
 import { writeSegment } from '../segments.testing.ts';
 import { MergedRows } from './merged-rows.ts';
 
@@ -19,9 +19,9 @@ const DEFAULT = { id: namespaceIdFor('default', 1), definition: DEFAULT_DEFINITI
 async function restored(records: Readonly<Record<string, VersionedRecord>>): Promise<Readonly<Record<string, string>>> {
   const target = new SimulatedTarget();
   await writeSegment(target, { atMs: AT_MS }, records);
-  const point = pointAt((await listBackup(target)).segments, AT_MS);
+  const point = findRestorePointAt((await listBackup(target)).segments, AT_MS);
   const rows = await MergedRows.open(tmpdir(), () => true);
-  await rows.add(target, point);
+  await rows.readCopies(target, point);
   const found: Record<string, string> = {};
   for await (const { key, values } of rows.keys(DEFAULT))
     found[key] = values.map(({ body }) => Buffer.from(body ?? []).toString()).join();
@@ -31,8 +31,8 @@ async function restored(records: Readonly<Record<string, VersionedRecord>>): Pro
 
 it('has a counter without what had expired before', async () => {
   const writing = (store: string, wallMs: number) => ({ dot: dot(store, 1), wallMs, session: EMPTY_VECTOR });
-  const expired = incrementRecord(undefined, amountOfWhole(100n), AT_MS - 1_000, writing('us.a', AT_MS - 9_000));
-  const counter = incrementRecord(expired, amountOfWhole(1n), AT_MS + 60_000, writing('eu.a', AT_MS - 500));
+  const expired = incrementRecord(undefined, amountFromInteger(100n), AT_MS - 1_000, writing('us.a', AT_MS - 9_000));
+  const counter = incrementRecord(expired, amountFromInteger(1n), AT_MS + 60_000, writing('eu.a', AT_MS - 500));
   expect(await restored({ counter })).toEqual({ counter: '1' });
 });
 

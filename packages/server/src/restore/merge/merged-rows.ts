@@ -11,25 +11,29 @@ import {
   type StoreName,
 } from '@meridian/core/base/ids';
 import {
-  ACCESS_NAME,
+  ACCESS_DEFINITION_NAME,
   type AccessDefinition,
   NO_ACCESS_DEFINITION,
 } from '@meridian/core/cluster/definitions/access-definition';
-import { LAYOUT_NAME, type LayoutDefinition, placedIn } from '@meridian/core/cluster/definitions/layout-definition';
+import {
+  effectivePlacement,
+  LAYOUT_DEFINITION_NAME,
+  type LayoutDefinition,
+} from '@meridian/core/cluster/definitions/layout-definition';
 import {
   CATALOG_NAMESPACE,
   DEFAULT_DEFINITION,
   type Definition,
   definitionKey,
-  isNamespaceKey,
+  isNamespaceDefinitionKey,
   namespaceIdFor,
   namespaceNameOf,
 } from '@meridian/core/cluster/definitions/namespace-definition';
 import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
 import { decodeBallots, decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
-import { type Proposal, registerRecord } from '@meridian/core/consensus/paxos/register';
-import { pastOf, type RegisterPast } from '@meridian/core/consensus/paxos/restored-requests';
-import { hasMarker, resolved } from '@meridian/core/consensus/transactions/markers';
+import { type Proposal, proposalAsRecord } from '@meridian/core/consensus/paxos/register';
+import { extractRestoredMetadata, type RestoredMetadata } from '@meridian/core/consensus/paxos/restored-requests';
+import { applyCommittedIntent, hasMarker } from '@meridian/core/consensus/transactions/markers';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import { decodeRecord } from '@meridian/core/record/codec/record-codec';
 import type { Sibling } from '@meridian/core/record/entries/record';
@@ -38,23 +42,23 @@ import { isPlainRecord } from '@meridian/core/record/view/key-parts';
 import { shownValues } from '@meridian/core/record/view/whole-values';
 import { isReadable } from '@meridian/core/replication/stored-record';
 import { decompress } from '../../adapters/compression/codings.ts';
-import { type BackupRow, isTransacted } from '../../node/backup/segment.ts';
+import { type BackupRow, wasRowInTransaction } from '../../node/backup/segment.ts';
 import type { Backup } from '../../ports/backup-target.ts';
-import type { Caveat } from '../contract/dependencies.ts';
+import type { DataLossCaveat } from '../contract/dependencies.ts';
 import type { RiskReason } from '../contract/restore-risk.ts';
 import { readSegments } from '../points/read-segments.ts';
 import type { StorePoint } from '../points/restore-point.ts';
-import { ReplicaMap, Rings } from './replica-map.ts';
+import { HashRingCache, ReplicaMap } from './replica-map.ts';
 import { RestoreRisks } from './restore-risks.ts';
-import { BATCH_ROWS_MAX, type CopiedRow, mergedBytes, RowTable } from './row-table.ts';
+import { BATCH_ROWS_MAX, type CopiedRow, mergeEncodedRows, RowTable } from './row-table.ts';
 import { StoreCopy } from './store-copy.ts';
 
 /** The rows of many small segments are buffered up to this size, and merged in one batch. */
 const BUFFERED_BYTES_MAX = 16 * 1024 * 1024;
-const LAYOUT_KEY = definitionKey(LAYOUT_NAME);
+const LAYOUT_KEY = definitionKey(LAYOUT_DEFINITION_NAME);
 
 /** Selects the keys to restore, which this file calls *wanted*. */
-export type Wants = (namespace: string, key: string) => boolean;
+export type KeyFilter = (namespace: string, key: string) => boolean;
 
 /** A key as stored in a backup. */
 export interface BackupKey {
@@ -62,11 +66,11 @@ export interface BackupKey {
   /** The key's concurrent values, with the winner first. */
   readonly values: readonly Sibling[];
   /** For a strong key: what its register remembers of earlier requests, so that a retry is not applied twice. */
-  readonly past?: RegisterPast | undefined;
+  readonly past?: RestoredMetadata | undefined;
   /** For an eventual key with partial (CRDT) updates: the writes that its values include. */
   readonly includes?: VersionVector | undefined;
   /** Set if the key's ledger has values that lost a conflict. They are not among `values`. */
-  readonly hasLedger?: true | undefined;
+  readonly hasLedgerValues?: true | undefined;
 }
 
 /** Counts the keys of a namespace that had a value. */
@@ -93,7 +97,7 @@ export interface HistoryBreak {
   /** Whether clients have written to the namespace since. */
   readonly isWrittenSinceLoss: boolean;
   /** Whether the namespace shows any transaction when the lost disks are ignored. */
-  readonly hasTransactionsLeft: boolean;
+  readonly hasSurvivingTransactions: boolean;
 }
 
 /**
@@ -105,18 +109,18 @@ export class MergedRows {
   /** The table identifies each copy by its index in this list. */
   readonly copies: StoreCopy[] = [];
   /** The copies of lost disks whose stores have not been backed up since. */
-  readonly standIns: StoreCopy[] = [];
+  readonly lostDiskStandIns: StoreCopy[] = [];
   /** The namespaces in which some rows were taken from lost disks. */
-  readonly recovered = new Set<NamespaceId>();
+  readonly recoveredNamespaces = new Set<NamespaceId>();
   /** The latest break per namespace. */
-  readonly breaks = new Map<NamespaceId, HistoryBreak>();
+  readonly historyBreaks = new Map<NamespaceId, HistoryBreak>();
   /** The reasons why a namespace may be restored wrongly. */
   readonly risks = new RestoreRisks();
   /** Warnings about the effects of lost disks on the namespaces. They are shown again when the restore has finished. */
-  readonly caveats: Caveat[] = [];
-  readonly #rings = new Rings();
+  readonly caveats: DataLossCaveat[] = [];
+  readonly #rings = new HashRingCache();
   readonly #corruptKeys = new Set<RecordKey>();
-  readonly #wants: Wants;
+  readonly #wants: KeyFilter;
   /** The namespaces in which some key has been in a transaction, and those of which some key is wanted. */
   readonly #namespacesWithTransactions = new Set<NamespaceId>();
   readonly #wantedNamespaces = new Set<NamespaceId>();
@@ -127,30 +131,30 @@ export class MergedRows {
   /** When the first of the stores was backed up. Writes after this time may be missing. */
   earliestAtMs = Number.POSITIVE_INFINITY;
   /** The number of rows that were corrupt on a disk before they were backed up. They are omitted. */
-  corrupt = 0;
+  corruptRowCount = 0;
 
-  private constructor(table: RowTable, wants: Wants) {
+  private constructor(table: RowTable, wants: KeyFilter) {
     this.table = table;
     this.#wants = wants;
   }
 
   /** The result keeps the keys that `wants` selects, and all definitions. */
-  static async open(parentDirectory: string, wants: Wants): Promise<MergedRows> {
+  static async open(parentDirectory: string, wants: KeyFilter): Promise<MergedRows> {
     return new MergedRows(await RowTable.open(parentDirectory), wants);
   }
 
   /** The copies that were read. */
-  get point(): readonly StorePoint[] {
+  get storePoints(): readonly StorePoint[] {
     return this.copies.map(({ point }) => point);
   }
 
   /** The stores with a missing or corrupt backup object. Their other objects were read. */
-  get brokenStores(): ReadonlySet<StoreName> {
+  get storesWithCorruptCopy(): ReadonlySet<StoreName> {
     return new Set(this.copies.flatMap(({ corruptUpTo, point }) => (corruptUpTo > 0 ? point.store : [])));
   }
 
   /** Reads these copies. `onRead` gets the size of each segment. @throws BackupTargetError, UnknownSegmentFormat */
-  async add(
+  async readCopies(
     backup: Backup,
     point: readonly StorePoint[],
     onRead: (bytes: number, rows: number) => void = () => {},
@@ -178,13 +182,13 @@ export class MergedRows {
         if (segment.isEnd) copy.intactUntilMs = segment.atMs;
       }
       if (summary) copy.onSummary(summary, segment.atMs);
-      const keptRows = rows?.filter((row) => this.keeps(row)) ?? [];
+      const keptRows = rows?.filter((row) => this.shouldMergeRow(row)) ?? [];
       // The table records, per copy and key, what the copy holds. For an intact row, that is the time of its backup.
       const holding = { atMs: segment.atMs };
       for (const row of keptRows) {
         const copiedRow = this.#toCopiedRow(row, holding);
-        if (copiedRow.key === LAYOUT_KEY && copiedRow.record) layout = mergedBytes(layout, copiedRow.record);
-        if (isNamespaceKey(copiedRow.key)) this.#recordNamespaces(copy, copiedRow);
+        if (copiedRow.key === LAYOUT_KEY && copiedRow.record) layout = mergeEncodedRows(layout, copiedRow.record);
+        if (isNamespaceDefinitionKey(copiedRow.key)) this.#recordNamespaces(copy, copiedRow);
         bufferedRows.push(copiedRow);
       }
       // A row keeps its whole segment in memory.
@@ -211,7 +215,7 @@ export class MergedRows {
 
   #toCopiedRow({ key, record }: BackupRow, holding: CopiedRow['holding']): CopiedRow {
     if (!isReadable(record)) {
-      this.corrupt += 1;
+      this.corruptRowCount += 1;
       this.#corruptKeys.add(key);
       return { key, record: undefined, holding: { isCorrupt: true } };
     }
@@ -249,8 +253,8 @@ export class MergedRows {
   }
 
   /** Whether each key of a namespace is in a complete copy. Without a layout, it is unknown which stores hold the same keys. */
-  async hasEveryKey(id: NamespaceId, copies = [...this.copies, ...this.standIns]): Promise<boolean> {
-    if (!(await this.layout())) return this.brokenStores.size === 0;
+  async hasEveryKey(id: NamespaceId, copies = [...this.copies, ...this.lostDiskStandIns]): Promise<boolean> {
+    if (!(await this.layout())) return this.storesWithCorruptCopy.size === 0;
     return (await this.replicaMap(id, copies)).hasEveryKey;
   }
 
@@ -258,12 +262,12 @@ export class MergedRows {
    * Whether to merge this row. A key that has been in a transaction is kept even if it is not wanted, because it may
    * show whether the transaction's pending write (*intent*) to a wanted key was committed.
    */
-  keeps({ key, record }: BackupRow): boolean {
+  shouldMergeRow({ key, record }: BackupRow): boolean {
     const id = namespaceIdOf(key);
     if (id === CATALOG_NAMESPACE) return true;
     const isWanted = this.#wants(namespaceNameOf(id), plainKeyOf(key));
     if (isWanted) this.#wantedNamespaces.add(id);
-    if (!isTransacted(record)) return isWanted;
+    if (!wasRowInTransaction(record)) return isWanted;
     this.#namespacesWithTransactions.add(id);
     return true;
   }
@@ -278,24 +282,24 @@ export class MergedRows {
   }
 
   /** From now on, the keys of this namespace are those of `cut`, which is closed together with these rows. */
-  takeFrom(cut: MergedRows, id: NamespaceId): void {
+  switchNamespaceTo(cut: MergedRows, id: NamespaceId): void {
     this.#cutByNamespace.set(id, cut);
     this.earliestAtMs = Math.min(this.earliestAtMs, cut.earliestAtMs);
   }
 
   /** The rows from which the keys of this namespace are taken: these, or those of a cut. */
-  sourceOf(id: NamespaceId): MergedRows {
-    return this.#cutByNamespace.get(id)?.sourceOf(id) ?? this;
+  rowsForNamespace(id: NamespaceId): MergedRows {
+    return this.#cutByNamespace.get(id)?.rowsForNamespace(id) ?? this;
   }
 
   /** The layout that the cluster had agreed on. The earliest releases did not store one. */
   layout(): Promise<LayoutDefinition | undefined> {
-    return this.#readDefinition(LAYOUT_NAME);
+    return this.#readDefinition(LAYOUT_DEFINITION_NAME);
   }
 
   /** The roles and tokens that were created while the cluster ran. */
-  async access(): Promise<AccessDefinition> {
-    return (await this.#readDefinition<AccessDefinition>(ACCESS_NAME)) ?? NO_ACCESS_DEFINITION;
+  async readRolesAndTokens(): Promise<AccessDefinition> {
+    return (await this.#readDefinition<AccessDefinition>(ACCESS_DEFINITION_NAME)) ?? NO_ACCESS_DEFINITION;
   }
 
   /** Whether a namespace of this name had been created, even if it was dropped. */
@@ -327,7 +331,7 @@ export class MergedRows {
     const found = new Map([[DEFAULT_NAMESPACE, DEFAULT_DEFINITION]]);
     for await (const page of this.table.pages(CATALOG_NAMESPACE)) {
       for (const [key, bytes] of page) {
-        const body = isNamespaceKey(key) ? this.#valuesOf(bytes)[0]?.body : undefined;
+        const body = isNamespaceDefinitionKey(key) ? this.#valuesOf(bytes)[0]?.body : undefined;
         if (body) found.set(plainKeyOf(key), JSON.parse(Buffer.from(body).toString('utf8')) as Definition);
       }
     }
@@ -338,7 +342,7 @@ export class MergedRows {
       .map(([name, storedDefinition]) => {
         const id = namespaceIdFor(name, storedDefinition.generation);
         // The layout has the placement of a namespace that was moved.
-        const { placement } = running ? placedIn(running, id, storedDefinition.placement) : storedDefinition;
+        const { placement } = running ? effectivePlacement(running, id, storedDefinition.placement) : storedDefinition;
         return { name, id, definition: { ...storedDefinition, placement } };
       });
   }
@@ -360,11 +364,11 @@ export class MergedRows {
   async sizeOf(namespace: BackupNamespace, nowMs: number): Promise<NamespaceSize> {
     const size = { keys: 0, bytes: 0, expired: 0, expiring: 0, withLedger: 0 };
     for await (const page of this.#pages(namespace)) {
-      for (const { key, values, hasLedger } of page) {
+      for (const { key, values, hasLedgerValues } of page) {
         if (values.length === 0) continue;
         const lastExpiryMs = Math.max(...values.map(({ expiresAtMs }) => expiresAtMs ?? Number.POSITIVE_INFINITY));
         if (Number.isFinite(lastExpiryMs)) size[lastExpiryMs > nowMs ? 'expiring' : 'expired'] += 1;
-        if (hasLedger) size.withLedger += 1;
+        if (hasLedgerValues) size.withLedger += 1;
         size.keys += 1;
         size.bytes += values.reduce((sum, { body }) => sum + (body?.length ?? 0), key.length);
       }
@@ -383,7 +387,7 @@ export class MergedRows {
         const key = plainKeyOf(storedKey);
         if (hasTransactions && !this.#wants(namespaceNameOf(id), key)) continue;
         const found = isRegisterBytes(bytes)
-          ? this.#strongKey(key, await this.decided(id, decodeRegister(bytes).accepted))
+          ? this.#strongKey(key, await this.applyCommittedIntent(id, decodeRegister(bytes).accepted))
           : this.#eventualKey(key, bytes, definition.conflict === 'lww');
         if (found.values.length > 0 || found.past?.requests.length) keys.push(found);
       }
@@ -392,8 +396,8 @@ export class MergedRows {
   }
 
   #strongKey(key: string, proposal: Proposal | undefined): BackupKey {
-    const values = shownValues(registerRecord(proposal), { nowMs: this.atMs, isLww: false, decompress });
-    return { key, values, past: pastOf(proposal?.value ?? null, this.atMs) };
+    const values = shownValues(proposalAsRecord(proposal), { nowMs: this.atMs, isLww: false, decompress });
+    return { key, values, past: extractRestoredMetadata(proposal?.value ?? null, this.atMs) };
   }
 
   #eventualKey(key: string, bytes: Uint8Array, isLww: boolean): BackupKey {
@@ -406,7 +410,7 @@ export class MergedRows {
       key,
       values,
       includes: isPlainRecord(record) ? undefined : record.vector,
-      hasLedger: hasLedger || undefined,
+      hasLedgerValues: hasLedger || undefined,
     };
   }
 
@@ -414,18 +418,18 @@ export class MergedRows {
    * Applies a transaction's pending write (*intent*) to a register, if the transaction committed. It has committed if
    * each of its keys has a marker from the same attempt.
    */
-  async decided(id: NamespaceId, accepted: Proposal | undefined): Promise<Proposal | undefined> {
+  async applyCommittedIntent(id: NamespaceId, accepted: Proposal | undefined): Promise<Proposal | undefined> {
     const attempt = accepted?.value?.markers?.intent?.attempt;
     if (!accepted?.value || !attempt) return accepted;
     const rows = await this.table.get(attempt.keys.map((key) => recordKey(id, key)));
     if (!rows.every((row) => row && hasMarker(decodeRegister(row).accepted?.value ?? null, attempt.id)))
       return accepted;
-    return { ballot: accepted.ballot, value: resolved(accepted.value) };
+    return { ballot: accepted.ballot, value: applyCommittedIntent(accepted.value) };
   }
 
   /** The values that a read of this row would have returned at the restore point. */
   #valuesOf(bytes: Uint8Array): readonly Sibling[] {
-    const record = isRegisterBytes(bytes) ? registerRecord(decodeRegister(bytes).accepted) : decodeRecord(bytes);
+    const record = isRegisterBytes(bytes) ? proposalAsRecord(decodeRegister(bytes).accepted) : decodeRecord(bytes);
     return shownValues(record, { nowMs: this.atMs, isLww: false, decompress });
   }
 

@@ -6,7 +6,7 @@ import { dot, record, sibling, vector } from '@meridian/core/record/entries/reco
 import { describe, expect, it, vi } from 'vitest';
 import { storedKey, stub } from '../../node/store/context.testing.ts';
 import type { MergedRows } from './merged-rows.ts';
-import { dropOutdated } from './outdated-rows.ts';
+import { dropDeletedData } from './outdated-rows.ts';
 import type { StoreCopy } from './store-copy.ts';
 
 const KEY = storedKey('key');
@@ -33,13 +33,13 @@ const witness = (more = {}) => ({ ...copyAt(20_000), summary: removed(2), ...mor
 async function verdict(row: Uint8Array, given: readonly object[], isLive = true): Promise<string> {
   const copies = given.map((copy) => ({ ...copy }) as StoreCopy & { holding?: { atMs: number } });
   const [outcome, flagRisk] = [{ text: 'kept' }, vi.fn()];
-  await dropOutdated(
+  await dropDeletedData(
     stub<MergedRows>({
       copies,
       flagRisk,
       hasValue: () => isLive,
       namespaces: async () => [{ id: ID }],
-      replicaMap: async () => ({ of: () => new Map(copies.map((copy) => [copy, copies.length])) }),
+      replicaMap: async () => ({ replicasOf: () => new Map(copies.map((copy) => [copy, copies.length])) }),
       table: {
         pages: vi.fn().mockReturnValue([[[KEY, row]]]),
         holdings: async (number) => [copies[number]?.holding],
@@ -56,7 +56,10 @@ async function verdict(row: Uint8Array, given: readonly object[], isLive = true)
 describe('an eventual key that a later copy lacks', () => {
   const [lossy, corrupt] = [{ mayLackRows: true }, { isComplete: false, corruptUpTo: 1 }];
   const early = witness(copyAt(5_000));
-  const inferred = (sinceMs: number) => ({ summary: undefined, inferred: { reached: vector({ 'us.a': 2 }), sinceMs } });
+  const inferred = (sinceMs: number) => ({
+    summary: undefined,
+    inferredSummary: { reached: vector({ 'us.a': 2 }), sinceMs },
+  });
 
   it.each<[string, object[], string]>([
     ['its holder had not merged the deletes', [holder(1), witness()], 'deleted'],
@@ -107,13 +110,21 @@ describe('an eventual key that a later copy lacks', () => {
 describe('a strong key that a later copy lacks', () => {
   const row = encodeRegister(state(ballot(1), proposal(1), proposal(1)));
   /** All its removals came after its first summary, so it should have the key's tombstone. */
-  const refuted = (more = {}) => witness({ first: { atMs: 15_000, removed: {} }, ...more });
+  const refuted = (more = {}) => witness({ firstSummary: { atMs: 15_000, removed: {} }, ...more });
 
   it.each<[string, object[], string]>([
     ['that copy should have the tombstone', [refuted()], 'kept'],
     ['that copy has no first summary', [witness()], 'deleted'],
-    ['the tombstone may have gone before that copy', [refuted({ first: { atMs: 15_000, ...removed(2) } })], 'deleted'],
-    ['tombstones went only while the key was held', [refuted({ first: { atMs: 5_000, ...removed(2) } })], 'kept'],
+    [
+      'the tombstone may have gone before that copy',
+      [refuted({ firstSummary: { atMs: 15_000, ...removed(2) } })],
+      'deleted',
+    ],
+    [
+      'tombstones went only while the key was held',
+      [refuted({ firstSummary: { atMs: 5_000, ...removed(2) } })],
+      'kept',
+    ],
     ['that copy spans a layout change', [refuted({ spansLayoutChange: true })], 'deleted'],
     ['that copy is one of three replicas', [holder(1), witness()], 'kept, in doubt'],
     ['two of three replicas lack it', [refuted(), refuted()], 'deleted'],

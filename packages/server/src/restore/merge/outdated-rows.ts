@@ -3,12 +3,12 @@ import { decodeBallots, decodeRegister, isRegisterBytes } from '@meridian/core/c
 import { EMPTY_VECTOR, join, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
 import type { VersionedRecord } from '@meridian/core/record/entries/record';
-import { withoutRemoved } from '@meridian/core/replication/gc';
+import { withoutCollectedByPeer } from '@meridian/core/replication/gc';
 import { xxh3Hashes } from '../../adapters/system/xxh3-hashes.ts';
-import { type Removals, shortHashOf } from '../../node/backup/segment-summary.ts';
+import { type NamespaceRemovals, shortKeyHash } from '../../node/backup/segment-summary.ts';
 import { beganAfter } from './earlier-releases.ts';
 import type { MergedRows } from './merged-rows.ts';
-import { meetEveryMajority, type Replicas } from './replica-map.ts';
+import { intersectsEveryMajority, type ReplicaCopies } from './replica-map.ts';
 import type { CopyHolding } from './row-table.ts';
 import type { StoreCopy } from './store-copy.ts';
 
@@ -17,7 +17,7 @@ import type { StoreCopy } from './store-copy.ts';
  * its tombstone is removed, and B's copy from Friday has nothing for K. Merging the two copies would bring K back.
  * So each copy has a *summary* of its store's tombstone removals. If B's copy is complete, and its summary shows that B
  * may have removed K's tombstone, B is a *witness* of the delete, and K is dropped, as in `replication/gc.ts`.
- * A copy from an old release has no summary, but may have an `inferred` substitute.
+ * A copy from an old release has no summary, but may have an `inferredSummary`.
  * A store that has silently lost rows looks like a witness. It does not count as one if the cluster
  * has reported the loss, or if the backup rules out a delete.
  */
@@ -27,7 +27,7 @@ interface Evidence {
   readonly id: NamespaceId;
   readonly key: RecordKey;
   /** The copies of the key's replicas, each with the key's replication factor. */
-  readonly replicas: Replicas;
+  readonly replicas: ReplicaCopies;
   /** What each copy has for the key, if anything: a row backed up at `atMs`, only a Paxos promise, or a corrupt row. */
   readonly holdings: ReadonlyMap<StoreCopy, CopyHolding | undefined>;
   /** The last time at which a replica is known to have had a row. No tombstone is removed before all replicas have it. */
@@ -46,11 +46,11 @@ interface Verdict {
 }
 
 /** Removes deleted data from `rows`, and records a risk for the keys where the backup is inconclusive. */
-export async function dropOutdated(rows: MergedRows): Promise<void> {
+export async function dropDeletedData(rows: MergedRows): Promise<void> {
   const { copies, table } = rows;
   if (copies.length < 2) return;
   for (const { id } of await rows.namespaces()) {
-    if (!copies.some(({ summary, inferred }) => inferred ?? summary?.removed[id])) continue;
+    if (!copies.some(({ summary, inferredSummary }) => inferredSummary ?? summary?.removed[id])) continue;
     const map = await rows.replicaMap(id);
     for await (const page of table.pages(id)) {
       const keys = page.map(([key]) => key);
@@ -58,7 +58,7 @@ export async function dropOutdated(rows: MergedRows): Promise<void> {
       const changedRows = new Map<string, Uint8Array | undefined>();
       for (const [at, [key, row]] of page.entries()) {
         const holdings = new Map(copies.map((copy, number) => [copy, found[number]?.[at]]));
-        const replicas = map.of(key);
+        const replicas = map.replicasOf(key);
         const evidence = {
           id,
           key,
@@ -87,7 +87,7 @@ export async function dropOutdated(rows: MergedRows): Promise<void> {
   }
 }
 
-function lastHeldAtMs(replicas: Replicas, holdings: Evidence['holdings']): number {
+function lastHeldAtMs(replicas: ReplicaCopies, holdings: Evidence['holdings']): number {
   let heldAtMs = 0;
   for (const copy of replicas.keys()) {
     const holding = holdings.get(copy);
@@ -116,8 +116,8 @@ function findCopiesLackingKey({ replicas, holdings, heldAtMs }: Evidence, round 
  * Whether a key's absence from this copy counts as evidence. Without a summary, a disk that is newer than the row may
  * have been backed up before it was bootstrapped.
  */
-const isTrusted = ({ summary, inferred, mayLackRows }: StoreCopy, { heldAtMs }: Evidence): boolean =>
-  !mayLackRows && (summary !== undefined || (inferred !== undefined && inferred.sinceMs <= heldAtMs));
+const isTrusted = ({ summary, inferredSummary, mayLackRows }: StoreCopy, { heldAtMs }: Evidence): boolean =>
+  !mayLackRows && (summary !== undefined || (inferredSummary !== undefined && inferredSummary.sinceMs <= heldAtMs));
 
 /**
  * Removes from an eventual key the writes that a witness had merged, and so must have deleted. A write that no witness
@@ -127,11 +127,11 @@ function judgeRecord(row: Uint8Array, evidence: Evidence): Verdict {
   const copiesWithoutKey = findCopiesLackingKey(evidence);
   if (copiesWithoutKey.length === 0) return { left: row, isInDoubt: false };
   // The writes that were in the records which this store has removed. Without a summary, all writes that it has had.
-  const removedWritesOf = ({ summary, inferred }: StoreCopy): VersionVector =>
-    inferred?.reached ?? new Map(summary?.removed[evidence.id]?.seen);
+  const removedWritesOf = ({ summary, inferredSummary }: StoreCopy): VersionVector =>
+    inferredSummary?.reached ?? new Map(summary?.removed[evidence.id]?.seen);
   const trustedWitnesses = copiesWithoutKey.filter((copy) => isTrusted(copy, evidence));
   const record = decodeRecord(row);
-  const remainder = withoutRemoved(record, trustedWitnesses.map(removedWritesOf).reduce(join, EMPTY_VECTOR));
+  const remainder = withoutCollectedByPeer(record, trustedWitnesses.map(removedWritesOf).reduce(join, EMPTY_VECTOR));
   // If replica A had merged all deletes that witness B knows of, and A still has the value, then B has lost the row.
   // `coversDeletes` means that B's summary lists all those deletes.
   // With two witnesses the key is deleted anyway, because a rolled-back A can claim deletes that it never saw.
@@ -144,7 +144,7 @@ function judgeRecord(row: Uint8Array, evidence: Evidence): Verdict {
     return { left: row, isInDoubt: false, lostBy: remainder ? undefined : soleWitness };
   const mayHaveDeleted = (copy: StoreCopy): boolean =>
     remainder !== undefined &&
-    encodedSizeOf(withoutRemoved(remainder, removedWritesOf(copy))) < encodedSizeOf(remainder) &&
+    encodedSizeOf(withoutCollectedByPeer(remainder, removedWritesOf(copy))) < encodedSizeOf(remainder) &&
     !hasUpToDateReplica(removedWritesOf(copy), evidence);
   return {
     left: remainder === record ? row : remainder && encodeRecord(remainder),
@@ -179,16 +179,16 @@ function judgeRegister(row: Uint8Array, evidence: Evidence): Verdict {
     ({ summary }) => !summary || round <= (summary.removed[id]?.round ?? 0),
   );
   const trustedWitnesses = witnesses.filter((copy) => isTrusted(copy, evidence));
-  // A copy keeps every tombstone that its store removed after the copy's `first` summary, but not earlier ones.
-  const mayLackTombstone = ({ first }: StoreCopy): boolean =>
-    !first || (first.atMs > heldAtMs && mayHaveRemoved(first.removed[id], key, round));
+  // A copy keeps every tombstone that its store removed after the copy's `firstSummary`, but not earlier ones.
+  const mayLackTombstone = ({ firstSummary }: StoreCopy): boolean =>
+    !firstSummary || (firstSummary.atMs > heldAtMs && mayHaveRemoved(firstSummary.removed[id], key, round));
   // With two replicas, one witness is enough to drop the key. But if a real delete would have left a tombstone in that
   // witness's copy, its store has lost the row instead, and the witness is *refuted*. This does not hold across a
   // layout change: a store that gains keys never receives their earlier tombstones.
   const isRefuted = (copy: StoreCopy): boolean =>
     replicas.get(copy) === 2 && !mayLackTombstone(copy) && !copy.spansLayoutChange && evidence.isLive();
   if (
-    meetEveryMajority(trustedWitnesses, replicas) &&
+    intersectsEveryMajority(trustedWitnesses, replicas) &&
     !(trustedWitnesses.length === 1 && trustedWitnesses.every(isRefuted))
   ) {
     // A tombstone is kept, so that the copy of a lost disk does not resurrect the key.
@@ -202,9 +202,9 @@ function judgeRegister(row: Uint8Array, evidence: Evidence): Verdict {
  * Whether a store may have removed a tombstone that came after the value of this Paxos round. Otherwise the store has
  * only missed the value. `removals.round` is an upper bound on the rounds of the registers that the store has removed.
  */
-function mayHaveRemoved(removals: Removals | undefined, key: RecordKey, round: number): boolean {
+function mayHaveRemoved(removals: NamespaceRemovals | undefined, key: RecordKey, round: number): boolean {
   if (!removals || round > removals.round) return false;
   // `latest.keys` has the hash of every removed key whose Paxos round was above `latest.aboveRound`.
   const { latest } = removals;
-  return !latest || round <= latest.aboveRound || latest.keys.includes(shortHashOf(xxh3Hashes, key));
+  return !latest || round <= latest.aboveRound || latest.keys.includes(shortKeyHash(xxh3Hashes, key));
 }

@@ -1,7 +1,7 @@
 import type { NamespaceId, RecordKey, StoreName } from '@meridian/core/base/ids';
-import { type LayoutDefinition, placedIn } from '@meridian/core/cluster/definitions/layout-definition';
+import { effectivePlacement, type LayoutDefinition } from '@meridian/core/cluster/definitions/layout-definition';
 import type { Definition } from '@meridian/core/cluster/definitions/namespace-definition';
-import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
+import { majoritySize } from '@meridian/core/cluster/placement/by-distance';
 import { layoutFingerprint, type PlacedRegion, type Placement } from '@meridian/core/cluster/placement/layout';
 import { PHASE_RULES } from '@meridian/core/cluster/placement/layout-phases';
 import { ALL_PARTITIONS, type Partition, partitionOf } from '@meridian/core/cluster/placement/partition';
@@ -10,21 +10,21 @@ import { xxh3Hashes } from '../../adapters/system/xxh3-hashes.ts';
 import type { StoreCopy } from './store-copy.ts';
 
 /** The backup copies of the stores that served a key, each with the number of replicas that the key had then. */
-export type Replicas = ReadonlyMap<StoreCopy, number>;
+export type ReplicaCopies = ReadonlyMap<StoreCopy, number>;
 
 /** Whether every majority of a key's replicas includes one of these copies. */
-export function meetEveryMajority(copies: readonly StoreCopy[], replicas: Replicas): boolean {
+export function intersectsEveryMajority(copies: readonly StoreCopy[], replicas: ReplicaCopies): boolean {
   return copies.some((copy) => {
     const count = replicas.get(copy) ?? 0;
-    return copies.length > count - quorumOf(count);
+    return copies.length > count - majoritySize(count);
   });
 }
 
 /** Caches the hash rings of layouts, which are slow to compute. */
-export class Rings {
+export class HashRingCache {
   readonly #byFingerprint = new Map<string, PlacementTable>();
 
-  of(placed: readonly PlacedRegion[]): PlacementTable {
+  placementTableFor(placed: readonly PlacedRegion[]): PlacementTable {
     const fingerprint = layoutFingerprint({ regions: placed });
     const regions = placed.map((region) => ({ ...region, latitude: 0, longitude: 0, nodes: [] }));
     const table =
@@ -46,7 +46,7 @@ export class ReplicaMap {
   readonly #sides: readonly (readonly [StoreCopy, readonly Side[]])[];
   /** The partitions to check. If no region has several stores, all have the same replicas, so one is enough. */
   readonly #partitions: readonly Partition[];
-  readonly #byPartition: Replicas[] = [];
+  readonly #byPartition: ReplicaCopies[] = [];
 
   /** `definition` has the placement with which the namespace was created. */
   constructor(
@@ -54,7 +54,7 @@ export class ReplicaMap {
     definition: Definition,
     copies: readonly StoreCopy[],
     latest: LayoutDefinition | undefined,
-    rings: Rings,
+    rings: HashRingCache,
   ) {
     this.#definition = definition;
     this.#sides = copies.map((copy) => {
@@ -66,7 +66,7 @@ export class ReplicaMap {
     this.#partitions = regions.some(({ stores }) => stores.length > 1) ? ALL_PARTITIONS : [0 as Partition];
   }
 
-  of(key: RecordKey): Replicas {
+  replicasOf(key: RecordKey): ReplicaCopies {
     if (this.#partitions.length === 1) return this.#replicasOfPartition(0 as Partition);
     return this.#replicasOfPartition(partitionOf(xxh3Hashes.text, key, this.#definition.partitionBy));
   }
@@ -77,20 +77,22 @@ export class ReplicaMap {
       const replicas = this.#replicasOfPartition(partition);
       const byStore = new Map<StoreName, StoreCopy>();
       for (const copy of replicas.keys()) if (copy.isComplete) byStore.set(copy.point.store, copy);
-      return this.#definition.mode === 'strong' ? meetEveryMajority([...byStore.values()], replicas) : byStore.size > 0;
+      return this.#definition.mode === 'strong'
+        ? intersectsEveryMajority([...byStore.values()], replicas)
+        : byStore.size > 0;
     });
   }
 
-  hasKeyWith(isChosen: (replicas: Replicas) => boolean): boolean {
+  someReplicaSet(isChosen: (replicas: ReplicaCopies) => boolean): boolean {
     return this.#partitions.some((partition) => isChosen(this.#replicasOfPartition(partition)));
   }
 
   /** Whether this copy's store was the only replica of some key. */
-  isAnyOnlyIn(copy: StoreCopy): boolean {
-    return this.hasKeyWith((replicas) => replicas.get(copy) === 1);
+  isSoleReplicaOfAnyKey(copy: StoreCopy): boolean {
+    return this.someReplicaSet((replicas) => replicas.get(copy) === 1);
   }
 
-  #replicasOfPartition(partition: Partition): Replicas {
+  #replicasOfPartition(partition: Partition): ReplicaCopies {
     const cachedReplicas = this.#byPartition[partition];
     if (cachedReplicas) return cachedReplicas;
     const replicas = new Map<StoreCopy, number>();
@@ -111,18 +113,18 @@ function servingSides(
   { regions, running }: LayoutDefinition,
   id: NamespaceId,
   initialPlacement: Placement,
-  rings: Rings,
+  rings: HashRingCache,
 ): readonly Side[] {
   // `running` is the state of the latest layout change, from the layout `before` to the layout `after`.
-  if (!running) return [[rings.of(regions), initialPlacement]];
-  const { placement, movingFrom = placement } = placedIn(running, id, initialPlacement);
-  if (running.phase === 'stable') return [[rings.of(regions), placement]];
+  if (!running) return [[rings.placementTableFor(regions), initialPlacement]];
+  const { placement, movingFrom = placement } = effectivePlacement(running, id, initialPlacement);
+  if (running.phase === 'stable') return [[rings.placementTableFor(regions), placement]];
   // Which layout's replicas keep the data in this phase (`stored`), and which form its quorums (`deciding`).
   const { stored, deciding } = PHASE_RULES[running.phase];
   const sides: Side[] = [];
   // After a cancellation, `before` is the abandoned layout, whose stores may never have received their keys.
   if (stored !== 'after' && !(running.isCancelled && deciding === 'after'))
-    sides.push([rings.of(running.before), movingFrom]);
-  if (deciding !== 'before') sides.push([rings.of(running.after), placement]);
+    sides.push([rings.placementTableFor(running.before), movingFrom]);
+  if (deciding !== 'before') sides.push([rings.placementTableFor(running.after), placement]);
   return sides;
 }

@@ -16,15 +16,15 @@ export class RestoreRisks {
   readonly #byNamespace = new Map<NamespaceId, RestoreRisk[]>();
   readonly #countedKeys = new Map<RestoreRisk, Set<string>>();
 
-  about(id: NamespaceId): readonly RestoreRisk[] {
+  forNamespace(id: NamespaceId): readonly RestoreRisk[] {
     return this.#byNamespace.get(id) ?? [];
   }
 
   add(id: NamespaceId, reason: RiskReason, copies: readonly StoreCopy[] = [], key?: string): void {
-    let risk = this.about(id).find((one) => one.reason === reason);
+    let risk = this.forNamespace(id).find((one) => one.reason === reason);
     if (!risk) {
-      risk = { reason, stores: new Set(), copiedAtMs: 0, keys: 0, examples: [] };
-      this.#byNamespace.set(id, [...this.about(id), risk]);
+      risk = { reason, stores: new Set(), copiedAtMs: 0, keyCount: 0, exampleKeys: [] };
+      this.#byNamespace.set(id, [...this.forNamespace(id), risk]);
     }
     for (const { point } of copies) {
       risk.stores.add(point.id);
@@ -37,31 +37,31 @@ export class RestoreRisks {
     const countedKeys = this.#countedKeys.get(risk) ?? new Set();
     if (countedKeys.has(key)) return;
     if (countedKeys.size < REMEMBERED_MAX) this.#countedKeys.set(risk, countedKeys.add(key));
-    if (++risk.keys <= EXAMPLES_MAX) risk.examples.push(key);
+    if (++risk.keyCount <= EXAMPLES_MAX) risk.exampleKeys.push(key);
   }
 
   /** Records the time of an earlier transaction-consistent snapshot (*cut*) that does not have this risk. */
   recordCut(id: NamespaceId, reason: RiskReason, atMs: number): void {
-    for (const risk of this.about(id)) if (risk.reason === reason) risk.cutAtMs = atMs;
+    for (const risk of this.forNamespace(id)) if (risk.reason === reason) risk.cutAtMs = atMs;
   }
 
   has(id: NamespaceId, reason: RiskReason): boolean {
-    return this.about(id).some((risk) => risk.reason === reason);
+    return this.forNamespace(id).some((risk) => risk.reason === reason);
   }
 
-  leavesOut(id: NamespaceId, reason: RiskReason): boolean {
-    return this.about(id).some((risk) => risk.reason === reason && risk.isLeftOut);
+  areWritesOmitted(id: NamespaceId, reason: RiskReason): boolean {
+    return this.forNamespace(id).some((risk) => risk.reason === reason && risk.areWritesOmitted);
   }
 
   /** Records that the restore omits the writes that this risk concerns. It then only warns, and need not fail. */
-  markLeftOut(id: NamespaceId, reason: RiskReason): void {
-    for (const risk of this.about(id)) if (risk.reason === reason) risk.isLeftOut = true;
+  markWritesOmitted(id: NamespaceId, reason: RiskReason): void {
+    for (const risk of this.forNamespace(id)) if (risk.reason === reason) risk.areWritesOmitted = true;
   }
 
   /** Adopts the risks that `other` has for this namespace, or only those with the given `reason`. */
-  takeOver(other: RestoreRisks, id: NamespaceId, reason?: RiskReason): void {
-    const adoptedRisks = other.about(id).filter((risk) => !reason || risk.reason === reason);
-    this.#byNamespace.set(id, [...this.about(id), ...adoptedRisks]);
+  adoptFrom(other: RestoreRisks, id: NamespaceId, reason?: RiskReason): void {
+    const adoptedRisks = other.forNamespace(id).filter((risk) => !reason || risk.reason === reason);
+    this.#byNamespace.set(id, [...this.forNamespace(id), ...adoptedRisks]);
     for (const risk of adoptedRisks) this.#countedKeys.set(risk, other.#countedKeys.get(risk) ?? new Set());
   }
 }

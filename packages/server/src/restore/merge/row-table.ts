@@ -64,7 +64,7 @@ export class RowTable {
       const encodedHoldings = new Map<CopyHolding, Uint8Array>();
       for (const [at, { key, record, holding }] of rows.entries()) {
         const existingRow = changedRows.get(key) ?? found[at];
-        const merged = record ? mergedBytes(existingRow, record) : existingRow;
+        const merged = record ? mergeEncodedRows(existingRow, record) : existingRow;
         // Replicas mostly hold the same rows, so most rows of an additional store need not be rewritten.
         if (merged !== existingRow) changedRows.set(key, merged);
         if (!encodedHoldings.has(holding)) encodedHoldings.set(holding, Buffer.from(JSON.stringify(holding)));
@@ -97,7 +97,7 @@ export class RowTable {
   /** Yields a namespace's rows in key order. No cursor stays open between two pages, so the caller may replace rows. */
   async *pages(id: NamespaceId): AsyncGenerator<readonly KeyedRow[]> {
     for (let from: string = recordKey(id, ''); ; ) {
-      const [cursor] = this.#level.cursors({ gte: from, lt: endOfNamespace(id) });
+      const [cursor] = this.#level.openCursors({ gte: from, lt: endOfNamespace(id) });
       const page = (await cursor.nextv(BATCH_ROWS_MAX).finally(() => cursor.close())) as [RecordKey, Buffer][];
       const last = page.at(-1);
       if (!last) return;
@@ -113,13 +113,13 @@ export class RowTable {
 }
 
 /** Merges two encoded rows of one key. Returns `existingRow` itself if `incoming` adds nothing. */
-export function mergedBytes(existingRow: Uint8Array | undefined, incoming: Uint8Array): Uint8Array {
+export function mergeEncodedRows(existingRow: Uint8Array | undefined, incoming: Uint8Array): Uint8Array {
   if (!existingRow) return incoming;
   if (isRegisterBytes(incoming))
     return isNewer(incoming, existingRow) ? inheritTombstone(existingRow, incoming) : existingRow;
-  const { changed, isIncoming, record } = mergeRecords(decodeRecord(existingRow), decodeRecord(incoming));
+  const { changed, equalsIncoming, record } = mergeRecords(decodeRecord(existingRow), decodeRecord(incoming));
   if (!changed) return existingRow;
-  return isIncoming ? incoming : encodeRecord(record);
+  return equalsIncoming ? incoming : encodeRecord(record);
 }
 
 /**

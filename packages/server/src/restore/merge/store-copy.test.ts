@@ -11,5 +11,5 @@ it('a copy is complete from the end of the first bootstrap on, also during a lat
     return copy.isComplete;
   });
   expect(states).toEqual([false, true, true, true]);
-  expect(copy).toMatchObject({ beganAtMs: 5, first: { atMs: 7 }, summary: { start: { sequence: 2 } } });
+  expect(copy).toMatchObject({ beganAtMs: 5, firstSummary: { atMs: 7 }, summary: { start: { sequence: 2 } } });
 });

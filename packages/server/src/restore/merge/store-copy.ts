@@ -3,7 +3,7 @@ import { DEFAULT_DEFINITION, namespaceIdFor } from '@meridian/core/cluster/defin
 import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { StoreSummary } from '../../node/backup/segment-summary.ts';
-import { lastGapOf, type StorePoint } from '../points/restore-point.ts';
+import { lastGapEndSequence, type StorePoint } from '../points/restore-point.ts';
 
 /**
  * What a restore has learned by reading one store's backup (its *copy*): a full backup and its increments. `MergedRows`
@@ -29,23 +29,23 @@ export class StoreCopy {
   /**
    * The first summary that the store wrote once bootstrapped. Tombstones that it removed later are still in the copy.
    */
-  first: (StoreSummary & { readonly atMs: number }) | undefined;
+  firstSummary: (StoreSummary & { readonly atMs: number }) | undefined;
   /**
    * A substitute for a missing summary. `reached` is the last write per origin store that this store has had. `sinceMs`
    * is when its current disk was first backed up, or 0 if it has had no other disk.
    */
-  inferred: { readonly reached: VersionVector; readonly sinceMs: number } | undefined;
+  inferredSummary: { readonly reached: VersionVector; readonly sinceMs: number } | undefined;
 
   constructor(point: StorePoint, mayLackRows = false) {
     this.mayLackRows = mayLackRows;
     this.point = point;
-    this.corruptUpTo = lastGapOf(point);
+    this.corruptUpTo = lastGapEndSequence(point);
   }
 
   onSummary(summary: StoreSummary, atMs: number): void {
-    if (summary.isBootstrapped) this.first ??= { ...summary, atMs };
+    if (summary.isBootstrapped) this.firstSummary ??= { ...summary, atMs };
     // A store keeps its rows while it repeats its bootstrap, so its last summary from before that remains valid.
-    if (summary.isBootstrapped || !this.first) this.summary = summary;
+    if (summary.isBootstrapped || !this.firstSummary) this.summary = summary;
   }
 
   get isBootstrapped(): boolean {

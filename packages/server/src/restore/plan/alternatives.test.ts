@@ -9,7 +9,7 @@ import { RestoreRejected } from '../contract/restore-errors.ts';
 import type { MergedRows } from '../merge/merged-rows.ts';
 import type { BackupSource } from '../read/read-backup.ts';
 import { keyRow, layoutRow, namespaceRow, observerOf, writeSegment } from '../segments.testing.ts';
-import { planOrAdvise, readOrAdvise } from './alternatives.ts';
+import { planOrSuggestAlternatives, readOrSuggestAlternatives } from './alternatives.ts';
 
 const NOW_MS = 100;
 /** At this moment, the backup has no keys. */
@@ -22,7 +22,7 @@ async function advice(atMs: number | undefined, errorAt: (source: BackupSource) 
   const warnings: Warning[] = [];
   let reads = 0;
   const source = { ...stub<BackupSource>({}), atMs, nowMs: NOW_MS };
-  const ways = await readOrAdvise(source, observerOf(warnings), async (one, observer) => {
+  const ways = await readOrSuggestAlternatives(source, observerOf(warnings), async (one, observer) => {
     reads += 1;
     await observer.warn({ kind: 'cut-behind', namespace: 'shop', atMs: 1 });
     const error = errorAt(one);
@@ -111,7 +111,11 @@ it.each([
   }
   const source = { backup, atMs: hour(1) + offsetMs, nowMs: hour(5), scratchDirectory: tmpdir() };
   await expect(
-    planOrAdvise(source, { kind: 'namespace', namespace: 'shop' }, { cluster: undefined, observer: observerOf() }),
+    planOrSuggestAlternatives(
+      source,
+      { kind: 'namespace', namespace: 'shop' },
+      { cluster: undefined, observer: observerOf() },
+    ),
   ).rejects.toMatchObject({ rejection: { kind }, alternatives: [{ kind: 'later', atMs: hour(3) + 1 }] });
 });
 
@@ -122,13 +126,13 @@ it.each([
   ['is rejected', { id: 'us.old', atMs: 40 }, true, []],
 ])('advises a way to the writes of a replaced disk, or none, if that %s', async (_when, point, isRejected, kinds) => {
   const [source, warnings] = [stub<BackupSource>({ nowMs: NOW_MS }), [] as Warning[]];
-  const doubts = [{ reason: 'replaced-disk', stores: new Set(['us.old' as StoreId]), copiedAtMs: 40 }];
-  await readOrAdvise(source, observerOf(warnings), async (one, observer) => {
-    if (one === source) await observer.warn(stub({ kind: 'left-out', doubts, leads: { earlierMs: [20] } }));
+  const risks = [{ reason: 'replaced-disk', stores: new Set(['us.old' as StoreId]), copiedAtMs: 40 }];
+  await readOrSuggestAlternatives(source, observerOf(warnings), async (one, observer) => {
+    if (one === source) await observer.warn(stub({ kind: 'left-out', risks, candidatePoints: { earlierMs: [20] } }));
     const close = async () => {
       if (isRejected) throw rejection([]);
     };
-    return { rows: stub<MergedRows>({ point: [point], close }) };
+    return { rows: stub<MergedRows>({ storePoints: [point], close }) };
   });
-  expect(warnings).toMatchObject([{ ways: kinds.map((kind) => ({ kind })) }]);
+  expect(warnings).toMatchObject([{ alternatives: kinds.map((kind) => ({ kind })) }]);
 });

@@ -1,6 +1,6 @@
 import { HOLD_MS_MAX } from '@meridian/core/protocol/backup-names';
 import { BackupTargetError } from '../../ports/backup-target.ts';
-import type { Caveat, Observer, Warning } from '../contract/dependencies.ts';
+import type { DataLossCaveat, Observer, Warning } from '../contract/dependencies.ts';
 import {
   type CandidateRestorePoints,
   type RestoreAlternative,
@@ -16,7 +16,6 @@ import type { PlanContext, RestorePlan, WantedRestore } from './restore-plan.ts'
 /*
  * Finds alternatives to a rejected or incomplete restore. A rejection or warning suggests only what was
  * tried: the backup is read again with the flags that the operator would add.
- * `leads` are untested candidates, `ways` are the alternatives that worked, and `doubts` are a restore's risks.
  * A *copy* is one store's backup, and a *cut* is a transaction-consistent snapshot across stores.
  */
 
@@ -38,29 +37,29 @@ const ABSENT_DATA_REJECTIONS = new Set<RestoreRejection['kind']>(['no-complete-c
 /** Reads the backup with the options in `source`. It throws `RestoreRejected` if that restore is not possible. */
 type Attempt<Result> = (source: BackupSource, observer: Observer) => Promise<Result>;
 type Read = { readonly rows: MergedRows; readonly namespaces?: readonly Pick<NamespaceSize, 'keys'>[] };
-type Rejected = Partial<Pick<RestoreRejected, 'leads' | 'rejection'>>;
+type Rejected = Partial<Pick<RestoreRejected, 'candidatePoints' | 'rejection'>>;
 /** Returns the rejection, or `undefined` if this source works. `{}` is a rejection without further candidates. */
 type Trial = (source: BackupSource) => Promise<Rejected | undefined>;
 
 /** Like `planRestore`, but a rejection includes its `alternatives`. */
-export async function planOrAdvise(
+export async function planOrSuggestAlternatives(
   source: BackupSource,
   wanted: WantedRestore,
   context: PlanContext,
 ): Promise<RestorePlan> {
-  await context.cluster?.checkWriters?.();
+  await context.cluster?.checkForSecondWriters?.();
   // Whether another restore point works does not depend on the keys that the cluster has. The next run reports those.
   const wantedAtOtherTime = wanted.kind === 'all' && !wanted.resumes ? { ...wanted, replaces: true } : wanted;
-  return readOrAdvise(source, context.observer, (from, observer) =>
+  return readOrSuggestAlternatives(source, context.observer, (from, observer) =>
     planRestore(from, from === source ? wanted : wantedAtOtherTime, { ...context, observer }),
   );
 }
 
 /**
  * Runs `attempt`. If the backup is inconclusive for that restore point, the rejection includes its
- * `alternatives`. A warning about omitted writes includes its `ways`.
+ * `alternatives`. A warning about omitted writes includes its own.
  */
-export async function readOrAdvise<Result extends Read>(
+export async function readOrSuggestAlternatives<Result extends Read>(
   source: BackupSource,
   observer: Observer,
   attempt: Attempt<Result>,
@@ -73,16 +72,16 @@ export async function readOrAdvise<Result extends Read>(
   const result = await attempt(source, { ...observer, warn }).catch(async (error: unknown) => {
     if (!(error instanceof RestoreRejected)) throw error;
     if (!ABSENT_DATA_REJECTIONS.has(error.rejection.kind)) {
-      if (!error.leads) throw error;
+      if (!error.candidatePoints) throw error;
       await observer.warn({ kind: 'searching' });
     }
-    error.alternatives = await findAlternatives(source, error.leads, createTrial(attempt, observer));
+    error.alternatives = await findAlternatives(source, error.candidatePoints, createTrial(attempt, observer));
     throw error;
   });
   try {
     for (const warning of deferredWarnings) {
       if (warning.kind === 'left-out')
-        warning.ways = await findRestoresWithOmittedWrites(source, warning, attempt, observer);
+        warning.alternatives = await findRestoresWithOmittedWrites(source, warning, attempt, observer);
       await observer.warn(warning);
     }
   } catch (error) {
@@ -99,18 +98,18 @@ export async function readOrAdvise<Result extends Read>(
  */
 async function findRestoresWithOmittedWrites(
   source: BackupSource,
-  { namespace, doubts, leads }: Extract<Caveat, { kind: 'left-out' }>,
+  { namespace, risks, candidatePoints: leads }: Extract<DataLossCaveat, { kind: 'left-out' }>,
   attempt: Attempt<Read>,
   observer: Observer,
 ): Promise<readonly RestoreAlternative[]> {
-  const replacedDiskRisk = doubts.find(({ reason }) => reason === 'replaced-disk');
+  const replacedDiskRisk = risks.find(({ reason }) => reason === 'replaced-disk');
   const waysWithReplacedDisk = replacedDiskRisk
     ? await findRestoresWithReplacedDisk(source, replacedDiskRisk, leads, attempt, observer)
     : [];
-  if (replacedDiskRisk && doubts.length === 1) return waysWithReplacedDisk;
-  const isAfterCut = doubts.some(({ reason }) => reason === 'lost-since-cut');
+  if (replacedDiskRisk && risks.length === 1) return waysWithReplacedDisk;
+  const isAfterCut = risks.some(({ reason }) => reason === 'lost-since-cut');
   const trySource = createTrial(attempt, observer, (warning) =>
-    warning.kind === 'left-out' && warning.namespace === namespace ? warning.leads : undefined,
+    warning.kind === 'left-out' && warning.namespace === namespace ? warning.candidatePoints : undefined,
   );
   const way = await (isAfterCut
     ? tryWithoutLostDisks(source, leads, trySource)
@@ -134,7 +133,7 @@ async function findRestoresWithReplacedDisk(
     let readsReplacedDisk = false;
     const checkedAttempt: Attempt<Read> = async (...args) => {
       const { rows } = await attempt(...args);
-      readsReplacedDisk = rows.point.some(({ id, atMs }) => disks.has(id) && atMs === copiedAtMs);
+      readsReplacedDisk = rows.storePoints.some(({ id, atMs }) => disks.has(id) && atMs === copiedAtMs);
       return { rows };
     };
     return !(await createTrial(checkedAttempt, observer)({ ...source, ...flags })) && readsReplacedDisk;
@@ -156,14 +155,14 @@ function createTrial(
   candidatesOf?: (warning: Warning) => CandidateRestorePoints | undefined,
 ): Trial {
   return async (source) => {
-    let leads: CandidateRestorePoints | undefined;
+    let candidatePoints: CandidateRestorePoints | undefined;
     const warn = async (warning: Warning): Promise<void> => {
-      leads ??= candidatesOf?.(warning);
+      candidatePoints ??= candidatesOf?.(warning);
     };
     try {
       const { rows, namespaces = [] } = await attempt(source, { ...observer, warn });
       await rows.close();
-      if (leads) return { leads };
+      if (candidatePoints) return { candidatePoints };
       // A restore point before the first key has no risks, but is useless.
       return namespaces.length > 0 && namespaces.every(({ keys }) => keys === 0) ? {} : undefined;
     } catch (error) {
@@ -221,7 +220,7 @@ async function tryEarlierTimes(
     if (!rejected) return { kind: 'earlier', atMs };
     if (seeksLostWrites && lacksCut(rejected) && !(await trySource({ ...source, atMs, allowsMissing: true })))
       return { kind: 'earlier-in-part', atMs };
-    candidateTimes.unshift(...(rejected.leads?.earlierMs ?? []));
+    candidateTimes.unshift(...(rejected.candidatePoints?.earlierMs ?? []));
   }
   return undefined;
 }
@@ -242,7 +241,7 @@ async function tryLaterTimes(
     if (atMs >= source.nowMs) break;
     const rejected = await trySource({ ...source, atMs });
     if (!rejected) return { kind: 'later', atMs };
-    candidateTimes.push(...(rejected.leads?.laterMs ?? []));
+    candidateTimes.push(...(rejected.candidatePoints?.laterMs ?? []));
     lastMs = atMs;
   }
   return (await trySource({ ...source, atMs: source.nowMs })) ? undefined : { kind: 'latest', atMs: source.nowMs };
@@ -258,7 +257,7 @@ async function tryWithoutLostDisks(
     stores = [...new Set([...stores, ...leads.lostDisks])];
     const rejected = await trySource({ ...source, withoutStores: stores });
     if (!rejected) return { kind: 'without-lost-disks', stores };
-    leads = rejected.leads;
+    leads = rejected.candidatePoints;
   }
   return undefined;
 }

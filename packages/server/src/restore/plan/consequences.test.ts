@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { stub } from '../../node/store/context.testing.ts';
 import type { BackupNamespace } from '../merge/merged-rows.ts';
-import { consequencesOf, lockWarnings } from './consequences.ts';
+import { clusterConditionWarnings, lockWarnings } from './consequences.ts';
 
 const AWAY = { kind: 'away', away: ['eu'], namespaces: ['shop'] };
 const EARLIER = { kind: 'earlier-nodes', nodes: ['ap-1'] };
@@ -16,7 +16,9 @@ it.each([
   [KEYS, 'eventual', [{ ...AWAY, isReplaced: false }, EARLIER]],
   [{ kind: 'copy' }, 'strong', [EARLIER]],
 ] as const)('a restore of %j in mode %s warns of what its clients will notice', (way, mode, warnings) => {
-  expect(consequencesOf(way, shop(mode), { away: ['eu'], earlierNodes: ['ap-1'] })).toMatchObject(warnings);
+  expect(clusterConditionWarnings(way, shop(mode), { unreachable: ['eu'], olderReleaseNodes: ['ap-1'] })).toMatchObject(
+    warnings,
+  );
 });
 
 it.each([

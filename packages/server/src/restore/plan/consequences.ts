@@ -16,14 +16,14 @@ type RestoreMode =
 type Namespaces = readonly { readonly from: BackupNamespace }[];
 
 /** Without a `condition`, the result has only the warnings that follow from the backup alone. */
-export function consequencesOf(
+export function clusterConditionWarnings(
   mode: RestoreMode,
   namespaces: Namespaces,
   condition: ClusterCondition | undefined,
 ): readonly Warning[] {
-  const warnings = [...awayWarnings(mode, namespaces, condition?.away ?? [])];
+  const warnings = [...unreachableWarnings(mode, namespaces, condition?.unreachable ?? [])];
   // These nodes run an older release, which restores values without their metadata, such as idempotency keys.
-  const nodes = condition?.earlierNodes ?? [];
+  const nodes = condition?.olderReleaseNodes ?? [];
   if (nodes.length > 0 && (namespaces.some(isStrong) || mode.kind === 'keys'))
     warnings.push({ kind: 'earlier-nodes', nodes });
   return warnings;
@@ -59,7 +59,11 @@ export async function lockWarnings(
  * Warns that unreachable regions or nodes (`away`) keep their current data until they return. A restore into a new
  * namespace (`copy`) needs no warning, because their clients do not use that namespace.
  */
-export function awayWarnings(mode: RestoreMode, namespaces: Namespaces, away: readonly string[]): readonly Warning[] {
+export function unreachableWarnings(
+  mode: RestoreMode,
+  namespaces: Namespaces,
+  away: readonly string[],
+): readonly Warning[] {
   if (away.length === 0 || namespaces.length === 0 || mode.kind === 'copy') return [];
   return [{ kind: 'away', away, namespaces: namesOf(namespaces), isReplaced: mode.kind !== 'keys' }];
 }

@@ -1,5 +1,5 @@
-import { paired } from '../compare/compare-live.ts';
-import { areSame } from '../compare/compare-reads.ts';
+import { joinByKey } from '../compare/compare-live.ts';
+import { haveSameValues } from '../compare/compare-reads.ts';
 import type { RestoreCluster } from '../contract/dependencies.ts';
 import type { ReturnedValue } from '../contract/live-key.ts';
 import type { PlannedNamespace, RestorePlan } from './restore-plan.ts';
@@ -37,13 +37,13 @@ async function count(
   const { prefix, replace } = wanted.kind === 'keys' ? wanted : { prefix: '', replace: true };
   const isUnexpired = ({ expiresAtMs }: Pick<ReturnedValue, 'expiresAtMs'>): boolean =>
     expiresAtMs === null || expiresAtMs > nowMs;
-  // Each key comes with its state in the backup (`backed`) and in the cluster (`live`). Either may be missing.
-  for await (const { backed, live } of paired(rows.keys(from), cluster.list(into, { prefix, signal }))) {
+  // Each key comes with its state in the backup (`backedUp`) and in the cluster (`live`). Either may be missing.
+  for await (const { backedUp, live } of joinByKey(rows.keys(from), cluster.list(into, { prefix, signal }))) {
     signal.throwIfAborted();
-    const values = backed?.values.filter(isUnexpired) ?? [];
+    const values = backedUp?.values.filter(isUnexpired) ?? [];
     if (!live) counts.added += values.length > 0 ? 1 : 0;
     else if (values.length === 0) counts[wanted.kind === 'keys' ? 'kept' : 'removed'] += 1;
-    else counts[replace && !areSame(live.values, values) ? 'overwritten' : 'kept'] += 1;
+    else counts[replace && !haveSameValues(live.values, values) ? 'overwritten' : 'kept'] += 1;
   }
   return counts;
 }

@@ -1,6 +1,6 @@
 import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
-import { EXPIRING_MS, paired } from '../compare/compare-live.ts';
-import { areSame } from '../compare/compare-reads.ts';
+import { EXPIRING_MS, joinByKey } from '../compare/compare-live.ts';
+import { haveSameValues } from '../compare/compare-reads.ts';
 import type { RestoreCluster } from '../contract/dependencies.ts';
 import type { LiveKey, ReturnedValue } from '../contract/live-key.ts';
 import { NamespaceUnreadable, RestoreRejected } from '../contract/restore-errors.ts';
@@ -20,14 +20,14 @@ export interface OccupiedPolicy {
   /** Replace the namespaces that are not skipped. */
   readonly replaces?: boolean;
   /** Whether the restore point is given as an absolute time. An age, or the latest restore point, differs between attempts. */
-  readonly isMomentFixed?: boolean;
+  readonly isRestoreTimeAbsolute?: boolean;
 }
 
 /**
  * The id of each namespace that has keys, by name.
  * @throws RestoreRejected if there is such a namespace, and it may be neither skipped nor replaced
  */
-export async function occupiedIn(
+export async function findOccupiedNamespaces(
   cluster: RestoreCluster,
   policy: OccupiedPolicy,
 ): Promise<ReadonlyMap<string, string>> {
@@ -54,20 +54,20 @@ const rethrowAsUnreadable =
  * keys the namespace has besides the backup's.
  * @throws RestoreRejected if the earlier attempt must have used a different restore point; NamespaceUnreadable
  */
-export async function foundRestored(
+export async function checkAlreadyRestored(
   from: BackupNamespace,
   liveId: string,
-  { replaces, isMomentFixed }: OccupiedPolicy,
+  { replaces, isRestoreTimeAbsolute }: OccupiedPolicy,
   reading: Reading,
 ): Promise<{ readonly otherKeys: number } | undefined> {
   // A first generation is never skipped. It is compared only if the rejection `moment-needed` below may apply.
-  if (isFirstGeneration(from.name, liveId) && (isMomentFixed || !replaces)) return undefined;
+  if (isFirstGeneration(from.name, liveId) && (isRestoreTimeAbsolute || !replaces)) return undefined;
   const { hasAll, otherKeys, isCopied } = await compareWithLive(from, reading);
   // The live namespace is the very one that was backed up, and not a restored one.
   const isOriginal = liveId === from.id;
   // The earlier attempt did not get to this namespace, and backups have continued. "The latest restore point" may now
   // be the very data that the operator wanted to replace, so the operator must name the time.
-  if (isOriginal && isCopied && !isMomentFixed)
+  if (isOriginal && isCopied && !isRestoreTimeAbsolute)
     throw new RestoreRejected({ kind: 'moment-needed', namespace: from.name });
   // Keys that the backup lacks may be the very mistake that the restore is meant to undo.
   const mayKeepOthers = !replaces && !isOriginal;
@@ -91,11 +91,14 @@ async function compareWithLive(from: BackupNamespace, { rows, cluster, nowMs }: 
   const isNotExpiring = ({ expiresAtMs }: Pick<ReturnedValue, 'expiresAtMs'>): boolean =>
     expiresAtMs === null || expiresAtMs > nowMs + EXPIRING_MS;
   const comparison = { hasAll: true, otherKeys: 0, isCopied: false };
-  for await (const { backed, live } of paired(rows.keys(from), liveKeys(cluster, from.name))) {
-    const [values, liveValues] = [backed?.values.filter(isNotExpiring) ?? [], live?.values.filter(isNotExpiring) ?? []];
-    if (values.length > 0 && !areSame(liveValues, values)) comparison.hasAll = false;
+  for await (const { backedUp, live } of joinByKey(rows.keys(from), liveKeys(cluster, from.name))) {
+    const [values, liveValues] = [
+      backedUp?.values.filter(isNotExpiring) ?? [],
+      live?.values.filter(isNotExpiring) ?? [],
+    ];
+    if (values.length > 0 && !haveSameValues(liveValues, values)) comparison.hasAll = false;
     if (values.length === 0 && liveValues.length > 0) comparison.otherKeys += 1;
-    if (backed && live && live.writtenMs <= rows.atMs) comparison.isCopied = true;
+    if (backedUp && live && live.writtenMs <= rows.atMs) comparison.isCopied = true;
     if (comparison.isCopied && !comparison.hasAll) break;
   }
   return comparison;

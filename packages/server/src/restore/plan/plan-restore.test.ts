@@ -2,12 +2,12 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { StoreId } from '@meridian/core/base/ids';
-import { ACCESS_NAME } from '@meridian/core/cluster/definitions/access-definition';
+import { ACCESS_DEFINITION_NAME } from '@meridian/core/cluster/definitions/access-definition';
 import { IDEMPOTENCY_RECORD_PREFIX } from '@meridian/core/consensus/transactions/idempotency-records';
 import { parseSegmentName } from '@meridian/core/protocol/backup-names';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
-import { writeSettings } from '../../node/backup/copy-sidecars.ts';
+import { writeChainSettings } from '../../node/backup/copy-sidecars.ts';
 import type { BackupRow } from '../../node/backup/segment.ts';
 import { stub } from '../../node/store/context.testing.ts';
 import type { RestoreCluster, Warning } from '../contract/dependencies.ts';
@@ -25,7 +25,7 @@ const cluster = stub<RestoreCluster>({
       ['us', 1],
       ['eu', 2],
     ]),
-  condition: async () => ({ away: [], earlierNodes: [] }),
+  condition: async () => ({ unreachable: [], olderReleaseNodes: [] }),
 });
 
 /** Plans a restore from a copy of us-1 in a target of `region`, and checks that no data is left in the scratch directory. */
@@ -36,7 +36,7 @@ async function planOf(
 ) {
   const backup = new SimulatedTarget();
   const name = await writeSegment(backup, { store: 'us-1.a' as StoreId, atMs: AT_MS }, {}, rows);
-  await writeSettings(backup, parseSegmentName(name)!, { region });
+  await writeChainSettings(backup, parseSegmentName(name)!, { region });
   const scratchDirectory = mkdtempSync(join(tmpdir(), 'meridian-plan-'));
   onTestFinished(() => rmSync(scratchDirectory, { recursive: true }));
   const warnings: Warning[] = [];
@@ -55,7 +55,8 @@ async function planOf(
 
 describe('the plan of a restore', () => {
   const PRIVATE = namespaceRow('private', { placement: { eu: 1 } });
-  const accessRow = (...tokens: object[]) => catalogRow(ACCESS_NAME, { roles: [{ name: 'shop', grants: [] }], tokens });
+  const accessRow = (...tokens: object[]) =>
+    catalogRow(ACCESS_DEFINITION_NAME, { roles: [{ name: 'shop', grants: [] }], tokens });
 
   it.each([
     [undefined, { placement: { eu: 1 }, newRegions: [] }],
@@ -86,7 +87,8 @@ describe('the plan of a restore', () => {
     { kind: 'copy', namespace: 'users', prefix: '', as: 'new' },
   ])('is rejected if the cluster cannot read at home yet: %j', async (wanted) => {
     const rows = [PRIVATE, namespaceRow('users', { mode: 'strong', localReads: 'home' })];
-    const planIf = (can: boolean) => planOf(rows, wanted, { cluster: { ...cluster, canReadAtHome: async () => can } });
+    const planIf = (can: boolean) =>
+      planOf(rows, wanted, { cluster: { ...cluster, supportsHomeReads: async () => can } });
     await expect(planIf(false)).rejects.toMatchObject({ rejection: { kind: 'needs-upgrade', namespace: 'users' } });
     expect((await planIf(true)).namespaces.at(-1)?.from.name).toBe('users');
   });

@@ -8,12 +8,18 @@ import {
 import type { RestoreCluster } from '../contract/dependencies.ts';
 import { RestoreRejected } from '../contract/restore-errors.ts';
 import type { BackupNamespace } from '../merge/merged-rows.ts';
-import { type BackupSource, ensureMoment, type ReadBackup, readBackup } from '../read/read-backup.ts';
-import { consequencesOf, lockWarnings } from './consequences.ts';
-import { foundRestored, type OccupiedPolicy, occupiedIn } from './occupied-namespaces.ts';
-import type { PlanContext, PlannedNamespace, RestorePlan, Skipped, WantedRestore } from './restore-plan.ts';
-import { fittedPlacement, newRegions, type Regions, restoredSettings, settingChanges } from './restored-settings.ts';
-import { checkSplit } from './split-transactions.ts';
+import { type BackupContents, type BackupSource, ensureRestorePointExists, readBackup } from '../read/read-backup.ts';
+import { clusterConditionWarnings, lockWarnings } from './consequences.ts';
+import { checkAlreadyRestored, findOccupiedNamespaces, type OccupiedPolicy } from './occupied-namespaces.ts';
+import type { PlanContext, PlannedNamespace, RestorePlan, SkippedNamespace, WantedRestore } from './restore-plan.ts';
+import {
+  fitPlacementToCluster,
+  newRegions,
+  restoredSettings,
+  type StoreCountByRegion,
+  settingChanges,
+} from './restored-settings.ts';
+import { warnOfPartialTransactions } from './split-transactions.ts';
 
 /**
  * Determines what a restore would write, and changes nothing. `wanted.kind` is `all` namespaces, one `namespace`, a
@@ -29,14 +35,14 @@ export async function planRestore(
   // A rejection of a non-empty cluster advises replacing its keys. That is bad advice if the backup lacks the restore
   // point, so a missing restore point is reported instead.
   const checkRestorePointThenRethrow = async (error: unknown): Promise<never> => {
-    if (error instanceof RestoreRejected) await ensureMoment(source, observer);
+    if (error instanceof RestoreRejected) await ensureRestorePointExists(source, observer);
     throw error;
   };
   // The cluster is checked first, because a large backup takes a long time to read.
   if (cluster) await ensureDestination(wanted, cluster);
   const occupied =
     cluster && wanted.kind === 'all'
-      ? await occupiedIn(cluster, wanted).catch(checkRestorePointThenRethrow)
+      ? await findOccupiedNamespaces(cluster, wanted).catch(checkRestorePointThenRethrow)
       : new Map<string, string>();
   const roleNames = withAccess ? await cluster?.roleNames() : [];
   // A cluster without access control has no list of roles, so none can be added.
@@ -50,15 +56,15 @@ export async function planRestore(
     const { chosen, skipped } =
       wanted.kind === 'all'
         ? await chooseNamespacesForFullRestore(wanted, read, occupied, cluster, source.nowMs)
-        : { chosen: wanted.kind === 'none' ? [] : [await read.named(wanted.namespace)], skipped: [] };
+        : { chosen: wanted.kind === 'none' ? [] : [await read.findNamespace(wanted.namespace)], skipped: [] };
     if (cluster && wanted.kind !== 'keys') await ensureSettingsSupported(chosen, cluster);
     for (const from of chosen) {
-      await checkSplit(wanted, from, rows, context);
+      await warnOfPartialTransactions(wanted, from, rows, context);
       const into = wanted.kind === 'copy' ? wanted.as : from.name;
       namespaces.push({
         from,
         into,
-        hasEveryKey: await read.check(from),
+        hasEveryKey: await read.checkNamespace(from),
         ...(await rows.sizeOf(from, source.nowMs)),
         ...(await planPlacement(from, wanted, regions, context)),
         replacesKeys: occupied.has(from.name),
@@ -68,8 +74,8 @@ export async function planRestore(
     }
     if ('prefix' in wanted && wanted.prefix !== '' && namespaces.every(({ keys }) => keys === 0))
       await observer.warn({ kind: 'no-match', namespace: wanted.namespace, prefix: wanted.prefix });
-    if (withAccess) read.checkAccess();
-    const { roles, tokens } = await rows.access();
+    if (withAccess) read.checkRolesAndTokens();
+    const { roles, tokens } = await rows.readRolesAndTokens();
     const access = {
       roles,
       tokens: tokens.filter(({ expiresAtMs }) => expiresAtMs === null || expiresAtMs > source.nowMs),
@@ -77,7 +83,8 @@ export async function planRestore(
     if (withAccess && roleNames) ensureTokenRolesExist(access, roleNames);
     const condition = await cluster?.condition();
     const locks = await lockWarnings(wanted, namespaces, cluster);
-    for (const warning of [...consequencesOf(wanted, namespaces, condition), ...locks]) await observer.warn(warning);
+    for (const warning of [...clusterConditionWarnings(wanted, namespaces, condition), ...locks])
+      await observer.warn(warning);
     return {
       wanted,
       atMs: rows.earliestAtMs,
@@ -85,7 +92,7 @@ export async function planRestore(
       skipped,
       access,
       withAccess,
-      away: condition?.away ?? [],
+      unreachable: condition?.unreachable ?? [],
       rows,
     };
   } catch (error) {
@@ -103,7 +110,7 @@ async function ensureDestination(wanted: WantedRestore, cluster: RestoreCluster)
 
 async function ensureSettingsSupported(chosen: readonly BackupNamespace[], cluster: RestoreCluster): Promise<void> {
   const homeReadNamespace = chosen.find(({ definition }) => definition.localReads === 'home');
-  if (homeReadNamespace && !(await cluster.canReadAtHome()))
+  if (homeReadNamespace && !(await cluster.supportsHomeReads()))
     throw new RestoreRejected({ kind: 'needs-upgrade', namespace: homeReadNamespace.name });
 }
 
@@ -114,14 +121,14 @@ async function ensureSettingsSupported(chosen: readonly BackupNamespace[], clust
 async function planPlacement(
   from: BackupNamespace,
   wanted: WantedRestore,
-  regions: Regions | undefined,
+  regions: StoreCountByRegion | undefined,
   { cluster, placement: asked }: PlanContext,
 ): Promise<Pick<PlannedNamespace, 'placement' | 'newRegions' | 'keepsPlacement' | 'changes'>> {
   const backupPlacement = from.definition.placement;
   if (!cluster || !regions)
     return { placement: asked ?? backupPlacement, newRegions: [], keepsPlacement: false, changes: [] };
   const live = await cluster.settingsOf(from.name);
-  const fitted = fittedPlacement(backupPlacement, regions);
+  const fitted = fitPlacementToCluster(backupPlacement, regions);
   const livePlacement = live?.placement;
   // Even a new cluster has the namespace `default`, with a placement that nobody chose for this data. So there the
   // backup's placement wins, unless it would put data into further regions.
@@ -165,7 +172,7 @@ function isWanted(wanted: WantedRestore, namespace: string, key: string): boolea
   return wanted.kind === 'copy' && key.startsWith(IDEMPOTENCY_RECORD_PREFIX);
 }
 
-function ensurePlacementFits(placement: Placement, regions: Regions): void {
+function ensurePlacementFits(placement: Placement, regions: StoreCountByRegion): void {
   for (const [region, replicas] of placement === 'all' ? [] : Object.entries(placement)) {
     const stores = regions.get(region) ?? 0;
     if (stores === 0 || replicas > stores) throw new RestoreRejected({ kind: 'no-such-placement', region, stores });
@@ -175,22 +182,25 @@ function ensurePlacementFits(placement: Placement, regions: Regions): void {
 /** Chooses the namespaces that a full restore writes, and those that it skips. `occupied` are those with live keys. */
 async function chooseNamespacesForFullRestore(
   policy: OccupiedPolicy,
-  { rows, isHeld }: ReadBackup,
+  { rows, isCoveredByTarget }: BackupContents,
   occupied: ReadonlyMap<string, string>,
   cluster: RestoreCluster | undefined,
   nowMs: number,
-): Promise<{ readonly chosen: readonly BackupNamespace[]; readonly skipped: readonly Skipped[] }> {
+): Promise<{ readonly chosen: readonly BackupNamespace[]; readonly skipped: readonly SkippedNamespace[] }> {
   const all = await rows.namespaces();
-  const [chosen, skipped]: [BackupNamespace[], Skipped[]] = [[], []];
+  const [chosen, skipped]: [BackupNamespace[], SkippedNamespace[]] = [[], []];
   for (const from of all) {
     // A backup target that is restricted to one region has no data of namespaces outside that region.
-    if (!isHeld(from)) {
+    if (!isCoveredByTarget(from)) {
       skipped.push({ namespace: from.name, reason: 'never-held' });
       continue;
     }
     const liveId = occupied.get(from.name);
     const restored =
-      policy.resumes && cluster && liveId && (await foundRestored(from, liveId, policy, { rows, cluster, nowMs }));
+      policy.resumes &&
+      cluster &&
+      liveId &&
+      (await checkAlreadyRestored(from, liveId, policy, { rows, cluster, nowMs }));
     if (restored) skipped.push({ namespace: from.name, reason: 'restored', ...restored });
     else chosen.push(from);
   }

@@ -45,7 +45,7 @@ export interface PlannedNamespace extends NamespaceSize {
 }
 
 /** A namespace that a full restore does not write. */
-export interface Skipped {
+export interface SkippedNamespace {
   readonly namespace: string;
   /** `restored`: an earlier attempt restored it. `never-held`: the backup target covers only another region's data. */
   readonly reason: 'restored' | 'never-held' | 'not-in-backup';
@@ -58,12 +58,12 @@ export interface RestorePlan {
   /** Every store that was read is covered up to this time. */
   readonly atMs: number;
   readonly namespaces: readonly PlannedNamespace[];
-  readonly skipped: readonly Skipped[];
+  readonly skipped: readonly SkippedNamespace[];
   /** The roles, and the tokens that have not expired. They are restored only if `withAccess` is set. */
   readonly access: AccessDefinition;
   readonly withAccess: boolean;
   /** The unreachable regions and nodes. */
-  readonly away: readonly string[];
+  readonly unreachable: readonly string[];
   /** The rows that were read. They do not change when nodes add to the backup. The caller that requested the plan closes them. */
   readonly rows: MergedRows;
 }

@@ -2,7 +2,7 @@ import { DEFAULT_DEFINITION, namespaceIdFor } from '@meridian/core/cluster/defin
 import type { Placement } from '@meridian/core/cluster/placement/layout';
 import { expect, it } from 'vitest';
 import type { BackupNamespace } from '../merge/merged-rows.ts';
-import { fittedPlacement, newRegions, restoredSettings } from './restored-settings.ts';
+import { fitPlacementToCluster, newRegions, restoredSettings } from './restored-settings.ts';
 
 const REGIONS = new Map([
   ['us', 1],
@@ -15,7 +15,7 @@ it.each<[Placement, Placement, string[]]>([
   [{ us: 1, eu: 1 }, { us: 1 }, []],
   [{ eu: 1, us: 0 }, 'all', ['us', 'ap']],
 ])('fits the placement %j to a cluster as %j, which takes its data to the new regions %j', (before, after, regions) => {
-  expect(fittedPlacement(before, REGIONS)).toEqual(after);
+  expect(fitPlacementToCluster(before, REGIONS)).toEqual(after);
   expect(newRegions(before, after, REGIONS)).toEqual(regions);
 });
 

@@ -9,7 +9,7 @@ import type { RestoredSettings } from '../contract/dependencies.ts';
 import type { BackupNamespace } from '../merge/merged-rows.ts';
 
 /** The number of stores per region of a cluster. */
-export type Regions = ReadonlyMap<string, number>;
+export type StoreCountByRegion = ReadonlyMap<string, number>;
 
 /** A setting that a restore changes, with its name and values in the API. */
 export interface SettingChange {
@@ -43,7 +43,7 @@ export function settingChanges(liveSettings: NamespaceSettings, restored: Namesp
 }
 
 /** Reduces a placement to the replicas for which the cluster has stores. If none remain, the result is one replica per region. */
-export function fittedPlacement(placement: Placement, regions: Regions): Placement {
+export function fitPlacementToCluster(placement: Placement, regions: StoreCountByRegion): Placement {
   if (placement === 'all') return placement;
   const fittedEntries = Object.entries(placement)
     .filter(([region]) => regions.has(region))
@@ -52,7 +52,7 @@ export function fittedPlacement(placement: Placement, regions: Regions): Placeme
 }
 
 /** The regions that the placement `after` includes, and that `before` excluded. */
-export function newRegions(before: Placement, after: Placement, regions: Regions): readonly string[] {
+export function newRegions(before: Placement, after: Placement, regions: StoreCountByRegion): readonly string[] {
   const has = (placement: Placement, region: string): boolean => placement === 'all' || (placement[region] ?? 0) > 0;
   return [...regions.keys()].filter((region) => has(after, region) && !has(before, region));
 }
@@ -61,7 +61,7 @@ export function newRegions(before: Placement, after: Placement, regions: Regions
 export function restoredSettings(
   { id, definition }: BackupNamespace,
   placement: Placement,
-  regions: Regions,
+  regions: StoreCountByRegion,
 ): RestoredSettings {
   const { mode, quotaBytes = null, localReads = [] } = definition;
   const readers = typeof localReads === 'string' ? localReads : localReads.filter((region) => regions.has(region));

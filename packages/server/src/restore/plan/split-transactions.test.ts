@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import { stub } from '../../node/store/context.testing.ts';
-import { checkSplit } from './split-transactions.ts';
+import { warnOfPartialTransactions } from './split-transactions.ts';
 
 const USUAL = { kind: 'keys', prefix: '', mode: 'strong', hasTransactions: true, hasKeys: true };
 const WARNING = { kind: 'may-split', namespace: 'shop' };
@@ -17,7 +17,7 @@ it.each<[Partial<typeof USUAL>, object | undefined]>([
 ])('warns only if a restore may split a transaction: %j', async (situation, warning) => {
   const { mode, hasTransactions, hasKeys, ...wanted } = { ...USUAL, ...situation };
   const warn = vi.fn();
-  await checkSplit(
+  await warnOfPartialTransactions(
     stub(wanted),
     stub({ name: 'shop', definition: { mode } }),
     stub({ hasTransactions: () => hasTransactions }),

@@ -6,7 +6,7 @@ import type { PlanContext, WantedRestore } from './restore-plan.ts';
  * namespace that has had transactions, or mixes restored keys with live keys. They are mixed even with `replace`,
  * because the keys that later transactions created are kept.
  */
-export async function checkSplit(
+export async function warnOfPartialTransactions(
   wanted: WantedRestore,
   { id, name: namespace, definition }: BackupNamespace,
   rows: MergedRows,

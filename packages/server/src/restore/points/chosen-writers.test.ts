@@ -4,7 +4,7 @@ import type { Segment } from '../../node/backup/listing.ts';
 import { stub } from '../../node/store/context.testing.ts';
 import type { Observer } from '../contract/dependencies.ts';
 import type { RestoreRejected } from '../contract/restore-errors.ts';
-import { ofOneWriter } from './chosen-writers.ts';
+import { keepOneWriterPerStore } from './chosen-writers.ts';
 
 /** Each segment is named by its time, which is also its last sequence. */
 const segments = (store: string, copy: number, ...times: number[]) =>
@@ -35,7 +35,7 @@ async function chosen({ log, listed }: typeof CLONED, without: string[] = [], ti
   for (const name of log) target.objects.set(`writers/${name}`, Buffer.from(''));
   const warnings: string[] = [];
   const observer = stub<Observer>({ warn: async ({ kind }) => void warnings.push(kind) });
-  return ofOneWriter(target, listed, timeMs, observer, without).then(
+  return keepOneWriterPerStore(target, listed, timeMs, observer, without).then(
     (found) => [...found.map(({ atMs }) => atMs).sort((a, b) => a - b), ...warnings].join(' '),
     (error: RestoreRejected) => error.rejection?.kind ?? error.message,
   );

@@ -5,8 +5,8 @@
 // it logs an entry that points to its previous entry. If A logs a1 and is then cloned as B, the log forks:
 //   a1 -> a2 -> a3   (A's branch)
 //      -> b1         (B's branch)
-// The pair (a2, b1) is a *conflict*. In an entry, `after` is the position in the copy from which its writer continued.
-// `rival` is set if the writer logged the entry to report that it has seen another writer's entry.
+// The pair (a2, b1) is a *conflict*. In an entry, `continuesFrom` is the position in the copy from which its writer
+// continued. `rival` is set if the writer logged the entry to report that it has seen another writer's entry.
 
 import { storeNameOf } from '@meridian/core/base/ids';
 import { firstMsOf } from '@meridian/core/protocol/backup-names';
@@ -14,8 +14,8 @@ import type { Segment } from '../../node/backup/listing.ts';
 import {
   type Conflict,
   copyKey,
+  ignoreAccessDenied,
   isAfter,
-  unlessDenied,
   type WriterEntry,
   WriterLog,
   writerName,
@@ -23,7 +23,7 @@ import {
 import type { BackupTarget } from '../../ports/backup-target.ts';
 import type { Observer } from '../contract/dependencies.ts';
 import { RestoreRejected, type RivalWriter } from '../contract/restore-errors.ts';
-import { openedAt } from './restore-point.ts';
+import { unpackPacksSpanning } from './restore-point.ts';
 
 /** Whether a value of `withoutStores` names one writer of a store, as `<store>@<id of a log entry>`. */
 export const isWriterName = (name: string): boolean => name.includes('@');
@@ -33,7 +33,7 @@ export const isWriterName = (name: string): boolean => name.includes('@');
  * command line, and those whose exclusion an operator has stored in the backup.
  * @throws RestoreRejected if two writers of one store remain that had both started by `timeMs`; BackupTargetError
  */
-export async function ofOneWriter(
+export async function keepOneWriterPerStore(
   target: BackupTarget,
   allSegments: readonly Segment[],
   timeMs: number,
@@ -42,7 +42,7 @@ export async function ofOneWriter(
 ): Promise<readonly Segment[]> {
   const pendingLog = WriterLog.read(target);
   // The credentials may not permit reading the log. That is an error only if the operator has named a writer.
-  const log = await (excludedNames.some(isWriterName) ? pendingLog : pendingLog.catch(unlessDenied));
+  const log = await (excludedNames.some(isWriterName) ? pendingLog : pendingLog.catch(ignoreAccessDenied));
   if (!log) {
     await observer.warn({ kind: 'writers-denied' });
     return allSegments;
@@ -70,31 +70,32 @@ export async function ofOneWriter(
       afterMs: exclusionStartMs(resolution),
     };
   });
-  // Old segments are stored in archives. `openedAt` unpacks each archive that spans the given time, because its
-  // segments from before and after that time may belong to different writers.
+  // Old segments are stored in archives. `unpackPacksSpanning` unpacks each archive that spans the given time, because
+  // its segments from before and after that time may belong to different writers.
   let segments = allSegments;
-  for (const { after } of conflicts.flat()) segments = await openedAt(target, segments, after.atMs);
-  for (const { afterMs } of storedExclusions) segments = await openedAt(target, segments, afterMs);
+  for (const { continuesFrom } of conflicts.flat())
+    segments = await unpackPacksSpanning(target, segments, continuesFrom.atMs);
+  for (const { afterMs } of storedExclusions) segments = await unpackPacksSpanning(target, segments, afterMs);
   // The positions after which two writers have both added segments to the same copy. Those segments are never read.
-  const interleavedPositions = log.contested().filter(({ isMixed }) => isMixed);
-  const byWriter = Map.groupBy(segments, writerFinder(log));
+  const interleavedPositions = log.contestedPositions().filter(({ isMixed }) => isMixed);
+  const byWriter = Map.groupBy(segments, createWriterFinder(log));
   const segmentsOf = (entries: Iterable<WriterEntry>) => [...entries].flatMap((entry) => byWriter.get(entry) ?? []);
 
   /** Describes the writer of a branch, unless it is excluded or had not started by `timeMs`. */
   const describeActiveWriter = (branchStart: WriterEntry): RivalWriter | undefined => {
-    const { store } = branchStart.after;
+    const { store } = branchStart.continuesFrom;
     if (excludedEntries.has(branchStart) || excludedNames.includes(storeNameOf(store))) return undefined;
     if (storedExclusions.some(({ branch }) => branch.includes(branchStart))) return undefined;
     // Example: A is idle after a1, sees b1, and logs a2 only to report B. A's segments are then all under a1. So if a
     // branch starts with such a report, the entries from before the fork count too.
     const branch = [...log.branchOf(branchStart), ...(branchStart.rival ? log.ancestryOf(branchStart.parent) : [])];
     // Where two writers have added to the same copy, the segments count for both.
-    const interleavedEntries = branch.filter(({ after }) =>
-      interleavedPositions.some((position) => copyKey(position) === copyKey(after)),
+    const interleavedEntries = branch.filter(({ continuesFrom }) =>
+      interleavedPositions.some((position) => copyKey(position) === copyKey(continuesFrom)),
     );
     const writerSegments = [
       ...segmentsOf(branch),
-      ...segments.filter((one) => interleavedEntries.some(({ after }) => isAfter(one, after))),
+      ...segments.filter((one) => interleavedEntries.some(({ continuesFrom }) => isAfter(one, continuesFrom))),
     ];
     const sinceMs = writerSegments.reduce(
       (earliest, one) => Math.min(earliest, firstMsOf(one)),
@@ -130,18 +131,18 @@ export async function ofOneWriter(
  * excluded writer was the real store until then. For a clone it returns 0, so that none of its segments counts.
  */
 function exclusionStartMs([excluded, kept]: Conflict): number {
-  return kept.parent === undefined && kept.after.store !== excluded.after.store ? kept.atMs : 0;
+  return kept.parent === undefined && kept.continuesFrom.store !== excluded.continuesFrom.store ? kept.atMs : 0;
 }
 
 /**
  * Returns a function that finds who wrote a segment: the last log entry before the segment in its copy. An entry that
  * reports a second writer in its own copy does not count, because its writer then abandoned that copy.
  */
-export function writerFinder(log: WriterLog): (segment: Segment) => WriterEntry | undefined {
-  const sharedCopies = new Set(log.contested().map(copyKey));
+export function createWriterFinder(log: WriterLog): (segment: Segment) => WriterEntry | undefined {
+  const sharedCopies = new Set(log.contestedPositions().map(copyKey));
   const writingEntries = log.entries
-    .filter(({ rival, after }) => rival === undefined || !sharedCopies.has(copyKey(after)))
-    .sort((a, b) => a.after.upTo - b.after.upTo || a.after.atMs - b.after.atMs);
-  const byCopy = Map.groupBy(writingEntries, ({ after }) => copyKey(after));
-  return (segment) => byCopy.get(copyKey(segment))?.findLast(({ after }) => isAfter(segment, after));
+    .filter(({ rival, continuesFrom }) => rival === undefined || !sharedCopies.has(copyKey(continuesFrom)))
+    .sort((a, b) => a.continuesFrom.upTo - b.continuesFrom.upTo || a.continuesFrom.atMs - b.continuesFrom.atMs);
+  const byCopy = Map.groupBy(writingEntries, ({ continuesFrom }) => copyKey(continuesFrom));
+  return (segment) => byCopy.get(copyKey(segment))?.findLast(({ continuesFrom }) => isAfter(segment, continuesFrom));
 }

@@ -22,6 +22,6 @@ export function hasEveryKey(
   return lackingReplicas === 0 || lackingReplicas < (mode === 'strong' ? Math.floor(replicas / 2) + 1 : replicas);
 }
 
-export function storesOf(layout: LayoutDefinition | undefined): readonly StoreName[] {
+export function storeNamesInLayout(layout: LayoutDefinition | undefined): readonly StoreName[] {
   return layout?.regions.flatMap(({ stores }) => stores.map(({ name }) => name)) ?? [];
 }

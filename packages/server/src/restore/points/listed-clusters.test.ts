@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
 import { targetOfCluster } from '../../node/backup/cluster-directories.ts';
-import { clusterAt, listClusters } from './listed-clusters.ts';
+import { chooseClusterAt, listClusters } from './listed-clusters.ts';
 
 const AT_MS = 1_767_225_600_000;
 
@@ -15,7 +15,7 @@ async function chooser(...seconds: readonly (readonly number[])[]) {
       await targetOfCluster(place, index + 1).write(name, new Uint8Array());
     }
   const clusters = await listClusters(place);
-  return (second: number, wanted?: number) => clusterAt(clusters, AT_MS + 1_000 * second, wanted).number;
+  return (second: number, wanted?: number) => chooseClusterAt(clusters, AT_MS + 1_000 * second, wanted).number;
 }
 
 it('reads the cluster that was backed up at that time', async () => {

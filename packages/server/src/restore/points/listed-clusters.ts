@@ -1,8 +1,8 @@
-import { backupOfCluster, clusterNumbersIn } from '../../node/backup/cluster-directories.ts';
+import { backupOfCluster, listClusterNumbers } from '../../node/backup/cluster-directories.ts';
 import { type BackupListing, listBackup } from '../../node/backup/listing.ts';
 import type { Backup } from '../../ports/backup-target.ts';
 import { RestoreRejected } from '../contract/restore-errors.ts';
-import { momentsIn } from './restore-point.ts';
+import { restorePointRange } from './restore-point.ts';
 
 /** One of the clusters that have successively written to a backup location. */
 export interface ListedCluster {
@@ -20,7 +20,7 @@ export async function listClusters(location: Backup): Promise<readonly ListedClu
     const backup = backupOfCluster(location, number);
     return { number, backup, listing: await listBackup(backup.target) };
   };
-  return Promise.all((await clusterNumbersIn(location.target)).map(list));
+  return Promise.all((await listClusterNumbers(location.target)).map(list));
 }
 
 /**
@@ -28,7 +28,7 @@ export async function listClusters(location: Backup): Promise<readonly ListedClu
  * earlier cluster kept writing concurrently with it, the choice is ambiguous: either may be a test clone.
  * @throws RestoreRejected
  */
-export function clusterAt(clusters: readonly ListedCluster[], timeMs: number, wanted?: number): ListedCluster {
+export function chooseClusterAt(clusters: readonly ListedCluster[], timeMs: number, wanted?: number): ListedCluster {
   if (wanted !== undefined) {
     const found = clusters.find(({ number }) => number === wanted);
     if (found) return found;
@@ -52,4 +52,4 @@ export function clusterAt(clusters: readonly ListedCluster[], timeMs: number, wa
 
 /** The time of the cluster's first restore point, or infinity if it has none. */
 const firstMsOf = ({ listing }: ListedCluster): number =>
-  momentsIn(listing.segments).fromMs ?? Number.POSITIVE_INFINITY;
+  restorePointRange(listing.segments).fromMs ?? Number.POSITIVE_INFINITY;

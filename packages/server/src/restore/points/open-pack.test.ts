@@ -46,7 +46,7 @@ async function read(backup: CodedBackup, atMs?: number) {
   const keys: string[] = [];
   for (const namespace of await rows.namespaces()) for await (const { key } of rows.keys(namespace)) keys.push(key);
   await rows.close();
-  return { keys, isBroken: rows.brokenStores.size > 0 };
+  return { keys, isBroken: rows.storesWithCorruptCopy.size > 0 };
 }
 
 describe.each<[string, Damage]>([
@@ -62,7 +62,7 @@ describe.each<[string, Damage]>([
   });
 
   it('is still reported by verify', async () => {
-    expect((await verifyBackup(await corruptBackup(damage), SILENT)).damage).toHaveLength(1);
+    expect((await verifyBackup(await corruptBackup(damage), SILENT)).corruptCopies).toHaveLength(1);
   });
 });
 

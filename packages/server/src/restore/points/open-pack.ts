@@ -1,7 +1,7 @@
-import { covers } from '@meridian/core/protocol/backup-names';
-import { readInOrder } from '../../node/backup/concurrent-requests.ts';
+import { segmentCovers } from '@meridian/core/protocol/backup-names';
+import { readSegmentsInOrder } from '../../node/backup/concurrent-requests.ts';
 import type { Segment } from '../../node/backup/listing.ts';
-import { type StoredSegment, segmentsOfPack } from '../../node/backup/pack-file.ts';
+import { type StoredSegment, unpackSegments } from '../../node/backup/pack-file.ts';
 import type { BackupTarget } from '../../ports/backup-target.ts';
 
 /*
@@ -21,7 +21,7 @@ export async function openPack(
   stored: Uint8Array | undefined,
 ): Promise<readonly StoredSegment[]> {
   const { originals } = pack;
-  const members = stored ? segmentsOfPack({ ...pack, stored }) : [];
+  const members = stored ? unpackSegments({ ...pack, stored }) : [];
   if (!originals) return members;
   const hasAllMembers = members.length === pack.pack?.segments;
   const memberEnds = new Set(members.map(endKeyOf));
@@ -41,8 +41,8 @@ const endKeyOf = ({ upTo, atMs }: Segment): string => `${upTo} ${atMs}`;
  * Reads the duplicates of a packed segment from the pack's originals, to replace a corrupt one.
  * @throws BackupTargetError
  */
-export async function sparesOf(target: BackupTarget, segment: Segment): Promise<readonly StoredSegment[]> {
-  const coveringOriginals = segment.originals?.filter((original) => covers(original, segment)) ?? [];
+export async function readSegmentDuplicates(target: BackupTarget, segment: Segment): Promise<readonly StoredSegment[]> {
+  const coveringOriginals = segment.originals?.filter((original) => segmentCovers(original, segment)) ?? [];
   return (await readStoredSegments(target, coveringOriginals)).filter(
     ({ object }) => object.name === segment.object.name,
   );
@@ -53,7 +53,7 @@ async function readStoredSegments(
   objects: readonly Segment[],
 ): Promise<readonly StoredSegment[]> {
   const found: (readonly StoredSegment[])[] = [];
-  for await (const [segment, stored] of readInOrder(target, objects))
-    if (stored) found.push(segment.pack ? segmentsOfPack({ ...segment, stored }) : [{ ...segment, stored }]);
+  for await (const [segment, stored] of readSegmentsInOrder(target, objects))
+    if (stored) found.push(segment.pack ? unpackSegments({ ...segment, stored }) : [{ ...segment, stored }]);
   return found.flat();
 }

@@ -1,12 +1,12 @@
 import { MalformedBytes } from '@meridian/core/base/bytes';
-import { covers, folderOf } from '@meridian/core/protocol/backup-names';
-import { readIfThere, readInOrder } from '../../node/backup/concurrent-requests.ts';
-import { holds, listBackup, type Segment } from '../../node/backup/listing.ts';
+import { chainDirectoryOf, segmentCovers } from '@meridian/core/protocol/backup-names';
+import { readIfExists, readSegmentsInOrder } from '../../node/backup/concurrent-requests.ts';
+import { listBackup, packSupersedes, type Segment } from '../../node/backup/listing.ts';
 import type { StoredSegment } from '../../node/backup/pack-file.ts';
-import { type BackupRow, segmentRows } from '../../node/backup/segment.ts';
+import { type BackupRow, decodeSegmentRows } from '../../node/backup/segment.ts';
 import type { StoreSummary } from '../../node/backup/segment-summary.ts';
 import { type Backup, BackupTargetError } from '../../ports/backup-target.ts';
-import { openPack, sparesOf } from './open-pack.ts';
+import { openPack, readSegmentDuplicates } from './open-pack.ts';
 
 /*
  * Reads and decodes a backup's objects. A *segment* has some rows of one store, and a *pack* is an archive of segments.
@@ -37,7 +37,7 @@ export async function* readSegments(
   listedSegments: readonly Segment[],
 ): AsyncGenerator<SegmentContents> {
   const [movedSegments, decoder] = [new MovedSegments(backup), new Decoder(backup)];
-  for await (const [segment, stored] of readInOrder(backup.target, listedSegments)) {
+  for await (const [segment, stored] of readSegmentsInOrder(backup.target, listedSegments)) {
     const segmentsFound = segment.pack
       ? await openPack(backup.target, segment, stored)
       : stored
@@ -75,17 +75,18 @@ class Decoder {
   async contentOf(segment: StoredSegment): Promise<Content | undefined> {
     let content = await this.#decode(segment);
     if (!content)
-      for (const duplicate of await sparesOf(this.#backup.target, segment)) content ??= await this.#decode(duplicate);
+      for (const duplicate of await readSegmentDuplicates(this.#backup.target, segment))
+        content ??= await this.#decode(duplicate);
     return content;
   }
 
   async #decode(segment: StoredSegment): Promise<Content | undefined> {
-    if (folderOf(segment) !== this.#copy.folder) this.endCopy(folderOf(segment));
+    if (chainDirectoryOf(segment) !== this.#copy.folder) this.endCopy(chainDirectoryOf(segment));
     try {
       const bytes = await this.#backup.decode(segment.object.name, segment.stored);
       this.#copy.isOpened = true;
       const summaries: StoreSummary[] = [];
-      const rows = [...segmentRows(bytes, (summary) => summaries.push(summary))];
+      const rows = [...decodeSegmentRows(bytes, (summary) => summaries.push(summary))];
       return { rows, summary: summaries[0] };
     } catch (error) {
       if (error instanceof MalformedBytes) return undefined;
@@ -115,13 +116,14 @@ class MovedSegments {
 
   async find(segment: Segment): Promise<readonly StoredSegment[]> {
     const { target } = this.#backup;
-    const isIn = (pack: Segment): boolean => folderOf(pack) === folderOf(segment) && holds(pack, segment);
+    const isIn = (pack: Segment): boolean =>
+      chainDirectoryOf(pack) === chainDirectoryOf(segment) && packSupersedes(pack, segment);
     if (!this.#lastPack || !isIn(this.#lastPack.pack)) {
-      const pack = (await listBackup(target, folderOf(segment))).segments.find(isIn);
-      const stored = pack && (await readIfThere(target, pack.object.name));
+      const pack = (await listBackup(target, chainDirectoryOf(segment))).segments.find(isIn);
+      const stored = pack && (await readIfExists(target, pack.object.name));
       if (!pack || !stored) return [];
       this.#lastPack = { pack, members: await openPack(target, pack, stored) };
     }
-    return this.#lastPack.members.filter((member) => covers(segment, member));
+    return this.#lastPack.members.filter((member) => segmentCovers(segment, member));
   }
 }

@@ -3,7 +3,7 @@ import { obsoleteSegments } from '@meridian/core/protocol/backup-names';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Segment } from '../../node/backup/listing.ts';
-import { isWhole, momentsIn, pointAt } from './restore-point.ts';
+import { findRestorePointAt, hasAllSegments, restorePointRange } from './restore-point.ts';
 
 const HOUR_MS = 3_600_000;
 
@@ -22,7 +22,7 @@ const SEGMENTS = [
 
 describe('a moment to restore', () => {
   const upToAt = (timeMs: number) =>
-    pointAt(SEGMENTS, timeMs).map(({ store, segments }) => [store, ...segments.map(({ upTo }) => upTo)]);
+    findRestorePointAt(SEGMENTS, timeMs).map(({ store, segments }) => [store, ...segments.map(({ upTo }) => upTo)]);
 
   it('has the last complete state of each store before it', () => {
     expect(upToAt(11)).toEqual([]);
@@ -40,43 +40,46 @@ describe('a moment to restore', () => {
 
   it('leaves out the summaries that an idle store added later', () => {
     const idle = [segment('us.a', 10, 0, 5, 11), segment('us.a', 10, 5, 5, 20), segment('us.a', 10, 5, 5, 30)];
-    expect(pointAt(idle, 25)[0]?.segments).toEqual(idle.slice(0, 2));
+    expect(findRestorePointAt(idle, 25)[0]?.segments).toEqual(idle.slice(0, 2));
     // For the latest state, a later date only means that a clock was ahead.
-    expect(pointAt(idle, 25, true)[0]?.segments).toEqual(idle);
+    expect(findRestorePointAt(idle, 25, true)[0]?.segments).toEqual(idle);
   });
 
   it('may be any from the first to the last segment of a pack', () => {
     const pack = { ...segment('us.a', 10, 0, 9, 50), pack: { fromMs: 20, segments: 3 } };
-    expect(momentsIn([pack])).toEqual({ fromMs: 20, untilMs: 50, moments: 3 });
+    expect(restorePointRange([pack])).toEqual({ fromMs: 20, untilMs: 50, moments: 3 });
   });
 
   it('has the new disk of a store, and not the lost one', () => {
     const replaced = [...SEGMENTS, segment('us.b', 40, 0, 2, 41)];
-    expect(pointAt(replaced, 41).map(({ id }) => id)).toEqual(['us.b', 'eu.a']);
-    expect(pointAt(replaced, 40).map(({ id }) => id)).toEqual(['us.a', 'eu.a']);
+    expect(findRestorePointAt(replaced, 41).map(({ id }) => id)).toEqual(['us.b', 'eu.a']);
+    expect(findRestorePointAt(replaced, 40).map(({ id }) => id)).toEqual(['us.a', 'eu.a']);
   });
 
   it('leaves out stores that had left the cluster', () => {
     const later = segment('eu.a', 10, 7, 8, 20 + 25 * HOUR_MS);
-    expect(pointAt([...SEGMENTS, later], later.atMs).map(({ store }) => store)).toEqual(['eu']);
+    expect(findRestorePointAt([...SEGMENTS, later], later.atMs).map(({ store }) => store)).toEqual(['eu']);
   });
 
   it('is not whole if the objects just before that time are missing', () => {
     const gap = [segment('us.a', 10, 0, 5, 11), segment('us.a', 10, 9, 12, HOUR_MS)];
-    expect([12, HOUR_MS - 1].map((timeMs) => pointAt(gap, timeMs).every(isWhole))).toEqual([true, false]);
+    expect([12, HOUR_MS - 1].map((timeMs) => findRestorePointAt(gap, timeMs).every(hasAllSegments))).toEqual([
+      true,
+      false,
+    ]);
   });
 
   it('is the end of the copy if the latest is wanted, though a clock was ahead before', () => {
     const ahead = [segment('us.a', 10, 0, 5, 90), segment('us.a', 10, 5, 9, 20)];
-    expect(pointAt(ahead, 99, true)).toMatchObject([{ atMs: 20, segments: ahead }]);
+    expect(findRestorePointAt(ahead, 99, true)).toMatchObject([{ atMs: 20, segments: ahead }]);
   });
 
   it('is not whole if an object is missing', () => {
-    const [us] = pointAt(SEGMENTS, 99);
+    const [us] = findRestorePointAt(SEGMENTS, 99);
     if (!us) throw new Error('no store');
-    expect(isWhole(us)).toBe(true);
+    expect(hasAllSegments(us)).toBe(true);
     for (const missing of us.segments.slice(0, -1))
-      expect(isWhole({ ...us, segments: us.segments.filter((one) => one !== missing) })).toBe(false);
+      expect(hasAllSegments({ ...us, segments: us.segments.filter((one) => one !== missing) })).toBe(false);
   });
 });
 
@@ -100,7 +103,7 @@ describe('what is pruned', () => {
         const needless = obsoleteSegments(segments, fromMs);
         const left = segments.filter((one) => !needless.includes(one));
         const stateAt = (of: readonly Segment[], timeMs: number) =>
-          new Map(pointAt(of, timeMs).map((point) => [point.store, point]));
+          new Map(findRestorePointAt(of, timeMs).map((point) => [point.store, point]));
         for (let timeMs = fromMs; timeMs <= 50; timeMs++)
           expect(stateAt(left, timeMs)).toEqual(stateAt(segments, timeMs));
         // A copy may be under way.
@@ -115,7 +118,8 @@ describe('what is pruned', () => {
       fc.property(backups, fc.nat(50), fc.nat(8), (segments, fromMs, count) => {
         const removed = obsoleteSegments(segments, fromMs).slice(0, count);
         const left = segments.filter((one) => !removed.includes(one));
-        for (let timeMs = 0; timeMs <= 50; timeMs++) expect(pointAt(left, timeMs).every(isWhole)).toBe(true);
+        for (let timeMs = 0; timeMs <= 50; timeMs++)
+          expect(findRestorePointAt(left, timeMs).every(hasAllSegments)).toBe(true);
       }),
     );
   });

@@ -20,11 +20,11 @@ export interface StorePoint {
   readonly atMs: number;
   readonly segments: readonly Segment[];
   /** Whether the following segments are missing, so that this state may be much older than the requested one. */
-  readonly isCutShort: boolean;
+  readonly lacksFollowingSegments: boolean;
 }
 
-/** Replaces each pack that spans `timeMs` with its segments, so that `pointAt` can choose among them. */
-export async function openedAt(
+/** Replaces each pack that spans `timeMs` with its segments, so that `findRestorePointAt` can choose among them. */
+export async function unpackPacksSpanning(
   target: BackupTarget,
   segments: readonly Segment[],
   timeMs: number,
@@ -36,7 +36,7 @@ export async function openedAt(
 }
 
 /** The first and last restore point in these segments, and the number of restore points. The times are `null` if there are none. */
-export function momentsIn(segments: readonly Segment[]): {
+export function restorePointRange(segments: readonly Segment[]): {
   readonly fromMs: number | null;
   readonly untilMs: number | null;
   readonly moments: number;
@@ -59,27 +59,38 @@ const GONE_AFTER_MS = 24 * 3_600_000;
 /** A state this close to the requested time is good enough, even if the next state is missing. */
 const CLOSE_MS = 60_000;
 
-/** The results of `lastPoints` that are not much older than the others. `absentFrom` names the omitted stores. */
-export function pointAt(segments: readonly Segment[], timeMs: number, isLatest = false): readonly StorePoint[] {
-  const points = lastPoints(segments, timeMs, isLatest);
+/**
+ * The results of `lastPointPerStore` that are not much older than the others. `storesMissingFromPoint` names the
+ * omitted stores.
+ */
+export function findRestorePointAt(
+  segments: readonly Segment[],
+  timeMs: number,
+  isLatest = false,
+): readonly StorePoint[] {
+  const points = lastPointPerStore(segments, timeMs, isLatest);
   const lastMs = Math.max(...points.map(({ atMs }) => atMs));
   return points.filter(({ atMs }) => lastMs - atMs < GONE_AFTER_MS);
 }
 
 /** The end of the store's previous copy, which may be of another disk. */
-export function pointBefore(
+export function endOfPreviousCopy(
   { store, segments: [first] }: StorePoint,
   segments: readonly Segment[],
 ): StorePoint | undefined {
   const earlierCopies = segments.filter((one) => storeNameOf(one.store) === store && one.copy < (first?.copy ?? 0));
-  return lastPoints(earlierCopies, Number.POSITIVE_INFINITY, true)[0];
+  return lastPointPerStore(earlierCopies, Number.POSITIVE_INFINITY, true)[0];
 }
 
 /**
  * Finds the last complete state of each store at or before this time. With `isLatest`, each copy is taken to its end,
  * because a clock that was ahead may have given an earlier state a later date.
  */
-export function lastPoints(segments: readonly Segment[], timeMs: number, isLatest = false): readonly StorePoint[] {
+export function lastPointPerStore(
+  segments: readonly Segment[],
+  timeMs: number,
+  isLatest = false,
+): readonly StorePoint[] {
   const isCandidate = ({ isEnd, atMs }: Segment): boolean => isEnd && atMs <= timeMs;
   const lastEndByStore = new Map<StoreName, Segment>();
   for (const segment of segments.filter(isCandidate)) {
@@ -93,30 +104,39 @@ export function lastPoints(segments: readonly Segment[], timeMs: number, isLates
       : latestByTime;
     // If the next listed segment does not continue from `end`, the segments in between are missing.
     const next = copy.find(({ upTo }) => upTo > end.upTo);
-    const isCutShort = next !== undefined && next.after > end.upTo && timeMs - end.atMs > CLOSE_MS;
+    const lacksFollowingSegments = next !== undefined && next.after > end.upTo && timeMs - end.atMs > CLOSE_MS;
     // An idle store adds segments without rows. Their metadata may report a disk loss that happened after `timeMs`.
     const isLater = (one: Segment): boolean =>
       one.upTo > end.upTo || (!isLatest && one.after === end.upTo && one.atMs > timeMs);
-    return { store, id: end.store, atMs: end.atMs, segments: copy.filter((one) => !isLater(one)), isCutShort };
+    return {
+      store,
+      id: end.store,
+      atMs: end.atMs,
+      segments: copy.filter((one) => !isLater(one)),
+      lacksFollowingSegments,
+    };
   });
 }
 
 /** Names the stores in the backup that have no complete state from the day before this point. */
-export function absentFrom(point: readonly StorePoint[], segments: readonly Segment[]): readonly StoreName[] {
+export function storesMissingFromPoint(
+  point: readonly StorePoint[],
+  segments: readonly Segment[],
+): readonly StoreName[] {
   const names = new Set(segments.map(({ store }) => storeNameOf(store)));
   return [...names].filter((name) => !point.some(({ store }) => store === name));
 }
 
 /** The sequence at which the last missing segment ends: 0 if none is missing, and infinity if the final ones are. */
-export function lastGapOf({ segments, isCutShort }: StorePoint): number {
+export function lastGapEndSequence({ segments, lacksFollowingSegments }: StorePoint): number {
   let [coveredUpTo, gapEnd] = [0, 0];
   for (const { after, upTo } of segments) {
     if (after > coveredUpTo) gapEnd = after;
     coveredUpTo = Math.max(coveredUpTo, upTo);
   }
-  return isCutShort ? Number.POSITIVE_INFINITY : gapEnd;
+  return lacksFollowingSegments ? Number.POSITIVE_INFINITY : gapEnd;
 }
 
-export function isWhole(point: StorePoint): boolean {
-  return lastGapOf(point) === 0;
+export function hasAllSegments(point: StorePoint): boolean {
+  return lastGapEndSequence(point) === 0;
 }

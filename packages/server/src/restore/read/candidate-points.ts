@@ -27,7 +27,7 @@ const SAMPLES_MAX = 6;
  * Estimates the next working restore points after `afterMs`: when each store had finished another
  * copy, and when the stores had finished a cut after that.
  */
-export function timesAfter(afterMs: number, segments: readonly Segment[]): readonly number[] {
+export function candidateTimesAfter(afterMs: number, segments: readonly Segment[]): readonly number[] {
   const ends = segments
     .filter(({ isEnd, atMs }) => isEnd && atMs > afterMs)
     .map((end) => ({ ...end, atMs: firstMsOf(end) > afterMs ? firstMsOf(end) : end.atMs }))
@@ -42,7 +42,7 @@ export function timesAfter(afterMs: number, segments: readonly Segment[]): reado
 }
 
 /** The end times of the backups before the latest one, newest first. If there are many, it returns an evenly spaced sample. */
-export function sampledTimes(segments: readonly Segment[]): readonly number[] {
+export function sampleBackupTimes(segments: readonly Segment[]): readonly number[] {
   const ends: number[] = [];
   for (const { atMs } of segments.filter(({ isEnd }) => isEnd).sort((a, b) => b.atMs - a.atMs))
     if (atMs + HOLD_MS_MAX < (ends.at(-1) ?? Number.POSITIVE_INFINITY)) ends.push(atMs);
@@ -55,7 +55,7 @@ export function sampledTimes(segments: readonly Segment[]): readonly number[] {
  * Proposes other restore points than the one that was read into `rows`, for `alternatives.ts` to try. `risks` are the
  * reasons why `rows` may be wrong. `storesWithoutCopy` are the stores whose missing keys caused the rejection.
  */
-export function candidatesFrom(
+export function proposeRestorePoints(
   rows: MergedRows,
   risks: readonly RestoreRisk[],
   segments: readonly Segment[],
@@ -71,7 +71,7 @@ export function candidatesFrom(
     ({ intactUntilMs, corruptUpTo }) => (corruptUpTo > 0 && intactUntilMs) || [],
   );
   const beginningOf = ({ segments: [first] }: StorePoint) => (first ? firstMsOf(first) : []);
-  const beginnings = rows.point.flatMap(beginningOf);
+  const beginnings = rows.storePoints.flatMap(beginningOf);
   // If a copy is corrupt from its start, none of its restore points works, so stepping back within it would waste an attempt.
   const startsOfUnusableCopies = rows.copies.flatMap(({ intactUntilMs, corruptUpTo, point }) =>
     corruptUpTo > 0 && intactUntilMs === 0 ? beginningOf(point) : [],
@@ -94,9 +94,11 @@ export function candidatesFrom(
   const segmentsOfThoseStores = segments.filter(({ store }) => storesWithoutCopy.includes(storeNameOf(store)));
   return {
     earlierMs: times.filter((atMs) => atMs < rows.atMs),
-    laterMs: [segmentsOfThoseStores, segments].flatMap((segmentGroup) => timesAfter(rows.atMs, segmentGroup)),
-    sampledMs: sampledTimes(segments),
-    lostDisks: [...new Set(disks.map(({ store }) => store))].filter((id) => !rows.point.some((one) => one.id === id)),
+    laterMs: [segmentsOfThoseStores, segments].flatMap((segmentGroup) => candidateTimesAfter(rows.atMs, segmentGroup)),
+    sampledMs: sampleBackupTimes(segments),
+    lostDisks: [...new Set(disks.map(({ store }) => store))].filter(
+      (id) => !rows.storePoints.some((one) => one.id === id),
+    ),
     newDisks: risks
       .flatMap(({ reason, stores }) => (reason === 'replaced-disk' ? [...stores] : []))
       .flatMap((id) => disksAfter(id, segments)),

@@ -1,12 +1,12 @@
 import { storeNameOf } from '@meridian/core/base/ids';
-import { type LayoutDefinition, retirementOf } from '@meridian/core/cluster/definitions/layout-definition';
+import { findRetirement, type LayoutDefinition } from '@meridian/core/cluster/definitions/layout-definition';
 import { versionByClock } from '@meridian/core/cluster/definitions/namespace-changes';
-import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
-import { forksOf } from '../../node/backup/copy-sidecars.ts';
+import { majoritySize } from '@meridian/core/cluster/placement/by-distance';
+import { findForkedChains } from '../../node/backup/copy-sidecars.ts';
 import type { BackupListing, Segment } from '../../node/backup/listing.ts';
 import { lossesKnownTo } from '../losses/lost-disks.ts';
 import type { StoreCopy } from '../merge/store-copy.ts';
-import { storesOf } from '../points/coverage.ts';
+import { storeNamesInLayout } from '../points/coverage.ts';
 import type { StorePoint } from '../points/restore-point.ts';
 
 /*
@@ -15,13 +15,16 @@ import type { StorePoint } from '../points/restore-point.ts';
  * - `claims`: up to which sequence the store had merged each other store's writes.
  * - `start`: the store's id and sequence when its node started, and that time.
  * - `losses`: the disk losses that it knew of. A loss's `mark` is its time, converted by `versionByClock`.
- * `summary` is a copy's latest summary, and `first` its earliest. A *segment* is one backup object. It has the writes
- * up to the sequence `upTo`, and its `copy` is the time at which its full backup began.
+ * `summary` is a copy's latest summary, and `firstSummary` its earliest. A *segment* is one backup object. It has the
+ * writes up to the sequence `upTo`, and its `copy` is the time at which its full backup began.
  */
 
 /** The copies of stores that the cluster has retired, unless no other copy would remain. */
-export function retiredAmong(copies: readonly StoreCopy[], layout: LayoutDefinition | undefined): readonly StoreCopy[] {
-  const retired = copies.filter(({ point }) => retirementOf(layout, point.id));
+export function findRetiredCopies(
+  copies: readonly StoreCopy[],
+  layout: LayoutDefinition | undefined,
+): readonly StoreCopy[] {
+  const retired = copies.filter(({ point }) => findRetirement(layout, point.id));
   return retired.length < copies.length ? retired : [];
 }
 
@@ -29,7 +32,7 @@ export function retiredAmong(copies: readonly StoreCopy[], layout: LayoutDefinit
  * The copies of disks that were lost together: those made before a loss of several stores that includes their own.
  * `losses/lost-disks.ts` merges them by other rules.
  */
-export function lostAmong(copies: readonly StoreCopy[]): readonly StoreCopy[] {
+export function findLostDiskCopies(copies: readonly StoreCopy[]): readonly StoreCopy[] {
   const losses = lossesKnownTo(copies).filter(({ stores }) => stores.length > 1);
   const lostCopies = copies.filter(({ point, summary }) =>
     losses.some(
@@ -45,13 +48,13 @@ export function lostAmong(copies: readonly StoreCopy[]): readonly StoreCopy[] {
 }
 
 /** The stores that have left the layout, once all other stores have been backed up with the keys that they took over. */
-export function departedAmong(
+export function findRemovedStoreCopies(
   copies: readonly StoreCopy[],
   layout: LayoutDefinition | undefined,
 ): readonly StoreCopy[] {
   // The epoch rises with each phase of a layout change, so a copy with the current epoch knew the current layout.
   const { phase, epoch } = layout?.running ?? {};
-  const stores = storesOf(layout);
+  const stores = storeNamesInLayout(layout);
   const upToDateCopies = copies.filter((copy) => copy.isComplete && copy.layout?.running?.epoch === epoch);
   const areAllCopied = stores.every((store) => upToDateCopies.some(({ point }) => point.store === store));
   return phase === 'stable' && stores.length > 0 && areAllCopied
@@ -63,24 +66,26 @@ export function departedAmong(
  * If a majority of the disks were rolled back to a snapshot, returns the copies that were made before that. They have
  * writes that the cluster has abandoned, under dots and ballots that it has since reused.
  */
-export function undoneAmong(
+export function findPreRollbackCopies(
   copies: readonly StoreCopy[],
   segments: readonly Segment[],
   layout: LayoutDefinition | undefined,
 ): readonly StoreCopy[] {
-  const rolledBack = rolledBackAmong(copies, segments);
-  if (rolledBack.length < quorumOf(storesOf(layout).length)) return [];
-  return copies.filter(({ point }) => rolledBack.every(({ first }) => point.atMs < (first?.start.atMs ?? 0)));
+  const rolledBack = findRolledBackCopies(copies, segments);
+  if (rolledBack.length < majoritySize(storeNamesInLayout(layout).length)) return [];
+  return copies.filter(({ point }) =>
+    rolledBack.every(({ firstSummary }) => point.atMs < (firstSummary?.start.atMs ?? 0)),
+  );
 }
 
 /**
  * The copies of stores whose disks were rolled back. Example: A restarts at sequence 80, but B's older copy had merged
  * A's writes up to 100. A counts as rolled back, unless it has since recovered the writes 81 to 100.
  */
-export function rolledBackAmong(copies: readonly StoreCopy[], segments: readonly Segment[]): readonly StoreCopy[] {
-  return copies.filter(({ first, summary, point, beganAtMs }) => {
-    if (!first || Math.min(beganAtMs, point.atMs) < first.start.atMs) return false;
-    const { id, sequence, atMs } = first.start;
+export function findRolledBackCopies(copies: readonly StoreCopy[], segments: readonly Segment[]): readonly StoreCopy[] {
+  return copies.filter(({ firstSummary, summary, point, beganAtMs }) => {
+    if (!firstSummary || Math.min(beganAtMs, point.atMs) < firstSummary.start.atMs) return false;
+    const { id, sequence, atMs } = firstSummary.start;
     // A's own earlier segments must also go beyond 80, because B's copy was timestamped by a different clock.
     if (
       !segments.some(
@@ -97,18 +102,18 @@ export function rolledBackAmong(copies: readonly StoreCopy[], segments: readonly
 /**
  * The copies of stores that lack their own earlier writes. Example: A has a new id, and has the writes of its former id
  * up to 80, but B's older copy has them up to 100. Such copies are returned only if they are a majority.
- * Unlike `rolledBackAmong`, this still works after further restarts. Replaced disks can look the same, so it is no
+ * Unlike `findRolledBackCopies`, this still works after further restarts. Replaced disks can look the same, so it is no
  * reason to omit a copy.
  */
-export function regressedAmong(
+export function findCopiesLackingOwnWrites(
   copies: readonly StoreCopy[],
   segments: readonly Segment[],
   layout: LayoutDefinition | undefined,
 ): readonly StoreCopy[] {
   const losses = lossesKnownTo(copies);
-  const regressed = copies.filter(({ first, summary, point, beganAtMs }) => {
-    if (!first || !summary) return false;
-    const older = copies.filter((other) => other.point.atMs < first.start.atMs);
+  const regressed = copies.filter(({ firstSummary, summary, point, beganAtMs }) => {
+    if (!firstSummary || !summary) return false;
+    const older = copies.filter((other) => other.point.atMs < firstSummary.start.atMs);
     return segments.some(({ store: id, copy, upTo, atMs }) => {
       if (id === point.id || storeNameOf(id) !== point.store || copy >= beganAtMs) return false;
       // A loss known to the cluster explains the missing writes.
@@ -117,7 +122,7 @@ export function regressedAmong(
       return upTo > mergedUpTo && older.some((other) => (other.summary?.claims[id] ?? 0) > mergedUpTo);
     });
   });
-  return regressed.length >= quorumOf(storesOf(layout).length) ? regressed : [];
+  return regressed.length >= majoritySize(storeNamesInLayout(layout).length) ? regressed : [];
 }
 
 /**
@@ -125,11 +130,11 @@ export function regressedAmong(
  * that its backup has later writes than its disk, and records that as a *fork*. If B was last backed up before the
  * fork, B's copy may have A's undone writes, so A's copy is returned. Whether B's copy does have them is not checked.
  */
-export function forkedAmong(copies: readonly StoreCopy[], listing: BackupListing): readonly StoreCopy[] {
-  return copies.filter(({ first, point, beganAtMs }) => {
-    const forks = forksOf(point.id, listing).filter((copy) => copy <= beganAtMs);
-    if (!first || forks.length === 0) return false;
-    const rolledBackByMs = correctedForClockSkew(Math.min(Math.max(...forks), first.start.atMs), point);
+export function findForkedCopies(copies: readonly StoreCopy[], listing: BackupListing): readonly StoreCopy[] {
+  return copies.filter(({ firstSummary, point, beganAtMs }) => {
+    const forks = findForkedChains(point.id, listing).filter((copy) => copy <= beganAtMs);
+    if (!firstSummary || forks.length === 0) return false;
+    const rolledBackByMs = correctedForClockSkew(Math.min(Math.max(...forks), firstSummary.start.atMs), point);
     // Ignore copies without a summary, from release 0.6.0. Disks did not record those backups, so a fork proves nothing
     // about them.
     return copies.some(

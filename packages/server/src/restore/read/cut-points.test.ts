@@ -1,17 +1,17 @@
 import { Readable } from 'node:stream';
 import type { StoreId } from '@meridian/core/base/ids';
-import { definitionOf } from '@meridian/core/cluster/definitions/layout-definition';
+import { buildLayoutDefinition } from '@meridian/core/cluster/definitions/layout-definition';
 import { segmentName } from '@meridian/core/protocol/backup-names';
 import { describe, expect, it, vi } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
 import type { Segment } from '../../node/backup/listing.ts';
 import { listBackup } from '../../node/backup/listing.ts';
-import { blocksOf, packOf } from '../../node/backup/pack-file.ts';
+import { buildPack, toTarBlocks } from '../../node/backup/pack-file.ts';
 import { layoutOf } from '../../node/cluster.testing.ts';
 import { stub } from '../../node/store/context.testing.ts';
 import type { MergedRows } from '../merge/merged-rows.ts';
 import { range } from '../segments.testing.ts';
-import { takeFromCuts } from './cut-points.ts';
+import { switchNamespacesToCuts } from './cut-points.ts';
 
 const AT_MS = Date.UTC(2026, 0, 2);
 
@@ -30,25 +30,25 @@ async function search(history: string) {
     };
     const [name, stored] = [segmentName(cut ? { ...base, cut } : base), Uint8Array.of(1)];
     if (word.startsWith('[')) {
-      const pack = packOf([blocksOf({ ...base, stored, object: { name, bytes: 1 } })]);
+      const pack = buildPack([toTarBlocks({ ...base, stored, object: { name, bytes: 1 } })]);
       await target.write(segmentName({ ...base, pack: { fromMs: base.atMs, segments: 1 } }), pack);
     } else await target.write(name, stored);
   }
   const rows = stub<MergedRows>({
-    layout: async () => definitionOf(layoutOf({ us: 1, eu: 1 }), undefined),
+    layout: async () => buildLayoutDefinition(layoutOf({ us: 1, eu: 1 }), undefined),
     namespaces: async () => [{ id: 'bank.1', name: 'bank', definition: { mode: 'strong', placement: 'all' } }],
     needsCut: () => true,
-    takeFrom: () => {},
+    switchNamespaceTo: () => {},
     hasEveryKey: async () => true,
     risks: { add: () => {} },
-    breaks: new Map(),
+    historyBreaks: new Map(),
     copies: [],
-    sourceOf: (): MergedRows => rows,
+    rowsForNamespace: (): MergedRows => rows,
     atMs: AT_MS,
   });
   const read = vi.spyOn(target, 'read');
   let found: string | undefined;
-  const warnings = await takeFromCuts(rows, target, (await listBackup(target)).segments, async ([point]) => {
+  const warnings = await switchNamespacesToCuts(rows, target, (await listBackup(target)).segments, async ([point]) => {
     found = point?.segments.at(-1)?.cut;
     return rows;
   });
@@ -72,26 +72,26 @@ it.each([
   [60_001, true, ['cut-behind']],
   [0, false, ['no-cut']],
 ])('a cut that is %i ms older is used if it is whole (%s), with the warnings %j', async (ageMs, isWhole, kinds) => {
-  const [takeFrom, close] = [vi.fn(), vi.fn()];
+  const [switchNamespaceTo, close] = [vi.fn(), vi.fn()];
   const rowsAt = (atMs: number): MergedRows =>
     stub<MergedRows>({
-      layout: async () => definitionOf(layoutOf({ us: 1, eu: 1 }), undefined),
+      layout: async () => buildLayoutDefinition(layoutOf({ us: 1, eu: 1 }), undefined),
       namespaces: async () => [{ id: 'bank.1', name: 'bank', definition: { mode: 'strong', placement: 'all' } }],
       needsCut: () => true,
       hasEveryKey: async () => isWhole,
       risks: { add: () => {}, recordCut: () => {} },
-      breaks: new Map(),
+      historyBreaks: new Map(),
       copies: [],
-      sourceOf: () => rowsAt(atMs),
+      rowsForNamespace: () => rowsAt(atMs),
       table: { pages: vi.fn().mockImplementation(() => Readable.from([])) },
-      takeFrom,
+      switchNamespaceTo,
       close,
       atMs,
     });
   const segments = [stub<Segment>({ store: 'us-1.a', cut: 'a', atMs: AT_MS, ...range(0, 1) })];
-  const warnings = await takeFromCuts(rowsAt(AT_MS), new SimulatedTarget(), segments, async () =>
+  const warnings = await switchNamespacesToCuts(rowsAt(AT_MS), new SimulatedTarget(), segments, async () =>
     rowsAt(AT_MS - ageMs),
   );
   expect(warnings.map(({ kind }) => kind)).toEqual(kinds);
-  expect([takeFrom.mock.calls.length, close.mock.calls.length]).toEqual(isWhole ? [1, 0] : [0, 1]);
+  expect([switchNamespaceTo.mock.calls.length, close.mock.calls.length]).toEqual(isWhole ? [1, 0] : [0, 1]);
 });

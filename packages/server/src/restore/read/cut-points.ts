@@ -2,15 +2,15 @@ import { type NamespaceId, storeNameOf } from '@meridian/core/base/ids';
 import type { LayoutDefinition } from '@meridian/core/cluster/definitions/layout-definition';
 import { decodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import { firstMsOf } from '@meridian/core/protocol/backup-names';
-import { readIfThere } from '../../node/backup/concurrent-requests.ts';
+import { readIfExists } from '../../node/backup/concurrent-requests.ts';
 import type { Segment } from '../../node/backup/listing.ts';
 import type { BackupTarget } from '../../ports/backup-target.ts';
 import type { Warning } from '../contract/dependencies.ts';
-import { judgeBreak, type OtherStates } from '../losses/before-loss.ts';
+import { chooseStateAfterLoss, type StateReader } from '../losses/before-loss.ts';
 import type { BackupNamespace, MergedRows } from '../merge/merged-rows.ts';
-import { hasEveryKey, storesOf } from '../points/coverage.ts';
+import { hasEveryKey, storeNamesInLayout } from '../points/coverage.ts';
 import { openPack } from '../points/open-pack.ts';
-import { isWhole, openedAt, pointAt, type StorePoint } from '../points/restore-point.ts';
+import { findRestorePointAt, hasAllSegments, type StorePoint, unpackPacksSpanning } from '../points/restore-point.ts';
 
 /*
  * Store A is backed up before a transaction, and store B after it. Merging these backups (*copies*) would restore half
@@ -36,7 +36,7 @@ type ReadRows = (point: Point, names: readonly string[], skipsLost?: boolean) =>
  * if it may contain partial transactions.
  * @throws any error that `read` throws
  */
-export async function takeFromCuts(
+export async function switchNamespacesToCuts(
   rows: MergedRows,
   target: BackupTarget,
   segments: readonly Segment[],
@@ -45,21 +45,21 @@ export async function takeFromCuts(
 ): Promise<readonly Warning[]> {
   const layout = await rows.layout();
   // A cluster with a single store needs no cut, because each backup of that store is already a consistent snapshot.
-  if (storesOf(layout).length === 1) return [];
+  if (storeNamesInLayout(layout).length === 1) return [];
   const warnings: Warning[] = [];
   const handleDiskLoss = async (from: MergedRows, wanted: BackupNamespace): Promise<void> => {
     const states = createStateReader(wanted, layout, { target, segments, read });
-    // `judgeBreak` may switch the namespace to a state from before the loss. It returns true if it uses the state with
-    // which the cluster continued instead. The warning `went-on` tells the operator that.
-    if (await judgeBreak(from, wanted, states, allowsPartialTransactions))
+    // `chooseStateAfterLoss` may switch the namespace to a state from before the loss. It returns true if it uses the
+    // state with which the cluster continued instead. The warning `went-on` tells the operator that.
+    if (await chooseStateAfterLoss(from, wanted, states, allowsPartialTransactions))
       warnings.push({ kind: 'went-on', namespace: wanted.name });
-    rows.earliestAtMs = Math.min(rows.earliestAtMs, from.sourceOf(wanted.id).earliestAtMs);
+    rows.earliestAtMs = Math.min(rows.earliestAtMs, from.rowsForNamespace(wanted.id).earliestAtMs);
   };
   const needingCut: BackupNamespace[] = [];
   for (const wanted of (await rows.namespaces()).filter(({ id }) => rows.needsCut(id))) {
-    // `breaks` has the latest loss per namespace. If only the lost disks have had transactions, the cluster may make no
-    // more cuts, so none is searched for.
-    if (rows.breaks.get(wanted.id)?.hasTransactionsLeft === false) await handleDiskLoss(rows, wanted);
+    // `historyBreaks` has the latest loss per namespace. If only the lost disks have had transactions, the cluster may
+    // make no more cuts, so none is searched for.
+    if (rows.historyBreaks.get(wanted.id)?.hasSurvivingTransactions === false) await handleDiskLoss(rows, wanted);
     else needingCut.push(wanted);
   }
   for (const samePlacement of Map.groupBy(needingCut, ({ definition }) =>
@@ -83,10 +83,10 @@ export async function takeFromCuts(
         rows.risks.add(id, 'no-cut');
         continue;
       }
-      rows.takeFrom(atCut, id);
+      rows.switchNamespaceTo(atCut, id);
       await handleDiskLoss(atCut, wanted);
       if (rows.atMs - atCut.atMs <= BEHIND_MS_MAX) continue;
-      const source = atCut.sourceOf(id);
+      const source = atCut.rowsForNamespace(id);
       warnings.push({ kind: 'cut-behind', namespace, atMs: source.atMs });
       await flagChangesSinceCut(rows, atCut, id);
       source.risks.recordCut(id, 'cut-behind', atCut.atMs);
@@ -95,12 +95,12 @@ export async function takeFromCuts(
   return warnings;
 }
 
-/** Gives `judgeBreak` the means to read the namespace at other restore points. */
+/** Gives `chooseStateAfterLoss` the means to read the namespace at other restore points. */
 function createStateReader(
   namespace: BackupNamespace,
   layout: LayoutDefinition | undefined,
   { target, segments, read }: { target: BackupTarget; segments: readonly Segment[]; read: ReadRows },
-): OtherStates {
+): StateReader {
   const readIfComplete = async (point: Point | undefined, skipsLost?: boolean): Promise<MergedRows | undefined> => {
     const rows = point && (await read(point, [namespace.name], skipsLost));
     if (rows && (await findRestorableNamespaces(rows, [namespace])).length > 0) return rows;
@@ -108,17 +108,17 @@ function createStateReader(
     return undefined;
   };
   return {
-    atCut: async (isChosen, untilMs) => {
+    readLatestCut: async (isChosen, untilMs) => {
       const earlierSegments = segments.filter((one) => firstMsOf(one) <= untilMs);
       return readIfComplete(
         await findLatestCut(target, earlierSegments, (cut) => hasEnoughStores(namespace, layout, cut) && isChosen(cut)),
       );
     },
-    at: async (atMs, isChosen) => {
-      const point = pointAt(await openedAt(target, segments, atMs), atMs);
+    readAtTime: async (atMs, isChosen) => {
+      const point = findRestorePointAt(await unpackPacksSpanning(target, segments, atMs), atMs);
       return readIfComplete(isChosen(point) ? point : undefined);
     },
-    withoutLost: (point) => readIfComplete(point, true),
+    readWithoutLostDisks: (point) => readIfComplete(point, true),
   };
 }
 
@@ -149,12 +149,12 @@ async function flagChangesSinceCut(rows: MergedRows, atCut: MergedRows, id: Name
       // The second pass looks only for the keys that were removed.
       for (const [at, [key, row]] of page.entries())
         if ((one === rows || !found[at]) && versionOf(row) !== versionOf(found[at]))
-          atCut.sourceOf(id).flagRisk('cut-behind', key, []);
+          atCut.rowsForNamespace(id).flagRisk('cut-behind', key, []);
     }
 }
 
 function hasEnoughStores({ definition }: BackupNamespace, layout: LayoutDefinition | undefined, point: Point): boolean {
-  const lackingStores = storesOf(layout).filter((name) => !point.some(({ store }) => store === name));
+  const lackingStores = storeNamesInLayout(layout).filter((name) => !point.some(({ store }) => store === name));
   return layout !== undefined && hasEveryKey(definition, layout, new Set(lackingStores));
 }
 
@@ -172,7 +172,7 @@ async function findLatestCut(
   const packs = listedSegments.filter(({ pack }) => pack).sort((a, b) => b.atMs - a.atMs);
   for (const pack of packs.slice(0, packsMax)) {
     if (latestCutAmong(segments, isGood)?.every(({ atMs }) => atMs > pack.atMs)) break;
-    const stored = await readIfThere(target, pack.object.name);
+    const stored = await readIfExists(target, pack.object.name);
     const members = await openPack(target, pack, stored);
     if (stored || members.length > 0) segments = segments.flatMap((one) => (one === pack ? members : one));
   }
@@ -182,7 +182,7 @@ async function findLatestCut(
 function latestCutAmong(segments: readonly Segment[], isGood: (cut: Point) => boolean): Point | undefined {
   const cutSegments = segments.filter(({ cut }) => cut !== undefined).sort((a, b) => b.atMs - a.atMs);
   for (const ends of Map.groupBy(cutSegments, ({ cut }) => cut).values()) {
-    const cut = ends.map((end) => storePointEndingAt(end, segments)).filter(isWhole);
+    const cut = ends.map((end) => storePointEndingAt(end, segments)).filter(hasAllSegments);
     if (isGood(cut)) return cut;
   }
   return undefined;
@@ -192,5 +192,5 @@ function storePointEndingAt({ store: id, copy, upTo, atMs }: Segment, all: reado
   // An idle store adds segments without rows. Their metadata may report a loss that came after the cut.
   const isUpToEnd = (one: Segment): boolean => one.upTo < upTo || (one.upTo === upTo && one.atMs <= atMs);
   const segments = all.filter((one) => one.store === id && one.copy === copy && isUpToEnd(one));
-  return { store: storeNameOf(id), id, atMs, segments, isCutShort: false };
+  return { store: storeNameOf(id), id, atMs, segments, lacksFollowingSegments: false };
 }

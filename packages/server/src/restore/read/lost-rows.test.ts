@@ -18,14 +18,14 @@ it.each<[string, Partial<typeof USUAL>, boolean]>([
   const warn = vi.fn();
   await warnOfLostRows(
     stub({
-      incomplete: new Set([incomplete as StoreId]),
+      incompleteStores: new Set([incomplete as StoreId]),
       segments: [{ store: 'us.old' }, { store: 'eu.old' }],
       observer: { warn },
     }),
     stub({
       copies: [{ point: { id: 'us.new', store: 'us' }, ...flags }],
-      standIns: [],
-      replicaMap: async () => ({ isAnyOnlyIn: () => isOnlyReplica }),
+      lostDiskStandIns: [],
+      replicaMap: async () => ({ isSoleReplicaOfAnyKey: () => isOnlyReplica }),
       hasEveryKey: async (_id, copies) => areOthersEnough || copies?.length === 1,
     }),
     stub({ name: 'shop' }),

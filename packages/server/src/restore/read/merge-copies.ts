@@ -8,30 +8,30 @@ import type { Segment } from '../../node/backup/listing.ts';
 import { type Backup, BackupTargetError } from '../../ports/backup-target.ts';
 import type { Observer, Warning } from '../contract/dependencies.ts';
 import {
+  inferUnrecordedLosses,
   type KnownLoss,
+  lastPointsBeforeLoss,
   lossesKnownTo,
-  mayHaveLost,
-  pointsLostIn,
-  recoverLost,
-  suspectedLosses,
+  lossMayAffect,
+  recoverLostWrites,
 } from '../losses/lost-disks.ts';
-import { copiesBetween, keepDeleted, onlyInLost } from '../losses/outlived-rows.ts';
-import { flagOverwritten } from '../losses/overwritten-rows.ts';
+import { findCopiesSinceLoss, preventResurrection, rowsOnlyOnLostDisks } from '../losses/outlived-rows.ts';
+import { flagOverwrittenLostWrites } from '../losses/overwritten-rows.ts';
 import { inferSummaries } from '../merge/earlier-releases.ts';
-import { MergedRows, type Wants } from '../merge/merged-rows.ts';
-import { dropOutdated } from '../merge/outdated-rows.ts';
+import { type KeyFilter, MergedRows } from '../merge/merged-rows.ts';
+import { dropDeletedData } from '../merge/outdated-rows.ts';
 import type { StoreCopy } from '../merge/store-copy.ts';
-import { pointBefore, type StorePoint } from '../points/restore-point.ts';
+import { endOfPreviousCopy, type StorePoint } from '../points/restore-point.ts';
 
 /** The state shared by the steps of reading a backup. */
-export interface BackupReading {
+export interface BackupReadContext {
   readonly backup: Backup;
   /** All backup objects that may be read: those of the chosen stores, up to the requested time. */
   readonly segments: readonly Segment[];
   /** The store ids that have lost rows, even if that was detected after the requested time. */
-  readonly incomplete: ReadonlySet<StoreId>;
+  readonly incompleteStores: ReadonlySet<StoreId>;
   /** Selects the keys to read. */
-  readonly wants: Wants;
+  readonly keyFilter: KeyFilter;
   readonly scratchDirectory: string;
   readonly observer: Observer;
   /** The operator wants all available data, even if it is inconsistent. */
@@ -39,16 +39,16 @@ export interface BackupReading {
   /** Whether a single key is read, so that partial transactions do not matter. */
   readonly isOneKey?: boolean | undefined;
   /** If set, no writes are recovered from the copies of lost disks. */
-  readonly skipsLost?: boolean | undefined;
+  readonly skipsLostDisks?: boolean | undefined;
 }
 
 /** Merges the copies of `point`, and passes the rows to `next`. They are closed on failure. */
-export async function withMerged<Result>(
-  reading: BackupReading,
+export async function withMergedRows<Result>(
+  reading: BackupReadContext,
   point: readonly StorePoint[],
   next: (rows: MergedRows) => Promise<Result>,
 ): Promise<Result> {
-  const rows = await MergedRows.open(reading.scratchDirectory, reading.wants);
+  const rows = await MergedRows.open(reading.scratchDirectory, reading.keyFilter);
   try {
     await addCopies(reading, rows, point);
     return await next(rows);
@@ -59,7 +59,7 @@ export async function withMerged<Result>(
 }
 
 export async function addCopies(
-  { backup, observer, incomplete }: BackupReading,
+  { backup, observer, incompleteStores }: BackupReadContext,
   rows: MergedRows,
   point: readonly StorePoint[],
 ): Promise<void> {
@@ -72,7 +72,7 @@ export async function addCopies(
     progress.update(Math.floor(done.bytes), done.rows);
   };
   try {
-    await rows.add(backup, point, onRead, incomplete);
+    await rows.readCopies(backup, point, onRead, incompleteStores);
   } finally {
     progress.stop();
   }
@@ -82,46 +82,52 @@ export async function addCopies(
  * A store that was backed up during its bootstrap lacks keys, so its previous copy is read too. If that one is also
  * from a bootstrap, the loop reaches it and goes back further.
  */
-export async function addEarlierCopies(reading: BackupReading, rows: MergedRows): Promise<void> {
+export async function addEarlierCopies(reading: BackupReadContext, rows: MergedRows): Promise<void> {
   for (const { isBootstrapped, point } of rows.copies) {
-    const previousCopy = isBootstrapped ? undefined : pointBefore(point, reading.segments);
+    const previousCopy = isBootstrapped ? undefined : endOfPreviousCopy(point, reading.segments);
     if (previousCopy) await addCopies(reading, rows, [previousCopy]);
   }
 }
 
 /** Removes deleted data from the merged rows, and adds the writes that only lost disks had. */
-export async function settle(reading: BackupReading, rows: MergedRows): Promise<readonly Warning[]> {
+export async function reconcileDeletesAndLosses(
+  reading: BackupReadContext,
+  rows: MergedRows,
+): Promise<readonly Warning[]> {
   await dropDeletedAndFlagCorrupt(reading, rows);
   const warnings: Warning[] = [];
   const laterCopies = [...rows.copies];
-  const losses = reading.skipsLost
+  const losses = reading.skipsLostDisks
     ? []
-    : [...lossesKnownTo(laterCopies), ...(await suspectedLosses(reading.backup, rows, reading.segments))];
+    : [...lossesKnownTo(laterCopies), ...(await inferUnrecordedLosses(reading.backup, rows, reading.segments))];
   // The latest loss comes first. The copy of a lost disk may report an earlier loss.
   for (let loss = latestLossBefore(losses); loss; loss = latestLossBefore(losses, loss)) {
-    const [currentLoss, point] = [loss, pointsLostIn(loss, reading.segments)];
+    const [currentLoss, point] = [loss, lastPointsBeforeLoss(loss, reading.segments)];
     const liveNamespaceIds = [CATALOG_NAMESPACE, ...(await rows.namespaces()).map(({ id }) => id)];
-    const names = liveNamespaceIds.filter((id) => mayHaveLost(currentLoss, id)).map(namespaceNameOf);
+    const names = liveNamespaceIds.filter((id) => lossMayAffect(currentLoss, id)).map(namespaceNameOf);
     if (point.length === 0 || names.length === 0) continue;
     const isCatalogLost = currentLoss.namespaces.includes(CATALOG_NAMESPACE);
-    const wants: Wants = (namespace, key) =>
-      (isCatalogLost || names.includes(namespace)) && reading.wants(namespace, key);
+    const keyFilter: KeyFilter = (namespace, key) =>
+      (isCatalogLost || names.includes(namespace)) && reading.keyFilter(namespace, key);
     // `lost` has the merged rows of the lost disks' last copies.
-    await withMerged({ ...reading, wants }, point, async (lost) => {
+    await withMergedRows({ ...reading, keyFilter }, point, async (lost) => {
       await addEarlierCopies(reading, lost);
       await dropDeletedAndFlagCorrupt(reading, lost);
       for (const copy of laterCopies)
-        await dropValuesDeletedSince({ ...reading, wants }, rows, lost, currentLoss, copy);
-      const keys = await recoverLost(rows, lost, currentLoss, laterCopies, reading.allowsMissing);
-      await flagOverwritten(reading, rows, lost, currentLoss);
+        await dropValuesDeletedSince({ ...reading, keyFilter }, rows, lost, currentLoss, copy);
+      const keys = await recoverLostWrites(rows, lost, currentLoss, laterCopies, reading.allowsMissing);
+      await flagOverwrittenLostWrites(reading, rows, lost, currentLoss);
       const stores = lost.copies.filter(({ isBootstrapped }) => isBootstrapped).map((copy) => copy.point.id);
       if (keys > 0) warnings.push({ kind: 'disks-lost', stores });
       // A lost disk's copy stands in for its store if that store has not been backed up since.
-      rows.standIns.push(
+      rows.lostDiskStandIns.push(
         ...lost.copies.filter((copy) => !laterCopies.some((one) => one.point.store === copy.point.store)),
       );
       laterCopies.push(...lost.copies);
-      losses.push(...lossesKnownTo(lost.copies), ...(await suspectedLosses(reading.backup, lost, reading.segments)));
+      losses.push(
+        ...lossesKnownTo(lost.copies),
+        ...(await inferUnrecordedLosses(reading.backup, lost, reading.segments)),
+      );
       await lost.close();
     });
   }
@@ -134,16 +140,17 @@ export async function settle(reading: BackupReading, rows: MergedRows): Promise<
  * disk as `copy` has the key's lost write or a newer one, the key was deleted, and this keeps it deleted.
  */
 async function dropValuesDeletedSince(
-  reading: BackupReading,
+  reading: BackupReadContext,
   rows: MergedRows,
   lost: MergedRows,
   loss: KnownLoss,
   copy: StoreCopy,
 ): Promise<void> {
-  const points = !copy.mayLackRows && copy.isComplete ? copiesBetween(lost, loss, copy, reading.segments) : [];
-  if (points.length === 0 || (await onlyInLost(rows, lost, loss, copy).next()).done) return;
-  await withMerged(reading, points, async (between) => {
-    for await (const page of onlyInLost(rows, lost, loss, copy)) await keepDeleted(page, { rows, lost, between }, loss);
+  const points = !copy.mayLackRows && copy.isComplete ? findCopiesSinceLoss(lost, loss, copy, reading.segments) : [];
+  if (points.length === 0 || (await rowsOnlyOnLostDisks(rows, lost, loss, copy).next()).done) return;
+  await withMergedRows(reading, points, async (between) => {
+    for await (const page of rowsOnlyOnLostDisks(rows, lost, loss, copy))
+      await preventResurrection(page, { rows, lost, between }, loss);
     await between.close();
   }).catch((error: unknown) => {
     // The earlier copies may have been encrypted with a different key. Without them, more keys are at risk.
@@ -157,7 +164,7 @@ async function dropValuesDeletedSince(
  * the restore finished lacks even the oldest keys. A namespace without a `versionBase` was never restored.
  */
 async function flagPartlyCopied(rows: MergedRows): Promise<void> {
-  const copies = [...rows.copies, ...rows.standIns];
+  const copies = [...rows.copies, ...rows.lostDiskStandIns];
   for (const { id, definition } of await rows.namespaces()) {
     if (definition.versionBase === undefined) continue;
     const copiesSinceRestore = copies.filter(({ namespaces }) => namespaces.has(id));
@@ -167,9 +174,9 @@ async function flagPartlyCopied(rows: MergedRows): Promise<void> {
   }
 }
 
-async function dropDeletedAndFlagCorrupt({ backup, segments }: BackupReading, rows: MergedRows): Promise<void> {
+async function dropDeletedAndFlagCorrupt({ backup, segments }: BackupReadContext, rows: MergedRows): Promise<void> {
   await inferSummaries(backup, rows.copies, segments);
-  await dropOutdated(rows);
+  await dropDeletedData(rows);
   await rows.flagCorruptKeys();
 }
 

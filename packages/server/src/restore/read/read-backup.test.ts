@@ -17,14 +17,14 @@ import { dot, record, sibling } from '@meridian/core/record/entries/record.testi
 import { describe, expect, it, vi } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
 import { xxh3Hashes } from '../../adapters/system/xxh3-hashes.ts';
-import { incompleteName } from '../../node/backup/copy-sidecars.ts';
+import { incompleteSidecarName } from '../../node/backup/copy-sidecars.ts';
 import type { BackupRow } from '../../node/backup/segment.ts';
 import {
   encodeSummary,
-  type Removals,
+  type NamespaceRemovals,
   type StoreSummary,
   SUMMARY_KEY,
-  shortHashOf,
+  shortKeyHash,
 } from '../../node/backup/segment-summary.ts';
 import { THREE_REGIONS } from '../../node/cluster.testing.ts';
 import { RestoreRejected } from '../contract/restore-errors.ts';
@@ -86,7 +86,7 @@ async function read(
   const backup = new SimulatedTarget();
   if (incomplete)
     await backup.write(
-      incompleteName({ store: EU as StoreId, copy: hour(98), epoch: 0 }, incomplete as StoreId),
+      incompleteSidecarName({ store: EU as StoreId, copy: hour(98), epoch: 0 }, incomplete as StoreId),
       Buffer.from(''),
     );
   for (const [store, hours, rows, given, after = 0, beganAtHour = hours] of copies) {
@@ -106,22 +106,22 @@ async function read(
 
 /** The restored values and what is left out, or why the restore is rejected. */
 async function restored(...given: Parameters<typeof read>): Promise<string> {
-  const { rows, check } = await read(...given);
+  const { rows, checkNamespace } = await read(...given);
   try {
     const shop = (await rows.namespaces()).find(({ id }) => id === SHOP)!;
-    await check(shop);
+    await checkNamespace(shop);
     const texts: string[] = [];
     for await (const { values } of rows.keys(shop))
       texts.push(...values.map(({ body }) => String(Buffer.from(body ?? []))));
     for (const caveat of rows.caveats)
       if (caveat.kind === 'left-out')
-        texts.push(`without ${caveat.doubts.flatMap(({ examples }) => examples).join(' ')}`);
+        texts.push(`without ${caveat.risks.flatMap(({ exampleKeys }) => exampleKeys).join(' ')}`);
     return texts.join(' ');
   } catch (error) {
     if (!(error instanceof RestoreRejected)) throw error;
     const { rejection } = error;
     return rejection.kind === 'in-doubt'
-      ? rejection.doubts.flatMap(({ reason, examples }) => [reason, ...examples]).join(' ')
+      ? rejection.doubts.flatMap(({ reason, exampleKeys }) => [reason, ...exampleKeys]).join(' ')
       : rejection.kind;
   } finally {
     await rows.close();
@@ -150,8 +150,8 @@ it('leads from a moment amid the first backup to the end of that backup, not onl
     [AP, 9],
   ] as const;
   const copies = backups.map(([store, hours]): Copy => [store, hours, [], {}]);
-  const { rows, named, check } = await read(copies, STRONG, { atMs: hour(1) });
-  await expect(check(await named('shop')).finally(() => rows.close())).rejects.toMatchObject({
+  const { rows, findNamespace, checkNamespace } = await read(copies, STRONG, { atMs: hour(1) });
+  await expect(checkNamespace(await findNamespace('shop')).finally(() => rows.close())).rejects.toMatchObject({
     leads: { laterMs: expect.arrayContaining([hour(2), hour(9)]) },
   });
 });
@@ -159,7 +159,7 @@ it('leads from a moment amid the first backup to the end of that backup, not onl
 describe('a store that has lost rows', () => {
   const TWO = { ...STRONG, placement: { us: 1, ap: 1 } };
   const holder = (claim: number): Copy => [AP, 1, [written('key', AP, 1)], { claims: { [AP]: claim as Sequence } }];
-  const empty = (store: string, more: Partial<Removals> = { coversDeletes: true }): Copy => [
+  const empty = (store: string, more: Partial<NamespaceRemovals> = { coversDeletes: true }): Copy => [
     store,
     2,
     [],
@@ -247,7 +247,7 @@ describe('an older copy', () => {
 
   it('keeps a strong key that one later store has only missed, if that lists the keys that it has removed', async () => {
     const listing = (aboveRound: number, ...keys: string[]): Copy[] => {
-      const latest = { aboveRound, keys: keys.map((key) => shortHashOf(xxh3Hashes, recordKey(SHOP, key))) };
+      const latest = { aboveRound, keys: keys.map((key) => shortKeyHash(xxh3Hashes, recordKey(SHOP, key))) };
       return [
         [AP, 1, registers, {}],
         [EU, 1, registers, {}],
@@ -524,7 +524,7 @@ describe('a copy from before a namespace was there', () => {
     }
     const { rows } = await readBackup({ backup, nowMs: hour(3), scratchDirectory: tmpdir() }, () => true, observerOf());
     await rows.close();
-    expect(rows.risks.about(namespaceIdFor('shop', 2)).flatMap((doubt) => [...doubt.stores])).toEqual(stores);
+    expect(rows.risks.forNamespace(namespaceIdFor('shop', 2)).flatMap((doubt) => [...doubt.stores])).toEqual(stores);
   });
 });
 
@@ -532,9 +532,9 @@ describe('a restore is rejected', () => {
   it('if too few stores were copied', async () => {
     expect(await restored([[AP, 1, [], {}]], ONLY_US)).toBe('not-copied');
     expect(await restored([[AP, 1, [], {}]], STRONG)).toBe('not-copied');
-    const { rows, checkAccess } = await read([[AP, 1, [], {}]]);
+    const { rows, checkRolesAndTokens } = await read([[AP, 1, [], {}]]);
     await rows.close();
-    expect(checkAccess).toThrow('access-in-doubt');
+    expect(checkRolesAndTokens).toThrow('access-in-doubt');
   });
 
   it('if the only record of a key is corrupt', async () => {

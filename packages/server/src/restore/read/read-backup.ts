@@ -1,31 +1,44 @@
 import { type NamespaceId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
-import { retirementOf } from '@meridian/core/cluster/definitions/layout-definition';
+import { findRetirement } from '@meridian/core/cluster/definitions/layout-definition';
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
-import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
-import { incompleteIn, isCovered, settingsOf } from '../../node/backup/copy-sidecars.ts';
+import { majoritySize } from '@meridian/core/cluster/placement/by-distance';
+import { findIncompleteStores, readChainSettings, targetCoversPlacement } from '../../node/backup/copy-sidecars.ts';
 import type { BackupListing, Segment } from '../../node/backup/listing.ts';
 import type { Backup } from '../../ports/backup-target.ts';
-import type { Caveat, Observer, Warning } from '../contract/dependencies.ts';
+import type { DataLossCaveat, Observer, Warning } from '../contract/dependencies.ts';
 import { RestoreRejected, type RestoreRejection } from '../contract/restore-errors.ts';
 import type { RestoreRisk, RiskReason } from '../contract/restore-risk.ts';
-import type { BackupNamespace, MergedRows, Wants } from '../merge/merged-rows.ts';
-import { isWriterName, ofOneWriter } from '../points/chosen-writers.ts';
-import { storesOf } from '../points/coverage.ts';
-import { clusterAt, listClusters } from '../points/listed-clusters.ts';
-import { absentFrom, lastPoints, momentsIn, openedAt, pointAt, type StorePoint } from '../points/restore-point.ts';
-import { candidatesFrom, sampledTimes, timesAfter } from './candidate-points.ts';
+import type { BackupNamespace, KeyFilter, MergedRows } from '../merge/merged-rows.ts';
+import { isWriterName, keepOneWriterPerStore } from '../points/chosen-writers.ts';
+import { storeNamesInLayout } from '../points/coverage.ts';
+import { chooseClusterAt, listClusters } from '../points/listed-clusters.ts';
 import {
-  departedAmong,
-  forkedAmong,
-  lostAmong,
-  regressedAmong,
-  retiredAmong,
-  rolledBackAmong,
-  undoneAmong,
+  findRestorePointAt,
+  lastPointPerStore,
+  restorePointRange,
+  type StorePoint,
+  storesMissingFromPoint,
+  unpackPacksSpanning,
+} from '../points/restore-point.ts';
+import { candidateTimesAfter, proposeRestorePoints, sampleBackupTimes } from './candidate-points.ts';
+import {
+  findCopiesLackingOwnWrites,
+  findForkedCopies,
+  findLostDiskCopies,
+  findPreRollbackCopies,
+  findRemovedStoreCopies,
+  findRetiredCopies,
+  findRolledBackCopies,
 } from './chosen-copies.ts';
-import { takeFromCuts } from './cut-points.ts';
-import { incompleteWarnings, warnOfLostRows } from './lost-rows.ts';
-import { addCopies, addEarlierCopies, type BackupReading, settle, withMerged } from './merge-copies.ts';
+import { switchNamespacesToCuts } from './cut-points.ts';
+import { incompleteStoreWarnings, warnOfLostRows } from './lost-rows.ts';
+import {
+  addCopies,
+  addEarlierCopies,
+  type BackupReadContext,
+  reconcileDeletesAndLosses,
+  withMergedRows,
+} from './merge-copies.ts';
 import { flagReplacedDisks } from './replaced-disks.ts';
 
 /*
@@ -70,40 +83,45 @@ export interface BackupSource {
   readonly scratchDirectory: string;
 }
 
-export interface ReadBackup {
+export interface BackupContents {
   /** The caller closes them. */
   readonly rows: MergedRows;
   /** @throws RestoreRejected if the backup has no such namespace at the restore point */
-  readonly named: (name: string) => Promise<BackupNamespace>;
+  readonly findNamespace: (name: string) => Promise<BackupNamespace>;
   /** Whether the target was meant to receive this namespace. A target restricted to a region receives only some namespaces. */
-  readonly isHeld: (namespace: BackupNamespace) => boolean;
+  readonly isCoveredByTarget: (namespace: BackupNamespace) => boolean;
   /**
    * Whether the backup is conclusive for each wanted key of the namespace. Warns of the effects of a loss on those keys.
    * @throws RestoreRejected if the target never held the namespace, or if the backup is inconclusive and the source does not allow that
    */
-  readonly check: (namespace: BackupNamespace) => Promise<boolean>;
+  readonly checkNamespace: (namespace: BackupNamespace) => Promise<boolean>;
   /** @throws RestoreRejected if the last changes of roles and tokens may be missing, and the source does not allow that */
-  readonly checkAccess: () => void;
+  readonly checkRolesAndTokens: () => void;
 }
 
 /**
- * Reads the keys that `wants` selects, as of the source's restore point.
+ * Reads the keys that `keyFilter` selects, as of the source's restore point.
  * @throws RestoreRejected, BackupTargetError, UnknownSegmentFormat
  */
-export async function readBackup(requestedSource: BackupSource, wants: Wants, observer: Observer): Promise<ReadBackup> {
+export async function readBackup(
+  requestedSource: BackupSource,
+  keyFilter: KeyFilter,
+  observer: Observer,
+): Promise<BackupContents> {
   const clusters = await listClusters(requestedSource.backup);
   const {
     backup,
     listing: fullListing,
     number,
-  } = clusterAt(clusters, restoreTimeOf(requestedSource), requestedSource.clusterNumber);
+  } = chooseClusterAt(clusters, restoreTimeOf(requestedSource), requestedSource.clusterNumber);
   if (clusters.length > 1 && requestedSource.clusterNumber === undefined)
     await observer.warn({ kind: 'one-of-several', number });
-  const source = { ...requestedSource, backup, incomplete: incompleteIn(fullListing) };
-  // If a clone has backed up as the same store, `ofOneWriter` keeps the backup objects (segments) of only one machine.
+  const source = { ...requestedSource, backup, incompleteStores: findIncompleteStores(fullListing) };
+  // If a clone has backed up as the same store, `keepOneWriterPerStore` keeps the backup objects (segments) of only one
+  // machine.
   const listing = {
     ...fullListing,
-    segments: await ofOneWriter(
+    segments: await keepOneWriterPerStore(
       backup.target,
       fullListing.segments,
       restoreTimeOf(requestedSource),
@@ -118,20 +136,20 @@ export async function readBackup(requestedSource: BackupSource, wants: Wants, ob
     const reading = {
       ...source,
       segments: segments.filter(({ atMs }) => atMs <= restoreTimeOf(source)),
-      wants,
+      keyFilter,
       observer,
     };
     const chosen = segments.filter(({ store }) => !omittedStores.has(storeNameOf(store)));
-    const read = await withMerged(reading, chooseRestorePoint(chosen, source), async (rows) => {
-      await addOldCopies(reading, rows, lastPoints(chosen, restoreTimeOf(source), source.atMs === undefined));
+    const read = await withMergedRows(reading, chooseRestorePoint(chosen, source), async (rows) => {
+      await addOldCopies(reading, rows, lastPointPerStore(chosen, restoreTimeOf(source), source.atMs === undefined));
       await addEarlierCopies(reading, rows);
       const layout = await rows.layout();
-      const retired = source.withRetired ? [] : retiredAmong(rows.copies, layout);
+      const retired = source.withRetired ? [] : findRetiredCopies(rows.copies, layout);
       // Copies from before a rollback of the cluster, and of stores that have left the layout or lost their disks.
-      const abandonedCopies = undoneAmong(rows.copies, segments, layout);
-      const departedOrLostCopies = [...departedAmong(rows.copies, layout), ...lostAmong(rows.copies)];
+      const abandonedCopies = findPreRollbackCopies(rows.copies, segments, layout);
+      const departedOrLostCopies = [...findRemovedStoreCopies(rows.copies, layout), ...findLostDiskCopies(rows.copies)];
       if (retired.length + abandonedCopies.length + departedOrLostCopies.length === 0) {
-        const neverCopied = storesOf(layout).filter(
+        const neverCopied = storeNamesInLayout(layout).filter(
           (name) => !listing.segments.some(({ store }) => storeNameOf(store) === name),
         );
         for (const warning of [
@@ -144,7 +162,7 @@ export async function readBackup(requestedSource: BackupSource, wants: Wants, ob
       for (const { point } of retired) await observer.warn({ kind: 'store-retired', store: point.store });
       for (const { point } of abandonedCopies) await observer.warn({ kind: 'store-undone', store: point.store });
       for (const { point } of [...abandonedCopies, ...departedOrLostCopies]) omittedStores.add(point.store);
-      if (retired.length > 0) segments = segments.filter(({ store }) => !retirementOf(layout, store));
+      if (retired.length > 0) segments = segments.filter(({ store }) => !findRetirement(layout, store));
       await rows.close();
       return undefined;
     });
@@ -156,8 +174,8 @@ export async function readBackup(requestedSource: BackupSource, wants: Wants, ob
  * Checks that the requested restore point exists, from the backup's listing and without merging any rows.
  * @throws RestoreRejected if the backup has no such restore point; BackupTargetError
  */
-export async function ensureMoment(requestedSource: BackupSource, observer: Observer): Promise<void> {
-  const { backup, listing } = clusterAt(
+export async function ensureRestorePointExists(requestedSource: BackupSource, observer: Observer): Promise<void> {
+  const { backup, listing } = chooseClusterAt(
     await listClusters(requestedSource.backup),
     restoreTimeOf(requestedSource),
     requestedSource.clusterNumber,
@@ -166,10 +184,10 @@ export async function ensureMoment(requestedSource: BackupSource, observer: Obse
 }
 
 /** Adds the layout's stores that were last backed up long ago, if the other stores lack keys without them. */
-async function addOldCopies(reading: BackupReading, rows: MergedRows, all: readonly StorePoint[]): Promise<void> {
-  const stores = storesOf(await rows.layout());
+async function addOldCopies(reading: BackupReadContext, rows: MergedRows, all: readonly StorePoint[]): Promise<void> {
+  const stores = storeNamesInLayout(await rows.layout());
   const oldCopies = all.filter(
-    ({ store }) => stores.includes(store) && !rows.point.some((read) => read.store === store),
+    ({ store }) => stores.includes(store) && !rows.storePoints.some((read) => read.store === store),
   );
   if (oldCopies.length === 0) return;
   for (const { id } of await rows.namespaces())
@@ -178,37 +196,42 @@ async function addOldCopies(reading: BackupReading, rows: MergedRows, all: reado
 
 /** Completes the merged rows: removes deleted keys, recovers lost writes, switches to cuts, and records rollbacks. */
 async function finishMerge(
-  reading: BackupReading,
+  reading: BackupReadContext,
   rows: MergedRows,
   listing: BackupListing,
 ): Promise<readonly Warning[]> {
-  const lossWarnings = await settle(reading, rows);
+  const lossWarnings = await reconcileDeletesAndLosses(reading, rows);
   await flagReplacedDisks(reading, rows);
-  const readCut = (cut: readonly StorePoint[], names: readonly string[], skipsLost?: boolean): Promise<MergedRows> => {
-    const cutReading: BackupReading = {
+  const readCut = (
+    cut: readonly StorePoint[],
+    names: readonly string[],
+    skipsLostDisks?: boolean,
+  ): Promise<MergedRows> => {
+    const cutReading: BackupReadContext = {
       ...reading,
-      skipsLost,
-      wants: (name, key) => names.includes(name) && reading.wants(name, key),
+      skipsLostDisks,
+      keyFilter: (name, key) => names.includes(name) && reading.keyFilter(name, key),
     };
-    return withMerged(cutReading, cut, (atCut) => settle(cutReading, atCut).then(() => atCut));
+    return withMergedRows(cutReading, cut, (atCut) => reconcileDeletesAndLosses(cutReading, atCut).then(() => atCut));
   };
   const { backup, segments, allowsMissing, isOneKey } = reading;
-  const cutWarnings = await takeFromCuts(rows, backup.target, segments, readCut, allowsMissing || isOneKey);
+  const cutWarnings = await switchNamespacesToCuts(rows, backup.target, segments, readCut, allowsMissing || isOneKey);
   // `went-on`: the cluster continued after losing disks, so some transactions may be restored only in part.
   rows.caveats.push(...cutWarnings.filter((warning) => warning.kind === 'went-on'));
   const rolledBack = [
-    ...rolledBackAmong(rows.copies, reading.segments),
-    ...forkedAmong(rows.copies, listing),
-    ...regressedAmong(rows.copies, reading.segments, await rows.layout()),
+    ...findRolledBackCopies(rows.copies, reading.segments),
+    ...findForkedCopies(rows.copies, listing),
+    ...findCopiesLackingOwnWrites(rows.copies, reading.segments, await rows.layout()),
   ];
   if (rolledBack.length > 0)
     for (const { id } of [...(await rows.namespaces()), { id: CATALOG_NAMESPACE }])
-      rows.sourceOf(id).risks.add(id, 'disks-put-back', rolledBack);
-  const usesLostDiskWrites = (id: NamespaceId): boolean => !rows.sourceOf(id).risks.leavesOut(id, 'no-cut-before-loss');
+      rows.rowsForNamespace(id).risks.add(id, 'disks-put-back', rolledBack);
+  const usesLostDiskWrites = (id: NamespaceId): boolean =>
+    !rows.rowsForNamespace(id).risks.areWritesOmitted(id, 'no-cut-before-loss');
   return [
-    ...([...rows.recovered].some(usesLostDiskWrites) ? lossWarnings : []),
+    ...([...rows.recoveredNamespaces].some(usesLostDiskWrites) ? lossWarnings : []),
     ...cutWarnings,
-    ...incompleteWarnings(rows),
+    ...incompleteStoreWarnings(rows),
   ];
 }
 
@@ -232,19 +255,19 @@ async function selectSegments(
   if (futureSegment)
     await observer.warn({ kind: 'dated-ahead', store: storeNameOf(futureSegment.store), atMs: futureSegment.atMs });
   // Unpack the archives that span the restore time, so that their later segments can be left out.
-  return openedAt(backup.target, chosen, restoreTimeOf(source));
+  return unpackPacksSpanning(backup.target, chosen, restoreTimeOf(source));
 }
 
 function chooseRestorePoint(segments: readonly Segment[], source: BackupSource): readonly StorePoint[] {
   const atMs = restoreTimeOf(source);
-  const point = pointAt(segments, atMs, source.atMs === undefined);
+  const point = findRestorePointAt(segments, atMs, source.atMs === undefined);
   if (point.length > 0) return point;
-  const firstMs = momentsIn(segments).fromMs ?? undefined;
+  const firstMs = restorePointRange(segments).fromMs ?? undefined;
   // Other restore points that may work.
   const leads = {
     earlierMs: [],
-    laterMs: timesAfter(atMs, segments),
-    sampledMs: sampledTimes(segments),
+    laterMs: candidateTimesAfter(atMs, segments),
+    sampledMs: sampleBackupTimes(segments),
     lostDisks: [],
   };
   throw new RestoreRejected({ kind: 'no-complete-copy', atMs, firstMs }, leads);
@@ -256,15 +279,16 @@ function storeWarnings(
   rows: MergedRows,
   neverCopied: readonly StoreName[],
 ): readonly Warning[] {
-  const { point, atMs: lastMs } = rows;
-  const absent = [...absentFrom(point, segments), ...neverCopied].map(
+  const { storePoints, atMs: lastMs } = rows;
+  const absent = [...storesMissingFromPoint(storePoints, segments), ...neverCopied].map(
     (store): Warning => ({ kind: 'store-absent', store, atMs: lastMs }),
   );
-  const behind = point
+  const behind = storePoints
     .filter(({ atMs }) => lastMs - atMs > BEHIND_MS_MAX)
     .map(({ store, atMs }): Warning => ({ kind: 'store-behind', store, behindMs: lastMs - atMs }));
-  const broken = [...rows.brokenStores].map((store): Warning => ({ kind: 'store-broken', store }));
-  const corrupt: readonly Warning[] = rows.corrupt > 0 ? [{ kind: 'records-damaged', records: rows.corrupt }] : [];
+  const broken = [...rows.storesWithCorruptCopy].map((store): Warning => ({ kind: 'store-broken', store }));
+  const corrupt: readonly Warning[] =
+    rows.corruptRowCount > 0 ? [{ kind: 'records-damaged', records: rows.corruptRowCount }] : [];
   return [...absent, ...behind, ...broken, ...corrupt];
 }
 
@@ -272,37 +296,43 @@ function storeWarnings(
  * Returns `rows` with the checks that decide whether a namespace, or the roles and tokens, may be restored from them.
  */
 async function attachChecks(
-  source: BackupSource & BackupReading,
+  source: BackupSource & BackupReadContext,
   listing: BackupListing,
   rows: MergedRows,
   observer: Observer,
-): Promise<ReadBackup> {
+): Promise<BackupContents> {
   const { backup, allowsMissing, isOneKey, withoutStores = [] } = source;
   const layout = await rows.layout();
-  const stores = storesOf(layout);
-  // `standIns` are the last copies of lost disks whose stores have not been backed up since.
-  const complete = [...rows.copies, ...rows.standIns].filter(({ isComplete }) => isComplete);
+  const stores = storeNamesInLayout(layout);
+  // `lostDiskStandIns` are the last copies of lost disks whose stores have not been backed up since.
+  const complete = [...rows.copies, ...rows.lostDiskStandIns].filter(({ isComplete }) => isComplete);
   const storesWithoutCompleteCopy = stores.filter((store) => !complete.some(({ point }) => point.store === store));
   // An operator who excludes a store has accepted that its keys are missing.
   const acceptsMissingKeys =
     allowsMissing ||
     (storesWithoutCompleteCopy.length > 0 && storesWithoutCompleteCopy.every((store) => withoutStores.includes(store)));
-  const firstSegments = rows.point.flatMap(({ segments }) => segments.slice(0, 1));
-  const settings = await Promise.all(firstSegments.map((first) => settingsOf(backup.target, first, listing)));
+  const firstSegments = rows.storePoints.flatMap(({ segments }) => segments.slice(0, 1));
+  const settings = await Promise.all(firstSegments.map((first) => readChainSettings(backup.target, first, listing)));
   // Set if the target is restricted to the namespaces of one region.
   const region = settings.find((one) => one.region !== undefined)?.region;
-  const isHeld = ({ definition }: BackupNamespace): boolean => isCovered(region, definition.placement);
+  const isCoveredByTarget = ({ definition }: BackupNamespace): boolean =>
+    targetCoversPlacement(region, definition.placement);
   const rejectionWithCandidates = (rejection: RestoreRejection, doubts: readonly RestoreRisk[] = []): RestoreRejected =>
     new RestoreRejected(
       rejection,
-      candidatesFrom(rows, doubts, listing.segments, rejection.kind === 'not-copied' ? storesWithoutCompleteCopy : []),
+      proposeRestorePoints(
+        rows,
+        doubts,
+        listing.segments,
+        rejection.kind === 'not-copied' ? storesWithoutCompleteCopy : [],
+      ),
     );
-  const check = async (from: BackupNamespace): Promise<boolean> => {
+  const checkNamespace = async (from: BackupNamespace): Promise<boolean> => {
     const { id, name: namespace } = from;
-    if (!isHeld(from)) throw new RestoreRejected({ kind: 'never-held', namespace, region: String(region) });
+    if (!isCoveredByTarget(from)) throw new RestoreRejected({ kind: 'never-held', namespace, region: String(region) });
     const hasEveryKey = await rows.hasEveryKey(id);
     if (!hasEveryKey && !acceptsMissingKeys) {
-      const [store] = rows.brokenStores;
+      const [store] = rows.storesWithCorruptCopy;
       throw rejectionWithCandidates(
         store
           ? { kind: 'keys-missing', store, namespace }
@@ -310,29 +340,31 @@ async function attachChecks(
       );
     }
     if (hasEveryKey) await warnOfLostRows(source, rows, from);
-    const all = rows.sourceOf(id).risks.about(id);
-    // `doubts` are the risks that reject a restore. `warningRisks` only warn, since their writes are omitted.
-    const doubts = all.filter(({ reason, isLeftOut }) => !isLeftOut && !(isOneKey && TRANSACTION_RISKS.has(reason)));
-    const warningRisks = all.filter(({ isLeftOut }) => isLeftOut);
+    const all = rows.rowsForNamespace(id).risks.forNamespace(id);
+    // `risks` reject a restore. `warningRisks` only warn, since their writes are omitted.
+    const risks = all.filter(
+      ({ reason, areWritesOmitted }) => !areWritesOmitted && !(isOneKey && TRANSACTION_RISKS.has(reason)),
+    );
+    const warningRisks = all.filter(({ areWritesOmitted }) => areWritesOmitted);
     if (warningRisks.length > 0) {
-      const caveat: Caveat = {
+      const caveat: DataLossCaveat = {
         kind: 'left-out',
         namespace,
-        doubts: warningRisks,
-        leads: candidatesFrom(rows, warningRisks, listing.segments),
+        risks: warningRisks,
+        candidatePoints: proposeRestorePoints(rows, warningRisks, listing.segments),
       };
       rows.caveats.push(caveat);
       await observer.warn(caveat);
     }
-    if (doubts.length === 0) return hasEveryKey;
-    if (!allowsMissing) throw rejectionWithCandidates({ kind: 'in-doubt', namespace, doubts }, doubts);
-    await observer.warn({ kind: 'in-doubt', namespace, doubts });
+    if (risks.length === 0) return hasEveryKey;
+    if (!allowsMissing) throw rejectionWithCandidates({ kind: 'in-doubt', namespace, doubts: risks }, risks);
+    await observer.warn({ kind: 'in-doubt', namespace, risks });
     return false;
   };
   const hasTooFewCopies = layout
-    ? storesWithoutCompleteCopy.length >= quorumOf(stores.length)
-    : rows.brokenStores.size > 0;
-  const named = async (namespace: string): Promise<BackupNamespace> => {
+    ? storesWithoutCompleteCopy.length >= majoritySize(stores.length)
+    : rows.storesWithCorruptCopy.size > 0;
+  const findNamespace = async (namespace: string): Promise<BackupNamespace> => {
     const all = await rows.namespaces();
     const wanted = all.find(({ name }) => name === namespace);
     if (wanted) return wanted;
@@ -340,13 +372,16 @@ async function attachChecks(
     const droppedAtMs = await rows.droppedAtMs(namespace);
     if (droppedAtMs !== undefined)
       throw new RestoreRejected({ ...absent, isDropped: true }, { earlierMs: [droppedAtMs - 1], lostDisks: [] });
-    if (hasTooFewCopies && rows.brokenStores.size > 0)
-      throw rejectionWithCandidates({ kind: 'definition-missing', namespace, stores: [...rows.brokenStores] });
+    if (hasTooFewCopies && rows.storesWithCorruptCopy.size > 0)
+      throw rejectionWithCandidates({ kind: 'definition-missing', namespace, stores: [...rows.storesWithCorruptCopy] });
     throw new RestoreRejected(absent);
   };
-  const checkAccess = (): void => {
-    if ((hasTooFewCopies && !acceptsMissingKeys) || (rows.risks.about(CATALOG_NAMESPACE).length > 0 && !allowsMissing))
+  const checkRolesAndTokens = (): void => {
+    if (
+      (hasTooFewCopies && !acceptsMissingKeys) ||
+      (rows.risks.forNamespace(CATALOG_NAMESPACE).length > 0 && !allowsMissing)
+    )
       throw rejectionWithCandidates({ kind: 'access-in-doubt' });
   };
-  return { rows, named, isHeld, check, checkAccess };
+  return { rows, findNamespace, isCoveredByTarget, checkNamespace, checkRolesAndTokens };
 }

@@ -40,15 +40,15 @@ async function reported(situation: Partial<typeof USUAL>): Promise<string> {
   const copy = { point: { id, store }, summary } as unknown as StoreCopy;
   const observer = observerOf(warnings);
   await flagReplacedDisks(
-    { backup, segments, observer, incomplete: new Set(), wants: () => true, scratchDirectory: tmpdir() },
+    { backup, segments, observer, incompleteStores: new Set(), keyFilter: () => true, scratchDirectory: tmpdir() },
     stub({
       atMs: AT_MS,
       copies: [copy],
       flagRisk,
       namespaces: async () => [{ id: ID, definition: { mode: 'eventual' } }],
-      replicaMap: async () => ({ of: () => new Map([[copy, 1]]) }),
+      replicaMap: async () => ({ replicasOf: () => new Map([[copy, 1]]) }),
       table: { get: async (keys) => keys.map(() => restored) },
-      risks: { markLeftOut: () => {} },
+      risks: { markWritesOmitted: () => {} },
     }),
   );
   return [...flagRisk.mock.calls.map(([reason]) => reason), ...warnings.map(({ kind }) => kind)].join();

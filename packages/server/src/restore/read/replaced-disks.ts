@@ -5,12 +5,12 @@ import { decodeRecord } from '@meridian/core/record/codec/record-codec';
 import { shownValues } from '@meridian/core/record/view/whole-values';
 import { decompress } from '../../adapters/compression/codings.ts';
 import { BackupTargetError } from '../../ports/backup-target.ts';
-import { areLostIn, lossesKnownTo, mayHaveLost } from '../losses/lost-disks.ts';
+import { lossesKnownTo, lossMayAffect, mayHaveLostMajority } from '../losses/lost-disks.ts';
 import type { BackupNamespace, MergedRows } from '../merge/merged-rows.ts';
-import { mergedBytes } from '../merge/row-table.ts';
+import { mergeEncodedRows } from '../merge/row-table.ts';
 import type { StoreCopy } from '../merge/store-copy.ts';
-import { lastPoints, type StorePoint } from '../points/restore-point.ts';
-import { type BackupReading, withMerged } from './merge-copies.ts';
+import { lastPointPerStore, type StorePoint } from '../points/restore-point.ts';
+import { type BackupReadContext, withMergedRows } from './merge-copies.ts';
 
 /*
  * A store can back up eventual writes that it has not replicated yet, and then lose its disk. The cluster
@@ -23,12 +23,12 @@ import { type BackupReading, withMerged } from './merge-copies.ts';
  * Records a risk, to warn the operator, for the keys with writes that only the last copy of a replaced disk has. `rows`
  * are the merged copies that will be restored. No row changes.
  */
-export async function flagReplacedDisks(reading: BackupReading, rows: MergedRows): Promise<void> {
+export async function flagReplacedDisks(reading: BackupReadContext, rows: MergedRows): Promise<void> {
   // Without claims, a lost write looks like a deleted key.
   if (!rows.copies.every(({ summary }) => summary)) return;
   const eventualNamespaces = (await rows.namespaces()).filter(({ definition }) => definition.mode !== 'strong');
   for (const tail of unreplicatedTails(reading, rows))
-    await withMerged(reading, [tail], async (replacedDiskRows) => {
+    await withMergedRows(reading, [tail], async (replacedDiskRows) => {
       for (const namespace of eventualNamespaces) await flagUnreplicatedIn(namespace, rows, replacedDiskRows, tail);
       await replacedDiskRows.close();
     }).catch(async (error: unknown) => {
@@ -41,11 +41,11 @@ export async function flagReplacedDisks(reading: BackupReading, rows: MergedRows
 const claimOf = ({ summary }: StoreCopy, id: StoreId): number => summary?.claims[id] ?? 0;
 
 /** Per replaced disk, the segments starting at the first write that its successor, or another store, has not merged. */
-function* unreplicatedTails({ segments }: BackupReading, { copies }: MergedRows): Generator<StorePoint> {
+function* unreplicatedTails({ segments }: BackupReadContext, { copies }: MergedRows): Generator<StorePoint> {
   for (const [id, diskSegments] of Map.groupBy(segments, ({ store }) => store)) {
     const successor = copies.find(({ point }) => point.store === storeNameOf(id));
     if (!successor || copies.some(({ point }) => point.id === id)) continue;
-    const [last] = lastPoints(diskSegments, Number.POSITIVE_INFINITY, true);
+    const [last] = lastPointPerStore(diskSegments, Number.POSITIVE_INFINITY, true);
     if (!last?.segments.some(({ upTo }) => upTo > claimOf(successor, id))) continue;
     const claims = copies.map((copy) => claimOf(copy, id)).filter((claim) => claim > 0);
     const mergedUpTo = claims.length > 0 ? Math.min(...claims) : 0;
@@ -63,7 +63,7 @@ async function flagUnreplicatedIn(
 ): Promise<void> {
   const map = await rows.replicaMap(id);
   const reportedLosses = lossesKnownTo(rows.copies).filter(
-    (loss) => loss.stores.includes(disk.store) && versionByClock(disk.atMs) < loss.mark && mayHaveLost(loss, id),
+    (loss) => loss.stores.includes(disk.store) && versionByClock(disk.atMs) < loss.mark && lossMayAffect(loss, id),
   );
   const view = { nowMs: rows.atMs, isLww: definition.conflict === 'lww', decompress };
   const visibleValues = (row: Uint8Array | undefined): ReadonlySet<string> =>
@@ -71,9 +71,9 @@ async function flagUnreplicatedIn(
   for await (const page of replacedDiskRows.table.pages(id)) {
     const found = await rows.table.get(page.map(([key]) => key));
     for (const [at, [key, row]] of page.entries()) {
-      const replicas = map.of(key);
+      const replicas = map.replicasOf(key);
       // `lost-disks.ts` deals with the losses that the cluster has reported.
-      if (isRegisterBytes(row) || reportedLosses.some((loss) => areLostIn(loss, replicas))) continue;
+      if (isRegisterBytes(row) || reportedLosses.some((loss) => mayHaveLostMajority(loss, replicas))) continue;
       const wasMerged = [...decodeRecord(row).vector].every(([origin, sequence]) =>
         [...replicas.keys()].some((copy) => claimOf(copy, origin) >= sequence),
       );
@@ -81,7 +81,7 @@ async function flagUnreplicatedIn(
       // Values are compared instead of dots, because an earlier restore of the key wrote it under a different dot.
       const [restoredValues, valuesWithOldDisk] = [
         visibleValues(found[at]),
-        visibleValues(mergedBytes(found[at], row)),
+        visibleValues(mergeEncodedRows(found[at], row)),
       ];
       if (
         restoredValues.size !== valuesWithOldDisk.size ||
@@ -90,5 +90,5 @@ async function flagUnreplicatedIn(
         rows.flagRisk('replaced-disk', key, replacedDiskRows.copies);
     }
   }
-  rows.risks.markLeftOut(id, 'replaced-disk');
+  rows.risks.markWritesOmitted(id, 'replaced-disk');
 }

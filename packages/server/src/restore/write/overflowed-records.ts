@@ -1,5 +1,8 @@
-import { hasOverflowed } from '@meridian/core/consensus/paxos/overflowed-requests';
-import { OVERFLOW_RECORD_PREFIX, overflowRecordsOf } from '@meridian/core/consensus/transactions/idempotency-records';
+import { hasOverflowRecords } from '@meridian/core/consensus/paxos/overflowed-requests';
+import {
+  OVERFLOW_RECORD_PREFIX,
+  overflowRecordPrefixFor,
+} from '@meridian/core/consensus/transactions/idempotency-records';
 import { xxh3Hashes } from '../../adapters/system/xxh3-hashes.ts';
 import type { BackupKey } from '../merge/merged-rows.ts';
 
@@ -9,12 +12,13 @@ import type { BackupKey } from '../merge/merged-rows.ts';
  * overflow records must be excluded, or a request whose effect was not restored would count as
  * applied. `read` is called a second time if one of the keys has such records.
  */
-export async function* withOwnOverflow(read: () => AsyncIterable<BackupKey>): AsyncGenerator<BackupKey> {
+export async function* withOwnOverflowRecords(read: () => AsyncIterable<BackupKey>): AsyncGenerator<BackupKey> {
   const prefixes = new Set<string>();
   for await (const record of read()) {
     if (record.key.startsWith(OVERFLOW_RECORD_PREFIX)) continue;
     // `past` is what the key remembers of its requests.
-    if (hasOverflowed(record.past ?? null, null)) prefixes.add(overflowRecordsOf(xxh3Hashes.text(record.key)));
+    if (hasOverflowRecords(record.past ?? null, null))
+      prefixes.add(overflowRecordPrefixFor(xxh3Hashes.text(record.key)));
     yield record;
   }
   if (prefixes.size === 0) return;

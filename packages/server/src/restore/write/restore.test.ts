@@ -38,10 +38,10 @@ class Scene {
     list: () => Readable.from([]),
     hasKeys: async () => true,
     regions: async () => new Map([['us-east', 1]]),
-    condition: async () => ({ away: [], earlierNodes: [] }),
-    canReadAtHome: async () => true,
+    condition: async () => ({ unreachable: [], olderReleaseNodes: [] }),
+    supportsHomeReads: async () => true,
     store: async () => ({ name: 'us-1', bytesFree: undefined }),
-    prepare: async (name) => {
+    prepareNamespace: async (name) => {
       this.#change(`prepare ${name}`);
       return `${name}.2`;
     },
@@ -49,7 +49,7 @@ class Scene {
       this.#change(`${replace ? 'replace' : 'add'} ${records.length} in ${into}${repeated ? ' again' : ''}`);
       return { written: records.length, kept: 0, expired: 0 };
     },
-    swap: async (name, id) => this.#change(`swap ${name} for ${id}`),
+    swapInNamespace: async (name, id) => this.#change(`swap ${name} for ${id}`),
     droppedNamespaces: async () => [
       dropped('default.0'),
       dropped('other.1'),
@@ -57,7 +57,7 @@ class Scene {
     ],
     roleNames: async () => undefined,
     addAccess: () => Promise.reject(new Error('this cluster is open')),
-    continueBackups: async () => [],
+    resumeBackups: async () => [],
   };
 
   #change(step: string): void {
@@ -205,8 +205,8 @@ describe('a restore whose node fails', () => {
 it('warns once of each region that is away, also if it has gone during the restore', async () => {
   const scene = new Scene();
   scene.cluster.condition = async () => ({
-    away: scene.steps.includes('confirm') ? ['eu', 'ap'] : ['eu'],
-    earlierNodes: [],
+    unreachable: scene.steps.includes('confirm') ? ['eu', 'ap'] : ['eu'],
+    olderReleaseNodes: [],
   });
   await scene.run(WHOLE);
   expect(scene.warnings).toMatchObject([{ away: ['eu'] }, { away: ['ap'] }]);
@@ -215,7 +215,7 @@ it('warns once of each region that is away, also if it has gone during the resto
 it('is done, with a warning, if the cluster can neither tell its condition nor resume a backup afterwards', async () => {
   const scene = new Scene();
   scene.cluster.hasKeys = async () => false;
-  scene.cluster.continueBackups = async () => ['It is full.'];
+  scene.cluster.resumeBackups = async () => ['It is full.'];
   scene.before = () => {
     scene.cluster.condition = () => Promise.reject(away());
   };

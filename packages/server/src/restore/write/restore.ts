@@ -1,11 +1,11 @@
 import type { RestoreCounts, RestoredRecord } from '@meridian/client/types';
 import { withRetries } from '../../bulk/retry-policy.ts';
-import type { Caveat, Observer, RestoreCluster, Time } from '../contract/dependencies.ts';
+import type { DataLossCaveat, Observer, RestoreCluster, Time } from '../contract/dependencies.ts';
 import { RestoreInterrupted, RestoreRejected } from '../contract/restore-errors.ts';
-import { awayWarnings } from '../plan/consequences.ts';
+import { unreachableWarnings } from '../plan/consequences.ts';
 import type { PlannedNamespace, RestorePlan } from '../plan/restore-plan.ts';
 import { restoredSettings } from '../plan/restored-settings.ts';
-import { withOwnOverflow } from './overflowed-records.ts';
+import { withOwnOverflowRecords } from './overflowed-records.ts';
 import { sendKeys } from './send-keys.ts';
 
 /*
@@ -67,7 +67,7 @@ export async function restore(plan: RestorePlan, context: RestoreContext): Retur
       counts = await fill(into, planned, plan, { replace: wanted.replace }, context);
     } else {
       const settings = restoredSettings(planned.from, planned.placement, regions);
-      const id = await retrying(time, () => cluster.prepare(into, settings));
+      const id = await retrying(time, () => cluster.prepareNamespace(into, settings));
       counts = await fill(id, planned, plan, { replace: true }, context).catch((error: unknown) => {
         throw new RestoreInterrupted(into, error);
       });
@@ -79,23 +79,24 @@ export async function restore(plan: RestorePlan, context: RestoreContext): Retur
       if (caveat.namespace === planned.from.name) await context.observer.warn(caveatAfterRestore(caveat));
   }
   // A region may have become unreachable while the keys were written. The restore is done, even if this query fails.
-  const { away = [] } = await cluster.condition().catch(() => ({ away: undefined }));
-  const newlyUnreachable = away.filter((regionOrNode) => !plan.away.includes(regionOrNode));
-  for (const warning of awayWarnings(wanted, plan.namespaces, newlyUnreachable)) await context.observer.warn(warning);
+  const { unreachable = [] } = await cluster.condition().catch(() => ({ unreachable: undefined }));
+  const newlyUnreachable = unreachable.filter((regionOrNode) => !plan.unreachable.includes(regionOrNode));
+  for (const warning of unreachableWarnings(wanted, plan.namespaces, newlyUnreachable))
+    await context.observer.warn(warning);
   const added = plan.withAccess ? await retrying(time, () => cluster.addAccess(plan.access)) : { roles: 0, tokens: 0 };
   if (wanted.kind === 'all')
-    for (const problem of await cluster.continueBackups())
+    for (const problem of await cluster.resumeBackups())
       await context.observer.warn({ kind: 'not-continued', problem });
   return added;
 }
 
 /**
  * Adapts a warning about lost writes, so that it can be repeated after the restore. The backup's latest restore point
- * will now have the restored namespace. So of the suggested alternatives (`ways`), only earlier times remain valid.
+ * will now have the restored namespace. So of the suggested alternatives, only earlier times remain valid.
  */
-function caveatAfterRestore(caveat: Caveat): Caveat {
+function caveatAfterRestore(caveat: DataLossCaveat): DataLossCaveat {
   if (caveat.kind !== 'left-out') return caveat;
-  return { ...caveat, ways: (caveat.ways ?? []).filter(({ kind }) => kind === 'earlier') };
+  return { ...caveat, alternatives: (caveat.alternatives ?? []).filter(({ kind }) => kind === 'earlier') };
 }
 
 /** Only the store of the queried node is checked. The others are assumed to have as much free space. */
@@ -118,7 +119,7 @@ async function fill(
     return retrying(time, () => cluster.write(nameOrId, records, { replace, repeated: attempts++ > 0 }));
   };
   const read = () => rows.records(from);
-  const records = 'prefix' in wanted && wanted.prefix !== '' ? withOwnOverflow(read) : read();
+  const records = 'prefix' in wanted && wanted.prefix !== '' ? withOwnOverflowRecords(read) : read();
   const progress = observer.progress('restored', keys);
   try {
     return await sendKeys(records, write, (done) => progress.update(done, done));
@@ -132,7 +133,7 @@ async function swap(name: string, id: string, { cluster, time }: RestoreContext)
   const listDropped = async () =>
     (await retrying(time, () => cluster.droppedNamespaces())).filter((one) => one.name === name);
   const previouslyDroppedIds = new Set((await listDropped()).map((one) => one.id));
-  await retrying(time, () => cluster.swap(name, id));
+  await retrying(time, () => cluster.swapInNamespace(name, id));
   // The swap does not return the namespace that it replaced.
   return (await listDropped()).findLast((one) => !previouslyDroppedIds.has(one.id));
 }

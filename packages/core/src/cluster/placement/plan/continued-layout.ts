@@ -5,11 +5,11 @@ import type { FormerStore, LayoutStore, PlacedRegion } from '../layout.ts';
  * when each store was added or removed (`joined`, `formerStores`), and adds the new changes. A requested history is
  * ignored. Hash rings are computed by replaying the history, so continuing it moves the least data.
  */
-export function continuedLayout<Region extends PlacedRegion>(
+export function withStoreHistory<Region extends PlacedRegion>(
   currentRegions: readonly PlacedRegion[],
   requestedRegions: readonly Region[],
 ): readonly Region[] {
-  const newVersion = nextVersion(currentRegions);
+  const newVersion = nextLayoutVersion(currentRegions);
   return requestedRegions.map((region) => {
     const currentRegion = currentRegions.find(({ name }) => name === region.name);
     const currentStores = new Map(currentRegion?.stores.map((store) => [store.name, store]));
@@ -32,7 +32,7 @@ export function continuedLayout<Region extends PlacedRegion>(
  * The number for the next version of the layout. Each store records the version in which it was added (`joined`) or removed (`left`), and
  * the result is one above the highest such number in these regions.
  */
-export function nextVersion(regions: readonly PlacedRegion[]): number {
+export function nextLayoutVersion(regions: readonly PlacedRegion[]): number {
   const versions = regions.flatMap(({ stores, formerStores = [] }) => [
     ...stores.map(({ joined = 1 }) => joined),
     ...formerStores.map(({ left }) => left),

@@ -4,11 +4,11 @@ import { testHash } from '../hash.testing.ts';
 import { type LayoutRegion, layoutFingerprint } from '../layout.ts';
 import { ALL_PARTITIONS } from '../partition.ts';
 import { PlacementTable } from '../placement-table.ts';
-import { EVEN_WITHIN, evenedRegions } from './even-out.ts';
+import { REBALANCE_TOLERANCE, rebalanceRegions } from './even-out.ts';
 import { regionOf, tableOf } from './layout.testing.ts';
 import type { PlacementGroup } from './placement-groups.ts';
-import { problemsOfHistory } from './ring-history-check.ts';
-import { balanceOf } from './store-balance.ts';
+import { findStoreHistoryProblems } from './ring-history-check.ts';
+import { estimateBalance } from './store-balance.ts';
 
 const KEYS_EACH = 100;
 
@@ -17,7 +17,7 @@ function groupOf(replicas: number): PlacementGroup {
     placement: { us: replicas },
     names: ['default'],
     partitions: ALL_PARTITIONS,
-    partition: { keys: KEYS_EACH, bytes: KEYS_EACH * 100 },
+    sizePerPartition: { keys: KEYS_EACH, bytes: KEYS_EACH * 100 },
   };
 }
 
@@ -30,13 +30,13 @@ function regionWith(capacities: readonly number[]): LayoutRegion {
 }
 
 function evened(table: PlacementTable, group: PlacementGroup): readonly LayoutRegion[] {
-  return runToCompletion(evenedRegions(table, [group], testHash));
+  return runToCompletion(rebalanceRegions(table, [group], testHash));
 }
 
 /** How far the fullest and the emptiest store are from their shares. */
 function unevenness(table: PlacementTable, group: PlacementGroup): number {
   const [region] = table.layout.regions;
-  const stores = runToCompletion(balanceOf(table, [group])).get(region!.name)?.stores ?? [];
+  const stores = runToCompletion(estimateBalance(table, [group])).get(region!.name)?.stores ?? [];
   const total = stores.reduce((sum, { bytes }) => sum + bytes, 0);
   const capacities = region!.stores.reduce((sum, { capacity }) => sum + capacity, 0);
   const shares = region!.stores.map(({ capacity }) => (total * capacity) / capacities);
@@ -52,12 +52,12 @@ describe('evening out the stores of a region', () => {
   ])('brings capacities %j with %i replicas within 5%%', (capacities: readonly number[], replicas) => {
     const before = tableOf(regionWith(capacities));
     const group = groupOf(replicas);
-    expect(unevenness(before, group)).toBeGreaterThan(EVEN_WITHIN);
+    expect(unevenness(before, group)).toBeGreaterThan(REBALANCE_TOLERANCE);
     const regions = evened(before, group);
-    expect(problemsOfHistory(before.layout.regions, regions)).toEqual([]);
+    expect(findStoreHistoryProblems(before.layout.regions, regions)).toEqual([]);
     // As a node computes it that has only the history.
     const after = new PlacementTable({ ...before.layout, regions }, testHash);
-    expect(unevenness(after, group)).toBeLessThanOrEqual(EVEN_WITHIN);
+    expect(unevenness(after, group)).toBeLessThanOrEqual(REBALANCE_TOLERANCE);
     expect(layoutFingerprint({ regions: evened(after, group) })).toBe(layoutFingerprint({ regions }));
   });
 
@@ -66,7 +66,7 @@ describe('evening out the stores of a region', () => {
       const table = tableOf(regionWith(capacities));
       return [table.layout, { regions: evened(table, group) }].map(layoutFingerprint);
     };
-    const empty = { ...groupOf(2), partition: { keys: 0, bytes: 0 } };
+    const empty = { ...groupOf(2), sizePerPartition: { keys: 0, bytes: 0 } };
     for (const [capacities, group] of [
       [[1, 1, 1], groupOf(1)],
       [[1, 3], groupOf(2)],

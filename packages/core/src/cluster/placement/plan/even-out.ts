@@ -5,12 +5,12 @@ import type { RegionName } from '../../../base/ids.ts';
 import type { LayoutRegion } from '../layout.ts';
 import type { Hash64 } from '../partition.ts';
 import type { PlacementTable } from '../placement-table.ts';
-import { continuedLayout } from './continued-layout.ts';
+import { withStoreHistory } from './continued-layout.ts';
 import type { PlacementGroup } from './placement-groups.ts';
-import { balanceOf, type RegionBalance } from './store-balance.ts';
+import { estimateBalance, type RegionBalance } from './store-balance.ts';
 
 /** A region counts as balanced if each store's data is within this fraction of its share by capacity. */
-export const EVEN_WITHIN = 0.05;
+export const REBALANCE_TOLERANCE = 0.05;
 /** The maximum number of rounds of adjusting the stores' capacities. A region that can be balanced at all needs one to ten rounds. */
 const ROUNDS_MAX = 16;
 /** Each round corrects only half of a store's deviation, so that no more partitions move than necessary. */
@@ -22,7 +22,7 @@ interface Attempt {
   /** For each store, the bytes that it holds divided by its fair share by capacity. 1 is perfectly balanced. */
   readonly fullness: readonly number[];
   /** The largest deviation of any store's `fullness` from 1. */
-  readonly off: number;
+  readonly maxDeviation: number;
 }
 
 /**
@@ -32,34 +32,36 @@ interface Attempt {
  * The factors have to be found by trial, because the hash ring balances only the first replica of each partition. Which stores get the
  * further replicas depends on the order of the tokens on the ring.
  */
-export function* evenedRegions(
+export function* rebalanceRegions(
   table: PlacementTable,
   // The namespaces, grouped by placement, with their estimated sizes.
   groups: readonly PlacementGroup[],
   hash: Hash64,
 ): Coroutine<readonly LayoutRegion[]> {
   const currentRegions = table.layout.regions;
-  let lastAttempts = evaluateAttempts(currentRegions, yield* balanceOf(table, groups));
+  let lastAttempts = evaluateAttempts(currentRegions, yield* estimateBalance(table, groups));
   const bestAttempts = new Map<RegionName, Attempt>(lastAttempts.map((attempt) => [attempt.region.name, attempt]));
   for (
     let round = 0;
-    round < ROUNDS_MAX && [...bestAttempts.values()].some(({ off: maxDeviation }) => maxDeviation > EVEN_WITHIN);
+    round < ROUNDS_MAX && [...bestAttempts.values()].some(({ maxDeviation }) => maxDeviation > REBALANCE_TOLERANCE);
     round++
   ) {
     const regions = lastAttempts.map((attempt) => {
       const bestAttempt = bestAttempts.get(attempt.region.name);
-      return bestAttempt && bestAttempt.off <= EVEN_WITHIN ? bestAttempt.region : withAdjustedCorrections(attempt);
+      return bestAttempt && bestAttempt.maxDeviation <= REBALANCE_TOLERANCE
+        ? bestAttempt.region
+        : withAdjustedCorrections(attempt);
     });
-    const trialTable = yield* table.continuedBy(
-      { ...table.layout, regions: continuedLayout(currentRegions, regions) },
+    const trialTable = yield* table.deriveTableFor(
+      { ...table.layout, regions: withStoreHistory(currentRegions, regions) },
       hash,
     );
-    lastAttempts = evaluateAttempts(regions, yield* balanceOf(trialTable, groups));
+    lastAttempts = evaluateAttempts(regions, yield* estimateBalance(trialTable, groups));
     for (const attempt of lastAttempts)
-      if (attempt.off < (bestAttempts.get(attempt.region.name)?.off ?? 0))
+      if (attempt.maxDeviation < (bestAttempts.get(attempt.region.name)?.maxDeviation ?? 0))
         bestAttempts.set(attempt.region.name, attempt);
   }
-  return continuedLayout(
+  return withStoreHistory(
     currentRegions,
     currentRegions.map((region) => bestAttempts.get(region.name)?.region ?? region),
   );
@@ -71,7 +73,7 @@ function evaluateAttempts(
 ): readonly Attempt[] {
   return regions.map((region) => {
     const fullness = fullnessOf(region, balances.get(region.name));
-    return { region, fullness, off: Math.max(0, ...fullness.map((ratio) => Math.abs(ratio - 1))) };
+    return { region, fullness, maxDeviation: Math.max(0, ...fullness.map((ratio) => Math.abs(ratio - 1))) };
   });
 }
 

@@ -32,14 +32,14 @@ describe('the plan of any layout', () => {
             return regionOf(name, [...first.slice(0, stay), ...names(name, come, 2)], left);
           }),
         );
-        const continued = runToCompletion(before.continuedBy(after.layout, testHash));
+        const continued = runToCompletion(before.deriveTableFor(after.layout, testHash));
         for (let partition = 0; partition < PARTITIONS; partition++)
           expect(continued.replicas(placement, partition as Partition)).toEqual(
             after.replicas(placement, partition as Partition),
           );
         const namespaces = [{ name: 'default', placement, usage: { keys: 1e6, bytes: 1e8 } }];
-        const measuredAt = 'us-10' as StoreName;
-        const outcome = runToCompletion(planLayout({ before, after, namespaces, measuredAt, isLost: () => false }));
+        const measuredStore = 'us-10' as StoreName;
+        const outcome = runToCompletion(planLayout({ before, after, namespaces, measuredStore, isLost: () => false }));
         const partitions = Array.from({ length: PARTITIONS }, (_none, at) => at as Partition);
         if ('problem' in outcome) throw new Error(outcome.problem);
         const { moves, regions: balance } = outcome.plan;

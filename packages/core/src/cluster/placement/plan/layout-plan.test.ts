@@ -21,7 +21,7 @@ function outcome(
   lost?: string,
 ) {
   return runToCompletion(
-    planLayout({ before, after, namespaces, measuredAt: US_1, isLost: (store) => store === lost }),
+    planLayout({ before, after, namespaces, measuredStore: US_1, isLost: (store) => store === lost }),
   );
 }
 
@@ -74,7 +74,7 @@ describe('the plan of a layout', () => {
   });
 
   it('names every namespace that loses replicas, also if one keeps its keys in a single partition', () => {
-    const single: MeasuredNamespace = { name: 'single', placement: 'all', only: ALL_PARTITIONS[7], usage };
+    const single: MeasuredNamespace = { name: 'single', placement: 'all', onlyPartition: ALL_PARTITIONS[7], usage };
     expect(planned(tableOf(us1, eu), tableOf(us1), [single, everywhere]).thinner).toEqual([
       { namespaces: ['single', 'default'], partitions: PARTITIONS, replicasBefore: 2, replicasAfter: 1 },
     ]);

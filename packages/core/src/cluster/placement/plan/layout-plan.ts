@@ -7,17 +7,17 @@ import { layoutFingerprint } from '../layout.ts';
 import type { Partition } from '../partition.ts';
 import type { PlacementTable } from '../placement-table.ts';
 import {
-  addSize,
+  addToStoreSize,
+  type DataSize,
+  groupByPlacement,
   type MeasuredNamespace,
   type PlacementGroup,
-  placementGroups,
-  plus,
-  rounded,
-  type Size,
+  roundSize,
+  sumSizes,
   ZERO_SIZE,
 } from './placement-groups.ts';
-import { balanceOf, type RegionBalance } from './store-balance.ts';
-import { type ZoneLoss, zoneLosses } from './zone-losses.ts';
+import { estimateBalance, type RegionBalance } from './store-balance.ts';
+import { assessZoneOutages, type ZoneLoss } from './zone-losses.ts';
 
 /**
  * The assumed ingest rate of a store in keys per second, for estimating the duration of a change. It includes the time in which
@@ -35,13 +35,13 @@ export interface LayoutChange {
   readonly after: PlacementTable;
   readonly namespaces: readonly MeasuredNamespace[];
   /** The store in which the namespaces were measured. */
-  readonly measuredAt: StoreName;
+  readonly measuredStore: StoreName;
   /** Whether a store's data is lost, so that it cannot be the source of a move. */
   readonly isLost: (store: StoreName) => boolean;
 }
 
 /** The data that the replica `to` must receive, and a replica `from` that has it. */
-export interface Move extends Size {
+export interface Move extends DataSize {
   readonly from: Replica;
   readonly to: Replica;
   readonly partitions: number;
@@ -63,7 +63,7 @@ export interface LayoutPlan {
    * from every old replica, not just from one. `seconds` is the time until the slowest store has all its data,
    * assuming that no store ingests more than `keysPerSecond` and `bytesPerSecond`.
    */
-  readonly refill: Size & {
+  readonly refill: DataSize & {
     readonly seconds: number;
     readonly keysPerSecond: number;
     readonly bytesPerSecond: number;
@@ -89,8 +89,8 @@ export interface LayoutPlan {
 export function* planLayout(
   change: LayoutChange,
 ): Coroutine<{ readonly plan: LayoutPlan } | { readonly problem: string }> {
-  const { before, after, namespaces, measuredAt, isLost } = change;
-  const { groups, uncounted } = yield* placementGroups(namespaces, before, measuredAt);
+  const { before, after, namespaces, measuredStore, isLost } = change;
+  const { groups, uncounted } = yield* groupByPlacement(namespaces, before, measuredStore);
   const changes: PartitionChange[] = [];
   for (const group of groups) {
     changes.push(...partitionChanges(before, after, group, isLost));
@@ -99,14 +99,14 @@ export function* planLayout(
   const problem = findTooFewStores(before, after, groups) ?? findLostOnlyCopies(changes);
   if (problem !== undefined) return { problem };
   const isSame = layoutFingerprint(before.layout) === layoutFingerprint(after.layout);
-  const [balanceBefore, balanceAfter] = [yield* balanceOf(before, groups), yield* balanceOf(after, groups)];
+  const [balanceBefore, balanceAfter] = [yield* estimateBalance(before, groups), yield* estimateBalance(after, groups)];
   const names = new Set([...balanceBefore.keys(), ...balanceAfter.keys()]);
   const plan = {
     moves: computeMoves(changes),
     refill: estimateTraffic(isSame ? [] : changes),
     thinner: findReducedRedundancy(changes),
     regions: [...names].map((name) => ({ name, before: balanceBefore.get(name), after: balanceAfter.get(name) })),
-    zones: zoneLosses(after, groups),
+    zones: assessZoneOutages(after, groups),
     spread: namespaces
       .filter((namespace) => breaksMultiKeyOperations(before, after, namespace))
       .map(({ name }) => name),
@@ -123,10 +123,10 @@ export function* planLayout(
 function breaksMultiKeyOperations(
   before: PlacementTable,
   after: PlacementTable,
-  { placement, hasLooseKeys }: MeasuredNamespace,
+  { placement, isEventualAcrossPartitions }: MeasuredNamespace,
 ): boolean {
   return (
-    hasLooseKeys === true &&
+    isEventualAcrossPartitions === true &&
     before.layout.regions.some(({ name, stores }) => {
       const replicas = placement === 'all' ? 1 : (placement[name] ?? 0);
       return replicas >= stores.length && replicas < after.storesOf(name).length;
@@ -194,7 +194,7 @@ function findLostOnlyCopies(changes: readonly PartitionChange[]): string | undef
 }
 
 function computeMoves(changes: readonly PartitionChange[]): readonly Move[] {
-  const moves = new Map<string, { from: Replica; to: Replica; partitions: Set<number>; size: Size }>();
+  const moves = new Map<string, { from: Replica; to: Replica; partitions: Set<number>; size: DataSize }>();
   for (const { group, partition, before, after } of changes)
     for (const to of after) {
       if (before.length === 0 || before.some(({ store }) => store === to.store)) continue;
@@ -203,11 +203,11 @@ function computeMoves(changes: readonly PartitionChange[]): readonly Move[] {
       const link = `${from.store} ${to.store}`;
       const move = moves.get(link) ?? { from, to, partitions: new Set(), size: ZERO_SIZE };
       move.partitions.add(partition);
-      move.size = plus(move.size, group.partition);
+      move.size = sumSizes(move.size, group.sizePerPartition);
       moves.set(link, move);
     }
   return [...moves.values()]
-    .map(({ from, to, partitions, size }) => ({ from, to, partitions: partitions.size, ...rounded(size) }))
+    .map(({ from, to, partitions, size }) => ({ from, to, partitions: partitions.size, ...roundSize(size) }))
     .sort((one, other) => other.bytes - one.bytes || other.partitions - one.partitions);
 }
 
@@ -217,18 +217,18 @@ function chooseSource(sources: readonly Replica[], partition: number): Replica {
 }
 
 function estimateTraffic(changes: readonly PartitionChange[]): LayoutPlan['refill'] {
-  const received = new Map<StoreName, Size>();
+  const received = new Map<StoreName, DataSize>();
   for (const { group, before, after } of changes)
     for (const { store } of after)
       if (!before.some((replica) => replica.store === store))
-        for (const _source of before) addSize(received, store, group.partition);
+        for (const _source of before) addToStoreSize(received, store, group.sizePerPartition);
   const sizes = [...received.values()];
   const seconds = sizes.map(({ keys, bytes }) =>
     Math.max(keys / BOOTSTRAP_KEYS_PER_SECOND, bytes / BOOTSTRAP_BYTES_PER_SECOND),
   );
-  const total = sizes.reduce(plus, ZERO_SIZE);
+  const total = sizes.reduce(sumSizes, ZERO_SIZE);
   return {
-    ...rounded(total),
+    ...roundSize(total),
     seconds: Math.ceil(Math.max(0, ...seconds)),
     keysPerSecond: BOOTSTRAP_KEYS_PER_SECOND,
     bytesPerSecond: BOOTSTRAP_BYTES_PER_SECOND,

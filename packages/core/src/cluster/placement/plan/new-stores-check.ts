@@ -1,6 +1,6 @@
 import type { StoreName } from '../../../base/ids.ts';
 import type { PlacedRegion } from '../layout.ts';
-import { nextVersion } from './continued-layout.ts';
+import { nextLayoutVersion } from './continued-layout.ts';
 
 /**
  * Validates the stores that a layout change adds, and returns one message per problem.
@@ -11,7 +11,7 @@ import { nextVersion } from './continued-layout.ts';
  * - A new store must not reuse the name of a `retired` (lost) store that has not returned. A layout change does
  * not wait for retired stores, so the new store would serve requests before it has the data.
  */
-export function problemsOfNewStores(
+export function findNewStoreProblems(
   before: readonly PlacedRegion[],
   after: readonly PlacedRegion[],
   retired: readonly StoreName[],
@@ -22,7 +22,7 @@ export function problemsOfNewStores(
     return [
       'The new layout keeps none of the current stores. Use two layout changes: first add the new stores, then remove the old stores.',
     ];
-  const newVersion = nextVersion([...before, ...after]);
+  const newVersion = nextLayoutVersion([...before, ...after]);
   return stores
     .filter(({ name }) => !existingNames.has(name))
     .flatMap(({ name, joined = 1 }) => {

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import type { LayoutRegion } from '../layout.ts';
 import { regionOf } from './layout.testing.ts';
-import { problemOfRegions, problemsOfHistory } from './ring-history-check.ts';
+import { findRegionProblem, findStoreHistoryProblems } from './ring-history-check.ts';
 
 const before = [regionOf('us', ['us-1', 'us-2', 'us-3@2']), regionOf('eu', ['eu-1'])];
 const problems = (...us: Parameters<typeof regionOf> extends [string, ...infer Rest] ? Rest : never) =>
-  problemsOfHistory(before, [regionOf('us', ...us), regionOf('eu', ['eu-1'])]);
+  findStoreHistoryProblems(before, [regionOf('us', ...us), regionOf('eu', ['eu-1'])]);
 
 describe('the history of a changed layout', () => {
   it('may go on with the next version', () => {
@@ -24,7 +24,7 @@ describe('the history of a changed layout', () => {
     ]);
     const [first, ...others] = before[0]!.stores;
     const larger: LayoutRegion = { ...before[0]!, stores: [{ ...first!, capacity: 2 }, ...others] };
-    expect(problemsOfHistory(before, [larger])).toEqual([
+    expect(findStoreHistoryProblems(before, [larger])).toEqual([
       'The store us-1 has a different "capacity" or "joined" than in the current layout. In the cluster file, add { name: us-1, capacity: 1, joined: 1, left: 3 } to "formerStores", and give the store "joined: 3".',
     ]);
   });
@@ -38,14 +38,14 @@ describe('the history of a changed layout', () => {
 
   it('keeps former stores, and does not bring one back in a version that has passed', () => {
     const known = [regionOf('us', ['us-1'], ['us-2@1-3'])];
-    expect(problemsOfHistory(known, [regionOf('us', ['us-1'])])).toEqual([expect.stringContaining('left: 3 }')]);
-    expect(problemsOfHistory(known, [regionOf('us', ['us-1', 'us-2@3'], ['us-2@1-3'])])).toEqual([
+    expect(findStoreHistoryProblems(known, [regionOf('us', ['us-1'])])).toEqual([expect.stringContaining('left: 3 }')]);
+    expect(findStoreHistoryProblems(known, [regionOf('us', ['us-1', 'us-2@3'], ['us-2@1-3'])])).toEqual([
       'The store us-2 is new: give it "joined: 4" (the next layout version) in the cluster file.',
     ]);
   });
 
   it('begins anew in a new region, with one version', () => {
-    const withNew = (...ap: readonly string[]) => problemsOfHistory(before, [...before, regionOf('ap', ap)]);
+    const withNew = (...ap: readonly string[]) => findStoreHistoryProblems(before, [...before, regionOf('ap', ap)]);
     expect([withNew('ap-1', 'ap-2'), withNew('ap-1@3', 'ap-2@3')]).toEqual([[], []]);
     expect(withNew('ap-1', 'ap-2@2')).toEqual([expect.stringContaining('The region ap is new')]);
   });
@@ -53,15 +53,15 @@ describe('the history of a changed layout', () => {
 
 describe('regions of a request', () => {
   it('have no name twice, and no store twice in one version', () => {
-    expect(problemOfRegions(before)).toBeUndefined();
-    expect(problemOfRegions([regionOf('us', ['us-1@3'], ['us-1@1-3'])])).toBeUndefined();
+    expect(findRegionProblem(before)).toBeUndefined();
+    expect(findRegionProblem([regionOf('us', ['us-1@3'], ['us-1@1-3'])])).toBeUndefined();
     const wrong = [
       [regionOf('us', ['us-1']), regionOf('us', ['us-2'])],
       [regionOf('us', ['same']), regionOf('eu', ['same'])],
       [regionOf('us', ['us-1@2'], ['us-1@1-3'])],
       [regionOf('us', ['us-1'], ['us-2@3-3'])],
     ];
-    expect(wrong.map(problemOfRegions)).toEqual([
+    expect(wrong.map(findRegionProblem)).toEqual([
       'Two regions have the name us. Rename one in the cluster file.',
       'Two stores have the name same. Rename one in the cluster file.',
       expect.stringContaining('us has the store us-1 twice'),

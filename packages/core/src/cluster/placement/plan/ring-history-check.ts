@@ -1,7 +1,7 @@
 // Validates a requested layout's history of store additions and removals, from which the hash rings are computed.
 
 import type { LayoutStore, PlacedRegion } from '../layout.ts';
-import { nextVersion } from './continued-layout.ts';
+import { nextLayoutVersion } from './continued-layout.ts';
 
 /**
  * A period during which a store belongs to a region with a fixed capacity: from layout version `joined` up to, but not including, `left`.
@@ -19,7 +19,7 @@ interface MembershipPeriod {
  * Validates the regions in a request, and describes the first problem, if any: a duplicate name, a store whose `left`
  * version is not after its `joined` version, or a store that is listed twice for the same layout version.
  */
-export function problemOfRegions(regions: readonly PlacedRegion[]): string | undefined {
+export function findRegionProblem(regions: readonly PlacedRegion[]): string | undefined {
   const region = firstDuplicate(regions.map(({ name }) => name));
   if (region !== undefined) return `Two regions have the name ${region}. Rename one in the cluster file.`;
   const store = firstDuplicate(regions.flatMap(({ stores }) => stores.map(({ name }) => name)));
@@ -46,8 +46,11 @@ export function problemOfRegions(regions: readonly PlacedRegion[]): string | und
  * Hash rings are computed by replaying that history, so past entries must not change, or more keys than necessary would move. All
  * new changes must be in a single version, the next one, because replaying each version costs CPU time.
  */
-export function problemsOfHistory(before: readonly PlacedRegion[], after: readonly PlacedRegion[]): readonly string[] {
-  const newVersion = nextVersion(before);
+export function findStoreHistoryProblems(
+  before: readonly PlacedRegion[],
+  after: readonly PlacedRegion[],
+): readonly string[] {
+  const newVersion = nextLayoutVersion(before);
   return after.flatMap((region) => {
     const currentRegion = before.find(({ name }) => name === region.name);
     return currentRegion

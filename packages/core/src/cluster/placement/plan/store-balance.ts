@@ -3,9 +3,9 @@
 import type { Coroutine } from '../../../base/coroutine.ts';
 import type { RegionName, StoreName } from '../../../base/ids.ts';
 import type { PlacementTable } from '../placement-table.ts';
-import { addSize, type PlacementGroup, rounded, type Size, ZERO_SIZE } from './placement-groups.ts';
+import { addToStoreSize, type DataSize, type PlacementGroup, roundSize, ZERO_SIZE } from './placement-groups.ts';
 
-export interface StoreLoad extends Size {
+export interface StoreLoad extends DataSize {
   readonly name: StoreName;
 }
 
@@ -19,17 +19,17 @@ export interface RegionBalance {
  * Estimates how each region's data is spread over its stores. Leftover copies of partitions that have
  * moved to another store are not counted.
  */
-export function* balanceOf(
+export function* estimateBalance(
   table: PlacementTable,
   groups: readonly PlacementGroup[],
 ): Coroutine<ReadonlyMap<RegionName, RegionBalance>> {
-  const loads = new Map<StoreName, Size>();
-  for (const { placement, partitions, partition: size } of groups) {
+  const loads = new Map<StoreName, DataSize>();
+  for (const { placement, partitions, sizePerPartition: size } of groups) {
     for (const partition of partitions)
-      for (const { store } of table.replicas(placement, partition)) addSize(loads, store, size);
+      for (const { store } of table.replicas(placement, partition)) addToStoreSize(loads, store, size);
     yield;
   }
-  const loadOf = (store: StoreName): Size => loads.get(store) ?? ZERO_SIZE;
+  const loadOf = (store: StoreName): DataSize => loads.get(store) ?? ZERO_SIZE;
   return new Map(
     table.layout.regions.map(({ name: region, stores }) => {
       const capacity = stores.reduce((sum, store) => sum + store.capacity, 0);
@@ -39,7 +39,7 @@ export function* balanceOf(
         return share === 0 ? 0 : loadOf(store.name).bytes / share - 1;
       });
       const balance = {
-        stores: stores.map(({ name }) => ({ name, ...rounded(loadOf(name)) })),
+        stores: stores.map(({ name }) => ({ name, ...roundSize(loadOf(name)) })),
         aboveShare: Math.max(0, ...excessFractions),
       };
       return [region, balance];

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { ALL_PARTITIONS } from '../partition.ts';
 import { regionOf, tableOf } from './layout.testing.ts';
 import { ZERO_SIZE } from './placement-groups.ts';
-import { zoneLosses } from './zone-losses.ts';
+import { assessZoneOutages } from './zone-losses.ts';
 
 it('says for each zone which namespaces become slower without it, lose their majority, or lose all replicas', () => {
   const us = regionOf('us', ['us-1', 'us-2', 'us-3']);
@@ -13,9 +13,9 @@ it('says for each zone which namespaces become slower without it, lose their maj
     names: [name],
     placement,
     partitions: ALL_PARTITIONS,
-    partition: ZERO_SIZE,
+    sizePerPartition: ZERO_SIZE,
   }));
-  expect(zoneLosses(table, groups)).toEqual([
+  expect(assessZoneOutages(table, groups)).toEqual([
     {
       region: 'us',
       zone: 'large',

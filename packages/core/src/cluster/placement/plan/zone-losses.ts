@@ -2,7 +2,7 @@
 // domain within a region.
 
 import type { RegionName } from '../../../base/ids.ts';
-import { quorumOf, type Replica } from '../by-distance.ts';
+import { majoritySize, type Replica } from '../by-distance.ts';
 import type { PlacementTable } from '../placement-table.ts';
 import type { PlacementGroup } from './placement-groups.ts';
 
@@ -18,7 +18,7 @@ export interface ZoneLoss {
   readonly withoutReplica: readonly string[];
 }
 
-export function zoneLosses(table: PlacementTable, groups: readonly PlacementGroup[]): readonly ZoneLoss[] {
+export function assessZoneOutages(table: PlacementTable, groups: readonly PlacementGroup[]): readonly ZoneLoss[] {
   const replicaListsByGroup = groups.map(({ placement, partitions }) => [
     ...new Set(partitions.map((partition) => table.replicas(placement, partition))),
   ]);
@@ -27,7 +27,7 @@ export function zoneLosses(table: PlacementTable, groups: readonly PlacementGrou
       const survivorCount = (replicas: readonly Replica[]): number =>
         replicas.filter((replica) => replica.region !== region || table.zoneOf(replica.store) !== zone).length;
       const lacksMajority = (replicas: readonly Replica[]): boolean =>
-        replicas.length > 0 && survivorCount(replicas) < quorumOf(replicas.length);
+        replicas.length > 0 && survivorCount(replicas) < majoritySize(replicas.length);
       const affectedNamespaces = (isAffected: (replicas: readonly Replica[]) => boolean): readonly string[] =>
         groups.flatMap(({ names }, at) => (replicaListsByGroup[at]?.some(isAffected) ? names : []));
       return {

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { temporaryDirectory } from '../../temporary-directory.testing.ts';
 import { LevelHandle } from '../level-handle.ts';
-import { checkTable } from './corrupt-file.ts';
+import { findTableCorruption } from './corrupt-file.ts';
 
 /** Has LevelDB write a table with one random value, and returns its path. */
 async function randomTable(bytes: number): Promise<string> {
@@ -18,7 +18,7 @@ async function randomTable(bytes: number): Promise<string> {
 
 async function corruptionIn(path: string) {
   await using file = await open(path);
-  return await checkTable(path, file, (await file.stat()).size);
+  return await findTableCorruption(path, file, (await file.stat()).size);
 }
 
 it('checks that run at the same time do not read into the same buffer', async () => {

@@ -4,7 +4,7 @@ import { type FileHandle, readFile, rename, rm, writeFile } from 'node:fs/promis
 import { join } from 'node:path';
 import { StoreOpenError } from '../../../ports/store.ts';
 import { syncDirectories } from '../directory/store-directory.ts';
-import { READ_BYTES, readBlocks, readIndex, type TableSpan } from '../sstable/table-file.ts';
+import { READ_CHUNK_BYTES, readBlocks, readIndex, type TableSpan } from '../sstable/table-file.ts';
 
 export interface CorruptFile {
   /** The file name, without its directory. */
@@ -42,8 +42,8 @@ export function isCorruption(error: unknown): boolean {
 }
 
 /**
- * The read buffer of the last `checkTable` call, kept for the next call. V8 counts the bytes of buffers, so a new
- * buffer for each table would cause major garbage collections more often.
+ * The read buffer of the last `findTableCorruption` call, kept for the next call. V8 counts the bytes of buffers, so a
+ * new buffer for each table would cause major garbage collections more often.
  */
 let spareBuffer: Buffer | undefined;
 
@@ -51,7 +51,7 @@ let spareBuffer: Buffer | undefined;
  * Verifies all checksums of an SSTable. Returns a description of the corruption, or `undefined` if the table is intact.
  * `afterRead` is awaited after each read with the number of bytes, so that the caller can limit the rate.
  */
-export async function checkTable(
+export async function findTableCorruption(
   name: string,
   file: FileHandle,
   fileBytes: number,
@@ -60,11 +60,11 @@ export async function checkTable(
   const index = await readIndex(file, fileBytes);
   if (!index) return { name };
   const blocks: TableSpan[] = [];
-  const readBuffer = spareBuffer ?? Buffer.allocUnsafeSlow(READ_BYTES);
+  const readBuffer = spareBuffer ?? Buffer.allocUnsafeSlow(READ_CHUNK_BYTES);
   spareBuffer = undefined;
   for await (const read of readBlocks(file, index.blocks, readBuffer)) {
-    // `stored` holds the block's bytes, and is `undefined` if the block is corrupt.
-    for (const { block, stored } of read) if (!stored) blocks.push({ first: block.first, last: block.last });
+    // `intactBytes` holds the block's bytes, and is `undefined` if the block is corrupt.
+    for (const { block, intactBytes } of read) if (!intactBytes) blocks.push({ first: block.first, last: block.last });
     if (blocks.length === 0) await afterRead?.(read.reduce((sum, { block }) => sum + block.bytes, 0));
   }
   spareBuffer = readBuffer;
@@ -78,7 +78,7 @@ export async function checkTable(
 const REPORT_FILE = 'damage.json';
 
 /** Writes the corruption report atomically. The report is durable when this resolves. */
-export async function writeReport(directory: string, files: readonly CorruptFile[]): Promise<void> {
+export async function writeCorruptionReport(directory: string, files: readonly CorruptFile[]): Promise<void> {
   const report = join(directory, REPORT_FILE);
   await writeFile(`${report}.new`, JSON.stringify(files), { flush: true, mode: 0o600 });
   await rename(`${report}.new`, report);
@@ -86,7 +86,7 @@ export async function writeReport(directory: string, files: readonly CorruptFile
 }
 
 /** Deletes a report that turned out to be a false alarm. The deletion is durable when this resolves. */
-export async function removeReport(directory: string): Promise<void> {
+export async function removeCorruptionReport(directory: string): Promise<void> {
   await rm(join(directory, REPORT_FILE));
   await syncDirectories(directory, join(directory, REPORT_FILE));
 }
@@ -95,7 +95,7 @@ export async function removeReport(directory: string): Promise<void> {
  * Returns the corrupt files that an earlier run reported, or `undefined` if there is no report. An
  * unreadable report is itself returned as a corrupt file.
  */
-export async function readReport(directory: string): Promise<readonly CorruptFile[] | undefined> {
+export async function readCorruptionReport(directory: string): Promise<readonly CorruptFile[] | undefined> {
   try {
     return JSON.parse(await readFile(join(directory, REPORT_FILE), 'utf8')) as CorruptFile[];
   } catch (error) {

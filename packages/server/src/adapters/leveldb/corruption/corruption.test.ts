@@ -8,7 +8,7 @@ import { compareKeys, type RecordKey, type Sequence, type StoreId, type StoreNam
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import { ClassicLevel } from 'classic-level';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
-import { PROTOCOL_METADATA, SALVAGE_METADATA, type Salvage, type Store, salvageIn } from '../../../ports/store.ts';
+import { PROTOCOL_METADATA, parseSalvage, SALVAGE_METADATA, type Salvage, type Store } from '../../../ports/store.ts';
 import { systemRandom } from '../../system/system-random.ts';
 import { Database } from '../database.ts';
 import type { EmbeddedStoreOptions } from '../embedded-store.ts';
@@ -85,7 +85,7 @@ async function filesIn(top: string): Promise<ReadonlyMap<string, string>> {
 /** Opens the store as one of several. Each key must have its correct value, or be recorded as lost. Returns the keys that are missing. */
 async function expectSalvaged(text: (key: string) => string | null = textOf) {
   const store = await open({ hasOtherStores: true });
-  const salvage = salvageIn(store.metadataEntry(SALVAGE_METADATA)) as Salvage;
+  const salvage = parseSalvage(store.metadataEntry(SALVAGE_METADATA)) as Salvage;
   expect([store.id === formerId, store.positions.size, salvage.stage]).toEqual([false, 0, 'salvaged']);
   const { rows } = await store.changes(0 as Sequence, ALL);
   expect((await store.metrics()).records).toBe(rows.length);
@@ -113,7 +113,12 @@ beforeAll(async () => {
   await write(store, KEYS, textOf);
   const position = { cursor: 7 as Sequence, applied: 7 as Sequence, isFilled: true };
   const positions = new Map([['eu-1.a' as StoreId, position]]);
-  await store.update([], () => ({ writes: [], positions, notes: new Map([['kept', 'yes']]), result: undefined }));
+  await store.update([], () => ({
+    writes: [],
+    positions,
+    metadataEntries: new Map([['kept', 'yes']]),
+    result: undefined,
+  }));
   await store.close();
 });
 beforeEach(async () => {
@@ -210,7 +215,7 @@ describe('a store that was corrupted while it was closed', () => {
     await write(store, keys, textOf);
     // The process ends before LevelDB has written a table.
     const copied = `${path}-crashed`;
-    vi.spyOn(Database.prototype, 'settle').mockImplementationOnce(() => cp(path, copied, { recursive: true }));
+    vi.spyOn(Database.prototype, 'flushToTables').mockImplementationOnce(() => cp(path, copied, { recursive: true }));
     await store.close();
     vi.restoreAllMocks();
     path = copied;
@@ -223,7 +228,7 @@ describe('a store that was corrupted while it was closed', () => {
     const before = await readdir(inRows());
     await writeFile(join(path, 'accept-loss'), '');
     const store = await open();
-    expect(salvageIn(store.metadataEntry(SALVAGE_METADATA))?.lost).toEqual([]);
+    expect(parseSalvage(store.metadataEntry(SALVAGE_METADATA))?.lost).toEqual([]);
     expect((await store.metrics()).records).toBeGreaterThan(500);
     expect(await readdir(join(path, 'leveldb-damaged', 'rows'))).toEqual(before);
     expect(existsSync(join(path, 'accept-loss'))).toBe(false);
@@ -235,7 +240,7 @@ describe('a store that was corrupted while it was closed', () => {
     await store.close();
     await change(inRows('CURRENT'), flip(2));
     const again = await open({ hasOtherStores: true });
-    expect(salvageIn(again.metadataEntry(SALVAGE_METADATA))?.formerIds).toEqual([formerId, store.id]);
+    expect(parseSalvage(again.metadataEntry(SALVAGE_METADATA))?.formerIds).toEqual([formerId, store.id]);
   });
 
   it.each([

@@ -8,8 +8,8 @@ import { expect, it, onTestFinished } from 'vitest';
 import { requireLinux } from '../../../../../../test/support/requirements.ts';
 import { temporaryDirectory } from '../../temporary-directory.testing.ts';
 import { ALL_KEYS } from '../sstable/table-file.ts';
-import { intactEntries } from './intact-entries.ts';
-import { survey } from './survey.ts';
+import { readIntactEntries } from './intact-entries.ts';
+import { surveyCorruption } from './survey.ts';
 
 /** Bytes that cannot be compressed, and then a long repetition. */
 function bytesFor(seed: string, length: number): Buffer {
@@ -35,10 +35,10 @@ it('reads the same from overlapping tables as LevelDB does', async () => {
   await level.open();
   const expected = (await level.iterator().all()).map(([key, value]) => [key, value.toString('base64')]);
   await level.close();
-  const { tables, corruptNames } = await survey(path, []);
+  const { tables, corruptNames } = await surveyCorruption(path, []);
   expect([tables.length, corruptNames]).toEqual([3, []]);
   const found: string[][] = [];
-  for await (const { key, value } of intactEntries(tables, ALL_KEYS)) found.push([key, value.toString('base64')]);
+  for await (const { key, value } of readIntactEntries(tables, ALL_KEYS)) found.push([key, value.toString('base64')]);
   expect(found).toEqual(expected);
 });
 
@@ -56,8 +56,8 @@ it('closes its tables if the reader stops early', async () => {
   for (const key of ['a', 'b']) await level.put(key, 'value');
   await level.compactRange('a', 'b');
   await level.close();
-  const { tables } = await survey(level.location, []);
-  const entries = intactEntries(tables, ALL_KEYS);
+  const { tables } = await surveyCorruption(level.location, []);
+  const entries = readIntactEntries(tables, ALL_KEYS);
   await entries.next();
   expect(tables.map(({ path }) => isOpen(path))).toEqual([true]);
   await entries.return(undefined);
@@ -69,7 +69,7 @@ it('reports a table whose index has become unreadable since the survey', async (
   await level.put('a', 'value');
   await level.compactRange('a', 'b');
   await level.close();
-  const { tables } = await survey(level.location, []);
+  const { tables } = await surveyCorruption(level.location, []);
   for (const { path, bytes } of tables) await writeFile(path, Buffer.alloc(bytes));
-  await expect(intactEntries(tables, ALL_KEYS).next()).rejects.toThrow(/are damaged: \d+\.ldb$/);
+  await expect(readIntactEntries(tables, ALL_KEYS).next()).rejects.toThrow(/are damaged: \d+\.ldb$/);
 });

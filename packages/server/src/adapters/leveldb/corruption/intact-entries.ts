@@ -4,12 +4,12 @@
 import { open } from 'node:fs/promises';
 import { basename } from 'node:path';
 import {
-  entriesIn,
-  isIn,
-  isUnreadable,
-  overlap,
+  decodeBlockEntries,
+  isFileLostError,
   readBlocks,
   readIndex,
+  spanContains,
+  spansOverlap,
   type TableEntry,
   type TableSpan,
 } from '../sstable/table-file.ts';
@@ -21,14 +21,14 @@ export interface ReadableTable {
   readonly bytes: number;
   readonly span: TableSpan;
   /** The key ranges of the table's corrupt blocks. */
-  readonly damaged: readonly TableSpan[];
+  readonly corruptSpans: readonly TableSpan[];
 }
 
 /** The newest entry of a key, with the table that has it. */
 export interface NewestEntry<Table> extends Pick<TableEntry, 'key' | 'value'> {
   readonly table: Table;
   /** The other tables that have older entries of this key. */
-  readonly olderIn: Table[];
+  readonly tablesWithOlderEntry: Table[];
 }
 
 /** A read position in one table: `entries` is the current block's page, and `at` is the index of its next entry. */
@@ -39,12 +39,12 @@ interface Cursor<Table = ReadableTable> {
   at: number;
 }
 
-/** Like `newestEntries`, but yields entries one at a time, and skips deleted keys. */
-export async function* intactEntries(
+/** Like `readNewestEntries`, but yields entries one at a time, and skips deleted keys. */
+export async function* readIntactEntries(
   tables: readonly ReadableTable[],
   span: TableSpan,
 ): AsyncGenerator<{ readonly key: string; readonly value: Buffer }> {
-  for await (const entries of newestEntries(tables, span))
+  for await (const entries of readNewestEntries(tables, span))
     for (const { key, value } of entries) if (value) yield { key, value };
 }
 
@@ -53,7 +53,7 @@ export async function* intactEntries(
  * cannot be used for this: it would trust corrupt blocks, and change the files. `onRead` gets the size of each block.
  * @throws CorruptReadError if a file has more corruption than was known
  */
-export async function* newestEntries<Table extends ReadableTable>(
+export async function* readNewestEntries<Table extends ReadableTable>(
   tables: readonly Table[],
   span: TableSpan,
   onRead?: (bytes: number) => void,
@@ -61,7 +61,7 @@ export async function* newestEntries<Table extends ReadableTable>(
   // Open each table only when the merge reaches its first key, so that few are open at a time. The next one to open is
   // last in `unopened`.
   const unopened = tables
-    .filter((table) => overlap(table.span, span))
+    .filter((table) => spansOverlap(table.span, span))
     .sort((one, other) => (one.span.first < other.span.first ? 1 : -1));
   const cursors = new Set<Cursor<Table>>();
   const nextPage = async (cursor: Cursor<Table>): Promise<void> => {
@@ -83,8 +83,8 @@ export async function* newestEntries<Table extends ReadableTable>(
       if (!cursor) return yield newestSoFar;
       const { key, value } = entryAt(cursor);
       const last = newestSoFar.at(-1);
-      if (last?.key !== key) newestSoFar.push({ key, value, table: cursor.table, olderIn: [] });
-      else if (last.table !== cursor.table) last.olderIn.push(cursor.table);
+      if (last?.key !== key) newestSoFar.push({ key, value, table: cursor.table, tablesWithOlderEntry: [] });
+      else if (last.table !== cursor.table) last.tablesWithOlderEntry.push(cursor.table);
       if (++cursor.at < cursor.entries.length) continue;
       // Hold back the last key, because more of its entries may follow.
       yield newestSoFar.splice(0, newestSoFar.length - 1);
@@ -112,24 +112,24 @@ function cursorWithLowestKey<One extends Cursor>(cursors: ReadonlySet<One>): One
 
 /** Yields the entries within `span` of each intact block of a table. It never yields an empty array. */
 async function* readIntactPages(
-  { path, bytes, damaged: corruptSpans }: ReadableTable,
+  { path, bytes, corruptSpans }: ReadableTable,
   span: TableSpan,
   onRead: ((bytes: number) => void) | undefined,
 ): AsyncGenerator<readonly TableEntry[]> {
   const file = await open(path).catch((error: unknown) => {
-    throw isUnreadable(error) ? new CorruptReadError(basename(path)) : error;
+    throw isFileLostError(error) ? new CorruptReadError(basename(path)) : error;
   });
   try {
     const index = await readIndex(file, bytes);
     if (!index) throw new CorruptReadError(basename(path));
     const isIntact = (block: TableSpan) =>
       !corruptSpans.some(({ first, last }) => first === block.first && last === block.last);
-    const blocks = index.blocks.filter((block) => overlap(block, span) && isIntact(block));
+    const blocks = index.blocks.filter((block) => spansOverlap(block, span) && isIntact(block));
     for await (const read of readBlocks(file, blocks)) {
-      for (const { stored } of read) {
-        if (!stored) throw new CorruptReadError(basename(path));
-        onRead?.(stored.length);
-        const entries = entriesIn(stored).filter(({ key }) => isIn(span, key));
+      for (const { intactBytes } of read) {
+        if (!intactBytes) throw new CorruptReadError(basename(path));
+        onRead?.(intactBytes.length);
+        const entries = decodeBlockEntries(intactBytes).filter(({ key }) => spanContains(span, key));
         if (entries.length > 0) yield entries;
       }
     }

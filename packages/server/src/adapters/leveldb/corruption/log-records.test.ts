@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { ClassicLevel } from 'classic-level';
 import { expect, it } from 'vitest';
 import { temporaryDirectory } from '../../temporary-directory.testing.ts';
-import { hasIntactRecordAfter, intactChanges } from './log-records.ts';
+import { hasIntactRecordAfter, parseIntactChanges } from './log-records.ts';
 
 it('reads changes across the blocks of a log, and tells a torn end from corruption before it', async () => {
   const level = new ClassicLevel(temporaryDirectory());
@@ -15,7 +15,7 @@ it('reads changes across the blocks of a log, and tells a torn end from corrupti
     join(level.location, readdirSync(level.location).find((name) => name.endsWith('.log')) ?? ''),
   );
   const read = (log: Buffer) => {
-    const { changes, end } = intactChanges(log);
+    const { changes, end } = parseIntactChanges(log);
     return {
       whole: changes.filter((change, at) => String(change).endsWith(values[at]!)).length,
       isCorrupt: hasIntactRecordAfter(log, end),

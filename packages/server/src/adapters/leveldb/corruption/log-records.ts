@@ -1,4 +1,4 @@
-import { checksum } from '../sstable/checksum.ts';
+import { maskedCrc32c } from '../sstable/checksum.ts';
 
 // Parses the record format of LevelDB's own log and its manifest: https://github.com/google/leveldb/blob/main/doc/log_format.md
 const BLOCK_BYTES = 32 * 1024;
@@ -12,7 +12,7 @@ const TYPE = { full: 1, last: 4 } as const;
  * Returns the changes (write batches or manifest edits) before the first corrupt change, and the
  * offset at which they end. One change may span several records.
  */
-export function intactChanges(bytes: Buffer): { readonly changes: readonly Buffer[]; readonly end: number } {
+export function parseIntactChanges(bytes: Buffer): { readonly changes: readonly Buffer[]; readonly end: number } {
   const changes: Buffer[] = [];
   let pieces: Buffer[] = [];
   let end = 0;
@@ -51,6 +51,6 @@ function recordAt(bytes: Buffer, at: number): LogRecord | undefined {
   const type = bytes.readUInt8(start + TYPE_AT);
   const end = start + HEADER_BYTES + bytes.readUInt16LE(start + LENGTH_AT);
   if (type < TYPE.full || type > TYPE.last || end > bytes.length) return undefined;
-  if (bytes.readUInt32LE(start) !== checksum(bytes.subarray(start + TYPE_AT, end))) return undefined;
+  if (bytes.readUInt32LE(start) !== maskedCrc32c(bytes.subarray(start + TYPE_AT, end))) return undefined;
   return { type, payload: bytes.subarray(start + HEADER_BYTES, end), end };
 }

@@ -5,13 +5,13 @@
 import { existsSync } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { SALVAGE_METADATA, type Store, salvageIn } from '../../../ports/store.ts';
-import { syncDirectories, unusedName } from '../directory/store-directory.ts';
-import { ROWS_DIRECTORY } from '../stored-form.ts';
-import { type Salvaged, type SalvageOptions, salvage } from './salvage.ts';
+import { parseSalvage, SALVAGE_METADATA, type Store } from '../../../ports/store.ts';
+import { findUnusedPath, syncDirectories } from '../directory/store-directory.ts';
+import { LEVELDB_FILES_DIRECTORY } from '../stored-form.ts';
+import { type SalvageOptions, type SalvageResult, salvage } from './salvage.ts';
 
 /** The operator creates this file in the store's directory to accept the loss of corrupt data that no other replica has. */
-export const ACCEPT_FILE = 'accept-loss';
+export const ACCEPT_LOSS_FILE = 'accept-loss';
 
 /** Suffixes for the name of the LevelDB directory: a salvage in progress, a finished salvage, and the corrupt original. */
 const UNFINISHED_SUFFIX = '-salvaging';
@@ -19,7 +19,7 @@ const FINISHED_SUFFIX = '-salvaged';
 const CORRUPT_SUFFIX = '-damaged';
 
 /** The result of a replacement: the names of the corrupt files, and the number of records in the new store. */
-export interface Replaced extends Pick<Salvaged, 'files' | 'records'> {
+export interface SalvageReplacement extends Pick<SalvageResult, 'files' | 'records'> {
   /** The directory to which the corrupt files were moved. */
   readonly folder: string;
 }
@@ -30,7 +30,7 @@ export interface Replaced extends Pick<Salvaged, 'files' | 'records'> {
  * The old files are moved to another directory. To save space, the SSTables that were copied
  * completely are deleted, unless this is the cluster's only store.
  */
-export async function replaceBySalvage(options: Omit<SalvageOptions, 'to'>): Promise<Replaced> {
+export async function replaceBySalvage(options: Omit<SalvageOptions, 'to'>): Promise<SalvageReplacement> {
   const { from } = options;
   const to = from + UNFINISHED_SUFFIX;
   const { files, records, copiedTables } = await salvage({ ...options, to }).catch(async (error: unknown) => {
@@ -38,16 +38,16 @@ export async function replaceBySalvage(options: Omit<SalvageOptions, 'to'>): Pro
     throw error;
   });
   await renameDurably(to, from + FINISHED_SUFFIX);
-  const directory = unusedName(from + CORRUPT_SUFFIX);
-  await finishReplacing(from, directory);
-  if (options.hasOtherStores) for (const name of copiedTables) await rm(join(directory, ROWS_DIRECTORY, name));
+  const directory = findUnusedPath(from + CORRUPT_SUFFIX);
+  await finishSalvageSwap(from, directory);
+  if (options.hasOtherStores) for (const name of copiedTables) await rm(join(directory, LEVELDB_FILES_DIRECTORY, name));
   return { files, records, folder: directory };
 }
 
 /** If a finished salvage exists, moves the corrupt `directory` to `asideDirectory`, and the salvage into its place. */
-export async function finishReplacing(
+export async function finishSalvageSwap(
   directory: string,
-  asideDirectory = unusedName(directory + CORRUPT_SUFFIX),
+  asideDirectory = findUnusedPath(directory + CORRUPT_SUFFIX),
 ): Promise<void> {
   if (!existsSync(directory + FINISHED_SUFFIX)) return;
   if (existsSync(directory)) await renameDurably(directory, asideDirectory);
@@ -60,17 +60,17 @@ async function renameDurably(from: string, to: string): Promise<void> {
 }
 
 export function isLossAccepted(path: string): boolean {
-  return existsSync(join(path, ACCEPT_FILE));
+  return existsSync(join(path, ACCEPT_LOSS_FILE));
 }
 
 /**
  * Accepts the loss of corrupt data: empties the list of lost key ranges in the store's metadata, so that missing keys
- * count as absent from then on. Also deletes the operator's `ACCEPT_FILE`, so that later corruption needs a new
+ * count as absent from then on. Also deletes the operator's `ACCEPT_LOSS_FILE`, so that later corruption needs a new
  * decision.
  */
 export async function acceptLoss(path: string, store: Store): Promise<void> {
-  const salvageMetadata = salvageIn(store.metadataEntry(SALVAGE_METADATA));
+  const salvageMetadata = parseSalvage(store.metadataEntry(SALVAGE_METADATA));
   if (salvageMetadata) await store.setMetadataEntry(SALVAGE_METADATA, JSON.stringify({ ...salvageMetadata, lost: [] }));
-  await rm(join(path, ACCEPT_FILE));
-  await syncDirectories(path, join(path, ACCEPT_FILE));
+  await rm(join(path, ACCEPT_LOSS_FILE));
+  await syncDirectories(path, join(path, ACCEPT_LOSS_FILE));
 }

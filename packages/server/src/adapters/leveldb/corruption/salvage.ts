@@ -5,36 +5,36 @@
 import { mkdir, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { NO_SEQUENCE, type RecordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
-import { type KeySpan, PROTOCOL_METADATA, SALVAGE_METADATA, type Salvage, salvageIn } from '../../../ports/store.ts';
+import { type KeySpan, PROTOCOL_METADATA, parseSalvage, SALVAGE_METADATA, type Salvage } from '../../../ports/store.ts';
 import type { StoreState } from '../../commit-batch.ts';
 import { Database, type DatabaseLimits, UnknownFormat } from '../database.ts';
 import { syncDirectories, touchAfterCreation } from '../directory/store-directory.ts';
-import { CommitLog, SEGMENT_FILES, salvageEntriesIn } from '../log/commit-log.ts';
+import { CommitLog, SEGMENT_FILES, salvageLogEntries } from '../log/commit-log.ts';
 import type { LogEntry } from '../log/log-entry.ts';
-import { PendingRows } from '../memtable/pending-rows.ts';
+import { Memtable } from '../memtable/pending-rows.ts';
 import { emptyState } from '../migration/migrate-from-lmdb.ts';
-import { ALL_KEYS, isIn, overlap, type TableSpan } from '../sstable/table-file.ts';
+import { ALL_KEYS, spanContains, spansOverlap, type TableSpan } from '../sstable/table-file.ts';
 import {
-  COUNT_KEY,
-  FINAL_KEY,
-  formatFor,
+  decodeRowIfIntact,
+  formatForProtocol,
   HEAD_KEY,
   type Head,
-  intactRowOf,
   isKnownFormat,
-  KIND,
+  KEY_PREFIX,
+  LEVELDB_FILES_DIRECTORY,
+  METADATA_SPANS,
+  MIGRATION_FINAL_KEY,
+  type MigrationOrigin,
   NEWEST_FORMAT,
   ORIGIN_KEY,
-  type Origin,
-  parse,
-  ROWS_DIRECTORY,
-  STATE_SPANS,
+  parseJsonBytes,
+  RECORD_COUNT_KEY,
   type StoredHead,
 } from '../stored-form.ts';
-import { type RoomCheck, RowWriter, writeRows } from '../write-rows.ts';
+import { type DiskSpaceCheck, RowWriter, writeRows } from '../write-rows.ts';
 import { type CorruptFile, CorruptStoreError } from './corrupt-file.ts';
-import { intactEntries } from './intact-entries.ts';
-import { type CorruptionSurvey, survey } from './survey.ts';
+import { readIntactEntries } from './intact-entries.ts';
+import { type CorruptionSurvey, surveyCorruption } from './survey.ts';
 
 export interface SalvageOptions {
   /** The directory with the corrupt files. It is only read. */
@@ -42,18 +42,18 @@ export interface SalvageOptions {
   /** The directory for the new store. Its contents are deleted first. */
   readonly to: string;
   /** The files that are already known to be corrupt. The salvage may find more. */
-  readonly known: readonly CorruptFile[];
+  readonly knownCorruptFiles: readonly CorruptFile[];
   /** Returns the id for the new store. Receives the corrupt store's id, if that is readable, and may throw to stop the salvage. */
-  readonly idAfter: (former: StoreId | undefined) => StoreId;
+  readonly createStoreId: (former: StoreId | undefined) => StoreId;
   readonly hasOtherStores: boolean;
   /** The random number that identifies the entries of the new store's write-ahead log. */
   readonly logSalt: number;
   readonly segmentBytes: number;
   readonly limits: DatabaseLimits;
-  readonly hasRoomFor: RoomCheck;
+  readonly hasRoomFor: DiskSpaceCheck;
 }
 
-export interface Salvaged {
+export interface SalvageResult {
   /** The names of the corrupt files. */
   readonly files: readonly string[];
   /** The number of records in the new store. */
@@ -69,37 +69,37 @@ export interface Salvaged {
  * which may be false once rows are missing. The new store makes no such claim even about the corrupt store's writes.
  * @throws NoRoomForRows, UnknownFormat, or the disk's error
  */
-export async function salvage(options: SalvageOptions): Promise<Salvaged> {
+export async function salvage(options: SalvageOptions): Promise<SalvageResult> {
   const { from, to, hasRoomFor } = options;
-  const surveyResult = await survey(join(from, ROWS_DIRECTORY), options.known);
+  const surveyResult = await surveyCorruption(join(from, LEVELDB_FILES_DIRECTORY), options.knownCorruptFiles);
   const source = new CorruptStoreReader(surveyResult);
   const state = await source.readState(from);
-  const id = options.idAfter(state.formerId);
+  const id = options.createStoreId(state.formerId);
   await rm(to, { recursive: true, force: true });
   await mkdir(to, 0o700);
   const log = await CommitLog.create(to, options.segmentBytes, options.logSalt);
   await log.close();
   await touchAfterCreation(join(to, SEGMENT_FILES[0]));
-  const database = await Database.open(join(to, ROWS_DIRECTORY), options.limits, true);
+  const database = await Database.open(join(to, LEVELDB_FILES_DIRECTORY), options.limits, true);
   try {
     await database.raiseFormat(state.format ?? formatWithoutHead(state, options));
     const sequence = await copyRows(source, state, new RowWriter(database, hasRoomFor));
     const files = [...new Set([...surveyResult.corruptNames, ...state.corruptLogs])];
     // `notes` are the store's named metadata entries.
-    const earlierSalvage = salvageIn(state.notes.get(SALVAGE_METADATA));
+    const earlierSalvage = parseSalvage(state.notes.get(SALVAGE_METADATA));
     // Keep the lost ranges of an earlier salvage too, because they may not have been repaired yet.
-    const lost = [...(earlierSalvage?.lost ?? []), ...source.lostRecords()];
+    const lost = [...(earlierSalvage?.lost ?? []), ...source.lostKeyRanges()];
     const formerIds = [...(earlierSalvage?.formerIds ?? []), ...(state.formerId ? [state.formerId] : [])];
     const salvageMetadata: Salvage = { stage: 'salvaged', files, lost, formerIds };
     const notes = new Map([...state.notes, [SALVAGE_METADATA, JSON.stringify(salvageMetadata)]]);
-    const rows = new PendingRows(emptyState(id));
+    const rows = new Memtable(emptyState(id));
     rows.addCommit({ rows: [], removed: [], after: { ...emptyState(id), sequence, notes } });
     await writeRows(database, rows, { logNumber: 0, logSalt: log.salt, logBytes: log.bytesMin }, hasRoomFor, false);
-    if (state.isFinal) await database.setFinal();
-    await syncDirectories(join(to, ROWS_DIRECTORY), to);
+    if (state.isMigrationFinal) await database.markMigrationFinal();
+    await syncDirectories(join(to, LEVELDB_FILES_DIRECTORY), to);
     const intactTables = surveyResult.tables.filter(({ path }) => !files.includes(basename(path)));
     const copiedTables = source.hasSkippedEntries ? [] : intactTables.map(({ path }) => basename(path));
-    return { files, records: database.records, copiedTables };
+    return { files, records: database.recordCount, copiedTables };
   } finally {
     await database.close();
   }
@@ -115,7 +115,7 @@ export async function salvage(options: SalvageOptions): Promise<Salvaged> {
  */
 function formatWithoutHead({ notes }: RecoveredState, { hasOtherStores }: SalvageOptions): number {
   const { needed } = JSON.parse(notes.get(PROTOCOL_METADATA) ?? '{}') as { readonly needed?: number };
-  return needed === undefined && !hasOtherStores ? NEWEST_FORMAT : formatFor(needed ?? 0);
+  return needed === undefined && !hasOtherStores ? NEWEST_FORMAT : formatForProtocol(needed ?? 0);
 }
 
 /** What could be recovered from a corrupt store apart from the rows in its SSTables: its metadata and its log. */
@@ -123,15 +123,15 @@ interface RecoveredState extends Pick<StoreState, 'sequence' | 'notes'> {
   readonly formerId: StoreId | undefined;
   readonly format: number | undefined;
   /** Describes the LMDB store of an earlier release from which this store was migrated, if any. */
-  readonly origin: Origin | undefined;
+  readonly origin: MigrationOrigin | undefined;
   /** Whether the migration from LMDB is final, so that any LMDB store in the directory is ignored. */
-  readonly isFinal: boolean;
+  readonly isMigrationFinal: boolean;
   /** The commits from the write-ahead log that had not been flushed to the SSTables, in order. */
   readonly entries: readonly LogEntry[];
   readonly corruptLogs: readonly string[];
 }
 
-const RECORDS_SPAN: TableSpan = { first: KIND.record, last: `${KIND.record}\xff` };
+const RECORDS_SPAN: TableSpan = { first: KEY_PREFIX.record, last: `${KEY_PREFIX.record}\xff` };
 
 /** Reads a corrupt store, and tracks which keys may be lost. */
 class CorruptStoreReader {
@@ -144,18 +144,18 @@ class CorruptStoreReader {
   constructor(surveyResult: CorruptionSurvey) {
     this.#survey = surveyResult;
     // If the head is in a corrupt range, it is unknown which commits are missing, so every key counts as possibly lost.
-    this.#mayHaveLostAnyKey = surveyResult.lost.some((span) => isIn(span, HEAD_KEY));
+    this.#mayHaveLostAnyKey = surveyResult.lostSpans.some((span) => spanContains(span, HEAD_KEY));
   }
 
   async *#entries(span: TableSpan): AsyncGenerator<{ readonly key: string; readonly value: Buffer }> {
     let last = '';
-    for await (const entry of intactEntries(this.#survey.tables, span)) {
+    for await (const entry of readIntactEntries(this.#survey.tables, span)) {
       // An out-of-order key shows that a compaction has copied a corrupt key. In that case any key may be lost.
       const isInOrder = entry.key > last;
       if (isInOrder) last = entry.key;
       else this.#mayHaveLostAnyKey = true;
-      // `distrusted` lists the key ranges that a compaction may have copied from corrupt blocks.
-      if (isInOrder && !this.#survey.distrusted.some((one) => isIn(one, entry.key))) yield entry;
+      // `untrustedSpans` lists the key ranges that a compaction may have copied from corrupt blocks.
+      if (isInOrder && !this.#survey.untrustedSpans.some((one) => spanContains(one, entry.key))) yield entry;
       else this.hasSkippedEntries = true;
     }
   }
@@ -166,30 +166,39 @@ class CorruptStoreReader {
    */
   async readState(directory: string): Promise<RecoveredState> {
     const values = new Map<string, Buffer>();
-    for (const span of STATE_SPANS) for await (const { key, value } of this.#entries(span)) values.set(key, value);
-    const parsed = (key: string) => values.has(key) && parse(values.get(key) as Buffer);
+    for (const span of METADATA_SPANS) for await (const { key, value } of this.#entries(span)) values.set(key, value);
+    const parsed = (key: string) => values.has(key) && parseJsonBytes(values.get(key) as Buffer);
     const head = (parsed(HEAD_KEY) || undefined) as StoredHead | undefined;
     if (head && !isKnownFormat(head.format)) throw new UnknownFormat(`format ${head.format}`);
-    const origin = (parsed(ORIGIN_KEY) || undefined) as Origin | undefined;
-    this.#recordsExpected = values.has(COUNT_KEY) ? Number(values.get(COUNT_KEY)) : undefined;
+    const origin = (parsed(ORIGIN_KEY) || undefined) as MigrationOrigin | undefined;
+    this.#recordsExpected = values.has(RECORD_COUNT_KEY) ? Number(values.get(RECORD_COUNT_KEY)) : undefined;
     const { entries, corruptLogs } = await readUnflushedCommits(head, directory);
     if (!head || corruptLogs.length > 0) this.#mayHaveLostAnyKey = true;
     const notes = new Map<string, string>();
     for (const [key, value] of values)
-      if (key.startsWith(KIND.note)) notes.set(decodeKeyWithoutPrefix(key), value.toString('utf8'));
+      if (key.startsWith(KEY_PREFIX.metadataEntry)) notes.set(decodeKeyWithoutPrefix(key), value.toString('utf8'));
     for (const { state } of entries) for (const [name, text] of state?.notes ?? []) notes.set(name, text);
     const sequence = Math.max(head?.sequence ?? 0, entries.at(-1)?.sequence ?? 0) as Sequence;
     // An earlier release's LMDB store may still be in the directory. Without `origin`, which records its migration, the
     // next startup would prefer that LMDB store to the salvaged one. Declaring the migration final prevents this.
-    const isFinal = values.has(FINAL_KEY) || !origin;
-    return { formerId: head?.id, format: head?.format, sequence, notes, origin, isFinal, entries, corruptLogs };
+    const isMigrationFinal = values.has(MIGRATION_FINAL_KEY) || !origin;
+    return {
+      formerId: head?.id,
+      format: head?.format,
+      sequence,
+      notes,
+      origin,
+      isMigrationFinal,
+      entries,
+      corruptLogs,
+    };
   }
 
   async *rows(): AsyncGenerator<{ readonly key: RecordKey; readonly sequence: Sequence; readonly record: Uint8Array }> {
     let count = 0;
     for await (const { key, value } of this.#entries(RECORDS_SPAN)) {
       count += 1;
-      const row = intactRowOf(decodeKeyWithoutPrefix(key) as RecordKey, value);
+      const row = decodeRowIfIntact(decodeKeyWithoutPrefix(key) as RecordKey, value);
       if (row) yield row;
       // The row's own checksum is wrong although its block's is valid. So a compaction has copied it from a corrupt
       // block, and may have dropped that block's other rows.
@@ -197,19 +206,20 @@ class CorruptStoreReader {
     }
     // Suppose that the stored count is 100 records, but 90 were read. A known corrupt range of records explains the
     // difference, if the manifest can be trusted. Otherwise the missing 10 could be any keys.
-    const isExplained = this.#survey.hasFileList && this.#survey.lost.some((span) => overlap(span, RECORDS_SPAN));
+    const isExplained =
+      this.#survey.hasTrustedManifest && this.#survey.lostSpans.some((span) => spansOverlap(span, RECORDS_SPAN));
     if (count !== this.#recordsExpected && !isExplained) this.#mayHaveLostAnyKey = true;
   }
 
   /** Returns the merged key ranges in which records may be lost. Call it only after `rows` has been read to its end. */
-  lostRecords(): readonly KeySpan[] {
+  lostKeyRanges(): readonly KeySpan[] {
     const spans = this.#mayHaveLostAnyKey
       ? [ALL_KEYS]
-      : this.#survey.lost.filter((span) => overlap(span, RECORDS_SPAN));
+      : this.#survey.lostSpans.filter((span) => spansOverlap(span, RECORDS_SPAN));
     const mergedSpans: TableSpan[] = [];
     for (const span of spans.toSorted((one, other) => (one.first < other.first ? -1 : 1))) {
       const previousSpan = mergedSpans.at(-1);
-      if (!previousSpan || !overlap(previousSpan, span)) mergedSpans.push(span);
+      if (!previousSpan || !spansOverlap(previousSpan, span)) mergedSpans.push(span);
       else if (span.last > previousSpan.last)
         mergedSpans[mergedSpans.length - 1] = { first: previousSpan.first, last: span.last };
     }
@@ -242,14 +252,14 @@ async function readUnflushedCommits(
   head: Head | undefined,
   directory: string,
 ): Promise<Pick<RecoveredState, 'entries' | 'corruptLogs'>> {
-  if (!head) return { entries: await salvageEntriesIn(directory, 0, undefined), corruptLogs: [] };
+  if (!head) return { entries: await salvageLogEntries(directory, 0, undefined), corruptLogs: [] };
   try {
     const { log, entries } = await CommitLog.open(directory, head.logNumber, head.logSalt, head.logBytes, true);
     await log.close();
     return { entries, corruptLogs: [] };
   } catch (error) {
     if (!(error instanceof CorruptStoreError)) throw error;
-    const entries = await salvageEntriesIn(directory, head.logNumber, head.logSalt);
+    const entries = await salvageLogEntries(directory, head.logNumber, head.logSalt);
     return { entries, corruptLogs: error.files.map(({ name }) => name) };
   }
 }
@@ -264,7 +274,7 @@ async function copyRows(source: CorruptStoreReader, state: RecoveredState, write
   let highestSequence = state.sequence;
   const add = (key: RecordKey, sequence: Sequence, record: Uint8Array) => {
     if (sequence > highestSequence) highestSequence = sequence;
-    return writer.add({ key, sequence, record, replaces: NO_SEQUENCE, replacesDeadFromMs: undefined });
+    return writer.add({ key, sequence, record, replacedSequence: NO_SEQUENCE, replacedRowDeadFromMs: undefined });
   };
   try {
     for await (const { key, sequence, record } of source.rows()) {
@@ -273,7 +283,7 @@ async function copyRows(source: CorruptStoreReader, state: RecoveredState, write
       await add(key, sequence, record);
     }
     for (const [key, { sequence, record }] of rowsFromLog) if (record) await add(key, sequence, record);
-    if (state.origin) writer.batch.setOrigin(state.origin);
+    if (state.origin) writer.batch.setMigrationOrigin(state.origin);
     await writer.write();
     return highestSequence;
   } finally {

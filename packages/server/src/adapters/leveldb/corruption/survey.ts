@@ -2,9 +2,16 @@
 
 import { open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type FileList, readFileList } from '../file-list.ts';
-import { ALL_KEYS, isUnreadable, readIndex, spanOf, type TableSpan, tableName } from '../sstable/table-file.ts';
-import { type CorruptFile, CorruptStoreError, checkTable } from './corrupt-file.ts';
+import { type Manifest, readManifest } from '../file-list.ts';
+import {
+  ALL_KEYS,
+  isFileLostError,
+  readIndex,
+  readTableSpan,
+  type TableSpan,
+  tableFileName,
+} from '../sstable/table-file.ts';
+import { type CorruptFile, CorruptStoreError, findTableCorruption } from './corrupt-file.ts';
 import type { ReadableTable } from './intact-entries.ts';
 
 /** The result of verifying all SSTables of a corrupt store: which tables are readable, and which keys are affected. */
@@ -12,44 +19,47 @@ export interface CorruptionSurvey {
   readonly tables: readonly ReadableTable[];
   readonly corruptNames: readonly string[];
   /** The key ranges in which entries may be missing, or older than the last one written. */
-  readonly lost: readonly TableSpan[];
+  readonly lostSpans: readonly TableSpan[];
   /** Keys whose entries may be wrong despite valid checksums, because a compaction has copied them from corrupt blocks. */
-  readonly distrusted: readonly TableSpan[];
+  readonly untrustedSpans: readonly TableSpan[];
   /** Whether the manifest could be used. If not, all SSTables in the directory are read, including any that LevelDB no longer used. */
-  readonly hasFileList: boolean;
+  readonly hasTrustedManifest: boolean;
 }
 
 /**
  * Verifies all SSTables without changing them. `knownCorruptFiles` lists corruption that was found earlier,
  * including in files that have since been deleted.
  */
-export async function survey(path: string, knownCorruptFiles: readonly CorruptFile[]): Promise<CorruptionSurvey> {
+export async function surveyCorruption(
+  path: string,
+  knownCorruptFiles: readonly CorruptFile[],
+): Promise<CorruptionSurvey> {
   const names = new Set(knownCorruptFiles.map(({ name }) => name));
-  const manifest = await readFileList(path).catch((error: unknown) => {
+  const manifest = await readManifest(path).catch((error: unknown) => {
     if (!(error instanceof CorruptStoreError)) throw error;
     for (const { name } of error.files) names.add(name);
     return undefined;
   });
   const numbersOnDisk = (await readdir(path)).filter(isTable).map((name) => Number.parseInt(name, 10));
   // Distrust a manifest that names a missing SSTable: it may have lost the record of the compaction that replaced that file.
-  const hasFileList =
+  const hasTrustedManifest =
     manifest !== undefined && [...manifest.tables.keys()].every((number) => numbersOnDisk.includes(number));
-  const numbers = new Set([...(manifest?.tables.keys() ?? []), ...(hasFileList ? [] : numbersOnDisk)]);
+  const numbers = new Set([...(manifest?.tables.keys() ?? []), ...(hasTrustedManifest ? [] : numbersOnDisk)]);
   const tables: ReadableTable[] = [];
-  const lost: TableSpan[] = [];
+  const lostSpans: TableSpan[] = [];
   for (const number of numbers) {
     const { table, damaged: corrupt } = await surveyTable(path, number, manifest);
     if (table) tables.push(table);
     if (!corrupt) continue;
     names.add(corrupt.name);
-    lost.push(...corruptSpansOf(corrupt, manifest));
+    lostSpans.push(...corruptSpansOf(corrupt, manifest));
   }
   // A corrupt table that is no longer live may have been compacted, which copies its corruption into other tables.
-  const isCompacted = ({ name }: CorruptFile) => !hasFileList || !numbers.has(Number.parseInt(name, 10));
+  const isCompacted = ({ name }: CorruptFile) => !hasTrustedManifest || !numbers.has(Number.parseInt(name, 10));
   const compactedFiles = knownCorruptFiles.filter((file) => isTable(file.name) && isCompacted(file));
-  lost.push(...compactedFiles.flatMap((file) => corruptSpansOf(file, manifest)));
-  const distrusted = compactedFiles.flatMap((file) => (file.blocks ? corruptSpansOf(file, manifest) : []));
-  return { tables, corruptNames: [...names], lost, distrusted, hasFileList };
+  lostSpans.push(...compactedFiles.flatMap((file) => corruptSpansOf(file, manifest)));
+  const untrustedSpans = compactedFiles.flatMap((file) => (file.blocks ? corruptSpansOf(file, manifest) : []));
+  return { tables, corruptNames: [...names], lostSpans, untrustedSpans, hasTrustedManifest };
 }
 
 function isTable(name: string): boolean {
@@ -59,19 +69,19 @@ function isTable(name: string): boolean {
 async function surveyTable(
   directory: string,
   number: number,
-  manifest: FileList | undefined,
+  manifest: Manifest | undefined,
 ): Promise<{ readonly table?: ReadableTable; readonly damaged: CorruptFile | undefined }> {
-  const name = tableName(number);
+  const name = tableFileName(number);
   const path = join(directory, name);
-  const file = await open(path).catch((error: unknown) => (isUnreadable(error) ? undefined : Promise.reject(error)));
+  const file = await open(path).catch((error: unknown) => (isFileLostError(error) ? undefined : Promise.reject(error)));
   if (!file) return { damaged: { name } };
   try {
     const bytes = manifest?.tables.get(number) ?? (await file.stat()).size;
     const index = await readIndex(file, bytes);
     if (!index) return { damaged: { name } };
-    const corrupt = await checkTable(name, file, bytes);
+    const corrupt = await findTableCorruption(name, file, bytes);
     return {
-      table: { path, bytes, span: await spanOf(file, index), damaged: corrupt?.blocks ?? [] },
+      table: { path, bytes, span: await readTableSpan(file, index), corruptSpans: corrupt?.blocks ?? [] },
       damaged: corrupt,
     };
   } finally {
@@ -80,7 +90,7 @@ async function surveyTable(
 }
 
 /** Returns the key ranges that an SSTable's corrupt blocks may have held, or the table's whole range if the blocks are unknown. */
-function corruptSpansOf({ name, blocks }: CorruptFile, manifest: FileList | undefined): readonly TableSpan[] {
+function corruptSpansOf({ name, blocks }: CorruptFile, manifest: Manifest | undefined): readonly TableSpan[] {
   const tableSpan = manifest?.spans.get(Number.parseInt(name, 10)) ?? ALL_KEYS;
   // The index has no lower bound for a table's first block, whose `first` is therefore ''.
   return blocks?.map(({ first, last }) => ({ first: first === '' ? tableSpan.first : first, last })) ?? [tableSpan];

@@ -7,8 +7,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { openFileStats } from '../../system/machine-stats.ts';
 import type { DiskSpace } from '../directory/disk-space.ts';
 import { SerialQueue } from '../serial-queue.ts';
-import { isUnreadable, tableName } from '../sstable/table-file.ts';
-import { type CorruptFile, checkTable } from './corrupt-file.ts';
+import { isFileLostError, tableFileName } from '../sstable/table-file.ts';
+import { type CorruptFile, findTableCorruption } from './corrupt-file.ts';
 
 /** The size in bytes of each live SSTable, by its file number. */
 export type TableSizes = ReadonlyMap<number, number>;
@@ -17,11 +17,11 @@ export type TableSizes = ReadonlyMap<number, number>;
  * The SSTables that the scrubber keeps open: live tables, and tables that a compaction has replaced but that are not
  * verified yet.
  */
-export interface HeldTables {
-  heldSizes(): TableSizes;
+export interface OpenTables {
+  openTableSizes(): TableSizes;
   descriptorOf(number: number): number | undefined;
   /** Whether a table was just written or verified, so that it is probably in the page cache. */
-  isFresh(number: number, nowMs: number): boolean;
+  isLikelyInPageCache(number: number, nowMs: number): boolean;
 }
 
 export interface MonitorLimits {
@@ -86,13 +86,13 @@ interface Table {
   readonly number: number;
   readonly bytes: number;
   /** An open handle, which keeps the file readable after a compaction has deleted it. */
-  held: FileHandle | undefined;
+  openHandle: FileHandle | undefined;
   checkedAtMs: number;
 }
 
 export interface MonitoredDatabase {
   /** Returns the live SSTables, or `undefined` while LevelDB is closed. */
-  tables(): TableSizes | undefined;
+  listTables(): TableSizes | undefined;
   onCorruption(): void;
   /** Called when a file could not be verified for a reason other than corruption. Verification is retried later. */
   onError(error: unknown): void;
@@ -105,7 +105,7 @@ export interface MonitoredDatabase {
  * or drops the block, and deletes the old file. So up to `OPEN_TABLES_MAX` files are kept open, and closed only after
  * that check.
  */
-export class TableMonitor implements HeldTables {
+export class TableMonitor implements OpenTables {
   readonly #directory: string;
   readonly #space: Pick<DiskSpace, 'hasRoomFor'>;
   readonly #limits: MonitorLimits;
@@ -127,19 +127,21 @@ export class TableMonitor implements HeldTables {
   }
 
   /** The corrupt files found so far. */
-  get found(): readonly CorruptFile[] {
+  get corruptFiles(): readonly CorruptFile[] {
     return [...this.#corruptFiles.values()];
   }
 
-  heldSizes(): TableSizes {
-    return new Map([...this.#tables.values()].filter(({ held }) => held).map(({ number, bytes }) => [number, bytes]));
+  openTableSizes(): TableSizes {
+    return new Map(
+      [...this.#tables.values()].filter(({ openHandle }) => openHandle).map(({ number, bytes }) => [number, bytes]),
+    );
   }
 
   descriptorOf(number: number): number | undefined {
-    return this.#tables.get(number)?.held?.fd;
+    return this.#tables.get(number)?.openHandle?.fd;
   }
 
-  isFresh(number: number, nowMs: number): boolean {
+  isLikelyInPageCache(number: number, nowMs: number): boolean {
     const table = this.#tables.get(number);
     // An unknown table was written since the last listing.
     return !table || nowMs - table.checkedAtMs < IN_PAGE_CACHE_MS;
@@ -161,7 +163,7 @@ export class TableMonitor implements HeldTables {
         await this.#verifyTable(table);
       bytesLeft -= table.bytes;
     }
-    return this.found;
+    return this.corruptFiles;
   }
 
   #hasExpectedLength({ number, bytes }: Table): Promise<boolean> {
@@ -172,14 +174,17 @@ export class TableMonitor implements HeldTables {
   }
 
   /** Closes and forgets all files without verifying them. Call it when the database is replaced, since the new one reuses their numbers. */
-  async forget(): Promise<void> {
+  async releaseAllTables(): Promise<void> {
     for (const table of [...this.#tables.values()]) await this.#release(table, false);
   }
 
   start(database: MonitoredDatabase): void {
     this.#database = database;
     this.#startedAtMs = performance.now();
-    this.#loops = Promise.all([this.#repeat(() => this.checkReplaced()), this.#repeat(() => this.#verifyDueTables())]);
+    this.#loops = Promise.all([
+      this.#repeat(() => this.verifyReplacedTables()),
+      this.#repeat(() => this.#verifyDueTables()),
+    ]);
   }
 
   async #repeat(work: () => Promise<void>): Promise<void> {
@@ -207,9 +212,9 @@ export class TableMonitor implements HeldTables {
   }
 
   /** Verifies and closes the SSTables that compactions have replaced, which frees their space. It is not throttled, so that it keeps up. */
-  checkReplaced(): Promise<void> {
+  verifyReplacedTables(): Promise<void> {
     return this.#updates.run(async () => {
-      const sizes = this.#database?.tables();
+      const sizes = this.#database?.listTables();
       if (!sizes || this.#stopped.signal.aborted) return;
       this.#trackNewTables(sizes);
       await this.#openOrCloseLiveTables(sizes);
@@ -221,14 +226,14 @@ export class TableMonitor implements HeldTables {
   async #openOrCloseLiveTables(liveSizes: TableSizes): Promise<void> {
     const hasRoom = this.#hasRoomToKeepOpen();
     for (const table of [...this.#tables.values()].filter(({ number }) => liveSizes.has(number))) {
-      const { held } = table;
-      if (held && !hasRoom) {
-        table.held = undefined;
+      const { openHandle } = table;
+      if (openHandle && !hasRoom) {
+        table.openHandle = undefined;
         this.#openCount -= 1;
-        await held.close();
-      } else if (!held && hasRoom && this.#openCount < this.#openMax) {
-        table.held = await open(this.#pathOf(table.number)).catch(() => undefined);
-        if (table.held) this.#openCount += 1;
+        await openHandle.close();
+      } else if (!openHandle && hasRoom && this.#openCount < this.#openMax) {
+        table.openHandle = await open(this.#pathOf(table.number)).catch(() => undefined);
+        if (table.openHandle) this.#openCount += 1;
       }
     }
   }
@@ -248,18 +253,19 @@ export class TableMonitor implements HeldTables {
       // A file that LevelDB has just written counts as just verified. Otherwise, under heavy writes, the scrubber would be busy with new
       // files and never reach the older ones.
       const checkedAtMs = this.#database ? performance.now() : NEVER;
-      this.#tables.set(number, { number, bytes, held: undefined, checkedAtMs });
+      this.#tables.set(number, { number, bytes, openHandle: undefined, checkedAtMs });
     }
   }
 
   /** Closes and forgets a table. If a compaction has replaced it, it is first verified through its open handle. */
-  async #release({ number, bytes, held }: Table, isReplaced: boolean): Promise<void> {
+  async #release({ number, bytes, openHandle }: Table, isReplaced: boolean): Promise<void> {
     try {
-      if (held && isReplaced) this.#recordCorruption(await checkTable(tableName(number), held, bytes));
+      if (openHandle && isReplaced)
+        this.#recordCorruption(await findTableCorruption(tableFileName(number), openHandle, bytes));
     } finally {
       this.#tables.delete(number);
-      if (held) this.#openCount -= 1;
-      await held?.close();
+      if (openHandle) this.#openCount -= 1;
+      await openHandle?.close();
     }
   }
 
@@ -285,15 +291,16 @@ export class TableMonitor implements HeldTables {
     try {
       file = await open(this.#pathOf(number));
     } catch (error) {
-      if (!isUnreadable(error)) throw error;
-      const isInUse = !this.#database || this.#database.tables()?.has(number);
+      if (!isFileLostError(error)) throw error;
+      const isInUse = !this.#database || this.#database.listTables()?.has(number);
       // A missing file that LevelDB still uses counts as corruption. But if `CURRENT` is missing too, the whole
       // directory is probably gone and may be restored intact, so nothing is reported.
-      if (isInUse && existsSync(join(this.#directory, 'CURRENT'))) this.#recordCorruption({ name: tableName(number) });
+      if (isInUse && existsSync(join(this.#directory, 'CURRENT')))
+        this.#recordCorruption({ name: tableFileName(number) });
       return;
     }
     try {
-      this.#recordCorruption(await checkTable(tableName(number), file, bytes, afterRead));
+      this.#recordCorruption(await findTableCorruption(tableFileName(number), file, bytes, afterRead));
       table.checkedAtMs = performance.now();
     } finally {
       await file.close();
@@ -307,7 +314,7 @@ export class TableMonitor implements HeldTables {
   }
 
   #pathOf(number: number): string {
-    return join(this.#directory, tableName(number));
+    return join(this.#directory, tableFileName(number));
   }
 
   /**

@@ -2,7 +2,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { temporaryDirectory } from '../../temporary-directory.testing.ts';
-import { tableName } from '../sstable/table-file.ts';
+import { tableFileName } from '../sstable/table-file.ts';
 import { DirectorySize } from './directory-size.ts';
 
 it.each([
@@ -13,7 +13,7 @@ it.each([
   onTestFinished(() => void vi.useRealTimers());
   const directory = temporaryDirectory();
   mkdirSync(join(directory, 'rows'));
-  writeFileSync(join(directory, 'rows', tableName(0)), Buffer.alloc(1_000));
+  writeFileSync(join(directory, 'rows', tableFileName(0)), Buffer.alloc(1_000));
   const tables = new Map(Array.from({ length: count }, (_, number) => [number, number === 0 ? 1_000 : 0]));
   const size = new DirectorySize(directory);
   expect(await size.bytes(tables)).toBe(1_000);

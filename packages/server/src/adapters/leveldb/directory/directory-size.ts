@@ -1,7 +1,7 @@
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { TableSizes } from '../corruption/table-monitor.ts';
-import { tableName } from '../sstable/table-file.ts';
+import { tableFileName } from '../sstable/table-file.ts';
 
 /**
  * A store with more SSTables than this uses the table sizes that LevelDB reports, and measures its other files only
@@ -23,7 +23,7 @@ export class DirectorySize {
     if (tables.size <= FEW_TABLES) return bytesIn(this.#directory, new Set());
     const atMs = performance.now();
     if (!this.#otherFiles || atMs - this.#otherFiles.atMs > MEASURE_EVERY_MS)
-      this.#otherFiles = { bytes: bytesIn(this.#directory, new Set([...tables.keys()].map(tableName))), atMs };
+      this.#otherFiles = { bytes: bytesIn(this.#directory, new Set([...tables.keys()].map(tableFileName))), atMs };
     let sum = await this.#otherFiles.bytes;
     for (const bytes of tables.values()) sum += bytes;
     return sum;

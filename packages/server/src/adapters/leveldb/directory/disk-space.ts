@@ -8,7 +8,7 @@ import { messageOf } from '../message-of.ts';
  */
 export const RESERVE_BYTES = 64 * 1024 * 1024;
 /** A store does not open with less free space than this, because the lock file and LevelDB's manifest must fit. */
-export const OPEN_BYTES_MIN = 1024 * 1024;
+export const FREE_BYTES_TO_OPEN_MIN = 1024 * 1024;
 
 /**
  * The free space is cached for this long while at least `AMPLE_BYTES` are to spare. Querying the
@@ -21,7 +21,7 @@ const AMPLE_BYTES = 1024 * 1024 * 1024;
 const BYTES_PER_ROW = 512;
 
 /** Estimates the disk space for flushing these rows. Their bytes are written twice: to LevelDB's own log, and to an SSTable. */
-export function bytesToWrite(rows: number, bytes: number): number {
+export function estimateFlushBytes(rows: number, bytes: number): number {
   return 2 * bytes + rows * BYTES_PER_ROW;
 }
 
@@ -46,11 +46,11 @@ export class DiskSpace {
   }
 
   /**
-   * Whether `OPEN_BYTES_MIN` would still be free after writing `bytes`, so that the store could be
+   * Whether `FREE_BYTES_TO_OPEN_MIN` would still be free after writing `bytes`, so that the store could be
    * opened again. Never uses the cached value.
    */
   hasRoomToOpenAfter(bytes: number): boolean {
-    return this.bytesFree() - bytes >= OPEN_BYTES_MIN;
+    return this.bytesFree() - bytes >= FREE_BYTES_TO_OPEN_MIN;
   }
 
   get totalBytes(): number {

@@ -94,7 +94,7 @@ export async function syncDirectories(path: string, topmostMade: string): Promis
 }
 
 /** Returns the path `name` if nothing exists there, and otherwise the first free one of `name-2`, `name-3` and so on. */
-export function unusedName(name: string): string {
+export function findUnusedPath(name: string): string {
   let candidate = name;
   for (let count = 2; existsSync(candidate); count++) candidate = `${name}-${count}`;
   return candidate;
@@ -105,7 +105,7 @@ const TIMESTAMP_STEP_MS = 20;
 
 /**
  * Makes a new file's change time differ from its creation time, by touching it after a short delay. Some file systems report the change
- * time as the creation time, so `creationTimeOf` trusts a creation time only if the two differ.
+ * time as the creation time, so `readCreationTime` trusts a creation time only if the two differ.
  */
 export async function touchAfterCreation(file: string): Promise<void> {
   await sleep(TIMESTAMP_STEP_MS);
@@ -117,7 +117,7 @@ export async function touchAfterCreation(file: string): Promise<void> {
  * Returns a file's creation time, which distinguishes the file from any copy, because no program can set that time.
  * Returns `undefined` if the file system does not record it, and reports 0 or the change time instead.
  */
-export async function creationTimeOf(file: string): Promise<string | undefined> {
+export async function readCreationTime(file: string): Promise<string | undefined> {
   const { birthtimeNs, ctimeNs } = await stat(file, { bigint: true });
   return birthtimeNs === 0n || birthtimeNs === ctimeNs ? undefined : String(birthtimeNs);
 }

@@ -6,7 +6,7 @@ import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { CommitChanges, StoreState } from '../../commit-batch.ts';
 import { CommitLog } from './commit-log.ts';
-import { type LogEntry, LogEntryWriter, SECTOR_BYTES, stateAfter } from './log-entry.ts';
+import { applyEntryToState, type LogEntry, LogEntryWriter, SECTOR_BYTES } from './log-entry.ts';
 
 const SEGMENT_BYTES = 32 * 1024;
 const SALT = 0xfeed_beef;
@@ -43,7 +43,7 @@ describe('a commit log', () => {
   });
   const append = async (log: CommitLog, from: number, to: number, recordBytes?: number) => {
     for (let number = from; number <= to; number++)
-      await log.append(writer.encode(log.number + 1, changesOf(number, recordBytes)));
+      await log.append(writer.encode(log.lastEntryNumber + 1, changesOf(number, recordBytes)));
   };
   const numbers = (entries: readonly LogEntry[]) => entries.map(({ number }) => number);
   const reopened = async (after = 0): Promise<readonly LogEntry[]> => {
@@ -94,7 +94,7 @@ describe('a commit log', () => {
       ['n.1\0b', 2, [1, 2]],
     ]);
     expect(entry?.removed).toEqual(['n.1\0gone']);
-    expect(stateAfter(before, entry as LogEntry)).toEqual(after);
+    expect(applyEntryToState(before, entry as LogEntry)).toEqual(after);
   });
 
   it('goes on where it ended, and gives only what the trees lack', async () => {
@@ -103,7 +103,7 @@ describe('a commit log', () => {
     await log.close();
     expect(numbers(await reopened())).toEqual([1, 2, 3]);
     const next = (await CommitLog.open(directory, 3, SALT)).log;
-    expect(next.number).toBe(3);
+    expect(next.lastEntryNumber).toBe(3);
     await append(next, 4, 5);
     await next.close();
     expect(numbers(await reopened(3))).toEqual([4, 5]);
@@ -135,7 +135,7 @@ describe('a commit log', () => {
     const log = await CommitLog.create(directory, SEGMENT_BYTES, SALT);
     await append(log, 1, 2);
     const cut = writer.encode(3, changesOf(3, 2_000));
-    await overwrite(FIRST, log.used, cut.subarray(0, SECTOR_BYTES));
+    await overwrite(FIRST, log.activeSegmentBytesUsed, cut.subarray(0, SECTOR_BYTES));
     await log.close();
     expect(numbers(await reopened())).toEqual([1, 2]);
   });
@@ -195,7 +195,7 @@ describe('a commit log', () => {
     expect(log.bytesOnDisk).toBeGreaterThan(10 * SEGMENT_BYTES);
     log.rotate();
     await append(log, 2, 2);
-    await log.trim(SEGMENT_BYTES);
+    await log.trimInactiveSegment(SEGMENT_BYTES);
     expect(log.bytesOnDisk).toBe(2 * SEGMENT_BYTES);
     await log.close();
     expect(numbers(await reopened(1))).toEqual([2]);

@@ -5,8 +5,8 @@ import { invariant } from '@meridian/core/base/invariant';
 import { StoreOpenError } from '../../../ports/store.ts';
 import { CorruptStoreError } from '../corruption/corrupt-file.ts';
 import { messageOf } from '../message-of.ts';
-import { isUnreadable } from '../sstable/table-file.ts';
-import { decodeEntry, type LogEntry, SECTOR_BYTES, saltOf, toSectors } from './log-entry.ts';
+import { isFileLostError } from '../sstable/table-file.ts';
+import { decodeEntry, type LogEntry, readEntrySalt, roundUpToSectors, SECTOR_BYTES } from './log-entry.ts';
 import { SegmentReader } from './segment-reader.ts';
 
 export const SEGMENT_FILES = ['commits-0.log', 'commits-1.log'] as const;
@@ -35,7 +35,7 @@ interface Segment {
 }
 
 /** What was found in the log when it was opened. */
-export interface FoundLog {
+export interface OpenedLog {
   readonly log: CommitLog;
   /** The commits to replay, in order. Their numbers have no gaps. */
   readonly entries: readonly LogEntry[];
@@ -99,7 +99,7 @@ export class CommitLog {
     salt: number,
     bytesMin?: number,
     isReadOnly = false,
-  ): Promise<FoundLog> {
+  ): Promise<OpenedLog> {
     const segments: Segment[] = [];
     try {
       const entriesOfAllSegments: LogEntry[] = [];
@@ -134,17 +134,17 @@ export class CommitLog {
       for (const { handle } of segments) await handle.close();
       if (error instanceof StoreOpenError) throw error;
       const why = `its commit log cannot be read and written (${messageOf(error)})`;
-      throw isUnreadable(error) ? corruptionError(SEGMENT_FILES, path, why) : unreadableError(path, why, error);
+      throw isFileLostError(error) ? corruptionError(SEGMENT_FILES, path, why) : unreadableError(path, why, error);
     }
   }
 
   /** The number of the last durable entry. */
-  get number(): number {
+  get lastEntryNumber(): number {
     return this.#lastEntryNumber;
   }
 
   /** The number of bytes used in the active segment. */
-  get used(): number {
+  get activeSegmentBytesUsed(): number {
     return (this.#segments[this.#activeIndex] as Segment).end;
   }
 
@@ -153,7 +153,7 @@ export class CommitLog {
   }
 
   /** Whether recovery might replay a commit whose append has failed, because the entry could not be erased. */
-  get hasDoubtfulTail(): boolean {
+  get mayReplayFailedCommit(): boolean {
     return this.#mayHaveFailedEntry;
   }
 
@@ -206,7 +206,7 @@ export class CommitLog {
    * in the other segment, so recovery could otherwise find two entries with that number.
    * @throws if the entry still cannot be erased
    */
-  async settle(): Promise<void> {
+  async ensureFailedEntryErased(): Promise<void> {
     if (!this.#mayHaveFailedEntry) return;
     await this.#eraseFailedEntry(this.#segments[this.#activeIndex] as Segment);
     if (this.#mayHaveFailedEntry)
@@ -221,7 +221,7 @@ export class CommitLog {
   }
 
   /** Truncates the inactive segment to its usual size, if large commits have made it more than twice as long. */
-  async trim(segmentBytes: number): Promise<void> {
+  async trimInactiveSegment(segmentBytes: number): Promise<void> {
     const inactiveSegment = this.#segments[this.#activeIndex === 0 ? 1 : 0] as Segment;
     const bytes = Math.max(segmentBytes, this.bytesMin);
     if (inactiveSegment.bytes <= bytes * 2) return;
@@ -230,7 +230,7 @@ export class CommitLog {
   }
 
   /** Overwrites the inactive segment with zeros. All of its commits must have been flushed to LevelDB. */
-  async clear(): Promise<void> {
+  async zeroInactiveSegment(): Promise<void> {
     const { handle, bytes } = this.#segments[this.#activeIndex === 0 ? 1 : 0] as Segment;
     await fillWithZeros(handle, bytes);
   }
@@ -272,7 +272,7 @@ function readUnflushedEntries(segment: SegmentReader, lastFlushedNumber: number,
     if (at > 0 && entry.number !== last + 1) break;
     if (entry.number > lastFlushedNumber) entries.push(decodeEntry(entry.bytes));
     last = entry.number;
-    at += toSectors(entry.bytes.length);
+    at += roundUpToSectors(entry.bytes.length);
   }
   // A segment is flushed as a whole. So if its first entries were flushed, it has nothing to replay. The rest of the
   // file is not examined, so return no `end`: the caller would zero that sector, and might destroy a newer entry.
@@ -317,7 +317,7 @@ function corruptionError(names: readonly string[], where: string, why: string): 
  * Real entries are recognized by the log's salt, a random number that each of them carries. If `salt` is unknown, it is read from
  * the first entry of each file, the only position where a client's value cannot be mistaken for an entry.
  */
-export async function salvageEntriesIn(
+export async function salvageLogEntries(
   path: string,
   lastFlushedNumber: number,
   salt: number | undefined,
@@ -333,11 +333,11 @@ export async function salvageEntriesIn(
       for (const { number, bytes } of new SegmentReader(
         handle.fd,
         size,
-        first ? saltOf(first.bytes) : salt,
+        first ? readEntrySalt(first.bytes) : salt,
       ).entriesFrom(0))
         if (number > lastFlushedNumber) entries.push(decodeEntry(bytes));
     } catch (error) {
-      if (!isUnreadable(error)) throw error;
+      if (!isFileLostError(error)) throw error;
     } finally {
       await handle?.close();
     }

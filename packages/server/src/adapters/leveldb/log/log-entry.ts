@@ -84,13 +84,13 @@ export class LogEntryWriter {
     buffer.writeUInt32LE(this.#salt, SALT_AT);
     writeSequence(number, buffer, NUMBER_AT);
     buffer.writeUInt32LE(crc32(buffer.subarray(LENGTH_AT, end)), CRC_AT);
-    const padded = toSectors(end);
+    const padded = roundUpToSectors(end);
     buffer.fill(0, end, padded);
     return buffer.subarray(0, padded);
   }
 
   #makeRoom(bytes: number): void {
-    if (bytes > this.#buffer.length) this.#buffer = Buffer.alloc(toSectors(bytes));
+    if (bytes > this.#buffer.length) this.#buffer = Buffer.alloc(roundUpToSectors(bytes));
     else if (this.#buffer.length > KEPT_BYTES_MAX && bytes <= BUFFER_BYTES) this.#buffer = Buffer.alloc(BUFFER_BYTES);
   }
 
@@ -117,7 +117,7 @@ export class LogEntryWriter {
 
 const EMPTY = Buffer.alloc(0);
 
-export function toSectors(bytes: number): number {
+export function roundUpToSectors(bytes: number): number {
   return Math.ceil(bytes / SECTOR_BYTES) * SECTOR_BYTES;
 }
 
@@ -144,7 +144,7 @@ function changedEntries<Key, Value>(before: ReadonlyMap<Key, Value>, after: Read
 }
 
 /** Applies a log entry to the store's metadata, and returns the new state. */
-export function stateAfter(before: StoreState, { sequence, state }: LogEntry): StoreState {
+export function applyEntryToState(before: StoreState, { sequence, state }: LogEntry): StoreState {
   if (!state) return { ...before, sequence };
   const positions = new Map(before.positions);
   for (const origin of state.forgotten) positions.delete(origin);
@@ -155,18 +155,18 @@ export function stateAfter(before: StoreState, { sequence, state }: LogEntry): S
 /**
  * Returns the length of the entry that begins with this sector, or `undefined` if none does. If `salt` is given, the entry must carry it.
  */
-export function entryBytes(sector: Buffer, salt: number | undefined): number | undefined {
+export function readEntryLength(sector: Buffer, salt: number | undefined): number | undefined {
   if (sector.readUInt32LE(0) !== MAGIC) return undefined;
   if (salt !== undefined && sector.readUInt32LE(SALT_AT) !== salt) return undefined;
   return HEADER_BYTES + sector.readUInt32LE(LENGTH_AT);
 }
 
-export function saltOf(entry: Buffer): number {
+export function readEntrySalt(entry: Buffer): number {
   return entry.readUInt32LE(SALT_AT);
 }
 
 /** The number of an entry, or `undefined` if its CRC is wrong. */
-export function entryNumber(entry: Buffer): number | undefined {
+export function readVerifiedEntryNumber(entry: Buffer): number | undefined {
   if (crc32(entry.subarray(LENGTH_AT)) !== entry.readUInt32LE(CRC_AT)) return undefined;
   return readSequence(entry, NUMBER_AT);
 }

@@ -1,5 +1,5 @@
 import { readSync } from 'node:fs';
-import { entryBytes, entryNumber, SECTOR_BYTES } from './log-entry.ts';
+import { readEntryLength, readVerifiedEntryNumber, SECTOR_BYTES } from './log-entry.ts';
 
 /** A search for entries reads this many bytes at a time, so that it need not hold a whole segment in memory. */
 const WINDOW_BYTES = 1024 * 1024;
@@ -25,10 +25,10 @@ export class SegmentReader {
   /** Returns the entry at the offset `at`, or `undefined` if no intact entry begins there. */
   entryAt(at: number): FoundEntry | undefined {
     if (at + SECTOR_BYTES > this.#bytes) return undefined;
-    const length = entryBytes(this.#read(at, SECTOR_BYTES), this.#salt);
+    const length = readEntryLength(this.#read(at, SECTOR_BYTES), this.#salt);
     if (length === undefined || at + length > this.#bytes) return undefined;
     const bytes = this.#read(at, length);
-    const number = entryNumber(bytes);
+    const number = readVerifiedEntryNumber(bytes);
     return number === undefined ? undefined : { number, bytes };
   }
 
@@ -37,7 +37,7 @@ export class SegmentReader {
     for (let from = start; from + SECTOR_BYTES <= this.#bytes; from += WINDOW_BYTES) {
       const window = this.#read(from, Math.min(WINDOW_BYTES, this.#bytes - from));
       for (let at = 0; at + SECTOR_BYTES <= window.length; at += SECTOR_BYTES) {
-        if (entryBytes(window.subarray(at, at + SECTOR_BYTES), this.#salt) === undefined) continue;
+        if (readEntryLength(window.subarray(at, at + SECTOR_BYTES), this.#salt) === undefined) continue;
         const entry = this.entryAt(from + at);
         if (entry) yield entry;
       }

@@ -4,16 +4,16 @@
 
 import { keyOrder, type RecordKey, type Sequence } from '@meridian/core/base/ids';
 import {
-  compareDeadOrder,
-  type DeadEntry,
-  type DeadOrder,
-  deadPlaceOf,
-  parseDeadPlace,
+  compareDeadRowPositions,
+  type DeadRowEntry,
+  type DeadRowPosition,
+  encodeDeadRowCursor,
+  parseDeadRowCursor,
 } from '../../../ports/dead-place.ts';
 import type {
   ChangesPage,
-  DeadPage,
-  DeadPlace,
+  DeadRowCursor,
+  DeadRowPage,
   MayLeaveOut,
   PageLimits,
   RowPage,
@@ -23,8 +23,8 @@ import type {
 import type { KeylessRow } from '../../commit-batch.ts';
 import type { Database } from '../database.ts';
 import { RowPageBuilder } from '../row-page.ts';
-import { overlaid } from './overlaid.ts';
-import type { PendingRow, PendingRows } from './pending-rows.ts';
+import { overlaySorted } from './overlaid.ts';
+import type { Memtable, MemtableRow } from './pending-rows.ts';
 
 const ROWS_AT_ONCE = 512;
 /**
@@ -45,21 +45,21 @@ interface LoggedDatabaseMethods {
  * Reads a page of rows by merging LevelDB with the frozen and the active memtable. For each key, the newest of these layers wins.
  * An instance is valid only for the memtables that it was created with: request one page from it, before any `await`.
  */
-export class LayeredPages {
+export class LayeredPageReader {
   /**
    * Returns LevelDB. It is called only when a page needs LevelDB, so that recent changes can be read from the memtables even while LevelDB
    * is closed.
    * @throws while LevelDB is closed
    */
   readonly #levelDb: () => Database;
-  readonly #frozen: PendingRows | undefined;
-  readonly #active: PendingRows;
+  readonly #frozen: Memtable | undefined;
+  readonly #active: Memtable;
   readonly #loggedDatabase: LoggedDatabaseMethods;
 
   constructor(
     levelDb: () => Database,
-    frozen: PendingRows | undefined,
-    active: PendingRows,
+    frozen: Memtable | undefined,
+    active: Memtable,
     loggedDatabase: LoggedDatabaseMethods,
   ) {
     this.#levelDb = levelDb;
@@ -75,13 +75,13 @@ export class LayeredPages {
   async scan(from: RecordKey, to: RecordKey, limits: ScanLimits, mayLeaveOut?: MayLeaveOut): Promise<RowPage> {
     const { rowsMax, isReverse } = limits;
     const compare = keyOrder(isReverse);
-    const fromLevelDb = this.#levelDb().rows(from, to, Math.min(rowsMax + 1, ROWS_AT_ONCE), isReverse);
+    const fromLevelDb = this.#levelDb().scanRows(from, to, Math.min(rowsMax + 1, ROWS_AT_ONCE), isReverse);
     // Rows that `mayLeaveOut` omits add no bytes to the page, so the byte limit cannot bound the memtable rows needed.
     const bytesMax = mayLeaveOut ? Number.POSITIVE_INFINITY : limits.bytesMax;
     const fromMemtables = takePageOfRows(this.#memtableRowsBetween(from, to, isReverse), { rowsMax, bytesMax });
     const page = new RowPageBuilder(limits);
     /** Adds a row to the page, unless it is a removal. Returns `false` if the page was already full. */
-    const take = ({ key, sequence, record }: PendingRow | StoredRow): boolean => {
+    const take = ({ key, sequence, record }: MemtableRow | StoredRow): boolean => {
       if (!record) return true;
       if (page.isFull) return false;
       if (mayLeaveOut?.(key, record)) page.leaveOut(key);
@@ -93,25 +93,25 @@ export class LayeredPages {
       for (const row of rows) {
         let isReplaced = false;
         for (; next < fromMemtables.length && !isReplaced; next++) {
-          const memtableRow = fromMemtables[next] as PendingRow;
+          const memtableRow = fromMemtables[next] as MemtableRow;
           const order = compare(memtableRow.key, row.key);
           if (order > 0) break;
-          if (!take(memtableRow)) return page.end(false);
+          if (!take(memtableRow)) return page.build(false);
           isReplaced = order === 0;
         }
-        if (!isReplaced && !take(row)) return page.end(false);
+        if (!isReplaced && !take(row)) return page.build(false);
       }
     }
-    for (; next < fromMemtables.length; next++) if (!take(fromMemtables[next] as PendingRow)) return page.end(false);
-    return page.end(true);
+    for (; next < fromMemtables.length; next++) if (!take(fromMemtables[next] as MemtableRow)) return page.build(false);
+    return page.build(true);
   }
 
-  #memtableRowsBetween(from: RecordKey, to: RecordKey, isReverse?: boolean): Iterable<PendingRow> {
+  #memtableRowsBetween(from: RecordKey, to: RecordKey, isReverse?: boolean): Iterable<MemtableRow> {
     const active = this.#active.between(from, to, isReverse);
     if (!this.#frozen) return active;
     const compare = keyOrder(isReverse);
     const frozen = this.#frozen.between(from, to, isReverse);
-    return overlaid(frozen, active, (upper, lower) => compare(upper.key, lower.key));
+    return overlaySorted(frozen, active, (upper, lower) => compare(upper.key, lower.key));
   }
 
   /**
@@ -120,9 +120,9 @@ export class LayeredPages {
    */
   async changes(after: Sequence, limits: PageLimits): Promise<ChangesPage> {
     const page = new RowPageBuilder(limits);
-    const upTo = this.#active.after.sequence;
+    const upTo = this.#active.stateAfter.sequence;
     const [active, frozen] = [this.#active, this.#frozen];
-    const { count } = active;
+    const { keyCount } = active;
     const fromMemtables: StoredRow[] = [];
     for (const rows of [frozen, active]) {
       for (const row of rows?.rowsAfter(after) ?? []) {
@@ -131,21 +131,25 @@ export class LayeredPages {
       }
     }
     // LevelDB is needed only if the requested changes begin before the oldest memtable's first commit.
-    if (after < (frozen ?? active).before.sequence) {
+    if (after < (frozen ?? active).stateBefore.sequence) {
       // Skip LevelDB's row if a memtable had replaced it when this call began. Keys added since then do not count.
-      const isReplaced = (key: RecordKey) => active.heldAtCount(key, count) || frozen?.get(key) !== undefined;
+      const isReplaced = (key: RecordKey) => active.isAmongFirstKeys(key, keyCount) || frozen?.get(key) !== undefined;
       for await (const rows of this.#levelDb().rowsAfter(after, isReplaced, limits.rowsMax + 1))
         if (!addAll(page, rows)) return endPartialChangesPage(page);
     }
-    return addAll(page, fromMemtables) ? { ...page.end(true), upTo } : endPartialChangesPage(page);
+    return addAll(page, fromMemtables) ? { ...page.build(true), upTo } : endPartialChangesPage(page);
   }
 
   /** Returns a page of the rows that are deleted or expired at `atMs`, continuing after `cursor`. */
-  async deadRows(atMs: number, cursor: DeadPlace | undefined, { rowsMax, bytesMax }: PageLimits): Promise<DeadPage> {
+  async deadRows(
+    atMs: number,
+    cursor: DeadRowCursor | undefined,
+    { rowsMax, bytesMax }: PageLimits,
+  ): Promise<DeadRowPage> {
     const rows: StoredRow[] = [];
     let bytes = 0;
-    let last: DeadOrder | undefined;
-    const after = cursor === undefined ? undefined : parseDeadPlace(cursor);
+    let last: DeadRowPosition | undefined;
+    const after = cursor === undefined ? undefined : parseDeadRowCursor(cursor);
     const { entries, end } = await this.#deadEntries(atMs, after, rowsMax);
     for (const [examined, entry] of entries.entries()) {
       const isFull = rows.length > 0 && (rows.length >= rowsMax || bytes >= bytesMax);
@@ -153,7 +157,7 @@ export class LayeredPages {
         // An empty page means that all index entries examined were stale: their keys have since been changed or removed in a memtable. Only
         // a flush deletes such entries from LevelDB, and an idle store might not flush for a long time, so start one now.
         if (rows.length === 0) this.#loggedDatabase.flushEarly();
-        return { rows, next: deadPlaceOf(last) };
+        return { rows, next: encodeDeadRowCursor(last) };
       }
       last = entry;
       const rowOrPromise = this.#loggedDatabase.readAhead(entry.key);
@@ -162,7 +166,7 @@ export class LayeredPages {
       rows.push({ key: entry.key, ...row });
       bytes += row.record.length;
     }
-    return { rows, next: end && deadPlaceOf(end) };
+    return { rows, next: end && encodeDeadRowCursor(end) };
   }
 
   /**
@@ -170,16 +174,16 @@ export class LayeredPages {
    * another page follows. Some entries may be stale, because their keys have been written or removed since.
    * If LevelDB's index was read only in part, `end` is the last entry read.
    */
-  async #deadEntries(atMs: number, after: DeadOrder | undefined, rowsMax: number) {
-    const fromLevelDb = this.#levelDb().dead(atMs, after, Math.max(rowsMax + 1, DEAD_ENTRIES_READ_MIN));
+  async #deadEntries(atMs: number, after: DeadRowPosition | undefined, rowsMax: number) {
+    const fromLevelDb = this.#levelDb().scanDeadIndex(atMs, after, Math.max(rowsMax + 1, DEAD_ENTRIES_READ_MIN));
     const fromMemtables = [this.#active, this.#frozen].flatMap((rows) =>
-      takePageOfEntries(rows?.dead(atMs, after) ?? []),
+      takePageOfEntries(rows?.deadEntries(atMs, after) ?? []),
     );
-    const isCurrent = ({ key }: DeadEntry) =>
+    const isCurrent = ({ key }: DeadRowEntry) =>
       this.#active.get(key) === undefined && this.#frozen?.get(key) === undefined;
-    const levelDbEntries: DeadEntry[] = [];
+    const levelDbEntries: DeadRowEntry[] = [];
     let currentEntryCount = 0;
-    let end: DeadOrder | undefined;
+    let end: DeadRowPosition | undefined;
     for await (const entries of fromLevelDb) {
       levelDbEntries.push(...entries);
       currentEntryCount += entries.filter(isCurrent).length;
@@ -189,12 +193,12 @@ export class LayeredPages {
     }
     const sortedEntries = [
       ...levelDbEntries,
-      ...fromMemtables.filter((entry) => !end || compareDeadOrder(entry, end) <= 0),
-    ].sort(compareDeadOrder);
+      ...fromMemtables.filter((entry) => !end || compareDeadRowPositions(entry, end) <= 0),
+    ].sort(compareDeadRowPositions);
     // During a flush, an entry can be both in LevelDB and in the frozen memtable, so drop duplicates.
     return {
       entries: sortedEntries.filter(
-        (entry, at) => at === 0 || compareDeadOrder(entry, sortedEntries[at - 1] as DeadEntry) !== 0,
+        (entry, at) => at === 0 || compareDeadRowPositions(entry, sortedEntries[at - 1] as DeadRowEntry) !== 0,
       ),
       end,
     };
@@ -202,8 +206,8 @@ export class LayeredPages {
 }
 
 /** Takes the memtable rows that would fill a page by themselves, and one more. Removals do not count. */
-function takePageOfRows(rows: Iterable<PendingRow>, limits: PageLimits): readonly PendingRow[] {
-  const takenRows: PendingRow[] = [];
+function takePageOfRows(rows: Iterable<MemtableRow>, limits: PageLimits): readonly MemtableRow[] {
+  const takenRows: MemtableRow[] = [];
   const page = new RowPageBuilder(limits);
   for (const row of rows) {
     takenRows.push(row);
@@ -215,8 +219,8 @@ function takePageOfRows(rows: Iterable<PendingRow>, limits: PageLimits): readonl
 }
 
 /** Takes as many entries as one page may examine, and one more. */
-function takePageOfEntries(entries: Iterable<DeadEntry>): readonly DeadEntry[] {
-  const first: DeadEntry[] = [];
+function takePageOfEntries(entries: Iterable<DeadRowEntry>): readonly DeadRowEntry[] {
+  const first: DeadRowEntry[] = [];
   for (const entry of entries) {
     first.push(entry);
     if (first.length > DEAD_ENTRIES_PER_PAGE_MAX) break;
@@ -235,6 +239,6 @@ function addAll(page: RowPageBuilder, rows: readonly StoredRow[]): boolean {
 
 /** Ends a full page of changes, which covers the sequences up to that of its last row. */
 function endPartialChangesPage(page: RowPageBuilder): ChangesPage {
-  const { rows, isComplete } = page.end(false);
+  const { rows, isComplete } = page.build(false);
   return { rows, isComplete, upTo: (rows.at(-1) as StoredRow).sequence };
 }

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { overlaid } from './overlaid.ts';
+import { overlaySorted } from './overlaid.ts';
 
 it.each([
   ['bdf', 'ACDGH', 'AbCDfGH'],
@@ -7,5 +7,7 @@ it.each([
   ['', 'A', 'A'],
   ['a', '', 'a'],
 ])('the rows "%s" under the newer rows "%s" read as "%s"', (lower, upper, merged) => {
-  expect([...overlaid(lower, upper, (one, other) => one.toLowerCase().localeCompare(other))].join('')).toBe(merged);
+  expect([...overlaySorted(lower, upper, (one, other) => one.toLowerCase().localeCompare(other))].join('')).toBe(
+    merged,
+  );
 });

@@ -1,5 +1,5 @@
 /** Merges two sorted sequences into one. If both have an entry that is equal by `compare`, only the one from `upper` is yielded. */
-export function* overlaid<Lower, Upper>(
+export function* overlaySorted<Lower, Upper>(
   lower: Iterable<Lower>,
   upper: Iterable<Upper>,
   compare: (upper: Upper, lower: Lower) => number,

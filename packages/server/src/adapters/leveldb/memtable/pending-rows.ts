@@ -1,6 +1,6 @@
 import { NO_SEQUENCE, type RecordKey, type Sequence } from '@meridian/core/base/ids';
-import { deadFromMs } from '@meridian/core/replication/stored-record';
-import { compareDeadOrder, type DeadEntry, type DeadOrder } from '../../../ports/dead-place.ts';
+import { collectableFromMs } from '@meridian/core/replication/stored-record';
+import { compareDeadRowPositions, type DeadRowEntry, type DeadRowPosition } from '../../../ports/dead-place.ts';
 import type { CommitChanges, KeylessRow, StoreState } from '../../commit-batch.ts';
 import { firstIndexWhere } from './first-index-where.ts';
 import { NO_ROW, RowArena } from './row-arena.ts';
@@ -10,7 +10,7 @@ import { SortedKeys } from './sorted-keys.ts';
 const EXAMINED_ROWS_MAX = 8_192;
 
 /** A row in the memtable: it is durable in the write-ahead log, and reaches LevelDB when its segment is flushed. */
-export interface PendingRow {
+export interface MemtableRow {
   readonly key: RecordKey;
   readonly sequence: Sequence;
   /** `undefined` if the key was removed. */
@@ -19,9 +19,9 @@ export interface PendingRow {
    * The sequence of the row that this one replaces in LevelDB, or 0 if there is none. The flush needs it to delete the old row's index
    * entries. The old row may still be in an earlier memtable, which is flushed first.
    */
-  readonly replaces: Sequence;
+  readonly replacedSequence: Sequence;
   /** The time from which the key's previous row is dead (deleted or expired). `undefined` if there is no such row, or it never expires. */
-  readonly replacesDeadFromMs: number | undefined;
+  readonly replacedRowDeadFromMs: number | undefined;
 }
 
 /**
@@ -31,7 +31,7 @@ export interface PendingRow {
  * Invariants: it shows only the latest change of each key, and only commits that are durable. Rows arrive in ascending order of their
  * sequences, which the binary search in `rowsAfter` relies on.
  */
-export class PendingRows {
+export class Memtable {
   readonly #arena = new RowArena();
   readonly #sortedKeys = new SortedKeys();
   /**
@@ -48,30 +48,30 @@ export class PendingRows {
    * The memtable's tombstones and expiring rows, ordered by deletion or expiry time. The list is built lazily, and covers
    * only the first `#rowsExaminedForDead` rows of `#addressesInOrder`. A listed row may have been replaced since.
    */
-  readonly #deadEntries: DeadEntry[] = [];
+  readonly #deadEntries: DeadRowEntry[] = [];
   #rowsExaminedForDead = 0;
   /** The state of the store before the first commit in this memtable. */
-  readonly before: StoreState;
+  readonly stateBefore: StoreState;
   #stateAfter: StoreState;
   #recordBytes = 0;
   #keysAdded = 0;
 
   constructor(before: StoreState) {
-    this.before = before;
+    this.stateBefore = before;
     this.#stateAfter = before;
   }
 
   /** The state of the store after the last commit in this memtable. */
-  get after(): StoreState {
+  get stateAfter(): StoreState {
     return this.#stateAfter;
   }
 
   get isEmpty(): boolean {
-    return this.#stateAfter === this.before && this.#keys.length === 0;
+    return this.#stateAfter === this.stateBefore && this.#keys.length === 0;
   }
 
   /** How many keys a flush has to write to LevelDB, including removed keys. */
-  get count(): number {
+  get keyCount(): number {
     return this.#keys.length;
   }
 
@@ -93,7 +93,7 @@ export class PendingRows {
   }
 
   /** Whether the key was among the first `keyCount` keys added to this memtable. */
-  heldAtCount(key: RecordKey, keyCount: number): boolean {
+  isAmongFirstKeys(key: RecordKey, keyCount: number): boolean {
     const row = this.#arena.find(key);
     return row !== NO_ROW && this.#arena.keyNumber(row) < keyCount;
   }
@@ -121,39 +121,39 @@ export class PendingRows {
     this.#keys.push(key);
     this.#sortedKeys.add(key);
     this.#replacedSequences.push(replaced?.sequence ?? NO_SEQUENCE);
-    this.#replacesDeadFromMs.push(replaced && deadFromMs(replaced.record));
+    this.#replacesDeadFromMs.push(replaced && collectableFromMs(replaced.record));
     return row;
   }
 
-  #rowAt(row: number): PendingRow {
+  #rowAt(row: number): MemtableRow {
     const number = this.#arena.keyNumber(row);
     return {
       key: this.#keys[number] as RecordKey,
       sequence: this.#arena.sequence(row),
       record: this.#arena.record(row),
-      replaces: this.#replacedSequences[number] as Sequence,
-      replacesDeadFromMs: this.#replacesDeadFromMs[number],
+      replacedSequence: this.#replacedSequences[number] as Sequence,
+      replacedRowDeadFromMs: this.#replacesDeadFromMs[number],
     };
   }
 
   /** The row at this index of `#addressesInOrder`, unless it has since been replaced or removed. */
-  #currentRowAt(position: number): PendingRow | undefined {
+  #currentRowAt(position: number): MemtableRow | undefined {
     const row = this.#addressesInOrder[position] as number;
     return this.#latestAddresses[this.#arena.keyNumber(row)] === row ? this.#rowAt(row) : undefined;
   }
 
   /** Yields the latest row of each key, including removals. Do not add commits during the iteration. */
-  *all(): Generator<PendingRow> {
+  *all(): Generator<MemtableRow> {
     for (const row of this.#latestAddresses) yield this.#rowAt(row);
   }
 
   /** Yields the rows with `from <= key < to`, in byte order of their keys or in reverse. Do not add commits during the iteration. */
-  *between(from: RecordKey, to: RecordKey, isReverse = false): Generator<PendingRow> {
+  *between(from: RecordKey, to: RecordKey, isReverse = false): Generator<MemtableRow> {
     for (const key of this.#sortedKeys.between(from, to, isReverse)) yield this.#rowAt(this.#arena.find(key));
   }
 
   /** Yields the latest row of each key whose sequence is above `after`, in sequence order. */
-  *rowsAfter(after: Sequence): Generator<PendingRow> {
+  *rowsAfter(after: Sequence): Generator<MemtableRow> {
     for (
       let position = firstIndexWhere(
         this.#addressesInOrder.length,
@@ -169,11 +169,14 @@ export class PendingRows {
 
   /**
    * Yields the rows that are deleted or expired at `atMs`, ordered by deletion or expiry time. Some may have been replaced since.
-   * Such rows are found lazily, so that commits do not pay for the search. Call `searchDead` first, until it returns `false`.
+   * Such rows are found lazily, so that commits do not pay for the search. Call `indexMoreDeadRows` first, until it
+   * returns `false`.
    */
-  *dead(atMs: number, after: DeadOrder | undefined): Generator<DeadEntry> {
+  *deadEntries(atMs: number, after: DeadRowPosition | undefined): Generator<DeadRowEntry> {
     const dead = this.#deadEntries;
-    let position = after ? firstIndexWhere(dead.length, (at) => compareDeadOrder(dead[at] as DeadEntry, after) > 0) : 0;
+    let position = after
+      ? firstIndexWhere(dead.length, (at) => compareDeadRowPositions(dead[at] as DeadRowEntry, after) > 0)
+      : 0;
     for (let entry = dead[position]; entry && entry.deadFromMs <= atMs; entry = dead[++position]) yield entry;
   }
 
@@ -181,16 +184,16 @@ export class PendingRows {
    * Examines the next rows of `#addressesInOrder`, and adds those that are deleted or will expire to `#deadEntries`.
    * Returns whether rows are left.
    */
-  searchDead(): boolean {
+  indexMoreDeadRows(): boolean {
     const deadCountBefore = this.#deadEntries.length;
     const end = Math.min(this.#addressesInOrder.length, this.#rowsExaminedForDead + EXAMINED_ROWS_MAX);
     for (; this.#rowsExaminedForDead < end; this.#rowsExaminedForDead++) {
       const row = this.#currentRowAt(this.#rowsExaminedForDead);
-      const fromMs = row?.record && deadFromMs(row.record);
+      const fromMs = row?.record && collectableFromMs(row.record);
       if (row && fromMs !== undefined)
         this.#deadEntries.push({ deadFromMs: fromMs, sequence: row.sequence, key: row.key });
     }
-    if (this.#deadEntries.length > deadCountBefore) this.#deadEntries.sort(compareDeadOrder);
+    if (this.#deadEntries.length > deadCountBefore) this.#deadEntries.sort(compareDeadRowPositions);
     return end < this.#addressesInOrder.length;
   }
 }

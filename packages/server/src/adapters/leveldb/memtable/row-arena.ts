@@ -1,6 +1,6 @@
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
-import { hashOfKey, keyHashSeed, unitAt } from '@meridian/core/base/key-map';
+import { codeUnitAt, hashOfKey, keyHashSeed } from '@meridian/core/base/key-map';
 
 /** Blocks are small, because a record that was read is a view that keeps its whole block in memory. */
 const BLOCK_BITS = 15;
@@ -60,7 +60,7 @@ export class RowArena {
     view.setInt32(at + NUMBER_AT, previousRow === NO_ROW ? this.#keyCount++ : this.keyNumber(previousRow), true);
     view.setInt32(at + RECORD_LENGTH_AT, record?.length ?? REMOVED, true);
     view.setUint16(at + KEY_LENGTH_AT, length, true);
-    for (let unit = 0; unit < length; unit++) view.setUint16(at + KEY_AT + 2 * unit, unitAt(key, unit), true);
+    for (let unit = 0; unit < length; unit++) view.setUint16(at + KEY_AT + 2 * unit, codeUnitAt(key, unit), true);
     if (record) bytes.set(record, at + KEY_AT + 2 * length);
     this.#table[slot] = hash;
     this.#table[slot + 1] = row;
@@ -129,7 +129,7 @@ export class RowArena {
     const { length } = key;
     if (view.getUint16(at + KEY_LENGTH_AT, true) !== length) return false;
     for (let unit = 0; unit < length; unit++)
-      if (view.getUint16(at + KEY_AT + 2 * unit, true) !== unitAt(key, unit)) return false;
+      if (view.getUint16(at + KEY_AT + 2 * unit, true) !== codeUnitAt(key, unit)) return false;
     return true;
   }
 

@@ -6,10 +6,10 @@ import { NO_SEQUENCE, type StoreId } from '@meridian/core/base/ids';
 import type { StoreState } from '../../commit-batch.ts';
 import type { LegacyLmdbStore } from '../../lmdb/legacy-lmdb-store.ts';
 import type { Database } from '../database.ts';
-import { type LogEntry, stateAfter } from '../log/log-entry.ts';
-import { PendingRows } from '../memtable/pending-rows.ts';
-import type { Origin } from '../stored-form.ts';
-import { type LogCheckpoint, type RoomCheck, RowWriter, writeRows } from '../write-rows.ts';
+import { applyEntryToState, type LogEntry } from '../log/log-entry.ts';
+import { Memtable } from '../memtable/pending-rows.ts';
+import type { MigrationOrigin } from '../stored-form.ts';
+import { type DiskSpaceCheck, type LogCheckpoint, RowWriter, writeRows } from '../write-rows.ts';
 
 /** The metadata of a store without commits: no replication positions, and no named metadata entries (`notes`). */
 export function emptyState(id: StoreId): StoreState {
@@ -22,26 +22,30 @@ export function emptyState(id: StoreId): StoreState {
  * `state` is the store's metadata before the entries. `stateInLevelDb` is the metadata that LevelDB holds. The
  * two differ only in a migration from LMDB, when LevelDB has no metadata yet.
  */
-export function rowsOf(entries: readonly LogEntry[], state: StoreState, stateInLevelDb = state): PendingRows {
-  const rows = new PendingRows(stateInLevelDb);
+export function buildMemtableFromLog(
+  entries: readonly LogEntry[],
+  state: StoreState,
+  stateInLevelDb = state,
+): Memtable {
+  const rows = new Memtable(stateInLevelDb);
   rows.addCommit({ rows: [], removed: [], after: state });
   for (const entry of entries)
     rows.addCommit({
       rows: entry.rows.map((row) => ({ ...row, replaced: undefined })),
       removed: entry.removed.map((key) => ({ key, replaced: undefined })),
-      after: stateAfter(rows.after, entry),
+      after: applyEntryToState(rows.stateAfter, entry),
     });
   return rows;
 }
 
 export interface LmdbMigration {
   /** The LMDB store that an earlier release has left. */
-  readonly released: LegacyLmdbStore;
+  readonly lmdbStore: LegacyLmdbStore;
   /** Identifies the new, empty write-ahead log. It is saved in LevelDB's metadata. */
   readonly log: LogCheckpoint;
   /** Describes the LMDB store. It is saved in LevelDB, so that a later startup notices writes to the old store. */
-  readonly origin: Origin;
-  readonly hasRoomFor: RoomCheck;
+  readonly origin: MigrationOrigin;
+  readonly hasRoomFor: DiskSpaceCheck;
   readonly onProgress: (rowsDone: number, rowsInAll: number) => void;
 }
 
@@ -52,23 +56,23 @@ export interface LmdbMigration {
  */
 export async function migrateFromLmdb(
   database: Database,
-  { released: lmdbStore, log, origin, hasRoomFor, onProgress }: LmdbMigration,
+  { lmdbStore, log, origin, hasRoomFor, onProgress }: LmdbMigration,
 ): Promise<StoreState> {
-  const { records, state, entries } = lmdbStore;
+  const { recordCount, state, entries } = lmdbStore;
   const writer = new RowWriter(database, hasRoomFor);
   try {
     let rowsDone = 0;
     for (const row of lmdbStore.rows()) {
       rowsDone += 1;
-      if (await writer.add({ ...row, replaces: NO_SEQUENCE, replacesDeadFromMs: undefined }))
-        onProgress(rowsDone, records);
+      if (await writer.add({ ...row, replacedSequence: NO_SEQUENCE, replacedRowDeadFromMs: undefined }))
+        onProgress(rowsDone, recordCount);
     }
-    writer.batch.setOrigin(origin);
+    writer.batch.setMigrationOrigin(origin);
     await writer.write();
   } finally {
     await writer.close();
   }
-  const rows = rowsOf(entries, state, emptyState(state.id));
+  const rows = buildMemtableFromLog(entries, state, emptyState(state.id));
   await writeRows(database, rows, log, hasRoomFor, true);
-  return rows.after;
+  return rows.stateAfter;
 }

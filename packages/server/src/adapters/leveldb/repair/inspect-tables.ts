@@ -6,24 +6,24 @@
 import { join } from 'node:path';
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import { CorruptReadError } from '../corruption/corrupt-file.ts';
-import { type NewestEntry, newestEntries, type ReadableTable } from '../corruption/intact-entries.ts';
-import { readFileList } from '../file-list.ts';
-import { type TableSpan, tableName } from '../sstable/table-file.ts';
+import { type NewestEntry, type ReadableTable, readNewestEntries } from '../corruption/intact-entries.ts';
+import { readManifest } from '../file-list.ts';
+import { type TableSpan, tableFileName } from '../sstable/table-file.ts';
 import {
-  COUNT_KEY,
-  DIGITS,
+  decodeIndexEntry,
+  decodeKeyNumber,
+  decodeRow,
   HEAD_KEY,
-  indexEntryOf,
-  KIND,
-  numberOf,
-  parse,
-  rowOf,
+  KEY_NUMBER_DIGITS,
+  KEY_PREFIX,
+  parseJsonBytes,
+  RECORD_COUNT_KEY,
   type StoredHead,
 } from '../stored-form.ts';
 import { SequenceSet } from './sequence-set.ts';
 
 /** The faults that LevelDB's snapshot bug caused in a store under releases 0.3.0 to 0.5.0 (docs/decisions/leveldb.md). */
-export interface Faults {
+export interface SnapshotBugFaults {
   /** Rows for which a lookup found an older version. */
   outdatedRows: number;
   /** Removed rows that had reappeared ("returned"), even in scans. */
@@ -36,7 +36,7 @@ export interface Faults {
 
 /** The faults found, and the writes that repair them. The keys are raw LevelDB keys. */
 export interface Inspection {
-  readonly faults: Readonly<Faults>;
+  readonly faults: Readonly<SnapshotBugFaults>;
   readonly toDelete: readonly Buffer[];
   /** The newest values of these keys must be rewritten, so that they shadow all older values. */
   readonly toRewrite: readonly string[];
@@ -56,8 +56,8 @@ interface RankedTable extends ReadableTable {
 
 // LevelDB's keys in three ranges. `INDEX` is the index by sequence. The record count, the index of dead rows and the
 // main metadata entry sort before it, and the rows sort after it.
-const BEFORE_INDEX: TableSpan = { first: '', last: `${KIND.head}\xff` };
-const INDEX: TableSpan = { first: KIND.index, last: `${KIND.index}\xff` };
+const BEFORE_INDEX: TableSpan = { first: '', last: `${KEY_PREFIX.head}\xff` };
+const INDEX: TableSpan = { first: KEY_PREFIX.index, last: `${KEY_PREFIX.index}\xff` };
 const AFTER_INDEX: TableSpan = { first: INDEX.last, last: '\xff' };
 
 /**
@@ -65,12 +65,12 @@ const AFTER_INDEX: TableSpan = { first: INDEX.last, last: '\xff' };
  * @throws CorruptStoreError or CorruptReadError, if it finds something that the LevelDB bug does not explain
  */
 export async function inspectTables(directory: string, onProgress?: OnProgress): Promise<Inspection> {
-  const { tables: sizes, spans, levels } = await readFileList(directory);
+  const { tables: sizes, spans, levels } = await readManifest(directory);
   const tables = [...sizes].map(([number, bytes]) => ({
-    path: join(directory, tableName(number)),
+    path: join(directory, tableFileName(number)),
     bytes,
     span: spans.get(number) as TableSpan,
-    damaged: [],
+    corruptSpans: [],
     // The tables of level 0 overlap, and the newest is searched first.
     rank: levels.get(number) || -number,
   }));
@@ -89,7 +89,7 @@ export async function inspectTables(directory: string, onProgress?: OnProgress):
 class Inspector {
   readonly #tables: readonly RankedTable[];
   readonly #onRead: (bytes: number) => void;
-  readonly #faults: Faults = { outdatedRows: 0, returnedRows: 0, strayIndexEntries: 0, endangeredKeys: 0 };
+  readonly #faults: SnapshotBugFaults = { outdatedRows: 0, returnedRows: 0, strayIndexEntries: 0, endangeredKeys: 0 };
   readonly #toDelete = new Set<string>();
   /** Maps each key to the length of its value. */
   readonly #toRewrite = new Map<string, number>();
@@ -107,12 +107,15 @@ class Inspector {
   }
 
   async run(): Promise<Inspection> {
-    await this.#read(INDEX, (key) => this.#indexedSequences.add(numberOf(key, 1)));
-    await this.#read(AFTER_INDEX, (key, value) => key.startsWith(KIND.record) && this.#onRow(key, value));
+    await this.#read(INDEX, (key) => this.#indexedSequences.add(decodeKeyNumber(key, 1)));
+    await this.#read(AFTER_INDEX, (key, value) => key.startsWith(KEY_PREFIX.record) && this.#onRow(key, value));
     await this.#read(BEFORE_INDEX, (key, value) => {
-      if (key === COUNT_KEY) this.#storedCount = Number(value);
-      else if (key === HEAD_KEY) this.#head = parse(value) as StoredHead;
-      else if (key.startsWith(KIND.dead) && !this.#indexedSequences.isMarked(numberOf(key, 1 + DIGITS)))
+      if (key === RECORD_COUNT_KEY) this.#storedCount = Number(value);
+      else if (key === HEAD_KEY) this.#head = parseJsonBytes(value) as StoredHead;
+      else if (
+        key.startsWith(KEY_PREFIX.dead) &&
+        !this.#indexedSequences.isMarked(decodeKeyNumber(key, 1 + KEY_NUMBER_DIGITS))
+      )
         this.#onStrayIndexEntry(key);
     });
     if (this.#indexedSequences.size > this.#records)
@@ -133,11 +136,11 @@ class Inspector {
   /** Checks that the versions of each key in `span` are in correctly ordered tables, and visits the keys that have a value. */
   async #read(span: TableSpan, visit: (key: string, value: Buffer) => unknown): Promise<void> {
     let last = '';
-    for await (const entries of newestEntries(this.#tables, span, this.#onRead)) {
+    for await (const entries of readNewestEntries(this.#tables, span, this.#onRead)) {
       for (const entry of entries) {
         if (entry.key <= last) throw new CorruptReadError();
         last = entry.key;
-        if (entry.olderIn.some(({ rank }) => rank <= entry.table.rank)) this.#onMisplaced(entry);
+        if (entry.tablesWithOlderEntry.some(({ rank }) => rank <= entry.table.rank)) this.#onMisplaced(entry);
         if (entry.value) visit(entry.key, entry.value);
       }
     }
@@ -147,16 +150,16 @@ class Inspector {
    * Handles a key whose older version is in a table that lookups search before the table with its newest version, or
    * in a table of the same rank. In the first case, a lookup already returns the older version.
    */
-  #onMisplaced({ key, value, table, olderIn }: NewestEntry<RankedTable>): void {
+  #onMisplaced({ key, value, table, tablesWithOlderEntry }: NewestEntry<RankedTable>): void {
     if (this.#toRewrite.has(key) || this.#toDelete.has(key)) return;
     if (value) this.#toRewrite.set(key, value.length);
     else this.#toDelete.add(key);
-    const isOutdated = key.startsWith(KIND.record) && olderIn.some(({ rank }) => rank < table.rank);
+    const isOutdated = key.startsWith(KEY_PREFIX.record) && tablesWithOlderEntry.some(({ rank }) => rank < table.rank);
     this.#faults[isOutdated ? 'outdatedRows' : 'endangeredKeys'] += 1;
   }
 
   #onRow(levelKey: string, value: Buffer): void {
-    const { key, sequence } = rowOf(bytesOf(levelKey).toString('utf8', 1) as RecordKey, value);
+    const { key, sequence } = decodeRow(bytesOf(levelKey).toString('utf8', 1) as RecordKey, value);
     if (this.#indexedSequences.mark(sequence)) {
       this.#records += 1;
       return;
@@ -167,8 +170,8 @@ class Inspector {
   }
 
   #onIndexEntry(levelKey: string, value: Buffer): void {
-    if (this.#indexedSequences.isMarked(numberOf(levelKey, 1))) return;
-    const { key, sequence } = indexEntryOf([levelKey, value]);
+    if (this.#indexedSequences.isMarked(decodeKeyNumber(levelKey, 1))) return;
+    const { key, sequence } = decodeIndexEntry([levelKey, value]);
     // This index entry has no row. Suppose that it lists the key at sequence 9, while the key's row has sequence 5 and
     // was counted as reappeared. Then the key was not removed: its newer row is missing, which is corruption.
     if (sequence > (this.#reappearedRows.get(key) ?? sequence)) throw new CorruptReadError();

@@ -8,11 +8,11 @@ import { REPAIRED_METADATA } from '../../../ports/store.ts';
 import { temporaryDirectory } from '../../temporary-directory.testing.ts';
 import { DiskSpace } from '../directory/disk-space.ts';
 import { withStore } from '../embedded-store.testing.ts';
-import { COUNT_KEY, HEAD_KEY, KIND, numberText } from '../stored-form.ts';
+import { encodeKeyNumber, HEAD_KEY, KEY_PREFIX, RECORD_COUNT_KEY } from '../stored-form.ts';
 
 /** The key `b` as a release without checksums stored it at sequence 1. */
-const OLD_ROW = { [`${KIND.record}b`]: '\0\0\0\0\0\0\0\x01old' };
-const indexKey = (sequence: number) => KIND.index + numberText(sequence);
+const OLD_ROW = { [`${KEY_PREFIX.record}b`]: '\0\0\0\0\0\0\0\x01old' };
+const indexKey = (sequence: number) => KEY_PREFIX.index + encodeKeyNumber(sequence);
 const SOUND = { rows: ['a=new@2'], changes: ['a=new@2'], records: 1 };
 
 const original = mkdtempSync(join(tmpdir(), 'meridian-repair-'));
@@ -54,11 +54,11 @@ describe('a store that release 0.5.0 has written', () => {
   });
 
   it.each([
-    ['a wrong count', { [COUNT_KEY]: '0' }, { returnedRows: 0, strayIndexEntries: 0 }],
+    ['a wrong count', { [RECORD_COUNT_KEY]: '0' }, { returnedRows: 0, strayIndexEntries: 0 }],
     ['a removed row that came back', OLD_ROW, { returnedRows: 1 }],
     [
       'the index entries of a replaced row',
-      { [indexKey(1)]: '3 a', [KIND.dead + numberText(0) + numberText(1)]: 'a' },
+      { [indexKey(1)]: '3 a', [KEY_PREFIX.dead + encodeKeyNumber(0) + encodeKeyNumber(1)]: 'a' },
       { strayIndexEntries: 2 },
     ],
   ])('is rid of %s, and records that for the node', async (_what, entries, faults) => {

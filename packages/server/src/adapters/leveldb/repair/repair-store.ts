@@ -6,13 +6,13 @@ import { join } from 'node:path';
 import { REPAIRED_METADATA } from '../../../ports/store.ts';
 import { CorruptStoreError, isCorruption } from '../corruption/corrupt-file.ts';
 import type { Database } from '../database.ts';
-import { bytesToWrite, OPEN_BYTES_MIN } from '../directory/disk-space.ts';
-import { COUNT_KEY, isKnownFormat, KIND, ROWS_DIRECTORY } from '../stored-form.ts';
-import { NoRoomForRows, type RoomCheck } from '../write-rows.ts';
-import { type Faults, type Inspection, inspectTables, type OnProgress } from './inspect-tables.ts';
+import { estimateFlushBytes, FREE_BYTES_TO_OPEN_MIN } from '../directory/disk-space.ts';
+import { isKnownFormat, KEY_PREFIX, LEVELDB_FILES_DIRECTORY, RECORD_COUNT_KEY } from '../stored-form.ts';
+import { type DiskSpaceCheck, NoRoomForRows } from '../write-rows.ts';
+import { type Inspection, inspectTables, type OnProgress, type SnapshotBugFaults } from './inspect-tables.ts';
 
 /** Whether reads were affected: by old versions, removed rows that reappeared, or index entries without a row. */
-function hasVisibleFaults({ outdatedRows, returnedRows, strayIndexEntries }: Faults): boolean {
+function hasVisibleFaults({ outdatedRows, returnedRows, strayIndexEntries }: SnapshotBugFaults): boolean {
   return outdatedRows + returnedRows + strayIndexEntries > 0;
 }
 
@@ -22,20 +22,24 @@ function hasVisibleFaults({ outdatedRows, returnedRows, strayIndexEntries }: Fau
  * No write changes what the store should hold, so after a crash the next startup simply inspects it again.
  * @throws NoRoomForRows, or the error of LevelDB
  */
-export async function repairStore(database: Database, inspection: Inspection, hasRoomFor: RoomCheck): Promise<void> {
+export async function repairStore(
+  database: Database,
+  inspection: Inspection,
+  hasRoomFor: DiskSpaceCheck,
+): Promise<void> {
   const { toDelete, toRewrite, bytesToRewrite, records, faults } = inspection;
   const keys = toDelete.length + toRewrite.length;
   // If a removed row reappeared and was then overwritten or removed again, a wrong record count is its only trace.
-  const hadWrongData = hasVisibleFaults(faults) || records !== database.records;
+  const hadWrongData = hasVisibleFaults(faults) || records !== database.recordCount;
   if (keys > 0 || hadWrongData) {
-    const bytes = bytesToWrite(keys, bytesToRewrite);
-    if (!hasRoomFor(bytes)) throw new NoRoomForRows(bytes + OPEN_BYTES_MIN);
-    const toPut = new Map([[COUNT_KEY, String(records)]]);
-    if (hadWrongData) toPut.set(KIND.note + REPAIRED_METADATA, JSON.stringify(faults));
-    await database.correct(toDelete, toPut, toRewrite);
+    const bytes = estimateFlushBytes(keys, bytesToRewrite);
+    if (!hasRoomFor(bytes)) throw new NoRoomForRows(bytes + FREE_BYTES_TO_OPEN_MIN);
+    const toPut = new Map([[RECORD_COUNT_KEY, String(records)]]);
+    if (hadWrongData) toPut.set(KEY_PREFIX.metadataEntry + REPAIRED_METADATA, JSON.stringify(faults));
+    await database.applyRepairs(toDelete, toPut, toRewrite);
   }
   // A full disk must not keep a sound store from serving reads. The store's next flush also writes the flag.
-  await database.markSound().catch(() => undefined);
+  await database.markFreeOfSnapshotBug().catch(() => undefined);
 }
 
 /**
@@ -43,9 +47,9 @@ export async function repairStore(database: Database, inspection: Inspection, ha
  * corrupt file, when the bug made a lookup return an outdated row. Returns whether such a report is a false alarm, so
  * that `repairStore` is enough. LevelDB is not opened, because its compactions could hide real corruption.
  */
-export async function needsOnlyRepair(directory: string, onProgress: OnProgress | undefined): Promise<boolean> {
+export async function isReportFalseAlarm(directory: string, onProgress: OnProgress | undefined): Promise<boolean> {
   try {
-    const { head } = await inspectTables(join(directory, ROWS_DIRECTORY), onProgress);
+    const { head } = await inspectTables(join(directory, LEVELDB_FILES_DIRECTORY), onProgress);
     return head !== undefined && isKnownFormat(head.format) && !head.isSound;
   } catch (error) {
     if (error instanceof CorruptStoreError || isCorruption(error)) return false;

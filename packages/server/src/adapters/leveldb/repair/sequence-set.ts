@@ -7,7 +7,7 @@ interface Page {
   /** Each sequence's offset from `first`. */
   readonly offsets: Uint32Array;
   /** 1 for each sequence that is marked, and 0 for the others. */
-  readonly ticks: Uint8Array;
+  readonly marks: Uint8Array;
   length: number;
 }
 
@@ -23,7 +23,7 @@ export class SequenceSet {
   add(sequence: number): void {
     let page = this.#pages.at(-1);
     if (!page || page.length === PAGE_LENGTH || sequence - page.first >= 2 ** 32) {
-      page = { first: sequence, offsets: new Uint32Array(PAGE_LENGTH), ticks: new Uint8Array(PAGE_LENGTH), length: 0 };
+      page = { first: sequence, offsets: new Uint32Array(PAGE_LENGTH), marks: new Uint8Array(PAGE_LENGTH), length: 0 };
       this.#pages.push(page);
     }
     page.offsets[page.length++] = sequence - page.first;
@@ -33,13 +33,13 @@ export class SequenceSet {
   /** Marks a sequence. Returns `false` if the sequence is not in the set. */
   mark(sequence: number): boolean {
     const found = this.#find(sequence);
-    if (found) found.page.ticks[found.at] = 1;
+    if (found) found.page.marks[found.at] = 1;
     return found !== undefined;
   }
 
   isMarked(sequence: number): boolean {
     const found = this.#find(sequence);
-    return found?.page.ticks[found.at] === 1;
+    return found?.page.marks[found.at] === 1;
   }
 
   #find(sequence: number): { readonly page: Page; readonly at: number } | undefined {

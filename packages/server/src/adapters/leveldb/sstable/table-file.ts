@@ -1,7 +1,7 @@
 import type { FileHandle } from 'node:fs/promises';
 import { invariant } from '@meridian/core/base/invariant';
 import { LevelByteReader } from './byte-reader.ts';
-import { checksum } from './checksum.ts';
+import { maskedCrc32c } from './checksum.ts';
 import { uncompress } from './snappy.ts';
 
 /**
@@ -18,7 +18,7 @@ export const TRAILER_BYTES = 5;
 /** LevelDB appends a suffix to each key: one byte that says whether it is a deletion, and seven with its own sequence number. */
 export const KEY_SUFFIX_BYTES = 8;
 /** Blocks are read and verified in chunks of this size. One chunk takes about 0.3 ms of event loop time. */
-export const READ_BYTES = 256 * 1024;
+export const READ_CHUNK_BYTES = 256 * 1024;
 
 /** The keys from `first` to `last`, both included. */
 export interface TableSpan {
@@ -29,11 +29,11 @@ export interface TableSpan {
 /** The range of all keys. Keys are UTF-8, so none contains the byte 0xff. */
 export const ALL_KEYS: TableSpan = { first: '', last: '\xff' };
 
-export function overlap(one: TableSpan, other: TableSpan): boolean {
+export function spansOverlap(one: TableSpan, other: TableSpan): boolean {
   return one.first <= other.last && other.first <= one.last;
 }
 
-export function isIn({ first, last }: TableSpan, key: string): boolean {
+export function spanContains({ first, last }: TableSpan, key: string): boolean {
   return first <= key && key <= last;
 }
 
@@ -48,7 +48,7 @@ export interface BlockHandle {
  */
 export interface TableBlock extends BlockHandle, TableSpan {}
 
-export interface Index {
+export interface TableIndex {
   readonly blocks: readonly TableBlock[];
   /** Whether the table's Bloom filter is intact. A corrupt filter makes LevelDB miss keys that exist. */
   readonly isFilterIntact: boolean;
@@ -57,7 +57,7 @@ export interface Index {
 export interface ReadBlock {
   readonly block: TableBlock;
   /** The block's bytes, followed by the byte that says whether they are compressed. `undefined` if the block is corrupt. */
-  readonly stored: Buffer | undefined;
+  readonly intactBytes: Buffer | undefined;
 }
 
 export interface TableEntry {
@@ -68,29 +68,30 @@ export interface TableEntry {
   readonly value: Buffer | undefined;
 }
 
-export const tableName = (number: number): string => `${String(number).padStart(6, '0')}.ldb`;
+export const tableFileName = (number: number): string => `${String(number).padStart(6, '0')}.ldb`;
 
-export const keyOf = (stored: Buffer): string => stored.toString('latin1', 0, stored.length - KEY_SUFFIX_BYTES);
+export const stripKeySuffix = (stored: Buffer): string =>
+  stored.toString('latin1', 0, stored.length - KEY_SUFFIX_BYTES);
 
 /** Reads the index of an SSTable. Returns `undefined` if the file is shorter than `fileBytes`, or if its footer or index is corrupt. */
-export async function readIndex(file: FileHandle, fileBytes: number): Promise<Index | undefined> {
+export async function readIndex(file: FileHandle, fileBytes: number): Promise<TableIndex | undefined> {
   const footer = fileBytes < FOOTER_BYTES ? undefined : await read(file, fileBytes - FOOTER_BYTES, FOOTER_BYTES);
   const readAt = async ({ at, bytes }: BlockHandle) =>
-    at + bytes < fileBytes ? verified(await read(file, at, bytes + TRAILER_BYTES)) : undefined;
-  const handles = footer && blockHandlesIn(footer);
+    at + bytes < fileBytes ? verifyBlock(await read(file, at, bytes + TRAILER_BYTES)) : undefined;
+  const handles = footer && parseFooter(footer);
   const index = handles && (await readAt(handles.index));
   if (!handles || !index) return undefined;
   const blocks = parseIndexBlock(index);
   const filters = await readAt(handles.filters);
   let isFilterIntact = filters !== undefined;
-  for (const [, value] of filters ? pairsIn(filters) : [])
+  for (const [, value] of filters ? decodeBlockPairs(filters) : [])
     if (!(await readAt(readBlockHandle(new LevelByteReader(value))))) isFilterIntact = false;
   return { blocks, isFilterIntact };
 }
 
 /**
  * Lists the blocks in an index. Every table is checked at least once, so this avoids the buffer views that
- * `pairsIn` would allocate. LevelDB never prefix-compresses the keys of an index.
+ * `decodeBlockPairs` would allocate. LevelDB never prefix-compresses the keys of an index.
  */
 function parseIndexBlock(index: Buffer): readonly TableBlock[] {
   const body = uncompressEntries(index);
@@ -111,7 +112,7 @@ function parseIndexBlock(index: Buffer): readonly TableBlock[] {
 /**
  * Reads the locations of the filter and index blocks from the footer. The footer has no checksum, so parsing may fail or return garbage.
  */
-export function blockHandlesIn(
+export function parseFooter(
   footer: Buffer,
 ): { readonly filters: BlockHandle; readonly index: BlockHandle } | undefined {
   if (footer.readBigUInt64LE(FOOTER_BYTES - 8) !== MAGIC) return undefined;
@@ -139,33 +140,33 @@ export async function* readBlocks(
   const endOf = ({ at, bytes }: BlockHandle) => at + bytes + TRAILER_BYTES;
   for (let from = 0, to = 1; from < blocks.length; from = to++) {
     const { at } = blocks[from] as TableBlock;
-    while (to < blocks.length && endOf(blocks[to] as TableBlock) - at <= READ_BYTES) to++;
+    while (to < blocks.length && endOf(blocks[to] as TableBlock) - at <= READ_CHUNK_BYTES) to++;
     const chunk = await read(file, at, endOf(blocks[to - 1] as TableBlock) - at, reusedBuffer);
     const blocksRead: ReadBlock[] = [];
     for (const block of blocks.slice(from, to)) {
       // One bad sector fails the whole read. In that case, read each block separately to save the others.
-      const stored = chunk
-        ? verified(chunk, block.at - at, endOf(block) - at)
-        : verified(await read(file, block.at, endOf(block) - block.at));
-      blocksRead.push({ block, stored });
+      const intactBytes = chunk
+        ? verifyBlock(chunk, block.at - at, endOf(block) - at)
+        : verifyBlock(await read(file, block.at, endOf(block) - block.at));
+      blocksRead.push({ block, intactBytes });
     }
     yield blocksRead;
   }
 }
 
 /** Returns the key range of an SSTable. If the first block is corrupt, the range starts before all keys. */
-export async function spanOf(file: FileHandle, { blocks }: Index): Promise<TableSpan> {
+export async function readTableSpan(file: FileHandle, { blocks }: TableIndex): Promise<TableSpan> {
   const last = blocks.at(-1)?.last ?? '';
   for await (const [read] of readBlocks(file, blocks.slice(0, 1)))
-    if (read?.stored) return { first: entriesIn(read.stored)[0]?.key ?? '', last };
+    if (read?.intactBytes) return { first: decodeBlockEntries(read.intactBytes)[0]?.key ?? '', last };
   return { first: '', last };
 }
 
-export function entriesIn(stored: Buffer): readonly TableEntry[] {
-  return pairsIn(stored).map(([key, value]) => {
+export function decodeBlockEntries(stored: Buffer): readonly TableEntry[] {
+  return decodeBlockPairs(stored).map(([key, value]) => {
     const at = key.length - KEY_SUFFIX_BYTES;
     const version = key.readUIntLE(at + 1, 6) + key.readUInt8(at + 7) * 2 ** 48;
-    return { key: keyOf(key), version, value: key[at] === 0 ? undefined : value };
+    return { key: stripKeySuffix(key), version, value: key[at] === 0 ? undefined : value };
   });
 }
 
@@ -177,7 +178,7 @@ function uncompressEntries(stored: Buffer): Buffer {
 }
 
 /** Decodes the keys and values of a block. Keys are prefix-compressed against the previous key. */
-export function pairsIn(stored: Buffer): readonly (readonly [Buffer, Buffer])[] {
+export function decodeBlockPairs(stored: Buffer): readonly (readonly [Buffer, Buffer])[] {
   const reader = new LevelByteReader(uncompressEntries(stored));
   const pairs: (readonly [Buffer, Buffer])[] = [];
   for (let key: Buffer = Buffer.alloc(0); !reader.isAtEnd; ) {
@@ -192,9 +193,9 @@ export function pairsIn(stored: Buffer): readonly (readonly [Buffer, Buffer])[] 
 }
 
 /** Returns a block without its checksum, or `undefined` if it is corrupt. The block and its trailer span the offsets `from` to `to`. */
-export function verified(bytes: Buffer | undefined, from = 0, to = bytes?.length ?? 0): Buffer | undefined {
+export function verifyBlock(bytes: Buffer | undefined, from = 0, to = bytes?.length ?? 0): Buffer | undefined {
   const stored = bytes?.subarray(from, to - 4);
-  return stored && bytes?.readUInt32LE(to - 4) === checksum(stored) ? stored : undefined;
+  return stored && bytes?.readUInt32LE(to - 4) === maskedCrc32c(stored) ? stored : undefined;
 }
 
 /** Reads exactly `length` bytes. Returns `undefined` if the file ends earlier, or if the disk cannot read them. */
@@ -209,7 +210,7 @@ async function read(file: FileHandle, at: number, length: number, reusedBuffer?:
     }
     return bytes;
   } catch (error) {
-    if (isUnreadable(error)) return undefined;
+    if (isFileLostError(error)) return undefined;
     throw error;
   }
 }
@@ -217,6 +218,6 @@ async function read(file: FileHandle, at: number, length: number, reusedBuffer?:
 /**
  * Whether a system error means that a file is gone or its bytes are lost. Other errors, such as too many open files, are not corruption.
  */
-export function isUnreadable(error: unknown): boolean {
+export function isFileLostError(error: unknown): boolean {
   return ['ENOENT', 'EIO', 'EBADMSG'].includes((error as NodeJS.ErrnoException).code ?? '');
 }

@@ -114,7 +114,7 @@ it('reads and writes a key in the page cache while cold reads are stuck, and bou
 
 it('reads a fresh table at once, while older ones need the pool', () =>
   withColdStore(async (store) => {
-    const isFresh = vi.spyOn(TableMonitor.prototype, 'isFresh').mockReturnValue(false);
+    const isFresh = vi.spyOn(TableMonitor.prototype, 'isLikelyInPageCache').mockReturnValue(false);
     await store.get(key('k21'));
     disk.isCold = false;
     expect(store.get(key('k30'))).toBeInstanceOf(Promise);
@@ -134,7 +134,7 @@ it('never shows a row that was read ahead and then replaced', () =>
     expect(await written).toBe(VALUES[10]);
     for (let flushes = 0; flushes < 2; flushes++) {
       await put(store, 'other', 'value');
-      await (commit.mock.contexts[0] as LoggedDatabase).drain();
+      await (commit.mock.contexts[0] as LoggedDatabase).flushMemtables();
     }
     expect(text(await store.get(key('k20')))).toBe('new');
   }));

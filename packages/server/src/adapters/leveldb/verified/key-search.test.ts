@@ -26,7 +26,7 @@ it('finds the same place as a comparison with each key', () => {
       const search = searchIn(keys);
       const wanted = [...others, ...some];
       const places = wanted.map((key) => keys.filter((one) => one.compare(key) < 0).length);
-      expect(wanted.map((key) => search.placeFrom(key))).toEqual(places);
+      expect(wanted.map((key) => search.lowerBound(key))).toEqual(places);
     }),
     { numRuns: 200 },
   );
@@ -37,6 +37,6 @@ it('compares hardly any keys, although those at the ends lack the prefix of the 
   const keys = Array.from({ length: 500 }, (_none, at) => keyOf(at));
   let comparisons = 0;
   const search = searchIn(ascending([Buffer.from('index/1'), ...keys, Buffer.from('s')]), () => comparisons++);
-  for (let at = 0; at < 1_000; at++) search.placeFrom(keyOf(500 + at));
+  for (let at = 0; at < 1_000; at++) search.lowerBound(keyOf(500 + at));
   expect(comparisons).toBeLessThan(100);
 });

@@ -38,7 +38,7 @@ export class KeySearch {
   }
 
   /** The index of the first key that is not below `key`, or the count of keys if there is none. */
-  placeFrom(key: Buffer): number {
+  lowerBound(key: Buffer): number {
     const heads = this.#heads;
     const wantedHead = this.#headOf(key);
     let low = 0;

@@ -23,7 +23,7 @@ export function filterHashOf(key: Buffer): number {
 }
 
 /** Returns `false` if the data block at the offset `blockAt` has no entry for the key whose `filterHashOf` is `keyHash`. */
-export function mayHold(filters: Buffer, blockAt: number, keyHash: number): boolean {
+export function blockMayHoldKey(filters: Buffer, blockAt: number, keyHash: number): boolean {
   const offsetAt = int32At(filters, filters.length - 5) + 4 * (blockAt >>> (filters[filters.length - 1] as number));
   const start = int32At(filters, offsetAt);
   // The last byte of a filter says how many of its bits each key sets.

@@ -13,10 +13,10 @@ export class TableRun implements SortedKeyList {
   }
 
   /** The position of the first table that has a key at or after `key`, or the count of tables if there is none. */
-  tableFrom(key: Buffer): number {
+  findTableIndex(key: Buffer): number {
     if (this.count === 1) return this.isBelow(0, key) ? 1 : 0;
     this.#search ??= new KeySearch(this);
-    return this.#search.placeFrom(key);
+    return this.#search.lowerBound(key);
   }
 
   get count(): number {
@@ -47,7 +47,7 @@ type BlockPosition = readonly [table: number, block: number];
  * include one extra block in the scan's direction. LevelDB has read that block's nearest key, and if that key is
  * corrupt, the scan's result may be wrong.
  */
-export function* blocksOfScan(
+export function* blocksToVerifyAfterScan(
   run: TableRun,
   first: Buffer,
   last: Buffer,
@@ -69,8 +69,8 @@ export function* blocksOfScan(
 }
 
 function findBlock(run: TableRun, key: Buffer): BlockPosition {
-  const table = run.tableFrom(key);
-  return [table, run.tables[table]?.blockOf(key) ?? 0];
+  const table = run.findTableIndex(key);
+  return [table, run.tables[table]?.findBlockNumber(key) ?? 0];
 }
 
 function nextBlock(run: TableRun, [table, block]: BlockPosition): BlockPosition {

@@ -7,7 +7,7 @@ import type { RecordKey, Sequence, StoreName } from '@meridian/core/base/ids';
 import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import { ClassicLevel } from 'classic-level';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { SALVAGE_METADATA, type Store, type StoredRow, StoreFailedError, salvageIn } from '../../../ports/store.ts';
+import { parseSalvage, SALVAGE_METADATA, type Store, type StoredRow, StoreFailedError } from '../../../ports/store.ts';
 import { systemRandom } from '../../system/system-random.ts';
 import { openEmbeddedStore } from '../open-store.ts';
 import { readIndex, type TableBlock } from '../sstable/table-file.ts';
@@ -150,7 +150,7 @@ describe.each(VERSIONS)('a store that requires protocol %i', (version) => {
     await expect(WAYS['single reads']?.(store)).rejects.toThrow('files of the store are damaged');
     expect(store.corruptFiles).toEqual([name]);
     await store.close();
-    const salvage = salvageIn((await open(path)).metadataEntry(SALVAGE_METADATA));
+    const salvage = parseSalvage((await open(path)).metadataEntry(SALVAGE_METADATA));
     expect([salvage?.files, salvage?.lost.length]).toEqual([[name], 1]);
   });
 });
@@ -177,6 +177,6 @@ it('finds a wrong row in a table with valid checksums, as a compaction just befo
   const { rows } = await salvaged.scan(FROM, TO, ALL);
   expect(rows.filter(({ key, record }) => textOf(record) !== latest(key))).toEqual([]);
   expect(rows.length).toBeGreaterThan(200);
-  const lost = salvageIn(salvaged.metadataEntry(SALVAGE_METADATA))?.lost;
+  const lost = parseSalvage(salvaged.metadataEntry(SALVAGE_METADATA))?.lost;
   expect(lost?.map(({ from, to }) => from <= FROM && to > TO)).toEqual([true]);
 });

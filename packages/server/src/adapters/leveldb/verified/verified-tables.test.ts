@@ -7,8 +7,8 @@ import { isDeepStrictEqual } from 'node:util';
 import { ClassicLevel } from 'classic-level';
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { CorruptReadError } from '../corruption/corrupt-file.ts';
-import { liveSpans, readFileList } from '../file-list.ts';
-import { type Index, readIndex, tableName } from '../sstable/table-file.ts';
+import { liveTableSpans, readManifest } from '../file-list.ts';
+import { readIndex, type TableIndex, tableFileName } from '../sstable/table-file.ts';
 import { type KnownTables, VerifiedTables } from './verified-tables.ts';
 
 let directory: string;
@@ -19,9 +19,9 @@ const flush = () => level.compactRange('', '');
 
 /** The cache is so small that it is overwritten many times. */
 function reader(known?: KnownTables): VerifiedTables {
-  const describe = () => level.getProperty('leveldb.sstables');
-  const tables = new VerifiedTables({ folder: directory, cacheBytes: 32 * 1024, describe, ...known });
-  tables.list();
+  const describeTables = () => level.getProperty('leveldb.sstables');
+  const tables = new VerifiedTables({ directory, cacheBytes: 32 * 1024, describeTables, ...known });
+  tables.refreshTableList();
   return tables;
 }
 
@@ -58,7 +58,7 @@ it('finds what was written last, on all levels and while compactions delete its 
     }
     await batch.write();
     await flush();
-    tables.list();
+    tables.refreshTableList();
     if (round === 1) await level.compactRange('k', 'l');
     if (round === 1 || round === 4) expectWritten();
     await tables.checkScan('k', 'l', round % 2 === 0);
@@ -73,16 +73,16 @@ it('reads only the table that has a key, from the first lookup on', async () => 
     await level.batch(keys.map((key) => ({ type: 'put', key, value: Buffer.from(key) })));
     await flush();
   }
-  const spans = liveSpans(await readFileList(directory));
-  expect(spans.size).toBe(groups.length);
+  const keyRanges = liveTableSpans(await readManifest(directory));
+  expect(keyRanges.size).toBe(groups.length);
   for (const key of groups.flat()) {
     const asked = new Set<number>();
-    const held = {
-      heldSizes: () => new Map(),
+    const heldTables = {
+      openTableSizes: () => new Map(),
       descriptorOf: (number: number) => void asked.add(number),
-      isFresh: () => false,
+      isLikelyInPageCache: () => false,
     };
-    expect(String(reader({ spans, held }).find(key))).toBe(key);
+    expect(String(reader({ keyRanges, heldTables }).find(key))).toBe(key);
     expect(asked.size).toBe(1);
   }
 });
@@ -97,12 +97,12 @@ async function newerTable() {
     );
     await flush();
   }
-  const sizes = reader().list();
+  const sizes = reader().refreshTableList();
   const number = Math.max(...sizes.keys());
-  const path = join(directory, tableName(number));
+  const path = join(directory, tableFileName(number));
   const bytes = readFileSync(path);
   const file = await open(path);
-  const { blocks } = (await readIndex(file, bytes.length)) as Index;
+  const { blocks } = (await readIndex(file, bytes.length)) as TableIndex;
   await file.close();
   const flip = (at: number) => {
     bytes.writeUInt8(bytes.readUInt8(at) ^ (1 << (at % 8)), at);
@@ -152,9 +152,9 @@ it('does not trust what a compaction has copied from a corrupt table', async () 
   const descriptor = openSync(path, 'r');
   onTestFinished(() => closeSync(descriptor));
   const tables = reader({
-    held: {
-      isFresh: () => false,
-      heldSizes: () => new Map([[number, bytes.length]]),
+    heldTables: {
+      isLikelyInPageCache: () => false,
+      openTableSizes: () => new Map([[number, bytes.length]]),
       descriptorOf: (one) => (one === number ? descriptor : undefined),
     },
   });
@@ -163,7 +163,7 @@ it('does not trust what a compaction has copied from a corrupt table', async () 
   flip(bytes.indexOf(right.subarray(-8)));
   await level.compactRange('k', 'l');
   expect(level.getSync(key)).not.toEqual(right);
-  tables.list();
+  tables.refreshTableList();
   expect(() => tables.find(key)).toThrow(CorruptReadError);
   await expect(tables.checkScan(key, key, false)).rejects.toThrow(CorruptReadError);
 });

@@ -7,10 +7,10 @@ function play(slowMs: number, oneIn: number, isCounted: boolean) {
   const budget = new WaitBudget(() => (isCounted ? slowReads : 0));
   for (let nowMs = 0, reads = 0; nowMs < 600_000; nowMs += 10) {
     if (budget.isSpentAt(nowMs)) wasRejected = true;
-    else if (++reads % oneIn > 0) budget.add(nowMs - 0.01, nowMs, 8_192);
+    else if (++reads % oneIn > 0) budget.recordSyncRead(nowMs - 0.01, nowMs, 8_192);
     else {
       slowReads += 1;
-      budget.add(nowMs - slowMs, nowMs, 8_192);
+      budget.recordSyncRead(nowMs - slowMs, nowMs, 8_192);
     }
   }
   return { share: (slowReads * slowMs) / 600_000, wasRejected };
@@ -32,7 +32,7 @@ it('does not mistake a busy CPU for a disk', () => {
 it('recovers within seconds from a pause of an hour', () => {
   let deviceReads = 0;
   const budget = new WaitBudget(() => deviceReads++);
-  budget.add(-3_600_000, 0, 8_192);
+  budget.recordSyncRead(-3_600_000, 0, 8_192);
   expect([budget.isSpentAt(0), budget.isSpentAt(30_000)]).toEqual([true, false]);
 });
 
@@ -46,7 +46,7 @@ function playBusy(waitMsOf: (read: number) => number, isCounted = true) {
     const onFetched = isFetched ? budget.onFetch() : undefined;
     if (waitMs > 0) deviceReads += 1;
     if (isFetched) fetches += 1;
-    else budget.add(nowMs - waitMs, nowMs, 8_192);
+    else budget.recordSyncRead(nowMs - waitMs, nowMs, 8_192);
     if (!isFetched) waitedMs += waitMs;
     onFetched?.(nowMs);
   }

@@ -46,7 +46,7 @@ export class WaitBudget {
   }
 
   /** Accounts for a synchronous read. */
-  add(startedAtMs: number, nowMs: number, bytes: number): void {
+  recordSyncRead(startedAtMs: number, nowMs: number, bytes: number): void {
     const tookMs = nowMs - startedAtMs;
     if (tookMs < CACHED_READ_MS_MAX + bytes / COPIED_BYTES_PER_MS) {
       this.#earn(1, nowMs);

@@ -4,7 +4,7 @@ import { dial } from '../connector.ts';
 import type { TcpPeer } from '../dialer.ts';
 import { emptyMetrics } from '../metrics.ts';
 import type { ConnectionDependencies } from '../peer-connection.ts';
-import { type HandshakeSelf, versionQueryHandshake } from './handshake.ts';
+import { type LocalHandshakeInfo, versionQueryHandshake } from './handshake.ts';
 
 /** How long a starting node waits for an unresponsive peer. This leaves time for a TLS handshake with the farthest region. */
 const RESPONSE_MS_MAX = 2_000;
@@ -15,7 +15,7 @@ const RESPONSE_MS_MAX = 2_000;
  */
 export function askVersions(
   address: TcpPeer,
-  self: HandshakeSelf,
+  self: LocalHandshakeInfo,
   { clock, limits }: Pick<ConnectionDependencies, 'clock' | 'limits'>,
   tls: PeerTls | undefined,
 ): Promise<SpokenVersions | undefined> {
@@ -26,11 +26,11 @@ export function askVersions(
       limits: { ...limits, handshakeMs: RESPONSE_MS_MAX },
       metrics: emptyMetrics(),
       // Whether to compress traffic. This connection carries no messages.
-      isFar: () => false,
+      isInOtherRegion: () => false,
       owner: {
         onClosed: () => resolve(undefined),
-        onClaimed: ignoreEvent,
-        onProved: ignoreEvent,
+        decideAdmission: ignoreEvent,
+        onAuthenticated: ignoreEvent,
         onTlsNeeded: ignoreEvent,
         onPartialMessage: ignoreEvent,
         onMessage: ignoreEvent,

@@ -44,31 +44,32 @@ export interface Hello {
 const PURPOSES = ['main', 'bulk', 'relay', 'probe'] as const;
 
 /** What a connection is for. The dialer sends this with its proof. */
-export interface Purpose {
+export interface ConnectionPurpose {
   /**
    * Two nodes have a `main` connection for urgent messages, and a `bulk` connection for bulk data. `relay` asks the
-   * listener to forward all further bytes to the node `other`. A `probe` tests a route, and carries only echo messages.
+   * listener to forward all further bytes to the node `relayOrDestination`. A `probe` tests a route, and carries only
+   * echo messages.
    */
   readonly kind: (typeof PURPOSES)[number];
   /**
    * A random id of the dialer's process. The listener uses it to distinguish a new connection of its
    * peer from a second node with the same name.
    */
-  readonly session: string;
+  readonly dialerProcessId: string;
   /**
    * Counts the dialer's attempts to open a main connection. If two attempts succeed, the one with the higher number is
    * kept. A bulk connection has its main connection's number, and a probe has 0.
    */
-  readonly number: number;
+  readonly attemptNumber: number;
   /** For `relay`, the destination node. Otherwise the node that relays the connection, or empty if it is direct. */
-  readonly other: string;
+  readonly relayOrDestination: string;
 }
 
 export type HandshakeFrame =
   | ({ readonly kind: 'hello' } & Hello)
   /** A hello from a node that shares no protocol version with this node. Only its version can be read. */
   | { readonly kind: 'foreign-hello'; readonly version: number }
-  | { readonly kind: 'proof'; readonly proof: Uint8Array; readonly purpose?: Purpose }
+  | { readonly kind: 'proof'; readonly proof: Uint8Array; readonly purpose?: ConnectionPurpose }
   | { readonly kind: 'refusal'; readonly version: number; readonly code: number };
 
 /**
@@ -116,23 +117,33 @@ const TLS_SEPARATOR = '+';
 const NEWEST_DIGITS = 3;
 const NONCE_FIELD = /^([0-9A-Za-z]{39})([~+])(\d{3})$/;
 
-export function encodeProof(proof: Uint8Array, purpose?: Purpose): Uint8Array {
+export function encodeProof(proof: Uint8Array, purpose?: ConnectionPurpose): Uint8Array {
   const writer = startFrame(PROOF);
   writer.blob(proof);
   if (purpose) writePurpose(writer, purpose);
   return writer.take();
 }
 
-export function writePurpose(writer: ByteWriter, { kind, session, number, other }: Purpose): void {
+export function writePurpose(
+  writer: ByteWriter,
+  { kind, dialerProcessId, attemptNumber, relayOrDestination }: ConnectionPurpose,
+): void {
   writer.uint8(PURPOSES.indexOf(kind));
-  writer.shortText(session);
-  writer.varint(number);
-  writer.shortText(other);
+  writer.shortText(dialerProcessId);
+  writer.varint(attemptNumber);
+  writer.shortText(relayOrDestination);
 }
 
-function readPurpose(reader: ByteReader): Purpose | undefined {
+function readPurpose(reader: ByteReader): ConnectionPurpose | undefined {
   const kind = PURPOSES[reader.uint8()];
-  return kind && { kind, session: reader.shortText(), number: reader.varint(), other: reader.shortText() };
+  return (
+    kind && {
+      kind,
+      dialerProcessId: reader.shortText(),
+      attemptNumber: reader.varint(),
+      relayOrDestination: reader.shortText(),
+    }
+  );
 }
 
 export function encodeRejection(version: number, reason: RejectionReason): Uint8Array {

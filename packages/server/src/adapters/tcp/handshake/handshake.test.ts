@@ -5,14 +5,14 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { deriveKey } from '../../system/derive-key.ts';
 import { systemRandom } from '../../system/system-random.ts';
-import { dialerHandshake, type HandshakeSelf, type HandshakeStep, listenerHandshake } from './handshake.ts';
+import { dialerHandshake, type HandshakeStep, type LocalHandshakeInfo, listenerHandshake } from './handshake.ts';
 import { encodeHello, encodeProof, encodeRejection, NONCE_CHARS } from './handshake-frames.ts';
 
 const A = 'a' as NodeName;
 const B = 'b' as NodeName;
 const KEY = deriveKey('secret', 'peers');
 
-function self(node: string, change: Partial<HandshakeSelf> = {}): HandshakeSelf {
+function self(node: string, change: Partial<LocalHandshakeInfo> = {}): LocalHandshakeInfo {
   return {
     versions: { oldest: 9, newest: 10 },
     cluster: 'shop',
@@ -20,7 +20,7 @@ function self(node: string, change: Partial<HandshakeSelf> = {}): HandshakeSelf 
     key: KEY,
     nonce: systemRandom.id(NONCE_CHARS),
     tls: 'off',
-    isKnown: (name) => ['a', 'b', 'c'].includes(name),
+    isKnownPeer: (name) => ['a', 'b', 'c'].includes(name),
     ...change,
   };
 }
@@ -42,18 +42,18 @@ function replyOf(step: HandshakeStep): Uint8Array {
 
 /** Runs a handshake between two nodes. Returns how it ended for each. */
 function converse(
-  dialer: HandshakeSelf,
+  dialer: LocalHandshakeInfo,
   to: string,
-  listener: HandshakeSelf,
+  listener: LocalHandshakeInfo,
 ): { atDialer: string; atListener: string } {
   const there = listenerHandshake(listener);
   const here = dialerHandshake(dialer, to as NodeName);
-  let atListener: HandshakeStep = there.take(here.opening);
-  let atDialer: HandshakeStep = { kind: 'continue', reply: here.opening };
+  let atListener: HandshakeStep = there.handleFrame(here.firstFrame);
+  let atDialer: HandshakeStep = { kind: 'continue', reply: here.firstFrame };
   while ('reply' in atListener && atListener.reply) {
-    atDialer = here.take(atListener.reply);
+    atDialer = here.handleFrame(atListener.reply);
     if (!('reply' in atDialer) || !atDialer.reply || atListener.kind !== 'continue') break;
-    atListener = there.take(atDialer.reply);
+    atListener = there.handleFrame(atDialer.reply);
   }
   return { atDialer: told(atDialer), atListener: told(atListener) };
 }
@@ -112,7 +112,7 @@ describe('the handshake', () => {
   it('connects to a node of version 9, whose hello has no newest version', () => {
     const there = listenerHandshake(self('b'));
     const opening = helloOf9('a', 'b');
-    const response = replyOf(there.take(opening));
+    const response = replyOf(there.handleFrame(opening));
     const reader = new ByteReader(response);
     // What such a node takes: its own version, and a nonce of 43 characters at the end.
     expect([reader.shortText(), reader.uint8(), reader.varint()]).toEqual(['meridian', 1, 9]);
@@ -124,7 +124,7 @@ describe('the handshake', () => {
     writer.blob(opening);
     writer.blob(response);
     const proof = createHmac('sha256', KEY).update(writer.take()).digest();
-    expect(told(there.take(encodeProof(proof)))).toBe('proved a, version 9');
+    expect(told(there.handleFrame(encodeProof(proof)))).toBe('proved a, version 9');
   });
 
   it.each([
@@ -146,10 +146,10 @@ describe('the handshake', () => {
   it('fails if somebody on the way hides that both sides can use TLS', () => {
     const there = listenerHandshake(self('b', { tls: 'accept' }));
     const here = dialerHandshake(self('a', { tls: 'accept' }), B);
-    const response = Buffer.from(replyOf(there.take(here.opening)));
+    const response = Buffer.from(replyOf(there.handleFrame(here.firstFrame)));
     response[response.lastIndexOf('+')] = '~'.charCodeAt(0);
-    const proof = replyOf(here.take(response));
-    expect(told(there.take(proof))).toMatch(/^secret: /);
+    const proof = replyOf(here.handleFrame(response));
+    expect(told(there.handleFrame(proof))).toMatch(/^secret: /);
   });
 
   it('reads the version of a hello whatever follows it', () => {
@@ -161,7 +161,7 @@ describe('the handshake', () => {
       nonce: '',
       offersTls: false,
     });
-    const step = listenerHandshake(self('b')).take(Buffer.concat([hello, Buffer.alloc(100, 0xff)]));
+    const step = listenerHandshake(self('b')).handleFrame(Buffer.concat([hello, Buffer.alloc(100, 0xff)]));
     expect(told(step)).toBe('version: it uses protocol version 700, this node 9 to 10');
   });
 
@@ -205,16 +205,16 @@ describe('the handshake', () => {
     const listener = () => listenerHandshake(self('b'));
     const dialer = dialerHandshake(self('a'), B);
     const first = listener();
-    const proof = replyOf(dialer.take(replyOf(first.take(dialer.opening))));
-    expect(told(first.take(proof))).toBe('proved a, version 10');
+    const proof = replyOf(dialer.handleFrame(replyOf(first.handleFrame(dialer.firstFrame))));
+    expect(told(first.handleFrame(proof))).toBe('proved a, version 10');
     const second = listener();
-    second.take(dialer.opening);
-    expect(told(second.take(proof))).toMatch(/^secret: /);
+    second.handleFrame(dialer.firstFrame);
+    expect(told(second.handleFrame(proof))).toMatch(/^secret: /);
   });
 
   it('does not accept its own frames, sent back or passed on to a second handshake with it', () => {
     const dialer = dialerHandshake(self('a'), B);
-    expect(told(dialer.take(dialer.opening))).toMatch(/^wrong-node: /);
+    expect(told(dialer.handleFrame(dialer.firstFrame))).toMatch(/^wrong-node: /);
     const nonce = systemRandom.id(NONCE_CHARS);
     const forged = encodeHello({
       versions: { oldest: 9, newest: 10 },
@@ -225,8 +225,8 @@ describe('the handshake', () => {
       offersTls: false,
     });
     const victim = dialerHandshake(self('a'), B);
-    const proof = replyOf(victim.take(forged));
-    expect(told(victim.take(proof))).toMatch(/^secret: /);
+    const proof = replyOf(victim.handleFrame(forged));
+    expect(told(victim.handleFrame(proof))).toMatch(/^secret: /);
   });
 
   it('succeeds only if no frame was changed on the way', () => {
@@ -242,10 +242,10 @@ describe('the handshake', () => {
         };
         const there = listenerHandshake(self('b'));
         const here = dialerHandshake(self('a'), B);
-        let step = there.take(through(here.opening));
-        if (step.kind === 'continue') step = here.take(through(step.reply));
-        if (step.kind === 'continue') step = there.take(through(step.reply));
-        if (step.kind === 'proved') step = here.take(through(replyOf(step)));
+        let step = there.handleFrame(through(here.firstFrame));
+        if (step.kind === 'continue') step = here.handleFrame(through(step.reply));
+        if (step.kind === 'continue') step = there.handleFrame(through(step.reply));
+        if (step.kind === 'proved') step = here.handleFrame(through(replyOf(step)));
         expect(step.kind).toBe('failed');
       }),
       { numRuns: 3_000 },
@@ -254,19 +254,19 @@ describe('the handshake', () => {
 
   it('fails for frames in the wrong order, and for other bytes', () => {
     const proof = encodeProof(new Uint8Array(32));
-    expect(told(listenerHandshake(self('b')).take(proof))).toMatch(/^garbage: /);
+    expect(told(listenerHandshake(self('b')).handleFrame(proof))).toMatch(/^garbage: /);
     const greeted = listenerHandshake(self('b'));
-    const { opening } = dialerHandshake(self('a'), B);
-    greeted.take(opening);
-    expect(told(greeted.take(opening))).toMatch(/^garbage: /);
-    expect(told(dialerHandshake(self('a'), B).take(proof))).toMatch(/^garbage: /);
-    expect(told(dialerHandshake(self('a'), B).take(encodeRejection(10, 'unknown-node')))).toMatch(
+    const { firstFrame } = dialerHandshake(self('a'), B);
+    greeted.handleFrame(firstFrame);
+    expect(told(greeted.handleFrame(firstFrame))).toMatch(/^garbage: /);
+    expect(told(dialerHandshake(self('a'), B).handleFrame(proof))).toMatch(/^garbage: /);
+    expect(told(dialerHandshake(self('a'), B).handleFrame(encodeRejection(10, 'unknown-node')))).toMatch(
       /^unknown-node: the peer refused/,
     );
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         for (const shake of [listenerHandshake(self('b')), dialerHandshake(self('a'), B), dialerHandshake(self(A), B)])
-          expect(told(shake.take(bytes))).toMatch(/^garbage: /);
+          expect(told(shake.handleFrame(bytes))).toMatch(/^garbage: /);
       }),
     );
   });

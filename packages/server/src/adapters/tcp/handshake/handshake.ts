@@ -8,22 +8,22 @@ import { ByteWriter } from '@meridian/core/base/bytes';
 import type { NodeName } from '@meridian/core/base/ids';
 import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import type { SpokenVersions } from '../../../ports/transport.ts';
-import type { Rejection } from '../metrics.ts';
+import type { PeerFault } from '../metrics.ts';
 import {
+  type ConnectionPurpose,
   decodeHandshakeFrame,
   encodeHello,
   encodeProof,
   encodeRejection,
   type HandshakeFrame,
   type Hello,
-  type Purpose,
   REJECTION_CODES,
   type RejectionReason,
   writePurpose,
 } from './handshake-frames.ts';
 
 /** What this node contributes to a handshake. */
-export interface HandshakeSelf {
+export interface LocalHandshakeInfo {
   readonly versions: SpokenVersions;
   readonly cluster: string;
   readonly node: NodeName;
@@ -35,12 +35,12 @@ export interface HandshakeSelf {
   readonly nonce: string;
   /** `used` if this connection has TLS. Otherwise the TLS mode from the node's settings. */
   readonly tls: 'used' | 'off' | 'accept' | 'require';
-  isKnown(node: string): boolean;
+  isKnownPeer(node: string): boolean;
   /**
    * The remote address of this node's connection to `node`, used to detect two nodes with one name. `undefined` if
    * there is no connection, or if it is younger than the handshake timeout.
    */
-  connectedAt?(node: string): string | undefined;
+  establishedPeerAddress?(node: string): string | undefined;
 }
 
 export type HandshakeStep =
@@ -50,32 +50,32 @@ export type HandshakeStep =
       readonly kind: 'proved';
       readonly peer: NodeName;
       readonly version: number;
-      readonly purpose?: Purpose | undefined;
+      readonly purpose?: ConnectionPurpose | undefined;
       readonly reply?: Uint8Array;
     }
   /** Both sides accept TLS, but this connection does not use it. */
   | { readonly kind: 'needs-tls' }
   /** The connection is rejected. `reply` gives the other side the reason, if the reason may be disclosed. */
-  | { readonly kind: 'failed'; readonly reason: Rejection; readonly text: string; readonly reply?: Uint8Array };
+  | { readonly kind: 'failed'; readonly reason: PeerFault; readonly text: string; readonly reply?: Uint8Array };
 
 /** Consumes the peer's frames, one after another, until a step is `proved` or `failed`. */
 export interface Handshake {
-  take(frame: Uint8Array): HandshakeStep;
+  handleFrame(frame: Uint8Array): HandshakeStep;
 }
 
 export interface DialerHandshake extends Handshake {
   /** The first frame to send. */
-  readonly opening: Uint8Array;
+  readonly firstFrame: Uint8Array;
 }
 
 /** Why a dialer connects. */
-export interface DialPurpose {
-  readonly purpose: Purpose;
+export interface DialIntent {
+  readonly purpose: ConnectionPurpose;
   /**
    * Whether the connection is still wanted. Checked just before the dialer sends its proof, because on receiving the
    * proof, the listener drops its existing connection to this node.
    */
-  readonly mayProve?: (() => boolean) | undefined;
+  readonly isStillWanted?: (() => boolean) | undefined;
 }
 
 /** The node with the smaller name connects to the other, so that each pair of nodes has one main connection. */
@@ -93,14 +93,14 @@ export function isDialer(self: string, other: string): boolean {
  * TLS, and the whole handshake runs inside TLS. A man in the middle cannot strip TLS: if the hello was
  * changed, the proofs do not match, because they cover it.
  */
-export function dialerHandshake(self: HandshakeSelf, to: NodeName, intent?: DialPurpose): DialerHandshake {
-  const opening = encodeHelloTo(to, self);
+export function dialerHandshake(self: LocalHandshakeInfo, to: NodeName, intent?: DialIntent): DialerHandshake {
+  const firstFrame = encodeHelloTo(to, self);
   let listenerHello: Uint8Array | undefined;
   let version = 0;
-  let purpose: Purpose | undefined;
+  let purpose: ConnectionPurpose | undefined;
   return {
-    opening,
-    take: (bytes) => {
+    firstFrame,
+    handleFrame: (bytes) => {
       const frame = decodeHandshakeFrame(bytes, self.versions);
       const peerRejection = parsePeerRejection(frame, self);
       if (peerRejection) return peerRejection;
@@ -115,27 +115,27 @@ export function dialerHandshake(self: HandshakeSelf, to: NodeName, intent?: Dial
         if (frame.offersTls && self.tls === 'accept') return { kind: 'needs-tls' };
         listenerHello = Uint8Array.from(bytes);
         version = newestCommonVersion(self, frame);
-        if (intent?.mayProve?.() === false) return failed('version', 'this node no longer needs the connection');
+        if (intent?.isStillWanted?.() === false) return failed('version', 'this node no longer needs the connection');
         purpose = intent?.purpose;
         return {
           kind: 'continue',
-          reply: encodeProof(computeProof(self.key, 'dialer', opening, listenerHello, purpose), purpose),
+          reply: encodeProof(computeProof(self.key, 'dialer', firstFrame, listenerHello, purpose), purpose),
         };
       }
       if (frame?.kind !== 'proof') return rejectUnexpectedFrame(frame, self);
-      if (!timingSafeEqual(frame.proof, computeProof(self.key, 'listener', opening, listenerHello)))
+      if (!timingSafeEqual(frame.proof, computeProof(self.key, 'listener', firstFrame, listenerHello)))
         return failed('secret', `${quoted(to)} does not know the cluster's secret; give all nodes the same secret`);
       return { kind: 'proved', peer: to, version, purpose };
     },
   };
 }
 
-export function listenerHandshake(self: HandshakeSelf): Handshake {
+export function listenerHandshake(self: LocalHandshakeInfo): Handshake {
   let opening: Uint8Array | undefined;
   let hello: Hello | undefined;
   let listenerHello: Uint8Array | undefined;
   return {
-    take: (bytes) => {
+    handleFrame: (bytes) => {
       const frame = decodeHandshakeFrame(bytes, self.versions);
       const peerRejection = parsePeerRejection(frame, self);
       if (peerRejection) return peerRejection;
@@ -170,17 +170,17 @@ export function listenerHandshake(self: HandshakeSelf): Handshake {
 /** Finds the key that the dialer has used. During a secret rotation, it may be one of `otherKeys`. */
 function findDialerKey(
   proof: Uint8Array,
-  { key, otherKeys = [] }: HandshakeSelf,
-  signedParts: readonly [Uint8Array, Uint8Array, Purpose | undefined],
+  { key, otherKeys = [] }: LocalHandshakeInfo,
+  signedParts: readonly [Uint8Array, Uint8Array, ConnectionPurpose | undefined],
 ): Uint8Array | undefined {
   return [key, ...otherKeys].find((one) => timingSafeEqual(proof, computeProof(one, 'dialer', ...signedParts)));
 }
 
 /** Checks the node names only after the proof, so that a client without the secret cannot learn which nodes exist. */
 function admit(
-  self: HandshakeSelf,
+  self: LocalHandshakeInfo,
   hello: Hello,
-  purpose: Purpose | undefined,
+  purpose: ConnectionPurpose | undefined,
   proof: () => Uint8Array,
 ): HandshakeStep {
   if (hello.to !== self.node)
@@ -189,7 +189,7 @@ function admit(
       'wrong-node',
       `${quoted(hello.from)} wants to connect to ${quoted(hello.to)}, but this is ${quoted(self.node)}; check the peer addresses in its cluster file`,
     );
-  if (!self.isKnown(hello.from))
+  if (!self.isKnownPeer(hello.from))
     return rejectionWithReply(
       self,
       'unknown-node',
@@ -200,8 +200,8 @@ function admit(
     return { kind: 'proved', peer, version: newestCommonVersion(self, hello), purpose, reply: proof() };
   // This node is A, and B has dialed although A is the one that connects. B does that only while it is disconnected,
   // to learn whether A would accept it. So if A already has a connection to a B, two nodes are named B.
-  const existingAddress = self.connectedAt?.(peer);
-  if (existingAddress !== undefined) return secondNode(self, peer, existingAddress);
+  const existingAddress = self.establishedPeerAddress?.(peer);
+  if (existingAddress !== undefined) return duplicateNameRejection(self, peer, existingAddress);
   return rejectionWithReply(
     self,
     'wrong-direction',
@@ -210,7 +210,11 @@ function admit(
 }
 
 /** The rejection for an authenticated node while another node of that name is connected from `existingAddress`. */
-export function secondNode(self: HandshakeSelf, name: NodeName, existingAddress: string): HandshakeStep {
+export function duplicateNameRejection(
+  self: LocalHandshakeInfo,
+  name: NodeName,
+  existingAddress: string,
+): HandshakeStep {
   return rejectionWithReply(
     self,
     'second-node',
@@ -223,13 +227,13 @@ export function secondNode(self: HandshakeSelf, name: NodeName, existingAddress:
  * other side never accepts the connection.
  */
 export function versionQueryHandshake(
-  self: HandshakeSelf,
+  self: LocalHandshakeInfo,
   to: NodeName,
   onVersions: (versions: SpokenVersions) => void,
 ): DialerHandshake {
   return {
-    opening: encodeHelloTo(to, self),
-    take: (bytes) => {
+    firstFrame: encodeHelloTo(to, self),
+    handleFrame: (bytes) => {
       const frame = decodeHandshakeFrame(bytes, self.versions);
       if (frame?.kind === 'hello' && frame.cluster === self.cluster) onVersions(frame.versions);
       if (frame?.kind === 'refusal' && frame.code === REJECTION_CODES.version)
@@ -239,11 +243,11 @@ export function versionQueryHandshake(
   };
 }
 
-function encodeHelloTo(to: string, { versions, cluster, node, nonce, tls }: HandshakeSelf): Uint8Array {
+function encodeHelloTo(to: string, { versions, cluster, node, nonce, tls }: LocalHandshakeInfo): Uint8Array {
   return encodeHello({ versions, cluster, from: node, to, nonce, offersTls: tls !== 'off' });
 }
 
-function newestCommonVersion(self: HandshakeSelf, hello: Hello): number {
+function newestCommonVersion(self: LocalHandshakeInfo, hello: Hello): number {
   return Math.min(self.versions.newest, hello.versions.newest);
 }
 
@@ -252,7 +256,7 @@ function computeProof(
   role: 'dialer' | 'listener',
   opening: Uint8Array,
   listenerHello: Uint8Array,
-  purpose?: Purpose,
+  purpose?: ConnectionPurpose,
 ): Uint8Array {
   const writer = new ByteWriter();
   writer.shortText(role);
@@ -262,14 +266,14 @@ function computeProof(
   return createHmac('sha256', key).update(writer.take()).digest();
 }
 
-function rejectUnexpectedFrame(frame: HandshakeFrame | undefined, self: HandshakeSelf): HandshakeStep {
+function rejectUnexpectedFrame(frame: HandshakeFrame | undefined, self: LocalHandshakeInfo): HandshakeStep {
   // A `foreign-hello` comes from a node that shares no protocol version with this node.
   if (frame?.kind === 'foreign-hello')
     return rejectionWithReply(self, 'version', versionMismatchText(frame.version, self));
   return failed('garbage', 'it did not send a handshake; check that only Meridian nodes use the peer port');
 }
 
-function rejectOtherCluster(hello: Hello, self: HandshakeSelf): HandshakeStep {
+function rejectOtherCluster(hello: Hello, self: LocalHandshakeInfo): HandshakeStep {
   return rejectionWithReply(
     self,
     'cluster',
@@ -278,7 +282,7 @@ function rejectOtherCluster(hello: Hello, self: HandshakeSelf): HandshakeStep {
 }
 
 /** The prefix of the text for a rejection that the other side has sent. */
-export const PEER_REJECTED = 'the peer refused: ';
+export const PEER_REJECTED_PREFIX = 'the peer refused: ';
 
 const REJECTION_TEXTS: Readonly<Record<RejectionReason, string>> = {
   // Unused: `versionMismatchText` builds this text.
@@ -293,7 +297,7 @@ const REJECTION_TEXTS: Readonly<Record<RejectionReason, string>> = {
 };
 
 /** If the frame is a rejection from the peer, returns the failed step with the peer's reason. */
-function parsePeerRejection(frame: HandshakeFrame | undefined, self: HandshakeSelf): HandshakeStep | undefined {
+function parsePeerRejection(frame: HandshakeFrame | undefined, self: LocalHandshakeInfo): HandshakeStep | undefined {
   if (frame?.kind !== 'refusal') return undefined;
   const reason = (Object.keys(REJECTION_CODES) as RejectionReason[]).find(
     (name) => REJECTION_CODES[name] === frame.code,
@@ -304,23 +308,23 @@ function parsePeerRejection(frame: HandshakeFrame | undefined, self: HandshakeSe
       `the peer refused, for reason ${frame.code}, which this release does not know; see the peer's log`,
     );
   const because = reason === 'version' ? versionMismatchText(frame.version, self) : REJECTION_TEXTS[reason];
-  return failed(reason, `${PEER_REJECTED}${because}`);
+  return failed(reason, `${PEER_REJECTED_PREFIX}${because}`);
 }
 
-function failed(reason: Rejection, text: string): HandshakeStep {
+function failed(reason: PeerFault, text: string): HandshakeStep {
   return { kind: 'failed', reason, text };
 }
 
-function rejectionWithReply(self: HandshakeSelf, reason: RejectionReason, text: string): HandshakeStep {
+function rejectionWithReply(self: LocalHandshakeInfo, reason: RejectionReason, text: string): HandshakeStep {
   return { kind: 'failed', reason, text, reply: encodeRejection(self.versions.newest, reason) };
 }
 
-function versionMismatchText(version: number, self: HandshakeSelf): string {
+function versionMismatchText(version: number, self: LocalHandshakeInfo): string {
   const advice = version < PROTOCOL_VERSION_MIN ? '. Upgrade it to 0.6.0, and finish that upgrade first' : '';
   return `it uses protocol version ${version}, this node ${supportedVersionsText(self)}${advice}`;
 }
 
-function supportedVersionsText({ versions: { oldest, newest } }: HandshakeSelf): string {
+function supportedVersionsText({ versions: { oldest, newest } }: LocalHandshakeInfo): string {
   return oldest === newest ? `${newest}` : `${oldest} to ${newest}`;
 }
 

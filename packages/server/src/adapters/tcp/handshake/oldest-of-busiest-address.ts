@@ -5,13 +5,13 @@
 export function oldestOfBusiestAddress<Connection extends { readonly remote: string }>(
   connections: Iterable<Connection>,
 ): Connection | undefined {
-  const byAddress = Map.groupBy(connections, ({ remote }) => addressIn(remote));
+  const byAddress = Map.groupBy(connections, ({ remote }) => withoutPort(remote));
   let largestGroup: readonly Connection[] = [];
   for (const group of byAddress.values()) if (group.length > largestGroup.length) largestGroup = group;
   return largestGroup[0];
 }
 
 /** The address without the port. */
-export function addressIn(remote: string): string {
+export function withoutPort(remote: string): string {
   return remote.slice(0, remote.lastIndexOf(':'));
 }

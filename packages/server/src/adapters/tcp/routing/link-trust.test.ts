@@ -38,9 +38,9 @@ describe('a direct link', () => {
 
   it('is not avoided for losing to a relay twice without an outage', () => {
     const trust = after('up 1');
-    trust.blame();
+    trust.blameDirectLink();
     trust.tick(false, false);
-    trust.blame();
+    trust.blameDirectLink();
     expect(trust.isAvoided).toBe(false);
   });
 
@@ -52,6 +52,6 @@ describe('a direct link', () => {
     ['working for twice its usual time', 'down 1, up 4, down 1, up 8', false],
     ['working for twice its usual time, but still avoided', `${TWO_OUTAGES}, up 8`, true],
   ])('after %s (%s) is expected to fail again: %s', (_what, history, isSuspect) => {
-    expect(after(history).isSuspect).toBe(isSuspect);
+    expect(after(history).isOutageLikely).toBe(isSuspect);
   });
 });

@@ -20,8 +20,9 @@ const PATTERN_OUTAGES = 3;
 const WATCHED_OUTAGE_TICKS = 20;
 
 /**
- * Transitions: `blame` leads to `probation` or `avoided`. From there, enough ticks in which the link works ("good
- * ticks") lead to `recovered`. After `MEMORY_TICKS` without a new outage or the need for a relay, the state is `clean`.
+ * Transitions: `blameDirectLink` leads to `probation` or `avoided`. From there, enough ticks in which the link works
+ * ("good ticks") lead to `recovered`. After `MEMORY_TICKS` without a new outage or the need for a relay, the state is
+ * `clean`.
  */
 type TrustState =
   /** No recent outage was blamed on the link. */
@@ -59,7 +60,7 @@ export class LinkTrust {
   }
 
   /** Whether another outage is likely. A short outage ends before new probes can connect, so the probes must already be running. */
-  get isSuspect(): boolean {
+  get isOutageLikely(): boolean {
     if (this.#outages < 2 || this.#badTicks > WATCHED_OUTAGE_TICKS) return false;
     return this.isAvoided || this.#goodTicks < this.#flappingWaitTicks;
   }
@@ -81,7 +82,7 @@ export class LinkTrust {
     if (!relayWorks) return;
     this.#ticksSinceTrouble = 0;
     const isKnownToFlap = this.#state !== 'clean' && this.#outages >= PATTERN_OUTAGES;
-    if (++this.#relayedTicks === (isKnownToFlap ? 1 : BLAME_TICKS)) this.blame();
+    if (++this.#relayedTicks === (isKnownToFlap ? 1 : BLAME_TICKS)) this.blameDirectLink();
   }
 
   /**
@@ -89,7 +90,7 @@ export class LinkTrust {
    * an isolated outage that is 4 ticks. After repeated outages it is at least 16, and it is multiplied by 4, up to 240,
    * each time the link is blamed again after it had recovered.
    */
-  blame(): void {
+  blameDirectLink(): void {
     const { min, factor, max } = STABLE_TICKS;
     // Outages are repeated if they form a pattern, or if the link was already blamed for an earlier one.
     const isRepeated =

@@ -15,7 +15,7 @@ const policyOf = (links: Record<string, PeerLink>, more: Partial<ConstructorPara
     node: 'us-1' as NodeName,
     clock: manualClock(),
     limits: TCP_LIMITS,
-    live: new Map(Object.entries(links) as [NodeName, PeerLink][]),
+    liveLinks: new Map(Object.entries(links) as [NodeName, PeerLink][]),
     relayRegions: undefined,
     regionOf: (node) => node.slice(0, 2) as RegionName,
     gradeOf: () => 0,
@@ -26,8 +26,8 @@ const policyOf = (links: Record<string, PeerLink>, more: Partial<ConstructorPara
 describe('a relayed route', () => {
   it.each([
     ['that has long been idle', link(false, 60_000), true],
-    ['that awaits a response', link(true, TCP_LIMITS.redialMs - 1), true],
-    ['whose response is overdue', link(true, TCP_LIMITS.redialMs), false],
+    ['that awaits a response', link(true, TCP_LIMITS.redialAfterSilenceMs - 1), true],
+    ['whose response is overdue', link(true, TCP_LIMITS.redialAfterSilenceMs), false],
     ['that is itself relayed', link(false, 0, 'sa-1' as NodeName), false],
     ['that is down', undefined, false],
   ])('may include a link %s, or not, as either hop', (_what, hop, isUsed) => {

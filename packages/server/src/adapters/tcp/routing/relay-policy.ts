@@ -9,7 +9,7 @@ interface RelayPolicyDependencies {
   readonly clock: Clock;
   readonly limits: TcpLimits;
   /** The links to the peers that are up. A link's `via` is its relay, if it has one. */
-  readonly live: ReadonlyMap<NodeName, PeerLink>;
+  readonly liveLinks: ReadonlyMap<NodeName, PeerLink>;
   /** The regions whose nodes may relay. `undefined` means all. */
   readonly relayRegions: readonly string[] | undefined;
   readonly regionOf: (node: NodeName) => RegionName;
@@ -38,7 +38,7 @@ export class RelayPolicy {
     const ends = [this.#dependencies.regionOf(this.#dependencies.node), this.#dependencies.regionOf(node)] as const;
     const isInEndRegion = (relay: NodeName): number => Number(ends.includes(this.#dependencies.regionOf(relay)));
     const { gradeOf } = this.#dependencies;
-    return [...this.#dependencies.live.keys()]
+    return [...this.#dependencies.liveLinks.keys()]
       .filter((relay) => relay !== node && this.#isUsableHop(relay) && this.mayRelay(relay, node))
       .sort((one, other) => gradeOf(one) - gradeOf(other) || isInEndRegion(one) - isInEndRegion(other));
   }
@@ -65,11 +65,12 @@ export class RelayPolicy {
    * or has received data recently.
    */
   #isUsableHop(node: NodeName): boolean {
-    const link = this.#dependencies.live.get(node);
+    const link = this.#dependencies.liveLinks.get(node);
     if (!link || link.via) return false;
     const { isAwaitingData, receivedAtMs } = link.main;
     return (
-      !isAwaitingData || this.#dependencies.clock.monotonicMs() - receivedAtMs < this.#dependencies.limits.redialMs
+      !isAwaitingData ||
+      this.#dependencies.clock.monotonicMs() - receivedAtMs < this.#dependencies.limits.redialAfterSilenceMs
     );
   }
 }

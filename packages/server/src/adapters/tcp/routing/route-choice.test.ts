@@ -15,7 +15,7 @@ function movesIf(delivers: (route: string, second: number) => boolean): { route:
     return {
       askForEcho: () => void asked++,
       close: () => {},
-      get echoes() {
+      get echoesReturned() {
         if (delivers(route, second)) echoes = asked;
         return echoes;
       },
@@ -97,7 +97,7 @@ describe('the route to a peer', () => {
   });
 });
 
-type ProbeResult = Partial<Pick<RouteProbe, 'goodTicks' | 'failures' | 'isWaiting' | 'isFailing'>>;
+type ProbeResult = Partial<Pick<RouteProbe, 'goodTicks' | 'failures' | 'isAwaitingEcho' | 'isFailing'>>;
 const GOOD = { goodTicks: 9 };
 const FAILING = { goodTicks: 0, isFailing: true };
 const linkVia = (via?: string) => stub<PeerLink>(via ? { via } : {});
@@ -109,10 +109,10 @@ function choiceWith(results: Record<string, ProbeResult>, relays = ['first', 'se
     relays: () => relays as NodeName[],
     newProbe: (via) => {
       const route = via ?? 'direct';
-      const probe = { goodTicks: 0, failures: 0, isWaiting: false, isFailing: false };
+      const probe = { goodTicks: 0, failures: 0, isAwaitingEcho: false, isFailing: false };
       const tick = () => {
         probed.add(route);
-        Object.assign(probe, { isWaiting: false, isFailing: false }, results[route]);
+        Object.assign(probe, { isAwaitingEcho: false, isFailing: false }, results[route]);
       };
       return stub<RouteProbe>(Object.assign(probe, { tick, stop: () => void probed.delete(route) }));
     },
@@ -172,7 +172,7 @@ describe('the probes of the routes to a peer', () => {
 });
 
 describe('a stalled connection', () => {
-  const WAITING = { ...GOOD, isWaiting: true };
+  const WAITING = { ...GOOD, isAwaitingEcho: true };
 
   it.each([
     ['moves to a relay if only the relay delivers', FAILING, GOOD, 'first'],
@@ -191,7 +191,7 @@ describe('a stalled connection', () => {
     ['is kept while its route does not deliver', FAILING, 'stay'],
   ])('for bulk data %s', (_what, direct, route) => {
     const { run } = choiceWith({ direct });
-    const link = stub<PeerLink>({ bulk: { echoes: 0, askForEcho: () => {} } });
+    const link = stub<PeerLink>({ bulk: { echoesReturned: 0, askForEcho: () => {} } });
     expect([run(8, link), run(1, link)]).toEqual(['stay', route]);
   });
 });

@@ -75,7 +75,7 @@ export class RouteChoice {
     this.#ticks += 1;
     if (link !== this.#link) this.#onLinkChange(link);
     if (link) this.#watchForStalls(link, mainStuckTicks);
-    const isSuspect = !this.#via && this.#directLinkTrust.isSuspect && this.#dependencies.relays().length > 0;
+    const isSuspect = !this.#via && this.#directLinkTrust.isOutageLikely && this.#dependencies.relays().length > 0;
     const shouldProbe = isSuspect || this.#ticks < this.#probeUntilTick;
     const relays = shouldProbe ? this.#dependencies.relays().filter((relay) => relay !== this.#via) : [];
     const relay = relays[this.#relaysTried % relays.length];
@@ -91,7 +91,7 @@ export class RouteChoice {
     this.#recordDirectLinkHealth(mainStuckTicks, relayProbe);
     if (link?.via && this.#mayReturnToDirect(currentProbe)) return { via: undefined };
     if (this.#isRelayAhead(relayProbe, currentProbe)) {
-      if (!this.#via) this.#directLinkTrust.blame();
+      if (!this.#via) this.#directLinkTrust.blameDirectLink();
       return { via: relay };
     }
     // A reconnect, for example after the relay restarts, can put traffic back on an avoided link. Leave it again.
@@ -116,7 +116,7 @@ export class RouteChoice {
     } else
       this.#directLinkTrust.tick(
         isFlowing && !directProbe?.isFailing,
-        Boolean(relayProbe?.goodTicks) && !relayProbe?.isWaiting,
+        Boolean(relayProbe?.goodTicks) && !relayProbe?.isAwaitingEcho,
       );
   }
 
@@ -150,8 +150,8 @@ export class RouteChoice {
    * any length, as long as the queue moves.
    */
   #watchForStalls({ bulk }: PeerLink, mainStuckTicks: number): void {
-    this.#bulkStuckTicks = bulk && bulk.echoes === this.#bulkEchoesAtLastTick ? this.#bulkStuckTicks + 1 : 0;
-    this.#bulkEchoesAtLastTick = bulk?.echoes;
+    this.#bulkStuckTicks = bulk && bulk.echoesReturned === this.#bulkEchoesAtLastTick ? this.#bulkStuckTicks + 1 : 0;
+    this.#bulkEchoesAtLastTick = bulk?.echoesReturned;
     bulk?.askForEcho();
     if (Math.max(mainStuckTicks, this.#bulkStuckTicks) >= STUCK_TICKS)
       this.#probeUntilTick = this.#ticks + PROBING_TICKS;
@@ -172,7 +172,7 @@ export class RouteChoice {
   #isRelayAhead(relayProbe: RouteProbe | undefined, currentProbe: RouteProbe | undefined): boolean {
     if (relayProbe?.failures) this.#relaysTried += 1;
     if (!relayProbe?.goodTicks) this.#relayLeadTicks = 0;
-    else if (currentProbe?.goodTicks === 0 || (currentProbe?.isWaiting && !relayProbe.isWaiting))
+    else if (currentProbe?.goodTicks === 0 || (currentProbe?.isAwaitingEcho && !relayProbe.isAwaitingEcho))
       this.#relayLeadTicks += 1;
     return this.#relayLeadTicks >= LEAD_TICKS;
   }

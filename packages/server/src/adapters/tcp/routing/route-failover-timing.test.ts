@@ -13,10 +13,10 @@ function attemptsFor(peer: Peer, via?: string): string {
   vi.useFakeTimers({ now: 0 });
   onTestFinished(() => void vi.useRealTimers());
   const dialer = new Dialer('b' as NodeName, [], peer === 'dialing');
-  if (peer === 'refusing') dialer.rejection = 'another secret';
+  if (peer === 'refusing') dialer.rejectionReason = 'another secret';
   const main = () => ({
     receivedAtMs: ['well', 'deaf', 'starting'].includes(peer) ? Date.now() : 0,
-    pongs: peer === 'well' ? Date.now() : Number(peer !== 'starting'),
+    pongsReceived: peer === 'well' ? Date.now() : Number(peer !== 'starting'),
     isAwaitingData: peer !== 'idle',
   });
   const isDown = () => peer === 'down' || peer === 'refusing' || (peer === 'lost' && Date.now() >= 1_000);

@@ -74,7 +74,7 @@ async function start(optionsOf: (node: NodeName) => Partial<TcpOptions> = () => 
       })),
       regionOf: (node) => node as string as RegionName,
       // Only the routes under test can replace a silent connection in time.
-      limits: { redialMs: REDIAL_MS, silentMs: 600_000 },
+      limits: { redialAfterSilenceMs: REDIAL_MS, silentMs: 600_000 },
       ...optionsOf(self),
     });
     const listener = new Listener();
@@ -132,7 +132,7 @@ describe('a node whose connection goes silent', () => {
 
   it.each(['without', 'with'])('goes through a third node %s TLS, until the link is back', async (tls) => {
     const { a, b, firewall, passes } = await start(tls === 'with' ? withTls() : undefined);
-    const detours = () => [a.transport.detourTo(B), b.transport.detourTo(A)];
+    const detours = () => [a.transport.relayTo(B), b.transport.relayTo(A)];
     firewall.close();
     await Promise.all([passes('urgent'), passes('bulk')]);
     await expect.poll(detours).toEqual([C, C]);
@@ -145,7 +145,7 @@ describe('a node whose connection goes silent', () => {
     const { a, b, firewall } = await start((node) => (node === strict ? { relayRegions: ['a', 'b'] } : {}));
     firewall.close();
     await pause(5 * REDIAL_MS);
-    expect([a.transport.detourTo(B), b.transport.detourTo(A)]).toEqual([undefined, undefined]);
+    expect([a.transport.relayTo(B), b.transport.relayTo(A)]).toEqual([undefined, undefined]);
   });
 });
 
@@ -158,9 +158,9 @@ describe('a link that drops only large packets', () => {
     firewall.narrow[direction] = true;
     await passesLarge(direction, lane);
     await pause(2 * REDIAL_MS);
-    expect(a.transport.detourTo(B)).toBe(C);
+    expect(a.transport.relayTo(B)).toBe(C);
     firewall.narrow[direction] = false;
-    await until(() => a.transport.isUp(B) && a.transport.detourTo(B) === undefined);
+    await until(() => a.transport.isUp(B) && a.transport.relayTo(B) === undefined);
   });
 
   it('is reported if there is no relay, and used again once it is fixed', async () => {

@@ -8,8 +8,8 @@ import { RouteChoice } from './route-choice.ts';
 import { RouteProbe } from './route-probe.ts';
 
 /**
- * The number of ticks per `redialMs`, the silence after which a peer is redialed. A tick is half a second by default.
- * Time is counted in ticks, so that a process that was paused does not blame its peers.
+ * The number of ticks per `redialAfterSilenceMs`, the silence after which a peer is redialed. A tick is half a second
+ * by default. Time is counted in ticks, so that a process that was paused does not blame its peers.
  */
 const REDIAL_TICKS = 4;
 /** A relay is tried after this many ticks of silence. By then a new direct connection would have been established. */
@@ -41,18 +41,18 @@ export interface RouteFailoverDependencies {
 
 interface RetryState {
   /** Ticks until the next attempt. Infinite while an attempt is in progress. */
-  pause: number;
+  pauseTicks: number;
 }
 
 interface FailoverState {
   /** How many ticks the peer has been silent or down. */
-  ticks: number;
+  silentTicks: number;
   /** When the main connection last received data, as of the previous tick. */
-  heard: number | undefined;
+  lastReceivedAtMs: number | undefined;
   /** How many pongs the main connection had received at the previous tick. */
   pongs: number | undefined;
   /** The number of ticks since the peer's last pong in which it sent other data. */
-  unansweredTicks: number;
+  ticksWithoutPong: number;
   wasRelayed: boolean;
   relaysTried: number;
   readonly direct: RetryState;
@@ -79,10 +79,13 @@ export class RouteFailover {
   }
 
   start(): void {
-    this.#cancelTimer = this.#dependencies.clock.timer(this.#dependencies.limits.redialMs / REDIAL_TICKS, () => {
-      this.start();
-      for (const dialer of this.#dependencies.dialers()) if (!dialer.isPassive) this.#tick(dialer);
-    });
+    this.#cancelTimer = this.#dependencies.clock.timer(
+      this.#dependencies.limits.redialAfterSilenceMs / REDIAL_TICKS,
+      () => {
+        this.start();
+        for (const dialer of this.#dependencies.dialers()) if (!dialer.isPassive) this.#tick(dialer);
+      },
+    );
   }
 
   stop(): void {
@@ -101,32 +104,32 @@ export class RouteFailover {
   #tick(dialer: Dialer): void {
     const link = this.#dependencies.linkTo(dialer.node);
     const state = this.#stateOf(dialer);
-    const [lastReceivedAtMs, pongs] = [link?.main.receivedAtMs, link?.main.pongs];
-    const hasSentData = lastReceivedAtMs !== state.heard;
-    if (!pongs || pongs !== state.pongs) state.unansweredTicks = 0;
-    else if (hasSentData) state.unansweredTicks += 1;
+    const [lastReceivedAtMs, pongs] = [link?.main.receivedAtMs, link?.main.pongsReceived];
+    const hasSentData = lastReceivedAtMs !== state.lastReceivedAtMs;
+    if (!pongs || pongs !== state.pongs) state.ticksWithoutPong = 0;
+    else if (hasSentData) state.ticksWithoutPong += 1;
     state.pongs = pongs;
-    const isMissingPongs = state.unansweredTicks >= PONG_TIMEOUT_TICKS;
+    const isMissingPongs = state.ticksWithoutPong >= PONG_TIMEOUT_TICKS;
     const isHealthy = link && !isMissingPongs && (hasSentData || !link.main.isAwaitingData);
-    state.ticks = isHealthy ? 0 : state.ticks + 1;
+    state.silentTicks = isHealthy ? 0 : state.silentTicks + 1;
     // If a relayed connection was lost, the direct link is already known to be down.
-    if (!link && state.wasRelayed) state.ticks = RELAY_AFTER_TICKS;
+    if (!link && state.wasRelayed) state.silentTicks = RELAY_AFTER_TICKS;
     state.wasRelayed = link?.via !== undefined;
-    state.heard = lastReceivedAtMs;
-    for (const route of [state.direct, state.relayed]) route.pause -= 1;
+    state.lastReceivedAtMs = lastReceivedAtMs;
+    for (const route of [state.direct, state.relayed]) route.pauseTicks -= 1;
     this.#switchToBetterRoute(dialer, link, state);
-    if (dialer.isMoving) return;
+    if (dialer.isSwitchingRoute) return;
     // If the peer rejects this node's handshake, another route would not help.
-    if (dialer.rejection !== undefined) return;
+    if (dialer.rejectionReason !== undefined) return;
     // A redial is abandoned if the old connection has recovered by the time the new one is ready.
     const isStillSilent = (): boolean => {
       const main = this.#dependencies.linkTo(dialer.node)?.main;
-      return isMissingPongs ? main?.pongs === pongs : main?.receivedAtMs === lastReceivedAtMs;
+      return isMissingPongs ? main?.pongsReceived === pongs : main?.receivedAtMs === lastReceivedAtMs;
     };
     // If there is no connection, the dialer itself retries the direct route.
-    if (link && state.ticks >= REDIAL_TICKS && state.direct.pause <= 0)
+    if (link && state.silentTicks >= REDIAL_TICKS && state.direct.pauseTicks <= 0)
       this.#attemptRoute(dialer, state.direct, undefined, PAUSE_TICKS.direct, isStillSilent);
-    if (state.ticks < RELAY_AFTER_TICKS || state.relayed.pause > 0) return;
+    if (state.silentTicks < RELAY_AFTER_TICKS || state.relayed.pauseTicks > 0) return;
     const relays = this.#dependencies.relaysTo(dialer.node);
     if (relays.length === 0) return;
     const via = relays[state.relaysTried++ % relays.length];
@@ -147,11 +150,11 @@ export class RouteFailover {
         relays: () => this.#dependencies.relaysTo(dialer.node),
         newProbe: (via) => new RouteProbe((onEnd) => this.#dependencies.connectProbe(dialer.node, via, onEnd)),
       });
-    const betterRoute = state.choice?.tick(link, Math.max(state.ticks, state.unansweredTicks));
-    if (!betterRoute || dialer.isMoving || dialer.rejection !== undefined) return;
-    dialer.isMoving = true;
+    const betterRoute = state.choice?.tick(link, Math.max(state.silentTicks, state.ticksWithoutPong));
+    if (!betterRoute || dialer.isSwitchingRoute || dialer.rejectionReason !== undefined) return;
+    dialer.isSwitchingRoute = true;
     const onEnd = (): void => {
-      dialer.isMoving = false;
+      dialer.isSwitchingRoute = false;
     };
     // An earlier attempt may connect first. Replacing its connection would fail the requests in flight on it.
     const isNeeded = (): boolean => {
@@ -168,9 +171,9 @@ export class RouteFailover {
     pause: number,
     isNeeded: () => boolean,
   ): void {
-    route.pause = Number.POSITIVE_INFINITY;
+    route.pauseTicks = Number.POSITIVE_INFINITY;
     this.#dependencies.connect(dialer, via, isNeeded, () => {
-      route.pause = pause;
+      route.pauseTicks = pause;
     });
   }
 
@@ -178,14 +181,14 @@ export class RouteFailover {
     let state = this.#states.get(dialer);
     if (!state) {
       state = {
-        ticks: 0,
-        heard: undefined,
+        silentTicks: 0,
+        lastReceivedAtMs: undefined,
         pongs: undefined,
-        unansweredTicks: 0,
+        ticksWithoutPong: 0,
         wasRelayed: false,
         relaysTried: 0,
-        direct: { pause: 0 },
-        relayed: { pause: 0 },
+        direct: { pauseTicks: 0 },
+        relayed: { pauseTicks: 0 },
       };
       this.#states.set(dialer, state);
     }

@@ -34,7 +34,7 @@ export class RouteProbe {
   }
 
   /** Whether an echo was missing at the last tick. */
-  get isWaiting(): boolean {
+  get isAwaitingEcho(): boolean {
     return this.#waitedTicks > 0;
   }
 
@@ -46,7 +46,7 @@ export class RouteProbe {
   tick(): void {
     const connection = this.#connection;
     if (connection?.isClosed) this.#fail();
-    else if (connection?.echoes === this.#expectedEchoes) {
+    else if (connection?.echoesReturned === this.#expectedEchoes) {
       // An echo that was slow, but not late, also counts the tick that was spent waiting for it.
       this.goodTicks += this.goodTicks === 0 ? 1 : 1 + this.#waitedTicks;
       this.#hasDelivered = true;
@@ -75,7 +75,7 @@ export class RouteProbe {
   }
 
   #requestEcho(connection: PeerConnection): void {
-    this.#expectedEchoes = connection.echoes + 1;
+    this.#expectedEchoes = connection.echoesReturned + 1;
     this.#waitedTicks = 0;
     connection.askForEcho(ECHO_PAYLOAD);
   }

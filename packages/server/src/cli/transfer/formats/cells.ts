@@ -11,11 +11,11 @@ const NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?([eE][+-]\d+)?$/;
 const DIGITS_MAX = 15;
 
 /** The cell's text if it is a JSON object or array, else `undefined`. */
-export function structureIn(cell: string): string | undefined {
+export function detectJsonStructure(cell: string): string | undefined {
   return /^\s*[[{]/.test(cell) && orUndefined(() => JSON.parse(cell)) ? cell.trim() : undefined;
 }
 
-export function booleanIn(cell: string): string | undefined {
+export function detectJsonBoolean(cell: string): string | undefined {
   return /^(true|false)$/i.test(cell) ? cell.toLowerCase() : undefined;
 }
 

@@ -3,8 +3,8 @@
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { parse } from 'csv-parse';
-import { INTO_IMPORT } from '../import-command.ts';
-import { lineEndsIn, ROW_LENGTH_MAX } from '../lines.ts';
+import { PIPE_TO_IMPORT } from '../import-command.ts';
+import { countLineBreaks, ROW_LENGTH_MAX } from '../lines.ts';
 
 /** One row of a CSV file. */
 export interface CsvRecord {
@@ -33,7 +33,7 @@ interface ParserOutput {
  * Reads the rows of CSV text, including blank rows. `firstLine` is the line of the file where the text
  * starts. Stops after a row that is too long.
  */
-export async function* csvRecordsOf(
+export async function* parseCsvRecords(
   pieces: AsyncIterable<string> | Iterable<string>,
   { separator, isPadded }: Dialect,
   firstLine = 1,
@@ -60,7 +60,7 @@ export async function* csvRecordsOf(
     const cells = record.map((cell) => (/^\s*"/.test(cell) ? stripPaddedQuotes(cell, raw) : cell));
     // Concatenated files can have byte-order marks in the middle.
     if (cells[0]?.startsWith('\ufeff')) cells[0] = cells[0].slice(1);
-    const lastLine = line + lineEndsIn(raw.trimEnd());
+    const lastLine = line + countLineBreaks(raw.trimEnd());
     if (error === undefined && !cells.includes(undefined)) yield { line, cells: cells as string[] };
     else
       yield {
@@ -79,7 +79,7 @@ const ROW_TOO_LONG = 'The row is too long, so the rest of the file was not read.
 
 function describeQuotingMistake(raw: string, lastLine: number): string {
   if (raw.includes(BACKSLASH_QUOTE))
-    return `Quotes in this row are escaped as ${BACKSLASH_QUOTE}, but CSV needs "". Convert the file: sed 's/\\\\"/""/g' FILE ${INTO_IMPORT}`;
+    return `Quotes in this row are escaped as ${BACKSLASH_QUOTE}, but CSV needs "". Convert the file: sed 's/\\\\"/""/g' FILE ${PIPE_TO_IMPORT}`;
   return `This row has a quote without a closing one, so everything up to line ${lastLine} was skipped. Close the quote, or double it ("") if it is part of a quoted cell.`;
 }
 
@@ -96,5 +96,5 @@ function stripPaddedQuotes(cell: string, raw: string): string | undefined {
   const intendedText = [cell, unquoted, unquoted.replaceAll('""', '"')].find((text) =>
     raw.includes(`"${text.replaceAll('"', '""')}"`),
   );
-  return intendedText ?? (lineEndsIn(cell) > 0 || cell.includes(BACKSLASH_QUOTE) ? undefined : cell);
+  return intendedText ?? (countLineBreaks(cell) > 0 || cell.includes(BACKSLASH_QUOTE) ? undefined : cell);
 }

@@ -1,13 +1,13 @@
 // Converts the rows of a CSV file into the keys, values and TTLs that `meridian import` writes.
 
 import { plural } from '@meridian/client/reports/figures';
-import { withoutStart } from '../lines.ts';
-import { type ParsedRow, type ReadRow, rowOf } from '../row.ts';
-import { rowTtl } from '../row-ttl.ts';
-import { booleanIn, isNumber, structureIn } from './cells.ts';
-import { type CsvRecord, csvRecordsOf } from './csv-records.ts';
+import { skipCharacters } from '../lines.ts';
+import { buildImportRow, type ParsedRow, type ReadRow } from '../row.ts';
+import { parseRowTtl } from '../row-ttl.ts';
+import { detectJsonBoolean, detectJsonStructure, isNumber } from './cells.ts';
+import { type CsvRecord, parseCsvRecords } from './csv-records.ts';
 import type { Table } from './csv-table.ts';
-import { unreadableText } from './unreadable.ts';
+import { findInvalidTextProblem } from './unreadable.ts';
 
 /**
  * For each column, whether its numbers are converted to JSON numbers. `undefined` turns type detection off: numbers,
@@ -16,14 +16,14 @@ import { unreadableText } from './unreadable.ts';
 type NumericColumns = readonly boolean[] | undefined;
 
 /** Reads the rows below a table's header. Skips blank rows, and the repeated headers of concatenated files. */
-export async function* csvRowsOf(
+export async function* readCsvRows(
   pieces: AsyncIterable<string>,
   table: Table,
   prefix: string,
   numbers: NumericColumns,
 ): AsyncGenerator<ReadRow, void, void> {
   let header: string | undefined;
-  for await (const record of csvRecordsOf(withoutStart(pieces, table.start), table, table.line)) {
+  for await (const record of parseCsvRecords(skipCharacters(pieces, table.headerOffset), table, table.headerLine)) {
     const text = record.cells.join(table.separator);
     header ??= text;
     if (record.problem === undefined && (text === header || isBlank(record, table))) continue;
@@ -38,7 +38,7 @@ export async function* csvRowsOf(
 
 /** The line of dashes that Markdown and psql put below a header also counts as blank. */
 function isBlank({ line, cells }: CsvRecord, table: Table): boolean {
-  const isLineOfDashes = line === table.line + 1 && cells.every((cell) => /^\s*([-:+]{3,}\s*)?$/.test(cell));
+  const isLineOfDashes = line === table.headerLine + 1 && cells.every((cell) => /^\s*([-:+]{3,}\s*)?$/.test(cell));
   return isLineOfDashes || cells.every((cell) => cell.trim() === '');
 }
 
@@ -50,17 +50,17 @@ function toImportRow(record: CsvRecord, table: Table, prefix: string, numbers: N
   // Spaces around a key are hard to see in a spreadsheet, and make the key hard to find.
   const key = cellOf(columns.key).trim();
   if (key === '') return { problem: `The key is missing: the cell in "${columns.key}" is empty.` };
-  const ttlFields = rowTtl(columns.ttl && cellOf(columns.ttl), columns.expiresAt && cellOf(columns.expiresAt));
+  const ttlFields = parseRowTtl(columns.ttl && cellOf(columns.ttl), columns.expiresAt && cellOf(columns.expiresAt));
   if ('problem' in ttlFields) return ttlFields;
   if (columns.value === undefined)
-    return rowOf(prefix + key, { json: cellsToJsonObject(record.cells, table, numbers) }, ttlFields);
+    return buildImportRow(prefix + key, { json: cellsToJsonObject(record.cells, table, numbers) }, ttlFields);
   const cell = cellOf(columns.value);
   const json = cellToJson(cell, names.indexOf(columns.value), numbers);
-  return rowOf(prefix + key, json === undefined ? { text: cell } : { json }, ttlFields);
+  return buildImportRow(prefix + key, json === undefined ? { text: cell } : { json }, ttlFields);
 }
 
 function validateCells(cells: readonly string[], { names, separator }: Table): string | undefined {
-  const unreadable = cells.map(unreadableText).find((problem) => problem !== undefined);
+  const unreadable = cells.map(findInvalidTextProblem).find((problem) => problem !== undefined);
   if (unreadable !== undefined) return unreadable;
   if (cells.length < names.length)
     return `The row has ${plural(cells.length, 'cell')}, but the header has ${names.length}. Add the missing cells. If a cell contains a line break, put that cell in quotes.`;
@@ -82,7 +82,7 @@ function cellsToJsonObject(cells: readonly string[], { names, columns }: Table, 
 
 /** The cell as JSON text, or `undefined` if it stays a string. */
 function cellToJson(cell: string, column: number, numbers: NumericColumns): string | undefined {
-  const structure = structureIn(cell);
+  const structure = detectJsonStructure(cell);
   if (structure !== undefined || !numbers) return structure;
-  return booleanIn(cell) ?? (numbers[column] !== false && isNumber(cell) ? cell : undefined);
+  return detectJsonBoolean(cell) ?? (numbers[column] !== false && isNumber(cell) ? cell : undefined);
 }

@@ -1,9 +1,9 @@
 // Detects the structure of a CSV file for `meridian import`. It tries each separator on the start of the file, and
 // prefers the one whose header has the key column, and then the one whose rows best match the header's width.
 
-import { type ColumnFlags, type Columns, columnsOf, quoted } from '../columns.ts';
+import { type ColumnFlags, type Columns, formatQuotedNames, resolveColumns } from '../columns.ts';
 import { startOfLine } from '../lines.ts';
-import { type CsvRecord, csvRecordsOf, type Dialect } from './csv-records.ts';
+import { type CsvRecord, type Dialect, parseCsvRecords } from './csv-records.ts';
 
 /** The detected structure of a CSV file. */
 export interface Table extends Dialect {
@@ -11,9 +11,9 @@ export interface Table extends Dialect {
   readonly names: readonly string[];
   readonly columns: Columns;
   /** The line of the header. */
-  readonly line: number;
+  readonly headerLine: number;
   /** The number of characters before the header. */
-  readonly start: number;
+  readonly headerOffset: number;
 }
 
 export interface TableFlags extends ColumnFlags {
@@ -27,7 +27,7 @@ interface DialectCandidate extends Dialect {
   /** Whether the header has the key column. */
   readonly hasKey: boolean;
   /** The fraction of rows that have as many cells as the header. */
-  readonly evenness: number;
+  readonly matchingWidthShare: number;
 }
 
 /** Names for the tab, which is hard to type in a shell. */
@@ -37,7 +37,7 @@ const SEPARATORS = [',', ';', '\t', '|'];
 const HEADER_ROW_MAX = 20;
 
 /** Detects the separator and the header at the start of a file. `isWhole` is true if `head` is the whole file. */
-export async function tableOf(
+export async function detectCsvTable(
   head: string,
   isWhole: boolean,
   flags: TableFlags,
@@ -52,13 +52,13 @@ export async function tableOf(
   const [best] = candidates.toSorted(
     (left, right) =>
       Number(right.hasKey) - Number(left.hasKey) ||
-      right.evenness - left.evenness ||
+      right.matchingWidthShare - left.matchingWidthShare ||
       left.header.line - right.header.line ||
       right.header.cells.length - left.header.cells.length,
   );
   if (!best) return { problem: noTableMessage(head, separator) };
   const names = columnNames(best);
-  const columns = columnsOf(names.filter(Boolean), flags);
+  const columns = resolveColumns(names.filter(Boolean), flags);
   if ('problem' in columns) {
     const header = `Line ${best.header.line} is read as the header. If that line is data, add a line of column names above it.`;
     return { problem: best.hasKey ? columns.problem : `${header} ${columns.problem}` };
@@ -67,9 +67,16 @@ export async function tableOf(
   const usedNames = value === undefined ? names.filter(Boolean) : [key, value, ttl, expiresAt];
   const duplicateName = usedNames.find((name) => name !== undefined && names.indexOf(name) < names.lastIndexOf(name));
   if (duplicateName !== undefined)
-    return { problem: `There are two columns ${quoted([duplicateName])}. Rename one of them.` };
-  const { line } = best.header;
-  return { separator: best.separator, isPadded: best.isPadded, names, columns, line, start: startOfLine(head, line) };
+    return { problem: `There are two columns ${formatQuotedNames([duplicateName])}. Rename one of them.` };
+  const { line: headerLine } = best.header;
+  return {
+    separator: best.separator,
+    isPadded: best.isPadded,
+    names,
+    columns,
+    headerLine,
+    headerOffset: startOfLine(head, headerLine),
+  };
 }
 
 /** The separator from a first line such as `sep=;`, which Excel understands. */
@@ -94,13 +101,13 @@ async function trySeparator(
   const { line, cells } = header;
   const below = rows.filter((row) => row.line > line && nonEmptyCount(row.cells) > 0);
   const rowsOfHeaderWidth = below.filter((row) => row.cells.length === cells.length);
-  const evenness = rowsOfHeaderWidth.length / Math.max(1, below.length);
-  return { separator, isPadded, header, below, hasKey: hasKeyColumn(cells, key), evenness };
+  const matchingWidthShare = rowsOfHeaderWidth.length / Math.max(1, below.length);
+  return { separator, isPadded, header, below, hasKey: hasKeyColumn(cells, key), matchingWidthShare };
 }
 
 async function parseHeadRows(head: string, isWhole: boolean, dialect: Dialect): Promise<readonly CsvRecord[]> {
   const rows: CsvRecord[] = [];
-  for await (const row of csvRecordsOf([head], dialect)) rows.push(row);
+  for await (const row of parseCsvRecords([head], dialect)) rows.push(row);
   // The last row may be incomplete.
   return isWhole ? rows : rows.slice(0, -1);
 }

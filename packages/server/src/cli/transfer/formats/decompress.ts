@@ -5,7 +5,7 @@ import { pipeline } from 'node:stream/promises';
 import * as zlib from 'node:zlib';
 import { CommandFailure, EXIT } from '../../exit-codes.ts';
 import { type PeekedInput, peek } from '../peek.ts';
-import { objectIn } from './format-of.ts';
+import { tryParseJsonObject } from './format-of.ts';
 import { splitAtFrames } from './zstd-frames.ts';
 
 /**
@@ -37,7 +37,7 @@ export async function decompressed(
 /** Whether the first line is a complete row. The file is then newline-delimited JSON, and detection can stop early. */
 function beginsWithRow(head: Buffer): boolean {
   const end = head.indexOf('\n');
-  return end > 0 && 'key' in (objectIn(head.toString('utf8', 0, end).trim()) ?? {});
+  return end > 0 && 'key' in (tryParseJsonObject(head.toString('utf8', 0, end).trim()) ?? {});
 }
 
 function decoderFor(head: Buffer): Transform | undefined {

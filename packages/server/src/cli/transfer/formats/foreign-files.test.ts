@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { rejectForeignBytes } from './foreign-files.ts';
+import { rejectUnsupportedBinary } from './foreign-files.ts';
 
 it.each([
   ['a PostgreSQL dump', 'PGDMP', '\x01\x0e\0'],
@@ -9,7 +9,7 @@ it.each([
   ['a Redis dump', 'REDIS0', '011\xfa'],
   ['compressed with bzip2', 'BZh', '91AY&SY'],
 ])('rejects what is %s, but not a text that begins with %s too', (what, start, binary) => {
-  const check = (rest: string) => rejectForeignBytes(Buffer.from(start + rest, 'latin1'), 'data');
+  const check = (rest: string) => rejectUnsupportedBinary(Buffer.from(start + rest, 'latin1'), 'data');
   expect(() => check(binary)).toThrow(`data is ${what}`);
   expect(() => check(',name\n1,tea\n')).not.toThrow();
 });

@@ -1,9 +1,9 @@
 // Recognizes files that `meridian import` cannot read, such as spreadsheets and archives, and says how to convert them.
 
 import { CommandFailure, EXIT } from '../../exit-codes.ts';
-import { shellWord } from '../../output/printable.ts';
-import { INTO_IMPORT } from '../import-command.ts';
-import { UNREADABLE } from './text-encoding.ts';
+import { quoteForShell } from '../../output/printable.ts';
+import { PIPE_TO_IMPORT } from '../import-command.ts';
+import { INVALID_BYTE_MARKER } from './text-encoding.ts';
 
 /** A file format that `import` does not support, because it is neither JSON nor CSV. */
 interface UnsupportedFormat {
@@ -15,7 +15,7 @@ interface UnsupportedFormat {
 
 const AS_CSV = 'Save it as "CSV UTF-8" in its program, and import that file.';
 const CONVERT = 'Convert it to CSV or newline-delimited JSON first.';
-const unpackAdvice = (command: string): string => `Unpack it: ${command} ${INTO_IMPORT}`;
+const unpackAdvice = (command: string): string => `Unpack it: ${command} ${PIPE_TO_IMPORT}`;
 
 /** The first bytes of a file, and other bytes that occur near its start. Each character is one byte. */
 type Signature = readonly [start: string, inside: string];
@@ -67,14 +67,14 @@ const BY_TEXT: readonly (readonly [RegExp, UnsupportedFormat])[] = [
 ];
 
 /** Rejects known binary formats, with advice on how to convert them. */
-export function rejectForeignBytes(head: Buffer, name: string): void {
+export function rejectUnsupportedBinary(head: Buffer, name: string): void {
   const bytes = head.toString('latin1');
   const match = BY_BYTES.find(([[start, inside]]) => bytes.startsWith(start) && bytes.includes(inside));
   if (match) throw rejection(name, match[1]);
 }
 
 /** Rejects unsupported text formats, and unknown binary files. */
-export function rejectForeignText(text: string, name: string): void {
+export function rejectUnsupportedText(text: string, name: string): void {
   const trimmed = text.trimStart();
   const match = BY_TEXT.find(([beginning]) => beginning.test(trimmed));
   if (match) throw rejection(name, match[1]);
@@ -84,10 +84,10 @@ export function rejectForeignText(text: string, name: string): void {
 /** A text file may have a few control characters. A binary file has many, and also zero bytes or undecodable bytes. */
 function isBinary(text: string): boolean {
   const controls = text.match(/(?!\s)\p{Cc}/gu)?.length ?? 0;
-  return controls > Math.max(4, text.length / 50) && (text.includes('\0') || text.includes(UNREADABLE));
+  return controls > Math.max(4, text.length / 50) && (text.includes('\0') || text.includes(INVALID_BYTE_MARKER));
 }
 
 function rejection(name: string, { what, advice }: UnsupportedFormat): CommandFailure {
-  const file = name === 'stdin' ? 'FILE' : shellWord(name);
+  const file = name === 'stdin' ? 'FILE' : quoteForShell(name);
   return new CommandFailure(EXIT.usage, `${name} is ${what}, not JSON or CSV. ${advice.replace('FILE', file)}`);
 }

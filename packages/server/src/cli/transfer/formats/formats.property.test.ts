@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import iconv from 'iconv-lite';
 import { describe, expect, it } from 'vitest';
-import { csvRecordsOf } from './csv-records.ts';
-import { jsonTextsOf } from './json-texts.ts';
-import { decoded, encodingOf, UNREADABLE } from './text-encoding.ts';
+import { parseCsvRecords } from './csv-records.ts';
+import { splitJsonValues } from './json-texts.ts';
+import { decodeTextStream, detectEncoding, INVALID_BYTE_MARKER } from './text-encoding.ts';
 
 async function gather<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
   const gathered: Item[] = [];
@@ -28,7 +28,7 @@ describe('for any content, split into pieces at any place,', () => {
     await fc.assert(
       fc.asyncProperty(fc.array(fc.json()), space, sizes, async (elements, blank, size) => {
         const text = `[${elements.map((element) => blank + element + blank).join(',')}]${blank}`;
-        const found = await gather(jsonTextsOf(streamed(cut(text, size))));
+        const found = await gather(splitJsonValues(streamed(cut(text, size))));
         expect(found.map((one) => one.text?.trim())).toEqual(elements.map((element) => element.trim()));
         expect(found.some(({ isCutOff }) => isCutOff)).toBe(false);
       }),
@@ -39,7 +39,7 @@ describe('for any content, split into pieces at any place,', () => {
     await fc.assert(
       fc.asyncProperty(fc.array(fc.json(), { minLength: 1 }), fc.nat(), async (elements, at) => {
         const text = `[${elements.join(',')}]`;
-        const found = await gather(jsonTextsOf(streamed([text.slice(0, 1 + (at % (text.length - 1)))])));
+        const found = await gather(splitJsonValues(streamed([text.slice(0, 1 + (at % (text.length - 1)))])));
         expect(found.map(({ isCutOff }) => isCutOff)).toEqual([...found.slice(1).map(() => false), true]);
       }),
     );
@@ -52,7 +52,7 @@ describe('for any content, split into pieces at any place,', () => {
     await fc.assert(
       fc.asyncProperty(rows, separators, lineEnds, sizes, async (cells, separator, end, size) => {
         const text = cells.map((row) => row.map(quoted).join(separator) + end).join('');
-        const found = await gather(csvRecordsOf(cut(text, size), { separator, isPadded: false }));
+        const found = await gather(parseCsvRecords(cut(text, size), { separator, isPadded: false }));
         expect(found.map((record) => record.cells)).toEqual(cells);
         const lineOf = (at: number) => 1 + at + cells.slice(0, at).flat().join('').replaceAll(/[^\n]/g, '').length;
         expect(found.map(({ line }) => line)).toEqual(cells.map((_, at) => lineOf(at)));
@@ -66,7 +66,7 @@ describe('for any content, split into pieces at any place,', () => {
       fc.asyncProperty(fc.constantFrom(...encodings), sizes, async (encoding, size) => {
         const text = `key,value\r\n${encoding === 'shift_jis' ? '東京,ソ表' : 'Zoë,£äß'}`;
         const bytes = iconv.encode(text, encoding, { addBOM: /^utf/.test(encoding) });
-        const pieces = await gather(decoded(cut(bytes, size), encodingOf(bytes, encoding)));
+        const pieces = await gather(decodeTextStream(cut(bytes, size), detectEncoding(bytes, encoding)));
         expect(pieces.join('')).toBe(text);
       }),
     );
@@ -76,15 +76,15 @@ describe('for any content, split into pieces at any place,', () => {
 describe('text', () => {
   it('keeps the valid parts of a line with invalid UTF-8', async () => {
     const bytes = Buffer.concat([Buffer.from('é\ufffd\n'), Buffer.from([0x61, 0xe9, 0x62])]);
-    expect((await gather(decoded([bytes], 'utf-8'))).join('')).toBe(`é\ufffd\na${UNREADABLE}b`);
+    expect((await gather(decodeTextStream([bytes], 'utf-8'))).join('')).toBe(`é\ufffd\na${INVALID_BYTE_MARKER}b`);
   });
 
   it('without a mark is read as UTF-16 only if nothing else is possible', () => {
     const text = 'key,value\r\n李,1\r\n';
-    expect(encodingOf(iconv.encode(text, 'utf-16le'), undefined)).toBe('utf-16le');
-    expect(encodingOf(iconv.encode(text, 'utf-16be'), undefined)).toBe('utf-16be');
-    expect(encodingOf(Buffer.from('key,value\na,b\0\n'), undefined)).toBe('utf-8');
-    expect(encodingOf(Buffer.from([1, 0, 0, 0, 2, 0]), undefined)).toBe('utf-8');
+    expect(detectEncoding(iconv.encode(text, 'utf-16le'), undefined)).toBe('utf-16le');
+    expect(detectEncoding(iconv.encode(text, 'utf-16be'), undefined)).toBe('utf-16be');
+    expect(detectEncoding(Buffer.from('key,value\na,b\0\n'), undefined)).toBe('utf-8');
+    expect(detectEncoding(Buffer.from([1, 0, 0, 0, 2, 0]), undefined)).toBe('utf-8');
   });
 });
 

@@ -1,5 +1,5 @@
-import { shellWord } from '../../output/printable.ts';
-import { INTO_IMPORT } from '../import-command.ts';
+import { quoteForShell } from '../../output/printable.ts';
+import { PIPE_TO_IMPORT } from '../import-command.ts';
 
 /** The information about an input file that is needed to suggest shell commands for it. */
 export interface InputFile {
@@ -10,8 +10,8 @@ export interface InputFile {
 
 /** The command that converts the file with a `jq` program and imports the result. */
 export function jqCommand(program: string, { name, unpack }: InputFile, flags = ''): string {
-  const file = name === 'stdin' ? 'FILE' : shellWord(name);
-  const jq = `jq -c ${shellWord(program)}`;
+  const file = name === 'stdin' ? 'FILE' : quoteForShell(name);
+  const jq = `jq -c ${quoteForShell(program)}`;
   const convert = unpack === '' ? `${jq} ${file}` : `${unpack} ${file} | ${jq}`;
-  return `${convert} ${INTO_IMPORT}${flags}`;
+  return `${convert} ${PIPE_TO_IMPORT}${flags}`;
 }

@@ -11,7 +11,7 @@ export type Bound = 'first' | 'last' | 'after' | undefined;
  * the elements of outermost arrays, and consecutive objects. Consumes one character at a time. It does not parse the
  * values, so it also finds the boundaries of invalid values.
  */
-export class JsonBounds {
+export class JsonBoundaryScanner {
   #isInArray = false;
   #isInValue = false;
   #isInString = false;
@@ -24,7 +24,7 @@ export class JsonBounds {
   }
 
   /** True if the input may not end here. */
-  get isOpen(): boolean {
+  get isIncomplete(): boolean {
     return this.#isInArray || this.#depth > 0 || this.#isInString;
   }
 

@@ -1,5 +1,5 @@
 import { ROW_LENGTH_MAX } from '../lines.ts';
-import { JsonBounds } from './json-bounds.ts';
+import { JsonBoundaryScanner } from './json-bounds.ts';
 
 /** The text of one value in an input that has several, such as `[{...}, {...}]` or `{...} {...}`. */
 export interface JsonText {
@@ -20,8 +20,8 @@ const RETURN = 0x0d;
  * Splits JSON into the elements of its outermost arrays, and into consecutive objects. Streams the
  * input, so that files may be of any size, and keeps the exact text of numbers.
  */
-export async function* jsonTextsOf(pieces: AsyncIterable<string>): AsyncGenerator<JsonText, void, void> {
-  const bounds = new JsonBounds();
+export async function* splitJsonValues(pieces: AsyncIterable<string>): AsyncGenerator<JsonText, void, void> {
+  const bounds = new JsonBoundaryScanner();
   let fragments: string[] = [];
   let length = 0;
   let [line, startLine, item, previousCode] = [1, 1, 0, 0];
@@ -50,5 +50,5 @@ export async function* jsonTextsOf(pieces: AsyncIterable<string>): AsyncGenerato
     if (bounds.isInValue) append(piece.slice(from));
   }
   if (!bounds.isInValue) startLine = line;
-  if (bounds.isInValue || bounds.isOpen) yield finishValue(bounds.isOpen);
+  if (bounds.isInValue || bounds.isIncomplete) yield finishValue(bounds.isIncomplete);
 }

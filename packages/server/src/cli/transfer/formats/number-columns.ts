@@ -30,7 +30,7 @@ interface Column {
  * commas, as semicolon-separated files do, `1.234` may mean 1234. Its column then stays text, unless another cell of
  * the column has an unambiguous decimal point, such as `1.5`.
  */
-export async function numberColumns(
+export async function detectColumnKinds(
   records: AsyncIterable<CsvRecord> | Iterable<CsvRecord>,
   separator: string,
 ): Promise<readonly ColumnKind[]> {

@@ -66,7 +66,11 @@ const EXPORTS: readonly StoreExport[] = [
 ];
 
 /** Explains how to convert another store's export, or returns `undefined` if the text is not such an export. */
-export function problemOfExport(text: string, file: InputFile, { key: keyFlag }: ColumnFlags): string | undefined {
+export function adviseOnOtherStoreExport(
+  text: string,
+  file: InputFile,
+  { key: keyFlag }: ColumnFlags,
+): string | undefined {
   const storeExport = EXPORTS.find(({ begins, key }) => begins.test(text) && (key !== ID || (keyFlag ?? ID) === ID));
   if (!storeExport) return undefined;
   const flags = storeExport.key === undefined || keyFlag !== undefined ? '' : ` --key ${storeExport.key}`;

@@ -1,19 +1,19 @@
 import { CommandFailure, EXIT } from '../../exit-codes.ts';
-import { quoted } from '../columns.ts';
-import { withoutStart } from '../lines.ts';
+import { formatQuotedNames } from '../columns.ts';
+import { skipCharacters } from '../lines.ts';
 import type { ReadRow } from '../row.ts';
 import type { ImportSource } from '../source.ts';
-import { csvRecordsOf } from './csv-records.ts';
-import { csvRowsOf } from './csv-rows.ts';
-import { type Table, type TableFlags, tableOf } from './csv-table.ts';
+import { parseCsvRecords } from './csv-records.ts';
+import { readCsvRows } from './csv-rows.ts';
+import { detectCsvTable, type Table, type TableFlags } from './csv-table.ts';
 import { decompressed } from './decompress.ts';
-import { rejectForeignBytes, rejectForeignText } from './foreign-files.ts';
-import { formatOf, problemOfOneObject } from './format-of.ts';
-import { rowsOfLines, rowsOfTexts } from './json-rows.ts';
-import { type ColumnKind, numberColumns } from './number-columns.ts';
-import { problemOfExport } from './other-stores.ts';
-import { decoded, encodingOf } from './text-encoding.ts';
-import { isProbablyUtf8, wrongEncoding } from './unreadable.ts';
+import { rejectUnsupportedBinary, rejectUnsupportedText } from './foreign-files.ts';
+import { adviseOnSingleObject, detectFormat } from './format-of.ts';
+import { readJsonLineRows, readJsonValueRows } from './json-rows.ts';
+import { type ColumnKind, detectColumnKinds } from './number-columns.ts';
+import { adviseOnOtherStoreExport } from './other-stores.ts';
+import { decodeTextStream, detectEncoding } from './text-encoding.ts';
+import { diagnoseWrongEncoding, isProbablyUtf8 } from './unreadable.ts';
 
 export interface FormatFlags extends TableFlags {
   readonly encoding?: string;
@@ -33,45 +33,46 @@ interface Rows {
  * @throws CommandFailure before the first row, if the file has another format or its columns are ambiguous
  */
 export async function readRows(
-  { content, name, again: reopen }: Pick<ImportSource, 'content' | 'name' | 'again'>,
+  { content, name, reopen }: Pick<ImportSource, 'content' | 'name' | 'reopen'>,
   flags: FormatFlags,
 ): Promise<Rows> {
-  // Detection uses `head`, the first bytes. `isWhole` says that the input has no more, and `bytes` streams all of it.
-  const { head, isWhole, bytes, unpack } = await decompressed(content, name);
-  rejectForeignBytes(head, name);
-  const encoding = encodingOf(head, flags.encoding);
-  const text = await decodeHead(head, isWhole, encoding);
-  rejectForeignText(text, name);
+  // Detection uses `head`, the first bytes. `isWholeStream` says that the input has no more, and `bytes` streams all of
+  // it.
+  const { head, isWholeStream, bytes, unpack } = await decompressed(content, name);
+  rejectUnsupportedBinary(head, name);
+  const encoding = detectEncoding(head, flags.encoding);
+  const text = await decodeHead(head, isWholeStream, encoding);
+  rejectUnsupportedText(text, name);
   const { prefix = '' } = flags;
-  const pieces = decoded(bytes, encoding);
+  const pieces = decodeTextStream(bytes, encoding);
   const notes = isProbablyUtf8(head, encoding)
     ? [
         `${name} looks like UTF-8, but is read as ${encoding}. If characters come out wrong, import it with --encoding utf-8.`,
       ]
     : [];
   // A failed export can leave an empty file.
-  if (isWhole && text.trim() === '') notes.push(`${name} is empty.`);
+  if (isWholeStream && text.trim() === '') notes.push(`${name} is empty.`);
   const file = { name, unpack };
-  const singleObjectAdvice = isWhole && flags.key === undefined ? problemOfOneObject(text, file) : undefined;
-  const conversionAdvice = problemOfExport(text, file, flags) ?? singleObjectAdvice;
+  const singleObjectAdvice = isWholeStream && flags.key === undefined ? adviseOnSingleObject(text, file) : undefined;
+  const conversionAdvice = adviseOnOtherStoreExport(text, file, flags) ?? singleObjectAdvice;
   if (conversionAdvice !== undefined) throw usageError(name, conversionAdvice);
-  const format = formatOf(text);
-  if (format === 'json lines') return { rows: rowsOfLines(pieces, prefix, flags), notes };
-  const problem = wrongEncoding(head, text, encoding);
+  const format = detectFormat(text);
+  if (format === 'json lines') return { rows: readJsonLineRows(pieces, prefix, flags), notes };
+  const problem = diagnoseWrongEncoding(head, text, encoding);
   if (problem !== undefined) throw usageError(name, problem);
-  if (format === 'json values') return { rows: rowsOfTexts(pieces, prefix, flags), notes };
-  const table = format === 'csv' ? await tableOf(text, isWhole, flags) : format;
+  if (format === 'json values') return { rows: readJsonValueRows(pieces, prefix, flags), notes };
+  const table = format === 'csv' ? await detectCsvTable(text, isWholeStream, flags) : format;
   if ('problem' in table) throw usageError(name, table.problem);
   // Type detection scans the whole input in a separate pass, if it can be reopened. A pipe cannot be reopened, so
   // only its beginning is scanned.
   const findKinds = async (): Promise<readonly ColumnKind[]> => {
-    const textToScan = reopen ? decoded((await decompressed(reopen(), name)).bytes, encoding) : [text];
-    return numberColumns(csvRecordsOf(withoutStart(textToScan, table.start), table), table.separator);
+    const textToScan = reopen ? decodeTextStream((await decompressed(reopen(), name)).bytes, encoding) : [text];
+    return detectColumnKinds(parseCsvRecords(skipCharacters(textToScan, table.headerOffset), table), table.separator);
   };
   const kinds = flags.detectTypes ? await findKinds() : undefined;
   const numbers = kinds?.map((kind) => kind === 'numbers');
-  const rows = csvRowsOf(pieces, table, prefix, numbers);
-  if (flags.detectTypes && !reopen && !isWhole) notes.push(SAMPLED_TYPES_WARNING);
+  const rows = readCsvRows(pieces, table, prefix, numbers);
+  if (flags.detectTypes && !reopen && !isWholeStream) notes.push(SAMPLED_TYPES_WARNING);
   return { rows, notes: [...notes, describeTable(table, encoding, flags, name), ...commaWarnings(table, kinds)] };
 }
 
@@ -81,7 +82,7 @@ const SAMPLED_TYPES_WARNING =
 /** Decodes `head`, omitting a final character that is cut off. */
 async function decodeHead(head: Buffer, isWhole: boolean, encoding: string): Promise<string> {
   const pieces: string[] = [];
-  for await (const piece of decoded([head], encoding)) pieces.push(piece);
+  for await (const piece of decodeTextStream([head], encoding)) pieces.push(piece);
   return isWhole ? pieces.join('') : (pieces[0] ?? '');
 }
 
@@ -96,9 +97,10 @@ function describeTable(
   name: string,
 ): string {
   const others = names.filter((other) => other !== '' && other !== columns.key);
-  const value = columns.value === undefined ? `an object of ${quoted(others)}` : quoted([columns.value]);
+  const value =
+    columns.value === undefined ? `an object of ${formatQuotedNames(others)}` : formatQuotedNames([columns.value]);
   const cells = flags.detectTypes ? '' : ' Cells stay text; --detect-types converts numbers, true and false.';
-  return `${name} is read as CSV with the separator ${JSON.stringify(separator)}, in ${encoding}. Key: ${quoted([columns.key])}. Value: ${value}.${cells}`;
+  return `${name} is read as CSV with the separator ${JSON.stringify(separator)}, in ${encoding}. Key: ${formatQuotedNames([columns.key])}. Value: ${value}.${cells}`;
 }
 
 function commaWarnings({ names, columns }: Table, kinds: readonly ColumnKind[] = []): readonly string[] {
@@ -106,6 +108,6 @@ function commaWarnings({ names, columns }: Table, kinds: readonly ColumnKind[] =
   const ambiguousColumns = names.filter((name, at) => kinds[at] === 'commas' && isInValue(name));
   if (ambiguousColumns.length === 0) return [];
   return [
-    `The numbers in ${quoted(ambiguousColumns)} stay text, because a comma or a dot in them may mark either decimals or thousands. To store numbers, write them as in 1234.5.`,
+    `The numbers in ${formatQuotedNames(ambiguousColumns)} stay text, because a comma or a dot in them may mark either decimals or thousands. To store numbers, write them as in 1234.5.`,
   ];
 }

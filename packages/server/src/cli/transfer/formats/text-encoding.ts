@@ -5,7 +5,7 @@ import iconv from 'iconv-lite';
 import { SettingError } from '../../../config/setting-error.ts';
 
 /** Replaces bytes that are invalid in the encoding. Unicode reserves this character, so no text contains it. */
-export const UNREADABLE = '\ufdd0';
+export const INVALID_BYTE_MARKER = '\ufdd0';
 
 const BYTE_ORDER_MARKS: readonly (readonly [encoding: string, mark: readonly number[]])[] = [
   ['utf-8', [0xef, 0xbb, 0xbf]],
@@ -16,7 +16,7 @@ const BYTE_ORDER_MARKS: readonly (readonly [encoding: string, mark: readonly num
 ];
 
 /** Examples for messages. */
-export const SOME_ENCODINGS =
+export const EXAMPLE_ENCODINGS =
   'windows-1252, windows-1250, windows-1251, cp850, macintosh, shift_jis, gbk, big5, euc-kr';
 
 /**
@@ -30,14 +30,14 @@ const READ_AS_WINDOWS_1252 = /^(ascii|us-ascii|ansi|latin-?1|iso-?8859-?1)$/i;
  * else UTF-16 if every second byte is zero, else UTF-8.
  * @throws SettingError if `requested` is unknown
  */
-export function encodingOf(head: Buffer, requested: string | undefined): string {
+export function detectEncoding(head: Buffer, requested: string | undefined): string {
   const requestedEncoding =
     requested !== undefined && READ_AS_WINDOWS_1252.test(requested) ? 'windows-1252' : requested;
   const isKnown: boolean = requestedEncoding === undefined || iconv.encodingExists(requestedEncoding);
   if (!isKnown)
     throw new SettingError(
       '--encoding',
-      `unknown encoding '${requested}'; known ones are ${SOME_ENCODINGS} and others`,
+      `unknown encoding '${requested}'; known ones are ${EXAMPLE_ENCODINGS} and others`,
     );
   const byteOrderMark = BYTE_ORDER_MARKS.find(([, mark]) => mark.every((byte, at) => head[at] === byte));
   return byteOrderMark?.[0] ?? requestedEncoding ?? utf16WithoutMark(head) ?? 'utf-8';
@@ -59,8 +59,8 @@ function utf16WithoutMark(head: Buffer): string | undefined {
     : undefined;
 }
 
-/** Decodes a stream. Removes the byte-order mark, and replaces invalid bytes with `UNREADABLE`. */
-export async function* decoded(
+/** Decodes a stream. Removes the byte-order mark, and replaces invalid bytes with `INVALID_BYTE_MARKER`. */
+export async function* decodeTextStream(
   stream: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   encoding: string,
 ): AsyncGenerator<string, void, void> {
@@ -68,7 +68,7 @@ export async function* decoded(
   const decoder = iconv.getDecoder(encoding);
   const isUnicode = /^u(tf|cs)/i.test(encoding);
   // The decoder writes U+FFFD for invalid bytes. In a Unicode encoding, that character may also be part of the text.
-  const flagInvalid = (text = '') => (isUnicode ? text : text.replaceAll('\ufffd', UNREADABLE));
+  const flagInvalid = (text = '') => (isUnicode ? text : text.replaceAll('\ufffd', INVALID_BYTE_MARKER));
   for await (const piece of stream) yield flagInvalid(decoder.write(Buffer.from(piece)));
   yield flagInvalid(decoder.end());
 }
@@ -100,8 +100,8 @@ function endOfCharacters(bytes: Buffer): number {
 }
 
 /**
- * Decodes UTF-8, with `UNREADABLE` for invalid bytes. Invalid input is decoded line by line, so that a genuine U+FFFD
- * in a valid line is kept.
+ * Decodes UTF-8, with `INVALID_BYTE_MARKER` for invalid bytes. Invalid input is decoded line by line, so that a genuine
+ * U+FFFD in a valid line is kept.
  */
 function decodeUtf8(bytes: Buffer): string {
   if (isUtf8(bytes)) return bytes.toString();
@@ -109,7 +109,7 @@ function decodeUtf8(bytes: Buffer): string {
   for (let from = 0, end = 0; from < bytes.length; from = end) {
     end = bytes.indexOf('\n', from) + 1 || bytes.length;
     const line = bytes.subarray(from, end);
-    lines.push(isUtf8(line) ? line.toString() : line.toString().replaceAll('\ufffd', UNREADABLE));
+    lines.push(isUtf8(line) ? line.toString() : line.toString().replaceAll('\ufffd', INVALID_BYTE_MARKER));
   }
   return lines.join('');
 }

@@ -2,39 +2,39 @@
 
 import { isUtf8 } from 'node:buffer';
 import iconv from 'iconv-lite';
-import { INTO_IMPORT } from '../import-command.ts';
-import { lineEndsIn } from '../lines.ts';
-import { SOME_ENCODINGS, UNREADABLE } from './text-encoding.ts';
+import { PIPE_TO_IMPORT } from '../import-command.ts';
+import { countLineBreaks } from '../lines.ts';
+import { EXAMPLE_ENCODINGS, INVALID_BYTE_MARKER } from './text-encoding.ts';
 
 /** Excel's encoding for "CSV" in Western Europe and America. */
 const WESTERN = 'windows-1252';
 const SHOWN_LENGTH = 40;
 
 /** Why the text of a row cannot be stored, or `undefined` if it can. */
-export function unreadableText(text: string): string | undefined {
-  if (text.includes(UNREADABLE))
+export function findInvalidTextProblem(text: string): string | undefined {
+  if (text.includes(INVALID_BYTE_MARKER))
     return `The row has bytes that are not valid text. Correct them, or name the encoding of the file, such as --encoding ${WESTERN}.`;
-  if (text.includes('\0')) return `The row contains NUL bytes. Remove them: tr -d '\\0' < FILE ${INTO_IMPORT}`;
+  if (text.includes('\0')) return `The row contains NUL bytes. Remove them: tr -d '\\0' < FILE ${PIPE_TO_IMPORT}`;
   return undefined;
 }
 
 /**
  * Reports the first line that is not valid in `encoding`, and suggests another encoding. `head` is the start of the
- * file, and `text` is `head` decoded, with `UNREADABLE` in place of invalid bytes. Returns `undefined` if all lines are
- * valid, or if most non-ASCII characters are valid, in which case only individual rows are corrupt.
+ * file, and `text` is `head` decoded, with `INVALID_BYTE_MARKER` in place of invalid bytes. Returns `undefined` if all
+ * lines are valid, or if most non-ASCII characters are valid, in which case only individual rows are corrupt.
  */
-export function wrongEncoding(head: Buffer, text: string, encoding: string): string | undefined {
-  const invalidCount = text.split(UNREADABLE).length - 1;
+export function diagnoseWrongEncoding(head: Buffer, text: string, encoding: string): string | undefined {
+  const invalidCount = text.split(INVALID_BYTE_MARKER).length - 1;
   const validNonAsciiCount = (text.match(/\P{ASCII}/gu)?.length ?? 0) - invalidCount;
   if (invalidCount === 0 || validNonAsciiCount > 2 * invalidCount) return undefined;
-  const validStart = text.slice(0, text.indexOf(UNREADABLE));
-  const line = lineEndsIn(validStart);
+  const validStart = text.slice(0, text.indexOf(INVALID_BYTE_MARKER));
+  const line = countLineBreaks(validStart);
   const excerptStart = Math.max(0, validStart.length - validStart.search(/[^\r\n]*$/) - SHOWN_LENGTH / 2);
   const lineAsWestern = iconv.decode(head, WESTERN).split(/\r\n?|\n/)[line] ?? '';
   return (
     `Line ${line + 1} is not in ${encoding}. Name the encoding with --encoding. In ${WESTERN}, which Excel uses in ` +
     `Western Europe and America, it reads ${JSON.stringify(lineAsWestern.slice(excerptStart, excerptStart + SHOWN_LENGTH))}. ` +
-    `Other encodings to try: ${SOME_ENCODINGS}.`
+    `Other encodings to try: ${EXAMPLE_ENCODINGS}.`
   );
 }
 

@@ -13,7 +13,7 @@ export interface ImportCheckpoint {
  * A checkpoint file in the working directory that records an import's progress, so that rerunning the same command
  * resumes from there.
  */
-export class Bookmark {
+export class CheckpointFile {
   readonly name: string;
   readonly #path: string;
 

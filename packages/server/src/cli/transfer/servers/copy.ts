@@ -7,9 +7,9 @@ import type { BatchResult } from '@meridian/client/types';
 import { withRetries } from '../../../bulk/retry-policy.ts';
 import { sendChunks } from '../../../bulk/send-chunks.ts';
 import { sendSplittingIfTooLarge } from '../../../bulk/split-if-too-large.ts';
-import { chunksOf, type ImportChunk, type PlacedRow } from '../chunks.ts';
+import { groupIntoChunks, type ImportChunk, type PositionedRow } from '../chunks.ts';
 import { type SendState, sendChunk } from '../send-chunk.ts';
-import { isSame, rowOfItem } from './items.ts';
+import { itemToImportRow, matchesSourceItem } from './items.ts';
 import type { OtherRegion } from './other-regions.ts';
 import type { ServerSource, SourceItem } from './server-source.ts';
 import { KeyExamples } from './survey.ts';
@@ -21,24 +21,24 @@ const LIST_PAGE_SIZE = 1_000;
 export interface CopyContext {
   readonly source: ServerSource;
   readonly client: MeridianClient;
-  readonly regions: readonly OtherRegion[];
+  readonly otherRegions: readonly OtherRegion[];
   readonly prefix: string;
-  readonly sending: SendState;
+  readonly sendState: SendState;
 }
 
 /**
  * Copies the keys, starting at the cursor `from`. `onPage` is called with a cursor once all keys before
  * it are written. Returns the keys that nodes rejected, grouped by error code.
  */
-export async function copy(
+export async function copyFromSource(
   copyContext: CopyContext,
   from: string | undefined,
   onPage: (next: string | undefined) => void,
 ): Promise<ReadonlyMap<string, KeyExamples>> {
-  const { source, client, prefix, sending } = copyContext;
+  const { source, client, prefix, sendState } = copyContext;
   const rejected = new Map<string, KeyExamples>();
   const send = async ({ rows }: ImportChunk): Promise<void> => {
-    for (const { row, code, detail, isTemporary } of await sendChunk(client, rows, sending)) {
+    for (const { row, code, detail, isTemporary } of await sendChunk(client, rows, sendState)) {
       // Abort on a temporary failure. Otherwise the saved cursor would skip a key that a later run could write.
       if (isTemporary || code === 'QUOTA_EXCEEDED') throw new Error(`${code}: ${detail}`);
       rejected.set(code, rejected.get(code) ?? new KeyExamples());
@@ -47,9 +47,9 @@ export async function copy(
   };
   const pipeline = new TaskPipeline();
   try {
-    for await (const { parts, next } of source.read(from)) {
-      for await (const items of parts) await pipeline.add(sendInChunks(items, prefix, sending, send));
-      pipeline.afterAll(() => onPage(next));
+    for await (const { parts, nextCursor } of source.read(from)) {
+      for await (const items of parts) await pipeline.add(sendInChunks(items, prefix, sendState, send));
+      pipeline.afterAll(() => onPage(nextCursor));
     }
   } finally {
     await pipeline.end();
@@ -61,18 +61,18 @@ export interface SourceComparison {
   readonly compared: number;
   readonly differing: KeyExamples;
   /** Keys of the namespace, under the prefix, that the source does not have. */
-  readonly onlyHere: readonly string[];
+  readonly keysOnlyInMeridian: readonly string[];
 }
 
 /**
  * Re-reads the source, and compares each key with its value in this region. Then waits until the other regions have
  * the keys that match.
  */
-export async function compare(
+export async function compareWithSource(
   copyContext: CopyContext,
   onProgress: (compared: number) => void,
 ): Promise<SourceComparison> {
-  const { source, client, regions, prefix, sending } = copyContext;
+  const { source, client, otherRegions, prefix, sendState } = copyContext;
   const differing = new KeyExamples();
   let compared = 0;
   const pipeline = new TaskPipeline();
@@ -86,32 +86,34 @@ export async function compare(
           const reads = rows.map(({ key }) => ({ op: 'get', key }) as const);
           const options = regionClient === client ? {} : ({ consistency: 'eventual' } as const);
           const results = await sendSplittingIfTooLarge(reads, (part) =>
-            withRetries(() => regionClient.batch(part, options), sending.pause),
+            withRetries(() => regionClient.batch(part, options), sendState.pause),
           );
-          return rows.filter(({ line }, at) => !isSame(items[line] as SourceItem, results[at] as BatchResult));
+          return rows.filter(
+            ({ line }, at) => !matchesSourceItem(items[line] as SourceItem, results[at] as BatchResult),
+          );
         };
         const check = async ({ rows }: ImportChunk): Promise<void> => {
           const mismatchedRows = new Set(await findMismatches(client, rows));
           for (const { key } of mismatchedRows) differing.add(key);
           const matching = rows.filter((row) => !mismatchedRows.has(row));
-          await Promise.all(regions.map((region) => region.waitUntilReplicated(matching, findMismatches)));
+          await Promise.all(otherRegions.map((region) => region.waitUntilReplicated(matching, findMismatches)));
           compared += rows.length;
           onProgress(compared);
         };
-        await pipeline.add(sendInChunks(items, prefix, sending, check));
+        await pipeline.add(sendInChunks(items, prefix, sendState, check));
       }
   } finally {
     await pipeline.end();
   }
-  return { compared, differing, onlyHere: (await keysInMeridian(copyContext, false)).keys };
+  return { compared, differing, keysOnlyInMeridian: (await listKeysInMeridian(copyContext, false)).keys };
 }
 
 /**
  * Lists Meridian's keys under the prefix. Returns in `keys` those that the source also has if `mustBeInSource` is true,
  * and otherwise those that it lacks. `of` is the total of both kinds, as in "3 of 100 keys".
  */
-export async function keysInMeridian(
-  { source, client, prefix, sending }: CopyContext,
+export async function listKeysInMeridian(
+  { source, client, prefix, sendState }: CopyContext,
   mustBeInSource: boolean,
 ): Promise<{ readonly keys: readonly string[]; readonly of: number }> {
   const keys: string[] = [];
@@ -121,9 +123,9 @@ export async function keysInMeridian(
     const pageCursor = cursor;
     const page = await withRetries(
       () => client.listPage({ prefix, values: false, limit: LIST_PAGE_SIZE }, pageCursor),
-      sending.pause,
+      sendState.pause,
     );
-    const existsInSource = await source.has(page.items.map(({ key }) => Buffer.from(key.slice(prefix.length))));
+    const existsInSource = await source.hasKeys(page.items.map(({ key }) => Buffer.from(key.slice(prefix.length))));
     for (const [at, { key }] of page.items.entries()) if (existsInSource[at] === mustBeInSource) keys.push(key);
     // `undefined` marks a key outside the range that is copied from this source.
     total += existsInSource.filter((has) => has !== undefined).length;
@@ -139,10 +141,10 @@ async function sendInChunks(
   sending: SendState,
   send: (chunk: ImportChunk) => Promise<void>,
 ): Promise<void> {
-  async function* rows(): AsyncGenerator<PlacedRow> {
-    for (const [line, item] of items.entries()) yield { line, ...rowOfItem(item, prefix) };
+  async function* rows(): AsyncGenerator<PositionedRow> {
+    for (const [line, item] of items.entries()) yield { line, ...itemToImportRow(item, prefix) };
   }
-  const chunks = chunksOf(
+  const chunks = groupIntoChunks(
     rows(),
     () => 0,
     () => undefined,

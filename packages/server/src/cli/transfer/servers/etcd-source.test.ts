@@ -4,9 +4,10 @@ import { listening } from '../../fixtures.testing.ts';
 import { FakeEtcd } from './etcd.testing.ts';
 import { EtcdSource } from './etcd-source.ts';
 import { itemsOf } from './sources.testing.ts';
-import { surveyOf } from './survey.ts';
+import { surveySource } from './survey.ts';
 
-const open = (url: string) => new EtcdSource(url, { prefix: '', valueBytesMax: 4 }, { folder: '/nonexistent' });
+const open = (url: string) =>
+  new EtcdSource(url, { prefix: '', valueBytesMax: 4 }, { workingDirectory: '/nonexistent' });
 
 it('reads only the keys under its prefix whose values fit', async () => {
   const { url } = await FakeEtcd.start({ a: '1', b1: '1234', b2: '12345', c: '1' });
@@ -21,8 +22,8 @@ it('gives a key the time that is left of its lease, and leaves it out if that ha
   expect(others).toEqual({ plain: expect.objectContaining({ expiresAtMs: null }) });
   expect(lock?.expiresAtMs).toBeGreaterThanOrEqual(startMs + 60_000);
   expect(lock?.expiresAtMs).toBeLessThanOrEqual(Date.now() + 60_000);
-  await surveyOf(source, () => undefined);
-  expect(source.notes()).toEqual([expect.stringContaining('Keys on a lease: 2.')]);
+  await surveySource(source, () => undefined);
+  expect(source.notices()).toEqual([expect.stringContaining('Keys on a lease: 2.')]);
 });
 
 it('logs in again when its token has ended, and fails with a wrong password', async () => {

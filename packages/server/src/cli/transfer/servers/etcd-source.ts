@@ -8,7 +8,7 @@ import type { Dependencies } from '../../dependencies.ts';
 import { CommandFailure, EXIT } from '../../exit-codes.ts';
 import {
   type ImportRules,
-  obstacleOfName,
+  keyNameProblem,
   type ScannedKey,
   type ServerSource,
   type SourceItem,
@@ -50,7 +50,11 @@ export class EtcdSource implements ServerSource {
   #leasedKeyCount = 0;
 
   /** @throws CommandFailure */
-  constructor(urlText: string, rules: ImportRules, { folder: directory }: Pick<Dependencies, 'folder'>) {
+  constructor(
+    urlText: string,
+    rules: ImportRules,
+    { workingDirectory: directory }: Pick<Dependencies, 'workingDirectory'>,
+  ) {
     const url = URL.canParse(urlText) ? new URL(urlText) : undefined;
     if (
       !url?.hostname ||
@@ -73,7 +77,7 @@ export class EtcdSource implements ServerSource {
     this.identity = `${url.host} ${this.#prefix.toString()}`;
   }
 
-  notes(): readonly string[] {
+  notices(): readonly string[] {
     if (this.#leasedKeyCount === 0) return [];
     return [
       `Keys on a lease: ${countText(this.#leasedKeyCount)}. The remaining lease time becomes their TTL, which is not renewed.`,
@@ -84,12 +88,12 @@ export class EtcdSource implements ServerSource {
     this.#leasedKeyCount = 0;
     for await (const [pairs] of this.#readPages(undefined)) {
       this.#leasedKeyCount += pairs.filter(({ lease }) => lease !== undefined).length;
-      yield pairs.map((pair) => ({ name: Buffer.from(pair.key, 'base64'), obstacle: this.#obstacleOf(pair) }));
+      yield pairs.map((pair) => ({ name: Buffer.from(pair.key, 'base64'), unsupportedReason: this.#obstacleOf(pair) }));
     }
   }
 
   async *read(from: string | undefined): AsyncIterable<SourcePage> {
-    for await (const [allPairs, next] of this.#readPages(from)) {
+    for await (const [allPairs, nextCursor] of this.#readPages(from)) {
       const pairs = allPairs.filter((pair) => !this.#obstacleOf(pair));
       const expiries = await this.#leaseExpiries([...new Set(pairs.flatMap(({ lease }) => lease ?? []))]);
       const items = pairs.flatMap(({ key, value = '', lease }): SourceItem | [] => {
@@ -98,12 +102,12 @@ export class EtcdSource implements ServerSource {
         const content = { type: 'string', bytes: Buffer.from(value, 'base64') } as const;
         return expiresAtMs === undefined ? [] : { name: Buffer.from(key, 'base64'), content, expiresAtMs };
       });
-      yield { parts: [items], next };
+      yield { parts: [items], nextCursor };
     }
   }
 
   /** Whether etcd has each of these sorted keys. `undefined` for a key outside the prefix. */
-  async has(names: readonly Buffer[]): Promise<readonly (boolean | undefined)[]> {
+  async hasKeys(names: readonly Buffer[]): Promise<readonly (boolean | undefined)[]> {
     const isUnderPrefix = (name: Buffer): boolean => name.subarray(0, this.#prefix.length).equals(this.#prefix);
     const namesUnderPrefix = names.filter(isUnderPrefix);
     const existingKeys = new Set<string>();
@@ -123,7 +127,7 @@ export class EtcdSource implements ServerSource {
     const { valueBytesMax } = this.#rules;
     const isLarge = Buffer.byteLength(value, 'base64') > valueBytesMax;
     return (
-      obstacleOfName(Buffer.from(key, 'base64'), this.#rules) ??
+      keyNameProblem(Buffer.from(key, 'base64'), this.#rules) ??
       (isLarge ? `are larger than ${bytesText(valueBytesMax)}` : undefined)
     );
   }

@@ -4,9 +4,9 @@ import { isUtf8 } from 'node:buffer';
 import { parseJson } from '@meridian/client/parse-json';
 import type { BatchResult } from '@meridian/client/types';
 import { BYTES_MEDIA, COLLECTION_MEDIA } from '@meridian/core/base/media-types';
-import { quotedOfBinary } from '@meridian/core/record/values/collection-text';
+import { binaryToJsonString } from '@meridian/core/record/values/collection-text';
 import type { ImportRow } from '../row.ts';
-import type { Content, SourceItem } from './server-source.ts';
+import type { SourceItem, SourceValue } from './server-source.ts';
 
 /** The media type with which the Redis front end stores a string. */
 const TEXT_MEDIA = 'text/plain;charset=utf-8';
@@ -14,7 +14,7 @@ const TEXT_MEDIA = 'text/plain;charset=utf-8';
 const EXPIRY_TOLERANCE_MS = 5_000;
 
 /** Builds the row that writes the whole key in one operation. */
-export function rowOfItem({ name, content, expiresAtMs }: SourceItem, prefix: string): ImportRow {
+export function itemToImportRow({ name, content, expiresAtMs }: SourceItem, prefix: string): ImportRow {
   const key = prefix + name.toString();
   const ttl =
     expiresAtMs === null
@@ -28,7 +28,7 @@ function latestExpiryMs(): number {
   return Date.now() + 100 * 365 * 86_400_000;
 }
 
-function formatValueFields(content: Content): string {
+function formatValueFields(content: SourceValue): string {
   if (content.type !== 'string')
     return `"value":${formatCollection(content)},"contentType":"${COLLECTION_MEDIA[content.type]}"`;
   const { bytes } = content;
@@ -36,8 +36,8 @@ function formatValueFields(content: Content): string {
 }
 
 /** A hash or set as a JSON object: `{"field":"value"}` for a hash, and `{"member":true}` for a set. */
-function formatCollection(content: Exclude<Content, { type: 'string' }>): string {
-  const quoted = (bytes: Buffer): string => quotedOfBinary(bytes.toString('latin1'));
+function formatCollection(content: Exclude<SourceValue, { type: 'string' }>): string {
+  const quoted = (bytes: Buffer): string => binaryToJsonString(bytes.toString('latin1'));
   const entries =
     content.type === 'set'
       ? content.members.map((member) => `${quoted(member)}:true`)
@@ -46,7 +46,7 @@ function formatCollection(content: Exclude<Content, { type: 'string' }>): string
 }
 
 /** Whether Meridian's read result has the same value and expiry time. A key that is about to expire may be missing. */
-export function isSame(
+export function matchesSourceItem(
   { content, expiresAtMs }: SourceItem,
   { status, value, encoding, contentType, expiresAt }: BatchResult,
 ): boolean {

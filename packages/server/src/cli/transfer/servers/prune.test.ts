@@ -12,7 +12,7 @@ function clientAnswering(statusOf: (key: string) => number): MeridianClient {
 }
 
 const copying = (client: MeridianClient, ...regions: readonly OtherRegion[]) =>
-  ({ client, regions, sending: { pause } }) as unknown as CopyContext;
+  ({ client, otherRegions: regions, sendState: { pause } }) as unknown as CopyContext;
 
 it('deletes each of many keys once, and waits until another region lacks them too', async () => {
   const keys = Array.from({ length: 1_001 }, (_, at) => `k${at}`);

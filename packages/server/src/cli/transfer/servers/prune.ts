@@ -9,7 +9,7 @@ const BATCH_SIZE = 1_000;
 
 /** Deletes keys, and waits until the deletes have been replicated to the other regions. */
 export async function prune(
-  { client, regions, sending }: CopyContext,
+  { client, otherRegions, sendState }: CopyContext,
   keys: readonly string[],
   onProgress: (deleted: number) => void,
 ): Promise<void> {
@@ -19,7 +19,7 @@ export async function prune(
   ): Promise<readonly string[]> => {
     const reads = batchKeys.map((key) => ({ op: 'get', key }) as const);
     const results = await sendSplittingIfTooLarge(reads, (part) =>
-      withRetries(() => regionClient.batch(part, { consistency: 'eventual' }), sending.pause),
+      withRetries(() => regionClient.batch(part, { consistency: 'eventual' }), sendState.pause),
     );
     return batchKeys.filter((_key, at) => results[at]?.status !== 404);
   };
@@ -27,14 +27,14 @@ export async function prune(
     const batchKeys = keys.slice(from, from + BATCH_SIZE);
     const deletes = batchKeys.map((key) => ({ op: 'delete', key }) as const);
     const results = await sendSplittingIfTooLarge(deletes, (part) =>
-      withRetries(() => client.batch(part), sending.pause),
+      withRetries(() => client.batch(part), sendState.pause),
     );
     const failed = results.find(({ status }) => Number(status) >= 300 && status !== 404);
     if (failed)
       throw new Error(
         `${JSON.stringify(failed.key)} could not be deleted from Meridian by --prune (HTTP status ${failed.status}). Check your permissions and "meridian status", then run the import again.`,
       );
-    await Promise.all(regions.map((region) => region.waitUntilReplicated(batchKeys, findUndeleted)));
+    await Promise.all(otherRegions.map((region) => region.waitUntilReplicated(batchKeys, findUndeleted)));
     onProgress(from + batchKeys.length);
   }
 }

@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import { createClient } from '@redis/client';
 import { standaloneOptions } from '../../../adapters/redis/redis-connection.ts';
 import { readTlsFiles } from '../../../adapters/system/tls-files.ts';
-import { readNamedFile } from '../../../config/read-file.ts';
+import { readConfiguredFile } from '../../../config/read-file.ts';
 import { parseRedisUrl, type RedisSettings } from '../../../config/redis-url.ts';
 import type { Dependencies } from '../../dependencies.ts';
 import { CommandFailure, EXIT } from '../../exit-codes.ts';
@@ -28,7 +28,7 @@ export interface RedisSourceConnection {
  */
 export async function connectToRedis(
   server: string,
-  { env, folder: directory }: Pick<Dependencies, 'env' | 'folder'>,
+  { env, workingDirectory: directory }: Pick<Dependencies, 'env' | 'workingDirectory'>,
 ): Promise<RedisSourceConnection> {
   const settings = parseServerArgument(server, env.REDISCLI_AUTH);
   const { servers, isCluster, passwordFile, rootCertificate, certificate, key, database } = settings;
@@ -42,7 +42,7 @@ export async function connectToRedis(
     file === undefined || file === 'system' ? file : resolve(directory, file);
   const { host, port } = servers[0] as RedisSettings['servers'][number];
   const passwordFileContent =
-    passwordFile && readNamedFile(resolve(directory, passwordFile), 'there is no such password file');
+    passwordFile && readConfiguredFile(resolve(directory, passwordFile), 'there is no such password file');
   const password = settings.password ?? passwordFileContent?.toString().trim();
   const tls = readTlsFiles({
     rootCertificate: resolvePath(rootCertificate),

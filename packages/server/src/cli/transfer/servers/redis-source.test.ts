@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { stopTime } from '../../fixtures.testing.ts';
 import { RedisSource } from './redis-source.ts';
 import { itemsOf } from './sources.testing.ts';
-import { surveyOf } from './survey.ts';
+import { surveySource } from './survey.ts';
 
 /** What the commands on one key return. */
 type Replies = Readonly<Record<string, unknown>>;
@@ -58,15 +58,20 @@ describe('a look at the keys of Redis', () => {
     ['\xff', STRING, 'not UTF-8'],
     ['..', STRING, 'reserved'],
   ])('says whether %s can move', async (name, replies, obstacle) => {
-    const { obstacles } = await surveyOf(await sourceOf({ [name]: replies }), () => undefined);
+    const { obstacles } = await surveySource(await sourceOf({ [name]: replies }), () => undefined);
     expect(obstacles).toEqual(obstacle ? [expect.stringContaining(obstacle)] : []);
   });
 
   it('stops at its limit, and names only a few keys', async () => {
     const source = await sourceOf(Object.fromEntries(Array.from('abcde', (name) => [name, { TYPE: 'list' }])));
     const obstacles = ['Keys that are lists: 4 ("a", "b", "c", …)'];
-    expect(await surveyOf(source, () => undefined, 4)).toEqual({ keys: 4, unmovable: 4, isComplete: false, obstacles });
-    expect(await surveyOf(source, () => undefined, 5)).toMatchObject({ keys: 5, isComplete: true });
+    expect(await surveySource(source, () => undefined, 4)).toEqual({
+      keys: 4,
+      unmovable: 4,
+      isComplete: false,
+      obstacles,
+    });
+    expect(await surveySource(source, () => undefined, 5)).toMatchObject({ keys: 5, isComplete: true });
   });
 
   it.each([
@@ -78,7 +83,7 @@ describe('a look at the keys of Redis', () => {
     ['master_link_status:down', 'its data may be old'],
     ['cluster_enabled:1', 'only some of its keys'],
   ])('says what %j means for an import', async (info, note) => {
-    expect((await sourceOf({}, info)).notes()).toEqual(note ? [expect.stringContaining(note)] : []);
+    expect((await sourceOf({}, info)).notices()).toEqual(note ? [expect.stringContaining(note)] : []);
   });
 });
 
@@ -107,8 +112,8 @@ describe('reading Redis', () => {
 
   it('copies a HyperLogLog that it may not look for, and says so', async () => {
     const source = await sourceOf({ a: { ...HYPERLOGLOG, GETRANGE: rejection('NOPERM') } });
-    expect(await surveyOf(source, () => undefined)).toMatchObject({ unmovable: 0 });
-    expect(source.notes()).toEqual([expect.stringContaining('HyperLogLogs cannot be found')]);
+    expect(await surveySource(source, () => undefined)).toMatchObject({ unmovable: 0 });
+    expect(source.notices()).toEqual([expect.stringContaining('HyperLogLogs cannot be found')]);
     expect(await itemsOf(source)).toHaveProperty('a');
   });
 
@@ -118,7 +123,7 @@ describe('reading Redis', () => {
     expect(sent).toContain('READONLY');
     const source = await sourceOf({ a: { ...STRING, MGET: rejection('CROSSSLOT') } });
     expect(await itemsOf(source)).toHaveProperty('a');
-    expect(source.notes()).toEqual([expect.stringContaining('part of a cluster')]);
+    expect(source.notices()).toEqual([expect.stringContaining('part of a cluster')]);
   });
 
   it('does not call a key missing that another server has, or that it may not read', async () => {
@@ -128,13 +133,13 @@ describe('reading Redis', () => {
       c: { EXISTS: rejection('MOVED') },
       d: { EXISTS: rejection('NOPERM') },
     });
-    expect(await source.has(bytes('a', 'b', 'c'))).toEqual([true, false, undefined]);
-    await expect(source.has(bytes('d'))).rejects.toThrow('NOPERM');
+    expect(await source.hasKeys(bytes('a', 'b', 'c'))).toEqual([true, false, undefined]);
+    await expect(source.hasKeys(bytes('d'))).rejects.toThrow('NOPERM');
   });
 
   it('leaves out a string of which it has said that it is too large', async () => {
     const source = await sourceOf({ large: { ...STRING, STRLEN: 1_025, GET: Buffer.alloc(1_025) }, small: STRING });
-    expect(await surveyOf(source, () => undefined)).toMatchObject({ unmovable: 1 });
+    expect(await surveySource(source, () => undefined)).toMatchObject({ unmovable: 1 });
     expect(Object.keys(await itemsOf(source))).toEqual(['small']);
   });
 });

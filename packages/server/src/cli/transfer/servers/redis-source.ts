@@ -2,17 +2,17 @@ import { bytesText, countText } from '@meridian/client/reports/figures';
 import { COLLECTION_ENTRIES_MAX } from '@meridian/core/record/edits/edit-rejections';
 import type { RedisSourceConnection } from './redis-connection.ts';
 import {
-  type Content,
   type ImportRules,
-  obstacleOfName,
+  keyNameProblem,
   type ScannedKey,
   type ServerSource,
   type SourceItem,
   type SourcePage,
+  type SourceValue,
 } from './server-source.ts';
 
 // Reads a Redis server as the source of an import. Strings, hashes and sets can be imported. For any other key,
-// `obstacle` is the reason why it cannot be imported, worded to follow "Keys that", such as "are lists".
+// `unsupportedReason` says why it cannot be imported, worded to follow "Keys that", such as "are lists".
 
 const SCAN_COUNT = '1000';
 /** How much is read from the server at a time. */
@@ -79,7 +79,7 @@ export class RedisSource implements ServerSource {
     return source;
   }
 
-  notes(): readonly string[] {
+  notices(): readonly string[] {
     const info = this.#info;
     const policy = info.get('maxmemory_policy') ?? 'noeviction';
     const evicts = this.hasEvicted || (Number(info.get('maxmemory')) > 0 && policy !== 'noeviction');
@@ -108,11 +108,11 @@ export class RedisSource implements ServerSource {
   }
 
   async *read(from: string | undefined): AsyncIterable<SourcePage> {
-    for await (const [names, next] of this.#scanPages(from))
-      yield { parts: this.#readInParts(names.filter((name) => !obstacleOfName(name, this.#rules))), next };
+    for await (const [names, nextCursor] of this.#scanPages(from))
+      yield { parts: this.#readInParts(names.filter((name) => !keyNameProblem(name, this.#rules))), nextCursor };
   }
 
-  async has(names: readonly Buffer[]): Promise<readonly (boolean | undefined)[]> {
+  async hasKeys(names: readonly Buffer[]): Promise<readonly (boolean | undefined)[]> {
     // In a cluster, a key that belongs to another server gets an error reply.
     const queryExists = (name: Buffer) =>
       this.#redis.send<number>('EXISTS', name).catch(fallbackOnError(/: MOVED /, undefined));
@@ -139,7 +139,8 @@ export class RedisSource implements ServerSource {
     const measure = async (name: Buffer): Promise<MeasuredKey> => {
       const type = String(await this.#redis.send('TYPE', name));
       const command = SIZE_COMMANDS[type];
-      if (!command) return { name, type, bytes: 0, obstacle: `are ${TYPE_NAMES[type] ?? `of the type ${type}`}` };
+      if (!command)
+        return { name, type, bytes: 0, unsupportedReason: `are ${TYPE_NAMES[type] ?? `of the type ${type}`}` };
       const size = await this.#redis.send<number>(command, name).catch(fallbackOnError(WRONG_TYPE_ERROR, 0));
       const isString = type === 'string';
       const bytes = isString ? size : ((await this.#memoryUsage(name)) ?? size * ENTRY_BYTES);
@@ -151,11 +152,11 @@ export class RedisSource implements ServerSource {
           : isLarge
             ? `are larger than ${bytesText(valueBytesMax)}`
             : undefined;
-      const obstacle = obstacleOfName(name, this.#rules) ?? sizeObstacle;
+      const obstacle = keyNameProblem(name, this.#rules) ?? sizeObstacle;
       if (isString && obstacle === undefined && (await this.#isHyperLogLog(name, size)))
-        return { name, type, bytes, obstacle: 'are HyperLogLogs' };
+        return { name, type, bytes, unsupportedReason: 'are HyperLogLogs' };
       const hasFieldTtls = type === 'hash' && obstacle === undefined && (await this.#hasFieldTtls(name));
-      return { name, type, bytes, obstacle: hasFieldTtls ? 'have fields with a TTL of their own' : obstacle };
+      return { name, type, bytes, unsupportedReason: hasFieldTtls ? 'have fields with a TTL of their own' : obstacle };
     };
     return Promise.all(names.map(measure));
   }
@@ -211,7 +212,9 @@ export class RedisSource implements ServerSource {
       );
       yield (await Promise.all(items)).flat();
     }
-    const importableKeys = (await this.#measure(unreadNames)).filter(({ obstacle }) => obstacle === undefined);
+    const importableKeys = (await this.#measure(unreadNames)).filter(
+      ({ unsupportedReason }) => unsupportedReason === undefined,
+    );
     for (let from = 0; from < importableKeys.length; ) {
       let to = from;
       for (let bytes = 0; to < importableKeys.length && bytes < PART_BYTES; to++)
@@ -235,7 +238,7 @@ export class RedisSource implements ServerSource {
   }
 
   /** Reads the key's TTL to complete its item. Returns an empty list if the key is gone. */
-  async #itemWithExpiry(name: Buffer, content: Content): Promise<readonly SourceItem[]> {
+  async #itemWithExpiry(name: Buffer, content: SourceValue): Promise<readonly SourceItem[]> {
     const leftMs = await this.#redis.send<number>('PTTL', name);
     return leftMs === PTTL_KEY_MISSING ? [] : [{ name, content, expiresAtMs: leftMs < 0 ? null : Date.now() + leftMs }];
   }

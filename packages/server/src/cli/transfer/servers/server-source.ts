@@ -8,10 +8,10 @@ import { checkKey } from '../../../admission/check-key.ts';
 export interface ScannedKey {
   readonly name: Buffer;
   /** Completes the message "Keys that ...", for example with "are lists". */
-  readonly obstacle: string | undefined;
+  readonly unsupportedReason: string | undefined;
 }
 
-export type Content =
+export type SourceValue =
   | { readonly type: 'string'; readonly bytes: Buffer }
   | { readonly type: 'hash'; readonly entries: readonly (readonly [name: Buffer, value: Buffer])[] }
   | { readonly type: 'set'; readonly members: readonly Buffer[] };
@@ -19,7 +19,7 @@ export type Content =
 /** A snapshot of one whole key. */
 export interface SourceItem {
   readonly name: Buffer;
-  readonly content: Content;
+  readonly content: SourceValue;
   /** Null if the key never expires. */
   readonly expiresAtMs: number | null;
 }
@@ -28,7 +28,7 @@ export interface SourcePage {
   /** Each part takes a bounded amount of memory. */
   readonly parts: AsyncIterable<readonly SourceItem[]> | readonly (readonly SourceItem[])[];
   /** The cursor from which to continue after this page. `undefined` after the last page. */
-  readonly next: string | undefined;
+  readonly nextCursor: string | undefined;
 }
 
 /**
@@ -41,7 +41,7 @@ export interface ServerSource {
   /** A cursor is valid only as long as this identity is unchanged. */
   readonly identity: string;
   /** Notices that the user should see before the migration. Complete only after `scan`. */
-  notes(): readonly string[];
+  notices(): readonly string[];
   /** Iterates over all keys without reading their values. */
   scan(): AsyncIterable<readonly ScannedKey[]>;
   /** Reads the keys that can be migrated, starting at a cursor from an earlier page. */
@@ -50,7 +50,7 @@ export interface ServerSource {
    * Which of these sorted keys the source has. `undefined` for a key outside the copied range, such as a
    * key on another server of its cluster.
    */
-  has(names: readonly Buffer[]): Promise<readonly (boolean | undefined)[]>;
+  hasKeys(names: readonly Buffer[]): Promise<readonly (boolean | undefined)[]>;
   close(): void;
 }
 
@@ -61,7 +61,7 @@ export interface ImportRules {
 }
 
 /** Why a key with this name cannot be migrated, or `undefined` if Meridian accepts the name. */
-export function obstacleOfName(name: Buffer, { prefix }: ImportRules): string | undefined {
+export function keyNameProblem(name: Buffer, { prefix }: ImportRules): string | undefined {
   if (!isUtf8(name)) return 'have a name that is not UTF-8';
   try {
     checkKey(prefix + name.toString());

@@ -23,7 +23,7 @@ export class KeyExamples {
   }
 
   /** `what` is a plural predicate, such as "are lists". */
-  line(what: string): string {
+  formatLine(what: string): string {
     const names = this.names.map((name) => JSON.stringify(name)).join(', ');
     return `Keys that ${what}: ${countText(this.count)} (${names}${this.count > this.names.length ? ', …' : ''})`;
   }
@@ -39,7 +39,7 @@ export interface SourceSurvey {
   readonly isComplete: boolean;
 }
 
-export async function surveyOf(
+export async function surveySource(
   source: ServerSource,
   onProgress: (keys: number) => void,
   keysMax = Number.POSITIVE_INFINITY,
@@ -50,11 +50,11 @@ export async function surveyOf(
     isComplete = keys < keysMax;
     if (!isComplete) break;
     keys += page.length;
-    for (const { name, obstacle } of page) {
-      if (obstacle === undefined) continue;
+    for (const { name, unsupportedReason } of page) {
+      if (unsupportedReason === undefined) continue;
       unmovable += 1;
-      examplesByReason.set(obstacle, examplesByReason.get(obstacle) ?? new KeyExamples());
-      examplesByReason.get(obstacle)?.add(name);
+      examplesByReason.set(unsupportedReason, examplesByReason.get(unsupportedReason) ?? new KeyExamples());
+      examplesByReason.get(unsupportedReason)?.add(name);
     }
     onProgress(keys);
   }
@@ -62,6 +62,6 @@ export async function surveyOf(
     keys,
     unmovable,
     isComplete,
-    obstacles: [...examplesByReason].map(([what, examples]) => examples.line(what)),
+    obstacles: [...examplesByReason].map(([what, examples]) => examples.formatLine(what)),
   };
 }

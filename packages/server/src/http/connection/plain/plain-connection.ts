@@ -6,9 +6,9 @@ import { closeUnlessResponding } from '../closing.ts';
 import {
   currentResponse,
   interceptInput,
-  readMore,
-  releaseInput,
+  resumeReading,
   setCurrentResponse,
+  stopInterceptingInput,
   unsentBytes,
 } from '../node-internals.ts';
 import { PlainRequest, PlainRequestParser } from './plain-request.ts';
@@ -33,7 +33,7 @@ const IDLE_GRACE_MS = 1_000;
 const READS = /^(?:GET|HEAD) /;
 
 /** The callbacks and timeouts that all fast-path connections of a server share. */
-export interface PlainHandling {
+export interface PlainConnectionOptions {
   /** Called for each new connection. It may close the connection. */
   readonly admit: (connection: PlainConnection, socket: Socket) => void;
   readonly handle: (request: PlainRequest, response: PlainResponse) => void;
@@ -46,7 +46,7 @@ export interface PlainHandling {
   /** How long a client may read nothing of a response before its connection is closed. */
   readonly stallTimeoutMs: number;
   /** How long a response may take to start after the client has closed its side. */
-  readonly leftTimeoutMs: number;
+  readonly halfClosedTimeoutMs: number;
 }
 
 /**
@@ -62,7 +62,7 @@ const NON_STREAMING_PATHS = /^\/(?!docs\b|watch\b|namespaces\/[^/]*\/[w%])[a-z.]
 export function plainRequestFilter(server: {
   readonly isStopping: boolean;
   readonly corsOrigins: readonly unknown[];
-}): PlainHandling['isPlain'] {
+}): PlainConnectionOptions['isPlain'] {
   return ({ url, headers }) =>
     !server.isStopping &&
     NON_STREAMING_PATHS.test(url) &&
@@ -76,7 +76,7 @@ export function plainRequestFilter(server: {
  */
 export class PlainConnection {
   readonly #socket: Socket;
-  readonly #handling: PlainHandling;
+  readonly #handling: PlainConnectionOptions;
   readonly #passToNodeServer: (socket: Socket) => void;
   readonly #parser: PlainRequestParser;
   /** Input after the last complete request. */
@@ -87,7 +87,7 @@ export class PlainConnection {
   #bodyTimer: NodeJS.Timeout | undefined;
   #response: PlainResponse | undefined;
   #hasHadRequest = false;
-  /** The value of `bytesTransferred` at the last `watch`. */
+  /** The value of `bytesTransferred` at the last `closeIfInactive`. */
   #lastBytesTransferred = 0;
   /** How long that value has been unchanged. */
   #inactiveMs = 0;
@@ -95,7 +95,7 @@ export class PlainConnection {
   #isHalfClosed = false;
   #isHandedOver = false;
 
-  constructor(socket: Socket, handling: PlainHandling, passToNodeServer: (socket: Socket) => void) {
+  constructor(socket: Socket, handling: PlainConnectionOptions, passToNodeServer: (socket: Socket) => void) {
     this.#socket = socket;
     this.#handling = handling;
     this.#passToNodeServer = passToNodeServer;
@@ -137,7 +137,7 @@ export class PlainConnection {
    * whose restart at every read and write would add 2% to the cost of a small GET. A socket timeout would also detect
    * a stalled client only after twice the configured time.
    */
-  watch(intervalMs: number): void {
+  closeIfInactive(intervalMs: number): void {
     const socket = this.#socket;
     const bytes = bytesTransferred(socket);
     this.#inactiveMs = bytes === this.#lastBytesTransferred ? this.#inactiveMs + intervalMs : 0;
@@ -157,7 +157,7 @@ export class PlainConnection {
     this.#inputBytes += part.length;
     if (this.#response) {
       // The client has pipelined another request behind the one in progress.
-      this.#response.isFollowed = true;
+      this.#response.hasLaterRequests = true;
       return this.#inputBytes < AHEAD_BYTES_MAX;
     }
     if (this.#inputBytes >= this.#awaitedBytes) this.#read();
@@ -204,7 +204,7 @@ export class PlainConnection {
     if (this.#socket.destroyed) return;
     if (this.#inputBytes > 0) {
       this.#read();
-      if (!this.#isHandedOver && !this.#isHalfClosed) readMore(this.#socket);
+      if (!this.#isHandedOver && !this.#isHalfClosed) resumeReading(this.#socket);
     } else if (this.#isHalfClosed) {
       this.#socket.destroySoon();
     }
@@ -213,7 +213,7 @@ export class PlainConnection {
   #onClientEnd(): boolean {
     this.#isHalfClosed = true;
     if (this.#response) {
-      closeUnlessResponding(this.#socket, this.#handling.leftTimeoutMs);
+      closeUnlessResponding(this.#socket, this.#handling.halfClosedTimeoutMs);
     } else if (this.#inputBytes > 0) {
       this.#handOverToNode();
     } else {
@@ -226,7 +226,7 @@ export class PlainConnection {
     if (this.#isHandedOver || this.#socket.destroyed) return;
     this.#isHandedOver = true;
     clearTimeout(this.#bodyTimer);
-    releaseInput(this.#socket);
+    stopInterceptingInput(this.#socket);
     this.#socket.off('timeout', this.#onTimeout);
     this.#socket.setTimeout(0);
     this.#socket.unshift(this.#joinInput());

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { type AddressInfo, connect, type Socket } from 'node:net';
 import { allowHalfOpen } from '../node-internals.ts';
-import type { PlainHandling } from './plain-connection.ts';
+import type { PlainConnectionOptions } from './plain-connection.ts';
 import { PlainFirstServer } from './plain-first-server.ts';
 import type { PlainRequest } from './plain-request.ts';
 import type { PlainResponse } from './plain-response.ts';
@@ -21,7 +21,10 @@ export interface Started {
 }
 
 /** Starts a server that passes each request with its body to `result`, whether it is plain or Node's. */
-export async function startPlainFirst(result: Result, handling: Partial<PlainHandling> = {}): Promise<Started> {
+export async function startPlainFirst(
+  result: Result,
+  handling: Partial<PlainConnectionOptions> = {},
+): Promise<Started> {
   const server = new PlainFirstServer({ keepAliveTimeout: LONG_MS }, (request, response) => {
     let body = '';
     request.setEncoding('latin1').on('data', (part: string) => {
@@ -37,7 +40,7 @@ export async function startPlainFirst(result: Result, handling: Partial<PlainHan
     headersTimeoutMs: LONG_MS,
     idleTimeoutMs: LONG_MS,
     stallTimeoutMs: LONG_MS,
-    leftTimeoutMs: LONG_MS,
+    halfClosedTimeoutMs: LONG_MS,
     ...handling,
   });
   server.listen(0, '127.0.0.1');

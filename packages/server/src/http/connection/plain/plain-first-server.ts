@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import { Server } from '../node-http.ts';
-import { PlainConnection, type PlainHandling } from './plain-connection.ts';
+import { PlainConnection, type PlainConnectionOptions } from './plain-connection.ts';
 
 /** How often to check for connections that have been idle for too long. */
 const IDLE_CHECK_INTERVAL_MS = 250;
@@ -16,7 +16,7 @@ export class PlainFirstServer extends Server {
    * Must be called once, before the server listens and after all `connection` listeners have been added.
    * Those listeners then receive only the connections that are handed to Node's server.
    */
-  handlePlainRequests(handling: PlainHandling): void {
+  handlePlainRequests(handling: PlainConnectionOptions): void {
     const listeners = this.listeners('connection');
     this.removeAllListeners('connection');
     const passToNodeServer = (socket: Socket): void => {
@@ -29,7 +29,7 @@ export class PlainFirstServer extends Server {
       handling.admit(connection, socket);
     });
     const idleCheckTimer = setInterval(() => {
-      for (const connection of this.#connections) connection.watch(IDLE_CHECK_INTERVAL_MS);
+      for (const connection of this.#connections) connection.closeIfInactive(IDLE_CHECK_INTERVAL_MS);
     }, IDLE_CHECK_INTERVAL_MS).unref();
     this.once('close', () => clearInterval(idleCheckTimer));
   }

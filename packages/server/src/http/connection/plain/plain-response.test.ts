@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { expect, it } from 'vitest';
 import { type AnyResponse, startPlainFirst } from './plain-first-server.testing.ts';
-import { dateText, PlainResponse } from './plain-response.ts';
+import { formatHttpDate, PlainResponse } from './plain-response.ts';
 
 const GET = 'GET / HTTP/1.1\r\nHost: a\r\n\r\n';
 const LAST = 'GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n';
@@ -74,5 +74,5 @@ it('knows whether its head was sent, and when everything was sent', async () => 
 
 it('writes the same date as `toUTCString`', () => {
   for (const timeMs of [0, 999, 1_000, 1_795_921_200_000, 1_795_921_200_999, 1_795_921_201_000, 1_795_921_200_500])
-    expect(dateText(timeMs)).toBe(new Date(timeMs).toUTCString());
+    expect(formatHttpDate(timeMs)).toBe(new Date(timeMs).toUTCString());
 });

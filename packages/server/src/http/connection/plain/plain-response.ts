@@ -13,7 +13,7 @@ let dateSecond = -1;
 let date = '';
 
 /** Formats a time for the `Date` header, such as `Mon, 23 Nov 2026 03:00:00 GMT`. The text is cached per second. */
-export function dateText(timeMs: number): string {
+export function formatHttpDate(timeMs: number): string {
   const second = Math.floor(timeMs / 1000);
   if (second !== dateSecond) {
     date = new Date(timeMs).toUTCString();
@@ -34,7 +34,7 @@ export class PlainResponse extends EventEmitter {
   headersSent = false;
   writableEnded = false;
   /** Further requests have arrived on the connection. */
-  isFollowed = false;
+  hasLaterRequests = false;
   /** Header lines that are added to whatever response is sent. */
   extraHeaders = '';
   readonly #keepAliveSeconds: number;
@@ -65,7 +65,7 @@ export class PlainResponse extends EventEmitter {
     let lines = '';
     for (let at = 0; at < pairs.length; at += 2) lines += `${pairs[at]}: ${pairs[at + 1]}\r\n`;
     this.req.socket.cork();
-    this.req.socket.write(this.#beginResponse(status, lines + this.extraHeaders, dateText(Date.now())), 'latin1');
+    this.req.socket.write(this.#beginResponse(status, lines + this.extraHeaders, formatHttpDate(Date.now())), 'latin1');
     return this;
   }
 

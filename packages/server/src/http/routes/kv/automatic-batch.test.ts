@@ -1,9 +1,11 @@
 import { expect, it } from 'vitest';
 import { stub } from '../../../node/store/context.testing.ts';
-import { checkAutomatic } from './automatic-batch.ts';
+import { checkAutomaticBatch } from './automatic-batch.ts';
 
 it('rejects an automatic batch in a strong namespace', () => {
-  expect(() => checkAutomatic(stub({ mode: 'strong', placement: 'all' }), 'us', false)).toThrow('eventual namespace');
+  expect(() => checkAutomaticBatch(stub({ mode: 'strong', placement: 'all' }), 'us', false)).toThrow(
+    'eventual namespace',
+  );
 });
 
 it.each([
@@ -16,7 +18,7 @@ it.each([
   'accepts writes anywhere, but reads only near a replica: in %s with the placement %j',
   (region, placement, mayRead) => {
     const check = (isReadOnly: boolean) => () =>
-      checkAutomatic(stub({ mode: 'eventual', placement }), region, isReadOnly);
+      checkAutomaticBatch(stub({ mode: 'eventual', placement }), region, isReadOnly);
     expect(check(false)).not.toThrow();
     if (mayRead) expect(check(true)).not.toThrow();
     else expect(check(true)).toThrow('need a replica in this region');

@@ -5,8 +5,8 @@ import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { RequestOptions } from '../../../node/service/request.ts';
 import { type BatchContext, performAll } from './batch-operations.ts';
-import { failed, type Result } from './batch-results.ts';
-import type { SentOperation } from './operations.ts';
+import { type BatchOperationResult, failureResult } from './batch-results.ts';
+import type { RequestedOperation } from './operations.ts';
 
 /**
  * Unfinished reads are abandoned once some reads of their batch have finished, and no further read has finished for
@@ -21,7 +21,7 @@ const STALLED_MS = 50;
  *   the values are small, so it would take several round trips to another region.
  * @throws INVALID_BODY
  */
-export function checkAutomatic({ mode, placement }: Namespace, region: string, isReadOnly: boolean): void {
+export function checkAutomaticBatch({ mode, placement }: Namespace, region: string, isReadOnly: boolean): void {
   if (mode === 'strong')
     throw invalidBody(
       'A batch with "automatic" needs an eventual namespace, but this one is strong. Nothing was done. Leave out "automatic", or send each operation as a separate request.',
@@ -36,12 +36,12 @@ export function checkAutomatic({ mode, placement }: Namespace, region: string, i
  * Runs a batch of reads, without letting a slow key delay the response for the others. A read that is abandoned (see
  * `STALLED_MS`) gets status 408, and the client retries it.
  */
-export async function performReads(
+export async function performReadsUntilStalled(
   batch: BatchContext,
-  operations: readonly SentOperation[],
+  operations: readonly RequestedOperation[],
   options: RequestOptions,
-): Promise<readonly Result[]> {
-  const results = new Array<Result>(operations.length);
+): Promise<readonly BatchOperationResult[]> {
+  const results = new Array<BatchOperationResult>(operations.length);
   const stalled = Promise.withResolvers<void>();
   let finishedAtLastCheck = 0;
   const timer = setInterval(() => {
@@ -53,7 +53,7 @@ export async function performReads(
     clearInterval(timer),
   );
   batch.reads.close();
-  return operations.map(({ key }, at) => results[at] ?? failed(batch.http, timeoutError(key), options));
+  return operations.map(({ key }, at) => results[at] ?? failureResult(batch.http, timeoutError(key), options));
 }
 
 function timeoutError(key: string): MeridianError {

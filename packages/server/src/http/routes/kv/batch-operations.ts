@@ -23,12 +23,18 @@ import type { RequestOptions } from '../../../node/service/request.ts';
 import type { Service } from '../../../node/service/service.ts';
 import type { HttpContext } from '../../http-context.ts';
 import type { JsonWriter } from '../../json/writer.ts';
-import { contextOfEnvelope, valueOfEnvelope } from '../../request/envelope.ts';
+import { contextOfEnvelope, parseEnvelopeValue } from '../../request/envelope.ts';
 import { writeEnvelope } from '../../response/envelope.ts';
 import { finishInTimeSlices } from '../../response/send.ts';
 import type { BatchReads } from './batch-reads.ts';
-import { failed, noRoom, notFound, type Result, resultOfWrite } from './batch-results.ts';
-import { editOfOperation, type SentOperation, statusText } from './operations.ts';
+import {
+  type BatchOperationResult,
+  failureResult,
+  notFoundResult,
+  responseFullResult,
+  resultOfWrite,
+} from './batch-results.ts';
+import { beginResultJson, parseEditOperation, type RequestedOperation } from './operations.ts';
 import { ResultLookup, type WriteCalls } from './result-of.ts';
 
 /** The state shared by all operations of one batch. */
@@ -42,9 +48,9 @@ export interface BatchContext {
   readonly writeId?: WriteId | undefined;
   readonly reads: BatchReads;
   /** The deadline for starting an operation, in terms of `performance.now()`. */
-  readonly beginsUntilMs: number;
+  readonly startDeadlineMs: number;
   /** The same deadline, relative to the start of the batch. */
-  readonly beginsWithinMs: number;
+  readonly startTimeoutMs: number;
   /** Set if the batch fails as a whole. Its results are then discarded. */
   failure?: MeridianError;
 }
@@ -56,10 +62,10 @@ export interface BatchContext {
  */
 export async function performAll(
   batch: BatchContext,
-  operations: readonly SentOperation[],
+  operations: readonly RequestedOperation[],
   options: RequestOptions,
-  results = new Array<Result>(operations.length),
-): Promise<readonly Result[]> {
+  results = new Array<BatchOperationResult>(operations.length),
+): Promise<readonly BatchOperationResult[]> {
   await Promise.all(await inTimeSlices(beginAll(batch, operations, options, results)));
   return results;
 }
@@ -70,9 +76,9 @@ export async function performAll(
  */
 function* beginAll(
   batch: BatchContext,
-  operations: readonly SentOperation[],
+  operations: readonly RequestedOperation[],
   options: RequestOptions,
-  results: Result[],
+  results: BatchOperationResult[],
 ): Generator<void, readonly Promise<unknown>[]> {
   const chainsByKey = chainsForRepeatedKeys(operations);
   const pendingOperations: Promise<unknown>[] = [];
@@ -88,7 +94,7 @@ function* beginAll(
       beginGroup();
       yield;
     }
-    const operation = operations[at] as SentOperation;
+    const operation = operations[at] as RequestedOperation;
     const chain = chainsByKey.get(operation.key);
     if (chain) pendingOperations.push(performInOrder(batch, chain, operation, at, options, results));
     else {
@@ -111,35 +117,35 @@ function* beginAll(
 /** The sequence of operations on a key that occurs several times in the batch. */
 interface Chain {
   /** Resolves when the operation that was queued last has finished. */
-  last: Promise<unknown> | undefined;
+  lastOperation: Promise<unknown> | undefined;
   /** The session after the latest operation that returned one. */
-  seen: WithSession | undefined;
+  latestSession: WithSession | undefined;
 }
 
 /** Creates an empty chain for each key that occurs more than once. */
-function chainsForRepeatedKeys(operations: readonly SentOperation[]): KeyMap<Chain> {
+function chainsForRepeatedKeys(operations: readonly RequestedOperation[]): KeyMap<Chain> {
   const [seenKeys, chainsByKey] = [new KeyMap<true>(), new KeyMap<Chain>()];
   // `KeyMap.set` returns the previous value, so the condition holds from a key's second occurrence on.
   for (const { key } of operations)
-    if (seenKeys.set(key, true)) chainsByKey.set(key, { last: undefined, seen: undefined });
+    if (seenKeys.set(key, true)) chainsByKey.set(key, { lastOperation: undefined, latestSession: undefined });
   return chainsByKey;
 }
 
 function performInOrder(
   batch: BatchContext,
   chain: Chain,
-  operation: SentOperation,
+  operation: RequestedOperation,
   at: number,
   batchOptions: RequestOptions,
-  results: Result[],
+  results: BatchOperationResult[],
 ): Promise<unknown> {
   const perform = async (): Promise<void> => {
-    const options = chain.seen ? { ...batchOptions, session: chain.seen.session } : batchOptions;
+    const options = chain.latestSession ? { ...batchOptions, session: chain.latestSession.session } : batchOptions;
     await performAlone(batch, await readOrPlanWrite(batch, operation, at, options), options, results);
-    chain.seen = results[at]?.seen ?? chain.seen;
+    chain.latestSession = results[at]?.sessionAfter ?? chain.latestSession;
   };
-  chain.last = chain.last?.then(perform) ?? perform();
-  return chain.last;
+  chain.lastOperation = chain.lastOperation?.then(perform) ?? perform();
+  return chain.lastOperation;
 }
 
 /** A write that is ready to be passed to the node. */
@@ -150,13 +156,13 @@ interface PlannedWrite extends KeyMutation {
 /** A finished read, or a write that was rejected before it reached the node. */
 interface FinishedOperation {
   readonly at: number;
-  readonly result: Result;
+  readonly result: BatchOperationResult;
 }
 
 /** Performs a read, or prepares a write. Never throws or rejects. */
 function readOrPlanWrite(
   batch: BatchContext,
-  operation: SentOperation,
+  operation: RequestedOperation,
   at: number,
   options: RequestOptions,
 ): PlannedWrite | FinishedOperation | Promise<PlannedWrite | FinishedOperation> {
@@ -164,26 +170,26 @@ function readOrPlanWrite(
     const key = checkKey(operation.key);
     const planned = operation.op === 'get' ? performGet(batch, key, options, at) : planWrite(batch, key, operation, at);
     if (!(planned instanceof Promise)) return planned;
-    return planned.catch((thrown: unknown) => ({ at, result: failed(batch.http, thrown, options) }));
+    return planned.catch((thrown: unknown) => ({ at, result: failureResult(batch.http, thrown, options) }));
   } catch (thrown) {
-    return { at, result: failed(batch.http, thrown, options) };
+    return { at, result: failureResult(batch.http, thrown, options) };
   }
 }
 
 function planWrite(
   { http }: BatchContext,
   key: string,
-  operation: Exclude<SentOperation, { readonly op: 'get' }>,
+  operation: Exclude<RequestedOperation, { readonly op: 'get' }>,
   at: number,
 ): PlannedWrite | Promise<PlannedWrite> {
   if (operation.op === 'delete') return { key, action: DELETE, context: operation.context, at };
   if (operation.op === 'put') {
-    const valueOrPromise = valueOfEnvelope(operation, http.limits.valueBytesMax);
+    const valueOrPromise = parseEnvelopeValue(operation, http.limits.valueBytesMax);
     const context = contextOfEnvelope(operation);
     const toPut = (value: PutValue): PlannedWrite => ({ key, action: { kind: 'put', value }, context, at });
     return valueOrPromise instanceof Promise ? valueOrPromise.then(toPut) : toPut(valueOrPromise);
   }
-  const editOrPromise = editOfOperation(operation, http.limits.valueBytesMax);
+  const editOrPromise = parseEditOperation(operation, http.limits.valueBytesMax);
   const toEdit = (edit: Edit): PlannedWrite => ({ key, action: { kind: 'edit', edit }, context: undefined, at });
   return editOrPromise instanceof Promise ? editOrPromise.then(toEdit) : toEdit(editOrPromise);
 }
@@ -192,7 +198,7 @@ async function performAlone(
   batch: BatchContext,
   planned: PlannedWrite | FinishedOperation,
   options: RequestOptions,
-  results: Result[],
+  results: BatchOperationResult[],
 ): Promise<void> {
   if ('action' in planned) await performWriteGroup(batch, [planned], options, results);
   else results[planned.at] = planned.result;
@@ -203,19 +209,19 @@ async function performWriteGroup(
   batch: BatchContext,
   group: readonly PlannedWrite[],
   options: RequestOptions,
-  results: Result[],
+  results: BatchOperationResult[],
 ): Promise<void> {
   const { http, writes, namespace, writeId } = batch;
   if (batch.failure) return;
   try {
     checkStartDeadline(batch);
-    // All groups share the batch's `writeId`. `batchPart`, the index of a group's first write, tells them apart.
-    const optionsWithId = writeId ? { ...options, writeId, batchPart: group[0]?.at } : options;
+    // All groups share the batch's `writeId`. `batchOffset`, the index of a group's first write, tells them apart.
+    const optionsWithId = writeId ? { ...options, writeId, batchOffset: group[0]?.at } : options;
     const outcomes = await writes.writeEach(namespace, group, optionsWithId);
     group.forEach((planned, indexInGroup) => {
       const outcome = outcomes[indexInGroup] as Outcome<KeyWriteResult>;
       results[planned.at] =
-        outcome instanceof Error ? failed(http, outcome, options) : resultOfWrite(planned, outcome, options);
+        outcome instanceof Error ? failureResult(http, outcome, options) : resultOfWrite(planned, outcome, options);
     });
   } catch (thrown) {
     // The batch's id was already used for a different request.
@@ -223,7 +229,7 @@ async function performWriteGroup(
     // The client asked what became of an earlier attempt, and the lookup failed. That attempt may have succeeded, so
     // the whole batch reports an unknown outcome instead of this error.
     if (writes instanceof ResultLookup) batch.failure ??= new UnknownWrite();
-    for (const { at } of group) results[at] ??= failed(http, thrown, options);
+    for (const { at } of group) results[at] ??= failureResult(http, thrown, options);
   }
 }
 
@@ -232,10 +238,10 @@ async function performWriteGroup(
  * written the key again, and a delayed write would replace the newer value.
  * @throws SHUTTING_DOWN, RATE_LIMITED
  */
-function checkStartDeadline({ http, beginsUntilMs, beginsWithinMs: batchTimeoutMs }: BatchContext): void {
+function checkStartDeadline({ http, startDeadlineMs, startTimeoutMs: batchTimeoutMs }: BatchContext): void {
   if (http.isStopping)
     throw new MeridianError('SHUTTING_DOWN', 'This node is stopping. Nothing was done. Try another node.');
-  if (performance.now() <= beginsUntilMs) return;
+  if (performance.now() <= startDeadlineMs) return;
   throw new MeridianError(
     'RATE_LIMITED',
     `This operation could not begin within ${batchTimeoutMs} ms, because earlier operations of the batch took too long. Nothing was done. Send it again.`,
@@ -253,14 +259,14 @@ function performGet(
   const toFinishedOperation = (
     readResult: KeyReadResult | undefined,
   ): FinishedOperation | Promise<FinishedOperation> => {
-    if (!readResult) return { at, result: noRoom(http, key, options) };
+    if (!readResult) return { at, result: responseFullResult(http, key, options) };
     const { head, values } = readResult;
-    if (values.length === 0) return { at, result: notFound(key, head, options) };
-    const json = statusText(200);
+    if (values.length === 0) return { at, result: notFoundResult(key, head, options) };
+    const json = beginResultJson(200);
     writeEnvelope(json, { key, context: head.context, version: head.version, values });
     const withBody = (body: JsonWriter): FinishedOperation => ({
       at,
-      result: { body, seen: head, head, hasTag: true },
+      result: { body, sessionAfter: head, head, reportsEtag: true },
     });
     const body = finishInTimeSlices(json);
     return body instanceof Promise ? body.then(withBody) : withBody(body);

@@ -3,10 +3,10 @@
 import { type Coroutine, STEP_LENGTH } from '@meridian/core/base/coroutine';
 import { valueForm } from '@meridian/core/base/media-types';
 import { WorkQueue } from '../../../admission/time-slices.ts';
-import type { KeyReadResult, SeenValue } from '../../../node/service/key-values.ts';
+import type { KeyReadResult, ReturnedValue } from '../../../node/service/key-values.ts';
 import type { RequestOptions } from '../../../node/service/request.ts';
 import { jsonStringLength } from '../../json/text.ts';
-import { overruledText } from '../../response/envelope.ts';
+import { formatOverruledDeletes } from '../../response/envelope.ts';
 
 /** The concurrency of a batch's reads: the initial limit, and the limit once its values have proved small. */
 const CONCURRENT_READS_MIN = 8;
@@ -129,14 +129,14 @@ export class BatchReads {
  * The size of a key's values in its envelope (the JSON object that a read returns), computed without rendering it.
  * In a conflict, the envelope has the winner twice: as `value` and among `siblings`. Stops counting above `bytesMax`.
  */
-function* bytesInEnvelope(values: readonly SeenValue[], bytesMax: number): Coroutine<number> {
+function* bytesInEnvelope(values: readonly ReturnedValue[], bytesMax: number): Coroutine<number> {
   // No encoding is shorter than the raw value, and measuring text requires scanning all of it.
   const plainBytes = sumBodyBytes(values);
   if (plainBytes > bytesMax) return plainBytes;
-  let bytes = values.length > 1 ? yield* bytesInJson(values[0] as SeenValue) : 0;
+  let bytes = values.length > 1 ? yield* bytesInJson(values[0] as ReturnedValue) : 0;
   // The envelope also lists the fields in conflict, and the deletes that lost to a concurrent write (`overruled`).
   if (values[0]?.conflicts) bytes += Buffer.byteLength(JSON.stringify(values[0].conflicts));
-  if (values[0]?.overruled) bytes += overruledText(values[0].overruled).length;
+  if (values[0]?.overruled) bytes += formatOverruledDeletes(values[0].overruled).length;
   for (const value of values) {
     if (bytes > bytesMax) break;
     bytes += yield* bytesInJson(value);
@@ -144,11 +144,11 @@ function* bytesInEnvelope(values: readonly SeenValue[], bytesMax: number): Corou
   return bytes;
 }
 
-function sumBodyBytes(values: readonly SeenValue[]): number {
+function sumBodyBytes(values: readonly ReturnedValue[]): number {
   return values.reduce((sum, { body }) => sum + body.length, 0);
 }
 
-function* bytesInJson({ body, contentType }: SeenValue): Coroutine<number> {
+function* bytesInJson({ body, contentType }: ReturnedValue): Coroutine<number> {
   const form = valueForm(contentType);
   if (form === 'json') return body.length;
   if (form !== 'text') return Math.ceil(body.length / 3) * 4;

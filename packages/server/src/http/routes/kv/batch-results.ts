@@ -6,55 +6,59 @@ import type { RequestOptions } from '../../../node/service/request.ts';
 import type { HttpContext } from '../../http-context.ts';
 import { binaryText, JsonWriter } from '../../json/writer.ts';
 import { batchResponseBytesMax } from '../../limits.ts';
-import { keyNotFound, versionText, writtenText } from '../../response/envelope.ts';
+import { formatVersionMember, formatWriteResult, keyNotFoundError } from '../../response/envelope.ts';
 import { publicError, renderProblem } from '../../response/problem.ts';
-import { statusText } from './operations.ts';
+import { beginResultJson } from './operations.ts';
 
 /** The result of one operation of a batch. */
-export interface Result {
+export interface BatchOperationResult {
   /** The operation's JSON object in the response. */
   readonly body: JsonWriter;
   /** The session token after the operation. The response merges the tokens of all results. Unset for most failures. */
-  readonly seen?: WithSession | undefined;
+  readonly sessionAfter?: WithSession | undefined;
   /** The metadata that a request outside a batch would get in headers, such as the ETag and the serving region. */
   readonly head?: ResultHead;
   /** Whether `head.etag` is reported to the client. It is not for a key that was not found. */
-  readonly hasTag?: boolean;
+  readonly reportsEtag?: boolean;
 }
 
 export function resultOfWrite(
   { key, action }: KeyMutation,
   writeResult: KeyWriteResult,
   options: RequestOptions,
-): Result {
+): BatchOperationResult {
   if (action.kind !== 'delete') return resultOfPutOrEdit(key, writeResult);
-  if (!writeResult.existed) return notFound(key, writeResult.head, options);
-  const body = statusText(204);
+  if (!writeResult.existed) return notFoundResult(key, writeResult.head, options);
+  const body = beginResultJson(204);
   body.ascii(`"key":`);
   body.string(key);
-  body.ascii(`,"context":"${writeResult.head.context}"${versionText(writeResult.head.version)}}`);
-  return { body, seen: writeResult.head, head: writeResult.head, hasTag: true };
+  body.ascii(`,"context":"${writeResult.head.context}"${formatVersionMember(writeResult.head.version)}}`);
+  return { body, sessionAfter: writeResult.head, head: writeResult.head, reportsEtag: true };
 }
 
-function resultOfPutOrEdit(key: string, writeResult: KeyWriteResult): Result {
-  const body = statusText(writeResult.existed ? 200 : 201);
-  body.ascii(writtenText(key, writeResult));
-  return { body, seen: writeResult.head, head: writeResult.head, hasTag: true };
+function resultOfPutOrEdit(key: string, writeResult: KeyWriteResult): BatchOperationResult {
+  const body = beginResultJson(writeResult.existed ? 200 : 201);
+  body.ascii(formatWriteResult(key, writeResult));
+  return { body, sessionAfter: writeResult.head, head: writeResult.head, reportsEtag: true };
 }
 
 /**
  * A not-found result. It includes the context of the deletion, which the next write needs in order to supersede the
  * deletion.
  */
-export function notFound(key: string, head: ResultHead, options: RequestOptions): Result {
-  return { body: renderErrorResult(keyNotFound({ key, context: head.context }), options.requestId), seen: head, head };
+export function notFoundResult(key: string, head: ResultHead, options: RequestOptions): BatchOperationResult {
+  return {
+    body: renderErrorResult(keyNotFoundError({ key, context: head.context }), options.requestId),
+    sessionAfter: head,
+    head,
+  };
 }
 
 /**
  * The result of a read that does not fit in the response. It keeps the old session token, because the client has not
  * seen this value.
  */
-export function noRoom(http: HttpContext, key: string, options: RequestOptions): Result {
+export function responseFullResult(http: HttpContext, key: string, options: RequestOptions): BatchOperationResult {
   const bytesMax = batchResponseBytesMax(http.limits.valueBytesMax);
   const error = new MeridianError(
     'VALUE_TOO_LARGE',
@@ -63,11 +67,11 @@ export function noRoom(http: HttpContext, key: string, options: RequestOptions):
   );
   return {
     body: renderErrorResult(error, options.requestId),
-    seen: options.session ? { session: options.session } : undefined,
+    sessionAfter: options.session ? { session: options.session } : undefined,
   };
 }
 
-export function failed(http: HttpContext, thrown: unknown, options: RequestOptions): Result {
+export function failureResult(http: HttpContext, thrown: unknown, options: RequestOptions): BatchOperationResult {
   const error = publicError(thrown);
   if (error.code === 'INTERNAL')
     http.log.error(
@@ -83,7 +87,7 @@ function renderErrorResult(error: MeridianError, requestId: string): JsonWriter 
   return body;
 }
 
-export function bodyOf(results: readonly Result[]): JsonWriter {
+export function renderBatchBody(results: readonly BatchOperationResult[]): JsonWriter {
   const json = new JsonWriter();
   json.ascii('{"results":[');
   results.forEach((result, index) => {
@@ -98,13 +102,13 @@ export function bodyOf(results: readonly Result[]): JsonWriter {
  * The response body of an automatic batch, which the client library assembles from separate calls. Each call would have
  * received its ETag and serving region in headers, so its result gets them as the members `etag` and `servedIn`.
  */
-export function bodyWithHeads(results: readonly Result[], ownRegion: string): JsonWriter {
+export function renderAutomaticBatchBody(results: readonly BatchOperationResult[], ownRegion: string): JsonWriter {
   const json = new JsonWriter();
   json.ascii('{"results":[');
-  results.forEach(({ body, head, hasTag }, index) => {
+  results.forEach(({ body, head, reportsEtag }, index) => {
     const region = head?.receipt.region ?? ownRegion;
     const members =
-      (head && hasTag ? `"etag":"${head.etag}",` : '') + (region === ownRegion ? '' : `"servedIn":"${region}",`);
+      (head && reportsEtag ? `"etag":"${head.etag}",` : '') + (region === ownRegion ? '' : `"servedIn":"${region}",`);
     json.ascii(index > 0 ? `,{${members}` : `{${members}`);
     // Skip the body's opening brace, which was written above.
     json.append(body, 1);

@@ -6,9 +6,9 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { Type } from 'typebox';
 import { checkKey } from '../../../admission/check-key.ts';
 import type { App, HttpContext } from '../../http-context.ts';
-import { contextOf, namespaceOf, writeIdOf, writeOptionsOf } from '../../request/call.ts';
-import { type SentEnvelope, valueOfEnvelope } from '../../request/envelope.ts';
-import { sendWritten } from '../../response/envelope.ts';
+import { contextTokenOf, namespaceFromPath, parseWriteOptions, writeIdOf } from '../../request/call.ts';
+import { parseEnvelopeValue, type RequestEnvelope } from '../../request/envelope.ts';
+import { sendWriteResult } from '../../response/envelope.ts';
 import { operationResponses, responseWithHeaders, WRITE_ERRORS } from '../responses.ts';
 import {
   type KeyPathBase,
@@ -17,16 +17,16 @@ import {
   OptionsQuery,
   strictModel,
   WriteHeaders,
-  Written,
+  WriteResultSchema,
 } from '../schemas.ts';
-import { ENVELOPE_FIELDS, IGNORED } from './envelope-fields.ts';
+import { ENVELOPE_FIELDS, IgnoredField } from './envelope-fields.ts';
 import { warnOfIgnoredRegion } from './ignored-fields.ts';
-import { type WriteCalls, writeRoute } from './result-of.ts';
+import { type WriteCalls, writeRouteWithLookup } from './result-of.ts';
 
-const CreateEnvelope = strictModel('CreateEnvelope', { key: Type.String(), context: IGNORED, ...ENVELOPE_FIELDS });
+const CreateEnvelope = strictModel('CreateEnvelope', { key: Type.String(), context: IgnoredField, ...ENVELOPE_FIELDS });
 
 export function createValueRoute(app: App, http: HttpContext, base: KeyPathBase): void {
-  writeRoute(app, http, {
+  writeRouteWithLookup(app, http, {
     method: 'POST',
     url: `${base}/kv/`,
     // The header `Meridian-Overlap` protects values that the client has not seen, and a create never replaces those.
@@ -40,7 +40,7 @@ export function createValueRoute(app: App, http: HttpContext, base: KeyPathBase)
       headers: WriteHeaders,
       body: CreateEnvelope,
       response: operationResponses(
-        { 201: responseWithHeaders("Created. `Location` contains the key's path.", Written) },
+        { 201: responseWithHeaders("Created. `Location` contains the key's path.", WriteResultSchema) },
         [
           'INVALID_KEY',
           'INVALID_CONTEXT',
@@ -64,9 +64,9 @@ async function create(
   writes: WriteCalls,
 ): Promise<void> {
   // The parser leaves `value` as raw bytes, which no schema can express.
-  const { key, ...envelope } = request.body as SentEnvelope & { key: string };
+  const { key, ...envelope } = request.body as RequestEnvelope & { key: string };
   checkKey(key);
-  const { conditions, ...options } = writeOptionsOf(http, request, writeIdOf(http, request));
+  const { conditions, ...options } = parseWriteOptions(http, request, writeIdOf(http, request));
   if (conditions?.ifMatch !== undefined) {
     throw new MeridianError(
       'CONDITION_FAILED',
@@ -74,12 +74,12 @@ async function create(
     );
   }
   const idempotencyKey = conditions?.idempotencyKey;
-  const value = await valueOfEnvelope(envelope, http.limits.valueBytesMax);
-  const namespace = namespaceOf(request);
+  const value = await parseEnvelopeValue(envelope, http.limits.valueBytesMax);
+  const namespace = namespaceFromPath(request);
   const createOptions = idempotencyKey === undefined ? options : { ...options, conditions: { idempotencyKey } };
   warnOfIgnoredRegion(reply, [envelope]);
-  const result = await writes.create(namespace, key, value, contextOf(request), createOptions);
+  const result = await writes.create(namespace, key, value, contextTokenOf(request), createOptions);
   const path =
     (request.params as { ns?: string }).ns === undefined ? '' : `/namespaces/${encodeURIComponent(namespace)}`;
-  sendWritten(http, request, reply, 201, key, result, `${path}/kv/${encodeURIComponent(key)}`);
+  sendWriteResult(http, request, reply, 201, key, result, `${path}/kv/${encodeURIComponent(key)}`);
 }

@@ -7,8 +7,14 @@ import type { DeletedPage, KeyRange } from '../../../node/service/key-values.ts'
 import { hasClientClosed } from '../../connection/closing.ts';
 import type { App, HttpContext } from '../../http-context.ts';
 import { LIST_LIMIT_MAX } from '../../limits.ts';
-import { checkBound, countOperations, namespaceOf, optionsOf, serviceOf } from '../../request/call.ts';
-import { inQuery, namesIn, UnknownNameError } from '../../request/unknown-names.ts';
+import {
+  chargeRateLimit,
+  checkKeyRangeBound,
+  namespaceFromPath,
+  parseRequestOptions,
+  serviceForCaller,
+} from '../../request/call.ts';
+import { namesAllowedInQuery, schemaPropertyNames, UnknownNameError } from '../../request/unknown-names.ts';
 import { sessionHeader } from '../../response/envelope.ts';
 import { commonHeaders, JSON_TYPE, send } from '../../response/send.ts';
 import { type RequestWith, rawRoute } from '../../response/typed-route.ts';
@@ -71,11 +77,11 @@ async function deletePrefix(
       'An empty prefix stands for all keys of the namespace. Nothing was deleted. Send the prefix of the keys that you mean.',
       { parameter: 'prefix' },
     );
-  checkBound('prefix', prefix);
+  checkKeyRangeBound('prefix', prefix);
   rejectMisplacedLimit(request);
-  const service = serviceOf(http, request);
-  const options = optionsOf(http, request);
-  const namespace = namespaceOf(request);
+  const service = serviceForCaller(http, request);
+  const options = parseRequestOptions(http, request);
+  const namespace = namespaceFromPath(request);
   const deleteOrCountPage = async (range: KeyRange): Promise<DeletedPage> => {
     if (!dryRun) return service.listing.deletePage(namespace, range, options);
     const { items, cursor, session } = await service.listing.list(namespace, range, options);
@@ -87,7 +93,7 @@ async function deletePrefix(
     do {
       if (http.isStopping) throw new MeridianError('SHUTTING_DOWN', 'This node is stopping. Try another node.');
       // Charge the previous page's keys to the client's rate limit. On arrival, the request counted as one operation.
-      if (page) countOperations(http, service, options, page.deleted);
+      if (page) chargeRateLimit(http, service, options, page.deleted);
       const range = { prefix, cursor: page?.cursor, limit: Math.min(LIST_LIMIT_MAX, limit - deleted) };
       page = await deleteOrCountPage({ ...range, withBodies: false });
       deleted += page.deleted;
@@ -109,7 +115,9 @@ function rejectMisplacedLimit({ body, query }: FastifyRequest): void {
   const { limit, dryRun } = query as Static<typeof DeleteQuery>;
   if (limit || dryRun || !(body as { limit?: unknown } | null | undefined)?.limit) return;
   const problem = 'The body has the field "limit". Nothing was deleted.';
-  throw new UnknownNameError({ kind: 'field', name: 'limit', known: [], problem }, [inQuery(namesIn(DeleteQuery))]);
+  throw new UnknownNameError({ kind: 'field', name: 'limit', known: [], problem }, [
+    namesAllowedInQuery(schemaPropertyNames(DeleteQuery)),
+  ]);
 }
 
 /** The same error, extended with the number of keys deleted before it. */

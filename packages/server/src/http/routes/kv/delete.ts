@@ -2,17 +2,17 @@
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { App, HttpContext } from '../../http-context.ts';
-import { contextOf, keyOf, namespaceOf, overwriteOptionsOf } from '../../request/call.ts';
+import { contextTokenOf, keyFromPath, namespaceFromPath, parseOverwriteOptions } from '../../request/call.ts';
 import { contextOfEnvelope } from '../../request/envelope.ts';
 import { headersWithoutBody, keyHeaders, sendKeyNotFound } from '../../response/envelope.ts';
 import { send } from '../../response/send.ts';
 import { emptyResponse, operationResponses } from '../responses.ts';
 import { KeyParams, type KeyPathBase, NamespaceKeyParams, OptionsQuery, OverwriteHeaders } from '../schemas.ts';
 import { warnOfIgnoredFields } from './ignored-fields.ts';
-import { type WriteCalls, writeRoute } from './result-of.ts';
+import { type WriteCalls, writeRouteWithLookup } from './result-of.ts';
 
 export function deleteValueRoute(app: App, http: HttpContext, base: KeyPathBase): void {
-  writeRoute(app, http, {
+  writeRouteWithLookup(app, http, {
     method: 'DELETE',
     url: `${base}/kv/*`,
     // Selects the parser for an optional body, which may hold the context of the values to delete.
@@ -49,13 +49,13 @@ async function remove(
   reply: FastifyReply,
   writes: WriteCalls,
 ): Promise<void> {
-  const key = keyOf(request);
-  const options = overwriteOptionsOf(http, request);
+  const key = keyFromPath(request);
+  const options = parseOverwriteOptions(http, request);
   warnOfIgnoredFields(request, reply, [request.body]);
   const { existed, head } = await writes.delete(
-    namespaceOf(request),
+    namespaceFromPath(request),
     key,
-    contextOf(request) ?? contextOfBody(request.body),
+    contextTokenOf(request) ?? contextOfBody(request.body),
     options,
   );
   if (!existed) {

@@ -1,6 +1,6 @@
 // The schemas of the fields of a partial update, for `PATCH` requests, batches and transactions.
 // The body parser leaves an increment or a merge as a `Buffer` of raw JSON, which these schemas accept as an object.
-// `editOf` validates its content afterwards.
+// `parseEdit` validates its content afterwards.
 
 import { Type } from 'typebox';
 import { model, nullable, Ttl } from '../schemas.ts';
@@ -30,18 +30,18 @@ export const Increment = Type.Union(
   ],
   { title: 'Increment' },
 );
-export const Create = Type.Boolean({
+export const CreateIfMissing = Type.Boolean({
   description:
     'Lets a merge create a key that has no value. Such a merge also survives a concurrent delete. An ' +
     'increment always does both.',
 });
-export const RemoveWith = Type.String({
+export const FieldRemovalMarker = Type.String({
   pattern: '^[!-~]{1,32}$',
   description:
     'A string of up to 32 visible ASCII characters that removes a field in this merge. With it, `null` is stored like any other value.',
 });
 export const NullableTtl = nullable(Ttl);
-export const BOUNDS = {
+export const INCREMENT_BOUND_FIELDS = {
   min: Type.Optional(
     SafeInteger(
       'The lower bound: if the result would be below it, nothing changes. Only in strong namespaces, and ' +

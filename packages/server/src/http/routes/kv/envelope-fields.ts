@@ -1,8 +1,8 @@
 import { type TSchema, Type } from 'typebox';
 import type { EnvelopeField } from '../../request/envelope.ts';
-import { AnyValue, COLLECTION_TYPES, nullable, oneOf, Ttl } from '../schemas.ts';
+import { AnyValue, COLLECTION_TYPES_DESCRIPTION, nullable, stringEnum, Ttl } from '../schemas.ts';
 
-export const IGNORED = Type.Optional(
+export const IgnoredField = Type.Optional(
   Type.Unknown({ description: 'Ignored. Accepted so that a response can be sent back as a request.' }),
 );
 
@@ -16,7 +16,7 @@ export const ENVELOPE_FIELDS = {
     Type.Union([Ttl, Type.Null({ description: 'The value never expires, even if the namespace has a default.' })]),
   ),
   encoding: Type.Optional(
-    oneOf(['base64'], { description: '`value` contains the bytes to store, encoded as base64.' }),
+    stringEnum(['base64'], { description: '`value` contains the bytes to store, encoded as base64.' }),
   ),
   contentType: Type.Optional(
     Type.String({
@@ -25,7 +25,7 @@ export const ENVELOPE_FIELDS = {
       pattern: '^[ -~]+$',
       description:
         "The value's media type. Without `encoding`, `value` is a string containing text of this type. " +
-        `${COLLECTION_TYPES}`,
+        `${COLLECTION_TYPES_DESCRIPTION}`,
     }),
   ),
   expiresAt: Type.Optional(
@@ -37,17 +37,17 @@ export const ENVELOPE_FIELDS = {
         'The context of one sibling from a response. Without `context`, the write replaces only that sibling.',
     }),
   ),
-  time: IGNORED,
+  time: IgnoredField,
   region: Type.Optional(
     Type.Unknown({
       description:
         'Ignored: it does not choose where the key is written. Accepted so that a response can be sent back as a request.',
     }),
   ),
-  conflict: IGNORED,
-  conflicts: IGNORED,
-  overruled: IGNORED,
-  siblings: IGNORED,
-  status: IGNORED,
-  version: IGNORED,
+  conflict: IgnoredField,
+  conflicts: IgnoredField,
+  overruled: IgnoredField,
+  siblings: IgnoredField,
+  status: IgnoredField,
+  version: IgnoredField,
 } satisfies Record<Exclude<EnvelopeField, 'key' | 'context'>, TSchema>;

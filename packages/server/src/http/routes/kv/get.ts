@@ -2,39 +2,52 @@
 // An *envelope* is a JSON object with the value and its metadata. If a key has concurrent values, the first is the
 // *winner*. A value that is stored with zstd is sent without decompressing it, if the client prefers that encoding.
 
-import { namesTag, namesVersion, rawTag, tagsIn, versionTagOf } from '@meridian/core/base/entity-tags';
+import {
+  headerMatchesEtag,
+  headerMatchesVersion,
+  parseEtags,
+  rawValueEtag,
+  versionTagOf,
+} from '@meridian/core/base/entity-tags';
 import { MeridianError } from '@meridian/core/base/errors';
 import { JSON_MEDIA } from '@meridian/core/base/media-types';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { Type } from 'typebox';
-import type { KeyReadResult, ResultHead, SeenValue } from '../../../node/service/key-values.ts';
+import type { KeyReadResult, ResultHead, ReturnedValue } from '../../../node/service/key-values.ts';
 import type { RequestOptions } from '../../../node/service/request.ts';
 import type { LongPollResult } from '../../../node/service/watch.ts';
-import { wantedCodings } from '../../codings.ts';
+import { parseAcceptedCodings } from '../../codings.ts';
 import type { App, HttpContext } from '../../http-context.ts';
 import { JsonWriter } from '../../json/writer.ts';
 import { WAIT_MS_MAX } from '../../limits.ts';
 import {
-  durationOf,
-  keyOf,
-  namespaceOf,
-  readOptionsOf,
-  reidentifier,
-  serviceOf,
+  createReauthenticator,
+  keyFromPath,
+  namespaceFromPath,
+  parseDurationParameter,
+  parseReadOptions,
+  serviceForCaller,
   withOptimisticRead,
   withReservation,
 } from '../../request/call.ts';
-import { wantedForm } from '../../request/media.ts';
-import { isAllowedPage } from '../../response/cors.ts';
+import { negotiateResponseForm } from '../../request/media.ts';
+import { isFromAllowedOrigin } from '../../response/cors.ts';
 import {
-  compressedEnvelope,
   headersWithoutBody,
   keyHeaders,
+  renderCompressedEnvelope,
   renderEnvelope,
   sendKeyNotFound,
   valueHeaders,
 } from '../../response/envelope.ts';
-import { commonHeaders, NOT_EMBEDDABLE, send, sendBody, sendFrame, sendRead } from '../../response/send.ts';
+import {
+  commonHeaders,
+  SAME_ORIGIN_ONLY_HEADER,
+  send,
+  sendBody,
+  sendReadResponse,
+  sendZstdFrame,
+} from '../../response/send.ts';
 import { type RequestWith, rawRoute } from '../../response/typed-route.ts';
 import { emptyResponse, operationResponses, valueResponse } from '../responses.ts';
 import {
@@ -44,16 +57,16 @@ import {
   type KeyPathBase,
   NamespaceKeyParams,
   OptimisticReadHeader,
-  oneOf,
-  ReadingQuery,
+  ReadOptionsQuery,
   StalenessHeader,
   strictObject,
+  stringEnum,
 } from '../schemas.ts';
 
 const ReadQuery = strictObject({
-  ...ReadingQuery.properties,
+  ...ReadOptionsQuery.properties,
   raw: Type.Optional(
-    oneOf(['true', 'false', '1', ''], { description: 'Returns only the value, with its own media type.' }),
+    stringEnum(['true', 'false', '1', ''], { description: 'Returns only the value, with its own media type.' }),
   ),
   wait: Type.Optional(
     Type.String({
@@ -103,19 +116,29 @@ function read(
   request: RequestWith<{ query: { wait?: string } }>,
   reply: FastifyReply,
 ): void | Promise<void> {
-  const key = keyOf(request);
-  const options = withReservation(readOptionsOf(http, request, reply.raw), request);
+  const key = keyFromPath(request);
+  const options = withReservation(parseReadOptions(http, request, reply.raw), request);
   const codings = request.headers['accept-encoding'];
   // Whether a value of this type can be sent as it is stored, without decompressing it.
-  const takesCompressed = (type: string): boolean =>
+  const acceptsCompressed = (type: string): boolean =>
     (type === JSON_MEDIA || requestedFormOf(request, type) === 'bytes') &&
-    wantedCodings(codings as string).codings[0] === 'zstd';
-  const readOptions = codings === undefined ? options : { ...options, takesCompressed };
+    parseAcceptedCodings(codings as string).codings[0] === 'zstd';
+  const readOptions = codings === undefined ? options : { ...options, acceptsCompressed };
   const { wait } = request.query;
   const result =
     wait === undefined
-      ? serviceOf(http, request).keyValues.get(namespaceOf(request), key, withOptimisticRead(readOptions, request))
-      : readWhenChanged(http, request, key, durationOf('wait', wait, { min: 0, max: WAIT_MS_MAX }), readOptions);
+      ? serviceForCaller(http, request).keyValues.get(
+          namespaceFromPath(request),
+          key,
+          withOptimisticRead(readOptions, request),
+        )
+      : readWhenChanged(
+          http,
+          request,
+          key,
+          parseDurationParameter('wait', wait, { min: 0, max: WAIT_MS_MAX }),
+          readOptions,
+        );
   return result instanceof Promise
     ? result.then((readResult) => sendReadResult(http, request, reply, key, readResult))
     : sendReadResult(http, request, reply, key, result);
@@ -130,30 +153,37 @@ async function readWhenChanged(
   options: RequestOptions,
 ): Promise<LongPollResult> {
   const ifNoneMatch = request.headers['if-none-match'];
-  // `turn` is the header `Meridian-Turn`, which requests a reservation of a hot key. With it, a long poll may only wait
-  // until the key has no value (`If-None-Match: *`).
-  if (options.turn !== undefined && ifNoneMatch !== '*' && waitMs > 0)
+  // `reservationName` is the header `Meridian-Turn`, which requests a reservation of a hot key. With it, a long poll
+  // may only wait until the key has no value (`If-None-Match: *`).
+  if (options.reservationName !== undefined && ifNoneMatch !== '*' && waitMs > 0)
     throw new MeridianError(
       'INVALID_PARAMETER',
       'A read that reserves the key with "Meridian-Turn" can only wait until the key has no value. Send "If-None-Match: *", or leave out "wait".',
       { parameter: 'Meridian-Turn' },
     );
   const hasChanged = ({ values, head }: KeyReadResult): boolean =>
-    ifNoneMatch === undefined ? values.length > 0 : values.length === 0 || !namesVersion(ifNoneMatch, head.etag);
+    ifNoneMatch === undefined
+      ? values.length > 0
+      : values.length === 0 || !headerMatchesVersion(ifNoneMatch, head.etag);
   const { promise: ended, resolve: end } = Promise.withResolvers<void>();
   const longPoll = {
     // A node that is about to stop does not wait.
     waitMs: http.closesConnections ? 0 : waitMs,
-    tags: tagsIn(ifNoneMatch ?? '')
+    knownEtags: parseEtags(ifNoneMatch ?? '')
       .slice(0, TAGS_MAX)
       .map(versionTagOf),
-    isNews: hasChanged,
+    isNewToClient: hasChanged,
     ended,
-    reidentify: reidentifier(http, request, options),
+    reidentify: createReauthenticator(http, request, options),
   };
   const unregister = http.longRequests.begin(request.raw.socket, end);
   try {
-    return await serviceOf(http, request).watches.readWhenChanged(namespaceOf(request), key, longPoll, options);
+    return await serviceForCaller(http, request).watches.readWhenChanged(
+      namespaceFromPath(request),
+      key,
+      longPoll,
+      options,
+    );
   } finally {
     unregister();
   }
@@ -170,7 +200,7 @@ function sendReadResult(
   if (result.isBehind) {
     // Example: the client has version 5, and this replica still had version 4 when the long poll ended. The client
     // keeps version 5, so it gets neither the ETag nor the context of version 4.
-    const [cachedEtag = ''] = tagsIn(request.headers['if-none-match'] ?? '');
+    const [cachedEtag = ''] = parseEtags(request.headers['if-none-match'] ?? '');
     const { session, receipt } = result.head;
     const headers = headersWithoutBody(request, cachedEtag) + VARY + keyHeaders(request, { session, receipt });
     return send(http, reply.raw, 304, headers);
@@ -181,7 +211,7 @@ function sendReadResult(
     return;
   }
   const form = requestedFormOf(request, winner.contentType);
-  const etag = form === 'bytes' ? rawTag(result.head.etag) : result.head.etag;
+  const etag = form === 'bytes' ? rawValueEtag(result.head.etag) : result.head.etag;
   const head = form === 'bytes' ? headOfWinner(result.head, winner) : result.head;
   // The uncompressed size. It is set only if the value is still compressed.
   const { plainBytes } = winner;
@@ -197,19 +227,20 @@ function sendReadResult(
   }
   if (form === 'envelope') {
     const headers = valueHeaders(request, head) + VARY;
-    if (plainBytes === undefined) return sendRead(http, reply.raw, headers, renderEnvelope(key, result), deliver);
-    return sendFrame(http, reply.raw, headers, compressedEnvelope(key, result, winner, plainBytes));
+    if (plainBytes === undefined)
+      return sendReadResponse(http, reply.raw, headers, renderEnvelope(key, result), deliver);
+    return sendZstdFrame(http, reply.raw, headers, renderCompressedEnvelope(key, result, winner, plainBytes));
   }
   const sharedHeaders = commonHeaders(request.id, winner.contentType);
   // Pages of allowed origins may embed a raw value, e.g. as an image.
-  const headersForPage = isAllowedPage(http.corsOrigins, request.raw)
-    ? sharedHeaders.replace(NOT_EMBEDDABLE, '')
+  const headersForPage = isFromAllowedOrigin(http.corsOrigins, request.raw)
+    ? sharedHeaders.replace(SAME_ORIGIN_ONLY_HEADER, '')
     : sharedHeaders;
   const headers = `${headersForPage}ETag: "${etag}"\r\n${VARY}${RAW_POLICY}${keyHeaders(request, head)}`;
   const body = JsonWriter.of(winner.body);
   return plainBytes === undefined
-    ? sendRead(http, reply.raw, headers, body, deliver)
-    : sendFrame(http, reply.raw, headers, body);
+    ? sendReadResponse(http, reply.raw, headers, body, deliver)
+    : sendZstdFrame(http, reply.raw, headers, body);
 }
 
 /**
@@ -223,22 +254,26 @@ function tagWithoutCompressing(
   etag: string,
 ): string | undefined {
   const accept = headers['accept-encoding'];
-  const preferredCoding = accept && wantedCodings(accept).codings.find((coding) => compressor.codings.includes(coding));
+  const preferredCoding =
+    accept && parseAcceptedCodings(accept).codings.find((coding) => compressor.codings.includes(coding));
   if (!preferredCoding) return etag;
   return headers['if-none-match']?.includes(`"${etag}-${preferredCoding}"`) ? `${etag}-${preferredCoding}` : undefined;
 }
 
 /** @throws NOT_ACCEPTABLE */
-function requestedFormOf({ query, headers }: FastifyRequest, contentType: string): ReturnType<typeof wantedForm> {
+function requestedFormOf(
+  { query, headers }: FastifyRequest,
+  contentType: string,
+): ReturnType<typeof negotiateResponseForm> {
   const { raw = 'false' } = query as { raw?: string };
-  return raw === 'false' ? wantedForm(headers.accept, contentType) : 'bytes';
+  return raw === 'false' ? negotiateResponseForm(headers.accept, contentType) : 'bytes';
 }
 
 /**
  * A raw response contains only the winner of a conflict, so its context must not let the next write replace the other
  * values.
  */
-function headOfWinner(head: ResultHead, { context }: SeenValue): ResultHead {
+function headOfWinner(head: ResultHead, { context }: ReturnedValue): ResultHead {
   return context === undefined ? head : { context, etag: head.etag, session: head.session, receipt: head.receipt };
 }
 
@@ -248,11 +283,11 @@ function headOfWinner(head: ResultHead, { context }: SeenValue): ResultHead {
  */
 function isUnchanged(request: FastifyRequest, { head }: KeyReadResult, etag: string): boolean {
   const { 'if-match': match, 'if-none-match': noneMatch } = request.headers;
-  if (match !== undefined && !namesVersion(match, head.etag)) {
+  if (match !== undefined && !headerMatchesVersion(match, head.etag)) {
     throw new MeridianError(
       'CONDITION_FAILED',
       'The value has changed: its ETag is not in "If-Match". Read it without that header to get the current version.',
     );
   }
-  return noneMatch !== undefined && namesTag(noneMatch, etag);
+  return noneMatch !== undefined && headerMatchesEtag(noneMatch, etag);
 }

@@ -4,9 +4,9 @@ import type { FastifyReply } from 'fastify';
 import { type Static, Type } from 'typebox';
 import type { App, HttpContext } from '../../http-context.ts';
 import { LIST_LIMIT_DEFAULT, LIST_LIMIT_MAX } from '../../limits.ts';
-import { checkBound, namespaceOf, readOptionsOf, serviceOf } from '../../request/call.ts';
+import { checkKeyRangeBound, namespaceFromPath, parseReadOptions, serviceForCaller } from '../../request/call.ts';
 import { keyHeaders, renderList } from '../../response/envelope.ts';
-import { commonHeaders, JSON_TYPE, sendRead } from '../../response/send.ts';
+import { commonHeaders, JSON_TYPE, sendReadResponse } from '../../response/send.ts';
 import { type RequestWith, rawRoute } from '../../response/typed-route.ts';
 import { operationResponses, responseWithHeaders } from '../responses.ts';
 import {
@@ -17,7 +17,7 @@ import {
   NoParams,
   nullable,
   OptionsHeaders,
-  ReadingQuery,
+  ReadOptionsQuery,
   StalenessHeader,
   strictObject,
   Time,
@@ -25,7 +25,7 @@ import {
 } from '../schemas.ts';
 
 const ListQuery = strictObject({
-  ...ReadingQuery.properties,
+  ...ReadOptionsQuery.properties,
   prefix: Type.Optional(Type.String({ description: 'Lists only keys with this prefix.' })),
   start: Type.Optional(Type.String({ description: 'The start of the key range, inclusive.' })),
   end: Type.Optional(Type.String({ description: 'The end of the key range, exclusive. Empty: unbounded.' })),
@@ -92,7 +92,7 @@ async function list(
   reply: FastifyReply,
 ): Promise<void> {
   const query = request.query;
-  for (const name of ['prefix', 'start', 'end'] as const) checkBound(name, query[name] ?? '');
+  for (const name of ['prefix', 'start', 'end'] as const) checkKeyRangeBound(name, query[name] ?? '');
   const range = {
     prefix: query.prefix ?? '',
     // HTML forms also send empty fields. Nothing sorts before an empty `end`, so it cannot be meant as a bound.
@@ -105,11 +105,16 @@ async function list(
     withSizes: query.sizes,
     isOnlyConflicts: query.conflicts,
   };
-  const page = await serviceOf(http, request).listing.list(
-    namespaceOf(request),
+  const page = await serviceForCaller(http, request).listing.list(
+    namespaceFromPath(request),
     range,
-    readOptionsOf(http, request, reply.raw),
+    parseReadOptions(http, request, reply.raw),
   );
   const headers = `${commonHeaders(request.id, JSON_TYPE)}${keyHeaders(request, page)}Vary: Accept-Encoding\r\n`;
-  await sendRead(http, reply.raw, headers, renderList(page.items, page.cursor, range.withBodies, range.withSizes));
+  await sendReadResponse(
+    http,
+    reply.raw,
+    headers,
+    renderList(page.items, page.cursor, range.withBodies, range.withSizes),
+  );
 }

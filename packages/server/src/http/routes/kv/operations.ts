@@ -4,21 +4,31 @@
 import type { Edit } from '@meridian/core/record/edits/edit';
 import { type TProperties, Type } from 'typebox';
 import { JsonWriter } from '../../json/writer.ts';
-import { type CheckedEdit, editOf } from '../../request/edit.ts';
-import type { SentEnvelope } from '../../request/envelope.ts';
-import { Envelope, model, oneOf, Problem, strictModel } from '../schemas.ts';
-import { BOUNDS, Create, Increment, Merge, NullableTtl, RemoveWith } from './edit-fields.ts';
+import { type EditRequestBody, parseEdit } from '../../request/edit.ts';
+import type { RequestEnvelope } from '../../request/envelope.ts';
+import { Envelope, model, Problem, strictModel, stringEnum } from '../schemas.ts';
+import {
+  CreateIfMissing,
+  FieldRemovalMarker,
+  INCREMENT_BOUND_FIELDS,
+  Increment,
+  Merge,
+  NullableTtl,
+} from './edit-fields.ts';
 import { ENVELOPE_FIELDS } from './envelope-fields.ts';
 
-export type SentEditOperation = { readonly op: 'increment' | 'touch' | 'merge'; readonly key: string } & CheckedEdit;
+export type RequestedEditOperation = {
+  readonly op: 'increment' | 'touch' | 'merge';
+  readonly key: string;
+} & EditRequestBody;
 
-export type SentOperation =
+export type RequestedOperation =
   | { readonly op: 'get'; readonly key: string }
-  | ({ readonly op: 'put'; readonly key: string } & SentEnvelope)
+  | ({ readonly op: 'put'; readonly key: string } & RequestEnvelope)
   | { readonly op: 'delete'; readonly key: string; readonly context?: string }
-  | SentEditOperation;
+  | RequestedEditOperation;
 
-export const Context = Type.Optional(Type.String({ description: 'Same as the header `Meridian-Context`.' }));
+export const ContextField = Type.Optional(Type.String({ description: 'Same as the header `Meridian-Context`.' }));
 
 const Result = model(
   'OperationResult',
@@ -31,7 +41,7 @@ const Result = model(
   { additionalProperties: true },
 );
 
-export const Results = Type.Array(Result, {
+export const OperationResults = Type.Array(Result, {
   description:
     'In the order of the operations. Each result has the status and body that the operation would return ' +
     'on its own.',
@@ -50,14 +60,14 @@ export function operationSchema<Sent>(
   extraKinds: Readonly<Record<string, TProperties>> = {},
 ) {
   const ttl = Type.Optional(NullableTtl);
-  const create = Type.Optional(Create);
+  const create = Type.Optional(CreateIfMissing);
   const kinds: Readonly<Record<string, TProperties>> = {
     get: {},
-    put: { context: Context, ...ENVELOPE_FIELDS },
-    delete: { context: Context },
-    increment: { increment: Type.Optional(Increment), ...BOUNDS, ttl, create },
+    put: { context: ContextField, ...ENVELOPE_FIELDS },
+    delete: { context: ContextField },
+    increment: { increment: Type.Optional(Increment), ...INCREMENT_BOUND_FIELDS, ttl, create },
     touch: { ttl: NullableTtl },
-    merge: { merge: Merge, removeWith: Type.Optional(RemoveWith), create, ttl },
+    merge: { merge: Merge, removeWith: Type.Optional(FieldRemovalMarker), create, ttl },
     ...extraKinds,
   };
   return Type.Unsafe<Sent>({
@@ -67,7 +77,7 @@ export function operationSchema<Sent>(
     discriminator: { propertyName: 'op' },
     oneOf: Object.entries(kinds).map(([op, fields]) =>
       strictModel(`${namePrefix}${op.charAt(0).toUpperCase()}${op.slice(1)}`, {
-        op: oneOf([op]),
+        op: stringEnum([op]),
         key: Type.String(),
         ...fields,
         ...commonFields,
@@ -77,8 +87,8 @@ export function operationSchema<Sent>(
 }
 
 /** @throws INVALID_BODY, VALUE_TOO_LARGE */
-export function editOfOperation(operation: SentEditOperation, valueBytesMax: number): Edit | Promise<Edit> {
-  return editOf(
+export function parseEditOperation(operation: RequestedEditOperation, valueBytesMax: number): Edit | Promise<Edit> {
+  return parseEdit(
     operation.op === 'increment' ? { increment: DEFAULT_INCREMENT, ...operation } : operation,
     valueBytesMax,
   );
@@ -88,7 +98,7 @@ export function editOfOperation(operation: SentEditOperation, valueBytesMax: num
  * Starts the JSON object for an operation's result with its status. The caller adds the other fields and closes the
  * object.
  */
-export function statusText(status: number): JsonWriter {
+export function beginResultJson(status: number): JsonWriter {
   const body = new JsonWriter();
   body.ascii(`{"status":${status},`);
   return body;

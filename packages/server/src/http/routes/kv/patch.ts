@@ -6,13 +6,13 @@ import type { Edit } from '@meridian/core/record/edits/edit';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { Type } from 'typebox';
 import type { KeyWriteResult } from '../../../node/service/key-values.ts';
-import { type Outcome, resultOf } from '../../../node/service/outcome.ts';
+import { type Outcome, unwrapOutcome } from '../../../node/service/outcome.ts';
 import type { RequestOptions } from '../../../node/service/request.ts';
 import type { App, HttpContext } from '../../http-context.ts';
-import { contextOf, keyOf, namespaceOf, overwriteOptionsOf } from '../../request/call.ts';
-import { type CheckedEdit, editOf } from '../../request/edit.ts';
+import { contextTokenOf, keyFromPath, namespaceFromPath, parseOverwriteOptions } from '../../request/call.ts';
+import { type EditRequestBody, parseEdit } from '../../request/edit.ts';
 import { MERGE_PATCH_MEDIA } from '../../request/media.ts';
-import { sendWritten } from '../../response/envelope.ts';
+import { sendWriteResult } from '../../response/envelope.ts';
 import { operationResponses, responseWithHeaders, WRITE_ERRORS } from '../responses.ts';
 import {
   KeyParams,
@@ -24,20 +24,27 @@ import {
   QueryTtl,
   strictModel,
   strictObject,
-  Written,
+  WriteResultSchema,
 } from '../schemas.ts';
-import { BOUNDS, Create, Increment, Merge, NullableTtl, RemoveWith } from './edit-fields.ts';
-import { type WriteCalls, writeRoute } from './result-of.ts';
+import {
+  CreateIfMissing,
+  FieldRemovalMarker,
+  INCREMENT_BOUND_FIELDS,
+  Increment,
+  Merge,
+  NullableTtl,
+} from './edit-fields.ts';
+import { type WriteCalls, writeRouteWithLookup } from './result-of.ts';
 
 const EditBody = strictModel(
   'Edit',
   {
     increment: Type.Optional(Increment),
-    ...BOUNDS,
+    ...INCREMENT_BOUND_FIELDS,
     ttl: Type.Optional(NullableTtl),
     merge: Type.Optional(Merge),
-    removeWith: Type.Optional(RemoveWith),
-    create: Type.Optional(Create),
+    removeWith: Type.Optional(FieldRemovalMarker),
+    create: Type.Optional(CreateIfMissing),
   },
   {
     description:
@@ -46,7 +53,7 @@ const EditBody = strictModel(
   },
 );
 const EditResponse = model('Edited', {
-  ...Written.properties,
+  ...WriteResultSchema.properties,
   value: Type.Optional(
     Type.Union(
       [
@@ -68,12 +75,12 @@ const EditResponse = model('Edited', {
 });
 const EditQuery = strictObject({
   ...OptionsQuery.properties,
-  create: Type.Optional(Create),
+  create: Type.Optional(CreateIfMissing),
   ttl: Type.Optional(QueryTtl),
 });
 
 export function patchValueRoute(app: App, http: HttpContext, base: KeyPathBase): void {
-  writeRoute(app, http, {
+  writeRouteWithLookup(app, http, {
     method: 'PATCH',
     url: `${base}/kv/*`,
     config: { body: 'edit' },
@@ -121,9 +128,9 @@ async function patch(
   reply: FastifyReply,
   writes: WriteCalls,
 ): Promise<void> {
-  const key = keyOf(request);
-  const options = overwriteOptionsOf(http, request);
-  const editOrPromise = editOf(combineBodyAndQuery(request), http.limits.valueBytesMax);
+  const key = keyFromPath(request);
+  const options = parseOverwriteOptions(http, request);
+  const editOrPromise = parseEdit(combineBodyAndQuery(request), http.limits.valueBytesMax);
   const edit = editOrPromise instanceof Promise ? await editOrPromise : editOrPromise;
   if (!options.rejectsOverlap) rejectMergeWithContext(request, edit);
   // `rejectsOverlap` comes from the header `Meridian-Overlap`, which asks to reject the update if the key was written
@@ -136,12 +143,12 @@ async function patch(
   const result = await (checksOverlap
     ? editIfUnchanged(writes, request, edit, options)
     : writes.edit(
-        namespaceOf(request),
+        namespaceFromPath(request),
         key,
         edit,
         options.rejectsOverlap ? { ...options, rejectsOverlap: false } : options,
       ));
-  sendWritten(http, request, reply, result.existed ? 200 : 201, key, result);
+  sendWriteResult(http, request, reply, result.existed ? 200 : 201, key, result);
 }
 
 /**
@@ -153,13 +160,17 @@ async function editIfUnchanged(
   edit: Edit,
   options: RequestOptions,
 ): Promise<KeyWriteResult> {
-  const mutation = { key: keyOf(request), action: { kind: 'edit', edit }, context: contextOf(request) } as const;
+  const mutation = {
+    key: keyFromPath(request),
+    action: { kind: 'edit', edit },
+    context: contextTokenOf(request),
+  } as const;
   const rejectsOverlap = options.rejectsOverlap === 'all' ? 'all' : 'region';
-  const [outcome] = await writes.writeEach(namespaceOf(request), [mutation], {
+  const [outcome] = await writes.writeEach(namespaceFromPath(request), [mutation], {
     ...options,
     rejectsOverlap,
   });
-  return resultOf(outcome as Outcome<KeyWriteResult>);
+  return unwrapOutcome(outcome as Outcome<KeyWriteResult>);
 }
 
 /**
@@ -167,8 +178,10 @@ async function editIfUnchanged(
  * `application/merge-patch+json` contains only the fields to merge.
  * @throws INVALID_PARAMETER
  */
-function combineBodyAndQuery({ body, query }: FastifyRequest): CheckedEdit {
-  const bodyEdit: CheckedEdit = Buffer.isBuffer(body) ? { merge: body } : ((body as CheckedEdit | undefined) ?? {});
+function combineBodyAndQuery({ body, query }: FastifyRequest): EditRequestBody {
+  const bodyEdit: EditRequestBody = Buffer.isBuffer(body)
+    ? { merge: body }
+    : ((body as EditRequestBody | undefined) ?? {});
   const { create, ttl } = query as { create?: boolean; ttl?: number | 'null' };
   if (create === undefined && ttl === undefined) return bodyEdit;
   return {
@@ -200,7 +213,7 @@ function fromQueryOrBody<Value>(
  * them, and its writer may be relying on the context to prevent that.
  */
 function rejectMergeWithContext(request: FastifyRequest, { kind }: Edit): void {
-  if (kind !== 'merge' || contextOf(request) === undefined) return;
+  if (kind !== 'merge' || contextTokenOf(request) === undefined) return;
   throw new MeridianError(
     'INVALID_PARAMETER',
     'A merge cannot use "Meridian-Context" alone, because it always applies to the current value, not to the version that you read. Nothing was changed. Remove the header, or add "Meridian-Overlap: refuse-all" to reject the merge if the key was written since your read. In a strong namespace, you can use "If-Match" instead.',

@@ -7,10 +7,10 @@ import type { FastifyReply } from 'fastify';
 import { Type } from 'typebox';
 import type { PutValue } from '../../../node/service/key-values.ts';
 import type { App, HttpContext } from '../../http-context.ts';
-import { contextOf, keyOf, namespaceOf, overwriteOptionsOf } from '../../request/call.ts';
-import { contextOfEnvelope, type SentEnvelope, valueOfEnvelope } from '../../request/envelope.ts';
-import { storedType } from '../../request/media.ts';
-import { sendWritten } from '../../response/envelope.ts';
+import { contextTokenOf, keyFromPath, namespaceFromPath, parseOverwriteOptions } from '../../request/call.ts';
+import { contextOfEnvelope, parseEnvelopeValue, type RequestEnvelope } from '../../request/envelope.ts';
+import { contentTypeToStore } from '../../request/media.ts';
+import { sendWriteResult } from '../../response/envelope.ts';
 import type { RequestWith } from '../../response/typed-route.ts';
 import { operationResponses, responseWithHeaders, WRITE_ERRORS } from '../responses.ts';
 import {
@@ -22,11 +22,11 @@ import {
   QueryTtl,
   strictModel,
   strictObject,
-  Written,
+  WriteResultSchema,
 } from '../schemas.ts';
 import { ENVELOPE_FIELDS } from './envelope-fields.ts';
 import { warnOfIgnoredFields } from './ignored-fields.ts';
-import { type WriteCalls, writeRoute } from './result-of.ts';
+import { type WriteCalls, writeRouteWithLookup } from './result-of.ts';
 
 const PutEnvelope = strictModel('PutEnvelope', {
   key: Type.Optional(Type.String({ description: 'Must match the key in the path.' })),
@@ -40,7 +40,7 @@ const PutEnvelope = strictModel('PutEnvelope', {
 const WriteQuery = strictObject({ ...OptionsQuery.properties, ttl: Type.Optional(QueryTtl) });
 
 export function putValueRoute(app: App, http: HttpContext, base: KeyPathBase): void {
-  writeRoute(app, http, {
+  writeRouteWithLookup(app, http, {
     method: 'PUT',
     url: `${base}/kv/*`,
     config: { body: 'value' },
@@ -59,8 +59,8 @@ export function putValueRoute(app: App, http: HttpContext, base: KeyPathBase): v
       },
       response: operationResponses(
         {
-          200: responseWithHeaders('Replaced.', Written),
-          201: responseWithHeaders('Created. The key had no value.', Written),
+          200: responseWithHeaders('Replaced.', WriteResultSchema),
+          201: responseWithHeaders('Created. The key had no value.', WriteResultSchema),
         },
         [
           'INVALID_KEY',
@@ -81,9 +81,9 @@ export function putValueRoute(app: App, http: HttpContext, base: KeyPathBase): v
 type Request = RequestWith<{ query: { ttl?: number | 'null' } }>;
 
 async function put(http: HttpContext, request: Request, reply: FastifyReply, writes: WriteCalls): Promise<void> {
-  const key = keyOf(request);
-  const options = overwriteOptionsOf(http, request);
-  const namespace = namespaceOf(request);
+  const key = keyFromPath(request);
+  const options = parseOverwriteOptions(http, request);
+  const namespace = namespaceFromPath(request);
   // Otherwise the server would store partial content as the whole value (RFC 9110, 14.5).
   if (request.headers['content-range'] !== undefined)
     throw new MeridianError(
@@ -92,25 +92,29 @@ async function put(http: HttpContext, request: Request, reply: FastifyReply, wri
     );
   const valueOrPromise = parsePutValue(http, request, key);
   const value = valueOrPromise instanceof Promise ? await valueOrPromise : valueOrPromise;
-  const context = contextOf(request) ?? contextOfEnvelope((request.body as SentEnvelope | undefined) ?? {});
+  const context = contextTokenOf(request) ?? contextOfEnvelope((request.body as RequestEnvelope | undefined) ?? {});
   warnOfIgnoredFields(request, reply, [request.body]);
   const result = await writes.put(namespace, key, value, context, options);
-  sendWritten(http, request, reply, result.existed ? 200 : 201, key, result);
+  sendWriteResult(http, request, reply, result.existed ? 200 : 201, key, result);
 }
 
 function parsePutValue(http: HttpContext, request: Request, key: string): PutValue | Promise<PutValue> {
   const { ttl } = request.query;
   const ttlSeconds = ttl === 'null' ? null : ttl;
-  const body = request.body as Buffer | (SentEnvelope & { readonly key?: string }) | undefined;
+  const body = request.body as Buffer | (RequestEnvelope & { readonly key?: string }) | undefined;
   if (body === undefined || Buffer.isBuffer(body)) {
-    return { body: body ?? Buffer.alloc(0), contentType: storedType(request.headers['content-type']), ttlSeconds };
+    return {
+      body: body ?? Buffer.alloc(0),
+      contentType: contentTypeToStore(request.headers['content-type']),
+      ttlSeconds,
+    };
   }
   if (body.key !== undefined && body.key !== key) {
     const detail =
       'The "key" in the body is not the key in the path. Check which key you want to write, and name it in both.';
     throw invalidBody(detail, { key });
   }
-  if (ttlSeconds === undefined) return valueOfEnvelope(body, http.limits.valueBytesMax);
+  if (ttlSeconds === undefined) return parseEnvelopeValue(body, http.limits.valueBytesMax);
   if (body.ttl !== undefined && body.ttl !== ttlSeconds) {
     throw new MeridianError(
       'INVALID_PARAMETER',
@@ -120,5 +124,5 @@ function parsePutValue(http: HttpContext, request: Request, key: string): PutVal
       },
     );
   }
-  return valueOfEnvelope({ ...body, ttl: ttlSeconds }, http.limits.valueBytesMax);
+  return parseEnvelopeValue({ ...body, ttl: ttlSeconds }, http.limits.valueBytesMax);
 }

@@ -87,7 +87,7 @@ it('the result of a batch is unknown if one of its writes is', async () => {
   const original = server.service.keyValues.writeEach.bind(server.service.keyValues);
   const { keyValues } = server.service;
   keyValues.writeEach = (namespace, mutations, options) =>
-    options.batchPart === 1 ? Promise.reject(new Error('lost')) : original(namespace, mutations, options);
+    options.batchOffset === 1 ? Promise.reject(new Error('lost')) : original(namespace, mutations, options);
   await send('POST', '/kv/batch', { operations }).finally(() => (keyValues.writeEach = original));
   expectUnknown(await send('POST', '/result-of/kv/batch', { operations }));
   expect(await valueAt('/kv/a')).toBe(1);
@@ -95,8 +95,8 @@ it('the result of a batch is unknown if one of its writes is', async () => {
 
 it.each(['FORBIDDEN', 'UNAUTHENTICATED'] as const)('a lookup that ends with %s fails as a whole', async (code) => {
   const lookup = new ResultLookup({ resultsOf: async () => [new MeridianError(code, 'No.')] }, stub({}));
-  await expect(lookup.writeEach('default', [], stub({ batchPart: 0 }))).rejects.toMatchObject({ code });
-  expect(lookup.hasFound).toBe(false);
+  await expect(lookup.writeEach('default', [], stub({ batchOffset: 0 }))).rejects.toMatchObject({ code });
+  expect(lookup.hasFoundResults).toBe(false);
 });
 
 it.each([

@@ -3,15 +3,15 @@
 // original write (docs/internals/retries.md). This file declares both routes of each write.
 
 import { MeridianError } from '@meridian/core/base/errors';
-import { RESULT_OF } from '@meridian/core/base/write-id';
+import { RESULT_OF_PATH_PREFIX } from '@meridian/core/base/write-id';
 import type { Edit } from '@meridian/core/record/edits/edit';
 import { DELETE } from '@meridian/core/record/mutation';
 import type { FastifyReply, FastifyRequest, FastifySchema } from 'fastify';
 import type { KeyMutation, KeyValueService, KeyWriteResult, PutValue } from '../../../node/service/key-values.ts';
-import { type Outcome, resultOf } from '../../../node/service/outcome.ts';
+import { type Outcome, unwrapOutcome } from '../../../node/service/outcome.ts';
 import type { RequestOptions } from '../../../node/service/request.ts';
 import type { App, HttpContext } from '../../http-context.ts';
-import { serviceOf } from '../../request/call.ts';
+import { serviceForCaller } from '../../request/call.ts';
 import { type RequestOf, type Route, rawRoute } from '../../response/typed-route.ts';
 import { addHeader } from '../../response/warning.ts';
 
@@ -29,19 +29,19 @@ type WriteHandler<Schema> = (
  * The handler must write only through `writes`, which cannot apply anything in the lookup route.
  * The prefix is not simply stripped before routing, because every route could then be reached under it.
  */
-export function writeRoute<Schema extends FastifySchema>(
+export function writeRouteWithLookup<Schema extends FastifySchema>(
   app: App,
   http: HttpContext,
   { respond, ...route }: Route<Schema, WriteHandler<Schema>>,
 ): void {
-  const keyValuesOf = (request: FastifyRequest): KeyValueService => serviceOf(http, request).keyValues;
+  const keyValuesOf = (request: FastifyRequest): KeyValueService => serviceForCaller(http, request).keyValues;
   rawRoute<Schema>(app, http, {
     ...route,
     respond: (_http, request, reply) => respond(http, request, reply, keyValuesOf(request)),
   });
   rawRoute<Schema>(app, http, {
     ...route,
-    url: RESULT_OF + route.url,
+    url: RESULT_OF_PATH_PREFIX + route.url,
     schema: { ...route.schema, hide: true },
     respond: (_http, request, reply) => respond(http, request, reply, new ResultLookup(keyValuesOf(request), reply)),
   });
@@ -59,7 +59,7 @@ export class ResultLookup implements WriteCalls {
   }
 
   /** Whether at least one call has found the results of the original write. */
-  get hasFound(): boolean {
+  get hasFoundResults(): boolean {
     return this.#hasFound;
   }
 
@@ -86,8 +86,8 @@ export class ResultLookup implements WriteCalls {
     const denial = outcomes.find(isDenial);
     if (denial) throw denial;
     this.#hasFound = true;
-    // `batchPart` is set if this is one of a batch's several calls. The batch marks the response after the last one.
-    if (options.batchPart === undefined) this.markReplayed();
+    // `batchOffset` is set if this is one of a batch's several calls. The batch marks the response after the last one.
+    if (options.batchOffset === undefined) this.markReplayed();
     return outcomes;
   }
 
@@ -98,7 +98,7 @@ export class ResultLookup implements WriteCalls {
 
   async #findOne(namespace: string, mutation: KeyMutation, options: RequestOptions): Promise<KeyWriteResult> {
     const [outcome] = await this.writeEach(namespace, [mutation], options);
-    return resultOf(outcome as Outcome<KeyWriteResult>);
+    return unwrapOutcome(outcome as Outcome<KeyWriteResult>);
   }
 }
 

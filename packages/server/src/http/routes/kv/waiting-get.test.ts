@@ -37,11 +37,11 @@ it.each([
     : {};
   const { watches, keyValues } = opened.service;
   const news: boolean[] = [];
-  watches.readWhenChanged = async (namespace, _key, { isNews }, options) => {
+  watches.readWhenChanged = async (namespace, _key, { isNewToClient }, options) => {
     const before = await keyValues.get(namespace, key, options);
     await opened.call(method, `/kv/${key}`);
     const after = await keyValues.get(namespace, key, options);
-    news.push(isNews(before), isNews(after));
+    news.push(isNewToClient(before), isNewToClient(after));
     return after;
   };
   onTestFinished(() => void Reflect.deleteProperty(watches, 'readWhenChanged'));

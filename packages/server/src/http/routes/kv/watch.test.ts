@@ -24,7 +24,7 @@ afterAll(async () => {
 /** Opens a watch whose events come from the test. */
 async function watching(query: string, headers: Record<string, string> = {}) {
   const tokens = [{ id: 'id', name: 'app', sha256: sha256('secret'), roles: ['reader'], expiresAtMs: null }];
-  (opened.access as ClosedAccess).learn({ ...NO_ACCESS_DEFINITION, tokens });
+  (opened.access as ClosedAccess).setApiTokensAndRoles({ ...NO_ACCESS_DEFINITION, tokens });
   close.mockClear();
   open.mockImplementation(async (_namespace, _asked, sink) => {
     sink.send([{ type: 'moved' }], undefined);
@@ -35,7 +35,7 @@ async function watching(query: string, headers: Record<string, string> = {}) {
   return { answer: response, asked, sink };
 }
 
-const OF_KEY = { key: 'é', context: 'whole', bareContext: 'bare', version: 3 };
+const OF_KEY = { key: 'é', context: 'whole', listOnlyContext: 'bare', version: 3 };
 const put = (json: string): WatchEvent => ({
   ...OF_KEY,
   type: 'put',
@@ -55,7 +55,13 @@ it.each([
   [
     '?key=k&cursor=first&values=false&progress=1s',
     { 'last-event-id': 'later', 'meridian-reach-above': '0.5' },
-    { scope: { text: 'k', isPrefix: false }, cursor: 'later', withValues: false, progressMs: 1_000, reachAbove: 0.5 },
+    {
+      scope: { text: 'k', isPrefix: false },
+      cursor: 'later',
+      withValues: false,
+      progressMs: 1_000,
+      reachableFractionAbove: 0.5,
+    },
   ],
 ])('watches what %s asks for, until its client leaves', async (query, headers, expected) => {
   const { answer: response, asked } = await watching(query, headers);
@@ -113,7 +119,7 @@ it('goes on after a page without events', async () => {
 it('lets the node find out that the token of a watcher was revoked', async () => {
   const { sink } = await watching('');
   expect(sink.reidentify).not.toThrow();
-  (opened.access as ClosedAccess).learn(NO_ACCESS_DEFINITION);
+  (opened.access as ClosedAccess).setApiTokensAndRoles(NO_ACCESS_DEFINITION);
   expect(sink.reidentify).toThrow(expect.objectContaining({ code: 'UNAUTHENTICATED' }));
 });
 

@@ -6,8 +6,15 @@ import { type Static, Type } from 'typebox';
 import { checkKey } from '../../../admission/check-key.ts';
 import type { WatchRequest } from '../../../node/service/watch.ts';
 import type { App, HttpContext } from '../../http-context.ts';
-import { PROGRESS_MS } from '../../limits.ts';
-import { checkBound, durationOf, namespaceOf, optionsOf, reidentifier, serviceOf } from '../../request/call.ts';
+import { WATCH_PROGRESS_MS } from '../../limits.ts';
+import {
+  checkKeyRangeBound,
+  createReauthenticator,
+  namespaceFromPath,
+  parseDurationParameter,
+  parseRequestOptions,
+  serviceForCaller,
+} from '../../request/call.ts';
 import { EventStream } from '../../response/event-stream.ts';
 import { type RequestWith, rawRoute } from '../../response/typed-route.ts';
 import { responses } from '../responses.ts';
@@ -70,16 +77,18 @@ type Request = RequestWith<{ query: Static<typeof WatchQuery> }>;
 
 async function watch(http: HttpContext, request: Request, reply: FastifyReply): Promise<void> {
   const watchRequest = parseWatchRequest(request);
-  const options = { ...optionsOf(http, request), timeoutMs: http.limits.operationTimeoutMs };
+  const options = { ...parseRequestOptions(http, request), timeoutMs: http.limits.operationTimeoutMs };
   const stream = new EventStream(
     http,
     reply.raw,
     request.id,
     watchRequest.withValues,
-    reidentifier(http, request, options),
+    createReauthenticator(http, request, options),
   );
   try {
-    stream.follow(await serviceOf(http, request).watches.open(namespaceOf(request), watchRequest, stream, options));
+    stream.attachWatch(
+      await serviceForCaller(http, request).watches.open(namespaceFromPath(request), watchRequest, stream, options),
+    );
   } catch (error) {
     stream.fail(error);
   }
@@ -95,13 +104,16 @@ function parseWatchRequest({ query, headers }: Request): WatchRequest {
         parameter: 'key',
       },
     );
-  checkBound('prefix', prefix ?? '');
+  checkKeyRangeBound('prefix', prefix ?? '');
   return {
     scope: key === undefined ? { text: prefix ?? '', isPrefix: true } : { text: checkKey(key), isPrefix: false },
     cursor: (headers['last-event-id'] as string | undefined) || cursor,
     withValues: values ?? true,
-    progressMs: progress === undefined ? PROGRESS_MS.usual : durationOf('progress', progress, PROGRESS_MS),
-    reachAbove: parseReach(headers['meridian-reach-above'] as string | undefined),
+    progressMs:
+      progress === undefined
+        ? WATCH_PROGRESS_MS.usual
+        : parseDurationParameter('progress', progress, WATCH_PROGRESS_MS),
+    reachableFractionAbove: parseReach(headers['meridian-reach-above'] as string | undefined),
   };
 }
 

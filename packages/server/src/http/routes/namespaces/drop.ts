@@ -6,8 +6,8 @@ import type { RequestOptions } from '../../../node/service/request.ts';
 import type { Service } from '../../../node/service/service.ts';
 import type { App, HttpContext } from '../../http-context.ts';
 import { allowNoBody } from '../../request/body-parser.ts';
-import { namespaceOf, rejectRewrittenKey } from '../../request/call.ts';
-import { timeText } from '../../response/envelope.ts';
+import { namespaceFromPath, rejectTrailingSlash } from '../../request/call.ts';
+import { formatIsoTime } from '../../response/envelope.ts';
 import { headerLine } from '../../response/send.ts';
 import { type JsonResponse, jsonRoute, type RequestWith } from '../../response/typed-route.ts';
 import { emptyResponse, jsonResponse, operationResponses, WRITE_ERRORS } from '../responses.ts';
@@ -85,7 +85,7 @@ export function dropRoutes(app: App, http: HttpContext): void {
     },
     respond: async (service, options, request) => {
       const { id, replace } = request.body;
-      const namespace = await service.drops[replace ? 'replace' : 'restore'](namespaceOf(request), id, options);
+      const namespace = await service.drops[replace ? 'replace' : 'restore'](namespaceFromPath(request), id, options);
       return { body: renderNamespace(namespace) };
     },
   });
@@ -105,14 +105,14 @@ async function drop(
   request: RequestWith<{ query: { purge?: boolean } }>,
 ): Promise<JsonResponse<never>> {
   // A proxy may rewrite `DELETE /namespaces/orders/kv/..` to `DELETE /namespaces/orders/`, which must drop nothing.
-  rejectRewrittenKey(request);
-  const name = namespaceOf(request);
+  rejectTrailingSlash(request);
+  const name = namespaceFromPath(request);
   if (request.query.purge) {
     await service.drops.purge(name, options);
     return { status: 204 };
   }
   const dropped = await service.drops.drop(name, options);
   return dropped
-    ? { status: 204, headers: headerLine(RESTORABLE_UNTIL_HEADER, timeText(dropped.keptUntilMs)) }
+    ? { status: 204, headers: headerLine(RESTORABLE_UNTIL_HEADER, formatIsoTime(dropped.keptUntilMs)) }
     : { status: 204 };
 }

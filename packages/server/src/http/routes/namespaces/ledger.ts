@@ -3,9 +3,9 @@
 import { Type } from 'typebox';
 import { checkKey } from '../../../admission/check-key.ts';
 import type { App, HttpContext } from '../../http-context.ts';
-import { namespaceOf, optionsOf, serviceOf } from '../../request/call.ts';
-import { renderLedger, sendWritten, sessionHeader } from '../../response/envelope.ts';
-import { commonHeaders, JSON_TYPE, sendRead } from '../../response/send.ts';
+import { namespaceFromPath, parseRequestOptions, serviceForCaller } from '../../request/call.ts';
+import { renderLedger, sendWriteResult, sessionHeader } from '../../response/envelope.ts';
+import { commonHeaders, JSON_TYPE, sendReadResponse } from '../../response/send.ts';
 import { rawRoute } from '../../response/typed-route.ts';
 import { jsonResponse, operationResponses, responseWithHeaders, WRITE_ERRORS } from '../responses.ts';
 import {
@@ -15,11 +15,11 @@ import {
   nullable,
   OptionsHeaders,
   OptionsQuery,
-  oneOf,
   strictModel,
   strictObject,
+  stringEnum,
   Time,
-  Written,
+  WriteResultSchema,
 } from '../schemas.ts';
 
 const LedgerPage = model('Ledger', {
@@ -30,7 +30,7 @@ const LedgerPage = model('Ledger', {
       }),
       key: Type.String(),
       value: AnyValue,
-      encoding: Type.Optional(oneOf(['base64'])),
+      encoding: Type.Optional(stringEnum(['base64'])),
       contentType: Type.Optional(Type.String()),
       time: Time,
       region: nullable(Type.String()),
@@ -61,13 +61,13 @@ export function ledgerRoutes(app: App, http: HttpContext): void {
     },
     respond: async (_, request, reply) => {
       const key = checkKey(request.query.key);
-      const { items, session } = await serviceOf(http, request).ledger.list(
-        namespaceOf(request),
+      const { items, session } = await serviceForCaller(http, request).ledger.list(
+        namespaceFromPath(request),
         key,
-        optionsOf(http, request, reply.raw),
+        parseRequestOptions(http, request, reply.raw),
       );
       const headers = `${commonHeaders(request.id, JSON_TYPE)}${sessionHeader(session)}Vary: Accept-Encoding\r\n`;
-      await sendRead(http, reply.raw, headers, renderLedger(items));
+      await sendReadResponse(http, reply.raw, headers, renderLedger(items));
     },
   });
   rawRoute(app, http, {
@@ -82,7 +82,7 @@ export function ledgerRoutes(app: App, http: HttpContext): void {
       querystring: OptionsQuery,
       headers: OptionsHeaders,
       body: strictModel('LedgerEntryId', { key: Type.String(), id: Type.String({ minLength: 1, maxLength: 300 }) }),
-      response: operationResponses({ 200: responseWithHeaders('Restored.', Written) }, [
+      response: operationResponses({ 200: responseWithHeaders('Restored.', WriteResultSchema) }, [
         'INVALID_KEY',
         'LEDGER_ENTRY_NOT_FOUND',
         'QUOTA_EXCEEDED',
@@ -91,13 +91,13 @@ export function ledgerRoutes(app: App, http: HttpContext): void {
     },
     respond: async (_, request, reply) => {
       const { key, id } = request.body;
-      const result = await serviceOf(http, request).ledger.restore(
-        namespaceOf(request),
+      const result = await serviceForCaller(http, request).ledger.restore(
+        namespaceFromPath(request),
         checkKey(key),
         id,
-        optionsOf(http, request),
+        parseRequestOptions(http, request),
       );
-      sendWritten(http, request, reply, 200, key, result);
+      sendWriteResult(http, request, reply, 200, key, result);
     },
   });
 }

@@ -8,11 +8,17 @@ import type { RequestOptions } from '../../../node/service/request.ts';
 import type { Service } from '../../../node/service/service.ts';
 import type { App, HttpContext } from '../../http-context.ts';
 import { allowNoBody } from '../../request/body-parser.ts';
-import { namespaceOf, rejectRewrittenKey } from '../../request/call.ts';
+import { namespaceFromPath, rejectTrailingSlash } from '../../request/call.ts';
 import { type JsonOf, type JsonResponse, jsonRoute, type RequestWith } from '../../response/typed-route.ts';
 import { jsonResponse, operationResponses, responses, WRITE_ERRORS } from '../responses.ts';
 import { model, NamespaceParams, NoQuery, OptionsHeaders, strictModel, strictObject } from '../schemas.ts';
-import { DroppedJson, NamespaceJson, renderDropped, renderNamespace, SETTING_FIELDS } from './render-namespace.ts';
+import {
+  DroppedNamespaceJson,
+  NamespaceJson,
+  renderDroppedNamespace,
+  renderNamespace,
+  SETTING_FIELDS,
+} from './render-namespace.ts';
 
 export const NamespaceBody = strictModel('NamespaceChange', {
   name: Type.Optional(Type.String({ description: 'Must match the name in the path.' })),
@@ -33,7 +39,7 @@ const ListQuery = strictObject({
 });
 const NamespaceList = model('NamespaceList', {
   namespaces: Type.Array(NamespaceJson),
-  dropped: Type.Optional(Type.Array(DroppedJson)),
+  dropped: Type.Optional(Type.Array(DroppedNamespaceJson)),
 });
 
 const tags = ['Namespaces'];
@@ -52,7 +58,7 @@ export function namespaceRoutes(app: App, http: HttpContext): void {
     respond: (service, _options, request) => {
       const namespaces = service.namespaces.all().map(renderNamespace);
       const wantsDropped = request.query.dropped;
-      const dropped = wantsDropped ? { dropped: service.drops.restorable().map(renderDropped) } : {};
+      const dropped = wantsDropped ? { dropped: service.drops.restorable().map(renderDroppedNamespace) } : {};
       return { body: { namespaces, ...dropped } };
     },
   });
@@ -69,7 +75,7 @@ export function namespaceRoutes(app: App, http: HttpContext): void {
       response: operationResponses({ 200: jsonResponse('The namespace.', NamespaceJson) }, []),
     },
     respond: async (service, options, request) => ({
-      body: renderNamespace(await service.namespaces.find(namespaceOf(request), options)),
+      body: renderNamespace(await service.namespaces.find(namespaceFromPath(request), options)),
     }),
   });
   jsonRoute(app, http, {
@@ -110,9 +116,9 @@ async function putNamespace(
   request: RequestWith<{ body: Static<typeof NamespaceBody> }>,
 ): Promise<JsonResponse<JsonOf<typeof NamespaceJson>>> {
   // A proxy may rewrite `PUT /namespaces/orders/kv/..` to `PUT /namespaces/orders/`, which must change nothing.
-  rejectRewrittenKey(request);
+  rejectTrailingSlash(request);
   const settings = request.body;
-  const name = namespaceOf(request);
+  const name = namespaceFromPath(request);
   if (settings.name !== undefined && settings.name !== name) {
     const detail =
       'The "name" in the body is not the name in the path. A namespace cannot be renamed. Check which one you want to set, and name it in both.';

@@ -3,7 +3,7 @@
 
 import { Type } from 'typebox';
 import type { App, HttpContext } from '../../http-context.ts';
-import { namespaceOf } from '../../request/call.ts';
+import { namespaceFromPath } from '../../request/call.ts';
 import { jsonRoute } from '../../response/typed-route.ts';
 import { jsonResponse, responses } from '../responses.ts';
 import { model, NamespaceParams, NoQuery, OptionsHeaders } from '../schemas.ts';
@@ -37,7 +37,7 @@ export function partitionsRoute(app: App, http: HttpContext): void {
       response: responses({ 200: jsonResponse('The partitions of this node.', Partitions) }, ['NAMESPACE_NOT_FOUND']),
     },
     respond: async (service, options, request) => {
-      const { id, partitionBy, region, held } = await service.status.partitions(namespaceOf(request), options);
+      const { id, partitionBy, region, held } = await service.status.partitions(namespaceFromPath(request), options);
       return { body: { id, partitionBy, region, held: held.map(Number).join('') } };
     },
   });

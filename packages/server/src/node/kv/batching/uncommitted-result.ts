@@ -3,7 +3,7 @@ import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { EMPTY_RECORD } from '@meridian/core/record/entries/record';
 import { type KeyReadResult, NO_VALUES, type ResultHead, type UpdateMutation } from '../../service/key-values.ts';
-import { seenWithFields, type ValueReader } from '../seen-values.ts';
+import { type ValueReader, winnerWithFields } from '../seen-values.ts';
 import { plainValueOfPut } from '../whole-mutation.ts';
 
 /**
@@ -16,7 +16,7 @@ const UNCOMMITTED = { etag: 'uncommitted', context: '', session: '' };
  * Simulates the result of reading a strong key after `mutation`, which is not committed yet. Updates that share one
  * commit (a batch) run in order, and each must see what the previous one has written.
  */
-export function readResultAfter(
+export function simulateReadAfter(
   reader: ValueReader,
   namespace: Namespace,
   before: KeyReadResult,
@@ -35,5 +35,5 @@ export function readResultAfter(
   };
   // At time 0 nothing has expired. That is intended: the batch itself handles a value that is about to expire.
   const viewOptions = { nowMs: 0, isLww: false, decompress: reader.valueCompressor.synchronous.decompress };
-  return { head, values: seenWithFields(reader, { ...EMPTY_RECORD, siblings: [sibling] }, viewOptions, undefined) };
+  return { head, values: winnerWithFields(reader, { ...EMPTY_RECORD, siblings: [sibling] }, viewOptions, undefined) };
 }

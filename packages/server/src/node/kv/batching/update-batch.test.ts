@@ -30,7 +30,7 @@ function batchOf(plans: readonly Plan[], overQuota?: MeridianError) {
   const updates = plans.map(({ key = 'k', mutation, error, takesMs = 0, timeoutMs = 9_000 }, at) =>
     stub<QueuedUpdate>({
       namespace: { id: 'n.1' },
-      read: [key],
+      readKeys: [key],
       options: {},
       deadline: new Deadline(clock, timeoutMs),
       resolve: () => void ends.splice(at, 1, 'done'),
@@ -53,13 +53,13 @@ function batchOf(plans: readonly Plan[], overQuota?: MeridianError) {
     valueCompressor: { synchronous: {} },
     placement: { regionOfWriter: vi.fn() },
   };
-  const batch = new UpdateBatch(stub({ context, quotaCheck: { rejectionOf: (() => overQuota) as never } }), updates);
+  const batch = new UpdateBatch(stub({ context, quotaCheck: { checkWrites: (() => overQuota) as never } }), updates);
   const found = (key: string) =>
     stub<KeyReadResult>({ head: { receipt: { store: 'us.a' } }, values: key === 'old' ? [{}] : [] });
-  const decide = (isOptimistic = false) => batch.decide(batch.read.map(found), batch.namespace, isOptimistic);
+  const decide = (isOptimistic = false) => batch.decide(batch.readKeys.map(found), batch.namespace, isOptimistic);
   const fates = () =>
     updates
-      .map((update, at) => (batch.deferred.includes(update) ? (update.isAlone ? 'alone' : 'later') : ends[at]))
+      .map((update, at) => (batch.deferred.includes(update) ? (update.needsOwnCommit ? 'alone' : 'later') : ends[at]))
       .join(' ');
   return { batch, clock, calls, decide, fates };
 }

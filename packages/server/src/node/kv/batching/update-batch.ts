@@ -6,17 +6,17 @@ import { Deadline } from '../../runtime/deadline.ts';
 import { Conflict, type KeyReadResult, type UpdateMutation, type Updater } from '../../service/key-values.ts';
 import type { RequestOptions } from '../../service/request.ts';
 import {
-  type KeysUpdated,
   type KeysUpdater,
-  type KeyUpdated,
+  type KeysUpdaterDecision,
+  type KeyUpdateWrite,
   OptimisticReadDeclined,
 } from '../../service/several-keys.ts';
 import type { NodeContext } from '../../store/context.ts';
-import { isRejection } from '../commit.ts';
+import { isContentRejection } from '../commit.ts';
 import type { QuotaCheck } from '../quota-check.ts';
 import type { ValueReader } from '../seen-values.ts';
-import { wholeMutationOf } from '../whole-mutation.ts';
-import { readResultAfter } from './uncommitted-result.ts';
+import { collapseToPutOrDelete } from '../whole-mutation.ts';
+import { simulateReadAfter } from './uncommitted-result.ts';
 
 /** The callbacks of an update. `decide` computes its writes. `schedule` lets the caller choose when a read starts. */
 export interface ScheduledUpdater<Result> extends KeysUpdater<Result>, Pick<Updater<Result>, 'schedule'> {
@@ -29,16 +29,16 @@ export interface ScheduledUpdater<Result> extends KeysUpdater<Result>, Pick<Upda
 export interface QueuedUpdate {
   readonly namespace: Namespace;
   /** The keys that the update reads. */
-  readonly read: readonly string[];
-  /** The subset of `read` that the update locks on this node. */
-  readonly locked: readonly string[];
+  readonly readKeys: readonly string[];
+  /** The subset of `readKeys` that the update locks on this node. */
+  readonly lockedKeys: readonly string[];
   readonly updater: ScheduledUpdater<unknown>;
   readonly options: RequestOptions;
   readonly deadline: Deadline;
   readonly resolve: (result: unknown) => void;
   readonly reject: (error: unknown) => void;
   /** Whether the update needs its own commit. */
-  isAlone: boolean;
+  needsOwnCommit: boolean;
 }
 
 export interface BatchDependencies {
@@ -80,7 +80,7 @@ const SHORT_LIFE_MS = 50;
  */
 export class UpdateBatch implements ScheduledUpdater<undefined> {
   readonly namespace: Namespace;
-  readonly read: readonly string[];
+  readonly readKeys: readonly string[];
   /** The options for the read and the commit. */
   readonly options: RequestOptions;
   /** The updates deferred to a later batch, in their original order. */
@@ -101,7 +101,7 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
     const onDecompress = (bytes: number): void => this.#updates[0]?.options.onDecompress?.(bytes);
     const { namespace, options } = updates[0] as QueuedUpdate;
     this.namespace = namespace;
-    this.read = keysOf(updates);
+    this.readKeys = keysOf(updates);
     this.options = { ...options, onDecompress };
   }
 
@@ -113,7 +113,7 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
    * The keys that the commit must include. Each costs a transaction intent, so the keys of deferred updates are
    * omitted. A batch with no updates left returns all keys, because it must still release its reservation on them.
    */
-  readonly usedKeys = (): readonly string[] => (this.#updates.length > 0 ? keysOf(this.#updates) : this.read);
+  readonly usedKeys = (): readonly string[] => (this.#updates.length > 0 ? keysOf(this.#updates) : this.readKeys);
 
   /** The time and memory of each read are charged to the first update. */
   readonly schedule: NonNullable<Updater<unknown>['schedule']> = (read) => {
@@ -125,9 +125,9 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
     readResults: readonly KeyReadResult[],
     _namespace: Namespace,
     isOptimistic = false,
-  ): Promise<KeysUpdated<undefined>> => {
+  ): Promise<KeysUpdaterDecision<undefined>> => {
     if (this.#lastOutcomes) this.#rejectOverdue();
-    const read: ReadResults = new Map(this.read.map((key, at) => [key, readResults[at] as KeyReadResult]));
+    const read: ReadResults = new Map(this.readKeys.map((key, at) => [key, readResults[at] as KeyReadResult]));
     const deciding = new Deadline(this.#dependencies.context.clock, DECIDING_MS_MAX);
     const outcomes: UpdateOutcome[] = [];
     // Each key's value as the updates so far have left it. `read` keeps the values from before the batch.
@@ -148,7 +148,7 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
       // A key that is created and deleted in one commit would keep its version, so Redis WATCH would miss both writes.
       if (writes.some(({ key, mutation }) => mutation.kind === 'delete' && !hasValue(read, key))) break;
       const next = writes.map(({ key, mutation }) =>
-        readResultAfter(this.#dependencies.context, this.namespace, found.get(key) as KeyReadResult, mutation),
+        simulateReadAfter(this.#dependencies.context, this.namespace, found.get(key) as KeyReadResult, mutation),
       );
       if (!isFirst && next.some((readResult) => this.#expiresSoon(readResult))) break;
       for (const [at, write] of writes.entries()) {
@@ -185,9 +185,9 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
    * All other updates are deferred, because the values that they saw may never have been the keys' real values.
    */
   fail(error: unknown): void {
-    if (isRejection(error) || this.#mayBeDueToOneKey(error)) {
+    if (isContentRejection(error) || this.#mayBeDueToOneKey(error)) {
       // Nothing was written, so it is safe to run the updates again.
-      for (const update of this.#updates) update.isAlone = true;
+      for (const update of this.#updates) update.needsOwnCommit = true;
       this.deferAll();
       return;
     }
@@ -203,7 +203,9 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
   #mayBeDueToOneKey(error: unknown): boolean {
     const isOverload = error instanceof MeridianError && error.code === 'RATE_LIMITED';
     return (
-      this.#outcomes.length === 0 && !isOverload && this.#updates.some(({ read }) => read.length < this.read.length)
+      this.#outcomes.length === 0 &&
+      !isOverload &&
+      this.#updates.some(({ readKeys }) => readKeys.length < this.readKeys.length)
     );
   }
 
@@ -218,8 +220,8 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
     isFirst: boolean,
     isOptimistic: boolean,
   ): Promise<UpdateOutcome> {
-    const { namespace, read, updater, options } = update;
-    const readResults = read.map((key) => found.get(key) as KeyReadResult);
+    const { namespace, readKeys, updater, options } = update;
+    const readResults = readKeys.map((key) => found.get(key) as KeyReadResult);
     try {
       if (!isFirst) await updater.schedule?.(() => readResults[0] as KeyReadResult);
       const decided = await updater.decide(readResults, namespace, isOptimistic || !isFirst);
@@ -235,13 +237,13 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
    * Converts a write, including its partial updates (edits), into one put or delete. Empty if the key is unchanged.
    * @throws the error of a rejected edit
    */
-  #asPutOrDelete(write: KeyUpdated, found: ReadResults): readonly Write[] {
+  #asPutOrDelete(write: KeyUpdateWrite, found: ReadResults): readonly Write[] {
     const { key } = write;
     const readResult = found.get(key);
     invariant(readResult !== undefined, 'an update of a batch writes only the keys that it has read');
     if (!(write.mutation || write.edits?.length)) return [];
-    const before = { namespace: this.namespace, key, found: readResult.values[0] };
-    const mutation = wholeMutationOf(this.#dependencies.context, before, write);
+    const before = { namespace: this.namespace, key, currentValue: readResult.values[0] };
+    const mutation = collapseToPutOrDelete(this.#dependencies.context, before, write);
     return mutation.kind === 'delete' && !hasValue(found, key) ? [] : [{ key, mutation }];
   }
 
@@ -249,14 +251,14 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
   #quotaRejection(
     writes: readonly Write[],
     options: RequestOptions,
-  ): ReturnType<QuotaCheck['rejectionOf']> | undefined {
+  ): ReturnType<QuotaCheck['checkWrites']> | undefined {
     const planned = writes.map((write) => ({
       key: recordKey(this.namespace.id, write.key),
       valueBytes: bytesOf(write),
       isDelete: write.mutation.kind === 'delete',
     }));
     if (planned.every(({ isDelete }) => isDelete)) return undefined;
-    return this.#dependencies.quotaCheck.rejectionOf(this.namespace, planned, options);
+    return this.#dependencies.quotaCheck.checkWrites(this.namespace, planned, options);
   }
 
   #expiresSoon({ values: [value] }: KeyReadResult): boolean {
@@ -282,7 +284,7 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
 }
 
 function keysOf(updates: readonly QueuedUpdate[]): readonly string[] {
-  return [...new Set(updates.flatMap(({ read }) => read))];
+  return [...new Set(updates.flatMap(({ readKeys }) => readKeys))];
 }
 
 function writesOf(outcome: UpdateOutcome): readonly Write[] {

@@ -27,20 +27,20 @@ async function attemptsOf(updates: readonly Update[], given: Partial<typeof USUA
     quotaCheck: stub({}),
     hotKeys: stub({ isHot: () => isHot }),
     locks: stub({
-      hold: async (_request, _keys, work) => {
+      withLocks: async (_request, _keys, work) => {
         await Promise.resolve();
         clock.nowMs += lockMs;
         return work();
       },
     }),
-    run: async ({ namespace, read, updater }, { expectsConflict, returnsToQueue }) => {
+    run: async ({ namespace, readKeys, updater }, { expectsConflict, requeueAfterConflict }) => {
       decided = [];
       const { result } = await updater.decide(
-        read.map(() => stub<KeyReadResult>({ values: [] })),
+        readKeys.map(() => stub<KeyReadResult>({ values: [] })),
         namespace,
       );
       attempts.push(decided.join(' ') + (expectsConflict ? '!' : ''));
-      if (hasConflict && attempts.length === 1 && returnsToQueue()) throw new Conflict();
+      if (hasConflict && attempts.length === 1 && requeueAfterConflict()) throw new Conflict();
       return result;
     },
   });

@@ -6,13 +6,13 @@ import type { RequestOptions } from '../../service/request.ts';
 import type { NodeContext } from '../../store/context.ts';
 import type { Strong } from '../../strong/strong.ts';
 import { fitsIntoTransaction } from '../atomic-batch-limits.ts';
-import { isRelaxed } from '../strong-key-values.ts';
+import { allowsStaleRead } from '../strong-key-values.ts';
 import { type BatchDependencies, type QueuedUpdate, type ScheduledUpdater, UpdateBatch } from './update-batch.ts';
 
 type Dependencies = BatchDependencies['context'] & Pick<NodeContext, 'clock'>;
 
 /** A read-modify-write that reads all keys that it writes. */
-type ReadingUpdate<Result> = Pick<QueuedUpdate, 'namespace' | 'read' | 'options' | 'deadline'> & {
+type ReadingUpdate<Result> = Pick<QueuedUpdate, 'namespace' | 'readKeys' | 'options' | 'deadline'> & {
   readonly updater: ScheduledUpdater<Result>;
 };
 
@@ -27,7 +27,7 @@ export interface Contention {
    * Called after a conflict. If it returns true, the Conflict is thrown, and the queue retries the
    * update together with the waiting updates.
    */
-  readonly returnsToQueue: () => boolean;
+  readonly requeueAfterConflict: () => boolean;
 }
 
 interface Collaborators extends Omit<BatchDependencies, 'context'> {
@@ -68,14 +68,14 @@ export class UpdateQueues {
   /** @throws RATE_LIMITED if the update has waited for its keys longer than its timeout, and any error of `Updates.run` */
   add<Result>(
     namespace: Namespace,
-    { read, locked }: { readonly read: readonly string[]; readonly locked: readonly string[] },
+    { read: readKeys, locked: lockedKeys }: { readonly read: readonly string[]; readonly locked: readonly string[] },
     updater: ScheduledUpdater<Result>,
     options: RequestOptions,
   ): Promise<Result> {
     const { promise, resolve, reject } = Promise.withResolvers<unknown>();
     const deadline = new Deadline(this.#context.clock, options.timeoutMs);
-    const isAlone = !mayShare(options);
-    const update = { namespace, read, locked, updater, options, deadline, resolve, reject, isAlone };
+    const needsOwnCommit = !mayShare(options);
+    const update = { namespace, readKeys, lockedKeys, updater, options, deadline, resolve, reject, needsOwnCommit };
     const names = queueNamesOf(update);
     const queue = this.#queues.get(names.find((name) => this.#queues.has(name)) ?? '');
     if (queue) this.#join(queue, update, names);
@@ -104,7 +104,7 @@ export class UpdateQueues {
     while (updates.length > 0) {
       const locked = keysToLock(updates);
       const runNext = (): Promise<boolean> => this.#runNextBatch(updates, locked, hadConflict);
-      hadConflict = await this.#collaborators.locks.hold(lockRequest, [...locked], runNext);
+      hadConflict = await this.#collaborators.locks.withLocks(lockRequest, [...locked], runNext);
     }
     for (const name of queue.names) this.#queues.delete(name);
   }
@@ -122,14 +122,14 @@ export class UpdateQueues {
     const { hotKeys, quotaCheck, run } = this.#collaborators;
     const batch = updates.length > 1 ? new UpdateBatch({ context: this.#context, quotaCheck }, updates) : undefined;
     const isHot = (key: string): boolean => hotKeys.isHot(recordKey(namespace.id, key));
-    const expectsConflict = !first.isAlone && (followsConflict || batch?.read.some(isHot) === true);
+    const expectsConflict = !first.needsOwnCommit && (followsConflict || batch?.readKeys.some(isHot) === true);
     let isRequeued = false;
-    const returnsToQueue = (): boolean => {
+    const requeueAfterConflict = (): boolean => {
       const next = batch?.deferred[0] ?? queue[0];
       isRequeued = !expectsConflict && next !== undefined && canShareCommit(first, next);
       return isRequeued;
     };
-    const contention = { expectsConflict, returnsToQueue };
+    const contention = { expectsConflict, requeueAfterConflict };
     if (!batch) {
       await run(first, contention).then(first.resolve, (error: unknown) =>
         isRequeued ? queue.unshift(first) : first.reject(error),
@@ -139,7 +139,10 @@ export class UpdateQueues {
     // Use the last update's deadline. On a constantly overloaded key, the first update's deadline has nearly passed.
     // That would leave no time for a second attempt, which has a reservation and so is the one likely to succeed.
     const { deadline } = updates.at(-1) as QueuedUpdate;
-    await run({ namespace, read: batch.read, deadline, updater: batch, options: batch.options }, contention).then(
+    await run(
+      { namespace, readKeys: batch.readKeys, deadline, updater: batch, options: batch.options },
+      contention,
+    ).then(
       () => batch.succeed(),
       (error: unknown) => (isRequeued ? batch.deferAll() : batch.fail(error)),
     );
@@ -153,23 +156,23 @@ export class UpdateQueues {
  * same keys unlocked, because a batch takes the locks and reservations of all its updates. Single-key
  * updates have separate queues, because their commit needs no transaction.
  */
-function queueNamesOf({ namespace, read, locked, options }: QueuedUpdate): readonly string[] {
-  const unlocked = read.filter((key) => !locked.includes(key));
+function queueNamesOf({ namespace, readKeys, lockedKeys, options }: QueuedUpdate): readonly string[] {
+  const unlocked = readKeys.filter((key) => !lockedKeys.includes(key));
   // The keys that are exempt from locks and reservations.
   const exempt = [unlocked, options.readOnlyKeys ?? []].map((keys) => keys.toSorted());
-  const prefix = namespace.id + JSON.stringify([read.length === 1, exempt]);
-  return locked.map((key) => prefix + key);
+  const prefix = namespace.id + JSON.stringify([readKeys.length === 1, exempt]);
+  return lockedKeys.map((key) => prefix + key);
 }
 
 /** The keys locked by as many of the next updates as fit into one transaction. The first update always fits. */
 function keysToLock(queue: readonly QueuedUpdate[]): ReadonlySet<string> {
   const first = queue[0] as QueuedUpdate;
-  const [read, locked] = [new Set(first.read), new Set(first.locked)];
+  const [read, locked] = [new Set(first.readKeys), new Set(first.lockedKeys)];
   for (const update of queue.slice(1, BATCH_UPDATES_MAX)) {
-    const added = update.read.filter((key) => !read.has(key));
+    const added = update.readKeys.filter((key) => !read.has(key));
     if (!canShareCommit(first, update) || (added.length > 0 && !fitsIntoTransaction([...read, ...added]))) break;
     for (const key of added) read.add(key);
-    for (const key of update.locked) locked.add(key);
+    for (const key of update.lockedKeys) locked.add(key);
   }
   return locked;
 }
@@ -184,7 +187,7 @@ function takeBatch(queue: QueuedUpdate[], locked: ReadonlySet<string>): readonly
   for (const update of queue) {
     const [first] = batch;
     if (batch.length === BATCH_UPDATES_MAX || (first && !canShareCommit(first, update))) break;
-    if (!update.locked.every((key) => locked.has(key))) break;
+    if (!update.lockedKeys.every((key) => locked.has(key))) break;
     dequeuedCount += 1;
     if (update.deadline.spentMs > update.deadline.timeoutMs) update.reject(tooManyWaiting());
     else batch.push(update);
@@ -194,7 +197,7 @@ function takeBatch(queue: QueuedUpdate[], locked: ReadonlySet<string>): readonly
 }
 
 function canShareCommit(first: QueuedUpdate, other: QueuedUpdate): boolean {
-  return !first.isAlone && !other.isAlone && first.options.timeoutMs === other.options.timeoutMs;
+  return !first.needsOwnCommit && !other.needsOwnCommit && first.options.timeoutMs === other.options.timeoutMs;
 }
 
 /**
@@ -202,9 +205,9 @@ function canShareCommit(first: QueuedUpdate, other: QueuedUpdate): boolean {
  * or the write returns, stores or checks.
  */
 function mayShare(options: RequestOptions): boolean {
-  const { session, conditions, writeId, turn: reservation, rejectsOverlap, takesCompressed } = options;
+  const { session, conditions, writeId, reservationName: reservation, rejectsOverlap, acceptsCompressed } = options;
   return (
-    !isRelaxed(options) &&
-    (session ?? conditions ?? writeId ?? reservation ?? rejectsOverlap ?? takesCompressed) === undefined
+    !allowsStaleRead(options) &&
+    (session ?? conditions ?? writeId ?? reservation ?? rejectsOverlap ?? acceptsCompressed) === undefined
   );
 }

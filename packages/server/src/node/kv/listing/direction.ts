@@ -12,12 +12,12 @@ export function firstEdge({ from, to }: KeySpan, isReverse: boolean): RecordKey 
 }
 
 /** The edge at which a listing continues after this key. */
-export function edgeBeyond(key: RecordKey, isReverse: boolean): RecordKey {
+export function edgeAfterKey(key: RecordKey, isReverse: boolean): RecordKey {
   return isReverse ? key : (`${key}\0` as RecordKey);
 }
 
 /** The keys of a span that a listing has yet to read when it has reached `edge`. */
-export function restOf({ from, to }: KeySpan, edge: RecordKey, isReverse: boolean): KeySpan {
+export function remainingSpanFrom({ from, to }: KeySpan, edge: RecordKey, isReverse: boolean): KeySpan {
   return isReverse ? { from, to: edge } : { from: edge, to };
 }
 

@@ -1,21 +1,25 @@
 import { MalformedBytes } from '@meridian/core/base/bytes';
 import { plainKeyOf, type RecordKey, type StoreName } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
-import { isEnough } from '@meridian/core/cluster/placement/quorum';
+import { satisfiesQuorum } from '@meridian/core/cluster/placement/quorum';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { decodeRecord } from '@meridian/core/record/codec/record-codec';
 import { EMPTY_RECORD, type VersionedRecord } from '@meridian/core/record/entries/record';
 import { mergeRecords } from '@meridian/core/record/merge/merge';
-import { contextOfAll } from '@meridian/core/record/view/contexts';
-import { type Proven, provenBy, type RowsByReplica } from '@meridian/core/replication/quorums/listing-proof';
+import { contextOfWholeRecord } from '@meridian/core/record/view/contexts';
+import {
+  findProvenValue,
+  type ProvenValue,
+  type RowsByReplica,
+} from '@meridian/core/replication/quorums/listing-proof';
 import { type SessionToken, tokenAfterRead } from '@meridian/core/replication/quorums/session';
-import { decodeStored, isReadable, unseenFromMs } from '@meridian/core/replication/stored-record';
-import type { ListItem, SeenValue } from '../../service/key-values.ts';
+import { decodeRowAsRecord, hiddenFromReadsAtMs, isReadable } from '@meridian/core/replication/stored-record';
+import type { ListItem, ReturnedValue } from '../../service/key-values.ts';
 import type { NodeContext } from '../../store/context.ts';
-import { corruptRecord } from '../../store/store-errors.ts';
+import { corruptRecordError } from '../../store/store-errors.ts';
 import type { KeyValues } from '../key-values.ts';
-import { seenValues, type ValueReader, viewOptionsOf, winnerWithoutBody } from '../seen-values.ts';
+import { toSeenValues, type ValueReader, viewOptionsOf, winnerWithoutBody } from '../seen-values.ts';
 import type { Tokens } from '../tokens.ts';
 import type { MergedPages } from './listing-pages.ts';
 import type { ListingProgress } from './listing-progress.ts';
@@ -26,14 +30,14 @@ type Dependencies = ValueReader & Pick<NodeContext, 'catalog' | 'localStore' | '
  * For each key of a page, its current value if the rows from a majority of its replicas establish ("prove") that
  * value. Otherwise `undefined`, and the key needs a separate read.
  */
-export type Proofs = readonly (Proven | undefined)[];
+export type Proofs = readonly (ProvenValue | undefined)[];
 
 export interface ListedItem {
   readonly context: string;
   readonly version?: number | undefined;
-  readonly values: readonly SeenValue[];
+  readonly values: readonly ReturnedValue[];
   /** The writes that a client has seen by reading this item. They are added to its session token. */
-  readonly seen: SessionToken;
+  readonly seenWrites: SessionToken;
   /** The size of the record's changes (CRDT entries). Applying them takes far longer than returning a plain value of that size. */
   readonly changeBytes: number;
 }
@@ -46,7 +50,7 @@ export interface ListedItem {
 export const CONCURRENT_READS = 256;
 
 /** Converts the rows of several stores into the items of a listing. */
-export class ListedItems {
+export class ListItemBuilder {
   readonly #context: Dependencies;
   readonly #keyValues: KeyValues;
   readonly #tokens: Tokens;
@@ -58,7 +62,7 @@ export class ListedItems {
   }
 
   /** Yields one item per key, by merging the rows that its replicas returned. */
-  *merged(progress: ListingProgress, rows: MergedPages['rows']): Generator<readonly [RecordKey, ListedItem]> {
+  *buildByMerging(progress: ListingProgress, rows: MergedPages['rows']): Generator<readonly [RecordKey, ListedItem]> {
     for (const [key, rowsByReplica] of rows)
       yield [key, this.#buildItem(progress, key, this.#mergeReadableRows(key, rowsByReplica))];
   }
@@ -75,7 +79,7 @@ export class ListedItems {
       const readable = [...rowsByReplica].filter(([, bytes]) => isReadable(bytes));
       const { self, localStore } = this.#context;
       if (rowsByReplica.has(self.store) && readable.every(([store]) => store !== self.store)) localStore.onCorrupt(key);
-      if (readable.length === 0) throw corruptRecord(key);
+      if (readable.length === 0) throw corruptRecordError(key);
       return mergeRows(readable.map(([, bytes]) => bytes));
     }
   }
@@ -85,7 +89,7 @@ export class ListedItems {
    * replicas prove their current value. Returns one entry per key: that value, or `undefined` if the key
    * needs a separate read. Returns `undefined` instead of a list if merging the rows is enough for all keys.
    */
-  proofsOf({ namespace, isStrong, options }: ListingProgress, rows: MergedPages['rows']): Proofs | undefined {
+  findProvenValues({ namespace, isStrong, options }: ListingProgress, rows: MergedPages['rows']): Proofs | undefined {
     if (isStrong) return rows.map(([key, rowsByReplica]) => this.#proveStrongValue(namespace, key, rowsByReplica));
     return options.level === 'quorum' ? this.#proveQuorumValues(namespace, rows) : undefined;
   }
@@ -98,9 +102,9 @@ export class ListedItems {
     const { catalog } = this.#context;
     const needsRead = rows.map(
       ([key, rowsByReplica]) =>
-        !isEnough(catalog.quorum(catalog.replicasIn(namespace, key)), rowsByReplica) &&
-        // `unseenFromMs` is 0 only for a tombstone.
-        [...rowsByReplica.values()].some((row) => unseenFromMs(row) !== 0),
+        !satisfiesQuorum(catalog.quorum(catalog.replicasIn(namespace, key)), rowsByReplica) &&
+        // `hiddenFromReadsAtMs` is 0 only for a tombstone.
+        [...rowsByReplica.values()].some((row) => hiddenFromReadsAtMs(row) !== 0),
     );
     if (!needsRead.includes(true)) return undefined;
     return rows.map(([key, rowsByReplica], at) =>
@@ -113,7 +117,7 @@ export class ListedItems {
    * already established. Every other key is read separately.
    * @throws the error of the first key that cannot be read
    */
-  async *provenOrRead(
+  async *buildFromProofsOrReads(
     progress: ListingProgress,
     rows: MergedPages['rows'],
     proofs: Proofs,
@@ -137,12 +141,18 @@ export class ListedItems {
   }
 
   /** Decompresses the values of a page in one batch, so that a page with many values does not block other requests. */
-  async decompressed(items: readonly ListItem[], onDecompress?: (bytes: number) => void): Promise<readonly ListItem[]> {
+  async decompressValues(
+    items: readonly ListItem[],
+    onDecompress?: (bytes: number) => void,
+  ): Promise<readonly ListItem[]> {
     const all = items.flatMap(({ values }) => values);
     if (all.every(({ plainBytes }) => plainBytes === undefined)) return items;
     const decompressedValues = await this.#context.valueCompressor.decompress(all, onDecompress);
     let next = 0;
-    return items.map((item) => ({ ...item, values: item.values.map(() => decompressedValues[next++] as SeenValue) }));
+    return items.map((item) => ({
+      ...item,
+      values: item.values.map(() => decompressedValues[next++] as ReturnedValue),
+    }));
   }
 
   #buildItem(
@@ -158,24 +168,24 @@ export class ListedItems {
       // A context can contain the totals of counter fields, and the second argument says whether to include them. A
       // listing without bodies needs no read permission, so it must not reveal them. The exception is a listing without
       // conflicts: it is internal, and its contexts never leave the node.
-      context: this.#tokens.context(key, contextOfAll(record, withBodies || !withConflicts)),
+      context: this.#tokens.signContext(key, contextOfWholeRecord(record, withBodies || !withConflicts)),
       version: namespace.mode === 'strong' ? versionOf(record) : undefined,
       values: withConflicts
-        ? seenValues(this.#context, this.#tokens, key, record, viewOptions)
+        ? toSeenValues(this.#context, this.#tokens, key, record, viewOptions)
         : winnerWithoutBody(this.#context, record, viewOptions),
       changeBytes: record.changes?.bytes ?? 0,
-      seen: tokenAfterRead(EMPTY_VECTOR, recordForSession),
+      seenWrites: tokenAfterRead(EMPTY_VECTOR, recordForSession),
     };
   }
 
-  #proveStrongValue(namespace: Namespace, key: RecordKey, rowsByReplica: RowsByReplica): Proven | undefined {
+  #proveStrongValue(namespace: Namespace, key: RecordKey, rowsByReplica: RowsByReplica): ProvenValue | undefined {
     const replicas = this.#context.catalog.replicasIn(namespace, key);
     const isReplica = (store: StoreName): boolean => replicas.some((replica) => replica.store === store);
     // Count only the key's current replicas. Other stores may still hold copies from an earlier layout.
     const currentReplicaRows = [...rowsByReplica.keys()].every(isReplica)
       ? rowsByReplica
       : new Map([...rowsByReplica].filter(([store]) => isReplica(store)));
-    return provenBy(currentReplicaRows, this.#context.catalog.quorum(replicas));
+    return findProvenValue(currentReplicaRows, this.#context.catalog.quorum(replicas));
   }
 
   async #readSeparately(
@@ -187,7 +197,7 @@ export class ListedItems {
       ...options,
       level: progress.isStrong ? 'strong' : 'quorum',
       session: undefined,
-      takesCompressed: () => true,
+      acceptsCompressed: () => true,
     } as const;
     let rounds = 0;
     const items = await Promise.allSettled(
@@ -198,7 +208,7 @@ export class ListedItems {
           context: head.context,
           version: head.version,
           values,
-          seen: this.#tokens.openSession(head.session),
+          seenWrites: this.#tokens.decodeSession(head.session),
           changeBytes: 0,
         };
       }),
@@ -219,7 +229,7 @@ function mergeRows(rows: Iterable<Uint8Array>): VersionedRecord {
       record = mergeRecords(record, decodeRecord(bytes)).record;
       continue;
     }
-    const registerRecord = decodeStored(bytes) ?? EMPTY_RECORD;
+    const registerRecord = decodeRowAsRecord(bytes) ?? EMPTY_RECORD;
     if (!record || versionOf(record) < versionOf(registerRecord)) record = registerRecord;
   }
   return record ?? EMPTY_RECORD;

@@ -1,7 +1,7 @@
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { ALL_PARTITIONS } from '@meridian/core/cluster/placement/partition';
 import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
-import { majorityOf } from '@meridian/core/cluster/placement/quorum';
+import { majorityQuorum } from '@meridian/core/cluster/placement/quorum';
 import { expect, it } from 'vitest';
 import { xxh3Hashes } from '../../../adapters/system/xxh3-hashes.ts';
 import { WELL } from '../../cluster/grade.ts';
@@ -21,14 +21,14 @@ function askedWith(level: Level, down: readonly string[], empty: readonly string
     placement: table,
     catalog: {
       replicaListsIn: () => [...new Set(ALL_PARTITIONS.map((at) => table.replicas(SHOP.placement, at)))],
-      quorum: () => majorityOf(3),
+      quorum: () => majorityQuorum(3),
     },
     peers: {
-      own: { links: WELL },
+      ownHealth: { links: WELL },
       rttMs: (region: string) => (region === 'us' ? 100 : 200),
-      pastGradeOf: () => WELL,
+      recentGradeOf: () => WELL,
       isStoreLive: (store: string) => !down.includes(store),
-      ofStore: (store: string) => ({ isServing: true, isBootstrapped: !empty.includes(store) }),
+      bestNodeOfStore: (store: string) => ({ isServing: true, isBootstrapped: !empty.includes(store) }),
     },
   };
   return storesToAsk(context as never, { namespace: SHOP }, optionsOf({ level }));
@@ -76,13 +76,17 @@ it.each<[string, Level, Partial<typeof AT_US_1>, string[]]>([
     placement: table,
     status: { isStoreReadable: isReadable },
     bootstrap: { isBootstrapped: () => isBootstrapped },
-    catalog: { change: isChanging ? {} : undefined, replicaListsIn: () => [replicas], quorum: () => majorityOf(3) },
+    catalog: {
+      layoutChange: isChanging ? {} : undefined,
+      replicaListsIn: () => [replicas],
+      quorum: () => majorityQuorum(3),
+    },
     peers: {
-      own: { links: WELL },
+      ownHealth: { links: WELL },
       rttMs: (region: string) => (region === 'eu' ? 100 : 200),
-      pastGradeOf: () => WELL,
+      recentGradeOf: () => WELL,
       isStoreLive: () => true,
-      ofStore: (store: string) => ({ isServing: store !== notServing, isBootstrapped: true }),
+      bestNodeOfStore: (store: string) => ({ isServing: store !== notServing, isBootstrapped: true }),
     },
   };
   const namespace = { placement: { us: 1, eu: 1, ap: 1 } } as unknown as Namespace;

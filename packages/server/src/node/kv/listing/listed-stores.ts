@@ -4,11 +4,11 @@ import type { MeridianError } from '@meridian/core/base/errors';
 import type { RegionName, StoreName } from '@meridian/core/base/ids';
 import type { Replica } from '@meridian/core/cluster/placement/by-distance';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
-import { isEnough } from '@meridian/core/cluster/placement/quorum';
+import { satisfiesQuorum } from '@meridian/core/cluster/placement/quorum';
 import { chooseSources, storesSharingReplicasWith } from '@meridian/core/cluster/placement/sources';
 import type { KeySpan } from '../../../ports/store.ts';
 import { SLOW, VERY_SLOW, WELL } from '../../cluster/grade.ts';
-import { noSourceReached, quorumUnavailable } from '../../runtime/errors.ts';
+import { noPartitionReplicaReached, quorumUnavailable } from '../../runtime/errors.ts';
 import type { RequestOptions } from '../../service/request.ts';
 import { replicasPerRegion } from '../../store/catalog/catalog.ts';
 import type { NodeContext } from '../../store/context.ts';
@@ -43,9 +43,9 @@ export function storesToAsk(
   const { placement, peers, self, catalog } = context;
   // The lists of replicas that hold the listed keys.
   const lists = catalog.replicaListsIn(keys.namespace, keys.span);
-  // Normally only those replicas are candidates. During a layout change (`catalog.change`), every store in the
+  // Normally only those replicas are candidates. During a layout change (`catalog.layoutChange`), every store in the
   // namespace's regions is, because the keys may move while the pages are being read.
-  const replicas = catalog.change ? undefined : new Set(storesSharingReplicasWith(lists));
+  const replicas = catalog.layoutChange ? undefined : new Set(storesSharingReplicasWith(lists));
   const candidates = storesInRegionsOf(context, keys.namespace).filter((store) => replicas?.has(store) ?? true);
   const ranks = new Map(candidates.map((store) => [store, failed?.has(store) ? Infinity : rankOf(context, store)]));
   const knownRankOf = (store: StoreName): number => ranks.get(store) ?? Infinity;
@@ -53,7 +53,7 @@ export function storesToAsk(
     const live = candidates.filter(
       (store) => knownRankOf(store) < Infinity && (store !== self.store || context.bootstrap.isBootstrapped()),
     );
-    const problem = quorumProblem(context, keys, new Set(live));
+    const problem = findQuorumError(context, keys, new Set(live));
     if (problem) throw problem;
     return live;
   }
@@ -61,13 +61,13 @@ export function storesToAsk(
   const preferences = {
     rankOf: knownRankOf,
     // If this node's own links are slow, every peer looks slow, so slower stores are tolerated.
-    worstToleratedRank: peers.own.links === WELL ? SLOW : VERY_SLOW,
+    worstToleratedRank: peers.ownHealth.links === WELL ? SLOW : VERY_SLOW,
     distanceOf: (region: RegionName) => (region === self.region ? -1 : (distances.get(region) as number)),
   };
   const chosen = new Map<StoreName, Replica>();
   for (const list of lists) {
     const sources = chooseSources(list, preferences);
-    if (sources.length === 0) throw noSourceReached(list);
+    if (sources.length === 0) throw noPartitionReplicaReached(list);
     for (const source of sources) chosen.set(source.store, source);
   }
   // During a layout change, also ask the stores in a chosen store's region that are at least as healthy.
@@ -75,7 +75,7 @@ export function storesToAsk(
     [...chosen.values()].some(
       ({ store, region }) => region === placement.regionOfStore(name) && knownRankOf(name) <= knownRankOf(store),
     );
-  return candidates.filter((store) => chosen.has(store) || (catalog.change !== undefined && isLikeChosen(store)));
+  return candidates.filter((store) => chosen.has(store) || (catalog.layoutChange !== undefined && isLikeChosen(store)));
 }
 
 function storesInRegionsOf({ placement }: Dependencies, namespace: Namespace): readonly StoreName[] {
@@ -87,14 +87,14 @@ function rankOf({ bootstrap, peers, self, status }: Dependencies, store: StoreNa
     if (status.isStoreReadable) return WELL;
     return bootstrap.isBootstrapped() ? NOT_SERVING : INCOMPLETE;
   }
-  const peer = peers.ofStore(store);
+  const peer = peers.bestNodeOfStore(store);
   if (!peer || !peers.isStoreLive(store)) return Infinity;
   if (!peer.isBootstrapped) return INCOMPLETE;
-  return peer.isServing ? peers.pastGradeOf(peer) : NOT_SERVING;
+  return peer.isServing ? peers.recentGradeOf(peer) : NOT_SERVING;
 }
 
 /** Returns QUORUM_UNAVAILABLE unless these stores form a quorum for every partition of the keys. */
-export function quorumProblem(
+export function findQuorumError(
   { catalog }: Pick<NodeContext, 'catalog'>,
   { namespace, span }: ListedKeys,
   reachable: ReadonlySet<StoreName>,
@@ -103,7 +103,7 @@ export function quorumProblem(
     const quorum = catalog.quorum(replicas);
     const missing = replicas.filter(({ store }) => !reachable.has(store));
     const reached = replicas.length - missing.length;
-    if (!isEnough(quorum, { size: reached, has: (store) => reachable.has(store) }))
+    if (!satisfiesQuorum(quorum, { size: reached, has: (store) => reachable.has(store) }))
       return quorumUnavailable(quorum, reached, missing, 'Nothing was read.');
   }
   return undefined;

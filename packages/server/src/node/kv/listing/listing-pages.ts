@@ -1,25 +1,25 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { keyOrder, type RecordKey, type Sequence, type StoreId, type StoreName } from '@meridian/core/base/ids';
-import { addRegisterSession, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { isRegisterBytes, mergeRegisterSessionInto } from '@meridian/core/consensus/codec/register-codec';
 import { type Call, SCAN, SCAN_BACK } from '@meridian/core/protocol/calls';
 import { EXTRA, type Extras, referringListedResult } from '@meridian/core/protocol/extra-fields';
 import { ROW_FIELD } from '@meridian/core/protocol/message-fields';
-import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
+import { vectorFromWire, vectorToWire } from '@meridian/core/protocol/vector-entries';
 import { EMPTY_VECTOR, join } from '@meridian/core/record/causality/version-vector';
-import { addSeen } from '@meridian/core/record/codec/record-codec';
-import { mayBeLeftOut } from '@meridian/core/replication/quorums/listing-proof';
+import { addRecordToSession } from '@meridian/core/record/codec/record-codec';
+import { mayOmitFromListing } from '@meridian/core/replication/quorums/listing-proof';
 import type { SessionToken } from '@meridian/core/replication/quorums/session';
-import { deadFromMs } from '@meridian/core/replication/stored-record';
+import { collectableFromMs } from '@meridian/core/replication/stored-record';
 import type { Peer } from '../../cluster/peer.ts';
 import type { RunningRequest } from '../../runtime/deadline.ts';
 import { roundMs } from '../../runtime/timing.ts';
 import type { Hop } from '../../service/key-values.ts';
 import type { ClusterView, NodeContext } from '../../store/context.ts';
-import { storeWithin } from '../../store/health/readiness.ts';
-import { edgeBeyond, isBeforeEdge } from './direction.ts';
-import { type ListedKeys, quorumProblem, storesToAsk } from './listed-stores.ts';
+import { withSharedStoreTimeout } from '../../store/health/readiness.ts';
+import { edgeAfterKey, isBeforeEdge } from './direction.ts';
+import { findQuorumError, type ListedKeys, storesToAsk } from './listed-stores.ts';
 import type { ListingPage, LocalPages, PageKind, PageRange } from './local-pages.ts';
-import { type Referred, referredPages } from './referred-pages.ts';
+import { fetchReferredPages, type ReferredStores } from './referred-pages.ts';
 
 type Dependencies = ClusterView &
   Pick<NodeContext, 'calls' | 'clock' | 'clusterClock' | 'bootstrap' | 'lifecycle' | 'placement' | 'status'>;
@@ -30,13 +30,13 @@ export interface ListingPageRequest extends PageRange, ListedKeys {
   readonly token: SessionToken;
   readonly options: RunningRequest;
   /** Whether stores may omit deleted and expired keys. */
-  readonly isWithoutDeleted: boolean;
+  readonly mayOmitDeleted: boolean;
   /** The calls to other nodes so far, which the response reports. */
   readonly hops: Hop[];
   /** The stores that have failed during this listing. Reading a page adds to the set. */
-  readonly failed: Set<StoreName>;
+  readonly failedStores: Set<StoreName>;
   /** The stores that were queried only because a lagging store named them as having writes that it missed. */
-  readonly referred: Referred;
+  readonly referredStores: ReferredStores;
   /** The 1-based number of this round of messages within the listing. */
   readonly round: number;
 }
@@ -46,19 +46,19 @@ export interface MergedPages {
   /** For each key, in order, the row that each store holds. */
   readonly rows: readonly (readonly [RecordKey, ReadonlyMap<StoreName, Uint8Array>])[];
   /** Where the next page starts: all stores have sent their rows up to this position. `undefined` if the pages cover the whole range. */
-  readonly until: RecordKey | undefined;
-  readonly answered: readonly StoreName[];
+  readonly nextEdge: RecordKey | undefined;
+  readonly respondedStores: readonly StoreName[];
   /** How many rounds of messages to other nodes it took to fetch the pages. */
   readonly rounds: number;
   /** The stores that failed before enough others had responded. */
-  readonly failed: readonly StoreName[];
+  readonly failedStores: readonly StoreName[];
   /** How far the rows may lag behind the latest writes. `null` if that is unknown. */
   readonly stalenessMs: number | null;
   /**
    * The writes in the deleted and expired records that were omitted from `rows`. They go into the client's
    * session token, because a client that finds a key absent has seen its deletion.
    */
-  readonly seen: SessionToken;
+  readonly omittedWrites: SessionToken;
 }
 
 /**
@@ -87,7 +87,7 @@ export class ListingPages {
    * @throws REPLICA_UNAVAILABLE, QUORUM_UNAVAILABLE, SESSION_NOT_COVERED
    */
   async read(stores: readonly StoreName[], request: ListingPageRequest): Promise<MergedPages> {
-    const { pages: firstPages, failed } = await this.#requestPages(stores, request);
+    const { pages: firstPages, failed: failedStores } = await this.#requestPages(stores, request);
     const firstRounds = [...firstPages.keys()].some((store) => store !== this.#context.self.store) ? 1 : 0;
     const hasReferrals = [...firstPages.values()].some(({ referrals }) => referrals?.length);
     const referred = hasReferrals
@@ -96,11 +96,11 @@ export class ListingPages {
     const pages = referred.size === 0 ? firstPages : new Map([...firstPages, ...referred]);
     const { isReverse } = request;
     const compare = keyOrder(isReverse);
-    const [until] = [...pages.values()].flatMap((page) => page.until ?? []).sort(compare);
+    const [nextEdge] = [...pages.values()].flatMap((page) => page.nextEdge ?? []).sort(compare);
     const byKey = new Map<RecordKey, Map<StoreName, Uint8Array>>();
     for (const [store, page] of pages) {
       for (const [key, bytes] of page.rows) {
-        if (until !== undefined && !isBeforeEdge(key, until, isReverse)) break;
+        if (nextEdge !== undefined && !isBeforeEdge(key, nextEdge, isReverse)) break;
         const rowsByReplica = byKey.get(key);
         if (rowsByReplica) rowsByReplica.set(store, bytes);
         else byKey.set(key, new Map([[store, bytes]]));
@@ -114,20 +114,20 @@ export class ListingPages {
       .filter((behindMs) => behindMs !== null);
     return {
       rows,
-      until,
-      answered: [...pages.keys()],
+      nextEdge,
+      respondedStores: [...pages.keys()],
       rounds: firstRounds + (referred.size === 0 ? 0 : 1),
-      failed,
+      failedStores,
       stalenessMs: knownStalenessesMs.length < firstPages.size ? null : Math.max(0, ...knownStalenessesMs),
-      seen: [...pages.values()].reduce<SessionToken>((joined, page) => join(joined, page.seen), seen),
+      omittedWrites: [...pages.values()].reduce<SessionToken>((joined, page) => join(joined, page.omittedWrites), seen),
     };
   }
 
   #readReferredPages(pages: ReadonlyMap<StoreName, ListingPage>, request: ListingPageRequest, round: number) {
-    const { options, referred } = request;
+    const { options, referredStores } = request;
     // The first pages already cover the session token.
-    const referredRequest = { ...request, round, token: EMPTY_VECTOR, isWithoutDeleted: false };
-    return referredPages(this.#context, pages, referred, options.deadline, (peer, deadline) =>
+    const referredRequest = { ...request, round, token: EMPTY_VECTOR, mayOmitDeleted: false };
+    return fetchReferredPages(this.#context, pages, referredStores, options.deadline, (peer, deadline) =>
       this.#scanPeer(peer, referredRequest, deadline.leftMs),
     );
   }
@@ -142,7 +142,9 @@ export class ListingPages {
     const rows: (readonly [RecordKey, ReadonlyMap<StoreName, Uint8Array>])[] = [];
     for (const row of byKey) {
       if (!isDead(row[1], wallMs)) rows.push(row);
-      else for (const bytes of row[1].values()) (isRegisterBytes(bytes) ? addRegisterSession : addSeen)(seen, bytes);
+      else
+        for (const bytes of row[1].values())
+          (isRegisterBytes(bytes) ? mergeRegisterSessionInto : addRecordToSession)(seen, bytes);
     }
     return { rows, seen };
   }
@@ -161,7 +163,7 @@ export class ListingPages {
     return new Promise((resolve, reject) => {
       const onPage = (store: StoreName, page: ListingPage): void => {
         pages.set(store, page);
-        const problem = isQuorum ? quorumProblem(this.#context, request, new Set(pages.keys())) : undefined;
+        const problem = isQuorum ? findQuorumError(this.#context, request, new Set(pages.keys())) : undefined;
         const isEnough = isQuorum ? problem === undefined : pages.size === stores.length;
         // Resolve with copies, so that pages that arrive later do not change the result.
         if (isEnough) resolve({ pages: new Map(pages), failed: [...failed] });
@@ -170,9 +172,9 @@ export class ListingPages {
       };
       const onFailure = (store: StoreName, reason: unknown): void => {
         failed.push(store);
-        request.failed.add(store);
+        request.failedStores.add(store);
         const remaining = stores.filter((one) => !failed.includes(one));
-        const problem = isQuorum ? quorumProblem(this.#context, request, new Set(remaining)) : reason;
+        const problem = isQuorum ? findQuorumError(this.#context, request, new Set(remaining)) : reason;
         if (problem !== undefined) reject(problem as Error);
       };
       for (const store of stores)
@@ -185,7 +187,7 @@ export class ListingPages {
   async #scanOne(store: StoreName, request: ListingPageRequest): Promise<ListingPage> {
     const { self, peers } = this.#context;
     const { level } = request.options;
-    const peer = store === self.store ? undefined : peers.ofStore(store);
+    const peer = store === self.store ? undefined : peers.bestNodeOfStore(store);
     if (store !== self.store && !peer)
       throw new MeridianError(
         'REPLICA_UNAVAILABLE',
@@ -194,8 +196,8 @@ export class ListingPages {
       );
     const page = await (peer
       ? this.#scanPeer(peer, request)
-      : storeWithin(this.#context, this.#localTimeoutMs(request), this.#scanLocal(request)));
-    if (level === 'quorum' && !page.isCounted)
+      : withSharedStoreTimeout(this.#context, this.#localTimeoutMs(request), this.#scanLocal(request)));
+    if (level === 'quorum' && !page.countsTowardQuorum)
       throw new MeridianError(
         'REPLICA_UNAVAILABLE',
         'The keys cannot be listed yet: one of their stores is bootstrapping, and does not count towards a quorum. Try again later.',
@@ -209,12 +211,12 @@ export class ListingPages {
    * stores can serve the listing instead.
    */
   #localTimeoutMs(request: ListingPageRequest): number {
-    const { options, failed } = request;
+    const { options, failedStores } = request;
     const { store, self } = this.#context;
     const { leftMs } = options.deadline;
     if (!store.shared || options.level === 'quorum') return leftMs;
     try {
-      storesToAsk(this.#context, request, options, new Set([...failed, self.store]));
+      storesToAsk(this.#context, request, options, new Set([...failedStores, self.store]));
     } catch {
       return leftMs;
     }
@@ -222,13 +224,13 @@ export class ListingPages {
   }
 
   #scanLocal(request: ListingPageRequest): Promise<ListingPage> {
-    const { token, options, isWithoutDeleted } = request;
+    const { token, options, mayOmitDeleted } = request;
     const { level, deadline } = options;
     const sessionToCover = level === 'session' ? token : undefined;
-    // This store's page counts toward a quorum as soon as it is bootstrapped. `status.isCounted` would also require
-    // contact with a peer, but a key's only replica must be able to respond without any peer.
+    // This store's page counts toward a quorum as soon as it is bootstrapped. `status.countsTowardQuorum` would also
+    // require contact with a peer, but a key's only replica must be able to respond without any peer.
     const countsInQuorum = () => this.#context.bootstrap.isBootstrapped();
-    const kind = isWithoutDeleted ? 'without deleted' : 'all';
+    const kind = mayOmitDeleted ? 'without deleted' : 'all';
     const read = (rows: PageKind) =>
       this.#local.scan(request, sessionToCover, level === 'quorum', countsInQuorum, deadline, rows);
     return level === 'quorum' ? read(kind) : this.#local.withReferrals(request, kind, read);
@@ -240,27 +242,30 @@ export class ListingPages {
     timeoutMs = request.options.deadline.leftMs,
   ): Promise<ListingPage> {
     const { calls, clock } = this.#context;
-    const { from, to, isReverse, rowsMax, bytesMax, token, options, isWithoutDeleted, hops } = request;
+    const { from, to, isReverse, rowsMax, bytesMax, token, options, mayOmitDeleted, hops } = request;
     const { requestId, deadline } = options;
     const askedAtMs = clock.monotonicMs();
-    const sessionToCover = options.level === 'session' ? vectorEntries(token) : null;
+    const sessionToCover = options.level === 'session' ? vectorToWire(token) : null;
     const call: Call = isReverse
-      ? [SCAN_BACK, from, to, rowsMax, bytesMax, sessionToCover, isWithoutDeleted]
+      ? [SCAN_BACK, from, to, rowsMax, bytesMax, sessionToCover, mayOmitDeleted]
       : [SCAN, from, to, rowsMax, bytesMax, sessionToCover, false];
     const extras: Extras = [
-      ...(isReverse ? [] : [[EXTRA.listing, isWithoutDeleted] as const]),
+      ...(isReverse ? [] : [[EXTRA.listing, mayOmitDeleted] as const]),
       ...(options.level === 'quorum' ? [] : [[EXTRA.takesReferrals, true] as const]),
     ];
     try {
       const response = await calls.call(peer.node, requestId, timeoutMs, call, referringListedResult, extras);
-      const [, rows, isComplete, isCounted, behindMs, [scannedUpTo, seen] = [null, []], referrals = []] = response;
+      const [, rows, isComplete, countsTowardQuorum, behindMs, [scannedUpTo, seen] = [null, []], referrals = []] =
+        response;
       const last = rows.at(-1)?.[ROW_FIELD.key];
-      const until = isComplete ? undefined : (scannedUpTo ?? (last === undefined ? from : edgeBeyond(last, isReverse)));
+      const until = isComplete
+        ? undefined
+        : (scannedUpTo ?? (last === undefined ? from : edgeAfterKey(last, isReverse)));
       const ms = roundMs(clock.monotonicMs() - askedAtMs);
       const atMs = roundMs(askedAtMs - deadline.startedAtMs);
       hops.push({ node: peer.node, region: peer.region, round: request.round, atMs, ms });
       const stalenessMs = behindMs === null ? null : behindMs + Math.ceil(ms);
-      return { rows, until, seen: vectorOf(seen), isCounted, stalenessMs, referrals };
+      return { rows, nextEdge: until, omittedWrites: vectorFromWire(seen), countsTowardQuorum, stalenessMs, referrals };
     } catch (error) {
       if (error instanceof MeridianError) throw error;
       const { storeName: store } = peer;
@@ -271,6 +276,7 @@ export class ListingPages {
 
 function isDead(rowsByReplica: ReadonlyMap<StoreName, Uint8Array>, wallMs: number): boolean {
   for (const bytes of rowsByReplica.values())
-    if (isRegisterBytes(bytes) ? !mayBeLeftOut(bytes) : (deadFromMs(bytes) ?? Infinity) > wallMs) return false;
+    if (isRegisterBytes(bytes) ? !mayOmitFromListing(bytes) : (collectableFromMs(bytes) ?? Infinity) > wallMs)
+      return false;
   return true;
 }

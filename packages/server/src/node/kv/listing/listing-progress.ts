@@ -4,10 +4,10 @@ import type { SessionToken } from '@meridian/core/replication/quorums/session';
 import type { KeySpan } from '../../../ports/store.ts';
 import type { RunningRequest } from '../../runtime/deadline.ts';
 import { LIST_BYTES_MAX } from '../../runtime/limits.ts';
-import type { Hop, ListItem, SeenValue } from '../../service/key-values.ts';
-import { restOf } from './direction.ts';
+import type { Hop, ListItem, ReturnedValue } from '../../service/key-values.ts';
+import { remainingSpanFrom } from './direction.ts';
 import type { ListingPageRequest } from './listing-pages.ts';
-import type { Referred } from './referred-pages.ts';
+import type { ReferredStores } from './referred-pages.ts';
 
 /** The state of one listing request, which is updated as its pages are read. */
 export interface ListingProgress {
@@ -31,16 +31,16 @@ export interface ListingProgress {
   /** The messages to other nodes so far, which the response reports. */
   readonly hops: Hop[];
   /** The stores that have failed during this listing. */
-  readonly failed: Set<StoreName>;
+  readonly failedStores: Set<StoreName>;
   /** The stores that were queried only because a lagging store named them as having the writes that it has missed. */
-  readonly referred: Referred;
+  readonly referredStores: ReferredStores;
   /** The stores that have returned a page. */
-  readonly answered: Set<StoreName>;
+  readonly respondedStores: Set<StoreName>;
   /**
    * Whether stores may omit the tombstones of a strong namespace from their pages. That is safe because a replica omits
    * only a tombstone that Paxos has chosen (`replication/quorums/listing-proof.ts`).
    */
-  isWithoutDeleted: boolean;
+  mayOmitDeleted: boolean;
   /** The position at which the next page starts. */
   edge: RecordKey;
   isComplete: boolean;
@@ -49,7 +49,7 @@ export interface ListingProgress {
   /** The rounds of messages to other nodes so far. */
   rounds: number;
   /** The session token for the result: the client's token, plus the writes in the records of all keys listed so far. */
-  seen: SessionToken;
+  resultToken: SessionToken;
   /** How far the pages read so far may lag behind the latest writes. `null` if that is unknown. */
   stalenessMs: number | null;
 }
@@ -62,21 +62,21 @@ export function isFull({ items, limit, bytes }: ListingProgress): boolean {
  * Whether a key with these values belongs in the result. A key has a conflict if it has several values, or if a delete
  * or field removal was `overruled` by a concurrent write.
  */
-export function isWanted({ isOnlyConflicts }: ListingProgress, values: readonly SeenValue[]): boolean {
+export function belongsInResult({ isOnlyConflicts }: ListingProgress, values: readonly ReturnedValue[]): boolean {
   return isOnlyConflicts ? values.length > 1 || values[0]?.overruled !== undefined : values.length > 0;
 }
 
-export function pageRequest(
+export function buildPageRequest(
   progress: ListingProgress,
   rowsMax: number,
   stores: readonly StoreName[],
 ): ListingPageRequest {
-  const { namespace, span, edge, isReverse, bytes, token, options, isWithoutDeleted } = progress;
-  const { hops, failed, referred, rounds } = progress;
+  const { namespace, span, edge, isReverse, bytes, token, options, mayOmitDeleted } = progress;
+  const { hops, failedStores, referredStores, rounds } = progress;
   return {
     namespace,
     span,
-    ...restOf(span, edge, isReverse),
+    ...remainingSpanFrom(span, edge, isReverse),
     isReverse,
     rowsMax,
     bytesMax: LIST_BYTES_MAX - bytes,
@@ -84,10 +84,10 @@ export function pageRequest(
     options,
     // In an eventual namespace, a store may skip deleted records only if no other store is queried. With
     // several stores, one store's tombstone may be needed to hide another's stale value.
-    isWithoutDeleted: isWithoutDeleted || (namespace.mode === 'eventual' && stores.length === 1),
+    mayOmitDeleted: mayOmitDeleted || (namespace.mode === 'eventual' && stores.length === 1),
     hops,
-    failed,
-    referred,
+    failedStores,
+    referredStores,
     round: rounds + 1,
   };
 }

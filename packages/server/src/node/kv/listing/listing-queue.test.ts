@@ -5,7 +5,7 @@ import { Deadline } from '../../runtime/deadline.ts';
 import { ListingQueue } from './listing-queue.ts';
 
 /** Sends 100 listings a second for ten seconds. Each takes half a second, and each timer of the queue fires `lateMs` late. */
-async function outcomesIf(lateMs: number, shedding = { isOn: true, refused: 0 }) {
+async function outcomesIf(lateMs: number, shedding = { isOn: true, rejectedCount: 0 }) {
   const ends: { code: string; tookMs: number }[] = [];
   let [running, mostRunning, begun] = [0, 0, 0];
   await onCluster({ us: 1 }, async ({ time }) => {
@@ -38,13 +38,13 @@ it('rejects no listing that only waits for other regions', async () => {
 });
 
 it('rejects no listing if shedding is switched off', async () => {
-  expect(await outcomesIf(100, { isOn: false, refused: 0 })).toMatchObject({ begun: 1_001, refused: [] });
+  expect(await outcomesIf(100, { isOn: false, rejectedCount: 0 })).toMatchObject({ begun: 1_001, refused: [] });
 });
 
 it('runs few listings on an overloaded CPU, rejects the rest, and recovers', async () => {
   const { shedding, ends, mostRunning, begun, refused: rejected } = await outcomesIf(100);
   expect(mostRunning).toBeLessThan(16);
-  expect(shedding.refused).toBe(rejected.length);
+  expect(shedding.rejectedCount).toBe(rejected.length);
   expect(begun + rejected.length).toBe(1_001);
   expect(rejected.filter(({ tookMs }) => tookMs === 0).length).toBeGreaterThan(400);
   expect(ends.at(-1)).toEqual({ code: 'no error', tookMs: expect.closeTo(500) });

@@ -32,7 +32,7 @@ export class ListingQueue {
    */
   async run(limit: number, deadline: Deadline, list: () => Promise<void>): Promise<void> {
     const slots = Math.ceil(Math.min(limit, KEYS.max) / KEYS.perSlot);
-    if (this.#waiting.size === 0 && this.#window.room > 0) this.#window.onBegin(slots);
+    if (this.#waiting.size === 0 && this.#window.freeSlots > 0) this.#window.onBegin(slots);
     else await this.#wait(slots, deadline);
     try {
       await list();
@@ -44,11 +44,11 @@ export class ListingQueue {
 
   #wait(slots: number, deadline: Deadline): Promise<void> {
     const [first] = this.#waiting;
-    if (first && isOverloaded(this.#waiting.size, first.deadline.spentMs)) throw this.#window.rejection(TOO_MANY);
+    if (first && isOverloaded(this.#waiting.size, first.deadline.spentMs)) throw this.#window.rejectRequest(TOO_MANY);
     return new Promise((resolve, reject) => {
       const cancelTimer = this.#clock.timer(deadline.leftMs / 2, () => {
         this.#waiting.delete(waiting);
-        reject(this.#window.rejection(TOO_MANY));
+        reject(this.#window.rejectRequest(TOO_MANY));
       });
       const begin = (): void => {
         cancelTimer();
@@ -62,7 +62,7 @@ export class ListingQueue {
 
   #beginNext(): void {
     for (const waiting of this.#waiting) {
-      if (this.#window.room <= 0) return;
+      if (this.#window.freeSlots <= 0) return;
       this.#waiting.delete(waiting);
       waiting.begin();
     }

@@ -13,16 +13,21 @@ import { textOfUtf8, utf8BytesOf } from '@meridian/core/base/texts';
 import { endOfPrefix } from '@meridian/core/cluster/placement/key-range';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { ScanBackCall, ScanCall } from '@meridian/core/protocol/calls';
-import { EXTRA, extraOf, leavesOutDeleted, type ReferringListedResult } from '@meridian/core/protocol/extra-fields';
-import type { RowEntries } from '@meridian/core/protocol/message-fields';
+import {
+  EXTRA,
+  leavesOutDeleted,
+  type ReferringListedResult,
+  readExtraField,
+} from '@meridian/core/protocol/extra-fields';
+import type { WireRows } from '@meridian/core/protocol/message-fields';
 import type { Request } from '@meridian/core/protocol/messages';
-import { vectorEntries } from '@meridian/core/protocol/vector-entries';
+import { vectorToWire } from '@meridian/core/protocol/vector-entries';
 import { join } from '@meridian/core/record/causality/version-vector';
-import type { Proven } from '@meridian/core/replication/quorums/listing-proof';
+import type { ProvenValue } from '@meridian/core/replication/quorums/listing-proof';
 import type { KeySpan } from '../../../ports/store.ts';
 import type { Namespaces } from '../../namespaces/namespaces.ts';
-import { isFreshEnough, rejectBoundOnMajority, tooStale } from '../../routing/freshness.ts';
-import { begin, type Deadline, type RunningRequest } from '../../runtime/deadline.ts';
+import { isFreshEnough, rejectMaxStalenessAtQuorum, tooStale } from '../../routing/freshness.ts';
+import { type Deadline, type RunningRequest, startRequest } from '../../runtime/deadline.ts';
 import { SEARCHED_BYTES_MAX, SEARCHED_ROWS_MAX } from '../../runtime/limits.ts';
 import { roundMs, yieldToOthers } from '../../runtime/timing.ts';
 import type {
@@ -31,7 +36,7 @@ import type {
   ListingService,
   ListResult,
   Receipt,
-  SeenValue,
+  ReturnedValue,
 } from '../../service/key-values.ts';
 import type { RequestOptions } from '../../service/request.ts';
 import type { Clocks, ClusterView, NodeContext } from '../../store/context.ts';
@@ -39,14 +44,14 @@ import { ensureMayRead } from '../../store/health/readiness.ts';
 import { fingerprintOf } from '../../store/rows/fingerprint.ts';
 import type { Strong } from '../../strong/strong.ts';
 import type { KeyValues } from '../key-values.ts';
-import { codeOf, type OperationRecords } from '../operation-records.ts';
-import { levelIn } from '../strong-key-values.ts';
+import { errorCodeOf, type OperationRecorder } from '../operation-records.ts';
+import { effectiveReadLevel } from '../strong-key-values.ts';
 import type { Tokens } from '../tokens.ts';
-import { edgeBeyond, firstEdge, restOf } from './direction.ts';
-import { CONCURRENT_READS, type ListedItem, ListedItems, type Proofs } from './listed-items.ts';
+import { edgeAfterKey, firstEdge, remainingSpanFrom } from './direction.ts';
+import { CONCURRENT_READS, type ListedItem, ListItemBuilder, type Proofs } from './listed-items.ts';
 import { storesToAsk } from './listed-stores.ts';
 import { ListingPages, type MergedPages } from './listing-pages.ts';
-import { isFull, isWanted, type ListingProgress, pageRequest } from './listing-progress.ts';
+import { belongsInResult, buildPageRequest, isFull, type ListingProgress } from './listing-progress.ts';
 import { ListingQueue } from './listing-queue.ts';
 import { type ListingPage, LocalPages, type PageKind } from './local-pages.ts';
 
@@ -55,7 +60,7 @@ type Dependencies = Clocks &
   Pick<
     NodeContext,
     | 'appliedSequences'
-    | 'askToWrite'
+    | 'waitUntilWritable'
     | 'bootstrap'
     | 'calls'
     | 'catchUp'
@@ -95,9 +100,9 @@ const EMBEDDED_ROWS_MAX = 256;
 interface Collaborators {
   readonly namespaces: Namespaces;
   readonly keyValues: KeyValues;
-  readonly view: Strong['view'];
+  readonly view: Strong['visibleRegister'];
   readonly tokens: Tokens;
-  readonly operations: OperationRecords;
+  readonly operations: OperationRecorder;
 }
 
 /**
@@ -111,10 +116,10 @@ export class Listing implements ListingService {
   readonly #queue: ListingQueue;
   readonly #local: LocalPages;
   readonly #pages: ListingPages;
-  readonly #items: ListedItems;
+  readonly #items: ListItemBuilder;
   readonly #keyValues: KeyValues;
   readonly #tokens: Tokens;
-  readonly #operations: OperationRecords;
+  readonly #operations: OperationRecorder;
 
   constructor(context: Dependencies, { namespaces, keyValues, view, tokens, operations }: Collaborators) {
     this.#context = context;
@@ -122,7 +127,7 @@ export class Listing implements ListingService {
     this.#queue = new ListingQueue(context.clock, context.shedding);
     this.#local = new LocalPages(context, view);
     this.#pages = new ListingPages(context, this.#local);
-    this.#items = new ListedItems(context, keyValues, tokens);
+    this.#items = new ListItemBuilder(context, keyValues, tokens);
     this.#keyValues = keyValues;
     this.#tokens = tokens;
     this.#operations = operations;
@@ -136,15 +141,15 @@ export class Listing implements ListingService {
    */
   async list(namespaceName: string, range: KeyRange, clientOptions: RequestOptions): Promise<ListResult> {
     const namespace = await this.#namespaces.find(namespaceName, clientOptions);
-    if (namespace.mode !== 'strong') rejectBoundOnMajority(clientOptions);
+    if (namespace.mode !== 'strong') rejectMaxStalenessAtQuorum(clientOptions);
     // In a strong namespace, a listing with a staleness bound is served at level `strong`. One store alone could not
     // guarantee the bound, because it cannot know which writes in the range it has missed.
     const isBounded = namespace.mode === 'strong' && clientOptions.maxStalenessMs !== undefined;
-    const level = isBounded ? 'strong' : levelIn(namespace, clientOptions);
+    const level = isBounded ? 'strong' : effectiveReadLevel(namespace, clientOptions);
     const isStrong = level === 'strong';
     if (namespace.mode === 'strong' && (isStrong || level === 'quorum'))
       this.#context.losses.rejectIfNamespaceLost(namespace.id);
-    const options = begin(this.#context.clock, { ...clientOptions, level: isStrong ? 'quorum' : level });
+    const options = startRequest(this.#context.clock, { ...clientOptions, level: isStrong ? 'quorum' : level });
     const cursorScope = buildCursorScope(namespace, range);
     const progress = this.#createProgress(namespace, range, cursorScope, options, isStrong);
     let outcome = 'ok';
@@ -155,21 +160,24 @@ export class Listing implements ListingService {
         return this.#readPages(progress, stores);
       });
       ensureMayRead(this.#context);
-      const { items, isComplete, edge, seen } = progress;
+      const { items, isComplete, edge, resultToken } = progress;
       const cursor = isComplete ? {} : { cursor: this.#context.seal.seal(cursorScope, utf8BytesOf(plainKeyOf(edge))) };
-      const receipt = { ...this.#receiptOf(progress, new Set([...stores, ...progress.referred.keys()]).size), level };
+      const receipt = {
+        ...this.#receiptOf(progress, new Set([...stores, ...progress.referredStores.keys()]).size),
+        level,
+      };
       if (!isFreshEnough(receipt.stalenessMs, clientOptions)) throw tooStale(receipt.stalenessMs, clientOptions);
       return {
-        items: await this.#items.decompressed(items, clientOptions.onDecompress),
+        items: await this.#items.decompressValues(items, clientOptions.onDecompress),
         ...cursor,
-        session: this.#tokens.session(seen),
+        session: this.#tokens.signSession(resultToken),
         receipt,
       };
     } catch (error) {
-      outcome = codeOf(error);
+      outcome = errorCodeOf(error);
       throw error;
     } finally {
-      this.#operations.add(options, {
+      this.#operations.record(options, {
         operation: 'list',
         namespace: namespaceName,
         level,
@@ -206,11 +214,11 @@ export class Listing implements ListingService {
     options: RunningRequest,
     isStrong: boolean,
   ): ListingProgress {
-    const token = this.#tokens.openSession(options.session);
+    const token = this.#tokens.decodeSession(options.session);
     const { isReverse = false } = range;
     const span = spanOf(namespace, range);
     const start = this.#positionInCursor(range.cursor, namespace, cursorScope) ?? firstEdge(span, isReverse);
-    const rest = restOf(span, start, isReverse);
+    const rest = remainingSpanFrom(span, start, isReverse);
     return {
       namespace,
       span,
@@ -225,17 +233,17 @@ export class Listing implements ListingService {
       token,
       items: [],
       hops: [],
-      failed: new Set(),
-      referred: new Map(),
-      answered: new Set(),
-      isWithoutDeleted: isStrong && namespace.mode === 'strong',
+      failedStores: new Set(),
+      referredStores: new Map(),
+      respondedStores: new Set(),
+      mayOmitDeleted: isStrong && namespace.mode === 'strong',
       edge: start,
       // There is nothing to list if the range is empty, or if only conflicts are wanted: strong keys have none.
       isComplete:
         compareKeys(rest.from, rest.to) >= 0 || (range.isOnlyConflicts === true && namespace.mode === 'strong'),
       bytes: 0,
       rounds: 0,
-      seen: token,
+      resultToken: token,
       stalenessMs: 0,
     };
   }
@@ -253,7 +261,7 @@ export class Listing implements ListingService {
   }
 
   #receiptOf(progress: ListingProgress, replicasAsked: number): Receipt {
-    const { options, answered: responded, rounds, hops, stalenessMs } = progress;
+    const { options, respondedStores: responded, rounds, hops, stalenessMs } = progress;
     const { self } = this.#context;
     return {
       ...self.whoAmI(),
@@ -277,8 +285,8 @@ export class Listing implements ListingService {
     while (!progress.isComplete && !isFull(progress)) {
       if (progress.edge !== progress.start && progress.options.deadline.isOver) return;
       try {
-        const pages = await this.#pages.read(stores, pageRequest(progress, rowsMax, stores));
-        stores = stores.filter((store) => !pages.failed.includes(store));
+        const pages = await this.#pages.read(stores, buildPageRequest(progress, rowsMax, stores));
+        stores = stores.filter((store) => !pages.failedStores.includes(store));
         await this.#addPages(progress, pages);
         if (progress.isOnlyConflicts) {
           // Conflicts may be rare, so limit how much one request searches. Deleted keys are not among the rows, but
@@ -313,28 +321,30 @@ export class Listing implements ListingService {
    * and at level `quorum`, where all stores were already queried.
    */
   #chooseReplacementStores(progress: ListingProgress): readonly StoreName[] | undefined {
-    const { options, failed } = progress;
-    if (options.level === 'quorum' || failed.size === 0 || options.deadline.isOver) return undefined;
-    return orUndefined(() => storesToAsk(this.#context, progress, options, failed));
+    const { options, failedStores } = progress;
+    if (options.level === 'quorum' || failedStores.size === 0 || options.deadline.isOver) return undefined;
+    return orUndefined(() => storesToAsk(this.#context, progress, options, failedStores));
   }
 
   /** Adds items from the stores' merged pages to the listing's result, until the result is full. */
   async #addPages(progress: ListingProgress, pages: MergedPages): Promise<void> {
-    const { rows, answered: responded, until, stalenessMs } = pages;
-    for (const store of responded) progress.answered.add(store);
+    const { rows, respondedStores: responded, nextEdge, stalenessMs } = pages;
+    for (const store of responded) progress.respondedStores.add(store);
     progress.rounds += pages.rounds;
     if (stalenessMs === null) progress.stalenessMs = null;
     else if (progress.stalenessMs !== null) progress.stalenessMs = Math.max(progress.stalenessMs, stalenessMs);
-    progress.seen = join(progress.seen, pages.seen);
+    progress.resultToken = join(progress.resultToken, pages.omittedWrites);
     let rowsConsumed = 0;
     const needsPauses = progress.isStrong && rows.length > PROOFS_PER_SLICE;
-    const proofs = needsPauses ? await this.#proofsWithPauses(progress, rows) : this.#items.proofsOf(progress, rows);
+    const proofs = needsPauses
+      ? await this.#proofsWithPauses(progress, rows)
+      : this.#items.findProvenValues(progress, rows);
     if (proofs) {
-      if (progress.isWithoutDeleted && shouldRereadWithTombstones(pages, proofs)) {
-        progress.isWithoutDeleted = false;
+      if (progress.mayOmitDeleted && shouldRereadWithTombstones(pages, proofs)) {
+        progress.mayOmitDeleted = false;
         return;
       }
-      for await (const [key, item] of this.#items.provenOrRead(progress, rows, proofs)) {
+      for await (const [key, item] of this.#items.buildFromProofsOrReads(progress, rows, proofs)) {
         rowsConsumed += 1;
         if (addItem(progress, key, item)) break;
         if (rowsConsumed % PROOFS_PER_SLICE === 0) await yieldToOthers(this.#context.clock);
@@ -342,7 +352,7 @@ export class Listing implements ListingService {
     } else {
       // This loop yields only occasionally, because an `await` per item would cost more than the rest of the work.
       let changeBytes = 0;
-      for (const [key, item] of this.#items.merged(progress, rows)) {
+      for (const [key, item] of this.#items.buildByMerging(progress, rows)) {
         rowsConsumed += 1;
         if (addItem(progress, key, item)) break;
         changeBytes += ITEM_BYTES + item.changeBytes;
@@ -352,15 +362,15 @@ export class Listing implements ListingService {
       }
     }
     if (rowsConsumed < rows.length) return;
-    progress.isComplete = until === undefined;
-    if (until !== undefined) progress.edge = until;
+    progress.isComplete = nextEdge === undefined;
+    if (nextEdge !== undefined) progress.edge = nextEdge;
   }
 
   async #proofsWithPauses(progress: ListingProgress, rows: MergedPages['rows']): Promise<Proofs> {
     const proofs: Proofs[number][] = [];
     for (let at = 0; at < rows.length; at += PROOFS_PER_SLICE) {
       await yieldToOthers(this.#context.clock);
-      proofs.push(...(this.#items.proofsOf(progress, rows.slice(at, at + PROOFS_PER_SLICE)) as Proofs));
+      proofs.push(...(this.#items.findProvenValues(progress, rows.slice(at, at + PROOFS_PER_SLICE)) as Proofs));
     }
     return proofs;
   }
@@ -369,19 +379,19 @@ export class Listing implements ListingService {
    * Handles a peer's request for a page of this store's rows. For anti-entropy repair, returns the rows'
    * hashes instead of their contents.
    */
-  async onCall(request: Request, call: ScanCall, deadline: Deadline) {
-    const isWithoutDeleted = extraOf(request, EXTRA.listing, leavesOutDeleted);
+  async handleScanCall(request: Request, call: ScanCall, deadline: Deadline) {
+    const isWithoutDeleted = readExtraField(request, EXTRA.listing, leavesOutDeleted);
     const [, from, to, rowsMax, bytesMax, sessionToCover, isFingerprints] = call;
     const kind = isFingerprints ? 'for comparison' : isWithoutDeleted ? 'without deleted' : 'all';
     const page = await this.#readPageForPeer(request, { from, to, rowsMax, bytesMax }, sessionToCover, kind, deadline);
-    const rowsToSend: RowEntries = isFingerprints
+    const rowsToSend: WireRows = isFingerprints
       ? page.rows.map(([key, bytes]) => [key, fingerprintOf(bytes, this.#context.hashes)] as const)
       : page.rows;
     return this.#buildPeerResponse(page, rowsToSend, isWithoutDeleted !== undefined);
   }
 
   /** Handles a peer's request for a page in reverse order, from the end of a range. */
-  async onBackCall(request: Request, call: ScanBackCall, deadline: Deadline) {
+  async handleReverseScanCall(request: Request, call: ScanBackCall, deadline: Deadline) {
     const [, from, to, rowsMax, bytesMax, sessionToCover, isWithoutDeleted] = call;
     const range = { from, to, rowsMax, bytesMax, isReverse: true };
     const page = await this.#readPageForPeer(
@@ -394,9 +404,14 @@ export class Listing implements ListingService {
     return this.#buildPeerResponse(page, page.rows, true);
   }
 
-  #readPageForPeer(request: Request, ...[range, sessionToCover, kind, deadline]: Parameters<LocalPages['pageFor']>) {
-    const read = (rows: PageKind) => this.#local.pageFor(range, sessionToCover, rows, deadline);
-    return extraOf(request, EXTRA.takesReferrals, flag) ? this.#local.withReferrals(range, kind, read) : read(kind);
+  #readPageForPeer(
+    request: Request,
+    ...[range, sessionToCover, kind, deadline]: Parameters<LocalPages['scanForPeer']>
+  ) {
+    const read = (rows: PageKind) => this.#local.scanForPeer(range, sessionToCover, rows, deadline);
+    return readExtraField(request, EXTRA.takesReferrals, flag)
+      ? this.#local.withReferrals(range, kind, read)
+      : read(kind);
   }
 
   /**
@@ -404,13 +419,13 @@ export class Listing implements ListingService {
    * the omitted tombstones. `referrals` names the stores that have writes that this store has missed.
    */
   #buildPeerResponse(
-    { until, seen, isCounted, stalenessMs, referrals }: ListingPage,
-    rows: RowEntries,
+    { nextEdge: until, omittedWrites, countsTowardQuorum, stalenessMs, referrals }: ListingPage,
+    rows: WireRows,
     withCoverage: boolean,
   ): ReferringListedResult {
-    const result = [this.#context.store.id, rows, until === undefined, isCounted, stalenessMs] as const;
+    const result = [this.#context.store.id, rows, until === undefined, countsTowardQuorum, stalenessMs] as const;
     if (!withCoverage) return result;
-    const coverage = [until ?? null, vectorEntries(seen)] as const;
+    const coverage = [until ?? null, vectorToWire(omittedWrites)] as const;
     return referrals ? [...result, coverage, referrals] : [...result, coverage];
   }
 }
@@ -421,8 +436,8 @@ export class Listing implements ListingService {
  * then needs a separate strong read. If there are many, rereading the page is cheaper.
  */
 function shouldRereadWithTombstones(
-  { rows, answered: responded }: MergedPages,
-  proofs: readonly (Proven | undefined)[],
+  { rows, respondedStores: responded }: MergedPages,
+  proofs: readonly (ProvenValue | undefined)[],
 ): boolean {
   return (
     rows.filter(([, rowsByReplica], at) => !proofs[at] && rowsByReplica.size < responded.length).length >
@@ -437,10 +452,14 @@ function bytesIn({ rows }: MergedPages): number {
 }
 
 /** Adds an item, and returns whether the result is full. */
-function addItem(progress: ListingProgress, key: RecordKey, { context, version, values, seen }: ListedItem): boolean {
-  progress.edge = edgeBeyond(key, progress.isReverse);
-  progress.seen = join(progress.seen, seen);
-  if (!isWanted(progress, values)) return false;
+function addItem(
+  progress: ListingProgress,
+  key: RecordKey,
+  { context, version, values, seenWrites }: ListedItem,
+): boolean {
+  progress.edge = edgeAfterKey(key, progress.isReverse);
+  progress.resultToken = join(progress.resultToken, seenWrites);
+  if (!belongsInResult(progress, values)) return false;
   const returnedValues = progress.withBodies ? values : values.map(withoutBody);
   for (const value of returnedValues) progress.bytes += value.plainBytes ?? value.body.length;
   if (returnedValues[0]?.overruled) progress.bytes += JSON.stringify(returnedValues[0].overruled).length;
@@ -464,7 +483,7 @@ function buildCursorScope(namespace: Namespace, { prefix, start, end, isReverse 
   return `cursor\0${JSON.stringify(range)}`;
 }
 
-function withoutBody(value: SeenValue): SeenValue {
+function withoutBody(value: ReturnedValue): ReturnedValue {
   return { ...value, body: NO_BODY, plainBytes: undefined };
 }
 

@@ -8,10 +8,10 @@ const RANGE = { from: storedKey('a'), to: storedKey('z'), rowsMax: 1e9, bytesMax
 
 /** Responds to a peer from a store that has the keys a and b, of which b has moved away. */
 function pageOf(kind: PageKind, { isDropped = false, countsBefore = true, countsAfter = true, fails = false } = {}) {
-  const status = { isCounted: countsBefore };
+  const status = { countsTowardQuorum: countsBefore };
   const scan = vi.fn().mockImplementation(async () => {
     if (fails) throw new StoreFailedError('a file is damaged');
-    status.isCounted = countsAfter;
+    status.countsTowardQuorum = countsAfter;
     return { rows: [{ key: storedKey('a') }, { key: storedKey('b') }], isComplete: true };
   });
   const pages = new LocalPages(
@@ -21,16 +21,16 @@ function pageOf(kind: PageKind, { isDropped = false, countsBefore = true, counts
       lostKeys: { rejectIfLost: vi.fn() },
       clock: { monotonicMs: () => 0 },
       sleeps: { sleptSinceMs: () => 0 },
-      peers: { otherStores: () => [], sharingStore: () => [] },
+      peers: { otherStores: () => [], nodesSharingOwnStore: () => [] },
       catalog: {
         byId: () => (isDropped ? 'dropped' : { mode: 'eventual' }),
         layout: { epoch: 6 },
         isReplicaHere: (key) => key === storedKey('a'),
       },
     }),
-    stub({ ofBytes: vi.fn() }),
+    stub({ visibleBytes: vi.fn() }),
   );
-  return pages.pageFor(RANGE, null, kind, stub({})).then((page) => ({ ...page, limits: scan.mock.lastCall?.[2] }));
+  return pages.scanForPeer(RANGE, null, kind, stub({})).then((page) => ({ ...page, limits: scan.mock.lastCall?.[2] }));
 }
 
 it('shows moved keys and dropped namespaces only to a comparison', async () => {
@@ -40,9 +40,12 @@ it('shows moved keys and dropped namespaces only to a comparison', async () => {
 });
 
 it('bounds a page, and lets it count only if the store has counted throughout', async () => {
-  expect(await pageOf('all')).toMatchObject({ isCounted: true, limits: { rowsMax: 10_000, bytesMax: LIST_BYTES_MAX } });
+  expect(await pageOf('all')).toMatchObject({
+    countsTowardQuorum: true,
+    limits: { rowsMax: 10_000, bytesMax: LIST_BYTES_MAX },
+  });
   for (const changes of [{ countsBefore: false }, { countsAfter: false }])
-    expect((await pageOf('all', changes)).isCounted).toBe(false);
+    expect((await pageOf('all', changes)).countsTowardQuorum).toBe(false);
 });
 
 it('does not call a failed store slow', async () => {

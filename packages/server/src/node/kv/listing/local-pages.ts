@@ -1,14 +1,14 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { namespaceIdOf, type RecordKey, type Sequence, type StoreId, type StoreName } from '@meridian/core/base/ids';
 import { storesSharingReplicasWith } from '@meridian/core/cluster/placement/sources';
-import { addRegisterSession, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { isRegisterBytes, mergeRegisterSessionInto } from '@meridian/core/consensus/codec/register-codec';
 import { isIdempotencyRecordKey } from '@meridian/core/consensus/transactions/idempotency-records';
-import type { VectorEntries } from '@meridian/core/protocol/message-fields';
-import { vectorOf } from '@meridian/core/protocol/vector-entries';
+import type { WireVector } from '@meridian/core/protocol/message-fields';
+import { vectorFromWire } from '@meridian/core/protocol/vector-entries';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
-import { addSeen } from '@meridian/core/record/codec/record-codec';
+import { addRecordToSession } from '@meridian/core/record/codec/record-codec';
 import type { SessionToken } from '@meridian/core/replication/quorums/session';
-import { deadFromMs } from '@meridian/core/replication/stored-record';
+import { collectableFromMs } from '@meridian/core/replication/stored-record';
 import {
   type KeySpan,
   type MayLeaveOut,
@@ -21,18 +21,18 @@ import { notReady, storeUnreadable } from '../../runtime/errors.ts';
 import { LIST_BYTES_MAX } from '../../runtime/limits.ts';
 import { replicasPerRegion } from '../../store/catalog/catalog.ts';
 import type { NodeContext } from '../../store/context.ts';
-import { deadlineOfCall, sessionNotCovered } from '../../store/freshness/blocked-sessions.ts';
-import { sourcesOf } from '../../store/freshness/missed-sources.ts';
+import { sessionNotCovered, sessionWaitDeadline } from '../../store/freshness/blocked-sessions.ts';
+import { sourcesOfMissedWrites } from '../../store/freshness/missed-sources.ts';
 import { isWrittenByReplicasOnly, rangeStalenessMs } from '../../store/freshness/staleness.ts';
-import { untilReady } from '../../store/health/readiness.ts';
+import { untilReadyToVote } from '../../store/health/readiness.ts';
 import type { Strong } from '../../strong/strong.ts';
-import { edgeBeyond } from './direction.ts';
-import { edgeAfter, rowsWithout } from './rows-without-deleted.ts';
+import { edgeAfterKey } from './direction.ts';
+import { edgeSkippingIdempotency, scanRowsExcept } from './rows-without-deleted.ts';
 
 type Dependencies = Pick<
   NodeContext,
   | 'appliedSequences'
-  | 'askToWrite'
+  | 'waitUntilWritable'
   | 'bootstrap'
   | 'catalog'
   | 'catchUp'
@@ -51,14 +51,14 @@ type Dependencies = Pick<
 export interface ListingPage {
   readonly rows: readonly (readonly [RecordKey, Uint8Array])[];
   /** The position at which the next page starts. `undefined` if this page covers the whole range. */
-  readonly until: RecordKey | undefined;
+  readonly nextEdge: RecordKey | undefined;
   /**
    * The writes in the deleted and expired records that were omitted from `rows`. They go into the client's
    * session token, because a client that finds a key absent has seen its deletion.
    */
-  readonly seen: SessionToken;
+  readonly omittedWrites: SessionToken;
   /** Whether the store that read this page may be counted toward a quorum. A store that is still being bootstrapped may not. */
-  readonly isCounted: boolean;
+  readonly countsTowardQuorum: boolean;
   /** How far the rows may lag behind the latest writes. `null` if that is unknown. */
   readonly stalenessMs: number | null;
   /**
@@ -85,9 +85,9 @@ const CALL_ROWS_MAX = 10_000;
 /** Reads pages of this node's store, for listings of this node and of its peers. */
 export class LocalPages {
   readonly #context: Dependencies;
-  readonly #view: Strong['view'];
+  readonly #view: Strong['visibleRegister'];
 
-  constructor(context: Dependencies, view: Strong['view']) {
+  constructor(context: Dependencies, view: Strong['visibleRegister']) {
     this.#context = context;
     this.#view = view;
   }
@@ -106,7 +106,7 @@ export class LocalPages {
   ): Promise<ListingPage> {
     // Rows from a rolled-back disk must not count toward a majority. So with `mustBeCurrent`, wait until this store has
     // verified that it lost no writes.
-    if (mustBeCurrent) await untilReady(this.#context, deadline, notReady);
+    if (mustBeCurrent) await untilReadyToVote(this.#context, deadline, notReady);
     if (sessionToCover && sessionToCover.size > 0) await this.#waitForSessionWrites(sessionToCover, range, deadline);
     if (kind !== 'for comparison') this.#context.lostKeys.rejectIfLost(range.from, range.to);
     const countedBefore = countsInQuorum();
@@ -117,7 +117,7 @@ export class LocalPages {
     return {
       ...page,
       // The page counts toward a quorum only if this store was eligible both before and after the scan.
-      isCounted: countedBefore && countsInQuorum(),
+      countsTowardQuorum: countedBefore && countsInQuorum(),
       stalenessMs: behindMs,
     };
   }
@@ -144,10 +144,10 @@ export class LocalPages {
     const localReplicaLists = catalog
       .replicaListsIn(namespace, span)
       .filter((list) => list.some(({ store }) => store === self.store));
-    return [...new Set(localReplicaLists.flatMap((replicas) => sourcesOf(this.#context, replicas).stores))];
+    return [...new Set(localReplicaLists.flatMap((replicas) => sourcesOfMissedWrites(this.#context, replicas).stores))];
   }
 
-  async #read(range: PageRange, kind: PageKind): Promise<Pick<ListingPage, 'rows' | 'until' | 'seen'>> {
+  async #read(range: PageRange, kind: PageKind): Promise<Pick<ListingPage, 'rows' | 'nextEdge' | 'omittedWrites'>> {
     const { store, catalog, clusterClock } = this.#context;
     // After a layout change, this store may still have rows of keys that it does not serve. At epoch 0, no layout has
     // been agreed yet, so none has changed.
@@ -155,35 +155,39 @@ export class LocalPages {
       kind === 'for comparison' ||
       (!isIdempotencyRecordKey(key) && (catalog.layout.epoch === 0 || catalog.isReplicaHere(key)));
     // For a strong key, `#view` adds what this node knows only in memory, such as that Paxos has chosen its value.
-    const toListedRow = ({ key, record }: StoredRow) => [key, this.#view.ofBytes(key, record)] as const;
+    const toListedRow = ({ key, record }: StoredRow) => [key, this.#view.visibleBytes(key, record)] as const;
     if (kind !== 'without deleted') {
       const { rows, isComplete } = await store.scan(range.from, range.to, range);
       const last = rows.at(-1);
       // A listing jumps over transactions' idempotency records. Anti-entropy must read them too.
-      const positionAfter = kind === 'all' ? edgeAfter : edgeBeyond;
+      const positionAfter = kind === 'all' ? edgeSkippingIdempotency : edgeAfterKey;
       const until = isComplete || !last ? undefined : positionAfter(last.key, range.isReverse ?? false);
-      return { rows: rows.filter(({ key }) => isVisible(key)).map(toListedRow), until, seen: EMPTY_VECTOR };
+      return {
+        rows: rows.filter(({ key }) => isVisible(key)).map(toListedRow),
+        nextEdge: until,
+        omittedWrites: EMPTY_VECTOR,
+      };
     }
-    const seen = new Map<StoreId, Sequence>();
+    const omittedWrites = new Map<StoreId, Sequence>();
     const wallMs = clusterClock.wallMs();
     const isLeftOut: MayLeaveOut = (key, record) => {
       if (!isVisible(key)) return true;
       const isRegister = isRegisterBytes(record);
-      const isDead = isRegister ? this.#view.isDeleted(key, record) : (deadFromMs(record) ?? Infinity) <= wallMs;
-      if (isDead) (isRegister ? addRegisterSession : addSeen)(seen, record);
+      const isDead = isRegister ? this.#view.isDeleted(key, record) : (collectableFromMs(record) ?? Infinity) <= wallMs;
+      if (isDead) (isRegister ? mergeRegisterSessionInto : addRecordToSession)(omittedWrites, record);
       return isDead;
     };
-    const { rows, until } = await rowsWithout(isLeftOut, this.#context, range, range);
-    return { rows: rows.map(toListedRow), until, seen };
+    const { rows, nextEdge } = await scanRowsExcept(isLeftOut, this.#context, range, range);
+    return { rows: rows.map(toListedRow), nextEdge, omittedWrites };
   }
 
   async #waitForSessionWrites(sessionToCover: SessionToken, span: KeySpan, deadline: Deadline): Promise<void> {
     const { appliedSequences } = this.#context;
     const isRelevantWriter = this.#createWriterFilter(span);
-    const session = { token: sessionToCover, matters: isRelevantWriter };
-    const isCovered = await appliedSequences.wait(
+    const session = { token: sessionToCover, isRelevantStore: isRelevantWriter };
+    const isCovered = await appliedSequences.waitUntilCovered(
       () => appliedSequences.isListingCovered(sessionToCover, isRelevantWriter),
-      deadlineOfCall(this.#context, session, deadline).leftMs,
+      sessionWaitDeadline(this.#context, session, deadline).leftMs,
     );
     if (!isCovered) throw sessionNotCovered(this.#context, session);
   }
@@ -208,9 +212,9 @@ export class LocalPages {
    * Reads the page that a peer requests. For a listing of a strong namespace, first waits until this store has verified that it
    * lost no writes. Only listings from a majority need that, but the peer's call does not specify the kind of listing.
    */
-  pageFor(
+  scanForPeer(
     range: PageRange,
-    sessionToCover: VectorEntries | null,
+    sessionToCover: WireVector | null,
     kind: PageKind,
     deadline: Deadline,
   ): Promise<ListingPage> {
@@ -225,8 +229,8 @@ export class LocalPages {
       bytesMax: Math.min(Math.max(1, range.bytesMax), LIST_BYTES_MAX),
     };
     const mustBeCurrent = !isEventual && !isForComparison;
-    const countsInQuorum = () => this.#context.status.isCounted;
-    const token = sessionToCover ? vectorOf(sessionToCover) : undefined;
+    const countsInQuorum = () => this.#context.status.countsTowardQuorum;
+    const token = sessionToCover ? vectorFromWire(sessionToCover) : undefined;
     return this.scan(cappedRange, token, mustBeCurrent, countsInQuorum, deadline, kind);
   }
 }

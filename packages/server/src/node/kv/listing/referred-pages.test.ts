@@ -3,11 +3,11 @@ import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { expect, it, vi } from 'vitest';
 import type { Clock } from '../../../ports/clock.ts';
-import { AWAY, WELL } from '../../cluster/grade.ts';
+import { UNAVAILABLE, WELL } from '../../cluster/grade.ts';
 import { Deadline } from '../../runtime/deadline.ts';
 import { stub } from '../../store/context.testing.ts';
 import type { ListingPage } from './local-pages.ts';
-import { type Referred, referredPages } from './referred-pages.ts';
+import { fetchReferredPages, type ReferredStores } from './referred-pages.ts';
 
 const EU = 'eu' as StoreName;
 const INTACT = encodeRecord(record([sibling(dot('eu.a', 1))]));
@@ -24,10 +24,14 @@ it.each<[string, Partial<typeof USUAL>, string[] | undefined, string | undefined
 ])('a store to which a page refers %s', async (_name, given, keys, state) => {
   const { listed, hasFailed, isBootstrapped, isAway, leftMs, fails } = { ...USUAL, ...given };
   const clock = stub<Clock>({ monotonicMs: () => 0, timer: () => vi.fn() });
-  const peers = { isStoreLive: () => true, ofStore: () => ({ isBootstrapped }), gradeOf: () => (isAway ? AWAY : WELL) };
-  const referred: Referred = new Map(hasFailed ? [[EU, 'failed']] : []);
+  const peers = {
+    isStoreLive: () => true,
+    bestNodeOfStore: () => ({ isBootstrapped }),
+    gradeOf: () => (isAway ? UNAVAILABLE : WELL),
+  };
+  const referred: ReferredStores = new Map(hasFailed ? [[EU, 'failed']] : []);
   const page = { rows: Object.entries({ intact: INTACT, corrupt: INTACT.subarray(0, 3) }) };
-  const found = await referredPages(
+  const found = await fetchReferredPages(
     stub({ clock, peers, lifecycle: {} }),
     new Map([[listed as StoreName, stub<ListingPage>({ referrals: [EU] })]]),
     referred,

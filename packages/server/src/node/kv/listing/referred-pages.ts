@@ -3,7 +3,7 @@
 
 import type { StoreName } from '@meridian/core/base/ids';
 import { isReadable } from '@meridian/core/replication/stored-record';
-import { AWAY } from '../../cluster/grade.ts';
+import { UNAVAILABLE } from '../../cluster/grade.ts';
 import type { Peer } from '../../cluster/peer.ts';
 import type { Deadline } from '../../runtime/deadline.ts';
 import { storeTooSlow } from '../../runtime/errors.ts';
@@ -14,7 +14,7 @@ import type { ListingPage } from './local-pages.ts';
 type Dependencies = Pick<NodeContext, 'clock' | 'lifecycle' | 'peers'>;
 
 /** The stores that a listing has queried only because of referrals. A store that has failed is not asked for further pages. */
-export type Referred = Map<StoreName, 'asked' | 'failed'>;
+export type ReferredStores = Map<StoreName, 'asked' | 'failed'>;
 
 /** The timeout for referred pages. It allows for a large page from another continent. */
 const TIMEOUT_MS = 2_000;
@@ -24,21 +24,21 @@ const TIMEOUT_MS = 2_000;
  * They cannot replace it, because that store may be the only one with the writes made since it came back.
  * Never rejects, and uses at most half of the remaining time: without these pages, a listing is stale but still available.
  */
-export async function referredPages(
+export async function fetchReferredPages(
   context: Dependencies,
   pages: ReadonlyMap<StoreName, ListingPage>,
-  referred: Referred,
+  referred: ReferredStores,
   deadline: Deadline,
   scan: (peer: Peer, deadline: Deadline) => Promise<ListingPage>,
 ): Promise<ReadonlyMap<StoreName, ListingPage>> {
   const { peers } = context;
   const referredStores = new Set([...pages.values()].flatMap(({ referrals = [] }) => referrals));
   const stores = [...referredStores].filter((store) => !pages.has(store) && referred.get(store) !== 'failed');
-  const sharedDeadline = deadline.share(1 / 2, TIMEOUT_MS);
+  const sharedDeadline = deadline.subDeadline(1 / 2, TIMEOUT_MS);
   const read = async (store: StoreName): Promise<ListingPage | undefined> => {
     await untilConnected(context, [store], 1);
-    const peer = peers.ofStore(store);
-    if (!peer?.isBootstrapped || peers.gradeOf(peer) === AWAY || sharedDeadline.isOver) return undefined;
+    const peer = peers.bestNodeOfStore(store);
+    if (!peer?.isBootstrapped || peers.gradeOf(peer) === UNAVAILABLE || sharedDeadline.isOver) return undefined;
     referred.set(store, 'asked');
     return scan(peer, sharedDeadline);
   };

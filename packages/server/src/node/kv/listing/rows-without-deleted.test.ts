@@ -3,8 +3,8 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Clock } from '../../../ports/clock.ts';
 import type { MayLeaveOut, ScanLimits, Store } from '../../../ports/store.ts';
-import { firstEdge, restOf } from './direction.ts';
-import { rowsWithout } from './rows-without-deleted.ts';
+import { firstEdge, remainingSpanFrom } from './direction.ts';
+import { scanRowsExcept } from './rows-without-deleted.ts';
 
 const clock = { soon: setImmediate } as unknown as Clock;
 const END = 'k~' as RecordKey;
@@ -52,11 +52,16 @@ describe('the rows of a range without deleted ones', () => {
           const limits = { rowsMax, bytesMax: 1_000, isReverse };
           let edge: RecordKey | undefined = firstEdge(whole, isReverse);
           while (edge !== undefined) {
-            const page = await rowsWithout(isDeleted, { store, clock }, restOf(whole, edge, isReverse), limits);
+            const page = await scanRowsExcept(
+              isDeleted,
+              { store, clock },
+              remainingSpanFrom(whole, edge, isReverse),
+              limits,
+            );
             // A page is only short at the end.
             expect(page.rows.length).toBe(Math.min(rowsMax, isLive.filter(Boolean).length - found.length));
             found.push(...page.rows.map(({ key }) => key));
-            edge = page.until;
+            edge = page.nextEdge;
           }
           const live = isLive.flatMap((isOne, at) => (isOne ? [keyOf(at)] : []));
           expect(found).toEqual(isReverse ? live.reverse() : live);
@@ -68,14 +73,14 @@ describe('the rows of a range without deleted ones', () => {
   it('end after many deleted ones, so that a listing can end in time', { tags: 'ci' }, async () => {
     const isLive = Array.from({ length: 100_000 }, (_none, at) => at === 90_000);
     const parts = { store: storeOf(isLive, true), clock };
-    const first = await rowsWithout(isDeleted, parts, { from: keyOf(0), to: END }, { rowsMax: 10, bytesMax: 1_000 });
+    const first = await scanRowsExcept(isDeleted, parts, { from: keyOf(0), to: END }, { rowsMax: 10, bytesMax: 1_000 });
     expect(first.rows).toEqual([]);
-    const second = await rowsWithout(
+    const second = await scanRowsExcept(
       isDeleted,
       parts,
-      { from: first.until as RecordKey, to: END },
+      { from: first.nextEdge as RecordKey, to: END },
       { rowsMax: 10, bytesMax: 1_000 },
     );
-    expect([second.rows.map(({ key }) => key), second.until]).toEqual([[keyOf(90_000)], undefined]);
+    expect([second.rows.map(({ key }) => key), second.nextEdge]).toEqual([[keyOf(90_000)], undefined]);
   });
 });

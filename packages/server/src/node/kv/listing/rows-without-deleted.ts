@@ -3,13 +3,13 @@
 
 import type { RecordKey } from '@meridian/core/base/ids';
 import {
-  beyondIdempotencyRecords,
   isIdempotencyRecordKey,
+  keyPastIdempotencyRecords,
 } from '@meridian/core/consensus/transactions/idempotency-records';
 import type { Clock } from '../../../ports/clock.ts';
 import type { KeySpan, MayLeaveOut, ScanLimits, Store, StoredRow } from '../../../ports/store.ts';
 import { yieldToOthers } from '../../runtime/timing.ts';
-import { edgeBeyond, restOf } from './direction.ts';
+import { edgeAfterKey, remainingSpanFrom } from './direction.ts';
 
 /** The maximum number of rows in one scan. An embedded store reads them in about 1 ms, and other requests can run after each scan. */
 const ROWS_PER_SCAN_MAX = 4_096;
@@ -19,14 +19,14 @@ const SCANNED_ROWS_MAX = 65_536;
 export interface ScannedRows {
   readonly rows: readonly StoredRow[];
   /** The position up to which rows were scanned. `undefined` if the whole span was scanned. */
-  readonly until: RecordKey | undefined;
+  readonly nextEdge: RecordKey | undefined;
 }
 
 /**
  * Scans until it has a full page of rows, not counting those for which `isLeftOut` is true. Otherwise a range with many deleted keys
  * would take many requests, each with few live keys.
  */
-export async function rowsWithout(
+export async function scanRowsExcept(
   isLeftOut: MayLeaveOut,
   { store, clock }: { readonly store: Store; readonly clock: Clock },
   span: KeySpan,
@@ -51,14 +51,14 @@ export async function rowsWithout(
       bytes += row.key.length + row.record.length;
       if (rows.length < rowsMax && bytes < bytesMax) continue;
       const isLast = page.isComplete && row === page.rows.at(-1);
-      return { rows, until: isLast ? undefined : edgeBeyond(row.key, isReverse) };
+      return { rows, nextEdge: isLast ? undefined : edgeAfterKey(row.key, isReverse) };
     }
     const lastScannedKey = page.leftOutUpTo ?? page.rows.at(-1)?.key;
-    if (page.isComplete || lastScannedKey === undefined) return { rows, until: undefined };
+    if (page.isComplete || lastScannedKey === undefined) return { rows, nextEdge: undefined };
     scanned += scanRowsMax;
-    const edge = edgeAfter(lastScannedKey, isReverse);
-    if (scanned >= SCANNED_ROWS_MAX) return { rows, until: edge };
-    remainingSpan = restOf(remainingSpan, edge, isReverse);
+    const edge = edgeSkippingIdempotency(lastScannedKey, isReverse);
+    if (scanned >= SCANNED_ROWS_MAX) return { rows, nextEdge: edge };
+    remainingSpan = remainingSpanFrom(remainingSpan, edge, isReverse);
     await yieldToOthers(clock);
   }
 }
@@ -67,6 +67,6 @@ export async function rowsWithout(
  * The position at which a listing continues after this key. Skips the idempotency records of
  * transactions, of which there can be millions.
  */
-export function edgeAfter(key: RecordKey, isReverse: boolean): RecordKey {
-  return isIdempotencyRecordKey(key) ? beyondIdempotencyRecords(key, isReverse) : edgeBeyond(key, isReverse);
+export function edgeSkippingIdempotency(key: RecordKey, isReverse: boolean): RecordKey {
+  return isIdempotencyRecordKey(key) ? keyPastIdempotencyRecords(key, isReverse) : edgeAfterKey(key, isReverse);
 }

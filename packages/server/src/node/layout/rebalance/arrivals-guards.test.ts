@@ -11,10 +11,10 @@ import type { AbsentRecords } from '../../eventual/absent-records.ts';
 import { replicasOn } from '../../store/catalog/replicas.testing.ts';
 import { putRow, storedKey, stub } from '../../store/context.testing.ts';
 import type { NodeContext } from '../../store/context.ts';
-import { changePositions } from '../../store/metadata/positions.ts';
-import { floorOf } from '../../store/metadata/register-floors.ts';
+import { updateStreamPositions } from '../../store/metadata/positions.ts';
+import { readFloorForKey } from '../../store/metadata/register-floors.ts';
 import { onStore, type StoreAlone } from '../../store/store.testing.ts';
-import { Arrivals } from './arrivals.ts';
+import { GainedKeys } from './arrivals.ts';
 
 const KEY = storedKey('cart');
 const BYTES = encodeRecord(record([sibling(dot('eu.a', 1), 1)]));
@@ -28,31 +28,35 @@ function gaining({ store, clock }: StoreAlone, { phase = 'copying', isCancelled 
     isBootstrapped: true,
     sequence: 1,
     bootstrappingReports: 0,
-    applied: vector({ 'ap.a': 4, 'ap.b': 20 }),
+    claims: vector({ 'ap.a': 4, 'ap.b': 20 }),
   };
   const layout = {
     epoch: 2,
     latest: { running },
-    away: vi.fn().mockReturnValue(['ap']),
+    absentRetiredStores: vi.fn().mockReturnValue(['ap']),
     isRetiredAndAway: (name: string) => name === 'ap',
   };
-  const [merge, removeCopied] = [vi.fn(), vi.fn()];
+  const [merge, removeIfGoneAtSources] = [vi.fn(), vi.fn()];
   const context = stub<NodeContext>({
     self: { store: 'us' },
     bootstrap: { isBootstrapped: () => true },
     localStore: {
       merge,
       readAllBytes: async () => [],
-      removedSummaries: { after: () => new Map() },
+      removedSummaries: { entriesAfterRemoval: () => new Map() },
       removedRegisters: { forget: () => {} },
     },
-    peers: { otherStores: () => [['eu']], ofStore: () => eu, isLive: () => true, isStoreServing: () => true },
+    peers: { otherStores: () => [['eu']], bestNodeOfStore: () => eu, isLive: () => true, isStoreServing: () => true },
     catalog: {
       layout,
-      held: () => [namespace],
+      retainedNamespaces: () => [namespace],
       byId: () => namespace,
       replicas: () => replicasOn('eu'),
-      change: { isNew: () => false, isGained: () => true, originalStores: vi.fn().mockReturnValue(['us', 'eu', 'ap']) },
+      layoutChange: {
+        isAddedStore: () => false,
+        gainsPartition: () => true,
+        originalStores: vi.fn().mockReturnValue(['us', 'eu', 'ap']),
+      },
     },
     calls: {
       call: async (node, _id, _timeout, call) => {
@@ -62,11 +66,18 @@ function gaining({ store, clock }: StoreAlone, { phase = 'copying', isCancelled 
       },
     },
   });
-  const arrivals = new Arrivals(
+  const arrivals = new GainedKeys(
     { ...context, store, clock, hashes: xxh3Hashes },
-    stub<AbsentRecords>({ removeCopied }),
+    stub<AbsentRecords>({ removeIfGoneAtSources }),
   );
-  return { eu, layout, merge, removeCopied, copy: () => arrivals.copy(running), mayLack: () => arrivals.mayLack(KEY) };
+  return {
+    eu,
+    layout,
+    merge,
+    removeIfGoneAtSources: removeIfGoneAtSources,
+    copy: () => arrivals.copy(running),
+    mayLack: () => arrivals.mayLack(KEY),
+  };
 }
 
 describe('a store that gains keys', () => {
@@ -83,7 +94,7 @@ describe('a store that gains keys', () => {
       const { copy, mayLack, merge } = gaining(alone);
       expect([mayLack(), await copy(), mayLack()]).toEqual([true, true, false]);
       expect(merge.mock.calls).toEqual([[[{ key: KEY, bytes: BYTES }], false, true]]);
-      expect(floorOf(alone.store, KEY)).toEqual({ round: 10, version: 3 });
+      expect(readFloorForKey(alone.store, KEY)).toEqual({ round: 10, version: 3 });
     }));
 
   it('does not trust a copy during which the phase changed', () =>
@@ -105,7 +116,7 @@ describe('a store that gains keys', () => {
   it('claims no more writes of a retired store than its source had', () =>
     onStore(async (alone) => {
       const ids = ['ap.a', 'ap.b', 'eu.a'] as StoreId[];
-      await changePositions(alone.store, () =>
+      await updateStreamPositions(alone.store, () =>
         ids.map((id) => [id, stub<StreamPosition>({ cursor: 9, applied: 9 })] as const),
       );
       await gaining(alone).copy();
@@ -119,10 +130,10 @@ describe('a store that gains keys', () => {
     [{ mode: 'strong' }, 0],
   ])('takes only records for removed: %j', (situation, times) =>
     onStore(async (alone) => {
-      const { copy, removeCopied } = gaining(alone, situation);
+      const { copy, removeIfGoneAtSources } = gaining(alone, situation);
       await putRow(alone.store, KEY, BYTES);
       await copy();
-      expect(removeCopied).toHaveBeenCalledTimes(times);
+      expect(removeIfGoneAtSources).toHaveBeenCalledTimes(times);
     }),
   );
 });

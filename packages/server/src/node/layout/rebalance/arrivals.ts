@@ -12,24 +12,24 @@ import {
 } from '@meridian/core/base/ids';
 import type { RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
 import { CATALOG_NAMESPACE, isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
-import { withSomePartition } from '@meridian/core/cluster/placement/by-placement';
+import { filterByAnyPartition } from '@meridian/core/cluster/placement/by-placement';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { partitionOf } from '@meridian/core/cluster/placement/partition';
-import { plus, ZERO_SIZE } from '@meridian/core/cluster/placement/plan/placement-groups';
+import { sumSizes, ZERO_SIZE } from '@meridian/core/cluster/placement/plan/placement-groups';
 import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
 import { sequenceIn, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { Peer } from '../../cluster/peer.ts';
 import type { AbsentRecords } from '../../eventual/absent-records.ts';
-import { adoptPeerFloors } from '../../gc/gc.ts';
-import { withoutPromises } from '../../namespaces/chosen-rows.ts';
+import { adoptPeerRemovalSummaries } from '../../gc/gc.ts';
+import { reduceToChosenValue } from '../../namespaces/chosen-rows.ts';
 import { inParallel } from '../../runtime/timing.ts';
 import type { Clocks, ClusterView, NodeContext } from '../../store/context.ts';
-import { changePositions } from '../../store/metadata/positions.ts';
+import { updateStreamPositions } from '../../store/metadata/positions.ts';
 import { fingerprintOf } from '../../store/rows/fingerprint.ts';
-import { above, pagesOf } from '../../store/rows/pages.ts';
+import { scanNamespacePages, smallestKeyAfter } from '../../store/rows/pages.ts';
 import { recordCopied } from './copied-data.ts';
-import { type Fingerprints, fingerprintsAt } from './fingerprints.ts';
-import { reachable } from './reachable-stores.ts';
+import { type Fingerprints, scanPeerFingerprints } from './fingerprints.ts';
+import { requireLivePeers } from './reachable-stores.ts';
 import { mustRejoin } from './rejoining.ts';
 
 type Dependencies = ClusterView &
@@ -54,9 +54,9 @@ const METADATA_NAME = 'layout-arrived';
 /** The progress of a copy. After a failed call, the copy resumes from here. */
 interface Progress {
   /** Identifies the phase and the state of the sources. If it changes, the copy restarts. */
-  readonly basis: string;
+  readonly sourceStateKey: string;
   /** The claims of each source (a store that is copied from) when the copy started. */
-  readonly claimedBefore: readonly VersionVector[];
+  readonly claimsAtStart: readonly VersionVector[];
   /** The next key to copy, by source and namespace. */
   readonly cursors: Map<string, RecordKey>;
 }
@@ -70,7 +70,7 @@ interface Progress {
  * old replicas accept clients' writes of those keys meanwhile.
  * `epoch` is the number of the layout's current phase. `since` is the epoch in which the change began, and is its id.
  */
-export class Arrivals {
+export class GainedKeys {
   readonly #context: Dependencies;
   readonly #absentRecords: AbsentRecords;
   #copiedSize = ZERO_SIZE;
@@ -105,18 +105,20 @@ export class Arrivals {
 
   #isGained(key: RecordKey): boolean {
     const { catalog, hashes, self } = this.#context;
-    const { change } = catalog;
+    const { layoutChange } = catalog;
     const namespace = catalog.byId(namespaceIdOf(key));
-    if (!change || !namespace || namespace === 'dropped' || change.isNew(self.store)) return false;
-    return change.isGained(self.store, namespace, partitionOf(hashes.text, key, namespace.partitionBy));
+    if (!layoutChange || !namespace || namespace === 'dropped' || layoutChange.isAddedStore(self.store)) return false;
+    return layoutChange.gainsPartition(self.store, namespace, partitionOf(hashes.text, key, namespace.partitionBy));
   }
 
   /** The namespaces in which this store gains keys. */
   #namespacesWithGainedKeys(): readonly Namespace[] {
     const { catalog, self } = this.#context;
-    const { change } = catalog;
-    return change
-      ? withSomePartition(catalog.held(), (namespace, partition) => change.isGained(self.store, namespace, partition))
+    const { layoutChange } = catalog;
+    return layoutChange
+      ? filterByAnyPartition(catalog.retainedNamespaces(), (namespace, partition) =>
+          layoutChange.gainsPartition(self.store, namespace, partition),
+        )
       : [];
   }
 
@@ -127,20 +129,20 @@ export class Arrivals {
    */
   async copy({ epoch, since }: RunningLayout): Promise<boolean> {
     const { store, self, catalog } = this.#context;
-    const { change } = catalog;
-    if (!change || change.isNew(self.store)) return true;
-    const sources = reachable(this.#context, change.originalStores());
+    const { layoutChange } = catalog;
+    if (!layoutChange || layoutChange.isAddedStore(self.store)) return true;
+    const sources = requireLivePeers(this.#context, layoutChange.originalStores());
     if (this.#isCopyPending()) {
       const sourceStates = () =>
         sources.map(({ storeId, bootstrappingReports }) => `${storeId} ${bootstrappingReports}`).join();
       const statesAtStart = sourceStates();
-      const { claimedBefore, cursors } = this.#resumeOrRestartProgress(`${epoch} ${statesAtStart}`, sources);
+      const { claimsAtStart, cursors } = this.#resumeOrRestartProgress(`${epoch} ${statesAtStart}`, sources);
       // Copy the catalog first, because this node may not know all namespaces yet.
       for (const peer of sources) await this.#copyFrom(peer, CATALOG_NAMESPACE, since, new Map());
       const gained = this.#namespacesWithGainedKeys().map(({ id }) => id);
       for (const peer of sources)
         await inParallel(gained, CONCURRENT_NAMESPACES, (id) => this.#copyFrom(peer, id, since, cursors));
-      await lowerClaimsOfRetired(this.#context, claimedBefore);
+      await lowerClaimsOfRetired(this.#context, claimsAtStart);
       // Start over if a source store began to bootstrap again during the copy. `StreamReceiver` skips the gained keys in the stream of such
       // a store, so this store may have missed some of their writes.
       if (sourceStates() !== statesAtStart)
@@ -151,7 +153,7 @@ export class Arrivals {
       // Adopt the peers' *floors*: summaries of the keys that they have garbage-collected. A floor's version vector
       // is capped at this store's claims, so this must come after `lowerClaimsOfRetired`.
       const mayLack = (stores: readonly StoreName[]) => !sources.some(({ storeName }) => stores.includes(storeName));
-      await adoptPeerFloors(this.#context, gained, mayLack);
+      await adoptPeerRemovalSummaries(this.#context, gained, mayLack);
       if (catalog.layout.epoch !== epoch) return false;
       await store.setMetadataEntry(METADATA_NAME, String(since));
     }
@@ -164,10 +166,14 @@ export class Arrivals {
     return true;
   }
 
-  #resumeOrRestartProgress(basis: string, sources: readonly Peer[]): Progress {
-    if (this.#progress?.basis !== basis) {
+  #resumeOrRestartProgress(sourceStateKey: string, sources: readonly Peer[]): Progress {
+    if (this.#progress?.sourceStateKey !== sourceStateKey) {
       this.#copiedSize = ZERO_SIZE;
-      this.#progress = { basis, claimedBefore: sources.map(({ applied }) => applied), cursors: new Map() };
+      this.#progress = {
+        sourceStateKey,
+        claimsAtStart: sources.map(({ claims: applied }) => applied),
+        cursors: new Map(),
+      };
     }
     return this.#progress;
   }
@@ -176,7 +182,7 @@ export class Arrivals {
     const [name, end] = [`${peer.storeName} ${id}`, endOfNamespace(id)];
     const first = cursors.get(name) ?? recordKey(id, '');
     if (first === end) return;
-    for await (const page of fingerprintsAt(this.#context, peer, first, end)) {
+    for await (const page of scanPeerFingerprints(this.#context, peer, first, end)) {
       const keysToFetch = await this.#differingKeys(page);
       const fetching: Promise<void>[] = [];
       for (let at = 0; at < keysToFetch.length; at += FETCH_MAX)
@@ -184,7 +190,7 @@ export class Arrivals {
       await Promise.all(fetching);
       await this.#countCopied(peer, page, since);
       const last = [...page.keys()].at(-1);
-      if (last) cursors.set(name, above(last));
+      if (last) cursors.set(name, smallestKeyAfter(last));
     }
     cursors.set(name, end);
   }
@@ -203,7 +209,7 @@ export class Arrivals {
     });
     const before = this.#copiedSize;
     for (const bytes of await localStore.readAllBytes(keysToCount))
-      if (bytes) this.#copiedSize = plus(this.#copiedSize, { keys: 1, bytes: bytes.length });
+      if (bytes) this.#copiedSize = sumSizes(this.#copiedSize, { keys: 1, bytes: bytes.length });
     if (this.#copiedSize !== before) await recordCopied(store, since, this.#copiedSize);
   }
 
@@ -232,7 +238,7 @@ export class Arrivals {
     );
     // For Paxos registers, merge only values that are known to be chosen. Values that were merely accepted reach this store later, when the
     // phase `rewriting` proposes them again.
-    const chosen = rows.flatMap(([key, bytes]) => withoutPromises({ key, bytes }) ?? []);
+    const chosen = rows.flatMap(([key, bytes]) => reduceToChosenValue({ key, bytes }) ?? []);
     // Normally a store ignores an incoming register that may be older than a tombstone that it has garbage-collected,
     // because a late message could otherwise resurrect a deleted value. Gained keys skip this check: their rows were
     // read from a replica after garbage collection had stopped. With the check, the store would serve a gained key as
@@ -245,9 +251,9 @@ export class Arrivals {
     const { store, catalog, clock } = this.#context;
     const namespace = catalog.byId(id);
     if (!namespace || namespace === 'dropped' || namespace.mode === 'strong') return;
-    for await (const rows of pagesOf(store, id, PAGE, clock)) {
+    for await (const rows of scanNamespacePages(store, id, PAGE, clock)) {
       const gained = rows.map(({ key }) => key).filter((key) => this.#isGained(key));
-      await this.#absentRecords.removeCopied(sources, gained, OPTIONS);
+      await this.#absentRecords.removeIfGoneAtSources(sources, gained, OPTIONS);
     }
   }
 }
@@ -263,8 +269,8 @@ async function lowerClaimsOfRetired(
   { store, catalog }: Dependencies,
   claimedBefore: readonly VersionVector[],
 ): Promise<void> {
-  if (catalog.layout.away().length === 0) return;
-  await changePositions(store, (view) =>
+  if (catalog.layout.absentRetiredStores().length === 0) return;
+  await updateStreamPositions(store, (view) =>
     [...store.positions.keys()].flatMap((id) => {
       const position = view.position(id);
       const lowestClaim = Math.min(...claimedBefore.map((claims) => sequenceIn(claims, id))) as Sequence;

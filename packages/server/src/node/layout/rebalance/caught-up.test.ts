@@ -16,8 +16,8 @@ it('lets no store leave before the others have merged its writes', () =>
     cluster.passes = (from, _to, message) => from !== 'us-2' || message[KIND] !== REPLICATION_BATCH;
     await putAll(cluster, 'us-2', ' one');
     await cluster.time.sleep(20_000);
-    const { phase, waitsFor } = cluster.node('eu-1').metrics().layout;
-    expect([phase, [...waitsFor].sort()]).toEqual(['rewriting', ['ap-1', 'eu-1', 'us-1']]);
+    const { phase, unfinishedStores } = cluster.node('eu-1').metrics().layout;
+    expect([phase, [...unfinishedStores].sort()]).toEqual(['rewriting', ['ap-1', 'eu-1', 'us-1']]);
     cluster.passes = () => true;
     await untilStable(cluster);
     cluster.crash('us-2');

@@ -8,7 +8,7 @@ type Dependencies = Pick<NodeContext, 'appliedSequences' | 'bootstrap' | 'catalo
  * A barrier in a layout change: detects when this store has merged all writes that the other stores had when they reached a
  * phase. Every write that was acknowledged under the rules of the previous phase is then in this store too.
  */
-export class CaughtUp {
+export class CatchUpBarrier {
   readonly #context: Dependencies;
   /** The number of the layout phase for which `#goal` was computed. */
   #epoch = 0;
@@ -35,7 +35,7 @@ export class CaughtUp {
       this.#goal = goal;
       this.#epoch = epoch;
     }
-    return [...this.#goal].every(([id, sequence]) => appliedSequences.appliedOf(id) >= sequence);
+    return [...this.#goal].every(([id, sequence]) => appliedSequences.appliedSequenceOf(id) >= sequence);
   }
 
   /** The live nodes of each other store, except for retired stores (those declared lost). */
@@ -51,7 +51,9 @@ export class CaughtUp {
   #computeGoal(epoch: number): Map<StoreId, Sequence> | undefined {
     const goal = new Map<StoreId, Sequence>();
     for (const nodes of this.#liveNodesOfOtherStores()) {
-      const nodesInPhase = nodes.filter(({ progress, storeId }) => progress.epoch >= epoch && storeId !== undefined);
+      const nodesInPhase = nodes.filter(
+        ({ layoutProgress, storeId }) => layoutProgress.epoch >= epoch && storeId !== undefined,
+      );
       if (nodesInPhase.length === 0) return undefined;
       for (const { storeId, sequence } of nodesInPhase) {
         const id = storeId as StoreId;

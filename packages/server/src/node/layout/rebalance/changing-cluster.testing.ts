@@ -1,5 +1,5 @@
 import type { Layout, LayoutRegion } from '@meridian/core/cluster/placement/layout';
-import { continuedLayout } from '@meridian/core/cluster/placement/plan/continued-layout';
+import { withStoreHistory } from '@meridian/core/cluster/placement/plan/continued-layout';
 import { expect } from 'vitest';
 import { layoutOf, optionsOf, type Regions, type TestCluster } from '../../cluster.testing.ts';
 
@@ -12,7 +12,7 @@ const layouts = new WeakMap<TestCluster, Layout>();
 export async function startNew(cluster: TestCluster, regions: readonly LayoutRegion[]): Promise<Layout['regions']> {
   const { layout: file } = cluster.simulated;
   const before = layouts.get(cluster) ?? file;
-  const layout = { ...file, regions: continuedLayout(before.regions, regions) };
+  const layout = { ...file, regions: withStoreHistory(before.regions, regions) };
   layouts.set(cluster, layout);
   for (const node of layout.regions.flatMap((region) => region.nodes))
     if (!cluster.simulated.members.some(({ name }) => name === node.name))
@@ -38,7 +38,7 @@ export function withoutStore(name: string, regions: readonly LayoutRegion[]): re
 
 export async function untilStable(cluster: TestCluster): Promise<void> {
   const progress = () => cluster.node('us-1').metrics().layout;
-  for (let waitedMs = 0; progress().phase !== 'stable' || progress().waitsFor.length > 0; waitedMs += 250) {
+  for (let waitedMs = 0; progress().phase !== 'stable' || progress().unfinishedStores.length > 0; waitedMs += 250) {
     if (waitedMs > LIMIT_MS)
       expect.fail(`${JSON.stringify(progress())}\n${cluster.simulated.log.slice(-20).join('\n')}`);
     await cluster.time.sleep(250);

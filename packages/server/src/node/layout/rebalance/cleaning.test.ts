@@ -10,7 +10,7 @@ import { layoutOf } from '../../cluster.testing.ts';
 import type { NodeContext } from '../../store/context.ts';
 import { fingerprintOf } from '../../store/rows/fingerprint.ts';
 import { onStore } from '../../store/store.testing.ts';
-import { cleanUp } from './cleaning.ts';
+import { deleteMovedRows } from './cleaning.ts';
 import { LeftoverBytes } from './leftover-bytes.ts';
 
 it('rests between pages, so that requests are served in a large store', async () => {
@@ -21,7 +21,7 @@ it('rests between pages, so that requests are served in a large store', async ()
   let nowMs = 0;
   const context = {
     self: { region: 'us' },
-    catalog: { held: () => [{ id: 'default.1', placement: 'all' }], isHeldHere: () => true, layout: {} },
+    catalog: { retainedNamespaces: () => [{ id: 'default.1', placement: 'all' }], isHeldHere: () => true, layout: {} },
     store: {
       scan: async () => {
         nowMs += 7;
@@ -37,7 +37,7 @@ it('rests between pages, so that requests are served in a large store', async ()
       },
     },
   } as unknown as NodeContext;
-  await cleanUp(context, new LeftoverBytes(context));
+  await deleteMovedRows(context, new LeftoverBytes(context));
   expect(steps).toEqual(['page', '7 ms', 'page', '7 ms', 'page']);
 });
 
@@ -62,7 +62,7 @@ it('also deletes a register that changes just before it is deleted', async () =>
   const context = {
     self: { region: 'us', store: 'us-1' },
     catalog: {
-      held: () => [{ id: 'default.1', placement: 'all' }],
+      retainedNamespaces: () => [{ id: 'default.1', placement: 'all' }],
       isHeldHere: () => false,
       layout: {},
     },
@@ -70,7 +70,7 @@ it('also deletes a register that changes just before it is deleted', async () =>
     storeChunks: { onRemoved: () => {} },
     clock: { monotonicMs: () => 0, timer: (_ms: number, done: () => void) => void setImmediate(done) },
   } as unknown as NodeContext;
-  await cleanUp(context, new LeftoverBytes(context));
+  await deleteMovedRows(context, new LeftoverBytes(context));
   expect([...records]).toEqual([]);
 });
 
@@ -107,7 +107,7 @@ describe('a record that has moved from us-1 to eu-1', () => {
       const context = {
         self: { region: 'us', store: 'us-1' },
         catalog: {
-          held: () => [{ id: 'shop.1', placement }],
+          retainedNamespaces: () => [{ id: 'shop.1', placement }],
           replicas: () => [{ store: 'eu-1' }],
           isHeldHere: () => false,
           isHeldBy: () => true,
@@ -116,7 +116,7 @@ describe('a record that has moved from us-1 to eu-1', () => {
             latest: { running: { after: layoutOf({ us: 2, eu: 1 }).regions } },
           },
         },
-        peers: { ofStore: () => ({ storeName: 'eu-1', region: 'eu', isBootstrapped }), isLive: () => isLive },
+        peers: { bestNodeOfStore: () => ({ storeName: 'eu-1', region: 'eu', isBootstrapped }), isLive: () => isLive },
         store: Object.assign(store, { eraseRemoved: async () => events.push('erased') }),
         storeChunks: { onRemoved: () => {} },
         calls: { call },
@@ -124,7 +124,7 @@ describe('a record that has moved from us-1 to eu-1', () => {
         hashes: xxh3Hashes,
       } as unknown as NodeContext;
       await store.update([key], () => ({ writes: [{ key, record }], result: undefined }));
-      await cleanUp(context, new LeftoverBytes(context)).catch(({ code }: MeridianError) => events.push(code));
+      await deleteMovedRows(context, new LeftoverBytes(context)).catch(({ code }: MeridianError) => events.push(code));
       if (!(await store.get(key))) events.push('deleted');
       expect(events).toEqual(expected);
     }),

@@ -5,18 +5,18 @@ import { MeridianError } from '@meridian/core/base/errors';
 import type { NamespaceId, StoreName } from '@meridian/core/base/ids';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { descends, type VersionVector } from '@meridian/core/record/causality/version-vector';
-import { decodeStored, isReadable } from '@meridian/core/replication/stored-record';
+import { decodeRowAsRecord, isReadable } from '@meridian/core/replication/stored-record';
 import type { StoredRow } from '../../../ports/store.ts';
-import { claimsOf, type Peer } from '../../cluster/peer.ts';
+import { lastClaimReport, type Peer } from '../../cluster/peer.ts';
 import { inParallel } from '../../runtime/timing.ts';
 import { replicasPerRegion } from '../../store/catalog/catalog.ts';
 import type { ClusterView, NodeContext } from '../../store/context.ts';
 import { fingerprintOf } from '../../store/rows/fingerprint.ts';
-import { above, pagesOf } from '../../store/rows/pages.ts';
+import { scanNamespacePages, smallestKeyAfter } from '../../store/rows/pages.ts';
 import { sendRows } from '../../store/rows/send-rows.ts';
-import { fingerprintsAt } from './fingerprints.ts';
+import { scanPeerFingerprints } from './fingerprints.ts';
 import type { LeftoverBytes } from './leftover-bytes.ts';
-import { reachable } from './reachable-stores.ts';
+import { requireLivePeers } from './reachable-stores.ts';
 
 type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'hashes' | 'storeChunks'>;
 
@@ -34,19 +34,19 @@ type Row = Pick<StoredRow, 'key' | 'record'>;
  * new replica is known to have it, or has been sent it.
  * @throws REPLICA_UNAVAILABLE, CallFailed; the caller must then retry
  */
-export async function cleanUp(context: Dependencies, leftoverBytes: LeftoverBytes): Promise<void> {
+export async function deleteMovedRows(context: Dependencies, leftoverBytes: LeftoverBytes): Promise<void> {
   const { catalog, self } = context;
   const staysInCluster = catalog.layout.latest?.running?.after.some(({ stores }) =>
     stores.some(({ name }) => name === self.store),
   );
-  // A deleted row leaves its bytes in the store's files. `leftoverBytes.expect` records that they must be erased too,
-  // and `leftoverBytes.remove` erases them.
+  // A deleted row leaves its bytes in the store's files. `leftoverBytes.markErasureDue` records that they must be
+  // erased too, and `leftoverBytes.eraseIfDue` erases them.
   // A store that leaves the cluster always erases its data.
-  if (!staysInCluster) await leftoverBytes.expect();
-  await inParallel(catalog.held(), CONCURRENT_NAMESPACES, ({ id, placement }) =>
+  if (!staysInCluster) await leftoverBytes.markErasureDue();
+  await inParallel(catalog.retainedNamespaces(), CONCURRENT_NAMESPACES, ({ id, placement }) =>
     cleanNamespace(context, id, replicasPerRegion({ placement }, self.region) > 0 ? undefined : leftoverBytes),
   );
-  await leftoverBytes.remove();
+  await leftoverBytes.eraseIfDue();
 }
 
 /**
@@ -54,7 +54,7 @@ export async function cleanUp(context: Dependencies, leftoverBytes: LeftoverByte
  * in this region, because the deleted data must then be erased from the store's files too.
  */
 async function cleanNamespace(context: Dependencies, id: NamespaceId, leftoverBytes?: LeftoverBytes): Promise<void> {
-  const pages = pagesOf(context.store, id, PAGE, context.clock);
+  const pages = scanNamespacePages(context.store, id, PAGE, context.clock);
   await inParallel(Array.from({ length: CONCURRENT_PAGES }), CONCURRENT_PAGES, async () => {
     for await (const rows of pages) await cleanPage(context, rows, leftoverBytes);
   });
@@ -67,7 +67,7 @@ async function cleanPage(context: Dependencies, rows: readonly Row[], leftoverBy
     // proposed their values to the new replicas.
     const records = remainingRows.filter(({ record }) => !isRegisterBytes(record));
     if (records.length > 0) await confirm(context, records);
-    await leftoverBytes?.expect();
+    await leftoverBytes?.markErasureDue();
     remainingRows = await deleteRows(context, remainingRows);
   }
 }
@@ -76,7 +76,7 @@ async function cleanPage(context: Dependencies, rows: readonly Row[], leftoverBy
 async function confirm(context: Dependencies, rows: readonly Row[]): Promise<void> {
   const { catalog, self } = context;
   const stores = new Set<StoreName>(rows.flatMap(({ key }) => catalog.replicas(key).map(({ store }) => store)));
-  const peers = reachable(context, stores);
+  const peers = requireLivePeers(context, stores);
   if (!rows.every(({ key }) => peers.some(({ storeName }) => catalog.isHeldBy(storeName, key))))
     throw new MeridianError(
       'REPLICA_UNAVAILABLE',
@@ -88,10 +88,10 @@ async function confirm(context: Dependencies, rows: readonly Row[]): Promise<voi
   const hasReplicaInRegion = ({ key }: Row): boolean =>
     peersInRegion.some(({ storeName }) => catalog.isHeldBy(storeName, key));
   const vectors = rows.map((row) =>
-    hasReplicaInRegion(row) && isReadable(row.record) ? decodeStored(row.record)?.vector : undefined,
+    hasReplicaInRegion(row) && isReadable(row.record) ? decodeRowAsRecord(row.record)?.vector : undefined,
   );
   const confirmations = peers.map((peer) => {
-    const claims = peersInRegion.includes(peer) || !peer.isBootstrapped ? undefined : claimsOf(peer)?.claims;
+    const claims = peersInRegion.includes(peer) || !peer.isBootstrapped ? undefined : lastClaimReport(peer)?.claims;
     const isCoveredByClaims = (vector: VersionVector | undefined) =>
       claims !== undefined && vector !== undefined && descends(claims, vector);
     const rowsToConfirm = rows.filter(
@@ -110,7 +110,7 @@ async function sendMissingRows(context: Dependencies, peer: Peer, rows: readonly
   const [first, last] = [rows[0], rows.at(-1)];
   if (!first || !last) return;
   const unconfirmed = new Map(rows.map(({ key, record }) => [key, record]));
-  for await (const page of fingerprintsAt(context, peer, first.key, above(last.key)))
+  for await (const page of scanPeerFingerprints(context, peer, first.key, smallestKeyAfter(last.key)))
     for (const [key, fingerprint] of page) {
       const record = unconfirmed.get(key);
       if (record && sameBytes(fingerprint, fingerprintOf(record, context.hashes))) unconfirmed.delete(key);

@@ -3,7 +3,7 @@ import type { Peer } from '../../cluster/peer.ts';
 import { layoutOf } from '../../cluster.testing.ts';
 import { stub } from '../../store/context.testing.ts';
 import { onStore } from '../../store/store.testing.ts';
-import { copiedByAll, copiedHere, keysToCopy, recordBootstrapProgress } from './copied-data.ts';
+import { copiedByAll, copiedHere, countKeysLeftToCopy, recordBootstrapProgress } from './copied-data.ts';
 
 it('the progress of a change counts each store once, never falls, and begins anew with the next change', () =>
   onStore(async ({ store }) => {
@@ -15,14 +15,14 @@ it('the progress of a change counts each store once, never falls, and begins ane
       self: stub({ store: name }),
       peers: stub({ all: () => others.values() }),
       storeChunks: stub({ usage: () => sizeOf(keys) }),
-      catalog: stub({ held: () => [{}], layout: { rows: 0, latest: { running } } }),
+      catalog: stub({ retainedNamespaces: () => [{}], layout: { storedRowCount: 0, latest: { running } } }),
     });
     for (const context of [holding(50, 'us-1'), holding(5), holding(2)]) await recordBootstrapProgress(context);
-    expect([copiedByAll(holding(0)), keysToCopy(holding(0))]).toEqual([sizeOf(25), 75]);
+    expect([copiedByAll(holding(0)), countKeysLeftToCopy(holding(0))]).toEqual([sizeOf(25), 75]);
     await recordBootstrapProgress(holding(90));
-    expect(keysToCopy(holding(0))).toBe(0);
+    expect(countKeysLeftToCopy(holding(0))).toBe(0);
     running.since = 8;
     expect(copiedHere(holding(0))).toEqual(sizeOf(0));
     running.phase = 'switched';
-    expect(keysToCopy(holding(0))).toBe(0);
+    expect(countKeysLeftToCopy(holding(0))).toBe(0);
   }));

@@ -2,7 +2,7 @@ import type { RecordKey } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
 import type { Peer } from '../../cluster/peer.ts';
 import type { NodeContext } from '../../store/context.ts';
-import { fingerprintsAt } from './fingerprints.ts';
+import { scanPeerFingerprints } from './fingerprints.ts';
 
 it('come with pauses for the work on them, not for the way to a distant store', async () => {
   const pages = ['a', 'b', 'c'].map((key, at) => ['ap-1.x', [[key, new Uint8Array()]], at === 2]);
@@ -24,7 +24,12 @@ it('come with pauses for the work on them, not for the way to a distant store', 
     },
   } as unknown as NodeContext;
   const keys: RecordKey[] = [];
-  for await (const page of fingerprintsAt(context, { node: 'ap-1' } as Peer, 'a' as RecordKey, 'd' as RecordKey)) {
+  for await (const page of scanPeerFingerprints(
+    context,
+    { node: 'ap-1' } as Peer,
+    'a' as RecordKey,
+    'd' as RecordKey,
+  )) {
     keys.push(...page.keys());
     nowMs += 7;
   }

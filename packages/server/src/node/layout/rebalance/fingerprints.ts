@@ -2,9 +2,9 @@ import type { RecordKey } from '@meridian/core/base/ids';
 import { SCAN, scanResult } from '@meridian/core/protocol/calls';
 import { ROW_FIELD } from '@meridian/core/protocol/message-fields';
 import type { Peer } from '../../cluster/peer.ts';
-import { restAfter } from '../../runtime/timing.ts';
+import { pauseForElapsedTime } from '../../runtime/timing.ts';
 import type { NodeContext } from '../../store/context.ts';
-import { above } from '../../store/rows/pages.ts';
+import { smallestKeyAfter } from '../../store/rows/pages.ts';
 
 type Dependencies = Pick<NodeContext, 'calls' | 'clock'>;
 
@@ -19,7 +19,7 @@ export type Fingerprints = ReadonlyMap<RecordKey, Uint8Array>;
  * long as the caller took to process it, which leaves time for client requests.
  * @throws CallFailed, MeridianError
  */
-export async function* fingerprintsAt(
+export async function* scanPeerFingerprints(
   { calls, clock }: Dependencies,
   { node }: Peer,
   first: RecordKey,
@@ -35,7 +35,7 @@ export async function* fingerprintsAt(
     yield new Map(rows);
     const last = rows.at(-1);
     if (isComplete || !last) return;
-    await restAfter(clock, startedAtMs);
-    from = above(last[ROW_FIELD.key]);
+    await pauseForElapsedTime(clock, startedAtMs);
+    from = smallestKeyAfter(last[ROW_FIELD.key]);
   }
 }

@@ -1,5 +1,5 @@
 import { KnownLayout } from '@meridian/core/cluster/definitions/known-layout';
-import { definitionOf, type LayoutDefinition } from '@meridian/core/cluster/definitions/layout-definition';
+import { buildLayoutDefinition, type LayoutDefinition } from '@meridian/core/cluster/definitions/layout-definition';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { expect, it } from 'vitest';
 import { codeOf, layoutOf, optionsOf } from '../../cluster.testing.ts';
@@ -13,7 +13,7 @@ const SHOP = { id: 'shop.1', name: 'shop', placement: 'all' } as Namespace;
 /** The coordinator at eu-1. Both stores finish each phase at once, unless `us` says otherwise. */
 function coordinator() {
   const layout = new KnownLayout();
-  layout.saved(definitionOf(FILE, undefined));
+  layout.recordSaved(buildLayoutDefinition(FILE, undefined));
   const us = { isLive: true, isDone: true, phasesBehind: 0 };
   let nowMs = 0;
   const context = {
@@ -21,18 +21,18 @@ function coordinator() {
     log: recordedLog(),
     clock: { monotonicMs: () => nowMs },
     store: { metadataEntry: () => String(layout.epoch) },
-    catalog: { layout, all: () => [], held: () => [] },
+    catalog: { layout, all: () => [], retainedNamespaces: () => [] },
     placement: { layout: FILE, allStores: () => FILE.regions.flatMap(({ stores }) => stores) },
     peers: {
       all: () => [],
       isLive: () => us.isLive,
-      nodesOf: () => [{ progress: { isDone: us.isDone, epoch: layout.epoch - us.phasesBehind } }],
+      nodesOf: () => [{ layoutProgress: { isDone: us.isDone, epoch: layout.epoch - us.phasesBehind } }],
     },
   };
   const agreement = {
-    agreed: async () => layout.latest,
+    ensureAgreedLayout: async () => layout.latest,
     change: async (_options: unknown, next: (found?: LayoutDefinition) => LayoutDefinition) =>
-      layout.saved(next(layout.latest)),
+      layout.recordSaved(next(layout.latest)),
   };
   const changes = new LayoutChanges(context as never, agreement as never);
   const phaseAfterTicks = async (ticks: number) => {
@@ -73,9 +73,9 @@ it.each([{ isLive: false }, { isDone: false }, { phasesBehind: 1 }])(
 it('stands still while it is paused', async () => {
   const { changes, apply, phaseAfterTicks } = coordinator();
   await apply();
-  await changes.steer('pause', optionsOf());
+  await changes.pauseResumeOrCancel('pause', optionsOf());
   expect(await phaseAfterTicks(1)).toBe('announced');
-  await changes.steer('resume', optionsOf());
+  await changes.pauseResumeOrCancel('resume', optionsOf());
   expect(await phaseAfterTicks(1)).toBe('copying');
 });
 
@@ -83,5 +83,5 @@ it('rejects a cancellation once the old replicas delete their data', async () =>
   const { changes, apply, phaseAfterTicks } = coordinator();
   await apply();
   expect(await phaseAfterTicks(5)).toBe('cleaning');
-  await expect(changes.steer('cancel', optionsOf())).rejects.toThrow('almost done');
+  await expect(changes.pauseResumeOrCancel('cancel', optionsOf())).rejects.toThrow('almost done');
 });

@@ -1,26 +1,26 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import type { NamespaceId, StoreName } from '@meridian/core/base/ids';
 import {
+  effectivePlacement,
   type LayoutDefinition,
-  placedIn,
-  withCancel,
-  withChange,
+  withChangeCancelled,
+  withChangeStarted,
   withNextPhase,
   withPause,
 } from '@meridian/core/cluster/definitions/layout-definition';
 import { isSamePlacement, type LayoutRegion, type Placement } from '@meridian/core/cluster/placement/layout';
 import type { LayoutPhase } from '@meridian/core/cluster/placement/layout-phases';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
-import { problemsOfNewStores } from '@meridian/core/cluster/placement/plan/new-stores-check';
-import type { Size } from '@meridian/core/cluster/placement/plan/placement-groups';
-import { problemOfRegions, problemsOfHistory } from '@meridian/core/cluster/placement/plan/ring-history-check';
-import { Job, type PassEnd } from '../../runtime/job.ts';
+import { findNewStoreProblems } from '@meridian/core/cluster/placement/plan/new-stores-check';
+import type { DataSize } from '@meridian/core/cluster/placement/plan/placement-groups';
+import { findRegionProblem, findStoreHistoryProblems } from '@meridian/core/cluster/placement/plan/ring-history-check';
+import { Job, type PassResult } from '../../runtime/job.ts';
 import type { RequestOptions } from '../../service/request.ts';
 import { namespacesLostWith } from '../../store/catalog/only-replicas.ts';
 import type { NodeContext } from '../../store/context.ts';
 import { layoutProgress } from '../../store/metadata/layout-metadata.ts';
 import type { LayoutAgreement } from '../layout-agreement.ts';
-import { isStranded, losesDropped, rejectStranded } from '../stranded-namespaces.ts';
+import { isStranded, rejectStranded, strandsDroppedNamespace } from '../stranded-namespaces.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'log' | 'peers' | 'placement' | 'self' | 'store'>;
 
@@ -67,16 +67,16 @@ export class LayoutChanges {
     after: readonly LayoutRegion[],
     version: number,
     options: RequestOptions,
-    planned?: Size,
+    planned?: DataSize,
   ): Promise<LayoutDefinition> {
-    const agreed = await this.#agreement.agreed(options);
+    const agreed = await this.#agreement.ensureAgreedLayout(options);
     const { placement, catalog } = this.#context;
     const before = catalog.layout.latest?.running?.after ?? placement.layout.regions;
-    const problem = problemOfRegions(after);
-    const retired = catalog.layout.away().map(({ store }) => store);
+    const problem = findRegionProblem(after);
+    const retired = catalog.layout.absentRetiredStores().map(({ store }) => store);
     const problems = problem
       ? [problem]
-      : [...problemsOfHistory(before, after), ...problemsOfNewStores(before, after, retired)];
+      : [...findStoreHistoryProblems(before, after), ...findNewStoreProblems(before, after, retired)];
     if (problems.length > 0) throw new MeridianError('LAYOUT_CONFLICT', problems.join(' '));
     this.#ensureReady();
     return this.#agreement.change(options, (currentLayout = agreed): LayoutDefinition => {
@@ -87,7 +87,7 @@ export class LayoutChanges {
           { version: currentLayout.version },
         );
       return this.#ensureReplicas(
-        withChange(currentLayout, before, after, { planned, isRemoved: this.#isNamespaceDropped }),
+        withChangeStarted(currentLayout, before, after, { planned, isRemoved: this.#isNamespaceDropped }),
       );
     });
   }
@@ -102,24 +102,24 @@ export class LayoutChanges {
     placement: Placement,
     options: RequestOptions,
   ): Promise<void> {
-    const agreed = await this.#agreement.agreed(options);
+    const agreed = await this.#agreement.ensureAgreedLayout(options);
     this.#ensureReady();
     await this.#agreement.change(options, (currentLayout = agreed) => {
       const { running } = currentLayout;
       if ((running?.phase ?? 'stable') !== 'stable')
         throw new MeridianError('LAYOUT_CONFLICT', 'The layout is changing. Try again when that is done.');
-      const currentPlacement = running ? placedIn(running, id, definedPlacement).placement : definedPlacement;
+      const currentPlacement = running ? effectivePlacement(running, id, definedPlacement).placement : definedPlacement;
       if (isSamePlacement(currentPlacement, placement)) return undefined;
       const regions = running?.after ?? this.#context.placement.layout.regions;
       const details = { moved: { [id]: placement }, isRemoved: this.#isNamespaceDropped };
-      return this.#ensureReplicas(withChange(currentLayout, regions, regions, details));
+      return this.#ensureReplicas(withChangeStarted(currentLayout, regions, regions, details));
     });
   }
 
   readonly #isNamespaceDropped = (id: NamespaceId): boolean => this.#context.catalog.byId(id) === 'dropped';
 
   #ensureReady(): void {
-    const waitsFor = this.waitsFor();
+    const waitsFor = this.unfinishedStores();
     if (waitsFor.length === 0) return;
     throw new MeridianError(
       'LAYOUT_CONFLICT',
@@ -131,13 +131,13 @@ export class LayoutChanges {
   /**
    * Rejects a layout change that would leave a namespace without replicas. The planner has already checked that, but a namespace
    * may have been created since. Namespaces that are created after this check are caught by `cancelIfStranding`.
-   * A dropped namespace counts as long as it can be restored (`losesDropped`).
+   * A dropped namespace counts as long as it can be restored (`strandsDroppedNamespace`).
    */
   #ensureReplicas(definition: LayoutDefinition): LayoutDefinition {
     const { running } = definition;
     if (running)
       rejectStranded(this.#context.catalog, ({ id, placement }, isDropped) =>
-        (isDropped ? losesDropped : isStranded)(id, placement, running),
+        (isDropped ? strandsDroppedNamespace : isStranded)(id, placement, running),
       );
     return definition;
   }
@@ -147,7 +147,7 @@ export class LayoutChanges {
    * nothing if no change is running, or if it is already in the requested state.
    * @throws LAYOUT_CONFLICT if it is too late to cancel; QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN
    */
-  async steer(action: 'pause' | 'resume' | 'cancel', options: RequestOptions): Promise<void> {
+  async pauseResumeOrCancel(action: 'pause' | 'resume' | 'cancel', options: RequestOptions): Promise<void> {
     await this.#agreement.change(options, (currentLayout) => {
       if (!currentLayout) return undefined;
       if (action !== 'cancel') return withPause(currentLayout, action === 'pause');
@@ -157,7 +157,7 @@ export class LayoutChanges {
           'The layout change is almost done and can no longer be cancelled: the old replicas are already deleting their data. To go back, apply the old layout as a new change.',
         );
       this.#rejectCancelThatLosesData(currentLayout);
-      return withCancel(currentLayout);
+      return withChangeCancelled(currentLayout);
     });
   }
 
@@ -178,21 +178,28 @@ export class LayoutChanges {
   }
 
   /** The stores that have not finished their work for the current phase. Retired stores are not waited for. */
-  waitsFor(): readonly StoreName[] {
+  unfinishedStores(): readonly StoreName[] {
     const { placement, catalog, peers, self, store } = this.#context;
     const { epoch } = catalog.layout;
     const isReady = (name: StoreName): boolean => {
       if (name === self.store) return layoutProgress(store, epoch).isDone;
       const live = peers.nodesOf(name).filter((peer) => peers.isLive(peer));
-      return live.some(({ progress }) => progress.isDone) && live.every(({ progress }) => progress.epoch === epoch);
+      return (
+        live.some(({ layoutProgress: progress }) => progress.isDone) &&
+        live.every(({ layoutProgress: progress }) => progress.epoch === epoch)
+      );
     };
     const stores = placement.allStores().map(({ name }) => name);
     return stores.filter((name) => !catalog.layout.isRetiredAndAway(name) && !isReady(name));
   }
 
-  progress(): { readonly phase: LayoutPhase; readonly epoch: number; readonly waitsFor: readonly StoreName[] } {
+  progress(): { readonly phase: LayoutPhase; readonly epoch: number; readonly unfinishedStores: readonly StoreName[] } {
     const { layout } = this.#context.catalog;
-    return { phase: layout.latest?.running?.phase ?? 'stable', epoch: layout.epoch, waitsFor: this.waitsFor() };
+    return {
+      phase: layout.latest?.running?.phase ?? 'stable',
+      epoch: layout.epoch,
+      unfinishedStores: this.unfinishedStores(),
+    };
   }
 
   #isNextPhaseDue(): boolean {
@@ -200,10 +207,10 @@ export class LayoutChanges {
     if (!catalog.layout.isChanging || catalog.layout.latest?.running?.isPaused) return false;
     // Only the live node with the lowest name advances the phase, so that proposals do not compete.
     const isFirst = [...peers.all()].every((peer) => self.node < peer.node || !peers.isLive(peer));
-    return isFirst && this.waitsFor().length === 0;
+    return isFirst && this.unfinishedStores().length === 0;
   }
 
-  async #advancePhase(epoch: number): Promise<PassEnd> {
+  async #advancePhase(epoch: number): Promise<PassResult> {
     const options = { requestId: 'layout', level: 'strong', timeoutMs: ADVANCE_TIMEOUT_MS } as const;
     const advancedLayout = await this.#agreement.change(
       options,

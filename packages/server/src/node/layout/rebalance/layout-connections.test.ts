@@ -7,7 +7,7 @@ it('tells a node that it has left, and disconnects from it ten seconds after the
   let nowMs = 0;
   const [follow, sendLayoutTo] = [vi.fn(), vi.fn()];
   const context = { clock: { monotonicMs: () => nowMs }, self: { node: 'us-1' } };
-  const connections = new LayoutConnections(context as never, { follow } as never, { sendLayoutTo } as never);
+  const connections = new LayoutConnections(context as never, { setNodes: follow } as never, { sendLayoutTo } as never);
   const connectedAfter = (ms: number) => {
     nowMs += ms;
     connections.onTick();

@@ -34,7 +34,7 @@ export class LayoutConnections {
     const nodesAtOldAddress = oldNodes.filter(
       ({ name, peer }) => !newLayoutNodes.some((node) => node.name === name && node.peer === peer),
     );
-    this.#transport.follow([...newLayoutNodes, ...nodesAtOldAddress]);
+    this.#transport.setNodes([...newLayoutNodes, ...nodesAtOldAddress]);
     this.#remainingNodes = phase === 'stable' ? newLayoutNodes : undefined;
     this.#leaving = nodesAtOldAddress.filter(({ name }) => !newLayoutNodes.some((node) => node.name === name));
     this.#changedAtMs = this.#context.clock.monotonicMs();
@@ -52,7 +52,7 @@ export class LayoutConnections {
     if (!newLayoutNodes) return;
     if (this.#context.clock.monotonicMs() - this.#changedAtMs >= LEAVING_MS) {
       this.#remainingNodes = undefined;
-      this.#transport.follow(newLayoutNodes);
+      this.#transport.setNodes(newLayoutNodes);
     } else if (this.#includesThisNode(newLayoutNodes))
       for (const { name } of this.#leaving) this.#propagation.sendLayoutTo(name);
   }

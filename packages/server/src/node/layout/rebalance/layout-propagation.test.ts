@@ -1,4 +1,4 @@
-import { LAYOUT_NAME } from '@meridian/core/cluster/definitions/layout-definition';
+import { LAYOUT_DEFINITION_NAME } from '@meridian/core/cluster/definitions/layout-definition';
 import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
 import { MERGE, MERGE_FIELD, REGISTER, REGISTER_FIELD } from '@meridian/core/protocol/calls';
 import { KIND } from '@meridian/core/protocol/message-fields';
@@ -15,7 +15,11 @@ const SHARED_EU = { us: 1, eu: { sharing: 2 } };
 function isNews(from: string, to: string, message: Message): boolean {
   const call = message[KIND] === REQUEST ? message[REQUEST_FIELD.call] : undefined;
   if (to === 'eu-2') return message[KIND] === COMMITTED || call?.[KIND] === MERGE;
-  return from === 'eu-2' && call?.[KIND] === REGISTER && call[REGISTER_FIELD.keys].includes(definitionKey(LAYOUT_NAME));
+  return (
+    from === 'eu-2' &&
+    call?.[KIND] === REGISTER &&
+    call[REGISTER_FIELD.keys].includes(definitionKey(LAYOUT_DEFINITION_NAME))
+  );
 }
 
 it('a new phase is sent by the node that begins it, not by every node to all others', { tags: 'ci' }, () =>
@@ -23,7 +27,11 @@ it('a new phase is sent by the node that begins it, not by every node to all oth
     let sent = 0;
     cluster.passes = (_from, _to, message) => {
       const call = message[KIND] === REQUEST ? message[REQUEST_FIELD.call] : undefined;
-      if (call?.[KIND] === MERGE && call[MERGE_FIELD.rows].some(([key]) => key === definitionKey(LAYOUT_NAME))) sent++;
+      if (
+        call?.[KIND] === MERGE &&
+        call[MERGE_FIELD.rows].some(([key]) => key === definitionKey(LAYOUT_DEFINITION_NAME))
+      )
+        sent++;
       return true;
     };
     await changeTo(cluster, { us: 2, eu: 2, ap: 3 });

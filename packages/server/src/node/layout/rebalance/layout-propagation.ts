@@ -1,20 +1,20 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import { LAYOUT_NAME } from '@meridian/core/cluster/definitions/layout-definition';
+import { LAYOUT_DEFINITION_NAME } from '@meridian/core/cluster/definitions/layout-definition';
 import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
 import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
-import { withoutPromises } from '../../namespaces/chosen-rows.ts';
+import { reduceToChosenValue } from '../../namespaces/chosen-rows.ts';
 import { PING_MS } from '../../runtime/limits.ts';
 import { inBackground } from '../../runtime/timing.ts';
 import type { NodeContext } from '../../store/context.ts';
 import { sendRows } from '../../store/rows/send-rows.ts';
-import { fingerprintOf } from '../layout-agreement.ts';
+import { fingerprintOfRegions } from '../layout-agreement.ts';
 
 type Dependencies = Pick<
   NodeContext,
   'calls' | 'catalog' | 'clock' | 'hashes' | 'localStore' | 'log' | 'peers' | 'placement' | 'self'
 >;
 
-const LAYOUT_KEY = definitionKey(LAYOUT_NAME);
+const LAYOUT_KEY = definitionKey(LAYOUT_DEFINITION_NAME);
 const CALL_TIMEOUT_MS = 5_000;
 const RESEND_MS = 2_000;
 /**
@@ -30,7 +30,7 @@ const REPORT_GRACE_MS = 2 * PING_MS;
  * - `behind`: the other node is more than one phase behind, or knows only its cluster file, and that
  * file does not have the old layout. It might count the wrong replicas as a quorum.
  */
-export type LayoutFit = 'fits' | 'ahead' | 'behind';
+export type PhaseComparison = 'fits' | 'ahead' | 'behind';
 
 /**
  * Sends the agreed layout to nodes that are in an earlier phase, or do not know that their store was retired (declared lost). Such nodes
@@ -50,7 +50,7 @@ export class LayoutPropagation {
   }
 
   /** Compares this node's phase with `epoch`, the phase number of `node`. */
-  fitOf(node: NodeName, epoch: number): LayoutFit {
+  comparePhase(node: NodeName, epoch: number): PhaseComparison {
     const { catalog, peers, hashes } = this.#context;
     const ownEpoch = catalog.layout.epoch;
     if (epoch === ownEpoch) return 'fits';
@@ -61,7 +61,9 @@ export class LayoutPropagation {
     // layout change. That is safe only if its file has the old layout. A joining node's file has the new
     // layout, and a restarted node's file may have it too.
     const oldRegions = catalog.layout.latest?.running?.before;
-    return oldRegions && peers.get(node)?.layout?.file === fingerprintOf(oldRegions, hashes) ? 'fits' : 'behind';
+    return oldRegions && peers.get(node)?.layout?.fileFingerprint === fingerprintOfRegions(oldRegions, hashes)
+      ? 'fits'
+      : 'behind';
   }
 
   /** Called every `PING_MS`. */
@@ -80,8 +82,8 @@ export class LayoutPropagation {
     // report it, and every node would send the layout to all others. So for a short while, only nodes that
     // also missed the previous phase count as behind.
     const expectedEpoch = nowMs - this.#epochSinceMs < REPORT_GRACE_MS ? epoch - 1 : epoch;
-    for (const { node, isUp, progress } of peers.all())
-      if (isUp && progress.epoch < expectedEpoch) this.sendLayoutTo(node);
+    for (const { node, isUp, layoutProgress } of peers.all())
+      if (isUp && layoutProgress.epoch < expectedEpoch) this.sendLayoutTo(node);
   }
 
   sendLayoutTo(node: NodeName): void {
@@ -97,12 +99,12 @@ export class LayoutPropagation {
     const bytes = await localStore.readBytes(LAYOUT_KEY);
     const options = { requestId: 'layout', level: 'eventual', timeoutMs: CALL_TIMEOUT_MS } as const;
     // The layout is stored in a Paxos register. Send only its chosen value, without this store's voting state.
-    const row = bytes && withoutPromises({ key: LAYOUT_KEY, bytes });
+    const row = bytes && reduceToChosenValue({ key: LAYOUT_KEY, bytes });
     if (row) await sendRows(calls, node, [row], options);
   }
 
   /** Fetches the layout from a node that is in a later phase than this one. */
-  async learnFrom(node: NodeName, timeoutMs: number): Promise<void> {
+  async fetchLayoutFrom(node: NodeName, timeoutMs: number): Promise<void> {
     const { calls, catalog } = this.#context;
     catalog.learnRows(await calls.call(node, 'layout', timeoutMs, [FETCH, [LAYOUT_KEY]], fetchResult));
   }

@@ -149,7 +149,7 @@ describe('a request for another layout', () => {
         region.name === 'ap' ? { ...region, stores: region.stores.map((store) => ({ ...store, joined: 2 })) } : region,
       );
       expect(await rejectionOf(changeTo(cluster, again))).toBe(
-        'LAYOUT_CONFLICT: A store called ap-1 was retired. Give the new one another name.',
+        'LAYOUT_CONFLICT: The name ap-1 belongs to a retired store, and cannot be reused. Give the new store another name.',
       );
     }));
 

@@ -2,10 +2,10 @@ import type { LayoutDefinition } from '@meridian/core/cluster/definitions/layout
 import { layoutFingerprint, type PlacedRegion, type Placement } from '@meridian/core/cluster/placement/layout';
 import { CHANGE_PHASES } from '@meridian/core/cluster/placement/layout-phases';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
-import { continuedLayout } from '@meridian/core/cluster/placement/plan/continued-layout';
-import { plus, rounded, type Size, ZERO_SIZE } from '@meridian/core/cluster/placement/plan/placement-groups';
+import { withStoreHistory } from '@meridian/core/cluster/placement/plan/continued-layout';
+import { type DataSize, roundSize, sumSizes, ZERO_SIZE } from '@meridian/core/cluster/placement/plan/placement-groups';
 import type { DefinitionRegisters } from '../../namespaces/definition-registers.ts';
-import { isDoneWithin } from '../../runtime/timing.ts';
+import { pollUntil } from '../../runtime/timing.ts';
 import type {
   AcceptedLoss,
   LayoutAction,
@@ -13,8 +13,8 @@ import type {
   LayoutPlanResult,
   LayoutResult,
   LayoutService,
-  LoneStart,
   RequestedRegion,
+  StartAloneResult,
 } from '../../service/layout.ts';
 import type { RequestOptions } from '../../service/request.ts';
 import type { Clocks, ClusterView, NodeContext } from '../../store/context.ts';
@@ -62,7 +62,7 @@ export class LayoutRequests implements LayoutService {
   }
 
   async agreed(options: RequestOptions): Promise<LayoutResult> {
-    return this.#resultOf(await this.#agreement.agreed(options));
+    return this.#resultOf(await this.#agreement.ensureAgreedLayout(options));
   }
 
   /** Declares a store permanently lost, so that the other stores stop waiting for it. */
@@ -76,7 +76,7 @@ export class LayoutRequests implements LayoutService {
   }
 
   /** Lets this node start without the peers that it is waiting for. */
-  startAlone(_options: RequestOptions): Promise<LoneStart> {
+  startAlone(_options: RequestOptions): Promise<StartAloneResult> {
     return startAlone(this.#context);
   }
 
@@ -86,7 +86,7 @@ export class LayoutRequests implements LayoutService {
    */
   #rejectAfterLoss(): void {
     const { catalog, losses } = this.#context;
-    for (const { id, mode } of catalog.held()) if (mode === 'strong') losses.rejectIfNamespaceLost(id);
+    for (const { id, mode } of catalog.retainedNamespaces()) if (mode === 'strong') losses.rejectIfNamespaceLost(id);
   }
 
   #resultOf(definition: LayoutDefinition): LayoutResult {
@@ -116,13 +116,13 @@ export class LayoutRequests implements LayoutService {
     const { moves } = await planChange(this.#context, this.#agreement, requestedRegions, options);
     const { regions: currentRegions } = this.#context.placement.layout;
     const regions = requestedRegions
-      ? continuedLayout(currentRegions, completeRegions(requestedRegions, currentRegions))
+      ? withStoreHistory(currentRegions, completeRegions(requestedRegions, currentRegions))
       : await balancedLayout(this.#context);
     if (!requestedRegions && layoutFingerprint({ regions }) === layoutFingerprint({ regions: currentRegions }))
       return this.status();
     this.#rejectAfterLoss();
     await this.#waitForPreviousChange();
-    await this.#changes.apply(regions, version, options, rounded(moves.reduce<Size>(plus, ZERO_SIZE)));
+    await this.#changes.apply(regions, version, options, roundSize(moves.reduce<DataSize>(sumSizes, ZERO_SIZE)));
     return this.status();
   }
 
@@ -138,19 +138,19 @@ export class LayoutRequests implements LayoutService {
 
   /** Waits briefly for all stores to report that the last change is complete. Otherwise a change right after another would be rejected. */
   async #waitForPreviousChange(): Promise<void> {
-    await isDoneWithin(this.#context.clock, SETTLE_MS_MAX, () => this.#changes.waitsFor().length === 0);
+    await pollUntil(this.#context.clock, SETTLE_MS_MAX, () => this.#changes.unfinishedStores().length === 0);
   }
 
   /** Pauses, resumes or cancels the running layout change. */
   async steer(action: LayoutAction, options: RequestOptions): Promise<LayoutChangeStatus> {
-    await this.#changes.steer(action, options);
+    await this.#changes.pauseResumeOrCancel(action, options);
     return this.status();
   }
 
   status(): LayoutChangeStatus {
     const { catalog, peers, self } = this.#context;
     const { latest } = catalog.layout;
-    const { phase, waitsFor } = this.#changes.progress();
+    const { phase, unfinishedStores } = this.#changes.progress();
     const { isPaused = false, isCancelled = false, reason, planned } = latest?.running ?? {};
     return {
       version: latest?.version ?? null,
@@ -165,7 +165,7 @@ export class LayoutRequests implements LayoutService {
       waitingFor:
         phase === 'stable'
           ? []
-          : waitsFor.map((store) => ({ store, reachable: store === self.store || peers.isStoreLive(store) })),
+          : unfinishedStores.map((store) => ({ store, reachable: store === self.store || peers.isStoreLive(store) })),
     };
   }
 }

@@ -25,11 +25,11 @@ function bench() {
 
 it('erases them only if data has left the region', async () => {
   const { leftoverBytes, store, notes } = bench();
-  await leftoverBytes.remove();
+  await leftoverBytes.eraseIfDue();
   expect(store.eraseRemoved).not.toHaveBeenCalled();
-  await leftoverBytes.expect();
-  await leftoverBytes.remove();
-  await leftoverBytes.remove();
+  await leftoverBytes.markErasureDue();
+  await leftoverBytes.eraseIfDue();
+  await leftoverBytes.eraseIfDue();
   expect(store.eraseRemoved).toHaveBeenCalledTimes(1);
   expect(notes.get('leftover-bytes')).toBe('');
 });
@@ -43,29 +43,29 @@ it('erases them once more if records were removed meanwhile, and never twice at 
         end = resolve;
       }),
   );
-  await leftoverBytes.expect();
-  const first = leftoverBytes.remove();
+  await leftoverBytes.markErasureDue();
+  const first = leftoverBytes.eraseIfDue();
   await expect.poll(() => store.eraseRemoved.mock.calls.length).toBe(1);
-  await leftoverBytes.expect();
-  const second = leftoverBytes.remove();
+  await leftoverBytes.markErasureDue();
+  const second = leftoverBytes.eraseIfDue();
   expect(store.eraseRemoved).toHaveBeenCalledTimes(1);
   end();
   await Promise.all([first, second]);
   expect(store.eraseRemoved).toHaveBeenCalledTimes(2);
-  await leftoverBytes.remove();
+  await leftoverBytes.eraseIfDue();
   expect(store.eraseRemoved).toHaveBeenCalledTimes(2);
 });
 
 it('tells if there is no room, and tries again when it is called again', async () => {
   const { leftoverBytes, store, warn } = bench();
   store.eraseRemoved.mockRejectedValueOnce(new Error('no room'));
-  await leftoverBytes.expect();
-  await leftoverBytes.remove();
+  await leftoverBytes.markErasureDue();
+  await leftoverBytes.eraseIfDue();
   expect(warn).toHaveBeenCalledWith(
     { event: 'layout.erase_failed', reason: 'no room' },
     expect.stringContaining('stays on disk'),
   );
-  await leftoverBytes.remove();
+  await leftoverBytes.eraseIfDue();
   expect(store.eraseRemoved).toHaveBeenCalledTimes(2);
   expect(warn).toHaveBeenCalledTimes(1);
 });
@@ -73,9 +73,9 @@ it('tells if there is no room, and tries again when it is called again', async (
 it('does not say that it is done if the node stops', async () => {
   const { leftoverBytes, store, lifecycle, warn } = bench();
   store.eraseRemoved.mockRejectedValueOnce(new Error('the store is closed'));
-  await leftoverBytes.expect();
+  await leftoverBytes.markErasureDue();
   lifecycle.isStopping = true;
-  await expect(leftoverBytes.remove()).rejects.toThrow('closed');
+  await expect(leftoverBytes.eraseIfDue()).rejects.toThrow('closed');
   expect(warn).not.toHaveBeenCalled();
 });
 
@@ -88,7 +88,7 @@ it('erases them by itself after the phase that deletes, and again ten minutes af
     return store.eraseRemoved.mock.calls.length;
   };
   store.eraseRemoved.mockRejectedValueOnce(new Error('no room'));
-  await leftoverBytes.expect();
+  await leftoverBytes.markErasureDue();
   expect(await attemptsAt(0)).toBe(0);
   running.phase = 'stable';
   expect([await attemptsAt(0), await attemptsAt(9), await attemptsAt(10), await attemptsAt(99)]).toEqual([1, 1, 2, 2]);

@@ -1,4 +1,4 @@
-import { Job, type PassEnd, WHOLE_STORE_MS } from '../../runtime/job.ts';
+import { FULL_SCAN_BEHIND_AFTER_MS, Job, type PassResult } from '../../runtime/job.ts';
 import type { NodeContext } from '../../store/context.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'lifecycle' | 'log' | 'store'>;
@@ -34,14 +34,15 @@ export class LeftoverBytes {
       isDue: () => this.#isErasureDue && context.catalog.layout.latest?.running?.phase !== 'cleaning',
       pass: () => this.#pass(),
       retryMs: RETRY_MS,
-      behindAfterMs: WHOLE_STORE_MS,
+      behindAfterMs: FULL_SCAN_BEHIND_AFTER_MS,
     });
   }
 
   /**
-   * Call this before deleting records whose bytes must be erased. If the node stops before `remove` is done, its next start erases them.
+   * Call this before deleting records whose bytes must be erased. If the node stops before `eraseIfDue` is done, its
+   * next start erases them.
    */
-  async expect(): Promise<void> {
+  async markErasureDue(): Promise<void> {
     const { store } = this.#context;
     this.#mayHaveNewDeletes = true;
     if (store.eraseRemoved && !this.#isErasureDue) await store.setMetadataEntry(METADATA_NAME, ERASURE_DUE);
@@ -51,8 +52,8 @@ export class LeftoverBytes {
     return this.#context.store.metadataEntry(METADATA_NAME) === ERASURE_DUE;
   }
 
-  async #pass(): Promise<PassEnd> {
-    await this.remove();
+  async #pass(): Promise<PassResult> {
+    await this.eraseIfDue();
     return this.#isErasureDue && !this.#mayHaveNewDeletes
       ? {
           problem:
@@ -61,8 +62,11 @@ export class LeftoverBytes {
       : {};
   }
 
-  /** Erases the bytes of deleted records, if `expect` was called. A failure is logged, and the job retries later. */
-  remove(): Promise<void> {
+  /**
+   * Erases the bytes of deleted records, if `markErasureDue` was called. A failure is logged, and the job retries
+   * later.
+   */
+  eraseIfDue(): Promise<void> {
     // Run erasures sequentially: the erasure from startup may still be running when a layout change requests the next.
     const erasure = this.#lastErasure.then(() => this.#erase());
     this.#lastErasure = erasure.catch(() => undefined);

@@ -1,9 +1,9 @@
 // @module-tag release/models
 
 import type { RecordKey } from '@meridian/core/base/ids';
-import { LAYOUT_NAME } from '@meridian/core/cluster/definitions/layout-definition';
+import { LAYOUT_DEFINITION_NAME } from '@meridian/core/cluster/definitions/layout-definition';
 import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
-import { continuedLayout } from '@meridian/core/cluster/placement/plan/continued-layout';
+import { withStoreHistory } from '@meridian/core/cluster/placement/plan/continued-layout';
 import { FETCH, MERGE, REGISTER, REGISTER_FIELD } from '@meridian/core/protocol/calls';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { REPLICATION_BATCH, REQUEST, REQUEST_FIELD } from '@meridian/core/protocol/messages';
@@ -289,7 +289,7 @@ describe('changing the layout of a running cluster', () => {
       cluster.heal();
       await cluster.settle();
       let isUninformed = true;
-      const isOfLayout = (key: RecordKey): boolean => key === definitionKey(LAYOUT_NAME);
+      const isOfLayout = (key: RecordKey): boolean => key === definitionKey(LAYOUT_DEFINITION_NAME);
       cluster.passes = (from, to, message) => {
         if (!isUninformed || message[KIND] !== REQUEST) return true;
         const call = message[REQUEST_FIELD.call];
@@ -313,7 +313,7 @@ describe('changing the layout of a running cluster', () => {
       await beginChange(cluster, layoutOf({ us: 2, eu: 1, ap: 1 }).regions);
       cluster.crash('ap-1');
       await cluster.time.sleep(10_000);
-      expect(cluster.node('us-1').metrics().layout).toMatchObject({ phase: 'announced', waitsFor: ['ap-1'] });
+      expect(cluster.node('us-1').metrics().layout).toMatchObject({ phase: 'announced', unfinishedStores: ['ap-1'] });
       await putAll(cluster, 'eu-1', ' two', { level: 'quorum' });
       await cluster.start('ap-1');
       await untilStable(cluster);
@@ -355,7 +355,7 @@ describe('changing the layout of a running cluster', () => {
         stores: stores.slice(-1),
         nodes: nodes.slice(-1),
       }));
-      const layout = { ...file, regions: continuedLayout(file.regions, renamed) };
+      const layout = { ...file, regions: withStoreHistory(file.regions, renamed) };
       for (const node of layout.regions.flatMap(({ nodes }) => nodes).slice(0, 2))
         await cluster.simulated.start(cluster.simulated.addMember(node, layout));
       await cluster.time.sleep(10_000);
@@ -364,7 +364,7 @@ describe('changing the layout of a running cluster', () => {
       const { version } = await cluster.node('us-1').service.layout.agreed(options);
       await cluster.node('us-1').applyLayout(layout.regions, version, options);
       await cluster.time.sleep(30_000);
-      expect(cluster.node('us-2').metrics().layout).toMatchObject({ phase: 'stable', waitsFor: [] });
+      expect(cluster.node('us-2').metrics().layout).toMatchObject({ phase: 'stable', unfinishedStores: [] });
       for (const node of ['us-1', 'eu-1']) cluster.crash(node);
       await expectAll(cluster, ['us-2', 'eu-2', 'ap-1'], ' one', { level: 'quorum' });
     }));

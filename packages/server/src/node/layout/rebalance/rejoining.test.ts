@@ -16,9 +16,9 @@ function joining({ lastEpoch, isNew }: { readonly lastEpoch: number; readonly is
   const context = {
     store,
     self: { store: 'us-2' },
-    catalog: { change: { isNew: () => isNew } },
+    catalog: { layoutChange: { isAddedStore: () => isNew } },
   } as unknown as NodeContext;
-  const identity = { renewRejoined: (note: () => Promise<void>) => void note() };
+  const identity = { takeNewIdAfterRejoin: (note: () => Promise<void>) => void note() };
   return {
     mustRejoin: () => mustRejoin(context, RUNNING),
     rejoin: () => rejoin(context, identity as unknown as StoreIdentity, RUNNING),

@@ -1,7 +1,7 @@
 import type { RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
 import type { NodeContext } from '../../store/context.ts';
 import type { StoreIdentity } from '../../store/identity/identity.ts';
-import { recordedEpoch } from '../../store/metadata/layout-metadata.ts';
+import { readLayoutEpoch } from '../../store/metadata/layout-metadata.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'self' | 'store'>;
 
@@ -20,8 +20,8 @@ const METADATA_NAME = 'rejoined-since';
 export function mustRejoin({ store, self, catalog }: Dependencies, { since }: RunningLayout): boolean {
   // An epoch is the number of a layout phase, and `since` is the one in which this change began. A disk that has
   // recorded an earlier epoch was in the cluster before. A new disk has recorded none, which reads as 0.
-  const epochBefore = recordedEpoch(store);
-  const wasAway = catalog.change?.isNew(self.store) === true && epochBefore > 0 && epochBefore < since;
+  const epochBefore = readLayoutEpoch(store);
+  const wasAway = catalog.layoutChange?.isAddedStore(self.store) === true && epochBefore > 0 && epochBefore < since;
   return wasAway && store.metadataEntry(METADATA_NAME) !== String(since);
 }
 
@@ -30,5 +30,5 @@ export function mustRejoin({ store, self, catalog }: Dependencies, { since }: Ru
  * after it has that id.
  */
 export function rejoin({ store }: Dependencies, identity: StoreIdentity, { since }: RunningLayout): void {
-  identity.renewRejoined(() => store.setMetadataEntry(METADATA_NAME, String(since)));
+  identity.takeNewIdAfterRejoin(() => store.setMetadataEntry(METADATA_NAME, String(since)));
 }

@@ -4,7 +4,7 @@ import { partitionOf } from '@meridian/core/cluster/placement/partition';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { Deadline } from '../../runtime/deadline.ts';
 import type { NodeContext } from '../../store/context.ts';
-import { pagesOf } from '../../store/rows/pages.ts';
+import { scanNamespacePages } from '../../store/rows/pages.ts';
 import type { Strong } from '../../strong/strong.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'hashes' | 'peers' | 'self' | 'store'>;
@@ -20,19 +20,22 @@ const REWRITE_TIMEOUT_MS = 5_000;
  * register delay each other, so each store starts with the registers for which it is the first live replica.
  * @throws QUORUM_UNAVAILABLE; the caller must then retry
  */
-export async function rewriteMoved(context: Dependencies, registers: Strong['proposer']): Promise<void> {
+export async function rewriteMovedRegisters(context: Dependencies, registers: Strong['proposer']): Promise<void> {
   const { catalog, store, clock } = context;
-  const strongNamespaces = catalog.held().filter(({ mode }) => mode === 'strong');
+  const strongNamespaces = catalog.retainedNamespaces().filter(({ mode }) => mode === 'strong');
   const ids = [CATALOG_NAMESPACE, ...strongNamespaces.map(({ id }) => id)];
   for (const isFirst of [true, false])
     for (const id of ids)
-      for await (const rows of pagesOf(store, id, PAGE, clock)) {
+      for await (const rows of scanNamespacePages(store, id, PAGE, clock)) {
         const moved = rows
           .filter(({ key, record }) => isRegisterBytes(record) && isMoved(context, id, key))
           .filter(({ key }) => isFirstReplica(context, key) === isFirst);
-        // `spread` makes sure that a majority of the current replicas has the value, by proposing it if necessary.
+        // `ensureAcceptedByQuorum` makes sure that a majority of the current replicas has the value, by proposing it if
+        // necessary.
         await Promise.all(
-          moved.map(({ key }) => registers.spread(key, 'layout', new Deadline(context.clock, REWRITE_TIMEOUT_MS))),
+          moved.map(({ key }) =>
+            registers.ensureAcceptedByQuorum(key, 'layout', new Deadline(context.clock, REWRITE_TIMEOUT_MS)),
+          ),
         );
       }
 }
@@ -45,10 +48,10 @@ function isFirstReplica({ catalog, peers, self }: Dependencies, key: RecordKey):
 
 function isMoved({ catalog, hashes }: Dependencies, id: NamespaceId, key: RecordKey): boolean {
   // The running layout change, if any.
-  const { change } = catalog;
-  if (!change) return false;
-  if (id === CATALOG_NAMESPACE) return change.isCatalogMoved;
+  const { layoutChange } = catalog;
+  if (!layoutChange) return false;
+  if (id === CATALOG_NAMESPACE) return layoutChange.isCatalogMoved;
   const namespace = catalog.byId(id);
   if (!namespace || namespace === 'dropped') return false;
-  return change.isMoved(namespace, partitionOf(hashes.text, key, namespace.partitionBy));
+  return layoutChange.isPartitionMoved(namespace, partitionOf(hashes.text, key, namespace.partitionBy));
 }

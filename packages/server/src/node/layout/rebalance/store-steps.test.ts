@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import { recordedLog } from '../../recorded-log.testing.ts';
 import { PING_MS } from '../../runtime/limits.ts';
-import { layoutProgress, recordEpoch, recordedEpoch } from '../../store/metadata/layout-metadata.ts';
+import { layoutProgress, readLayoutEpoch, recordEpoch } from '../../store/metadata/layout-metadata.ts';
 import { onStore } from '../../store/store.testing.ts';
-import { StoreSteps } from './store-steps.ts';
+import { StorePhaseRunner } from './store-steps.ts';
 
 const USUAL = { savedEpoch: 2, notedBefore: 1, isBlocked: false, isOwner: true, canFinish: true, epochAfterWork: 2 };
 
@@ -19,22 +19,26 @@ it.each([
   onStore(async ({ store, clock, time }) => {
     const { savedEpoch, notedBefore, isBlocked, isOwner, canFinish, epochAfterWork } = { ...USUAL, ...changes };
     const events: string[] = [];
-    const layout = { epoch: 2, savedRunning: { epoch: savedEpoch, phase: 'copying', since: 1 } };
+    const layout = { epoch: 2, savedRunningLayout: { epoch: savedEpoch, phase: 'copying', since: 1 } };
     const copying = async () => {
-      events.push(`work in ${recordedEpoch(store)}`);
+      events.push(`work in ${readLayoutEpoch(store)}`);
       layout.epoch = epochAfterWork;
       return canFinish;
     };
-    const steps = new StoreSteps(
+    const steps = new StorePhaseRunner(
       {
         store,
         clock,
         log: recordedLog(),
         catalog: { layout },
         bootstrap: { recordRunningLayout() {} },
-        askToWrite: () => isBlocked,
+        waitUntilWritable: () => isBlocked,
       } as never,
-      { works: { copying }, linkOwner: { isDoneHere: () => isOwner }, saveChosen: () => events.push('save') } as never,
+      {
+        workByPhase: { copying },
+        linkOwner: { isTaskAssignedHere: () => isOwner },
+        saveChosenLayout: () => events.push('save'),
+      } as never,
     );
     await recordEpoch(store, notedBefore);
     steps.job.onTick();

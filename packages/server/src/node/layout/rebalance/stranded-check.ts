@@ -1,13 +1,13 @@
 import { plainKeyOf } from '@meridian/core/base/ids';
-import { type RunningLayout, withCancel } from '@meridian/core/cluster/definitions/layout-definition';
+import { type RunningLayout, withChangeCancelled } from '@meridian/core/cluster/definitions/layout-definition';
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
 import { decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import type { Store } from '../../../ports/store.ts';
 import type { DefinitionRegisters } from '../../namespaces/definition-registers.ts';
 import type { NodeContext } from '../../store/context.ts';
-import { pagesOf } from '../../store/rows/pages.ts';
+import { scanNamespacePages } from '../../store/rows/pages.ts';
 import type { LayoutAgreement } from '../layout-agreement.ts';
-import { definesStranded, isStrandedBy, strandedText } from '../stranded-namespaces.ts';
+import { definesStrandedNamespace, formatStrandedMessage, isDefinitionStranded } from '../stranded-namespaces.ts';
 
 type Dependencies = Pick<NodeContext, 'log' | 'store'>;
 
@@ -32,10 +32,10 @@ export async function cancelIfStranding(
 ): Promise<boolean> {
   const names = await strandedBy(running, store, namespaces);
   if (names.length === 0) return true;
-  const reason = strandedText(names);
+  const reason = formatStrandedMessage(names);
   // Cancel only if the layout is still in the phase (`epoch`) that was checked.
   await agreement.change(OPTIONS, (currentLayout) =>
-    currentLayout?.running?.epoch === running.epoch ? withCancel(currentLayout, reason) : undefined,
+    currentLayout?.running?.epoch === running.epoch ? withChangeCancelled(currentLayout, reason) : undefined,
   );
   log.warn(
     { event: 'layout.change_cancelled', reason },
@@ -50,15 +50,15 @@ async function strandedBy(
   namespaces: DefinitionRegisters,
 ): Promise<readonly string[]> {
   const names: string[] = [];
-  for await (const rows of pagesOf(store, CATALOG_NAMESPACE, PAGE))
+  for await (const rows of scanNamespacePages(store, CATALOG_NAMESPACE, PAGE))
     for (const { key, record } of rows) {
       const value = isRegisterBytes(record) ? decodeRegister(record).accepted?.value : undefined;
-      if (!value || !definesStranded(key, value, running)) continue;
+      if (!value || !definesStrandedNamespace(key, value, running)) continue;
       const name = plainKeyOf(key);
       const { definition, version } = await namespaces.refresh(name, OPTIONS);
       // The namespace is also at risk if the definition that this store has accepted is newer than the chosen one, because another node may
       // still complete that Paxos round.
-      if (value.version > version || (definition && isStrandedBy(name, definition, running))) names.push(name);
+      if (value.version > version || (definition && isDefinitionStranded(name, definition, running))) names.push(name);
     }
   return names;
 }

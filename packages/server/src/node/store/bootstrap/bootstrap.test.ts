@@ -356,7 +356,7 @@ describe('a bootstrap', () => {
   ): Bootstrap {
     const { clock, store } = alone;
     const deciding = [{ sources: placement.allStores().map(({ name }) => name), replicaCounts: [3] }];
-    const catalog = { decidingLayouts: () => deciding, change: {}, layout: {} } as unknown as Catalog;
+    const catalog = { quorumLayouts: () => deciding, layoutChange: {}, layout: {} } as unknown as Catalog;
     const peers = greetedPeers(alone, true);
     return new Bootstrap(
       {
@@ -389,11 +389,11 @@ describe('a bootstrap', () => {
   it.each([0, 0.05])('that was begun %d ms after the end of the one before stands', (afterMs) =>
     onFilledStore(async (alone) => {
       const bootstrap = fillingOf(alone);
-      await bootstrap.begin('a reason');
+      await bootstrap.restart('a reason');
       await takeIn(alone);
-      const ended = bootstrap.check();
+      const ended = bootstrap.finishIfComplete();
       if (afterMs > 0) await alone.time.sleep(afterMs);
-      await bootstrap.begin('another reason');
+      await bootstrap.restart('another reason');
       await ended;
       expect(bootstrap.isBootstrapped()).toBe(false);
       expect(alone.store.metadataEntry(BOOTSTRAPPED_ENTRY)).toMatch(FILLING_ANEW);
@@ -406,19 +406,19 @@ describe('a bootstrap', () => {
     ['waits for', 'changes', {}, false],
   ])(
     'of a new disk %s an absent store that shares no partition with it while the layout %s',
-    (_does, _how, change, ends) =>
+    (_does, _how, layoutChange, ends) =>
       onStore(async (alone) => {
         const catalog = {
-          change,
+          layoutChange,
           layout: { epoch: 1 },
-          replicaListsOf: () => [[{ store: 'us-1' }, { store: 'eu-1' }]],
-          decidingLayouts: () => [{ sources: ['us-1', 'eu-1', 'ap-1'], replicaCounts: [2] }],
+          replicaListsIncluding: () => [[{ store: 'us-1' }, { store: 'eu-1' }]],
+          quorumLayouts: () => [{ sources: ['us-1', 'eu-1', 'ap-1'], replicaCounts: [2] }],
         } as unknown as Catalog;
         const peers = greetedPeers(alone, true);
         peers.isStoreLive = (name) => name !== 'ap-1';
         const bootstrap = fillingOf(alone, silent, new Map(), { catalog, peers });
         await takeIn(alone, [eu]);
-        await bootstrap.check();
+        await bootstrap.finishIfComplete();
         expect(bootstrap.isBootstrapped()).toBe(ends);
       }),
   );
@@ -428,8 +428,8 @@ describe('a bootstrap', () => {
       await alone.store.setMetadataEntry(BOOTSTRAPPED_ENTRY, FILLING_ANEW);
       const said: string[] = [];
       const bootstrap = fillingOf(alone, { ...silent, info: (_figures, event) => said.push(event) });
-      await Promise.all([bootstrap.check(), bootstrap.check()]);
-      await bootstrap.check();
+      await Promise.all([bootstrap.finishIfComplete(), bootstrap.finishIfComplete()]);
+      await bootstrap.finishIfComplete();
       expect(said).toEqual(['bootstrap complete']);
     }));
 
@@ -441,7 +441,7 @@ describe('a bootstrap', () => {
         const bootstrap = fillingOf(alone);
         const left: SimulatedDisk[] = [];
         let isBegun = false;
-        const begun = bootstrap.begin('a reason').finally(() => {
+        const begun = bootstrap.restart('a reason').finally(() => {
           isBegun = true;
         });
         for (; !isBegun; await alone.time.sleep(0.05)) left.push(alone.disk.copy());
@@ -464,14 +464,14 @@ describe('a bootstrap', () => {
     onFilledStore(async (alone) => {
       const bootstrap = fillingOf(alone);
       alone.disk.isFull = true;
-      await expect(bootstrap.begin('a reason')).rejects.toThrow();
-      await expect(bootstrap.check()).rejects.toThrow();
+      await expect(bootstrap.restart('a reason')).rejects.toThrow();
+      await expect(bootstrap.finishIfComplete()).rejects.toThrow();
       expect([bootstrap.isBootstrapped(), alone.store.positions.size]).toEqual([false, 2]);
       alone.disk.isFull = false;
-      await bootstrap.check();
+      await bootstrap.finishIfComplete();
       expect([bootstrap.isBootstrapped(), alone.store.positions.size]).toEqual([false, 0]);
       await takeIn(alone);
-      await bootstrap.check();
+      await bootstrap.finishIfComplete();
       expect([bootstrap.isBootstrapped(), alone.store.metadataEntry(BOOTSTRAPPED_ENTRY)]).toEqual([true, fingerprint]);
     }));
 
@@ -481,14 +481,14 @@ describe('a bootstrap', () => {
       const log = { ...silent, warn: (_figures: object, text: string) => told.push(text) };
       const bootstrap = fillingOf(alone, log);
       for (const fill of [1, 2]) {
-        await bootstrap.begin('a reason');
+        await bootstrap.restart('a reason');
         const from = told.length;
-        for (let at = 0; at < 50; at++) await bootstrap.check();
+        for (let at = 0; at < 50; at++) await bootstrap.finishIfComplete();
         await alone.time.sleep(9_000);
-        await bootstrap.check();
+        await bootstrap.finishIfComplete();
         expect(told.length, `fill ${fill}`).toBe(from);
         await alone.time.sleep(2_000);
-        for (let at = 0; at < 50; at++) await bootstrap.check();
+        for (let at = 0; at < 50; at++) await bootstrap.finishIfComplete();
         expect(told.slice(from)).toEqual([expect.stringContaining('waiting for unreachable stores')]);
       }
     }));
@@ -563,7 +563,7 @@ describe('a store beside four others', () => {
 
   /** It shares its keys only with eu and ap, and ap is retired. */
   function bootstrapWith(situation: Partial<typeof USUAL>, store: object = {}) {
-    const { entries, change, epoch, since } = { ...USUAL, ...situation };
+    const { entries, change: layoutChange, epoch, since } = { ...USUAL, ...situation };
     const stores = [{ name: 'us', joined: since }, { name: 'eu' }];
     return new Bootstrap(
       stub({
@@ -571,10 +571,10 @@ describe('a store beside four others', () => {
         peers: { count: 4, all: () => [], isBackWithNewDisk: (name: string) => name === 'back' },
         placement: { layout: { regions: [{ stores, formerStores: [] }] } },
         catalog: {
-          change,
+          layoutChange,
           layout: { epoch, isRetiredAndAway: (name: string) => name === 'ap' },
-          replicaListsOf: () => [[{ store: 'us' }, { store: 'eu' }, { store: 'ap' }]],
-          decidingLayouts: () => [{ sources: ['eu', 'ap', 'sa', 'back'], replicaCounts: [3] }],
+          replicaListsIncluding: () => [[{ store: 'us' }, { store: 'eu' }, { store: 'ap' }]],
+          quorumLayouts: () => [{ sources: ['eu', 'ap', 'sa', 'back'], replicaCounts: [3] }],
         },
       }),
       'layout',
@@ -602,13 +602,13 @@ describe('a store beside four others', () => {
     ['is bootstrapping for another reason', { ...REFILLING, 'refill-after': '' }, undefined, true],
   ])('knows after a restart whether it may have missed deletes if it %s', (_name, entries, currentUpTo, mayHave) => {
     const bootstrap = bootstrapWith({ entries });
-    expect([bootstrap.currentUpTo, bootstrap.mayHaveMissedDeletes]).toEqual([currentUpTo, mayHave]);
+    expect([bootstrap.refillStartSequence, bootstrap.mayHaveMissedDeletes]).toEqual([currentUpTo, mayHave]);
   });
 
   it('keeps its rows in a refill whose start could not be saved yet', async () => {
     const bootstrap = bootstrapWith({}, { setMetadataEntry: () => Promise.reject(new Error('no room')) });
-    await expect(bootstrap.begin('a refill', undefined, 7 as Sequence)).rejects.toThrow('no room');
-    expect([bootstrap.currentUpTo, bootstrap.mayHaveMissedDeletes]).toEqual([7, false]);
+    await expect(bootstrap.restart('a refill', undefined, 7 as Sequence)).rejects.toThrow('no room');
+    expect([bootstrap.refillStartSequence, bootstrap.mayHaveMissedDeletes]).toEqual([7, false]);
   });
 
   it.each([
@@ -618,8 +618,8 @@ describe('a store beside four others', () => {
     [{ sequence: 0 }, 0],
   ])('looks for deleted records only in a database with records but no metadata: %j', async (store, restarts) => {
     const bootstrap = bootstrapWith({}, { shared: {}, isNew: true, sequence: 3, ...store });
-    const begin = vi.spyOn(bootstrap, 'begin').mockResolvedValue();
-    vi.spyOn(bootstrap, 'check').mockResolvedValue();
+    const begin = vi.spyOn(bootstrap, 'restart').mockResolvedValue();
+    vi.spyOn(bootstrap, 'finishIfComplete').mockResolvedValue();
     await bootstrap.start();
     expect(begin).toHaveBeenCalledTimes(restarts);
   });

@@ -1,5 +1,5 @@
 import { type Sequence, type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
-import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
+import { majoritySize } from '@meridian/core/cluster/placement/by-distance';
 import { memberSince } from '@meridian/core/cluster/placement/layout';
 import type { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
 import type { AnnouncedRollback } from '@meridian/core/protocol/extra-fields';
@@ -9,18 +9,18 @@ import type { Log } from '../../../ports/log.ts';
 import type { Random } from '../../../ports/random.ts';
 import type { Store } from '../../../ports/store.ts';
 import type { Peers } from '../../cluster/peers.ts';
-import { Job, WHOLE_STORE_MS } from '../../runtime/job.ts';
+import { FULL_SCAN_BEHIND_AFTER_MS, Job } from '../../runtime/job.ts';
 import type { Catalog } from '../catalog/catalog.ts';
-import { changePositions } from '../metadata/positions.ts';
-import { moreCertainOf, ownWritesOf, type Rollback, recordOwnWrites } from './own-writes.ts';
+import { updateStreamPositions } from '../metadata/positions.ts';
+import { loadOwnWrites, moreCertainOf, type RollbackCertainty, recordOwnWrites } from './own-writes.ts';
 import { SkippedStores } from './skipped-stores.ts';
-import { wasReadIncomplete } from './sources.ts';
+import { wasReadWhileBootstrapping } from './sources.ts';
 
 // Decides when a store must copy its records from its peers (a *bootstrap*), and when it has copied enough. Terms:
 // - To *read* a peer is to receive its replication stream from the beginning to the end.
 // - A replication *position* says how far one peer has been read. Its `cursor` is where the stream resumes, `applied`
 //   is this store's claim about the peer, and `isFilled` says that the peer has been read to the end.
-// - A *repeated* bootstrap is any bootstrap that `begin` starts. It first resets the positions.
+// - A *repeated* bootstrap is any bootstrap that `restart` starts. It first resets the positions.
 // - A *refill* is a repeated bootstrap that an operator requests for a store that has lost rows.
 // - A store's *former ids* are those that it had before its disk was replaced, or before it took a new id.
 // - The *running layout* is the one that the cluster has changed online. It overrides the layout in the cluster file.
@@ -55,7 +55,7 @@ const BOOTSTRAPPED_RUNNING = 'filled-under-running-layout';
  */
 const MISSING_UNREPORTED_MS = 10_000;
 
-/** The metadata key for `Bootstrap.currentUpTo`. Empty if the latest bootstrap is not a refill. */
+/** The metadata key for `Bootstrap.refillStartSequence`. Empty if the latest bootstrap is not a refill. */
 const REFILL_ENTRY = 'refill-after';
 
 interface BootstrapDependencies {
@@ -101,7 +101,7 @@ export type RemoveAbsent = (
  */
 export class Bootstrap {
   readonly job: Job;
-  readonly skipped: SkippedStores;
+  readonly skippedStores: SkippedStores;
   readonly #dependencies: BootstrapDependencies;
   readonly #fingerprint: string;
   /** Whether the node takes its layout from the cluster instead of its cluster file. */
@@ -114,14 +114,14 @@ export class Bootstrap {
   /**
    * Whether a rollback of the disk caused this bootstrap. In memory while `#mustResetPositions` is set, then on disk.
    */
-  #rollback: Rollback | undefined;
-  /** See `currentUpTo`. In memory while `#mustResetPositions` is set, then on disk. */
+  #rollback: RollbackCertainty | undefined;
+  /** See `refillStartSequence`. In memory while `#mustResetPositions` is set, then on disk. */
   #currentUpTo: Sequence | undefined;
   /**
    * How many bootstraps this process has started. An asynchronous step reads this number before and
    * after it waits, to detect that a newer bootstrap has started meanwhile.
    */
-  count = 0;
+  startedCount = 0;
   #missingSinceMs: number | undefined;
   #isMissingReported = false;
 
@@ -129,12 +129,12 @@ export class Bootstrap {
   constructor(dependencies: BootstrapDependencies, fingerprint: string) {
     this.#dependencies = dependencies;
     this.#fingerprint = fingerprint;
-    this.skipped = new SkippedStores(dependencies.store, dependencies.catalog);
+    this.skippedStores = new SkippedStores(dependencies.store, dependencies.catalog);
     this.job = new Job(dependencies, {
       name: 'bootstrap',
       onCheck: () => this.onProgress(),
       isDue: () => !this.isBootstrapped(),
-      behindAfterMs: WHOLE_STORE_MS,
+      behindAfterMs: FULL_SCAN_BEHIND_AFTER_MS,
     });
   }
 
@@ -166,7 +166,7 @@ export class Bootstrap {
    * Set during a refill: the store's sequence when the refill started. The store has missed no delete, so it keeps
    * its rows up to this sequence even if its peers lack them. They may be the only good copy.
    */
-  get currentUpTo(): Sequence | undefined {
+  get refillStartSequence(): Sequence | undefined {
     if (this.#mustResetPositions) return this.#currentUpTo;
     const entry = this.#isRepeatedBootstrap && this.#dependencies.store.metadataEntry(REFILL_ENTRY);
     return entry ? (Number(entry) as Sequence) : undefined;
@@ -177,7 +177,7 @@ export class Bootstrap {
    * counts as deleted once a peer that had merged its write has no record of the key.
    */
   get mayHaveMissedDeletes(): boolean {
-    return !this.isBootstrapped() && this.currentUpTo === undefined;
+    return !this.isBootstrapped() && this.refillStartSequence === undefined;
   }
 
   /**
@@ -187,7 +187,7 @@ export class Bootstrap {
   get rollback(): AnnouncedRollback | undefined {
     const unsavedRollback = this.#mustResetPositions ? this.#rollback : undefined;
     if (!unsavedRollback && !this.#isRepeatedBootstrap) return undefined;
-    const { rollback, held: formerIdClaims } = ownWritesOf(
+    const { rollback, held: formerIdClaims } = loadOwnWrites(
       this.#dependencies.store,
       unsavedRollback,
       this.#isRepeatedBootstrap,
@@ -224,22 +224,22 @@ export class Bootstrap {
     const { isNew, sequence, shared } = this.#dependencies.store;
     // A database with records but no metadata looks new. Treat its bootstrap as a repeated one, because only that kind
     // checks whether existing records were deleted elsewhere.
-    if (shared && isNew && sequence > 0) await this.begin('its database has records, but had lost its metadata');
+    if (shared && isNew && sequence > 0) await this.restart('its database has records, but had lost its metadata');
     if (storedState !== undefined && !storedState.startsWith(BOOTSTRAPPING_AGAIN))
-      await this.begin('the layout has changed', undefined, this.currentUpTo);
-    await this.check();
+      await this.restart('the layout has changed', undefined, this.refillStartSequence);
+    await this.finishIfComplete();
   }
 
   /** Starts a new bootstrap of the store from all peers. */
-  async begin(reason: string, rollback?: Rollback, currentUpTo?: Sequence): Promise<void> {
+  async restart(reason: string, rollback?: RollbackCertainty, currentUpTo?: Sequence): Promise<void> {
     this.#currentUpTo = currentUpTo;
     this.#rollback = this.#mustResetPositions ? moreCertainOf(this.#rollback, rollback) : rollback;
-    this.count += 1;
-    this.skipped.reset();
+    this.startedCount += 1;
+    this.skippedStores.reset();
     this.#missingSinceMs = undefined;
     this.#isMissingReported = false;
     this.#mustResetPositions = true;
-    await this.#resetPositions(this.count);
+    await this.#resetPositions(this.startedCount);
     this.#dependencies.log.warn(
       { event: 'bootstrap.restarted', reason },
       'this store is copying its data from its peers again; it does not count towards quorums until that finishes',
@@ -248,7 +248,7 @@ export class Bootstrap {
 
   /**
    * Resets the replication positions at the start of a bootstrap, so that every peer is read from the beginning, whatever an earlier
-   * bootstrap has read. If the write fails, `check` retries.
+   * bootstrap has read. If the write fails, `finishIfComplete` retries.
    */
   async #resetPositions(bootstrapNumber: number): Promise<void> {
     this.#isResettingPositions = true;
@@ -261,7 +261,7 @@ export class Bootstrap {
         await this.#dependencies.store.setMetadataEntry(REFILL_ENTRY, refill);
       await recordOwnWrites(
         this.#dependencies.store,
-        ownWritesOf(this.#dependencies.store, this.#rollback, this.#isRepeatedBootstrap),
+        loadOwnWrites(this.#dependencies.store, this.#rollback, this.#isRepeatedBootstrap),
       );
       await this.#dependencies.store.setMetadataEntry(BOOTSTRAPPED_ENTRY, RESETTING_POSITIONS);
       await this.#dependencies.store.forgetPositions();
@@ -269,7 +269,7 @@ export class Bootstrap {
         BOOTSTRAPPED_ENTRY,
         `${BOOTSTRAPPING_AGAIN} ${this.#dependencies.random.id(BOOTSTRAP_ID_LENGTH)}`,
       );
-      if (bootstrapNumber === this.count) this.#mustResetPositions = false;
+      if (bootstrapNumber === this.startedCount) this.#mustResetPositions = false;
     } finally {
       this.#isResettingPositions = false;
     }
@@ -289,7 +289,7 @@ export class Bootstrap {
     const ownName = storeNameOf(this.#dependencies.store.id);
     const formerIdClaims = [...(hasReadAll ? this.#dependencies.peers.all() : [])]
       .filter((peer) => this.#dependencies.peers.isLive(peer) && peer.isBootstrapped)
-      .map(({ applied }): VersionVector => new Map([...applied].filter(([id]) => storeNameOf(id) === ownName)));
+      .map(({ claims }): VersionVector => new Map([...claims].filter(([id]) => storeNameOf(id) === ownName)));
     const currentIds = new Set([
       this.#dependencies.store.id,
       ...[...this.#dependencies.peers.all()].map(({ storeId }) => storeId),
@@ -298,8 +298,8 @@ export class Bootstrap {
       ([store]) => !currentIds.has(store),
     );
     if (claimsAboutGoneIds.length === 0) return;
-    await changePositions(this.#dependencies.store, (view) =>
-      (bootstrapNumber === this.count ? claimsAboutGoneIds : []).map(([store, sequence]) => {
+    await updateStreamPositions(this.#dependencies.store, (view) =>
+      (bootstrapNumber === this.startedCount ? claimsAboutGoneIds : []).map(([store, sequence]) => {
         const applied = Math.max(sequence, view.position(store)?.applied ?? 0) as Sequence;
         return [store, { cursor: applied, applied, isFilled: true }];
       }),
@@ -312,7 +312,7 @@ export class Bootstrap {
    * Always false for the first stores of a cluster, which need no data. Also false for a store that has
    * bootstrapped before, which has data to serve.
    */
-  get isAlone(): boolean {
+  get reachesNoOlderStore(): boolean {
     if (this.isBootstrapped() || this.#dependencies.store.metadataEntry(BOOTSTRAPPED_ENTRY) !== undefined) return false;
     const olderStores = this.#olderStores();
     return olderStores.length > 0 && !olderStores.some((name) => this.#dependencies.peers.isStoreLive(name));
@@ -322,47 +322,51 @@ export class Bootstrap {
    * Whether this node's cluster file places keys in a way that the cluster has not agreed on. A node that knows no
    * agreed layout yet compares with the files of its peers. Always false in a single-node cluster.
    */
-  get isFileDisputed(): boolean {
+  get isClusterFileDisputed(): boolean {
     const { catalog, peers } = this.#dependencies;
     if (peers.count === 0) return false;
-    if (catalog.layout.latest) return catalog.layout.isOtherThan(this.#fingerprint);
+    if (catalog.layout.latest) return catalog.layout.differsFromClusterFile(this.#fingerprint);
     return [...peers.all()].some(({ isUp, hasDifferentPlacement }) => isUp && hasDifferentPlacement);
   }
 
   /** Called every `PING_MS`, and whenever a stream has made progress. */
   onProgress(): void {
     if (this.isBootstrapped()) return;
-    void this.job.track(async () => {
-      await this.check();
+    void this.job.runItem(async () => {
+      await this.finishIfComplete();
       return { isUnfinished: !this.isBootstrapped() };
     });
   }
 
   /** Finishes the bootstrap if enough stores have been read. */
-  async check(): Promise<void> {
+  async finishIfComplete(): Promise<void> {
     if (this.isEnding || this.#isResettingPositions) return;
-    if (this.#mustResetPositions) return this.#resetPositions(this.count);
+    if (this.#mustResetPositions) return this.#resetPositions(this.startedCount);
     const entry = this.#dependencies.store.metadataEntry(BOOTSTRAPPED_ENTRY);
     // Another node of this shared store started to reset the positions, and may have stopped halfway.
     if (entry === RESETTING_POSITIONS)
-      return this.begin('another node of this store did not finish the bootstrap', undefined, this.currentUpTo);
+      return this.restart(
+        'another node of this store did not finish the bootstrap',
+        undefined,
+        this.refillStartSequence,
+      );
     // There is nothing to finish: the bootstrap is complete, or another node that shares this store has completed it under another
     // layout.
     if (entry !== undefined && !entry.startsWith(BOOTSTRAPPING_AGAIN)) return;
     const ownName = storeNameOf(this.#dependencies.store.id);
     const others = this.#dependencies.placement
       .allStores()
-      .filter(({ name }) => name !== ownName && this.#dependencies.peers.ofStore(name) !== undefined);
+      .filter(({ name }) => name !== ownName && this.#dependencies.peers.bestNodeOfStore(name) !== undefined);
     const sources = new Set<StoreName>();
     /** Stores that were read before their own bootstrap was complete, so they may not have had all records. */
     const incompleteSources: StoreName[] = [];
     const missing: StoreName[] = [];
     for (const { name } of others) {
-      const peer = this.#dependencies.peers.ofStore(name);
+      const peer = this.#dependencies.peers.bestNodeOfStore(name);
       const isLive = this.#dependencies.peers.isStoreLive(name);
       const id = peer?.storeId;
       const isRead = id !== undefined && this.#dependencies.store.positions.get(id)?.isFilled;
-      if (isRead && peer?.isBootstrapped && !wasReadIncomplete(this.#dependencies.store, id)) sources.add(name);
+      if (isRead && peer?.isBootstrapped && !wasReadWhileBootstrapping(this.#dependencies.store, id)) sources.add(name);
       // A live peer that was read during its own bootstrap, and has finished since, is being read a second time. It
       // skips this branch and reaches the next, which waits for every live peer.
       else if (isRead && !(isLive && peer?.isBootstrapped)) incompleteSources.push(name);
@@ -377,10 +381,10 @@ export class Bootstrap {
       this.#reportMissing(missing);
       return;
     }
-    this.skipped.reset(unread.length > 0 && this.#replacesLostDisk ? unread : []);
+    this.skippedStores.reset(unread.length > 0 && this.#replacesLostDisk ? unread : []);
     this.isEnding = true;
     try {
-      await this.#end(this.count, entry, sources.size, unread.length === 0 && incompleteSources.length === 0);
+      await this.#end(this.startedCount, entry, sources.size, unread.length === 0 && incompleteSources.length === 0);
     } finally {
       this.isEnding = false;
     }
@@ -395,7 +399,8 @@ export class Bootstrap {
     const isRead = (id: StoreId | undefined) =>
       id !== undefined && this.#dependencies.store.positions.get(id)?.isFilled === true;
     return (
-      olderStores.length === 0 || olderStores.some((name) => isRead(this.#dependencies.peers.ofStore(name)?.storeId))
+      olderStores.length === 0 ||
+      olderStores.some((name) => isRead(this.#dependencies.peers.bestNodeOfStore(name)?.storeId))
     );
   }
 
@@ -411,11 +416,11 @@ export class Bootstrap {
 
   /**
    * Whether this is a new disk that gets the same keys as the previous disk of its store, if there was one.
-   * `change` is the layout change in progress. `epoch` is above 0 once the layout has been changed online.
+   * `layoutChange` is the layout change in progress. `epoch` is above 0 once the layout has been changed online.
    */
   get #replacesLostDisk(): boolean {
-    const { change, layout } = this.#dependencies.catalog;
-    return this.isNeverBootstrapped && !change && (layout.epoch > 0 || this.#olderStores().length === 0);
+    const { layoutChange, layout } = this.#dependencies.catalog;
+    return this.isNeverBootstrapped && !layoutChange && (layout.epoch > 0 || this.#olderStores().length === 0);
   }
 
   /** Logs one warning about the stores that block the bootstrap, once it has been blocked for `MISSING_UNREPORTED_MS`. */
@@ -433,8 +438,8 @@ export class Bootstrap {
 
   /**
    * Runs the last steps of a bootstrap, and then records on disk that the store is bootstrapped, unless
-   * a newer bootstrap has started meanwhile. `entry` is the value that `check` read from `BOOTSTRAPPED_ENTRY`. It is
-   * `undefined` for a disk's first bootstrap.
+   * a newer bootstrap has started meanwhile. `entry` is the value that `finishIfComplete` read from
+   * `BOOTSTRAPPED_ENTRY`. It is `undefined` for a disk's first bootstrap.
    */
   async #end(
     bootstrapNumber: number,
@@ -445,7 +450,7 @@ export class Bootstrap {
     await this.#dependencies.recordLosses();
     await this.#inheritClaims(bootstrapNumber, hasReadAll);
     await this.#dependencies.removeAbsent(entry !== undefined, (stores) => this.mayFinishWithout(stores));
-    if (bootstrapNumber !== this.count) return;
+    if (bootstrapNumber !== this.startedCount) return;
     const layout = this.#followsRunningLayout ? BOOTSTRAPPED_RUNNING : this.#fingerprint;
     if (!(await this.#dependencies.store.replaceMetadataEntry(BOOTSTRAPPED_ENTRY, entry, layout))) return;
     this.#dependencies.log.info(
@@ -472,21 +477,21 @@ export class Bootstrap {
    */
   mayFinishWithout(stores: readonly StoreName[]): boolean {
     const { catalog, peers, store } = this.#dependencies;
-    const isRefill = this.currentUpTo !== undefined;
+    const isRefill = this.refillStartSequence !== undefined;
     const unread = stores.filter(
       (name) => !peers.isBackWithNewDisk(name) && !(isRefill && catalog.layout.isRetiredAndAway(name)),
     );
     // A store that is not known to have the changed cluster file may still serve under the old file, and
     // may have the only replica of some keys.
-    if (unread.some((name) => this.isFileDisputed && !catalog.layout.isRetiredAndAway(name))) return false;
+    if (unread.some((name) => this.isClusterFileDisputed && !catalog.layout.isRetiredAndAway(name))) return false;
     if (unread.length > 0 && this.#replacesLostDisk)
       return catalog
-        .replicaListsOf(storeNameOf(store.id))
+        .replicaListsIncluding(storeNameOf(store.id))
         .every(
           (replicas) =>
             replicas.filter((replica) => unread.includes(replica.store)).length <= unreadMax(replicas.length),
         );
-    return catalog.decidingLayouts().every(({ sources, replicaCounts }) => {
+    return catalog.quorumLayouts().every(({ sources, replicaCounts }) => {
       const counts = replicaCounts.filter((count) => count > 1);
       const missingMax = Math.min(...counts.map(unreadMax));
       return unread.filter((name) => sources.includes(name)).length <= missingMax;
@@ -496,5 +501,5 @@ export class Bootstrap {
 
 /** How many of a key's replicas may stay unread: see `mayFinishWithout`. */
 function unreadMax(replicas: number): number {
-  return Math.max(0, quorumOf(replicas) - 2);
+  return Math.max(0, majoritySize(replicas) - 2);
 }

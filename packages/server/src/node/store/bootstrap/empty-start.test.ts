@@ -49,7 +49,7 @@ it('does not wait again after a lost connection, after a write, or after "start-
   for (const { start } of [met, written, alone]) start.onTick();
   met.eu.isLive = false;
   expect([met, written, alone].map(({ start }) => start.isWaiting)).toEqual([false, false, true]);
-  await alone.start.skip();
+  await alone.start.skipWait();
   expect(started({}, alone.entries).start.isWaiting).toBe(false);
 });
 

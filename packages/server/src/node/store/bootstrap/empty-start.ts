@@ -1,5 +1,5 @@
 import { NO_SEQUENCE } from '@meridian/core/base/ids';
-import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
+import { majoritySize } from '@meridian/core/cluster/placement/by-distance';
 import type { Store } from '../../../ports/store.ts';
 import type { Peer } from '../../cluster/peer.ts';
 import type { Peers } from '../../cluster/peers.ts';
@@ -38,7 +38,7 @@ export class EmptyStart {
     const hasData = ({ isBootstrapped, sequence }: Peer): boolean => isBootstrapped || sequence !== NO_SEQUENCE;
     if ([...this.#peers.all()].some((peer) => isContacted(peer) && hasData(peer))) return false;
     const others = this.#peers.otherStores();
-    return 1 + others.filter(([, nodes]) => nodes.some(isContacted)).length < quorumOf(1 + others.length);
+    return 1 + others.filter(([, nodes]) => nodes.some(isContacted)).length < majoritySize(1 + others.length);
   }
 
   /** Whether the cluster has data that this store has yet to copy. The first stores of a new cluster have no data to wait for. */
@@ -62,7 +62,7 @@ export class EmptyStart {
   }
 
   /** Ends the wait at an operator's request. */
-  skip(): Promise<void> {
+  skipWait(): Promise<void> {
     return this.#store.setMetadataEntry(ALONE_ENTRY, 'yes');
   }
 }

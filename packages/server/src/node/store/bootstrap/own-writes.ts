@@ -1,6 +1,6 @@
 import { storeNameOf } from '@meridian/core/base/ids';
-import type { VectorEntries } from '@meridian/core/protocol/message-fields';
-import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
+import type { WireVector } from '@meridian/core/protocol/message-fields';
+import { vectorFromWire, vectorToWire } from '@meridian/core/protocol/vector-entries';
 import type { Store } from '../../../ports/store.ts';
 
 // Preserves, during a bootstrap, the evidence needed to prove that a store's disk was rolled back to a snapshot.
@@ -15,24 +15,28 @@ const OWN_WRITES_ENTRY = 'own-writes';
  * How certain a store is that its disk was rolled back to a snapshot. A moved disk looks the same, so it is
  * `suspected`.
  */
-export type Rollback = 'suspected' | 'proven';
+export type RollbackCertainty = 'suspected' | 'proven';
 
 interface OwnWrites {
-  readonly rollback?: Rollback | undefined;
+  readonly rollback?: RollbackCertainty | undefined;
   /** For each former id of the store, the sequence up to which the disk has its writes. */
-  readonly held: VectorEntries;
+  readonly held: WireVector;
 }
 
 /**
  * Returns the saved metadata entry, merged with the store's current claims about its former ids and with a newly
  * detected rollback. Unless `isBootstrapping`, the entry is left over from a finished bootstrap, and is ignored.
  */
-export function ownWritesOf(store: Store, detectedRollback: Rollback | undefined, isBootstrapping: boolean): OwnWrites {
+export function loadOwnWrites(
+  store: Store,
+  detectedRollback: RollbackCertainty | undefined,
+  isBootstrapping: boolean,
+): OwnWrites {
   const entry = isBootstrapping && store.metadataEntry(OWN_WRITES_ENTRY);
   const { rollback, held }: OwnWrites = entry ? JSON.parse(entry) : { held: [] };
   return {
     rollback: moreCertainOf(rollback, detectedRollback),
-    held: vectorEntries(vectorOf([...held, ...formerClaims(store)])),
+    held: vectorToWire(vectorFromWire([...held, ...formerClaims(store)])),
   };
 }
 
@@ -42,11 +46,14 @@ export async function recordOwnWrites(store: Store, ownWrites: OwnWrites): Promi
     await store.setMetadataEntry(OWN_WRITES_ENTRY, JSON.stringify(ownWrites));
 }
 
-export function moreCertainOf(one: Rollback | undefined, other: Rollback | undefined): Rollback | undefined {
+export function moreCertainOf(
+  one: RollbackCertainty | undefined,
+  other: RollbackCertainty | undefined,
+): RollbackCertainty | undefined {
   return one === 'proven' ? one : (other ?? one);
 }
 
-function formerClaims({ id: ownId, positions }: Store): VectorEntries {
+function formerClaims({ id: ownId, positions }: Store): WireVector {
   return [...positions]
     .filter(([id]) => storeNameOf(id) === storeNameOf(ownId))
     .map(([id, { applied }]) => [id, applied]);

@@ -2,7 +2,7 @@ import { type Sequence, type StoreName, storeNameOf } from '@meridian/core/base/
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { Store } from '../../../ports/store.ts';
 import type { Catalog } from '../catalog/catalog.ts';
-import { changePositions } from '../metadata/positions.ts';
+import { updateStreamPositions } from '../metadata/positions.ts';
 
 /**
  * Avoids a needless second bootstrap after a lost disk was replaced. The new disk's first bootstrap may finish without
@@ -41,21 +41,21 @@ export class SkippedStores {
   }
 
   /** Whether stores were skipped, and none of them can have a key of this store. */
-  get areUnrelated(): boolean {
+  get shareNoKeysWithThisStore(): boolean {
     const catalog = this.#catalog;
-    if (this.#names.size === 0 || catalog.change || catalog.layout.hasRetired) return false;
+    if (this.#names.size === 0 || catalog.layoutChange || catalog.layout.hasRetiredStores) return false;
     // Skip the first list, which is for the cluster's definitions (such as namespace settings). Every store has all of
     // those, and fetches any that it has missed.
-    const [, ...keyReplicaLists] = catalog.replicaListsOf(storeNameOf(this.#store.id));
+    const [, ...keyReplicaLists] = catalog.replicaListsIncluding(storeNameOf(this.#store.id));
     return !keyReplicaLists.some((replicas) => replicas.some(({ store }) => this.#names.has(store)));
   }
 
   /** Inherits a peer's claims about the earlier ids of this store, as the bootstrap would have done. */
-  inherit(claims: VersionVector): Promise<void> {
+  inheritClaims(claims: VersionVector): Promise<void> {
     const ownId = this.#store.id;
     const formerIdClaims = [...claims].filter(([id]) => id !== ownId && storeNameOf(id) === storeNameOf(ownId));
-    return changePositions(this.#store, (view) =>
-      (this.areUnrelated ? formerIdClaims : []).map(([id, sequence]) => {
+    return updateStreamPositions(this.#store, (view) =>
+      (this.shareNoKeysWithThisStore ? formerIdClaims : []).map(([id, sequence]) => {
         // `applied` is the claim, `cursor` is where a stream would resume, and `isFilled` marks the id as fully read.
         const applied = Math.max(sequence, view.position(id)?.applied ?? 0) as Sequence;
         return [id, { cursor: applied, applied, isFilled: true }];

@@ -1,7 +1,7 @@
 import { NO_SEQUENCE, type StoreId, storeNameOf } from '@meridian/core/base/ids';
 import { START_POSITION } from '@meridian/core/replication/change-stream';
 import type { Store } from '../../../ports/store.ts';
-import { changePositions } from '../metadata/positions.ts';
+import { updateStreamPositions } from '../metadata/positions.ts';
 
 // A store is bootstrapped by reading all records of its peers. This file tracks which peers were still bootstrapping
 // themselves when they were read, because they may have more records once their own bootstrap is complete.
@@ -21,7 +21,7 @@ function readIncompleteEntry(id: StoreId): string {
  * Whether this store started to bootstrap from the peer `id` while that peer itself was still
  * bootstrapping. If so, the peer may have more records by now.
  */
-export function wasReadIncomplete(store: Store, id: StoreId): boolean {
+export function wasReadWhileBootstrapping(store: Store, id: StoreId): boolean {
   return store.metadataEntry(readIncompleteEntry(id)) === id;
 }
 
@@ -30,7 +30,7 @@ export function wasReadIncomplete(store: Store, id: StoreId): boolean {
  * known under several ids. That peer's disk may have been rolled back to a snapshot, so it may have sent values that
  * were deleted since.
  */
-export function hasReadRenewedStore(store: Store): boolean {
+export function mayHaveReadRolledBackPeer(store: Store): boolean {
   const idsByStore = Map.groupBy(store.positions.keys(), readIncompleteEntry);
   return [...idsByStore].some(([entry, ids]) => ids.length > 1 && store.metadataEntry(entry) !== undefined);
 }
@@ -42,12 +42,16 @@ export function hasReadRenewedStore(store: Store): boolean {
  *
  * The promise resolves when the change is durable. Returns `undefined` if nothing has to change.
  */
-export function recordSource(store: Store, id: StoreId, isSourceBootstrapped: boolean): Promise<void> | undefined {
+export function recordSourceBootstrapState(
+  store: Store,
+  id: StoreId,
+  isSourceBootstrapped: boolean,
+): Promise<void> | undefined {
   if (!isSourceBootstrapped)
-    return wasReadIncomplete(store, id) ? undefined : store.setMetadataEntry(readIncompleteEntry(id), id);
+    return wasReadWhileBootstrapping(store, id) ? undefined : store.setMetadataEntry(readIncompleteEntry(id), id);
   // `cursor` is where the peer's replication stream resumes. `isFilled` says that the stream was read to its end.
   const { cursor, isFilled: isRead } = store.positions.get(id) ?? START_POSITION;
-  if (cursor > 0 || isRead || !wasReadIncomplete(store, id)) return undefined;
+  if (cursor > 0 || isRead || !wasReadWhileBootstrapping(store, id)) return undefined;
   return store.setMetadataEntry(readIncompleteEntry(id), '');
 }
 
@@ -55,8 +59,8 @@ export function recordSource(store: Store, id: StoreId, isSourceBootstrapped: bo
  * Resets the replication cursor for the store `id`, so that its next stream starts from the beginning. This store's claim about `id` is
  * kept, because the writes that it covers are still merged here.
  */
-export function readAgain(store: Store, id: StoreId): Promise<void> {
-  return changePositions(store, (view) => [
+export function resetStreamCursor(store: Store, id: StoreId): Promise<void> {
+  return updateStreamPositions(store, (view) => [
     [id, { ...START_POSITION, applied: view.position(id)?.applied ?? NO_SEQUENCE }],
   ]);
 }

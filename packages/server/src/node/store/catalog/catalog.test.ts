@@ -8,14 +8,14 @@ import {
 import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
 import { encodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import { proposerIdFor } from '@meridian/core/consensus/paxos/ballot';
-import { type RegisterState, type RegisterValue, registerRecord } from '@meridian/core/consensus/paxos/register';
+import { proposalAsRecord, type RegisterState, type RegisterValue } from '@meridian/core/consensus/paxos/register';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { xxh3Hashes } from '../../../adapters/system/xxh3-hashes.ts';
 import { layoutOf } from '../../cluster.testing.ts';
 import { Catalog } from './catalog.ts';
-import { definitionBody, definitionIn } from './stored-definition.ts';
+import { encodeDefinition, parseDefinition } from './stored-definition.ts';
 
 const writer = 'us-1.abcdef' as StoreId;
 
@@ -25,7 +25,7 @@ function stateOf(version: number, definition: Partial<Definition>): RegisterStat
     version,
     writer,
     timeMs: version,
-    body: definitionBody({ ...DEFAULT_DEFINITION, ...definition }),
+    body: encodeDefinition({ ...DEFAULT_DEFINITION, ...definition }),
     contentType: 'application/json',
     expiresAtMs: null,
     session: EMPTY_VECTOR,
@@ -54,9 +54,9 @@ function newCatalog(self = 'us-1') {
 
 describe('a definition', () => {
   it('is the value of its register', () => {
-    expect(definitionIn(undefined)).toBeUndefined();
-    const record = registerRecord(stateOf(1, { conflict: 'lww', isDropped: true }).committed);
-    expect(definitionIn(record)).toEqual({ ...DEFAULT_DEFINITION, conflict: 'lww', isDropped: true });
+    expect(parseDefinition(undefined)).toBeUndefined();
+    const record = proposalAsRecord(stateOf(1, { conflict: 'lww', isDropped: true }).committed);
+    expect(parseDefinition(record)).toEqual({ ...DEFAULT_DEFINITION, conflict: 'lww', isDropped: true });
   });
 });
 
@@ -78,7 +78,7 @@ describe('the catalog', () => {
     ]);
     learn('shop', { generation: 4 });
     expect(catalog.get('shop')?.id).toBe('shop.4');
-    expect(catalog.dropped()).toEqual(['shop.1', 'shop.2', 'shop.3']);
+    expect(catalog.droppedNamespaceIds()).toEqual(['shop.1', 'shop.2', 'shop.3']);
     expect(catalog.all().map(({ name }) => name)).toEqual(['default', 'shop']);
   });
 
@@ -118,7 +118,7 @@ describe('the catalog', () => {
     learn('one', { placement: { eu: 1 } });
     learn('gone', { isDropped: true });
     // The catalog, default, both, one.
-    expect(catalog.decidingLayouts()).toMatchObject([{ replicaCounts: [3, 2, 3, 1] }]);
+    expect(catalog.quorumLayouts()).toMatchObject([{ replicaCounts: [3, 2, 3, 1] }]);
   });
 
   it('has no replicas for keys of dropped and unknown namespaces', () => {
@@ -126,7 +126,7 @@ describe('the catalog', () => {
     learn('gone', { isDropped: true });
     for (const name of ['gone', 'unknown']) {
       const key = recordKey(namespaceIdFor(name, 1), 'key');
-      expect([catalog.isHeldHere(key), catalog.replicas(key), catalog.knows(key)]).toEqual([
+      expect([catalog.isHeldHere(key), catalog.replicas(key), catalog.knowsNamespaceOf(key)]).toEqual([
         false,
         [],
         name === 'gone',

@@ -6,18 +6,23 @@ import {
   type StoreName,
 } from '@meridian/core/base/ids';
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
-import { type Replica, shareRegion } from '@meridian/core/cluster/placement/by-distance';
-import { type ChangingPlacement, storesOf } from '@meridian/core/cluster/placement/changing-placement';
-import type { Side } from '@meridian/core/cluster/placement/layout-phases';
-import type { Namespace, Placed } from '@meridian/core/cluster/placement/namespace';
+import { anyTwoShareRegion, type Replica } from '@meridian/core/cluster/placement/by-distance';
+import { allStoresAsReplicas, type ChangingPlacement } from '@meridian/core/cluster/placement/changing-placement';
+import type { LayoutSide } from '@meridian/core/cluster/placement/layout-phases';
+import type { Namespace, NamespacePlacement } from '@meridian/core/cluster/placement/namespace';
 import {
   ALL_PARTITIONS,
   isInOnePartition,
   type Partition,
   partitionOf,
 } from '@meridian/core/cluster/placement/partition';
-import { type PlacementTable, replicasIn } from '@meridian/core/cluster/placement/placement-table';
-import { haveSameStores, isAsStrict, majorityOf, type Quorum } from '@meridian/core/cluster/placement/quorum';
+import { type PlacementTable, replicaCountIn } from '@meridian/core/cluster/placement/placement-table';
+import {
+  haveSameStores,
+  isQuorumAtLeastAsStrict,
+  majorityQuorum,
+  type Quorum,
+} from '@meridian/core/cluster/placement/quorum';
 import type { Hashes } from '../../../ports/hash.ts';
 import type { KeySpan } from '../../../ports/store.ts';
 import { KnownDefinitions } from './known-definitions.ts';
@@ -26,7 +31,7 @@ import { KnownDefinitions } from './known-definitions.ts';
  * What a store needs to know about a layout to bootstrap from it. During a layout change, quorums are formed in both the old and the new
  * layout, so there is one of these for each.
  */
-export interface DecidingLayout {
+export interface QuorumLayout {
   /** The stores from which this store may have to copy records. */
   readonly sources: readonly StoreName[];
   /**
@@ -55,33 +60,36 @@ export class Catalog extends KnownDefinitions {
   #replicaLists = new WeakMap<Namespace, readonly (readonly Replica[])[]>();
   #byRegion = new WeakMap<readonly Replica[], Map<RegionName, readonly Replica[]>>();
   /** The placement during a layout change. `undefined` while no change is in progress. */
-  change: ChangingPlacement | undefined;
+  layoutChange: ChangingPlacement | undefined;
   hasRegionOfSeveralStores: boolean;
   readonly #mayLack: (key: RecordKey) => boolean;
   /** Caches the partition of the last hashed key, because the stages of a request look up the same key many times in a row. */
   #lastHashed: { key: RecordKey; partitionBy: Namespace['partitionBy']; partition: Partition } | undefined;
 
-  /** `mayLack` returns whether this store is still waiting to receive a key after a layout change: see `isArriving`. */
+  /**
+   * `mayLack` returns whether this store is still waiting to receive a key after a layout change: see
+   * `mayLackAfterLayoutChange`.
+   */
   constructor(placement: PlacementTable, hashes: Hashes, self: StoreName, mayLack: (key: RecordKey) => boolean) {
     super(hashes);
     this.#mayLack = mayLack;
     this.#placement = placement;
     this.#hashes = hashes;
     this.#ownStoreName = self;
-    this.#everyStore = storesOf(placement);
-    this.hasRegionOfSeveralStores = shareRegion(this.#everyStore);
+    this.#everyStore = allStoresAsReplicas(placement);
+    this.hasRegionOfSeveralStores = anyTwoShareRegion(this.#everyStore);
   }
 
   /** Switches to a new layout or phase, and clears the cached placements. `change` is given while one layout is replacing another. */
-  placeBy(change: ChangingPlacement | undefined): void {
-    this.change = change;
-    this.#everyStore = change ? change.everyStore('deciding') : storesOf(this.#placement);
-    this.hasRegionOfSeveralStores = shareRegion(this.#everyStore);
+  switchPlacement(change: ChangingPlacement | undefined): void {
+    this.layoutChange = change;
+    this.#everyStore = change ? change.catalogReplicas('deciding') : allStoresAsReplicas(this.#placement);
+    this.hasRegionOfSeveralStores = anyTwoShareRegion(this.#everyStore);
     this.#holdsAllKeysCache = new WeakMap();
     this.#commonReplicasOf = new WeakMap();
     this.#replicaLists = new WeakMap();
     this.#byRegion = new WeakMap();
-    this.placeAgain();
+    this.recomputePlacements();
   }
 
   /**
@@ -98,16 +106,17 @@ export class Catalog extends KnownDefinitions {
    * this store may have to bootstrap. If this store is joining the cluster, it skips retired (declared lost) stores,
    * because it was never in a quorum with them.
    */
-  decidingLayouts(): readonly DecidingLayout[] {
-    const layouts = this.change?.layouts ?? [this.#placement.layout];
-    const isJoining = this.change?.isNew(this.#ownStoreName) ?? false;
+  quorumLayouts(): readonly QuorumLayout[] {
+    const layouts = this.layoutChange?.layouts ?? [this.#placement.layout];
+    const isJoining = this.layoutChange?.isAddedStore(this.#ownStoreName) ?? false;
     return layouts.map(({ regions }, at) => {
       const stores = regions.flatMap((region) => region.stores.map(({ name }) => name));
       const isOldLayout = layouts.length > 1 && at === 0;
-      // `held` lists the namespaces whose data is kept. `movingFrom` is the previous placement, while keys are moving.
-      const counts = this.held().map(({ placement, movingFrom = placement }) => {
+      // `retainedNamespaces` lists the namespaces whose data is kept. `movingFrom` is the previous placement, while
+      // keys are moving.
+      const counts = this.retainedNamespaces().map(({ placement, movingFrom = placement }) => {
         const placementInLayout = isOldLayout ? movingFrom : placement;
-        return regions.reduce((sum, { name }) => sum + replicasIn(placementInLayout, name), 0);
+        return regions.reduce((sum, { name }) => sum + replicaCountIn(placementInLayout, name), 0);
       });
       return {
         sources: stores.filter((name) => !(isJoining && this.layout.isRetiredAndAway(name))),
@@ -129,8 +138,10 @@ export class Catalog extends KnownDefinitions {
   }
 
   /** The distinct replica lists that include a store, starting with the catalog's list. Ignores any layout change in progress. */
-  replicaListsOf(store: StoreName): readonly (readonly Replica[])[] {
-    const placements = new Map(this.held().map(({ placement }) => [JSON.stringify(placement), placement]));
+  replicaListsIncluding(store: StoreName): readonly (readonly Replica[])[] {
+    const placements = new Map(
+      this.retainedNamespaces().map(({ placement }) => [JSON.stringify(placement), placement]),
+    );
     const lists = [...placements.values()].flatMap((placement) =>
       ALL_PARTITIONS.map((partition) => this.#placement.replicas(placement, partition)),
     );
@@ -141,29 +152,29 @@ export class Catalog extends KnownDefinitions {
 
   /** The quorum rule for `replicas`, which must be a list that this class has returned, or a subset of such a list. */
   quorum(replicas: readonly Replica[]): Quorum {
-    return this.change?.quorum(replicas) ?? majorityOf(replicas.length);
+    return this.layoutChange?.quorum(replicas) ?? majorityQuorum(replicas.length);
   }
 
   /**
    * Whether a decision by this quorum of these replicas is still valid for the key. After a layout
    * change the key may have different replicas, which do not know of the decision.
    */
-  isInForce(key: RecordKey, replicas: readonly Replica[], quorum: Quorum): boolean {
+  isQuorumStillValid(key: RecordKey, replicas: readonly Replica[], quorum: Quorum): boolean {
     const currentReplicas = this.replicas(key);
     return (
       currentReplicas === replicas ||
-      (haveSameStores(currentReplicas, replicas) && isAsStrict(quorum, this.quorum(currentReplicas)))
+      (haveSameStores(currentReplicas, replicas) && isQuorumAtLeastAsStrict(quorum, this.quorum(currentReplicas)))
     );
   }
 
   /** The stores that receive the writes of a key. During a layout change, these include more stores than its replicas. */
   holders(key: RecordKey): readonly Replica[] {
-    if (!this.change) return this.replicas(key);
+    if (!this.layoutChange) return this.replicas(key);
     const id = namespaceIdOf(key);
-    if (id === CATALOG_NAMESPACE) return this.change.everyStore('stored');
+    if (id === CATALOG_NAMESPACE) return this.layoutChange.catalogReplicas('stored');
     const namespace = this.byId(id);
     if (!namespace || namespace === 'dropped') return [];
-    return this.change.holders(namespace, this.partitionIn(namespace, key));
+    return this.layoutChange.holders(namespace, this.partitionIn(namespace, key));
   }
 
   partitionIn({ partitionBy }: Pick<Namespace, 'partitionBy'>, key: RecordKey): Partition {
@@ -173,17 +184,17 @@ export class Catalog extends KnownDefinitions {
   }
 
   replicasIn(namespace: Namespace, key: RecordKey): readonly Replica[] {
-    if (this.change) return this.change.replicas(namespace, this.partitionIn(namespace, key));
+    if (this.layoutChange) return this.layoutChange.replicas(namespace, this.partitionIn(namespace, key));
     const commonReplicas = this.#commonReplicas(namespace);
     if (commonReplicas) return commonReplicas;
     return this.#placement.replicas(namespace.placement, this.partitionIn(namespace, key));
   }
 
   /** The replicas that serve a partition of a namespace. During a layout change, `side` selects those of the old or of the new layout. */
-  replicasAt(namespace: Namespace, partition: Partition, side?: Side): readonly Replica[] {
+  replicasOfPartition(namespace: Namespace, partition: Partition, side?: LayoutSide): readonly Replica[] {
     const latestNamespace = this.#latest(namespace);
     return (
-      this.change?.replicas(latestNamespace, partition, side) ??
+      this.layoutChange?.replicas(latestNamespace, partition, side) ??
       this.#placement.replicas(latestNamespace.placement, partition)
     );
   }
@@ -191,11 +202,11 @@ export class Catalog extends KnownDefinitions {
   /** The distinct replica lists that serve the keys of a namespace, or the keys in `span`. */
   replicaListsIn(namespace: Namespace, span?: KeySpan): readonly (readonly Replica[])[] {
     if (span && isInOnePartition(span.from, span.to, namespace.partitionBy))
-      return [this.replicasAt(namespace, this.partitionIn(namespace, span.from))];
+      return [this.replicasOfPartition(namespace, this.partitionIn(namespace, span.from))];
     const latestNamespace = this.#latest(namespace);
     let lists = this.#replicaLists.get(latestNamespace);
     if (!lists) {
-      lists = [...new Set(ALL_PARTITIONS.map((partition) => this.replicasAt(latestNamespace, partition)))];
+      lists = [...new Set(ALL_PARTITIONS.map((partition) => this.replicasOfPartition(latestNamespace, partition)))];
       this.#replicaLists.set(latestNamespace, lists);
     }
     return lists;
@@ -205,7 +216,7 @@ export class Catalog extends KnownDefinitions {
   isPartitionHeldBy(store: StoreName, namespace: Namespace, partition: Partition): boolean {
     const latestNamespace = this.#latest(namespace);
     return (
-      this.change?.hosts(store, latestNamespace, partition) ??
+      this.layoutChange?.hosts(store, latestNamespace, partition) ??
       this.#placement.hosts(store, latestNamespace.placement, partition)
     );
   }
@@ -231,7 +242,7 @@ export class Catalog extends KnownDefinitions {
    * key, the old layout is used if it makes this store a replica of the key, and otherwise the new one.
    */
   replicasInRegion(key: RecordKey, region: RegionName): readonly Replica[] {
-    const replicas = this.change ? this.#replicasInOneLayout(this.change, key) : this.replicas(key);
+    const replicas = this.layoutChange ? this.#replicasInOneLayout(this.layoutChange, key) : this.replicas(key);
     let byRegion = this.#byRegion.get(replicas);
     if (!byRegion) {
       byRegion = new Map();
@@ -248,7 +259,7 @@ export class Catalog extends KnownDefinitions {
   #replicasInOneLayout(change: ChangingPlacement, key: RecordKey): readonly Replica[] {
     const namespace = this.byId(namespaceIdOf(key));
     if (!namespace || namespace === 'dropped') return [];
-    return change.replicasBeside(this.#ownStoreName, namespace, this.partitionIn(namespace, key));
+    return change.replicasInLayoutOf(this.#ownStoreName, namespace, this.partitionIn(namespace, key));
   }
 
   /**
@@ -278,7 +289,7 @@ export class Catalog extends KnownDefinitions {
     if (id === CATALOG_NAMESPACE) return true;
     const namespace = this.byId(id);
     if (!namespace || namespace === 'dropped') return false;
-    if (this.change) return this.change.hosts(store, namespace, this.partitionIn(namespace, key));
+    if (this.layoutChange) return this.layoutChange.hosts(store, namespace, this.partitionIn(namespace, key));
     if (this.#holdsAllOf(namespace, store)) return true;
     return this.#placement.hosts(store, namespace.placement, this.partitionIn(namespace, key));
   }
@@ -312,14 +323,14 @@ export class Catalog extends KnownDefinitions {
   }
 
   /** Whether the key's namespace has `localReads: home`: a region's read lease covers only the keys it wrote last. */
-  hasHome(key: RecordKey): boolean {
+  usesHomeLeases(key: RecordKey): boolean {
     const namespace = this.byId(namespaceIdOf(key));
     return namespace !== 'dropped' && namespace?.localReads === 'home';
   }
 
   /** Whether this store serves the key. */
   isReplicaHere(key: RecordKey): boolean {
-    return this.change
+    return this.layoutChange
       ? this.replicas(key).some(({ store }) => store === this.#ownStoreName)
       : this.isHeldBy(this.#ownStoreName, key);
   }
@@ -327,7 +338,7 @@ export class Catalog extends KnownDefinitions {
   /** Whether this store serves all keys of a namespace, and no other store of its region serves any. */
   isSoleRegionalReplicaOf(namespace: Namespace): boolean {
     const region = this.#placement.regionOfStore(this.#ownStoreName);
-    const isAlone = !this.change && region !== undefined && this.#placement.storesOf(region).length === 1;
+    const isAlone = !this.layoutChange && region !== undefined && this.#placement.storesOf(region).length === 1;
     return isAlone && this.byId(namespace.id) === namespace && this.#holdsAllOf(namespace, this.#ownStoreName);
   }
 
@@ -345,12 +356,15 @@ export class Catalog extends KnownDefinitions {
    * must then be merged, and a missing record does not prove a deletion.
    * `epoch` is 0 until the first online layout change.
    */
-  isArriving(key: RecordKey): boolean {
+  mayLackAfterLayoutChange(key: RecordKey): boolean {
     return this.layout.epoch > 0 && this.#mayLack(key);
   }
 }
 
 /** How many replicas a namespace has in a region. While its placement is changing, this is the higher of the old and the new number. */
-export function replicasPerRegion({ placement, movingFrom = placement }: Placed, region: RegionName): number {
-  return Math.max(replicasIn(placement, region), replicasIn(movingFrom, region));
+export function replicasPerRegion(
+  { placement, movingFrom = placement }: NamespacePlacement,
+  region: RegionName,
+): number {
+  return Math.max(replicaCountIn(placement, region), replicaCountIn(movingFrom, region));
 }

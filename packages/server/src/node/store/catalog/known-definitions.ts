@@ -1,17 +1,17 @@
 import { type NamespaceId, namespaceIdOf, plainKeyOf, type RecordKey } from '@meridian/core/base/ids';
 import {
-  ACCESS_NAME,
+  ACCESS_DEFINITION_NAME,
   type AccessDefinition,
   NO_ACCESS_DEFINITION,
 } from '@meridian/core/cluster/definitions/access-definition';
 import { KnownLayout } from '@meridian/core/cluster/definitions/known-layout';
 import {
-  LAYOUT_NAME,
+  effectivePlacement,
+  LAYOUT_DEFINITION_NAME,
   type LayoutDefinition,
-  placedIn,
   type RunningLayout,
 } from '@meridian/core/cluster/definitions/layout-definition';
-import { droppedIn } from '@meridian/core/cluster/definitions/namespace-changes';
+import { listDroppedNamespaces } from '@meridian/core/cluster/definitions/namespace-changes';
 import {
   CATALOG_NAMESPACE,
   DEFAULT_DEFINITION,
@@ -19,21 +19,21 @@ import {
   type DroppedNamespace,
   definitionKey,
   lastGenerationOf,
+  namespaceFromDefinition,
   namespaceIdFor,
-  namespaceOf,
 } from '@meridian/core/cluster/definitions/namespace-definition';
 import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/cluster/placement/namespace';
-import type { RowEntries } from '@meridian/core/protocol/message-fields';
+import type { WireRows } from '@meridian/core/protocol/message-fields';
 import type { VersionedRecord } from '@meridian/core/record/entries/record';
-import { decodeStored } from '@meridian/core/replication/stored-record';
+import { decodeRowAsRecord } from '@meridian/core/replication/stored-record';
 import type { Hashes } from '../../../ports/hash.ts';
 import type { Store, StoredRow } from '../../../ports/store.ts';
-import { pagesOf } from '../rows/pages.ts';
-import { definitionIn } from './stored-definition.ts';
+import { scanNamespacePages } from '../rows/pages.ts';
+import { parseDefinition } from './stored-definition.ts';
 
 export const CATALOG_PREFIX = `${CATALOG_NAMESPACE}\0`;
 const DEFAULT_KEY = definitionKey(DEFAULT_NAMESPACE);
-const LAYOUT_KEY = definitionKey(LAYOUT_NAME);
+const LAYOUT_KEY = definitionKey(LAYOUT_DEFINITION_NAME);
 const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
 
 /**
@@ -54,7 +54,7 @@ interface NameGenerations {
   /** The generations whose data the stores keep: the live one, and dropped ones that can still be restored. */
   readonly defined: readonly Namespace[];
   /** The same as `defined`, but with the effective placements, which a layout change may have overridden. */
-  readonly held: readonly Namespace[];
+  readonly retained: readonly Namespace[];
   /** The dropped generations that can still be restored. */
   readonly dropped: readonly DroppedNamespace[];
 }
@@ -96,7 +96,7 @@ export class KnownDefinitions {
    */
   isDefaultWithheld = false;
   /** 1 if this node's store has a row with the definition of `default`, and otherwise 0. */
-  rowsOfDefault = 0;
+  defaultDefinitionRowCount = 0;
   #listener: Partial<CatalogListener> = {};
   /** The layout that the nodes agreed on, and the retired stores. */
   readonly layout = new KnownLayout();
@@ -113,48 +113,50 @@ export class KnownDefinitions {
   }
 
   /** Recomputes the placement of every namespace after the layout has changed. */
-  protected placeAgain(): void {
+  protected recomputePlacements(): void {
     for (const [name, entry] of this.#names)
-      this.#setGenerations(name, { ...entry, held: entry.defined.map(this.placed) });
+      this.#setGenerations(name, { ...entry, retained: entry.defined.map(this.withEffectivePlacement) });
   }
 
   /** Returns the namespace with its effective placement. An online layout change may override the definition's. */
-  readonly placed = (namespace: Namespace): Namespace => {
+  readonly withEffectivePlacement = (namespace: Namespace): Namespace => {
     const running = this.layout.latest?.running;
-    return running?.placements ? { ...namespace, ...placedIn(running, namespace.id, namespace.placement) } : namespace;
+    return running?.placements
+      ? { ...namespace, ...effectivePlacement(running, namespace.id, namespace.placement) }
+      : namespace;
   };
 
   /** Stores the generations of a name, and updates the lookups by id and by name. */
   #setGenerations(name: string, entry: NameGenerations): void {
     this.#names.set(name, entry);
-    for (const namespace of entry.held) this.#byId.set(namespace.id, namespace);
-    this.mayHaveQuotas ||= entry.held.some(({ quotaBytes }) => quotaBytes !== undefined);
+    for (const namespace of entry.retained) this.#byId.set(namespace.id, namespace);
+    this.mayHaveQuotas ||= entry.retained.some(({ quotaBytes }) => quotaBytes !== undefined);
     // A name that has a live namespace lists it first.
-    const [first] = entry.held;
+    const [first] = entry.retained;
     if (first && this.#byName.has(name)) this.#byName.set(name, first);
   }
 
   async load(store: Store): Promise<void> {
-    for await (const rows of pagesOf(store, CATALOG_NAMESPACE, PAGE)) this.onRows(rows);
+    for await (const rows of scanNamespacePages(store, CATALOG_NAMESPACE, PAGE)) this.onRows(rows);
   }
 
   /** Learns the definitions among rows that are committed to this node's store. */
   onRows(rows: readonly StoredRow[]): void {
     for (const { key, record } of rows) {
       if (!key.startsWith(CATALOG_PREFIX)) continue;
-      if (key === DEFAULT_KEY) this.rowsOfDefault = 1;
+      if (key === DEFAULT_KEY) this.defaultDefinitionRowCount = 1;
       const definition = this.#learnRow(key, record);
-      if (definition && key === LAYOUT_KEY) this.layout.saved(definitionIn<LayoutDefinition>(definition));
+      if (definition && key === LAYOUT_KEY) this.layout.recordSaved(parseDefinition<LayoutDefinition>(definition));
     }
   }
 
   /** Learns the definitions among rows that another node has sent. */
-  learnRows(rows: RowEntries): void {
+  learnRows(rows: WireRows): void {
     for (const [key, bytes] of rows) if (key.startsWith(CATALOG_PREFIX)) this.#learnRow(key, bytes);
   }
 
   #learnRow(key: RecordKey, bytes: Uint8Array): VersionedRecord | undefined {
-    const record = decodeStored(bytes);
+    const record = decodeRowAsRecord(bytes);
     if (record) this.learn(plainKeyOf(key), record);
     return record;
   }
@@ -165,22 +167,22 @@ export class KnownDefinitions {
     const version = record.siblings[0]?.dot.sequence ?? 0;
     const knownVersion = this.#chosen.get(name)?.version ?? 0;
     if (version <= knownVersion) return;
-    this.#chosen.set(name, { version, definition: definitionIn<object>(record) });
+    this.#chosen.set(name, { version, definition: parseDefinition<object>(record) });
     const hashDifference = this.#hashOf(name, version) - (knownVersion === 0 ? 0 : this.#hashOf(name, knownVersion));
     this.fingerprint = (this.fingerprint + hashDifference) >>> 0;
-    if (name === ACCESS_NAME) {
-      this.access = definitionIn<AccessDefinition>(record) ?? NO_ACCESS_DEFINITION;
+    if (name === ACCESS_DEFINITION_NAME) {
+      this.access = parseDefinition<AccessDefinition>(record) ?? NO_ACCESS_DEFINITION;
       this.#listener.onAccessChange?.(this.access);
       return;
     }
-    if (name === LAYOUT_NAME) {
+    if (name === LAYOUT_DEFINITION_NAME) {
       const { epoch } = this.layout;
-      this.layout.learn(definitionIn<LayoutDefinition>(record));
+      this.layout.learn(parseDefinition<LayoutDefinition>(record));
       const running = this.layout.latest?.running;
       if (running && running.epoch > epoch) this.#listener.onLayoutChange?.(running);
       return;
     }
-    const definition = definitionIn(record);
+    const definition = parseDefinition(record);
     if (definition) this.#applyNamespaceDefinition(name, definition);
     if (name === DEFAULT_NAMESPACE) this.isDefaultWithheld = false;
   }
@@ -191,7 +193,7 @@ export class KnownDefinitions {
   }
 
   /** The newest definition of this name that this node has learned. */
-  chosen(name: string): ChosenDefinition<object> | undefined {
+  chosenDefinition(name: string): ChosenDefinition<object> | undefined {
     return this.#chosen.get(name);
   }
 
@@ -203,20 +205,20 @@ export class KnownDefinitions {
   #applyNamespaceDefinition(name: string, definition: Definition): void {
     const previousGenerations = this.#names.get(name);
     const previousNamespace = this.#byName.get(name);
-    const live = definition.isDropped ? undefined : namespaceOf(name, definition);
+    const live = definition.isDropped ? undefined : namespaceFromDefinition(name, definition);
     // `kept` lists the dropped generations that can still be restored.
-    const restorable = (definition.kept ?? []).map((drop) => namespaceOf(name, drop));
+    const restorable = (definition.kept ?? []).map((drop) => namespaceFromDefinition(name, drop));
     const defined = live ? [live, ...restorable] : restorable;
-    const held = defined.map(this.placed);
+    const retained = defined.map(this.withEffectivePlacement);
     const lastGeneration = Math.max(lastGenerationOf(definition), previousGenerations?.lastGeneration ?? 0);
     if (live) this.#byName.set(name, live);
     else this.#byName.delete(name);
-    this.#setGenerations(name, { lastGeneration, defined, held, dropped: droppedIn(name, definition) });
+    this.#setGenerations(name, { lastGeneration, defined, retained, dropped: listDroppedNamespaces(name, definition) });
     // Check every generation since the last known one, because some may have been created and dropped while this node was down.
-    const candidateIds = previousGenerations?.held.map(({ id }) => id) ?? [];
+    const candidateIds = previousGenerations?.retained.map(({ id }) => id) ?? [];
     for (let next = (previousGenerations?.lastGeneration ?? 0) + 1; next <= lastGeneration; next++)
       candidateIds.push(namespaceIdFor(name, next));
-    for (const id of candidateIds) if (!held.some((namespace) => namespace.id === id)) this.#drop(id);
+    for (const id of candidateIds) if (!retained.some((namespace) => namespace.id === id)) this.#drop(id);
     const currentNamespace = this.#byName.get(name);
     if (
       previousNamespace &&
@@ -247,8 +249,8 @@ export class KnownDefinitions {
   }
 
   /** The namespaces whose data the stores keep: the live ones, and dropped ones that can still be restored. */
-  held(): readonly Namespace[] {
-    return [...this.#names.values()].flatMap(({ held }) => held);
+  retainedNamespaces(): readonly Namespace[] {
+    return [...this.#names.values()].flatMap(({ retained }) => retained);
   }
 
   /** The dropped namespaces that can still be restored, ordered by name. */
@@ -258,7 +260,7 @@ export class KnownDefinitions {
   }
 
   /** The ids of the dropped namespaces whose data must be deleted. */
-  dropped(): readonly NamespaceId[] {
+  droppedNamespaceIds(): readonly NamespaceId[] {
     return [...this.#byId].filter(([, known]) => known === 'dropped').map(([id]) => id);
   }
 
@@ -267,7 +269,7 @@ export class KnownDefinitions {
   }
 
   /** Whether the key's namespace is known here. */
-  knows(key: RecordKey): boolean {
+  knowsNamespaceOf(key: RecordKey): boolean {
     return key.startsWith(CATALOG_PREFIX) || this.#byId.has(namespaceIdOf(key));
   }
 }

@@ -16,7 +16,7 @@ it('names the namespaces that have a partition whose last replica is lost', () =
   const catalog = stub<Catalog>({
     all: () => Object.keys(lastPartition).map((name) => ({ name, placement: { [name]: 1 } })),
     layout: { isRetiredAndAway: (name) => name === 'retired' },
-    replicasAt: (namespace, partition, side) =>
+    replicasOfPartition: (namespace, partition, side) =>
       (partition === PARTITIONS - 1 && side !== 'after' ? lastPartition[namespace.name]! : ['b']).map((store) => ({
         store,
       })),

@@ -8,7 +8,7 @@ it('adjusts no digests while a flood of writes lasts, and all of them soon after
   const adjustedAt = (changes: number): number => {
     let adjusted = 0;
     for (let commit = 0; commit < 100; commit++, nowMs += 100) {
-      if (!budget.take(changes, nowMs)) continue;
+      if (!budget.admitChanges(changes, nowMs)) continue;
       budget.spend(changes / 10);
       adjusted += 1;
     }

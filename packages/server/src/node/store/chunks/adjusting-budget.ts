@@ -17,7 +17,7 @@ export class AdjustingBudget {
   #affordableChanges = Number.POSITIVE_INFINITY;
 
   /** Counts the changed rows of a commit, and returns whether there is budget left to adjust digests for them. */
-  take(changes: number, nowMs: number): boolean {
+  admitChanges(changes: number, nowMs: number): boolean {
     if (nowMs >= this.#periodEndMs) {
       const isFlood = nowMs < this.#periodEndMs + PERIOD_MS && this.#changedRowsInPeriod > this.#affordableChanges;
       [this.#leftMs, this.#periodEndMs, this.#changedRowsInPeriod] = [isFlood ? 0 : BUDGET_MS, nowMs + PERIOD_MS, 0];

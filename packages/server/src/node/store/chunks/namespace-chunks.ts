@@ -1,12 +1,12 @@
 import { MalformedBytes } from '@meridian/core/base/bytes';
 import { endOfNamespace, type NamespaceId, type RecordKey } from '@meridian/core/base/ids';
-import { type Chunk, ChunkList, emptyChunk, type PlacedChunk } from '@meridian/core/replication/digests/chunk-list';
-import { ChunkReading } from '@meridian/core/replication/digests/chunk-reading';
-import { countRow, endsChunk, type ScanRules } from '@meridian/core/replication/digests/chunk-scan';
+import { type Chunk, ChunkList, type ChunkWithStatus, emptyChunk } from '@meridian/core/replication/digests/chunk-list';
+import { ChunkScanProgress } from '@meridian/core/replication/digests/chunk-reading';
+import { applyRowToChunk, endsChunk, type ScanRules } from '@meridian/core/replication/digests/chunk-scan';
 import type { Clock } from '../../../ports/clock.ts';
 import type { RowChange, Store } from '../../../ports/store.ts';
 import { yieldToOthers } from '../../runtime/timing.ts';
-import { above } from '../rows/pages.ts';
+import { smallestKeyAfter } from '../rows/pages.ts';
 
 /** The limits of one page of rows. They are small enough that hashing a page blocks the event loop for only a millisecond or two. */
 const PAGE = { rowsMax: 512, bytesMax: 96 * 1024 };
@@ -24,7 +24,7 @@ export interface ScanDependencies {
  * decides whether a chunk ends at that key. To *scan* a chunk is to read its records and compute its digests and sizes.
  * A write either *adjusts* them incrementally, or leaves its chunk *stale* until the next scan.
  *
- * A chunk covers the keys above the key `after`, up to and including the key `upTo`. A `PlacedChunk` is a chunk
+ * A chunk covers the keys above the key `after`, up to and including the key `upTo`. A `ChunkWithStatus` is a chunk
  * together with its `after` and whether it is stale.
  */
 export class NamespaceChunks {
@@ -44,7 +44,7 @@ export class NamespaceChunks {
    * Returns the chunk that follows the key `after`. If the chunk's digests and sizes are stale, recomputes them first.
    * @throws StoreFailedError
    */
-  async next(after: RecordKey): Promise<PlacedChunk> {
+  async freshChunkAfter(after: RecordKey): Promise<ChunkWithStatus> {
     const isStale = (): boolean => this.#chunkAfter(after).isStale;
     // Check again after queueing, because a scan in progress may cover this same chunk.
     if (isStale()) await this.#enqueueScan(async () => isStale() && this.#scan(this.#chunkAfter(after), 0));
@@ -58,10 +58,10 @@ export class NamespaceChunks {
   async scanStale(untilMs: number): Promise<void> {
     const { clock } = this.#dependencies;
     for (
-      let { after } = this.list.at(0) as PlacedChunk;
+      let { after } = this.list.at(0) as ChunkWithStatus;
       after !== this.#namespaceEnd && clock.monotonicMs() < untilMs;
     )
-      after = (await this.next(after)).chunk.upTo;
+      after = (await this.freshChunkAfter(after)).chunk.upTo;
   }
 
   /**
@@ -92,7 +92,7 @@ export class NamespaceChunks {
     wallMs = this.#dependencies.wallMs(),
   ): boolean {
     try {
-      countRow(chunk, { key, keyHash, record }, sign, this.#dependencies.rules, wallMs);
+      applyRowToChunk(chunk, { key, keyHash, record }, sign, this.#dependencies.rules, wallMs);
       return true;
     } catch (error) {
       if (!(error instanceof MalformedBytes)) throw error;
@@ -100,9 +100,9 @@ export class NamespaceChunks {
     }
   }
 
-  /** The chunk that contains the smallest key above `key`. `placeOf` returns that chunk's index in the list. */
-  #chunkAfter(key: RecordKey): PlacedChunk {
-    return this.list.at(this.list.placeOf(above(key))) as PlacedChunk;
+  /** The chunk that contains the smallest key above `key`. `chunkIndexOf` returns that chunk's index in the list. */
+  #chunkAfter(key: RecordKey): ChunkWithStatus {
+    return this.list.at(this.list.chunkIndexOf(smallestKeyAfter(key))) as ChunkWithStatus;
   }
 
   /**
@@ -120,25 +120,29 @@ export class NamespaceChunks {
     return result;
   }
 
-  async #scan({ chunk, after }: PlacedChunk, forMs: number): Promise<void> {
+  async #scan({ chunk, after }: ChunkWithStatus, forMs: number): Promise<void> {
     const { store, clock, rules } = this.#dependencies;
     const untilMs = clock.monotonicMs() + forMs;
     // Tracks how far the scan has read, so that a chunk stays stale if a key changes after the scan has read it.
-    const reading = new ChunkReading(after);
-    this.list.reading = reading;
+    const reading = new ChunkScanProgress(after);
+    this.list.activeScan = reading;
     try {
       let end = chunk.upTo;
       let scannedChunk = emptyChunk(end, 0);
       let chunkStart = after;
       const finishChunk = (upTo: RecordKey): void => {
-        this.list.put(chunkStart, { ...scannedChunk, upTo, scannedAtMs: clock.monotonicMs() }, reading.endChunk(upTo));
+        this.list.insertScanned(
+          chunkStart,
+          { ...scannedChunk, upTo, scannedAtMs: clock.monotonicMs() },
+          reading.endChunk(upTo),
+        );
         [chunkStart, scannedChunk] = [upTo, emptyChunk(end, 0)];
       };
       while (chunkStart !== end) {
         reading.isReading = true;
         const { rows, isComplete } = await store.scan(
-          above(reading.upTo),
-          end === this.#namespaceEnd ? end : above(end),
+          smallestKeyAfter(reading.upTo),
+          end === this.#namespaceEnd ? end : smallestKeyAfter(end),
           PAGE,
         );
         reading.isReading = false;
@@ -156,7 +160,7 @@ export class NamespaceChunks {
         else if (chunkStart !== end) end = this.#chunkAfter(end).chunk.upTo;
       }
     } finally {
-      this.list.reading = undefined;
+      this.list.activeScan = undefined;
     }
   }
 }

@@ -7,9 +7,9 @@ import { NamespaceQuotas } from './namespace-quotas.ts';
 
 it('reports the sizes that have changed and one more in turn, and all to a new peer', () => {
   const bytes: Record<string, number> = {};
-  const held = () => [...'abc'.split('').map((id) => ({ id, quotaBytes: 9 })), { id: 'unlimited' }];
+  const retainedNamespaces = () => [...'abc'.split('').map((id) => ({ id, quotaBytes: 9 })), { id: 'unlimited' }];
   const quotas = new NamespaceQuotas(
-    stub({ catalog: { held }, storeChunks: { usage: (id) => ({ bytes: bytes[id] ?? 0 }) } }),
+    stub({ catalog: { retainedNamespaces }, storeChunks: { usage: (id) => ({ bytes: bytes[id] ?? 0 }) } }),
   );
   const reported = () =>
     quotas

@@ -39,7 +39,7 @@ export class NamespaceQuotas {
    */
   report(): ReportedNamespaces {
     const { catalog, storeChunks } = this.#options;
-    const namespacesWithQuota = catalog.held().filter(({ quotaBytes }) => quotaBytes !== undefined);
+    const namespacesWithQuota = catalog.retainedNamespaces().filter(({ quotaBytes }) => quotaBytes !== undefined);
     const startIndex = this.#reportCount++ % Math.max(1, namespacesWithQuota.length);
     const sizesToReport = [...namespacesWithQuota.slice(startIndex), ...namespacesWithQuota.slice(0, startIndex)]
       .map(({ id }) => [id, storeChunks.usage(id).bytes] as const)

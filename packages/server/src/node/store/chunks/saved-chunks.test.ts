@@ -2,7 +2,7 @@ import { endOfNamespace, type NamespaceId, type StoreName } from '@meridian/core
 import { ChunkList } from '@meridian/core/replication/digests/chunk-list';
 import { PeerDigests } from '@meridian/core/replication/digests/peer-digests';
 import { describe, expect, it } from 'vitest';
-import { restoreChunks, type SavedNamespace, savedFormOf } from './saved-chunks.ts';
+import { restoreChunks, type SavedNamespace, toSavedNamespace } from './saved-chunks.ts';
 
 const ID = 'shop.1' as NamespaceId;
 const SELF = 'us-1' as StoreName;
@@ -40,8 +40,8 @@ function restored(saved: SavedNamespace) {
   const [list, digests] = [new ChunkList(ID), new PeerDigests(SELF)];
   restoreChunks(list, saved, digests, 0);
   return {
-    shared: PEERS.map((peer) => digests.sharedWith(peer, list.at(0)!.chunk)),
-    savedAgain: savedFormOf(ID, '', list, digests, 0),
+    shared: PEERS.map((peer) => digests.digestSharedWith(peer, list.at(0)!.chunk)),
+    savedAgain: toSavedNamespace(ID, '', list, digests, 0),
   };
 }
 

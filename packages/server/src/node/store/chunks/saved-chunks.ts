@@ -3,7 +3,7 @@
 // keys that this store shares with that peer.
 
 import type { NamespaceId, RecordKey, StoreName } from '@meridian/core/base/ids';
-import { type ChunkList, emptyChunk, type PlacedChunk } from '@meridian/core/replication/digests/chunk-list';
+import { type ChunkList, type ChunkWithStatus, emptyChunk } from '@meridian/core/replication/digests/chunk-list';
 import type { PeerDigests } from '@meridian/core/replication/digests/peer-digests';
 import { REPAIRED_METADATA, type Store } from '../../../ports/store.ts';
 
@@ -51,7 +51,7 @@ export interface SavedNamespace {
  * Converts a namespace's chunks to their saved form. `wallAheadMs`, the wall-clock time minus the monotonic time,
  * converts the scan times, because monotonic times do not survive a restart.
  */
-export function savedFormOf(
+export function toSavedNamespace(
   id: NamespaceId,
   rules: string,
   list: ChunkList,
@@ -66,7 +66,7 @@ export function savedFormOf(
     return holderIndexes.get(name) as number;
   };
   const chunks = Array.from({ length: list.length }, (_none, at): SavedChunk => {
-    const { chunk, isStale } = list.at(at) as PlacedChunk;
+    const { chunk, isStale } = list.at(at) as ChunkWithStatus;
     const { upTo, keys, bytes, expiring, expiresAtMs, scannedAtMs } = chunk;
     const sums = [...digests.peersByDigest(chunk)].map(
       ([sum, peers]) => [holderIndexOf(peers), sum.toString(16)] as const,
@@ -81,12 +81,12 @@ export function savedFormOf(
 export function restoreChunks(list: ChunkList, saved: SavedNamespace, digests: PeerDigests, wallAheadMs: number): void {
   const holders = saved.holders.map((stores) => stores.map((store) => ({ store })));
   // `after` is the exclusive lower bound of the next chunk's keys.
-  let { after } = list.at(0) as PlacedChunk;
+  let { after } = list.at(0) as ChunkWithStatus;
   for (const [upTo, keys, bytes, expiring, savedExpiryMs, scannedAtWallMs, isStale, sums] of saved.chunks) {
     const expiresAtMs = savedExpiryMs ?? Number.POSITIVE_INFINITY;
     const chunk = { ...emptyChunk(upTo, scannedAtWallMs - wallAheadMs), keys, bytes, expiring, expiresAtMs };
     for (const [holderIndex, sum] of sums) digests.add(chunk, holders[holderIndex] ?? [], BigInt(`0x${sum}`));
-    list.put(after, chunk, isStale === 1);
+    list.insertScanned(after, chunk, isStale === 1);
     after = upTo;
   }
 }
@@ -108,7 +108,7 @@ export async function saveChunks(store: Store, namespaces: Iterable<SavedNamespa
  * Reads the saved chunks. Returns an empty map if the store was repaired or written since the save, for example by an
  * earlier release.
  */
-export function savedChunks(store: Store): Map<NamespaceId, SavedNamespace> {
+export function loadSavedChunks(store: Store): Map<NamespaceId, SavedNamespace> {
   const [state, ...lines] = store.metadataEntry(CHUNKS_ENTRY)?.split('\n') ?? [];
   const saved =
     state === stateOf(store) && !store.metadataEntry(REPAIRED_METADATA)
@@ -121,7 +121,7 @@ export function savedChunks(store: Store): Map<NamespaceId, SavedNamespace> {
  * Deletes the saved chunks. Must run before any row is removed: removals do not change the store's sequence, so the
  * outdated chunks would still look valid. The entry also contains key names, which must not outlive an erasure.
  */
-export async function forgetChunks(store: Store): Promise<void> {
+export async function deleteSavedChunks(store: Store): Promise<void> {
   if (store.metadataEntry(CHUNKS_ENTRY)) await store.setMetadataEntry(CHUNKS_ENTRY, '');
 }
 

@@ -11,7 +11,7 @@ export interface SavedSize {
   bytes: number;
 }
 
-export function savedSizes(store: Store): Map<NamespaceId, SavedSize> {
+export function loadSavedSizes(store: Store): Map<NamespaceId, SavedSize> {
   const entries = JSON.parse(store.metadataEntry(SIZES_ENTRY) ?? '[]') as readonly (readonly [
     NamespaceId,
     number,

@@ -2,30 +2,30 @@ import { type NamespaceId, namespaceIdOf, type RecordKey, type StoreId, type Sto
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
 import { isSamePlacement, type Placement } from '@meridian/core/cluster/placement/layout';
 import { ALL_PARTITIONS } from '@meridian/core/cluster/placement/partition';
-import type { PlacedChunk } from '@meridian/core/replication/digests/chunk-list';
+import type { ChunkWithStatus } from '@meridian/core/replication/digests/chunk-list';
 import { CHUNK_KEYS } from '@meridian/core/replication/digests/chunk-scan';
 import { PeerDigests } from '@meridian/core/replication/digests/peer-digests';
 import type { Clock, WallClock } from '../../../ports/clock.ts';
 import type { Hashes } from '../../../ports/hash.ts';
 import type { RowChange, Store, StoreCommit } from '../../../ports/store.ts';
 import type { Catalog } from '../catalog/catalog.ts';
-import { type Growth, growthBy } from '../writes/growth.ts';
+import { computeRowGrowth, type RowGrowth } from '../writes/growth.ts';
 import { AdjustingBudget } from './adjusting-budget.ts';
 import { NamespaceChunks, type ScanDependencies } from './namespace-chunks.ts';
 import {
-  forgetChunks,
+  deleteSavedChunks,
+  loadSavedChunks,
   restoreChunks,
   type SavedNamespace,
   saveChunks,
-  savedChunks,
-  savedFormOf,
+  toSavedNamespace,
 } from './saved-chunks.ts';
-import { type SavedSize, savedSizes, saveSizes } from './saved-sizes.ts';
+import { loadSavedSizes, type SavedSize, saveSizes } from './saved-sizes.ts';
 
 /** A namespace with fewer chunks is not saved, because checking the replicas of all its partitions usually costs more than a scan. */
 const SAVED_CHUNKS_MIN = 4;
 
-/** How much of a namespace one call of `spotCheck` schedules for a rescan: about 8,000 keys. */
+/** How much of a namespace one call of `flagOldestForRescan` schedules for a rescan: about 8,000 keys. */
 const SPOT_CHECK = { chunksMax: 16, bytesMax: 16 * 1024 * 1024 };
 
 /** The size of a namespace in this node's store. */
@@ -83,8 +83,8 @@ export class StoreChunks {
     this.#store = store;
     this.#catalog = catalog;
     this.#scannedId = store.id;
-    this.#former = savedSizes(store);
-    this.#savedChunks = savedChunks(store);
+    this.#former = loadSavedSizes(store);
+    this.#savedChunks = loadSavedChunks(store);
     const rules = {
       hashes,
       chunkKeys: chunkKeys ?? CHUNK_KEYS,
@@ -103,19 +103,19 @@ export class StoreChunks {
     else store.onCommit(({ rows }: StoreCommit) => this.#flagAsStale(rows.map(({ key }) => key)));
     // The saved chunks are loaded, so delete them from disk. A failure is harmless: a full disk is reported elsewhere,
     // and a digest that still includes a removed row only makes anti-entropy rescan its chunk.
-    forgetChunks(store).catch(() => undefined);
+    deleteSavedChunks(store).catch(() => undefined);
   }
 
   readonly #onRowChanges = (changes: readonly RowChange[]): void => {
     const { clock } = this.#scanDependencies;
     const nowMs = clock.monotonicMs();
-    const hasBudget = this.#budget.take(changes.length, nowMs);
+    const hasBudget = this.#budget.admitChanges(changes.length, nowMs);
     for (const change of changes) {
       const id = namespaceIdOf(change.key);
-      const chunks = this.#namespaces.get(id)?.chunks ?? (this.#savedChunks.has(id) ? this.of(id) : undefined);
+      const chunks = this.#namespaces.get(id)?.chunks ?? (this.#savedChunks.has(id) ? this.chunksOf(id) : undefined);
       // If the chunk could not be adjusted, still update the namespace's size, because quotas depend on it.
       if (chunks?.adjust(change, hasBudget) || !this.#catalog.mayHaveQuotas) continue;
-      const growth = growthBy(
+      const growth = computeRowGrowth(
         change.key,
         change.replaced?.record,
         change.record,
@@ -148,7 +148,7 @@ export class StoreChunks {
   }
 
   /** Saves the sizes for the next start, so that quotas apply from the first request. */
-  save(): Promise<void> {
+  saveSizes(): Promise<void> {
     return saveSizes(this.#store, this.#sizes());
   }
 
@@ -165,9 +165,9 @@ export class StoreChunks {
 
   *#namespacesToSave(): Generator<SavedNamespace> {
     for (const id of this.namespaces()) {
-      const list = this.of(id)?.list;
+      const list = this.chunksOf(id)?.list;
       const rules = list?.isScanned && list.length >= SAVED_CHUNKS_MIN && this.#rulesHashOf(id);
-      if (rules) yield savedFormOf(id, rules, list, this.digests, this.#wallAheadMs);
+      if (rules) yield toSavedNamespace(id, rules, list, this.digests, this.#wallAheadMs);
     }
   }
 
@@ -176,8 +176,10 @@ export class StoreChunks {
    */
   #rulesHashOf(id: NamespaceId): string | undefined {
     const namespace = this.#catalog.byId(id);
-    if (!namespace || namespace === 'dropped' || this.#catalog.change) return undefined;
-    const stores = ALL_PARTITIONS.map((one) => this.#catalog.replicasAt(namespace, one).map(({ store }) => store));
+    if (!namespace || namespace === 'dropped' || this.#catalog.layoutChange) return undefined;
+    const stores = ALL_PARTITIONS.map((one) =>
+      this.#catalog.replicasOfPartition(namespace, one).map(({ store }) => store),
+    );
     return this.#scanDependencies.rules.hashes.text(JSON.stringify([this.chunkKeys, stores])).toString(16);
   }
 
@@ -205,16 +207,16 @@ export class StoreChunks {
    * Flags the least recently scanned chunks as stale, if their scans are at least `ageMs` old. Other programs can
    * delete rows from a database, which no digest would otherwise reveal before the weekly scan of all records.
    */
-  spotCheck(id: NamespaceId, ageMs: number): void {
-    const list = this.#store.shared && this.of(id)?.list;
+  flagOldestForRescan(id: NamespaceId, ageMs: number): void {
+    const list = this.#store.shared && this.chunksOf(id)?.list;
     if (!list) return;
     const latestMs = this.#scanDependencies.clock.monotonicMs() - ageMs;
-    const oldest = Array.from({ length: list.length }, (_none, at) => list.at(at) as PlacedChunk)
+    const oldest = Array.from({ length: list.length }, (_none, at) => list.at(at) as ChunkWithStatus)
       .filter(({ chunk }) => chunk.scannedAtMs <= latestMs)
       .sort((one, other) => one.chunk.scannedAtMs - other.chunk.scannedAtMs);
     let bytes = 0;
     for (const { after, chunk } of oldest.slice(0, SPOT_CHECK.chunksMax)) {
-      if (bytes < SPOT_CHECK.bytesMax) list.scanAgain(after, chunk.upTo);
+      if (bytes < SPOT_CHECK.bytesMax) list.markRangeStale(after, chunk.upTo);
       bytes += chunk.bytes;
     }
   }
@@ -227,20 +229,20 @@ export class StoreChunks {
    * Immediately adjusts the size by the bytes that a write has added to a record. Otherwise `usage`
    * would include them only seconds later.
    */
-  onGrowth({ key, bytes }: Growth): void {
+  onGrowth({ key, bytes }: RowGrowth): void {
     const id = namespaceIdOf(key);
-    this.of(id)?.list.onGrowth(key, bytes);
+    this.chunksOf(id)?.list.onGrowth(key, bytes);
     const formerSize = this.#former.get(id);
     if (formerSize) formerSize.bytes += bytes;
   }
 
   /** The namespaces whose keys this node's store may hold. */
   namespaces(): readonly NamespaceId[] {
-    return [CATALOG_NAMESPACE, ...this.#catalog.held().map(({ id }) => id)];
+    return [CATALOG_NAMESPACE, ...this.#catalog.retainedNamespaces().map(({ id }) => id)];
   }
 
   /** Returns the chunks of a namespace. `undefined` if the namespace is unknown here, or its data is being purged. */
-  of(id: NamespaceId): NamespaceChunks | undefined {
+  chunksOf(id: NamespaceId): NamespaceChunks | undefined {
     // Discard all digests and sizes if the store has a new id, because its data may have been rolled back to a
     // snapshot, without any commit that would have flagged them as stale.
     if (this.#store.id !== this.#scannedId) {
@@ -274,7 +276,7 @@ export class StoreChunks {
    * large store with a flood of writes across the whole key space, they can lag by ten minutes or more per million keys.
    */
   usage(id: NamespaceId): Usage {
-    const chunks = this.of(id);
+    const chunks = this.chunksOf(id);
     return chunks ? this.#usageOf(id, chunks) : { keys: 0, bytes: 0, isComplete: true };
   }
 

@@ -46,7 +46,7 @@ function appliedSequencesOf({ store, clock }: StoreAlone): AppliedSequences {
     deferredClaims: new DeferredClaims(store),
     hasAllOfLostStores: () => true,
     hasAllOfRetired: () => false,
-    isIntact: () => true,
+    hasSettledWrites: () => true,
   });
 }
 
@@ -65,7 +65,7 @@ describe('what a store claims', () => {
       await write(alone);
       await write(alone);
       await follow(alone, eu, 9, 4);
-      expect([alone.store.id, eu, unknown].map(appliedSequences.appliedOf)).toEqual([2, 4, 0]);
+      expect([alone.store.id, eu, unknown].map(appliedSequences.appliedSequenceOf)).toEqual([2, 4, 0]);
     }));
 
   it('names neither itself nor stores whose index it has only begun to read', () =>
@@ -106,7 +106,7 @@ describe('a session', () => {
       const appliedSequences = appliedSequencesOf(alone);
       const seen: string[] = [];
       const waitFor = async (sequence: number): Promise<void> => {
-        const isCovered = await appliedSequences.wait(
+        const isCovered = await appliedSequences.waitUntilCovered(
           () => appliedSequences.isCovered(key, token([eu, sequence])),
           1_000,
         );
@@ -137,8 +137,11 @@ describe('a session', () => {
         timersSet += 1;
         return timer(...given);
       };
-      expect([await appliedSequences.wait(() => false, 0), timersSet]).toEqual([false, 0]);
-      const waiting = [appliedSequences.wait(() => false, 60_000), appliedSequences.wait(() => false, 60_000)];
+      expect([await appliedSequences.waitUntilCovered(() => false, 0), timersSet]).toEqual([false, 0]);
+      const waiting = [
+        appliedSequences.waitUntilCovered(() => false, 60_000),
+        appliedSequences.waitUntilCovered(() => false, 60_000),
+      ];
       appliedSequences.stop();
       expect(await Promise.all(waiting)).toEqual([false, false]);
       expect(alone.time.nowMs).toBe(startedAtMs);
@@ -227,7 +230,7 @@ describe('a session that names writes which this store lacks', () => {
     const peers = ['eu-1', 'ap-1'].map((storeName) => ({
       storeName,
       storeId: `${storeName}.a`,
-      applied: token(),
+      claims: token(),
       reportedAtMs: silent.includes(storeName) ? 0 : 1,
     }));
     const appliedSequences = new AppliedSequences(
@@ -242,7 +245,7 @@ describe('a session that names writes which this store lacks', () => {
         deferredClaims: new DeferredClaims({ positions: new Map() }),
         hasAllOfLostStores: () => true,
         hasAllOfRetired: () => hasAllOfRetired,
-        isIntact: () => isIntact,
+        hasSettledWrites: () => isIntact,
       },
     );
     const session = token([id as StoreId, 1]);

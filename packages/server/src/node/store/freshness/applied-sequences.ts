@@ -29,9 +29,10 @@ interface Dependencies {
   /**
    * Whether this store is bootstrapped, and its peers have confirmed that its disk was not rolled back.
    * Such a store has all *settled* writes: those that had reached every store. To stay small, a session token lists the
-   * single entry `SETTLED` instead of those writes. `appliedOf(SETTLED)` is 1 if this store has them, and otherwise 0.
+   * single entry `SETTLED` instead of those writes. `appliedSequenceOf(SETTLED)` is 1 if this store has them, and
+   * otherwise 0.
    */
-  readonly isIntact: () => boolean;
+  readonly hasSettledWrites: () => boolean;
 }
 
 interface Waiter {
@@ -76,9 +77,9 @@ export class AppliedSequences {
    * The sequence up to which this store has merged all writes of `store`. The latest advance of this claim may be
    * *deferred*, which means that it is only in memory until the next commit. So never report the result to a peer.
    */
-  appliedOf = (store: StoreId): Sequence => {
+  appliedSequenceOf = (store: StoreId): Sequence => {
     if (store === this.#store.id) return this.#store.sequence;
-    if (store === SETTLED) return Number(this.#dependencies.isIntact()) as Sequence;
+    if (store === SETTLED) return Number(this.#dependencies.hasSettledWrites()) as Sequence;
     return this.#dependencies.deferredClaims.positionOf(store)?.applied ?? NO_SEQUENCE;
   };
 
@@ -90,7 +91,7 @@ export class AppliedSequences {
   }
 
   /** Like `claims`, with an entry for this store itself: its latest sequence. */
-  allClaims(): VersionVector {
+  claimsIncludingOwn(): VersionVector {
     return new Map([...this.claims(), [this.#store.id, this.#store.sequence]]);
   }
 
@@ -105,7 +106,8 @@ export class AppliedSequences {
    * cached copy, because other writes of that disk may have survived and arrived since.
    */
   isCachedCopyFreshEnough(claims: VersionVector, key: RecordKey, token: SessionToken): boolean {
-    const appliedOf = (store: StoreId) => (store === SETTLED ? this.appliedOf(store) : sequenceIn(claims, store));
+    const appliedOf = (store: StoreId) =>
+      store === SETTLED ? this.appliedSequenceOf(store) : sequenceIn(claims, store);
     return token.size === 0 || coversSession(appliedOf, token, this.#isHolderOf(key));
   }
 
@@ -119,11 +121,11 @@ export class AppliedSequences {
    * that are permanently lost. Only writes of the stores for which `isRelevant` is true are considered.
    */
   isListingCovered(token: SessionToken, isRelevant: (store: StoreName) => boolean): boolean {
-    if (coversSession(this.appliedOf, token, isRelevant)) return true;
+    if (coversSession(this.appliedSequenceOf, token, isRelevant)) return true;
     const isLost = (id: StoreId, sequence: Sequence): boolean =>
       this.#isLost(id, sequence) || this.#dependencies.hasAllOfRetired(id, isRelevant);
     const survivingWrites = new Map([...token].filter(([id, sequence]) => !isLost(id, sequence)));
-    return survivingWrites.size < token.size && coversSession(this.appliedOf, survivingWrites, isRelevant);
+    return survivingWrites.size < token.size && coversSession(this.appliedSequenceOf, survivingWrites, isRelevant);
   }
 
   /**
@@ -138,12 +140,12 @@ export class AppliedSequences {
    */
   #isLost(id: StoreId, sequence: Sequence): boolean {
     const name = storeNameOf(id);
-    if (id === this.#store.id || id === SETTLED || this.appliedOf(id) >= sequence) return false;
+    if (id === this.#store.id || id === SETTLED || this.appliedSequenceOf(id) >= sequence) return false;
     const isFormerOwnId = name === storeNameOf(this.#store.id);
     const nodes = this.#peers.nodesOf(name);
     if (!(isFormerOwnId || nodes.length > 0) || nodes.some(({ storeId }) => storeId === id)) return false;
     const firstSeenAtMs = this.#firstSeenAtMs(id, sequence);
-    for (const { reportedAtMs, storeId, storeName, applied } of this.#peers.all()) {
+    for (const { reportedAtMs, storeId, storeName, claims: applied } of this.#peers.all()) {
       if (storeName !== name && this.#catalog.layout.isRetiredAndAway(storeName)) continue;
       if (reportedAtMs <= firstSeenAtMs || storeId === id || sequenceIn(applied, id) >= sequence) return false;
     }
@@ -164,7 +166,7 @@ export class AppliedSequences {
   }
 
   /** Resolves with `true` as soon as `isCovered` holds, or with `false` after the timeout. */
-  wait(isCovered: () => boolean, timeoutMs: number): Promise<boolean> {
+  waitUntilCovered(isCovered: () => boolean, timeoutMs: number): Promise<boolean> {
     if (isCovered()) return Promise.resolve(true);
     if (timeoutMs <= 0) return Promise.resolve(false);
     // Refresh from the database: another node of a shared store may already have merged the missing writes.

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { Deadline } from '../../runtime/deadline.ts';
 import { manualClock, stub } from '../context.testing.ts';
 import type { NodeContext } from '../context.ts';
-import { deadlineOfCall, sessionNotCovered } from './blocked-sessions.ts';
+import { sessionNotCovered, sessionWaitDeadline } from './blocked-sessions.ts';
 
 /** The session has seen the write 5 of eu, which is down. Only ap has received it. */
 const USUAL = { writer: 'eu.a', usHas: 4, apHas: 5, down: ['eu'], retired: [] as string[], irrelevant: [] as string[] };
@@ -28,18 +28,18 @@ it.each<[string, Partial<typeof USUAL>, string]>([
   const { writer, usHas, apHas, down, retired, irrelevant } = { ...USUAL, ...situation };
   const upTo = (sequence: number) => new Map([[writer as StoreId, sequence as Sequence]]);
   const context = stub<NodeContext>({
-    appliedSequences: { appliedOf: () => usHas },
+    appliedSequences: { appliedSequenceOf: () => usHas },
     catalog: { layout: { isRetiredAndAway: (name) => retired.includes(name) } },
     peers: {
-      all: () => [{ storeName: 'ap', applied: upTo(apHas) }].values(),
+      all: () => [{ storeName: 'ap', claims: upTo(apHas) }].values(),
       isLive: ({ storeName }) => !down.includes(storeName),
       isStoreLive: (name) => ['eu', 'ap'].includes(name) && !down.includes(name),
       unreachableStores: () => down,
     },
     self: { store: 'us' },
   });
-  const session = { token: upTo(5), matters: (name: string) => !irrelevant.includes(name) };
+  const session = { token: upTo(5), isRelevantStore: (name: string) => !irrelevant.includes(name) };
   expect(sessionNotCovered(context, session).message).toContain(message);
-  const { leftMs } = deadlineOfCall(context, session, new Deadline(manualClock(), 2_000));
+  const { leftMs } = sessionWaitDeadline(context, session, new Deadline(manualClock(), 2_000));
   expect(leftMs).toBe(message === TIMED_OUT ? 2_000 : 1_500);
 });

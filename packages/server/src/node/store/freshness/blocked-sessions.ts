@@ -14,7 +14,7 @@ type Dependencies = Pick<NodeContext, 'appliedSequences' | 'catalog' | 'peers' |
 export interface WaitingSession {
   readonly token: SessionToken;
   /** Whether the writes of the given store are relevant to the request. */
-  readonly matters: (store: StoreName) => boolean;
+  readonly isRelevantStore: (store: StoreName) => boolean;
 }
 
 /** Time for an error to reach a node in another region before that node's own timeout. */
@@ -28,10 +28,10 @@ const NEW_SESSION_ADVICE =
  * will probably fail. It then ends early, so that the calling node receives the cause instead of a timeout with an unknown
  * outcome.
  */
-export function deadlineOfCall(context: Dependencies, session: WaitingSession, deadline: Deadline): Deadline {
+export function sessionWaitDeadline(context: Dependencies, session: WaitingSession, deadline: Deadline): Deadline {
   if (absentWriters(context, session).length === 0) return deadline;
   // End `RETURN_TRIP_MS` early, but allow at least half of the remaining time.
-  return deadline.share(1, Math.max(deadline.leftMs / 2, deadline.leftMs - RETURN_TRIP_MS));
+  return deadline.subDeadline(1, Math.max(deadline.leftMs / 2, deadline.leftMs - RETURN_TRIP_MS));
 }
 
 /** The error for a session whose wait has timed out. It names the stores that are down, and what an operator can do. */
@@ -45,7 +45,7 @@ export function sessionNotCovered(context: Dependencies, session: WaitingSession
     );
   const isRetired = (name: StoreName): boolean => catalog.layout.isRetiredAndAway(name);
   const retired = writers.filter(isRetired);
-  const replicasDown = peers.unreachableStores().filter((name) => session.matters(name) && !isRetired(name));
+  const replicasDown = peers.unreachableStores().filter((name) => session.isRelevantStore(name) && !isRetired(name));
   const down = retired.length > 0 ? replicasDown : writers;
   const cause =
     retired.length > 0
@@ -63,17 +63,17 @@ export function sessionNotCovered(context: Dependencies, session: WaitingSession
 /** The stores that are down and made writes that the session has seen, but that some live store may still lack. */
 function absentWriters(
   { appliedSequences, peers, self }: Dependencies,
-  { token, matters }: WaitingSession,
+  { token, isRelevantStore }: WaitingSession,
 ): readonly StoreName[] {
   const writers = new Set<StoreName>();
   for (const [id, sequence] of token) {
     const name = storeNameOf(id);
     // `SETTLED` is no store. It is the token's entry for the writes that had already reached every store.
-    if (id === SETTLED || name === self.store || peers.isStoreLive(name) || !matters(name)) continue;
+    if (id === SETTLED || name === self.store || peers.isStoreLive(name) || !isRelevantStore(name)) continue;
     const isLackedElsewhere = [...peers.all()].some(
-      (peer) => matters(peer.storeName) && peers.isLive(peer) && sequenceIn(peer.applied, id) < sequence,
+      (peer) => isRelevantStore(peer.storeName) && peers.isLive(peer) && sequenceIn(peer.claims, id) < sequence,
     );
-    if (isLackedElsewhere || appliedSequences.appliedOf(id) < sequence) writers.add(name);
+    if (isLackedElsewhere || appliedSequences.appliedSequenceOf(id) < sequence) writers.add(name);
   }
   return [...writers];
 }

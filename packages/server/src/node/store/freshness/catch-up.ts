@@ -4,7 +4,7 @@ import type { Clock } from '../../../ports/clock.ts';
 import { isCutOff } from '../../cluster/cut-off.ts';
 import type { Peer } from '../../cluster/peer.ts';
 import type { Peers } from '../../cluster/peers.ts';
-import { FIRST_HELLO_MS, SUSPECT_MS } from '../../runtime/limits.ts';
+import { PEER_TIMEOUT_MS, STARTUP_HELLO_WAIT_MS } from '../../runtime/limits.ts';
 import type { DeferredClaims } from './deferred-claims.ts';
 
 interface Dependencies {
@@ -67,7 +67,7 @@ export class CatchUp {
   onTick(): void {
     const nowMs = this.#context.clock.monotonicMs();
     const { isCutOff } = this;
-    if (isCutOff || nowMs - this.#tickedAtMs > SUSPECT_MS) this.onMissed(nowMs);
+    if (isCutOff || nowMs - this.#tickedAtMs > PEER_TIMEOUT_MS) this.onWritesMissed(nowMs);
     // A late tick means that the process was paused. Unlike a partition, that leaves the node ready, because
     // an overload can pause all nodes at once.
     if (isCutOff) [this.#delaysReadiness, this.#returnedAtMs] = [true, nowMs];
@@ -76,7 +76,7 @@ export class CatchUp {
   }
 
   /** Records that the other stores may have accepted writes without this store until now. */
-  onMissed(nowMs = this.#context.clock.monotonicMs()): void {
+  onWritesMissed(nowMs = this.#context.clock.monotonicMs()): void {
     this.#backlogs.clear();
     this.#isBehind = true;
     this.#reportsValidFromMs = nowMs;
@@ -103,7 +103,7 @@ export class CatchUp {
   }
 
   /** Whether this node still delays its readiness for the writes of the store `name`. */
-  awaits(name: StoreName): boolean {
+  delaysReadinessFor(name: StoreName): boolean {
     return this.#delaysReadiness && this.#isExpectedSoon(name);
   }
 
@@ -113,13 +113,13 @@ export class CatchUp {
     const { bootstrap, peers } = this.#context;
     // A bootstrap copies all data, and has its own rules for requests and readiness.
     const stores = bootstrap.isBootstrapped() ? peers.otherStores().map(([name]) => name) : [];
-    for (const name of stores) this.#recordBacklog(peers.ofStore(name) as Peer);
+    for (const name of stores) this.#recordBacklog(peers.bestNodeOfStore(name) as Peer);
     this.#delaysReadiness &&= stores.some((name) => this.#isExpectedSoon(name));
     this.#isBehind = this.#delaysReadiness || this.#isBehindOwnRegion(stores.filter((name) => this.#isInRegion(name)));
   }
 
   #recordBacklog(peer: Peer): void {
-    const { storeName, storeId: id, sequence, applied, reportedAtMs } = peer;
+    const { storeName, storeId: id, sequence, claims: applied, reportedAtMs } = peer;
     if (!id || this.#backlogs.get(storeName)?.id === id || reportedAtMs < this.#reportsValidFromMs) return;
     const claims = [...applied].filter(([other]) => this.#isInRegion(storeNameOf(other)));
     this.#backlogs.set(storeName, { id, from: this.#positionOf(id).cursor, to: sequence, claims });
@@ -131,7 +131,7 @@ export class CatchUp {
     const backlog = this.#backlogs.get(name);
     const spentMs = clock.monotonicMs() - this.#returnedAtMs;
     const isServing = peers.isStoreServing(name);
-    if (!backlog) return spentMs < (isServing ? STREAM_START_MS : FIRST_HELLO_MS);
+    if (!backlog) return spentMs < (isServing ? STREAM_START_MS : STARTUP_HELLO_WAIT_MS);
     // The time allowed grows with the progress: from `STREAM_START_MS` at 0% to `CATCH_UP_MS_MAX` at 100%.
     const { cursor, applied } = this.#positionOf(backlog.id);
     if (!isServing || applied >= backlog.to) return false;
@@ -156,7 +156,7 @@ export class CatchUp {
    */
   #lacks(id: StoreId, sequence: Sequence): boolean {
     const { peers, isRetired } = this.#context;
-    const peer = peers.ofStore(storeNameOf(id));
+    const peer = peers.bestNodeOfStore(storeNameOf(id));
     const isInUse = peer !== undefined && (peer.storeId ?? id) === id && !isRetired(peer.storeName);
     return isInUse && this.#positionOf(id).applied < sequence;
   }

@@ -39,9 +39,9 @@ it.each([
   const claims = new DeferredClaims({ positions });
   claims.defer(EU, 5 as Sequence, 7 as Sequence, 100);
   claims.defer(EU, 7 as Sequence, 9 as Sequence, 200);
-  expect([claims.positionOf(EU), claims.waiting()]).toEqual([at(9), [[EU, 100]]]);
+  expect([claims.positionOf(EU), claims.deferredOrigins()]).toEqual([at(9), [[EU, 100]]]);
   positions.set(EU, stored);
   const decision = { writes: [], result: undefined };
   expect(claims.addTo(decision, stub({ position: () => stored }))).toBe(decision);
-  expect([claims.positionOf(EU), claims.waiting()]).toEqual([stored, []]);
+  expect([claims.positionOf(EU), claims.deferredOrigins()]).toEqual([stored, []]);
 });

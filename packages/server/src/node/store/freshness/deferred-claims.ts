@@ -37,11 +37,11 @@ export class DeferredClaims {
 
   /** How far this store has merged the changes of `origin`, including any deferred claim. */
   positionOf(origin: StoreId): StreamPosition | undefined {
-    return this.extend(origin, this.#store.positions.get(origin));
+    return this.withDeferredClaim(origin, this.#store.positions.get(origin));
   }
 
   /** Adds the deferred claim to a stored position, unless that position has been reset or is already past the claim. */
-  extend(origin: StoreId, storedPosition: StreamPosition | undefined): StreamPosition | undefined {
+  withDeferredClaim(origin: StoreId, storedPosition: StreamPosition | undefined): StreamPosition | undefined {
     const deferred = this.#deferred.get(origin);
     if (
       !deferred ||
@@ -56,7 +56,7 @@ export class DeferredClaims {
   /** Raises the claim about `origin` over a range without rows. Returns false if the range does not directly follow the claim. */
   defer(origin: StoreId, from: Sequence, to: Sequence, nowMs: number): boolean {
     const storedPosition = this.#store.positions.get(origin);
-    const extendedPosition = this.extend(origin, storedPosition);
+    const extendedPosition = this.withDeferredClaim(origin, storedPosition);
     if (!hasReadToEnd(storedPosition) || extendedPosition?.applied !== from || to <= from) return false;
     const sinceMs = extendedPosition === storedPosition ? nowMs : (this.#deferred.get(origin) as DeferredClaim).sinceMs;
     this.#deferred.set(origin, { from: storedPosition.applied, to, sinceMs });
@@ -64,7 +64,7 @@ export class DeferredClaims {
   }
 
   /** The origins with a deferred claim, each with the monotonic time since which the claim has been deferred. */
-  waiting(): readonly (readonly [origin: StoreId, sinceMs: number])[] {
+  deferredOrigins(): readonly (readonly [origin: StoreId, sinceMs: number])[] {
     this.forgetSaved();
     return [...this.#deferred].map(([origin, { sinceMs }]) => [origin, sinceMs]);
   }
@@ -74,15 +74,15 @@ export class DeferredClaims {
     let positions: Map<StoreId, StreamPosition> | undefined;
     for (const origin of this.#deferred.keys()) {
       const storedPosition = view.position(origin);
-      const extendedPosition = this.extend(origin, storedPosition);
+      const extendedPosition = this.withDeferredClaim(origin, storedPosition);
       if (!extendedPosition || extendedPosition === storedPosition || decision.positions?.has(origin)) continue;
       positions ??= new Map(decision.positions);
       positions.set(origin, extendedPosition);
     }
     if (!positions) return decision;
     // A decision may be an instance of a class, so its fields are copied by name instead of spread.
-    const { writes, notes, leadsToRemoval, workBytes, result } = decision;
-    return { writes, positions, notes, leadsToRemoval, workBytes, result } as UpdateDecision<Result>;
+    const { writes, metadataEntries, leadsToRemoval, workBytes, result } = decision;
+    return { writes, positions, metadataEntries, leadsToRemoval, workBytes, result } as UpdateDecision<Result>;
   }
 
   /** Drops the deferred claims that no longer add anything to the stored positions. */

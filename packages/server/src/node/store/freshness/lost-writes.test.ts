@@ -7,7 +7,7 @@ import { replicasOn } from '../catalog/replicas.testing.ts';
 import { manualClock, storedKey, stub } from '../context.testing.ts';
 import { AppliedSequences } from './applied-sequences.ts';
 
-const LOST = { storeId: 'eu.new', reportedAtMs: 1, applied: vector({ 'eu.old': 4 }), hasSurvivors: true };
+const LOST = { storeId: 'eu.new', reportedAtMs: 1, claims: vector({ 'eu.old': 4 }), hasSurvivors: true };
 
 function covering(situation: Partial<typeof LOST> = {}) {
   const { hasSurvivors, ...peer } = { ...LOST, ...situation };
@@ -21,7 +21,7 @@ function covering(situation: Partial<typeof LOST> = {}) {
       deferredClaims: { positionOf: () => undefined },
       hasAllOfLostStores: () => hasSurvivors,
       hasAllOfRetired: () => false,
-      isIntact: () => true,
+      hasSettledWrites: () => true,
     },
   );
   return {
@@ -34,7 +34,7 @@ function covering(situation: Partial<typeof LOST> = {}) {
 describe('a session that has seen a write of a lost disk', () => {
   it.each<[string, Partial<typeof LOST>]>([
     ['a peer has the disk', { storeId: 'eu.old' }],
-    ['a peer has the write', { applied: vector({ 'eu.old': 5 }) }],
+    ['a peer has the write', { claims: vector({ 'eu.old': 5 }) }],
     ['a peer has not reported since', { reportedAtMs: 0 }],
     ['surviving writes have yet to arrive', { hasSurvivors: false }],
   ])('waits if %s', (_name, situation) => {

@@ -1,7 +1,7 @@
 import type { StoreName } from '@meridian/core/base/ids';
-import { quorumOf, type Replica } from '@meridian/core/cluster/placement/by-distance';
-import { FIRST_HELLO_MS } from '../../runtime/limits.ts';
-import { isDoneWithin } from '../../runtime/timing.ts';
+import { majoritySize, type Replica } from '@meridian/core/cluster/placement/by-distance';
+import { STARTUP_HELLO_WAIT_MS } from '../../runtime/limits.ts';
+import { pollUntil } from '../../runtime/timing.ts';
 import type { NodeContext } from '../context.ts';
 
 // After an outage, a store lacks the writes that it missed until replication has caught up. Meanwhile, a request
@@ -18,14 +18,14 @@ type Dependencies = Pick<NodeContext, 'catchUp' | 'peers' | 'self'>;
  *   the outage. The replicas there are queried only until this node is ready, because a ready node promises local
  *   latency.
  */
-export function sourcesOf({ catchUp, peers, self }: Dependencies, replicas: readonly Replica[]) {
+export function sourcesOfMissedWrites({ catchUp, peers, self }: Dependencies, replicas: readonly Replica[]) {
   const others = replicas.filter(({ store }) => store !== self.store);
   const storesInRegion = others.filter(({ region }) => region === self.region).map(({ store }) => store);
-  if (storesInRegion.length > 0) return { stores: storesInRegion, needed: quorumOf(storesInRegion.length + 1) - 1 };
-  // `catchUp.awaits` is true only while the node delays its readiness for that store's writes.
+  if (storesInRegion.length > 0) return { stores: storesInRegion, needed: majoritySize(storesInRegion.length + 1) - 1 };
+  // `catchUp.delaysReadinessFor` is true only while the node delays its readiness for that store's writes.
   const hasNeighbours = peers.otherStores().some(([, [node]]) => node?.region === self.region);
   const storesElsewhere = hasNeighbours
-    ? others.map(({ store }) => store).filter((store) => catchUp.awaits(store))
+    ? others.map(({ store }) => store).filter((store) => catchUp.delaysReadinessFor(store))
     : [];
   return { stores: storesElsewhere, needed: storesElsewhere.length };
 }
@@ -36,6 +36,6 @@ export function untilConnected(
   stores: readonly StoreName[],
   needed: number,
 ): Promise<unknown> {
-  const waitMs = (lifecycle.startedAtMs ?? 0) + FIRST_HELLO_MS - clock.monotonicMs();
-  return isDoneWithin(clock, waitMs, () => stores.filter((store) => peers.isStoreLive(store)).length >= needed);
+  const waitMs = (lifecycle.startedAtMs ?? 0) + STARTUP_HELLO_WAIT_MS - clock.monotonicMs();
+  return pollUntil(clock, waitMs, () => stores.filter((store) => peers.isStoreLive(store)).length >= needed);
 }

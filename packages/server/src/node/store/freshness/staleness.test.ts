@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../../cluster.testing.ts';
-import { PING_MS, UNFLAGGED_MS } from '../../runtime/limits.ts';
+import { CHOSEN_VALUE_DELAY_MS_MAX, PING_MS } from '../../runtime/limits.ts';
 import type { NamespaceChange } from '../../service/namespaces.ts';
 import { manualClock, storedKey, stub } from '../context.testing.ts';
 import type { NodeContext } from '../context.ts';
-import { rowStalenessMsIn } from './staleness.ts';
+import { rowStalenessMsInNamespace } from './staleness.ts';
 
 /** The most that a healthy cluster states: a ping, and the report that follows it. */
 const USUAL_MS = 2 * PING_MS + 300;
@@ -45,8 +45,8 @@ describe('the staleness that a result states', () => {
       cluster.crash('eu-2');
       await cluster.time.sleep(5_000);
       expect(await both()).toEqual([about(0), about(5_000)]);
-      await cluster.time.sleep(UNFLAGGED_MS);
-      expect(await both()).toEqual([about(0), about(UNFLAGGED_MS)]);
+      await cluster.time.sleep(CHOSEN_VALUE_DELAY_MS_MAX);
+      expect(await both()).toEqual([about(0), about(CHOSEN_VALUE_DELAY_MS_MAX)]);
     }));
 
   it('is that of the store which has taken a write, and unknown if the write was forwarded', () =>
@@ -60,13 +60,15 @@ describe('the staleness that a result states', () => {
 
 it.each([
   ['only the replicas of its key', {}, 100],
-  ['all stores while keys are moving', { change: {} }, 900],
+  ['all stores while keys are moving', { layoutChange: {} }, 900],
   ['all stores during a bootstrap', { isBootstrapped: false }, 900],
-  ['all stores in a strong namespace', { mode: 'strong' }, 900 + UNFLAGGED_MS],
+  ['all stores in a strong namespace', { mode: 'strong' }, 900 + CHOSEN_VALUE_DELAY_MS_MAX],
   ['all stores if each region has one', { hasRegionOfSeveralStores: false }, 900],
 ])('the staleness of a row counts %s', (_name, situation, expected) => {
   const given = { mode: 'eventual', isBootstrapped: true, hasRegionOfSeveralStores: true, ...situation };
-  const nodesAt = (freshAtMs: number) => [{ region: 'eu', freshAtMs, registersFreshAtMs: freshAtMs }];
+  const nodesAt = (caughtUpAsOfMs: number) => [
+    { region: 'eu', caughtUpAsOfMs, registersCaughtUpAsOfMs: caughtUpAsOfMs },
+  ];
   const nodes: Record<string, object[]> = { us: [{ region: 'us' }], 'eu-1': nodesAt(900), 'eu-2': nodesAt(100) };
   const context = stub<NodeContext>({
     bootstrap: { isBootstrapped: () => given.isBootstrapped },
@@ -76,9 +78,11 @@ it.each([
       nodesOf: (name) => nodes[name] ?? [],
       otherStores: () => Object.entries(nodes).slice(1),
       sharesStore: ({ region }) => region === 'us',
-      sharingStore: () => [],
+      nodesSharingOwnStore: () => [],
     },
     sleeps: { sleptSinceMs: () => 0 },
   });
-  expect(rowStalenessMsIn(context, stub({ mode: given.mode, placement: 'all' }), storedKey('cart'))).toBe(expected);
+  expect(rowStalenessMsInNamespace(context, stub({ mode: given.mode, placement: 'all' }), storedKey('cart'))).toBe(
+    expected,
+  );
 });

@@ -3,15 +3,15 @@ import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { isInOnePartition } from '@meridian/core/cluster/placement/partition';
 import type { KeySpan } from '../../../ports/store.ts';
 import type { Peer } from '../../cluster/peer.ts';
-import { UNFLAGGED_MS } from '../../runtime/limits.ts';
+import { CHOSEN_VALUE_DELAY_MS_MAX } from '../../runtime/limits.ts';
 import { replicasPerRegion } from '../catalog/catalog.ts';
 import type { NodeContext } from '../context.ts';
 
 // Computes how stale a local read can be, from the progress that peers report in their pings.
 // In a strong namespace, a proposer sends the replicas a *notice* once consensus has chosen a value. The notice can
-// arrive before the value itself, which arrives by replication within `UNFLAGGED_MS` at the latest.
-// A peer's `freshAtMs` is the last time at which this store is known to have had all of that peer's writes. Its
-// `registersFreshAtMs` is the equivalent for strong keys, where a notice counts as having the value.
+// arrive before the value itself, which arrives by replication within `CHOSEN_VALUE_DELAY_MS_MAX` at the latest.
+// A peer's `caughtUpAsOfMs` is the last time at which this store is known to have had all of that peer's writes. Its
+// `registersCaughtUpAsOfMs` is the equivalent for strong keys, where a notice counts as having the value.
 
 type Dependencies = Pick<NodeContext, 'peers' | 'clock' | 'sleeps' | 'catalog'>;
 type RowDependencies = Dependencies & Pick<NodeContext, 'bootstrap'>;
@@ -21,7 +21,7 @@ type RowDependencies = Dependencies & Pick<NodeContext, 'bootstrap'>;
  * replicas held. `null` if one of those replicas has not reported yet. Without a namespace, all stores count.
  */
 export function stalenessMs(context: Dependencies, id?: NamespaceId): number | null {
-  return stalenessMsIn(context, namespaceOf(context, id));
+  return namespaceStalenessMs(context, namespaceOf(context, id));
 }
 
 /**
@@ -32,21 +32,21 @@ export function isWrittenByReplicasOnly(
   { catalog, bootstrap }: Pick<NodeContext, 'catalog' | 'bootstrap'>,
   namespace: NamespaceKind | undefined,
 ): boolean {
-  return namespace?.mode === 'eventual' && !catalog.change && bootstrap.isBootstrapped();
+  return namespace?.mode === 'eventual' && !catalog.layoutChange && bootstrap.isBootstrapped();
 }
 
 /**
- * The staleness of this store's row for a key. In a strong namespace, this is `stalenessMs` plus `UNFLAGGED_MS`. For
- * example, all notices up to 1 s ago have arrived, but a value may reach the row 8 s after its notice. The row may then
- * be 9 s stale. A reader may report the 1 s only if it checks that no notice for its key is still waiting for its
- * value.
+ * The staleness of this store's row for a key. In a strong namespace, this is `stalenessMs` plus
+ * `CHOSEN_VALUE_DELAY_MS_MAX`. For example, all notices up to 1 s ago have arrived, but a value may reach the row 8 s
+ * after its notice. The row may then be 9 s stale. A reader may report the 1 s only if it checks that no notice for its
+ * key is still waiting for its value.
  */
 export function rowStalenessMs(context: RowDependencies, key: RecordKey): number | null {
-  return rowStalenessMsIn(context, namespaceOf(context, namespaceIdOf(key)), key);
+  return rowStalenessMsInNamespace(context, namespaceOf(context, namespaceIdOf(key)), key);
 }
 
 /** Like `rowStalenessMs`, for a caller that already has the key's namespace. */
-export function rowStalenessMsIn(
+export function rowStalenessMsInNamespace(
   context: RowDependencies,
   namespace: Namespace | undefined,
   key: RecordKey,
@@ -55,7 +55,7 @@ export function rowStalenessMsIn(
   if (!catalog.hasRegionOfSeveralStores || !isWrittenByReplicasOnly(context, namespace))
     return anyRowStalenessMs(context, namespace);
   const writers = catalog.replicas(key).map(({ store }) => store);
-  return stalenessMsIn(context, namespace, writers);
+  return namespaceStalenessMs(context, namespace, writers);
 }
 
 /** Like `rowStalenessMs`, for all rows in a range of keys. */
@@ -67,8 +67,8 @@ export function rangeStalenessMs(context: RowDependencies, { from, to }: KeySpan
 }
 
 function anyRowStalenessMs(context: Dependencies, namespace: Namespace | undefined): number | null {
-  const behindMs = stalenessMsIn(context, namespace);
-  return behindMs !== null && namespace?.mode === 'strong' ? behindMs + UNFLAGGED_MS : behindMs;
+  const behindMs = namespaceStalenessMs(context, namespace);
+  return behindMs !== null && namespace?.mode === 'strong' ? behindMs + CHOSEN_VALUE_DELAY_MS_MAX : behindMs;
 }
 
 function namespaceOf({ catalog }: Dependencies, id: NamespaceId | undefined): Namespace | undefined {
@@ -80,7 +80,7 @@ function namespaceOf({ catalog }: Dependencies, id: NamespaceId | undefined): Na
 export type NamespaceKind = Pick<Namespace, 'mode' | 'placement' | 'movingFrom'>;
 
 /** Like `stalenessMs`, for namespaces that need not exist. With `writers`, only the writes of these stores count. */
-export function stalenessMsIn(
+export function namespaceStalenessMs(
   { peers, clock, sleeps }: Pick<NodeContext, 'peers' | 'clock' | 'sleeps'>,
   namespace: NamespaceKind | undefined,
   writers?: readonly StoreName[],
@@ -98,7 +98,7 @@ export function stalenessMsIn(
   }
   const nowMs = clock.monotonicMs();
   // Other nodes that share this store also propose values, and the store's rows show only later that those were chosen.
-  const sharingNodes = peers.sharingStore();
+  const sharingNodes = peers.nodesSharingOwnStore();
   if (isStrong && sharingNodes.length > 0) oldestMs = Math.min(oldestMs, registersFreshAtMs(sharingNodes, nowMs));
   // The monotonic clock stops while the machine is suspended, so add that time. A peer's report is dated by the ping
   // that preceded it, not by its arrival, so this also covers a report that arrives just after the machine wakes.
@@ -109,20 +109,20 @@ export function stalenessMsIn(
 /**
  * The time up to which this node knows of all chosen values that the nodes of one store proposed.
  * Each node sends notices only for its own proposals. So if two nodes last reported 1 s and 3 s ago, the result is 3 s
- * ago. But the values of an unreachable node still arrive by replication, so the result is at most `UNFLAGGED_MS`
- * before `latestMs`, the newest report of any of the nodes.
+ * ago. But the values of an unreachable node still arrive by replication, so the result is at most
+ * `CHOSEN_VALUE_DELAY_MS_MAX` before `latestMs`, the newest report of any of the nodes.
  */
 function registersFreshAtMs(nodes: readonly Peer[], latestMs: number): number {
   let earliestMs = latestMs;
-  for (const node of nodes) earliestMs = Math.min(earliestMs, node.registersFreshAtMs ?? Number.NEGATIVE_INFINITY);
-  return Math.max(earliestMs, latestMs - UNFLAGGED_MS);
+  for (const node of nodes) earliestMs = Math.min(earliestMs, node.registersCaughtUpAsOfMs ?? Number.NEGATIVE_INFINITY);
+  return Math.max(earliestMs, latestMs - CHOSEN_VALUE_DELAY_MS_MAX);
 }
 
 /** The latest time at which this store was known to be caught up with another store, over all nodes of that store. */
 function latestFreshAtMs(nodes: readonly Peer[], isStrong: boolean): number | undefined {
   let latestMs: number | undefined;
   for (const node of nodes) {
-    const freshAtMs = isStrong ? node.registersFreshAtMs : node.freshAtMs;
+    const freshAtMs = isStrong ? node.registersCaughtUpAsOfMs : node.caughtUpAsOfMs;
     if (freshAtMs !== undefined && (latestMs === undefined || freshAtMs > latestMs)) latestMs = freshAtMs;
   }
   return latestMs;

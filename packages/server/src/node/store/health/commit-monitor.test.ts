@@ -9,14 +9,14 @@ it('a disk is stalled after five ticks without a commit, and well after two quic
     return monitor.isStalled;
   };
   const commit = (ms: number, hasWritten = true) => {
-    monitor.onBegin();
+    monitor.onUpdateStarted();
     nowMs += ms;
-    monitor.onEnd(hasWritten);
+    monitor.onUpdateFinished(hasWritten);
     return tick();
   };
   expect(Array.from({ length: 5 }, tick)).not.toContain(true);
-  monitor.onBegin();
+  monitor.onUpdateStarted();
   expect(Array.from({ length: 5 }, tick)).toEqual([false, false, false, false, true]);
-  monitor.onEnd(false);
+  monitor.onUpdateFinished(false);
   expect([commit(1), commit(751), commit(1), commit(1, false), commit(750)]).toEqual([true, true, true, true, false]);
 });

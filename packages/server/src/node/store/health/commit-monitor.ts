@@ -40,12 +40,12 @@ export class CommitMonitor {
     return this.#recoveryTicksLeft > 0;
   }
 
-  onBegin(): void {
+  onUpdateStarted(): void {
     if (this.#pendingUpdates++ === 0) this.#lastProgressAtMs = this.#nowMs();
   }
 
   /** Records the end of an update. One without writes is fast on any disk, so it does not count towards a recovery. */
-  onEnd(hasWritten: boolean): void {
+  onUpdateFinished(hasWritten: boolean): void {
     const ms = this.#nowMs() - this.#lastProgressAtMs;
     this.#lastProgressAtMs += ms;
     this.#sumMs += ms;

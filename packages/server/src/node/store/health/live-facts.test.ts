@@ -7,8 +7,8 @@ const factsOf = (parts: object) => new LiveFacts(stub({ clock: manualClock(), st
 it.each([
   ['answering', 'stored', {}],
   ['stalled', 'stored', { isStalled: true }],
-  ['stalled', 'no-room', { isStalled: true, failure: 'no room', isFull: true }],
-  ['answering', 'failed', { failure: 'no answer' }],
+  ['stalled', 'no-room', { isStalled: true, lastWriteFailure: 'no room', isFull: true }],
+  ['answering', 'failed', { lastWriteFailure: 'no answer' }],
 ])('knows that its store is %s, and how its last write ended: %s', (store, lastWrite, localStore) => {
   const [embedded, away] = [
     factsOf({ localStore }),
@@ -25,7 +25,8 @@ it('has a stand-in if most stores serve, or a live node of its own database', ()
     }).hasStandIn;
   expect([beside('up'), beside('up', 'up'), beside('up', 'up', 'down')]).toEqual([false, true, false]);
   const sharing = (isLive: boolean, isServing: boolean) =>
-    factsOf({ store: { shared: {} }, peers: { sharingStore: () => [{ isServing }], isLive: () => isLive } }).hasStandIn;
+    factsOf({ store: { shared: {} }, peers: { nodesSharingOwnStore: () => [{ isServing }], isLive: () => isLive } })
+      .hasStandIn;
   expect([sharing(true, true), sharing(true, false), sharing(false, true)]).toEqual([true, false, false]);
 });
 
@@ -34,7 +35,7 @@ it.each([
   ['one of two databases', {}, [['eu']], 'stalled', false],
   ['the only embedded store', undefined, [], 'stalled', false],
 ])('knows whether to withdraw if %s stalls', (_name, shared, others, store, hasStandIn) => {
-  const peers = { otherStores: () => others, sharingStore: () => [{ isServing: true }], isLive: () => true };
+  const peers = { otherStores: () => others, nodesSharingOwnStore: () => [{ isServing: true }], isLive: () => true };
   const facts = factsOf({ store: { shared }, localStore: { isStalled: true }, peers });
   expect([facts.store, facts.hasStandIn]).toEqual([store, hasStandIn]);
 });
@@ -49,14 +50,14 @@ it.each([
   const peer = { name: 'us', isBootstrapped: true, isServing: true, isIncomplete: false, ...situation };
   const facts = factsOf({
     incompleteStores: { has: () => peer.isIncomplete },
-    peers: { otherStores: () => [[peer.name]], ofStore: () => peer, isStoreServing: () => peer.isServing },
+    peers: { otherStores: () => [[peer.name]], bestNodeOfStore: () => peer, isStoreServing: () => peer.isServing },
     self: { store: 'eu' },
   });
   expect(facts.hasReadyPeerStore).toBe(expected);
 });
 
-it.each([true, false])('is rejected if it is on the empty one of two databases: %s', (isOnEmptySide) => {
+it.each([true, false])('is rejected if it is on the empty one of two databases: %s', (isOnWrongEmptyDatabase) => {
   expect(
-    factsOf({ splitStore: { isOnEmptySide }, bootstrap: { isNeverBootstrapped: false } }).isRejectedWhileEmpty,
-  ).toBe(isOnEmptySide);
+    factsOf({ splitStore: { isOnWrongEmptyDatabase }, bootstrap: { isNeverBootstrapped: false } }).isRejectedWhileEmpty,
+  ).toBe(isOnWrongEmptyDatabase);
 });

@@ -21,7 +21,7 @@ type Sources = Pick<
   | 'splitStore'
   | 'store'
 > & {
-  readonly gate: Pick<WriteGate, 'isHeld' | 'isHeldForRefill' | 'isReady'>;
+  readonly gate: Pick<WriteGate, 'isClosed' | 'isClosedForRefill' | 'isOpenOrOpensOnWrite'>;
   readonly hasMetOthers: () => boolean;
 };
 
@@ -56,7 +56,7 @@ export class LiveFacts implements NodeFacts {
 
   /** This node's store may belong to another cluster, so the node must reject requests. */
   get isOfOtherCluster(): boolean {
-    return this.#from.membership.isBarred;
+    return this.#from.membership.mustRejectRequests;
   }
 
   get hasLeft(): boolean {
@@ -68,24 +68,24 @@ export class LiveFacts implements NodeFacts {
   }
 
   /** This node's cluster file places keys in a way that the cluster has not agreed on. */
-  get isFileDisputed(): boolean {
-    return this.#from.bootstrap.isFileDisputed;
+  get isClusterFileDisputed(): boolean {
+    return this.#from.bootstrap.isClusterFileDisputed;
   }
 
   /** The node is unknown to its peers, or it is new and reaches none of the older stores. */
-  get isStranger(): boolean {
+  get isUnknownToCluster(): boolean {
     const { bootstrap, peers, rejections } = this.#from;
     return (
-      bootstrap.isAlone ||
-      peers.isStranger ||
-      (bootstrap.isNeverBootstrapped && rejections.ofEmptyStore?.isStranger === true)
+      bootstrap.reachesNoOlderStore ||
+      peers.isUnknownToCluster ||
+      (bootstrap.isNeverBootstrapped && rejections.rejectionOfEmptyStore?.isNotInPeerLayout === true)
     );
   }
 
   /** The store started empty, and peers reject it, or another node of the store uses a different database. */
   get isRejectedWhileEmpty(): boolean {
-    if (this.#from.splitStore.isOnEmptySide) return true;
-    return this.#from.bootstrap.isNeverBootstrapped && this.#from.rejections.ofEmptyStore !== undefined;
+    if (this.#from.splitStore.isOnWrongEmptyDatabase) return true;
+    return this.#from.bootstrap.isNeverBootstrapped && this.#from.rejections.rejectionOfEmptyStore !== undefined;
   }
 
   /** The store started empty, and is waiting for a peer with data, or for a majority. */
@@ -107,17 +107,17 @@ export class LiveFacts implements NodeFacts {
 
   /** The store is known to have lost none of its writes, or has taken a new id. */
   get isVerified(): boolean {
-    return !this.#from.gate.isHeld;
+    return !this.#from.gate.isClosed;
   }
 
   /** No peer has responded to verify the store, so the first write will give it a new id instead of waiting. */
   get isNewIdOnDemand(): boolean {
-    return this.#from.gate.isHeld && this.#from.gate.isReady;
+    return this.#from.gate.isClosed && this.#from.gate.isOpenOrOpensOnWrite;
   }
 
   /** Writes are blocked only because a refill (copying lost rows back from other replicas) is starting. */
   get isRefillStarting(): boolean {
-    return this.#from.gate.isHeldForRefill;
+    return this.#from.gate.isClosedForRefill;
   }
 
   get isBootstrapped(): boolean {
@@ -143,7 +143,7 @@ export class LiveFacts implements NodeFacts {
 
   get lastWrite(): NodeFacts['lastWrite'] {
     const { localStore } = this.#from;
-    if (localStore.failure === undefined) return 'stored';
+    if (localStore.lastWriteFailure === undefined) return 'stored';
     return localStore.isFull ? 'no-room' : 'failed';
   }
 
@@ -152,7 +152,7 @@ export class LiveFacts implements NodeFacts {
     const { store, peers } = this.#from;
     // A stall affects all nodes of a database. If each node withdrew in favour of the others, none would be left.
     if (store.shared && this.store === 'stalled') return false;
-    if (store.shared) return peers.sharingStore().some((peer) => peers.isLive(peer) && peer.isServing);
+    if (store.shared) return peers.nodesSharingOwnStore().some((peer) => peers.isLive(peer) && peer.isServing);
     const others = peers.otherStores();
     return 2 * others.filter(([name]) => peers.isStoreServing(name)).length > others.length + 1;
   }
@@ -162,11 +162,11 @@ export class LiveFacts implements NodeFacts {
   }
 
   get hasLostKeys(): boolean {
-    return this.#from.lostKeys.withoutReplica().length > 0;
+    return this.#from.lostKeys.unrecoverableRanges().length > 0;
   }
 
   get isIncomplete(): boolean {
-    return this.#from.incompleteStores.hasOwn;
+    return this.#from.incompleteStores.includesThisStore;
   }
 
   /**
@@ -176,14 +176,14 @@ export class LiveFacts implements NodeFacts {
   get hasReadyPeerStore(): boolean {
     const { incompleteStores, peers, self } = this.#from;
     return peers.otherStores().some(([name]) => {
-      const peer = peers.ofStore(name);
+      const peer = peers.bestNodeOfStore(name);
       if (!peer?.isBootstrapped || !peers.isStoreServing(name)) return false;
       return !incompleteStores.has(peer.storeId) || name < self.store;
     });
   }
 
   /** A majority of some keys' replicas has lost its data, and no operator has accepted that loss. */
-  get hasOpenLoss(): boolean {
-    return this.#from.losses.open.length > 0;
+  get hasUnacceptedLoss(): boolean {
+    return this.#from.losses.unaccepted.length > 0;
   }
 }

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { SLOW, WELL } from '../../cluster/grade.ts';
 import type { Peer } from '../../cluster/peer.ts';
 import { stub } from '../context.testing.ts';
-import { type ProblemSources, problemsOf } from './problems.ts';
+import { listNodeProblems, type ProblemSources } from './problems.ts';
 
 const HEALTHY = {
   aheadMs: 0,
@@ -31,34 +31,34 @@ it.each([
 ])('a node with %j reports %j', (changes, phrases) => {
   const facts = { ...HEALTHY, ...changes };
   const { corruptFiles, isStarved } = facts;
-  const peer = stub<Peer>({ node: 'eu-1', link: { grading: { isLasting: facts.isLinkSlow } } });
-  const own = {
-    disk: { isLasting: facts.isDiskSlow },
+  const peer = stub<Peer>({ node: 'eu-1', link: { grading: { hasLastingProblem: facts.isLinkSlow } } });
+  const ownHealth = {
+    disk: { hasLastingProblem: facts.isDiskSlow },
     links: isStarved ? SLOW : WELL,
-    processor: { isLasting: isStarved },
+    processor: { hasLastingProblem: isStarved },
   };
   const sources = stub<ProblemSources>({
     incompleteStores: { ids: () => [] },
     membership: { problems: () => [] },
     splitStore: {},
     adapterProblems: () => [],
-    clusterClock: { ownAheadMs: () => facts.aheadMs },
-    links: { troubleOf: () => facts },
+    clusterClock: { localClockSkewMs: () => facts.aheadMs },
+    links: { healthOf: () => facts },
     metrics: facts,
-    peers: { all: () => [peer].values(), count: 1, own },
-    status: { troubles: corruptFiles.length > 0 ? ['damaged'] : [], isStoreWorking: facts.isStoreWorking },
+    peers: { all: () => [peer].values(), count: 1, ownHealth },
+    status: { abnormalStates: corruptFiles.length > 0 ? ['damaged'] : [], isStoreWorking: facts.isStoreWorking },
     store: { corruptFiles },
   });
-  expect(problemsOf(sources)).toEqual(phrases.map((phrase) => expect.stringContaining(phrase)));
+  expect(listNodeProblems(sources)).toEqual(phrases.map((phrase) => expect.stringContaining(phrase)));
 });
 
 type Phrases = 'rejection' | 'problem' | 'otherPrimary' | 'cacheProblem' | 'incomplete' | 'state';
 
-it.each<[Partial<Record<Phrases, string> & { troubles: string[]; isLive: boolean }>, string | undefined]>([
-  [{ troubles: ['incomplete'] }, 'refill us-1'],
-  [{ troubles: ['no-database'], rejection: 'wrong password' }, 'wrong password'],
-  [{ troubles: ['incomplete'], rejection: 'wrong password' }, 'refill us-1'],
-  [{ troubles: ['other-cluster'], rejection: 'wrong password' }, 'one and another'],
+it.each<[Partial<Record<Phrases, string> & { abnormalStates: string[]; isLive: boolean }>, string | undefined]>([
+  [{ abnormalStates: ['incomplete'] }, 'refill us-1'],
+  [{ abnormalStates: ['no-database'], rejection: 'wrong password' }, 'wrong password'],
+  [{ abnormalStates: ['incomplete'], rejection: 'wrong password' }, 'refill us-1'],
+  [{ abnormalStates: ['other-cluster'], rejection: 'wrong password' }, 'one and another'],
   [{ problem: 'two databases' }, 'two databases'],
   [{ otherPrimary: 'two primaries' }, 'two primaries'],
   [{ cacheProblem: 'no cache' }, 'no cache'],
@@ -68,24 +68,24 @@ it.each<[Partial<Record<Phrases, string> & { troubles: string[]; isLive: boolean
   [{ incomplete: 'eu-1.a', state: 'incomplete' }, undefined],
   [{ incomplete: 'eu-1.a', state: 'majority-lost' }, undefined],
 ])('a node of a shared store with %j reports %j', (changes, phrase) => {
-  const given = { troubles: [], incomplete: '', cacheProblem: '', isLive: true, state: 'ready', ...changes };
+  const given = { abnormalStates: [], incomplete: '', cacheProblem: '', isLive: true, state: 'ready', ...changes };
   const sources = stub<ProblemSources>({
     incompleteStores: { ids: () => [given.incomplete], has: (id) => id === given.incomplete },
-    membership: { problems: () => [], bothClusters: () => 'one and another' },
+    membership: { problems: () => [], describeClusterMismatch: () => 'one and another' },
     splitStore: given,
     adapterProblems: () => [],
     cacheProblem: () => given.cacheProblem,
-    clusterClock: { ownAheadMs: () => 0 },
+    clusterClock: { localClockSkewMs: () => 0 },
     metrics: HEALTHY,
     peers: {
       all: () => [].values(),
       otherStores: () => [['eu-1']],
-      ofStore: () => ({ storeId: 'eu-1.a', state: given.state }),
+      bestNodeOfStore: () => ({ storeId: 'eu-1.a', state: given.state }),
       isLive: () => given.isLive,
-      own: { disk: {}, links: WELL, processor: {} },
+      ownHealth: { disk: {}, links: WELL, processor: {} },
     },
     status: given,
     store: { id: 'us-1.a', shared: given },
   });
-  expect(problemsOf(sources)).toEqual(phrase ? [expect.stringContaining(phrase)] : []);
+  expect(listNodeProblems(sources)).toEqual(phrase ? [expect.stringContaining(phrase)] : []);
 });

@@ -1,8 +1,8 @@
 import { storeNameOf } from '@meridian/core/base/ids';
-import { type AbnormalState, reasonFor } from '@meridian/core/cluster/node-status';
+import { type AbnormalState, describeNodeState } from '@meridian/core/cluster/node-status';
 import type { NodeContext } from '../context.ts';
-import { storesIn } from '../losses/losses.ts';
-import { slowComponents } from './slow-components.ts';
+import { storesNamedInLosses } from '../losses/losses.ts';
+import { findSlowComponents } from './slow-components.ts';
 
 export type ProblemSources = Pick<
   NodeContext,
@@ -26,9 +26,9 @@ export type ProblemSources = Pick<
  * Lists this node's problems for operators, one phrase each. Peers receive the list and show it in their status too. It
  * therefore contains no paths and no values: anyone who may read the status of any node can read it.
  */
-export function problemsOf(context: ProblemSources): readonly string[] {
+export function listNodeProblems(context: ProblemSources): readonly string[] {
   const { status, peers, clusterClock, metrics, adapterProblems } = context;
-  const aheadMs = clusterClock.ownAheadMs();
+  const aheadMs = clusterClock.localClockSkewMs();
   const cacheProblem = context.cacheProblem?.();
   // A problem text, set if another server of the shared database is also a primary, with a different history.
   const otherPrimary = context.store.shared?.otherPrimary;
@@ -36,8 +36,7 @@ export function problemsOf(context: ProblemSources): readonly string[] {
     rejection ? [[node, rejection.reason] as const] : [],
   );
   return [
-    // `troubles` lists the abnormal states that the node is in.
-    ...status.troubles.map((state) => describeState(state, context)),
+    ...status.abnormalStates.map((state) => describeState(state, context)),
     ...incompletePeers(context),
     ...(context.splitStore.problem ? [context.splitStore.problem] : []),
     ...(otherPrimary ? [otherPrimary] : []),
@@ -57,9 +56,9 @@ export function problemsOf(context: ProblemSources): readonly string[] {
 }
 
 function describeState(state: AbnormalState, context: ProblemSources): string {
-  if (state === 'incomplete') return reasonFor(state).replace('STORE', storeNameOf(context.store.id));
+  if (state === 'incomplete') return describeNodeState(state).replace('STORE', storeNameOf(context.store.id));
   const rejection = state === 'no-database' ? context.store.shared?.rejection : undefined;
-  return rejection ?? reasonFor(state, shortList(namesMentionedBy(state, context)));
+  return rejection ?? describeNodeState(state, shortList(namesMentionedBy(state, context)));
 }
 
 /**
@@ -73,7 +72,7 @@ function incompletePeers({ incompleteStores, peers }: ProblemSources): readonly 
   const mayKnowItIsIncomplete = (state: string | undefined): boolean =>
     state === 'incomplete' || state === 'majority-lost';
   return peers.otherStores().flatMap(([name]) => {
-    const peer = peers.ofStore(name);
+    const peer = peers.bestNodeOfStore(name);
     const isUnaware =
       peer && peers.isLive(peer) && incompleteStores.has(peer.storeId) && !mayKnowItIsIncomplete(peer.state);
     return isUnaware ? `it has rows that ${name} has lost; copy them back with: meridian layout refill ${name}` : [];
@@ -81,7 +80,7 @@ function incompletePeers({ incompleteStores, peers }: ProblemSources): readonly 
 }
 
 function linkProblems({ links, peers }: ProblemSources): readonly string[] {
-  const failingPeers = [...peers.all()].filter(({ node }) => links.troubleOf(node).isFailing);
+  const failingPeers = [...peers.all()].filter(({ node }) => links.healthOf(node).isFailing);
   return failingPeers.map(
     ({ node }) => `large messages do not get through its network link to ${node}: check the MTU and packet loss`,
   );
@@ -107,14 +106,14 @@ function namesMentionedBy(
   state: AbnormalState,
   { store, lostKeys, losses, membership }: ProblemSources,
 ): readonly string[] {
-  if (state === 'other-cluster') return [membership.bothClusters()];
+  if (state === 'other-cluster') return [membership.describeClusterMismatch()];
   if (state === 'damaged') return store.corruptFiles ?? [];
   if (state === 'keys-lost') return lostKeys.salvage?.files ?? [];
-  return state === 'majority-lost' ? storesIn(losses.open) : [];
+  return state === 'majority-lost' ? storesNamedInLosses(losses.unaccepted) : [];
 }
 
 function slowProblems(context: ProblemSources): readonly string[] {
-  const { disk, node, links } = slowComponents(context);
+  const { disk, node, links } = findSlowComponents(context);
   const part = context.store.shared ? 'database' : 'disk';
   return [
     ...(disk && context.status.isStoreWorking ? [`its ${part} is much slower than those of the other stores`] : []),

@@ -5,14 +5,17 @@ import { MeridianError } from '@meridian/core/base/errors';
 import type { StoreName } from '@meridian/core/base/ids';
 import type { Deadline } from '../../runtime/deadline.ts';
 import { notInLayout, storeTooSlow } from '../../runtime/errors.ts';
-import { within } from '../../runtime/timing.ts';
+import { withTimeout } from '../../runtime/timing.ts';
 import type { NodeContext } from '../context.ts';
 
 /**
  * Whether this store is being bootstrapped onto an empty disk, or after corruption. Other bootstraps keep the store's
  * existing data.
  */
-export function lacksFormerData({ bootstrap, lostKeys }: Pick<NodeContext, 'bootstrap' | 'lostKeys'>): boolean {
+export function isBootstrappingWithoutData({
+  bootstrap,
+  lostKeys,
+}: Pick<NodeContext, 'bootstrap' | 'lostKeys'>): boolean {
   if (bootstrap.isBootstrapped()) return false;
   // `salvage` records a recovery from corrupt files. Its stage is `filled` once the bootstrap after it has finished.
   return bootstrap.isNeverBootstrapped || (lostKeys.salvage?.stage ?? 'filled') !== 'filled';
@@ -32,7 +35,7 @@ export function ensureMayRead({ status }: Pick<NodeContext, 'status'>): void {
  * bootstrap. A shared store's database must be responding too, unless only one replica is `required`. In that case
  * no other replica could substitute, so the request has to wait for that database.
  */
-export function isReachable(
+export function isReplicaReachable(
   { self, bootstrap, status, peers }: Pick<NodeContext, 'self' | 'bootstrap' | 'status' | 'peers'>,
   name: StoreName,
   required: number,
@@ -43,23 +46,24 @@ export function isReachable(
 
 /**
  * Waits until this store is known not to have lost writes, so that it may write. Checks in a loop,
- * because writes can be blocked again meanwhile. `askToWrite` returns a promise only while writes are blocked.
+ * because writes can be blocked again meanwhile. `waitUntilWritable` returns a promise only while writes are blocked.
  * @throws the error from `timeoutError` if the deadline passes first, STORE_FULL, SHUTTING_DOWN
  */
 export async function untilWritable(
-  { askToWrite }: Pick<NodeContext, 'askToWrite'>,
+  { waitUntilWritable }: Pick<NodeContext, 'waitUntilWritable'>,
   deadline: Deadline,
   timeoutError: () => Error,
 ): Promise<void> {
-  for (let unblocked = askToWrite(); unblocked; unblocked = askToWrite()) await deadline.race(unblocked, timeoutError);
+  for (let unblocked = waitUntilWritable(); unblocked; unblocked = waitUntilWritable())
+    await deadline.race(unblocked, timeoutError);
 }
 
 /**
  * Like `untilWritable`, for reads and votes. A full disk is not reported to them as STORE_FULL. It only means that this
  * store cannot count towards their quorum, so they fail with the error from `timeoutError`.
  */
-export function untilReady(
-  context: Pick<NodeContext, 'askToWrite'>,
+export function untilReadyToVote(
+  context: Pick<NodeContext, 'waitUntilWritable'>,
   deadline: Deadline,
   timeoutError: () => Error,
 ): Promise<void> {
@@ -73,10 +77,10 @@ export function untilReady(
  * database may hang or be unreachable.
  * @throws REPLICA_UNAVAILABLE
  */
-export function storeWithin<Result>(
+export function withSharedStoreTimeout<Result>(
   { clock, store }: Pick<NodeContext, 'clock' | 'store'>,
   timeoutMs: number,
   work: Promise<Result>,
 ): Promise<Result> {
-  return store.shared ? within(clock, timeoutMs, work, storeTooSlow) : work;
+  return store.shared ? withTimeout(clock, timeoutMs, work, storeTooSlow) : work;
 }

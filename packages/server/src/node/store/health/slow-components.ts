@@ -1,8 +1,8 @@
 // Grades this node's disk and links, reports the grades to peers, and lists the components that are slow.
 // A *grade* rates a component's recent performance: `WELL` is healthy, and requests avoid components with worse grades.
 // A bad grade is *lasting* once it has persisted long enough to be reported to operators.
-// `peers.own` holds the grades of this node itself, and `peer.reportedGrades` those that a peer has sent. In both,
-// `links` is one grade for the whole node: that of most of its links, or of its CPU, which delays all links.
+// `peers.ownHealth` holds the grades of this node itself, and `peer.reportedGrades` those that a peer has sent. In
+// both, `links` is one grade for the whole node: that of most of its links, or of its CPU, which delays all links.
 
 import type { NodeName } from '@meridian/core/base/ids';
 import { EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
@@ -21,49 +21,53 @@ export function gradeComponents(
   context: Dependencies & Pick<NodeContext, 'clock' | 'links' | 'log' | 'self' | 'status'>,
 ): void {
   const { clock, links, localStore, log, peers } = context;
-  const [allPeers, previousGrade] = [[...peers.all()], peers.own.grade];
+  const [allPeers, previousGrade] = [[...peers.all()], peers.ownHealth.grade];
   // An unreachable database does not count as stalled, so that it is used again as soon as it responds.
-  if (!context.status.isStoreReachable) localStore.commits.clearStall();
-  const commitMs = localStore.commits.onTick() ? localStore.commits.commitMs : undefined;
+  if (!context.status.isStoreReachable) localStore.commitMonitor.clearStall();
+  const commitMs = localStore.commitMonitor.onTick() ? localStore.commitMonitor.commitMs : undefined;
   for (const peer of allPeers) {
-    const isWorking = peer.isUp && peers.isResponding(peer) && !peer.isLeaving;
+    const isWorking = peer.isUp && peers.isResponding(peer) && !peer.isShuttingDown;
     // A peer that has announced its shutdown must not lower the grade of its link, so its disconnect is excused.
-    if (peer.isLeaving) peer.link.excuse();
+    if (peer.isShuttingDown) peer.link.discardCurrentTick();
     // `via` is the third node through which messages to this peer are relayed, if any.
-    if (peer.isUp) peer.link.onRoute(links.troubleOf(peer.node).via);
-    peer.link.onTick(isWorking, isWorking && !peers.isQuiet(peer) && links.isStuck(peer.node));
+    if (peer.isUp) peer.link.onRoute(links.healthOf(peer.node).via);
+    peer.link.onTick(isWorking, isWorking && !peers.isPingOverdue(peer) && links.isStuck(peer.node));
   }
   const othersCommitMs = peers
     .otherStores()
     .flatMap(([, nodes]) => nodes.find((peer) => peers.isLive(peer))?.reportedGrades.commitMs ?? []);
-  peers.own.gradeDisk(commitMs, othersCommitMs);
-  peers.own.gradeLinks(allPeers, clock.monotonicMs(), allPeers.length > 0 ? peers.own.processor.grade : WELL);
+  peers.ownHealth.gradeDisk(commitMs, othersCommitMs);
+  peers.ownHealth.gradeLinks(
+    allPeers,
+    clock.monotonicMs(),
+    allPeers.length > 0 ? peers.ownHealth.processor.grade : WELL,
+  );
   // Whether this node has a bad link to a node of its own region that reports no general problem with its links.
-  peers.own.hasBadNearLink = allPeers.some(
+  peers.ownHealth.hasBadLinkInRegion = allPeers.some(
     (peer) =>
       peer.region === context.self.region &&
       peer.isUp &&
       peer.reportedGrades.links === WELL &&
       linkGradeOf(peer) !== WELL,
   );
-  if ((previousGrade === WELL) === (peers.own.grade === WELL)) return;
+  if ((previousGrade === WELL) === (peers.ownHealth.grade === WELL)) return;
   if (previousGrade !== WELL) log.info({ event: 'node.speed_recovered' }, 'this node is no longer slow');
   else
     log.info(
-      { event: 'node.slow', part: peers.own.links === WELL ? 'disk' : 'processor or network' },
+      { event: 'node.slow', part: peers.ownHealth.links === WELL ? 'disk' : 'processor or network' },
       'this node is slow; other nodes take over its work',
     );
 }
 
 /** The grades to send to this peer in a ping. */
-export function gradesFor({ localStore, peers: { own } }: Dependencies, { link }: Peer): Extras {
-  const commitMs = Math.round(localStore.commits.commitMs);
-  const isWell = commitMs < REPORTED_COMMIT_MS_MIN && own.grade === WELL && link.grading.grade === WELL;
+export function gradeFieldsForPing({ localStore, peers: { ownHealth } }: Dependencies, { link }: Peer): Extras {
+  const commitMs = Math.round(localStore.commitMonitor.commitMs);
+  const isWell = commitMs < REPORTED_COMMIT_MS_MIN && ownHealth.grade === WELL && link.grading.grade === WELL;
   const extrasForEveryPeer: Extras = [
-    ...(own.hasBadNearLink ? [[EXTRA.hasBadNearLink, true] as const] : []),
-    ...(own.slowLinks.length > 0 ? [[EXTRA.slowLinks, own.slowLinks] as const] : []),
+    ...(ownHealth.hasBadLinkInRegion ? [[EXTRA.hasBadNearLink, true] as const] : []),
+    ...(ownHealth.slowLinks.length > 0 ? [[EXTRA.slowLinks, ownHealth.slowLinks] as const] : []),
   ];
-  const grades = [commitMs, own.disk.grade, own.links, link.grading.grade, link.grading.isLasting];
+  const grades = [commitMs, ownHealth.disk.grade, ownHealth.links, link.grading.grade, link.grading.hasLastingProblem];
   return isWell ? extrasForEveryPeer : [...extrasForEveryPeer, [EXTRA.grades, grades]];
 }
 
@@ -71,25 +75,29 @@ export function gradesFor({ localStore, peers: { own } }: Dependencies, { link }
  * The components of this node that have been slow for a while. A link is omitted if one of its two
  * nodes has that problem on most of its links.
  */
-export function slowComponents({ peers }: Pick<Dependencies, 'peers'>): {
+export function findSlowComponents({ peers }: Pick<Dependencies, 'peers'>): {
   disk: boolean;
   node: boolean;
   links: readonly NodeName[];
 } {
-  const { disk, links, processor } = peers.own;
+  const { disk, links, processor } = peers.ownHealth;
   // A CPU-starved process also sees its commits finish late.
-  if (links !== WELL && processor.isLasting) return { disk: false, node: true, links: [] };
+  if (links !== WELL && processor.hasLastingProblem) return { disk: false, node: true, links: [] };
   const [onlyPeer] = peers.count === 1 ? peers.all() : [];
   // With only two nodes, it is impossible to determine which one is slow.
   if (onlyPeer)
-    return { disk: disk.isLasting, node: false, links: onlyPeer.link.grading.isLasting ? [onlyPeer.node] : [] };
+    return {
+      disk: disk.hasLastingProblem,
+      node: false,
+      links: onlyPeer.link.grading.hasLastingProblem ? [onlyPeer.node] : [],
+    };
   const isLinkToBlame = (peer: Peer): boolean =>
-    peer.link.grading.isLasting && peer.reportedGrades.links === WELL && peers.isLive(peer);
+    peer.link.grading.hasLastingProblem && peer.reportedGrades.links === WELL && peers.isLive(peer);
   return {
-    disk: disk.isLasting,
+    disk: disk.hasLastingProblem,
     node:
       links !== WELL &&
-      [...peers.all()].some(({ link, reportedGrades }) => link.grading.isLasting || reportedGrades.isLasting),
+      [...peers.all()].some(({ link, reportedGrades }) => link.grading.hasLastingProblem || reportedGrades.isLasting),
     links: links === WELL ? [...peers.all()].filter(isLinkToBlame).map(({ node }) => node) : [],
   };
 }

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { recordedLog } from '../../recorded-log.testing.ts';
 import { stub } from '../context.testing.ts';
-import { warningLog } from './warnings.ts';
+import { createWarningLogTask } from './warnings.ts';
 
 it.each([
   ['strong', true, ['general', 'strong only']],
@@ -9,7 +9,7 @@ it.each([
   ['eventual', true, ['general']],
 ])('a node with a namespace that is %s (placed in its region: %s) warns once about %j', (mode, isPlaced, reasons) => {
   const log = recordedLog();
-  const task = warningLog(
+  const task = createWarningLogTask(
     stub({
       backupWarnings: () => [],
       catalog: { all: () => [{ mode }], isPlacedIn: () => isPlaced },

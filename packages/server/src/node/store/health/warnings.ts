@@ -5,7 +5,7 @@ import type { NodeContext } from '../context.ts';
 type Sources = Pick<NodeContext, 'backupWarnings' | 'catalog' | 'self' | 'store'>;
 
 /** Lists risks in this node's setup, one phrase each. Unlike problems, they fail no health check, because the node works. */
-export function warningsOf({ backupWarnings, catalog, self, store }: Sources): readonly string[] {
+export function listSetupWarnings({ backupWarnings, catalog, self, store }: Sources): readonly string[] {
   const holdsStrong = (): boolean =>
     catalog.all().some(({ id, mode }) => mode === 'strong' && catalog.isPlacedIn(id, self.region));
   const warnings = store.shared?.warnings ?? [];
@@ -17,11 +17,11 @@ export function warningsOf({ backupWarnings, catalog, self, store }: Sources): r
 }
 
 /** Logs each warning when it appears. */
-export function warningLog(context: Sources & Pick<NodeContext, 'log'>): BackgroundTask {
+export function createWarningLogTask(context: Sources & Pick<NodeContext, 'log'>): BackgroundTask {
   let logged: readonly string[] = [];
   return {
     onTick: () => {
-      const warnings = warningsOf(context);
+      const warnings = listSetupWarnings(context);
       for (const reason of warnings)
         if (!logged.includes(reason))
           context.log.warn(

@@ -25,7 +25,7 @@ describe('a store that takes no writes', () => {
       await cluster.settle();
       const [disk, { process }] = [cluster.disk('us-1'), cluster.member('us-1')];
       if (!process) throw new Error('us-1 does not run');
-      process.store.isShortOfRoom = () => disk.isFull;
+      process.store.isShortOfSpace = () => disk.isFull;
       for (const state of ['serving', 'disk-full', 'serving']) {
         disk.isFull = state === 'disk-full';
         await cluster.time.sleep(3_000);

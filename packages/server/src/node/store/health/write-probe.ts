@@ -1,5 +1,5 @@
 import { WELL } from '../../cluster/grade.ts';
-import { Job, type PassEnd } from '../../runtime/job.ts';
+import { Job, type PassResult } from '../../runtime/job.ts';
 import type { NodeContext } from '../context.ts';
 
 type Dependencies = Pick<NodeContext, 'clock' | 'localStore' | 'log' | 'peers' | 'status' | 'store'>;
@@ -27,18 +27,18 @@ export class WriteProbe {
 
   #isDue(): boolean {
     // Other programs can fill the disk of an idle node. The test write decides, because the store may be able to free space.
-    if (this.#context.store.isShortOfRoom?.()) return true;
+    if (this.#context.store.isShortOfSpace?.()) return true;
     const { peers, status } = this.#context;
     // An unreachable database is not probed here, because its adapter checks whether it responds again.
-    // `peers.own` holds this node's own health grades, of which `WELL` is the healthy one.
     return (
-      status.isStoreReachable && (!status.isStoreWorking || peers.own.isCommitLate || peers.own.disk.grade !== WELL)
+      status.isStoreReachable &&
+      (!status.isStoreWorking || peers.ownHealth.isCommitLate || peers.ownHealth.disk.grade !== WELL)
     );
   }
 
-  async #probe(): Promise<PassEnd> {
+  async #probe(): Promise<PassResult> {
     const { localStore, status } = this.#context;
-    await localStore.tryWriting();
+    await localStore.makeTestWrite();
     return status.isStoreWritable ? {} : { problem: 'the store rejects writes' };
   }
 
@@ -56,7 +56,8 @@ export class WriteProbe {
     if (this.#brokenAtMs === undefined) {
       this.#brokenAtMs = nowMs;
       const stalled = `the ${this.#context.store.shared ? 'database' : 'disk'} is stalled`;
-      const reason = localStore.failure ?? (status.isStoreReachable ? stalled : 'the database does not respond');
+      const reason =
+        localStore.lastWriteFailure ?? (status.isStoreReachable ? stalled : 'the database does not respond');
       log.warn({ event: 'store.unwritable', reason }, 'the store cannot accept writes; check its disk or database');
     }
   }

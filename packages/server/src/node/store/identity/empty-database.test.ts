@@ -33,7 +33,7 @@ it.each<[string, Situation, Situation, string]>([
     then();
     return () => {};
   };
-  const peers = { sharingStore: () => given.nodes.map((node) => ({ node })) };
+  const peers = { nodesSharingOwnStore: () => given.nodes.map((node) => ({ node })) };
   const outcome = await rejectEmptyDatabase(
     stub({ bootstrap: given, clock: { timer }, lifecycle: given, peers, store: given }),
     stub({

@@ -22,7 +22,7 @@ export async function rejectEmptyDatabase(
   { bootstrap, clock, lifecycle, peers, store }: Dependencies,
   gate: Pick<ClusterGate, 'earlyReports' | 'listen'>,
 ): Promise<void> {
-  const nodes = peers.sharingStore().map(({ node }) => node);
+  const nodes = peers.nodesSharingOwnStore().map(({ node }) => node);
   const isUnused = (): boolean => store.sequence === NO_SEQUENCE && bootstrap.isNeverBootstrapped;
   if (nodes.length === 0 || !isUnused()) return;
   // Accept connections without sending a hello. The gate collects what the other nodes report in `earlyReports`.

@@ -2,14 +2,20 @@ import { NO_SEQUENCE, type Sequence, type StoreId, storeNameOf } from '@meridian
 import { EMPTY_VECTOR, sequenceIn } from '@meridian/core/record/causality/version-vector';
 import type { CancelTimer } from '../../../ports/clock.ts';
 import { StoreFullError } from '../../../ports/store.ts';
-import { claimsOf, type Peer } from '../../cluster/peer.ts';
-import { FIRST_HELLO_MS, OLD_COPY_HELLOS_MS } from '../../runtime/limits.ts';
+import { lastClaimReport, type Peer } from '../../cluster/peer.ts';
+import { ROLLBACK_HELLO_WAIT_MS, STARTUP_HELLO_WAIT_MS } from '../../runtime/limits.ts';
 import { inBackground } from '../../runtime/timing.ts';
-import type { Rollback } from '../bootstrap/own-writes.ts';
+import type { RollbackCertainty } from '../bootstrap/own-writes.ts';
 import type { NodeContext } from '../context.ts';
-import { forgetHeldAtStart, heldAtStart, mayBeCopy, recordFile, recordHeldAtStart } from '../metadata/disk-metadata.ts';
-import { changePositions } from '../metadata/positions.ts';
-import { storeFull } from '../store-errors.ts';
+import {
+  clearStartSequence,
+  mayBeOlderDiskCopy,
+  readStartSequence,
+  recordFileIdentity,
+  recordStartSequence,
+} from '../metadata/disk-metadata.ts';
+import { updateStreamPositions } from '../metadata/positions.ts';
+import { storeFullError } from '../store-errors.ts';
 import type { WriteGate } from './write-gate.ts';
 
 type Dependencies = Pick<
@@ -38,10 +44,10 @@ const TICKS_PER_FILE_RECORDING = 120;
 /** The details of a *renewal*, in which the store takes a new id. */
 interface Renewal {
   /** The highest sequence of this store that a peer has seen, for the log. */
-  readonly seen?: Sequence;
+  readonly seenByPeer?: Sequence;
   readonly onRenewed?: () => Promise<void>;
   /** Whether a rollback of the disk is `proven` or only `suspected`. */
-  readonly rollback?: Rollback;
+  readonly rollback?: RollbackCertainty;
   /** Set for a refill (a bootstrap that restores lost rows): the store keeps its own rows up to this sequence. */
   readonly currentUpTo?: Sequence | undefined;
 }
@@ -50,7 +56,7 @@ export interface IdentityEvents {
   /** Sends a peer a hello with this store's id and replication progress. */
   sendHello(peer: Peer): void;
   /** Subscribes to every peer's replication stream again, because this store has a new id or is being bootstrapped. */
-  followAllAgain(): void;
+  resubscribeToAllPeers(): void;
 }
 
 /**
@@ -95,8 +101,8 @@ export class StoreIdentity {
     this.#gate = gate;
     this.#events = events;
     this.#waitingSinceMs = context.clock.monotonicMs();
-    this.#mayBeCopy = mayBeCopy(context.store);
-    this.#ownWritesIntactUpTo = context.store.shared ? undefined : heldAtStart(context.store);
+    this.#mayBeCopy = mayBeOlderDiskCopy(context.store);
+    this.#ownWritesIntactUpTo = context.store.shared ? undefined : readStartSequence(context.store);
   }
 
   /**
@@ -107,7 +113,7 @@ export class StoreIdentity {
     const { store, peers } = this.#context;
     this.#isVerified = store.isNew || peers.count === 0;
     if (this.#isVerified) return;
-    this.#gate.hold();
+    this.#gate.close();
     this.#recordHeldAtStart();
     this.#waitForPeers();
   }
@@ -116,7 +122,7 @@ export class StoreIdentity {
   stop(): void {
     this.#isStopped = true;
     this.#cancelTimer();
-    this.#gate.refuse();
+    this.#gate.rejectForShutdown();
   }
 
   onTick(): void {
@@ -124,7 +130,7 @@ export class StoreIdentity {
     this.#recordHeldAtStart();
     if (this.#tickCount % TICKS_PER_FILE_RECORDING === 1) this.#recordFile();
     // The closed gate is waiting for a first write to trigger a renewal. Renew now if no peer can verify the store.
-    if (this.#gate.isHeld && this.#gate.isReady && this.#isWaitFutile) this.#renewAsPrecaution();
+    if (this.#gate.isClosed && this.#gate.isOpenOrOpensOnWrite && this.#isWaitFutile) this.#renewAsPrecaution();
   }
 
   /**
@@ -133,8 +139,9 @@ export class StoreIdentity {
    */
   get #isWaitFutile(): boolean {
     const { peers, catalog, clock } = this.#context;
-    const isSilent = ({ isUp, upAtMs }: Peer): boolean => isUp && clock.monotonicMs() - upAtMs >= FIRST_HELLO_MS;
-    if (this.#isNewIdPending || this.#isStopped || peers.hasAnyHello || !peers.sharingStore().some(isSilent))
+    const isSilent = ({ isUp, connectedAtMs }: Peer): boolean =>
+      isUp && clock.monotonicMs() - connectedAtMs >= STARTUP_HELLO_WAIT_MS;
+    if (this.#isNewIdPending || this.#isStopped || peers.hasAnyHello || !peers.nodesSharingOwnStore().some(isSilent))
       return false;
     return peers.otherStores().every(([name]) => catalog.layout.isRetiredAndAway(name));
   }
@@ -143,11 +150,11 @@ export class StoreIdentity {
   get hasMetOthers(): boolean {
     const { peers, clock } = this.#context;
     const hasTimedOut = clock.monotonicMs() - this.#waitingSinceMs >= this.#helloTimeoutMs;
-    return peers.count === 0 || peers.areAllMet || hasTimedOut;
+    return peers.count === 0 || peers.hasHelloAndPingFromAll || hasTimedOut;
   }
 
   get #helloTimeoutMs(): number {
-    return this.#mayBeCopy ? OLD_COPY_HELLOS_MS : FIRST_HELLO_MS;
+    return this.#mayBeCopy ? ROLLBACK_HELLO_WAIT_MS : STARTUP_HELLO_WAIT_MS;
   }
 
   #waitForPeers(): void {
@@ -156,26 +163,26 @@ export class StoreIdentity {
     this.#waitingSinceMs = clock.monotonicMs();
     // Peers send Paxos messages as soon as they reconnect, and those count as writes. So during this wait, do not let a blocked write make
     // the store take a new id.
-    this.#gate.holdUnconditionally();
+    this.#gate.cancelOpenOnFirstWrite();
     this.#cancelTimer();
     this.#cancelTimer = clock.timer(this.#helloTimeoutMs, () => {
       if (peers.hasAnyHello) this.#stopWaiting();
-      else this.#gate.holdUntilWanted(() => (this.#mayBeCopy ? this.#renewPossibleCopy() : this.#renewAsPrecaution()));
+      else this.#gate.openOnFirstWrite(() => (this.#mayBeCopy ? this.#renewPossibleCopy() : this.#renewAsPrecaution()));
     });
   }
 
   /** Called on the first hello from a peer. `isFirst` is true if no other peer has sent a hello before. */
-  onMet(isFirst: boolean): void {
+  onFirstHello(isFirst: boolean): void {
     // Restart the wait at the first hello: the network may have been down until now, and the other peers need time to connect too.
-    if (isFirst && this.#needsAllStoresReports && this.#gate.isHeld && !this.#isNewIdPending) this.#waitForPeers();
+    if (isFirst && this.#needsAllStoresReports && this.#gate.isClosed && !this.#isNewIdPending) this.#waitForPeers();
     if (this.hasMetOthers) this.#stopWaiting();
   }
 
   #stopWaiting(): void {
     const { peers, clock } = this.#context;
     // If a new id is pending, there is nothing to decide: a failed attempt to store it has already scheduled its retry.
-    if (!this.#gate.isHeld || this.#isNewIdPending) return;
-    const leftMs = this.#waitingSinceMs + OLD_COPY_HELLOS_MS - clock.monotonicMs();
+    if (!this.#gate.isClosed || this.#isNewIdPending) return;
+    const leftMs = this.#waitingSinceMs + ROLLBACK_HELLO_WAIT_MS - clock.monotonicMs();
     if (!this.#needsAllStoresReports || peers.hasHelloFromAllStores) this.#openGateUnlessWritesLost();
     else if (this.#mayBeCopy) this.#renewPossibleCopy();
     else if (leftMs > 0) this.#stopWaitingIn(leftMs);
@@ -199,9 +206,10 @@ export class StoreIdentity {
    */
   get #needsAllStoresReports(): boolean {
     const { store, peers } = this.#context;
-    const isInUse = peers.sharingStore().some(({ storeId }) => storeId !== undefined);
-    // `birth` is a value that differs for each copy of the store's files. It is `undefined` if there is no such value.
-    return this.#mayBeCopy || (store.birth === undefined && !isInUse);
+    const isInUse = peers.nodesSharingOwnStore().some(({ storeId }) => storeId !== undefined);
+    // `fileCreationTime` is a value that differs for each copy of the store's files. It is `undefined` if there is no
+    // such value.
+    return this.#mayBeCopy || (store.fileCreationTime === undefined && !isInUse);
   }
 
   /**
@@ -218,11 +226,11 @@ export class StoreIdentity {
     // Collect the peers' reports before querying the database. Another node may write after the query, and a report of that write would
     // make it look lost.
     const seen = Math.max(
-      ...[...peers.all()].map((peer) => sequenceIn(claimsOf(peer)?.claims ?? EMPTY_VECTOR, store.id)),
+      ...[...peers.all()].map((peer) => sequenceIn(lastClaimReport(peer)?.claims ?? EMPTY_VECTOR, store.id)),
     );
     store.shared.refresh().then(
       () => {
-        if (!this.#gate.isHeld || this.#isNewIdPending) return;
+        if (!this.#gate.isClosed || this.#isNewIdPending) return;
         if (seen > store.sequence) this.#renewAfterLostWrites(seen as Sequence);
         else this.#openGate();
       },
@@ -233,14 +241,14 @@ export class StoreIdentity {
   }
 
   #openGate(): void {
-    if (this.#isSavingNewId || this.#isNewIdPending || !this.#gate.isHeld) return;
+    if (this.#isSavingNewId || this.#isNewIdPending || !this.#gate.isClosed) return;
     this.#isVerified = true;
     this.#mayBeCopy = false;
     // Start writing the metadata that marks the store as up to date before unblocking writes, so that it reaches the disk ahead of them.
     this.#recordHeldAtStart();
     this.#recordFile();
     this.#gate.open();
-    for (const peer of this.#context.peers.sharingStore()) if (peer.isUp) this.#events.sendHello(peer);
+    for (const peer of this.#context.peers.nodesSharingOwnStore()) if (peer.isUp) this.#events.sendHello(peer);
   }
 
   /**
@@ -249,12 +257,12 @@ export class StoreIdentity {
    */
   #recordHeldAtStart(): void {
     const { store, log } = this.#context;
-    if (this.#isVerified) inBackground(log, 'recording that the store is up to date', forgetHeldAtStart(store));
+    if (this.#isVerified) inBackground(log, 'recording that the store is up to date', clearStartSequence(store));
     else if (this.#ownWritesIntactUpTo !== undefined)
       inBackground(
         log,
         "recording the store's sequence number at startup",
-        recordHeldAtStart(store, this.#ownWritesIntactUpTo),
+        recordStartSequence(store, this.#ownWritesIntactUpTo),
       );
   }
 
@@ -266,11 +274,11 @@ export class StoreIdentity {
   #recordFile(): void {
     const { store, peers, log } = this.#context;
     if (this.#isVerified && peers.count > 0)
-      inBackground(log, "recording the identity of the store's file", recordFile(store));
+      inBackground(log, "recording the identity of the store's file", recordFileIdentity(store));
   }
 
   /** Detects lost writes, by comparing how many of this store's writes a peer has seen with how many the store holds. */
-  compareWith(peer: Peer): void {
+  checkForLostWrites(peer: Peer): void {
     const { store, peers } = this.#context;
     if (!peers.sharesStore(peer)) this.#compareClaims(peer);
     // The peer uses the same database, so every sequence that it has seen must be there.
@@ -281,7 +289,7 @@ export class StoreIdentity {
   /** Checks whether the peer has seen writes that this store has lost, under its current id or an earlier one. */
   #compareClaims(peer: Peer): void {
     const { store, bootstrap, log } = this.#context;
-    const seen = sequenceIn(peer.applied, store.id);
+    const seen = sequenceIn(peer.claims, store.id);
     // Compare with the store's sequence at startup too, because records merged from other stores may have advanced the current sequence
     // past the lost writes.
     const isSurelyBehind =
@@ -289,12 +297,12 @@ export class StoreIdentity {
     this.takeNewIdIfBehind(seen, isSurelyBehind);
     if (!bootstrap.isBootstrapped() || this.#isSavingNewId) return;
     // If the peer has seen writes of an earlier id that this store lacks, the store is normally bootstrapped again.
-    // That would copy nothing if the stores that the last bootstrap could not reach (`skipped`) share no key with this
-    // store (`areUnrelated`). The store then only adopts the peer's claims (`peer.applied`).
-    const { skipped } = bootstrap;
-    if (!this.#lacksWritesSeenBy(peer)) skipped.forget(peer.storeName);
-    else if (skipped.areUnrelated)
-      inBackground(log, "adopting a peer's replication progress", skipped.inherit(peer.applied));
+    // That would copy nothing if the stores that the last bootstrap could not reach (`skippedStores`) share no key with
+    // this store. The store then only adopts the peer's claims.
+    const { skippedStores } = bootstrap;
+    if (!this.#lacksWritesSeenBy(peer)) skippedStores.forget(peer.storeName);
+    else if (skippedStores.shareNoKeysWithThisStore)
+      inBackground(log, "adopting a peer's replication progress", skippedStores.inheritClaims(peer.claims));
     else this.#afterRefresh(() => this.#bootstrapAgainIfLacking(peer));
   }
 
@@ -317,20 +325,21 @@ export class StoreIdentity {
   #lacksWritesSeenBy(peer: Peer): boolean {
     const { self, store, appliedSequences, peers } = this.#context;
     if (peers.isRetired(peer)) return false;
-    return [...peer.applied].some(
-      ([id, seen]) => id !== store.id && storeNameOf(id) === self.store && seen > appliedSequences.appliedOf(id),
+    return [...peer.claims].some(
+      ([id, seen]) =>
+        id !== store.id && storeNameOf(id) === self.store && seen > appliedSequences.appliedSequenceOf(id),
     );
   }
 
   #bootstrapAgainIfLacking(peer: Peer): void {
     const { bootstrap, log } = this.#context;
     if (!bootstrap.isBootstrapped() || this.#isSavingNewId || !this.#lacksWritesSeenBy(peer)) return;
-    const bootstrapStarted = bootstrap.begin(
+    const bootstrapStarted = bootstrap.restart(
       'this store is missing writes that it made under an earlier id and that its peers have seen',
       'suspected',
     );
     bootstrapStarted
-      .then(() => this.#events.followAllAgain())
+      .then(() => this.#events.resubscribeToAllPeers())
       .catch((error: unknown) =>
         log.error(
           { event: 'bootstrap.start_failed', reason: (error as Error).message },
@@ -355,11 +364,14 @@ export class StoreIdentity {
     }
   }
 
-  /** Takes a new id and bootstraps the store again, because a peer has seen writes, up to `seen`, that it has lost. */
-  #renewAfterLostWrites(seen: Sequence): void {
+  /**
+   * Takes a new id and bootstraps the store again, because a peer has seen writes, up to `seenByPeer`, that it has
+   * lost.
+   */
+  #renewAfterLostWrites(seenByPeer: Sequence): void {
     const warning = 'peers have seen writes from it that it no longer has';
     const reason = 'its disk lacks writes that its peers have already received from it';
-    this.#renew(warning, reason, () => this.takeNewIdIfBehind(seen, true), { seen, rollback: 'proven' });
+    this.#renew(warning, reason, () => this.takeNewIdIfBehind(seenByPeer, true), { seenByPeer, rollback: 'proven' });
   }
 
   /**
@@ -367,13 +379,15 @@ export class StoreIdentity {
    * stores may have removed tombstones that this store never saw, so neither its data nor its replication
    * positions can be trusted. `onRenewed` is called once the store has the new id.
    */
-  renewRetired(onRenewed: () => Promise<void>): void {
+  takeNewIdAfterRetirement(onRenewed: () => Promise<void>): void {
     if (this.#isSavingNewId) return;
     // Taking a new id normally lowers the store's claim to the writes of its old id, in case some were lost. Skip that if the disk is known
     // to have lost nothing, because it may be the only disk that has all of those writes.
     if (this.#isVerified) this.#ownWritesIntactUpTo = undefined;
     const reason = 'it was retired while it was away';
-    this.#renew('it was retired while it was offline', reason, () => this.renewRetired(onRenewed), { onRenewed });
+    this.#renew('it was retired while it was offline', reason, () => this.takeNewIdAfterRetirement(onRenewed), {
+      onRenewed,
+    });
   }
 
   /**
@@ -381,21 +395,21 @@ export class StoreIdentity {
    * to other stores, even its own writes. So its claim to the writes of its old id is reset to 0. Otherwise it would drop them as
    * superseded when the peers send them back. `onRenewed` is called once the store has the new id.
    */
-  renewRejoined(onRenewed: () => Promise<void>): void {
+  takeNewIdAfterRejoin(onRenewed: () => Promise<void>): void {
     if (this.#isSavingNewId) return;
     this.#ownWritesIntactUpTo = NO_SEQUENCE;
     const reason = 'it is rejoining the cluster after it was removed from the layout';
-    this.#renew('it is rejoining the layout', reason, () => this.renewRejoined(onRenewed), { onRenewed });
+    this.#renew('it is rejoining the layout', reason, () => this.takeNewIdAfterRejoin(onRenewed), { onRenewed });
   }
 
   /** Takes a new id and bootstraps the store again, because it has lost rows, and with them perhaps Paxos promises. */
-  renewIncomplete(): void {
+  takeNewIdForRefill(): void {
     if (this.#isSavingNewId) return;
     if (this.#isVerified) this.#ownWritesIntactUpTo = undefined;
     const { bootstrap, store } = this.#context;
-    const currentUpTo = bootstrap.isBootstrapped() ? store.sequence : bootstrap.currentUpTo;
+    const currentUpTo = bootstrap.isBootstrapped() ? store.sequence : bootstrap.refillStartSequence;
     const warning = 'an operator requested a refill, which copies its data from its peers again';
-    this.#renew(warning, 'it has lost rows', () => this.renewIncomplete(), { currentUpTo });
+    this.#renew(warning, 'it has lost rows', () => this.takeNewIdForRefill(), { currentUpTo });
   }
 
   /**
@@ -423,7 +437,7 @@ export class StoreIdentity {
     if (this.#isSavingNewId) return;
     this.#isNewIdPending = false;
     // Reports that arrived during an attempt to store the new id were ignored, so check them now.
-    for (const peer of this.#context.peers.all()) if (peer.storeId && !peer.isFenced) this.compareWith(peer);
+    for (const peer of this.#context.peers.all()) if (peer.storeId && !peer.isFenced) this.checkForLostWrites(peer);
     this.#stopWaiting();
   }
 
@@ -432,7 +446,7 @@ export class StoreIdentity {
    * that did not respond may have seen writes that the copy lacks.
    */
   #renewPossibleCopy(): void {
-    if (this.#isSavingNewId || !this.#gate.isHeld) return;
+    if (this.#isSavingNewId || !this.#gate.isClosed) return;
     const warning = 'its files may be an older copy, and not all peers were reachable';
     this.#renew(warning, 'its files may have been restored from an older snapshot', () => this.#renewPossibleCopy(), {
       rollback: 'suspected',
@@ -447,16 +461,16 @@ export class StoreIdentity {
     warning: string,
     bootstrapReason: string | undefined,
     retry: (wasFull: boolean) => void,
-    { seen, onRenewed, ...cause }: Renewal = {},
+    { seenByPeer, onRenewed, ...cause }: Renewal = {},
   ): void {
     const { store, log, losses } = this.#context;
     // Under a new id, the peers would readmit a disk that was fenced as lost.
     if (losses.isOwnDiskFenced) return;
     this.#isSavingNewId = true;
     this.#isNewIdPending = true;
-    this.#gate.hold(cause.currentUpTo !== undefined);
+    this.#gate.close(cause.currentUpTo !== undefined);
     log.warn(
-      { event: 'store.new_id', store: store.id, sequence: store.sequence, seen },
+      { event: 'store.new_id', store: store.id, sequence: store.sequence, seen: seenByPeer },
       `this store takes a new id, because ${warning}`,
     );
     const newIdStored =
@@ -480,7 +494,7 @@ export class StoreIdentity {
         const isFull = error instanceof StoreFullError;
         if (isFull) {
           this.#context.localStore.recordFailure(error);
-          this.#gate.failWaiting(storeFull());
+          this.#gate.failWaiting(storeFullError());
         }
         this.#cancelTimer();
         this.#cancelTimer = this.#context.clock.timer(RETRY_DELAY_MS, () => retry(isFull));
@@ -495,8 +509,8 @@ export class StoreIdentity {
   async #bootstrapUnderNewId(why: string, { rollback, currentUpTo }: Renewal): Promise<void> {
     const { peers, bootstrap } = this.#context;
     // Forget when this store was last up to date with each peer, because a shared database can be rolled back while this process runs.
-    for (const peer of peers.all()) peers.forgetFresh(peer);
-    await bootstrap.begin(why, rollback, currentUpTo);
+    for (const peer of peers.all()) peers.clearCaughtUpTimes(peer);
+    await bootstrap.restart(why, rollback, currentUpTo);
     await this.#takeNewId();
   }
 
@@ -514,7 +528,7 @@ export class StoreIdentity {
     const { bootstrap, incompleteStores } = this.#context;
     if (incompleteStores.has(id) && bootstrap.isBootstrapped()) await incompleteStores.add([store.id]);
     for (const peer of peers.all()) if (peer.isUp) this.#events.sendHello(peer);
-    this.#events.followAllAgain();
+    this.#events.resubscribeToAllPeers();
   }
 
   /**
@@ -522,7 +536,7 @@ export class StoreIdentity {
    * drop the lost writes as superseded when its peers send them back.
    */
   async #lowerClaim(formerId: StoreId, lastOwnSequence: Sequence): Promise<void> {
-    await changePositions(this.#context.store, (view) => {
+    await updateStreamPositions(this.#context.store, (view) => {
       const position = view.position(formerId);
       if (position === undefined || position.applied <= lastOwnSequence) return [];
       return [[formerId, { ...position, cursor: lastOwnSequence, applied: lastOwnSequence }]];

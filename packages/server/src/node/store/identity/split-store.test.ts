@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { recordedLog } from '../../recorded-log.testing.ts';
 import { manualClock, stub } from '../context.testing.ts';
-import { SplitStore } from './split-store.ts';
+import { DatabaseMismatchDetector } from './split-store.ts';
 
 const USUAL = {
   sequence: 0,
@@ -28,11 +28,11 @@ it.each<[string, Partial<typeof USUAL>, 'stops' | 'reports' | 'nothing']>([
 ])('a node that compares store ids with another node of its store %s', (_name, situation, outcome) => {
   const given = { ...USUAL, storeId: '', ...situation };
   const log = recordedLog();
-  const split = new SplitStore(
+  const split = new DatabaseMismatchDetector(
     stub({
       clock: manualClock(),
       log,
-      peers: { sharingStore: () => [given], isLive: () => given.isLive },
+      peers: { nodesSharingOwnStore: () => [given], isLive: () => given.isLive },
       store: { id: 'us.a', sequence: given.sequence, shared: given },
     }),
   );
@@ -40,6 +40,6 @@ it.each<[string, Partial<typeof USUAL>, 'stops' | 'reports' | 'nothing']>([
     given.storeId = id;
     split.onTick();
   }
-  expect(split.isOnEmptySide).toBe(outcome === 'stops');
+  expect(split.isOnWrongEmptyDatabase).toBe(outcome === 'stops');
   expect([split.problem !== undefined, log.lines.length]).toEqual(outcome === 'nothing' ? [false, 0] : [true, 1]);
 });

@@ -19,9 +19,9 @@ const AGREE_MS = 4_000;
  * Detects that running nodes of one store use different databases, by the different store ids that they report.
  * The check at startup (`rejectEmptyDatabase`) misses this if the nodes cannot reach each other then.
  */
-export class SplitStore {
+export class DatabaseMismatchDetector {
   /** Whether this node is the one that must stop serving, because it started on an empty database that the other node never used. */
-  isOnEmptySide = false;
+  isOnWrongEmptyDatabase = false;
   /** A description of the problem for operators. */
   problem: string | undefined;
   readonly #context: Dependencies;
@@ -38,8 +38,8 @@ export class SplitStore {
 
   onTick(): void {
     const { peers, log } = this.#context;
-    const peersOnOtherDatabase = peers.sharingStore().filter((peer) => this.#usesOtherDatabase(peer));
-    this.isOnEmptySide =
+    const peersOnOtherDatabase = peers.nodesSharingOwnStore().filter((peer) => this.#usesOtherDatabase(peer));
+    this.isOnWrongEmptyDatabase =
       this.#beganEmpty && peersOnOtherDatabase.some((peer) => !this.#peersOnceOnSameDatabase.has(peer));
     const problem =
       peersOnOtherDatabase[0] &&

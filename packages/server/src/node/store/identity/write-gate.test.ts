@@ -14,10 +14,10 @@ describe('the write gate', () => {
   it('is open at first, and lets waiting writes through when it opens again', async () => {
     const gate = new WriteGate();
     expect(gate.wait()).toBeUndefined();
-    gate.hold();
+    gate.close();
     const waiting = gate.wait();
     expect(await settled(waiting)).toBe('waits');
-    gate.hold();
+    gate.close();
     gate.open();
     expect(await settled(waiting)).toBe('through');
     expect(gate.wait()).toBeUndefined();
@@ -26,13 +26,13 @@ describe('the write gate', () => {
   it('calls back once when the first write waits', async () => {
     const gate = new WriteGate();
     let called = 0;
-    gate.holdUntilWanted(() => called++);
+    gate.openOnFirstWrite(() => called++);
     expect(called).toBe(0);
-    gate.hold();
-    gate.holdUntilWanted(() => called++);
-    expect([called, gate.isReady]).toEqual([0, true]);
+    gate.close();
+    gate.openOnFirstWrite(() => called++);
+    expect([called, gate.isOpenOrOpensOnWrite]).toEqual([0, true]);
     const waiting = [gate.wait(), gate.wait()];
-    expect([called, gate.isReady]).toEqual([1, false]);
+    expect([called, gate.isOpenOrOpensOnWrite]).toEqual([1, false]);
     expect(await settled(waiting[1])).toBe('waits');
     gate.open();
     expect(await settled(waiting[0])).toBe('through');
@@ -40,9 +40,9 @@ describe('the write gate', () => {
 
   it('rejects waiting writes when the node stops', async () => {
     const gate = new WriteGate();
-    gate.hold();
+    gate.close();
     const waiting = gate.wait();
-    gate.refuse();
+    gate.rejectForShutdown();
     expect(await settled(waiting)).toBe('SHUTTING_DOWN');
     expect(await settled(gate.wait())).toBe('SHUTTING_DOWN');
     gate.open();
@@ -51,19 +51,19 @@ describe('the write gate', () => {
 
   it('rejects writes at once if it closes after the node began to stop', async () => {
     const gate = new WriteGate();
-    gate.refuse();
+    gate.rejectForShutdown();
     expect(gate.wait()).toBeUndefined();
-    gate.hold();
+    gate.close();
     expect(await settled(gate.wait())).toBe('SHUTTING_DOWN');
   });
 });
 
 it('the write gate is held for a refill only while nothing else holds it', () => {
   const gate = new WriteGate();
-  const steps = [() => gate.hold(true), () => gate.open(), () => gate.hold(), () => gate.hold(true)];
+  const steps = [() => gate.close(true), () => gate.open(), () => gate.close(), () => gate.close(true)];
   const states = steps.map((step) => {
     step();
-    return gate.isHeldForRefill;
+    return gate.isClosedForRefill;
   });
   expect(states).toEqual([true, false, false, false]);
 });

@@ -32,11 +32,11 @@ export class WriteGate {
    * Whether a write could proceed without waiting for peers. True if the gate is open, or if the first
    * write will make the store take a new id, which opens the gate.
    */
-  get isReady(): boolean {
+  get isOpenOrOpensOnWrite(): boolean {
     return this.#opening === undefined || this.#onFirstWrite !== undefined;
   }
 
-  get isHeld(): boolean {
+  get isClosed(): boolean {
     return this.#opening !== undefined;
   }
 
@@ -44,28 +44,28 @@ export class WriteGate {
    * Whether the gate is closed only because a refill (a bootstrap under a new id, to restore lost rows) has started,
    * and the first attempt to save the new id is still running.
    */
-  get isHeldForRefill(): boolean {
-    return this.isHeld && this.#isForRefill;
+  get isClosedForRefill(): boolean {
+    return this.isClosed && this.#isForRefill;
   }
 
   /** Closes the gate. */
-  hold(isForRefill = false): void {
-    this.#isForRefill = isForRefill && !this.isHeld;
+  close(isForRefill = false): void {
+    this.#isForRefill = isForRefill && !this.isClosed;
     this.#opening ??= newOpeningPromise();
-    if (this.#isStopping) this.refuse();
+    if (this.#isStopping) this.rejectForShutdown();
   }
 
   /**
    * Keeps the gate closed until a write waits at it, and then calls `onFirstWrite`, which must cause the gate to open.
    */
-  holdUntilWanted(onFirstWrite: () => void): void {
+  openOnFirstWrite(onFirstWrite: () => void): void {
     if (this.#opening === undefined) return;
     if (this.#hasWriteArrived) onFirstWrite();
     else this.#onFirstWrite = onFirstWrite;
   }
 
-  /** Undoes `holdUntilWanted`: a write that waits at the closed gate no longer makes the store take a new id. */
-  holdUnconditionally(): void {
+  /** Undoes `openOnFirstWrite`: a write that waits at the closed gate no longer makes the store take a new id. */
+  cancelOpenOnFirstWrite(): void {
     this.#onFirstWrite = undefined;
   }
 
@@ -89,7 +89,7 @@ export class WriteGate {
    * Rejects the writes that wait at the gate and all that would wait later, because the node is stopping. A closed gate never opens
    * again.
    */
-  refuse(): void {
+  rejectForShutdown(): void {
     this.#isStopping = true;
     this.#onFirstWrite = undefined;
     this.#opening?.reject(

@@ -33,7 +33,7 @@ export class IncompleteStores {
     return id !== undefined && this.ids().includes(id);
   }
 
-  get hasOwn(): boolean {
+  get includesThisStore(): boolean {
     return this.has(this.#store.id);
   }
 
@@ -44,7 +44,7 @@ export class IncompleteStores {
     if (ids.every((id) => saved.includes(id))) return;
     await this.#store.update([], (view) => ({
       writes: [],
-      notes: new Map([
+      metadataEntries: new Map([
         [INCOMPLETE_STORES_ENTRY, union(idsIn(view.metadataEntry(INCOMPLETE_STORES_ENTRY)), ids).join(' ')],
       ]),
       result: undefined,

@@ -28,9 +28,9 @@ it.each<[string, Partial<typeof LOST>, boolean]>([
           },
         }),
       );
-    await start(LOST).add(['a', 'b'] as StoreName[], [namespaceIdFor('default', 1)]);
+    await start(LOST).recordDetectedLoss(['a', 'b'] as StoreName[], [namespaceIdFor('default', 1)]);
     const losses = start({ ...LOST, ...given });
-    expect([storedKey('a'), storedKey('a', 'other')].map((key) => losses.of(key) !== undefined)).toEqual([
+    expect([storedKey('a'), storedKey('a', 'other')].map((key) => losses.openLossFor(key) !== undefined)).toEqual([
       isRejected,
       false,
     ]);

@@ -1,6 +1,6 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { type NamespaceId, namespaceIdOf, type RecordKey, type StoreId, type StoreName } from '@meridian/core/base/ids';
-import { areMajorityOf, type Loss, withLosses } from '@meridian/core/cluster/definitions/loss';
+import { areMajorityOf, type Loss, mergeLosses } from '@meridian/core/cluster/definitions/loss';
 import { versionByClock } from '@meridian/core/cluster/definitions/namespace-changes';
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
 import type { WallClock } from '../../../ports/clock.ts';
@@ -52,13 +52,13 @@ export class Losses {
    */
   get known(): readonly Loss[] {
     const entry = this.#dependencies.store.metadataEntry(LOSSES_ENTRY);
-    if (entry !== this.#entry) this.#known = withLosses(this.#known, lossesIn(entry));
+    if (entry !== this.#entry) this.#known = mergeLosses(this.#known, lossesIn(entry));
     this.#entry = entry;
     return this.#known;
   }
 
   /** The losses that an operator has yet to accept, each with only the namespaces in which it is not accepted. */
-  get open(): readonly Loss[] {
+  get unaccepted(): readonly Loss[] {
     const { known } = this;
     if (known.length === 0) return known;
     const definitions = this.#dependencies.catalog.fingerprint;
@@ -75,7 +75,7 @@ export class Losses {
   lossesToSend(): readonly Loss[] {
     const { known } = this;
     if (this.#announcement.known !== known) this.#announcement = { known, pings: 0 };
-    return this.#announcement.pings++ < ANNOUNCEMENT_PINGS ? known : this.open;
+    return this.#announcement.pings++ < ANNOUNCEMENT_PINGS ? known : this.unaccepted;
   }
 
   /** The namespace's version base: losses with a lower mark are accepted. Infinite if it is dropped or unknown. */
@@ -108,40 +108,44 @@ export class Losses {
    * The open loss, if any, because of which requests for this register are rejected. Requests for the cluster's
    * definitions are never rejected, because accepting a loss has to write them.
    */
-  of(key: RecordKey): Loss | undefined {
-    const { open } = this;
-    if (open.length === 0) return undefined;
+  openLossFor(key: RecordKey): Loss | undefined {
+    const { unaccepted } = this;
+    if (unaccepted.length === 0) return undefined;
     const { catalog } = this.#dependencies;
     const id = namespaceIdOf(key);
     if (id === CATALOG_NAMESPACE) return undefined;
     const mayHaveHeld = ({ placedBy, stores }: Loss): boolean =>
       placedBy !== this.#placementId || catalog.layout.isChanging || areMajorityOf(stores, catalog.replicas(key));
-    return open.find((loss) => loss.namespaces.includes(id) && mayHaveHeld(loss));
+    return unaccepted.find((loss) => loss.namespaces.includes(id) && mayHaveHeld(loss));
   }
 
   /** @throws QUORUM_UNAVAILABLE if the register may have lost writes */
   rejectIfLost(key: RecordKey): void {
-    const loss = this.of(key);
+    const loss = this.openLossFor(key);
     if (loss) throw lossNotAcceptedError(loss);
   }
 
   /** @throws QUORUM_UNAVAILABLE if any key of the namespace may have lost writes */
   rejectIfNamespaceLost(id: NamespaceId): void {
-    const loss = this.open.find(({ namespaces }) => namespaces.includes(id));
+    const loss = this.unaccepted.find(({ namespaces }) => namespaces.includes(id));
     if (loss) throw lossNotAcceptedError(loss);
   }
 
   /** Records a loss that this node has detected. It is durable when the promise resolves. */
-  add(stores: readonly StoreName[], namespaces: readonly NamespaceId[], isRollback = false): Promise<void> {
+  recordDetectedLoss(
+    stores: readonly StoreName[],
+    namespaces: readonly NamespaceId[],
+    isRollback = false,
+  ): Promise<void> {
     this.#dependencies.log.error(
       { event: 'loss.detected', stores, namespaces },
       'acknowledged writes may be lost with a majority of their replicas',
     );
-    return this.learn([this.describe(stores, namespaces, isRollback)]);
+    return this.learn([this.buildLoss(stores, namespaces, isRollback)]);
   }
 
   /** Builds a `Loss` for the current time, without recording it. */
-  describe(stores: readonly StoreName[], namespaces: readonly NamespaceId[], isRollback: boolean): Loss {
+  buildLoss(stores: readonly StoreName[], namespaces: readonly NamespaceId[], isRollback: boolean): Loss {
     // Consensus may have chosen a higher version base that no surviving store knows of yet. The mark must cover that
     // base too. `versionByClock` does, because it is above every version that was issued until now.
     const bases = namespaces.map((id) => this.#versionBaseOf(id)).filter(Number.isFinite);
@@ -153,17 +157,17 @@ export class Losses {
 
   /** Adds losses to the known ones. They take effect immediately, and are durable when the promise resolves. */
   learn(losses: readonly Loss[]): Promise<void> {
-    this.#known = withLosses(this.known, losses);
+    this.#known = mergeLosses(this.known, losses);
     return this.save();
   }
 
   async save(): Promise<void> {
     const { known } = this;
     const saved = lossesIn(this.#entry);
-    if (withLosses(saved, known) === saved) return;
+    if (mergeLosses(saved, known) === saved) return;
     await this.#dependencies.store.update([], (view) => {
-      const all = withLosses(lossesIn(view.metadataEntry(LOSSES_ENTRY)), known);
-      return { writes: [], notes: new Map([[LOSSES_ENTRY, JSON.stringify(all)]]), result: undefined };
+      const all = mergeLosses(lossesIn(view.metadataEntry(LOSSES_ENTRY)), known);
+      return { writes: [], metadataEntries: new Map([[LOSSES_ENTRY, JSON.stringify(all)]]), result: undefined };
     });
   }
 }
@@ -173,7 +177,7 @@ export function isFenced(store: Store): boolean {
   return lossesIn(store.metadataEntry(LOSSES_ENTRY)).some(({ shutOut: fenced }) => fenced?.includes(store.id));
 }
 
-export function storesIn(losses: readonly Loss[]): readonly StoreName[] {
+export function storesNamedInLosses(losses: readonly Loss[]): readonly StoreName[] {
   return [...new Set(losses.flatMap(({ stores }) => stores))].sort();
 }
 

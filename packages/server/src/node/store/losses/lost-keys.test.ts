@@ -38,7 +38,7 @@ it.each([
     expect(
       'abcd'
         .split('')
-        .filter((key) => lost.has(storedKey(key)))
+        .filter((key) => lost.mayBeLost(storedKey(key)))
         .join(''),
     ).toBe(expected);
   }),

@@ -1,9 +1,9 @@
 import { compareKeys, endOfNamespace, type RecordKey, type RegionName, recordKey } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
-import { type KeySpan, SALVAGE_METADATA, type Salvage, type Store, salvageIn } from '../../../ports/store.ts';
+import { type KeySpan, parseSalvage, SALVAGE_METADATA, type Salvage, type Store } from '../../../ports/store.ts';
 import { type Catalog, replicasPerRegion } from '../catalog/catalog.ts';
-import { lostToCorruption } from '../store-errors.ts';
+import { lostToCorruptionError } from '../store-errors.ts';
 
 interface Dependencies {
   readonly store: Store;
@@ -35,13 +35,13 @@ export class LostKeys {
    */
   get salvage(): Salvage | undefined {
     const entry = this.#dependencies.store.metadataEntry(SALVAGE_METADATA);
-    if (entry !== this.#entry) this.#salvage = salvageIn(entry);
+    if (entry !== this.#entry) this.#salvage = parseSalvage(entry);
     this.#entry = entry;
     return this.#salvage;
   }
 
   /** The lost key ranges that no other replica can restore, in the given namespaces. The default is all live namespaces. */
-  withoutReplica(namespaces?: readonly Namespace[]): readonly KeySpan[] {
+  unrecoverableRanges(namespaces?: readonly Namespace[]): readonly KeySpan[] {
     const { catalog, placement, region } = this.#dependencies;
     const { lost = [], stage } = this.salvage ?? {};
     if (lost.length === 0) return [];
@@ -60,7 +60,7 @@ export class LostKeys {
   #unavailableSpans(): readonly KeySpan[] {
     const { lost = [], stage } = this.salvage ?? {};
     const isBootstrapped = stage === 'filled' || (stage === 'filling' && this.#dependencies.isBootstrapped());
-    return isBootstrapped ? this.withoutReplica() : lost;
+    return isBootstrapped ? this.unrecoverableRanges() : lost;
   }
 
   /** Whether any keys that were lost with corrupt files are still missing, so that a backup of the store would be incomplete. */
@@ -69,7 +69,7 @@ export class LostKeys {
   }
 
   /** Whether any key from `from` up to `to` may be lost. Without `to`, it checks only the key `from`. */
-  has(from: RecordKey, to?: RecordKey): boolean {
+  mayBeLost(from: RecordKey, to?: RecordKey): boolean {
     return overlapsAny(this.#unavailableSpans(), from, to);
   }
 
@@ -78,12 +78,12 @@ export class LostKeys {
    * @throws REPLICA_UNAVAILABLE
    */
   rejectIfLost(from: RecordKey, to?: RecordKey): void {
-    if (this.has(from, to)) throw lostToCorruption();
+    if (this.mayBeLost(from, to)) throw lostToCorruptionError();
   }
 
   /** Whether any of these keys is lost and has no other replica. The store rejects reads and updates of such keys. */
-  isWithoutReplica(from: RecordKey, to?: RecordKey): boolean {
-    return overlapsAny(this.salvage?.lost ?? [], from, to) && overlapsAny(this.withoutReplica(), from, to);
+  isUnrecoverable(from: RecordKey, to?: RecordKey): boolean {
+    return overlapsAny(this.salvage?.lost ?? [], from, to) && overlapsAny(this.unrecoverableRanges(), from, to);
   }
 
   /**
@@ -94,7 +94,7 @@ export class LostKeys {
     const { store } = this.#dependencies;
     if (!this.salvage?.lost.length) return store;
     const guard = <Result>(keys: readonly RecordKey[], call: () => Result, to?: RecordKey) =>
-      keys.some((key) => this.isWithoutReplica(key, to)) ? Promise.reject<never>(lostToCorruption()) : call();
+      keys.some((key) => this.isUnrecoverable(key, to)) ? Promise.reject<never>(lostToCorruptionError()) : call();
     const guarded: Partial<Store> = {
       get: (key) => guard([key], () => store.get(key)),
       getRow: (key) => guard([key], () => store.getRow(key)),
@@ -106,7 +106,7 @@ export class LostKeys {
       // other rows.
       deadRows: async (...page) => {
         const { rows, next } = await store.deadRows(...page);
-        return { rows: rows.filter(({ key }) => !this.isWithoutReplica(key)), next };
+        return { rows: rows.filter(({ key }) => !this.isUnrecoverable(key)), next };
       },
     };
     return new Proxy(store, {

@@ -13,11 +13,11 @@ it.each([
 ])('a comparison with a store %s', (_name, atStart, sequence, witnesses) =>
   onStore(async ({ store }) => {
     const missed = new MissedDeletes(store);
-    await missed.add(atStart, upTo(5));
+    await missed.addWitnesses(atStart, upTo(5));
     const before = missed.state;
-    await missed.add([EU], upTo(sequence));
-    await missed.settle(EU, before);
+    await missed.addWitnesses([EU], upTo(sequence));
+    await missed.removeWitness(EU, before);
     expect(missed.witnesses()).toEqual(witnesses);
-    expect(missed.upTo(EU)).toEqual(witnesses.includes(EU) ? upTo(sequence) : new Map());
+    expect(missed.possiblyDeletedWrites(EU)).toEqual(witnesses.includes(EU) ? upTo(sequence) : new Map());
   }),
 );

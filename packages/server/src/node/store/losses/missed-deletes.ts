@@ -1,13 +1,13 @@
 import type { StoreName } from '@meridian/core/base/ids';
-import type { VectorEntries } from '@meridian/core/protocol/message-fields';
-import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
+import type { WireVector } from '@meridian/core/protocol/message-fields';
+import { vectorFromWire, vectorToWire } from '@meridian/core/protocol/vector-entries';
 import { EMPTY_VECTOR, join, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { Store } from '../../../ports/store.ts';
 
 const MISSED_DELETES_ENTRY = 'missed-deletes';
 
 /** `upTo` covers the writes whose values may have been deleted: for each store id, the highest sequence. */
-type StoredState = readonly [witnesses: readonly StoreName[], upTo: VectorEntries];
+type StoredState = readonly [witnesses: readonly StoreName[], upTo: WireVector];
 
 /**
  * While a store is away, its peers may delete a key and garbage-collect the tombstone. The store then still holds the
@@ -23,7 +23,7 @@ export class MissedDeletes {
     this.#store = store;
   }
 
-  /** Changes with each `add` and `settle`. */
+  /** Changes with each `addWitnesses` and `removeWitness`. */
   get state(): string | undefined {
     return this.#store.metadataEntry(MISSED_DELETES_ENTRY);
   }
@@ -34,16 +34,16 @@ export class MissedDeletes {
   }
 
   /** The writes that count as deleted if `store` has merged them and lacks their key. */
-  upTo(store: StoreName): VersionVector {
+  possiblyDeletedWrites(store: StoreName): VersionVector {
     const [witnesses, upTo] = parseState(this.state);
-    return witnesses.includes(store) ? vectorOf(upTo) : EMPTY_VECTOR;
+    return witnesses.includes(store) ? vectorFromWire(upTo) : EMPTY_VECTOR;
   }
 
   /** Adds witnesses. `claims` covers the writes whose values may have been deleted. */
-  add(stores: readonly StoreName[], claims: VersionVector): Promise<void> {
+  addWitnesses(stores: readonly StoreName[], claims: VersionVector): Promise<void> {
     return this.#change(([witnesses, upTo]) => [
       [...new Set([...witnesses, ...stores])],
-      vectorEntries(join(vectorOf(upTo), claims)),
+      vectorToWire(join(vectorFromWire(upTo), claims)),
     ]);
   }
 
@@ -51,7 +51,7 @@ export class MissedDeletes {
    * Removes the witness `store` after a complete comparison with it. `stateBefore` is the `state` before that
    * comparison. If more writes were added since, the comparison did not cover them, and the witness stays.
    */
-  async settle(store: StoreName, stateBefore: string | undefined): Promise<void> {
+  async removeWitness(store: StoreName, stateBefore: string | undefined): Promise<void> {
     const [witnessesBefore, upToBefore] = parseState(stateBefore);
     if (!witnessesBefore.includes(store)) return;
     await this.#change(([witnesses, upTo]) => [
@@ -64,7 +64,7 @@ export class MissedDeletes {
     return this.#store.update([], (view) => {
       const [witnesses, upTo] = change(parseState(view.metadataEntry(MISSED_DELETES_ENTRY)));
       const text = witnesses.length === 0 ? '' : JSON.stringify([witnesses, upTo]);
-      return { writes: [], notes: new Map([[MISSED_DELETES_ENTRY, text]]), result: undefined };
+      return { writes: [], metadataEntries: new Map([[MISSED_DELETES_ENTRY, text]]), result: undefined };
     });
   }
 }

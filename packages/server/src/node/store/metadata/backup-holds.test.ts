@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 import type { Store } from '../../../ports/store.ts';
 import { manualClock, putRow, storedKey } from '../context.testing.ts';
 import { onStore } from '../store.testing.ts';
-import { hold, release, unlessHeld } from './backup-holds.ts';
+import { applyBackupHolds, placeBackupHold, releaseBackupHold } from './backup-holds.ts';
 
 const key = storedKey('a');
 
@@ -15,7 +15,7 @@ async function isRemovedAt(store: Store, nowMs: number): Promise<boolean> {
   return store.update(
     [key],
     (view) =>
-      unlessHeld({ writes: [{ key, record: null }], result: true }, [key], view, manualClock(nowMs)) ?? {
+      applyBackupHolds({ writes: [{ key, record: null }], result: true }, [key], view, manualClock(nowMs)) ?? {
         writes: [],
         result: false,
       },
@@ -28,16 +28,16 @@ it.each([
   [-HOLD_MS_MAX, false],
 ])('a hold keeps a register after %i ms, and is then known to have lasted: %s', (nowMs, lasts) =>
   onStore(async ({ store }) => {
-    await hold(store, 'cut', 0);
-    expect([await isRemovedAt(store, nowMs), await release(store, 'cut')]).toEqual([!lasts, lasts]);
+    await placeBackupHold(store, 'cut', 0);
+    expect([await isRemovedAt(store, nowMs), await releaseBackupHold(store, 'cut')]).toEqual([!lasts, lasts]);
   }),
 );
 
 it('a store is held until every cut has released it', () =>
   onStore(async ({ store }) => {
-    for (const cut of ['first', 'second']) await hold(store, cut, 0);
-    await release(store, 'second');
+    for (const cut of ['first', 'second']) await placeBackupHold(store, cut, 0);
+    await releaseBackupHold(store, 'second');
     expect(await isRemovedAt(store, 0)).toBe(false);
-    await release(store, 'first');
+    await releaseBackupHold(store, 'first');
     expect(await isRemovedAt(store, 0)).toBe(true);
   }));

@@ -29,7 +29,7 @@ import type { Store, UpdateDecision, UpdateView } from '../../../ports/store.ts'
  */
 
 /** The delay before an update that a hold has blocked is retried. */
-export const HELD_RETRY_MS = 40;
+export const BACKUP_HOLD_RETRY_MS = 40;
 const HOLDS_ENTRY = 'backup-holds';
 const NO_HOLDS = '[]';
 
@@ -41,45 +41,46 @@ const encodeHoldsEntry = (holds: readonly Hold[]): readonly [string, string] => 
 /** Whether a hold has not expired. Uses the absolute difference, so that a clock that jumps back cannot prolong it. */
 const isUnexpired = ([, sinceMs]: Hold, nowMs: number): boolean => Math.abs(nowMs - sinceMs) < HOLD_MS_MAX;
 
-export function wasEverHeld(store: Store): boolean {
+export function hasEverHadBackupHold(store: Store): boolean {
   return store.metadataEntry(HOLDS_ENTRY) !== undefined;
 }
 
 /**
- * Makes `wasEverHeld` true, without placing a hold. That records across restarts that this store's backups need cuts.
+ * Makes `hasEverHadBackupHold` true, without placing a hold. That records across restarts that this store's backups
+ * need cuts.
  * @throws StoreFullError, StoreFailedError
  */
-export function expectHolds(store: Store): Promise<void> {
+export function recordBackupHoldsInUse(store: Store): Promise<void> {
   return store.update([], (view) => ({
     writes: [],
-    notes: new Map([encodeHoldsEntry(readHolds(view))]),
+    metadataEntries: new Map([encodeHoldsEntry(readHolds(view))]),
     result: undefined,
   }));
 }
 
 /** Places a hold for the snapshot `cut`, and removes expired holds. @throws StoreFullError, StoreFailedError */
-export function hold(store: Store, cut: string, nowMs: number): Promise<void> {
+export function placeBackupHold(store: Store, cut: string, nowMs: number): Promise<void> {
   return store.update([], (view) => {
     const others = readHolds(view).filter((one) => isUnexpired(one, nowMs));
-    return { writes: [], notes: new Map([encodeHoldsEntry([...others, [cut, nowMs]])]), result: undefined };
+    return { writes: [], metadataEntries: new Map([encodeHoldsEntry([...others, [cut, nowMs]])]), result: undefined };
   });
 }
 
 /** Ends a hold. Returns `false` if the hold had already been removed as expired. @throws StoreFullError, StoreFailedError */
-export function release(store: Store, cut: string): Promise<boolean> {
+export function releaseBackupHold(store: Store, cut: string): Promise<boolean> {
   return store.update([], (view) => {
     const holds = readHolds(view);
     const others = holds.filter(([id]) => id !== cut);
-    return { writes: [], notes: new Map([encodeHoldsEntry(others)]), result: others.length < holds.length };
+    return { writes: [], metadataEntries: new Map([encodeHoldsEntry(others)]), result: others.length < holds.length };
   });
 }
 
 /**
  * Applies the holds to a store update. Returns `undefined` if a hold blocks the update, and otherwise
  * the decision to store. If only expired holds would block the update, the returned decision also
- * removes them, so that `release` can detect that a write got past them.
+ * removes them, so that `releaseBackupHold` can detect that a write got past them.
  */
-export function unlessHeld<Result>(
+export function applyBackupHolds<Result>(
   decision: UpdateDecision<Result>,
   keys: readonly RecordKey[],
   view: UpdateView,
@@ -89,7 +90,7 @@ export function unlessHeld<Result>(
   if (!decision.writes.some(({ key, record }) => isBlockedByHold(key, record, () => view.record(keys.indexOf(key)))))
     return decision;
   if (readHolds(view).some((one) => isUnexpired(one, clock.wallMs()))) return undefined;
-  return { ...decision, notes: new Map([...(decision.notes ?? []), encodeHoldsEntry([])]) };
+  return { ...decision, metadataEntries: new Map([...(decision.metadataEntries ?? []), encodeHoldsEntry([])]) };
 }
 
 /**

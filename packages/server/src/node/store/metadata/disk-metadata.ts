@@ -6,8 +6,8 @@ import type { Store } from '../../../ports/store.ts';
 
 /**
  * The name of the metadata entry that identifies the file that the store runs on, so that a copy of the
- * file can be recognized. It holds `Store.birth`, a value that differs for each copy of the file, and is written
- * once the store is known to be up to date. An entry from an earlier release may list two such values.
+ * file can be recognized. It holds `Store.fileCreationTime`, a value that differs for each copy of the file, and is
+ * written once the store is known to be up to date. An entry from an earlier release may list two such values.
  */
 const FILE_ENTRY = 'lies-in';
 const FILE_SEPARATOR = ' ';
@@ -21,9 +21,13 @@ const START_SEQUENCE_ENTRY = 'held-at-start';
  * Whether the store's file differs from the file on which the store last ran. If so, the store was moved to another disk, or is an older
  * copy that may lack writes that its peers have seen.
  */
-export function mayBeCopy(store: Store): boolean {
+export function mayBeOlderDiskCopy(store: Store): boolean {
   const recordedFiles = store.metadataEntry(FILE_ENTRY);
-  return recordedFiles !== undefined && store.birth !== undefined && !isAmong(recordedFiles, store.birth);
+  return (
+    recordedFiles !== undefined &&
+    store.fileCreationTime !== undefined &&
+    !isAmong(recordedFiles, store.fileCreationTime)
+  );
 }
 
 function isAmong(recordedFiles: string, birth: string): boolean {
@@ -31,10 +35,10 @@ function isAmong(recordedFiles: string, birth: string): boolean {
 }
 
 /** Records the identity of the store's file. Call this once the store is known to be up to date, or has a new id. */
-export async function recordFile(store: Store): Promise<void> {
-  const { birth } = store;
-  if (birth !== undefined && !isAmong(store.metadataEntry(FILE_ENTRY) ?? '', birth))
-    await store.setMetadataEntry(FILE_ENTRY, birth);
+export async function recordFileIdentity(store: Store): Promise<void> {
+  const { fileCreationTime } = store;
+  if (fileCreationTime !== undefined && !isAmong(store.metadataEntry(FILE_ENTRY) ?? '', fileCreationTime))
+    await store.setMetadataEntry(FILE_ENTRY, fileCreationTime);
 }
 
 /**
@@ -43,13 +47,16 @@ export async function recordFile(store: Store): Promise<void> {
  * The exception is a store whose last run ended before the check for lost writes. For example, it started at sequence
  * 70, and merged records up to 95. Those may have reused the sequences of lost writes, so the result is 70.
  */
-export function heldAtStart(store: Store): Sequence {
+export function readStartSequence(store: Store): Sequence {
   const [id, startSequence] = (store.metadataEntry(START_SEQUENCE_ENTRY) ?? '').split(' ');
   return id === store.id ? (Math.min(Number(startSequence), store.sequence) as Sequence) : store.sequence;
 }
 
-/** Persists the result of `heldAtStart`. Call this before anything is merged, so that the metadata entry reaches the disk first. */
-export async function recordHeldAtStart(store: Store, startSequence: Sequence): Promise<void> {
+/**
+ * Persists the result of `readStartSequence`. Call this before anything is merged, so that the metadata entry reaches
+ * the disk first.
+ */
+export async function recordStartSequence(store: Store, startSequence: Sequence): Promise<void> {
   const text = `${store.id} ${startSequence}`;
   if (store.metadataEntry(START_SEQUENCE_ENTRY) !== text) await store.setMetadataEntry(START_SEQUENCE_ENTRY, text);
 }
@@ -58,6 +65,6 @@ export async function recordHeldAtStart(store: Store, startSequence: Sequence): 
  * Deletes the stored record of the sequence at which the store started, once the store is known to have lost no writes. Call this before
  * the store's first write, so that the deletion reaches the disk ahead of that write.
  */
-export async function forgetHeldAtStart(store: Store): Promise<void> {
+export async function clearStartSequence(store: Store): Promise<void> {
   if (store.metadataEntry(START_SEQUENCE_ENTRY)) await store.setMetadataEntry(START_SEQUENCE_ENTRY, '');
 }

@@ -21,15 +21,15 @@ type StoredPromise = readonly [
   aheadSeen: readonly (readonly [StoreId, Sequence])[],
 ];
 
-export function recordedPromise(metadata: Pick<UpdateView, 'metadataEntry'>): ExpiryPromise {
+export function readExpiryPromise(metadata: Pick<UpdateView, 'metadataEntry'>): ExpiryPromise {
   const text = metadata.metadataEntry(EXPIRY_PROMISE_ENTRY);
   if (text === undefined) return NO_PROMISE;
   const [pastMs, aheadPastMs, seen] = JSON.parse(text) as StoredPromise;
   return { pastMs, ahead: { pastMs: aheadPastMs, seen: new Map(seen) } };
 }
 
-/** Encodes the promise as a metadata entry, for `UpdateDecision.notes`. */
-export function promiseEntry({ pastMs, ahead }: ExpiryPromise): ReadonlyMap<string, string> {
+/** Encodes the promise as a metadata entry, for `UpdateDecision.metadataEntries`. */
+export function encodeExpiryPromiseEntry({ pastMs, ahead }: ExpiryPromise): ReadonlyMap<string, string> {
   const stored: StoredPromise = [pastMs, ahead.pastMs, [...ahead.seen]];
   return new Map([[EXPIRY_PROMISE_ENTRY, JSON.stringify(stored)]]);
 }

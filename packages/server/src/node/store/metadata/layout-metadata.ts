@@ -13,7 +13,7 @@ const EPOCH_ENTRY = 'layout-epoch';
 /** The name of the metadata entry with the last layout epoch (phase of a layout change) whose work this store has completed. */
 const DONE_ENTRY = 'layout-done';
 
-export function recordedEpoch(store: Pick<Store, 'metadataEntry'>): number {
+export function readLayoutEpoch(store: Pick<Store, 'metadataEntry'>): number {
   return Number(store.metadataEntry(EPOCH_ENTRY) ?? 0);
 }
 
@@ -22,7 +22,7 @@ export function recordedEpoch(store: Pick<Store, 'metadataEntry'>): number {
  * shared store may be further ahead, because another of its nodes may have advanced it.
  */
 export function layoutProgress(store: Pick<Store, 'metadataEntry'>, nodeEpoch: number): LayoutProgress {
-  const epoch = recordedEpoch(store);
+  const epoch = readLayoutEpoch(store);
   return {
     epoch: Math.min(epoch, nodeEpoch),
     isDone: epoch === nodeEpoch && Number(store.metadataEntry(DONE_ENTRY) ?? 0) === epoch,

@@ -6,7 +6,7 @@ import type { Store, UpdateView } from '../../../ports/store.ts';
  * Stores the replication positions (how far this store has read each other store's stream) that `computePositions`
  * returns, in a transaction that writes no records. They are durable when the promise resolves.
  */
-export function changePositions(
+export function updateStreamPositions(
   store: Store,
   computePositions: (view: UpdateView) => readonly (readonly [StoreId, StreamPosition])[],
 ): Promise<void> {

@@ -14,27 +14,27 @@ const FLOOR_PREFIX = 'register-floor/';
  * removed: their highest Paxos round and version. For a key without a row, the store acts as if it had promised
  * that round. The floor is raised in the transaction that removes the registers.
  */
-export function floorOfNamespace(metadata: MetadataView, id: NamespaceId): Floor {
+export function readNamespaceFloor(metadata: MetadataView, id: NamespaceId): Floor {
   const entry = metadata.metadataEntry(FLOOR_PREFIX + id);
   if (entry === undefined) return NO_FLOOR;
   const [round, version] = entry.split(' ').map(Number);
   return round === undefined || version === undefined ? NO_FLOOR : { round, version };
 }
 
-export function floorOf(metadata: MetadataView, key: RecordKey): Floor {
-  return floorOfNamespace(metadata, namespaceIdOf(key));
+export function readFloorForKey(metadata: MetadataView, key: RecordKey): Floor {
+  return readNamespaceFloor(metadata, namespaceIdOf(key));
 }
 
 /**
  * Returns the metadata entry that raises a namespace's floor (the highest Paxos round and version among its removed registers)
  * to `floor`. Returns no entry if the stored floor is already that high, because a floor never decreases.
  */
-export function raisedFloor(
+export function entriesToRaiseFloor(
   metadata: MetadataView,
   id: NamespaceId,
   floor: Floor,
 ): readonly (readonly [string, string])[] {
-  const before = floorOfNamespace(metadata, id);
+  const before = readNamespaceFloor(metadata, id);
   const { round, version } = highestFloor([before, floor]);
   return round > before.round || version > before.version ? [[FLOOR_PREFIX + id, `${round} ${version}`]] : [];
 }
@@ -53,12 +53,15 @@ export function removalCountOf(metadata: MetadataView, id: NamespaceId): number 
 }
 
 /** Returns the metadata entry that starts the count at 0, or no entry if the count has been started. */
-export function startOfRemovalCount(metadata: MetadataView, id: NamespaceId): readonly (readonly [string, string])[] {
+export function entriesToStartRemovalCount(
+  metadata: MetadataView,
+  id: NamespaceId,
+): readonly (readonly [string, string])[] {
   return removalCountOf(metadata, id) === undefined ? [[COUNT_PREFIX + id, '0']] : [];
 }
 
 /** Returns the metadata entry that increments the count, or no entry if the count has not been started. */
-export function countedRemoval(metadata: MetadataView, id: NamespaceId): readonly (readonly [string, string])[] {
+export function entriesToCountRemoval(metadata: MetadataView, id: NamespaceId): readonly (readonly [string, string])[] {
   const count = removalCountOf(metadata, id);
   return count === undefined ? [] : [[COUNT_PREFIX + id, String(count + 1)]];
 }

@@ -1,6 +1,6 @@
 import { type NamespaceId, namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import type { UpdateView } from '../../../ports/store.ts';
-import { floorOfNamespace } from './register-floors.ts';
+import { readNamespaceFloor } from './register-floors.ts';
 
 /** The limit on listed keys. Each backup of the store includes the list, at about eight bytes per key. */
 const KEYS_MAX = 2_000;
@@ -26,7 +26,7 @@ export class RemovedRegisters {
     id: NamespaceId,
     tombstones: Iterable<readonly [RecordKey, number]>,
   ): void {
-    if (!this.#unlistedRounds.has(id)) this.#unlistedRounds.set(id, floorOfNamespace(view, id).round);
+    if (!this.#unlistedRounds.has(id)) this.#unlistedRounds.set(id, readNamespaceFloor(view, id).round);
     for (const [key, round] of tombstones) {
       const listedRound = this.#rounds.get(key) ?? 0;
       this.#rounds.delete(key);
@@ -51,7 +51,7 @@ export class RemovedRegisters {
    * Returns a namespace's listed keys. The list is complete for tombstones with a round above `aboveRound`.
    * `undefined` if the namespace has no valid list, so that only its floor is known.
    */
-  of(id: NamespaceId): { readonly aboveRound: number; readonly keys: readonly RecordKey[] } | undefined {
+  listForNamespace(id: NamespaceId): { readonly aboveRound: number; readonly keys: readonly RecordKey[] } | undefined {
     const aboveRound = this.#unlistedRounds.get(id);
     if (aboveRound === undefined) return undefined;
     return { aboveRound, keys: [...this.#rounds.keys()].filter((key) => namespaceIdOf(key) === id) };

@@ -5,10 +5,10 @@ import {
   decodeScope,
   type EncodedScope,
   encodeScope,
-  joinRemoved,
+  mergeRemovedWrites,
   type RemovedWrites,
-  removedAt,
-  removedIn,
+  removedWritesInPartition,
+  summarizeRemovedRecord,
 } from '@meridian/core/replication/removed-writes';
 import type { UpdateView } from '../../../ports/store.ts';
 import type { Catalog } from '../catalog/catalog.ts';
@@ -17,7 +17,7 @@ import type { Catalog } from '../catalog/catalog.ts';
  * A summary of the deleted and expired records that a store has garbage-collected from a namespace. Of the inherited
  * fields, `seen` is the join of their version vectors, and `scope` says to which partitions its entries apply.
  */
-export interface Removed extends RemovedWrites {
+export interface RemovalSummary extends RemovedWrites {
   /** The highest sequence of a removed row. */
   readonly upTo: Sequence;
   /** The latest time at which a removed row had expired. */
@@ -31,10 +31,10 @@ export interface Removed extends RemovedWrites {
 
 interface ParsedSummary {
   readonly text: string;
-  readonly removed: Removed;
+  readonly removed: RemovalSummary;
 }
 
-type StoredSummary = Omit<Removed, 'seen' | 'scope'> & {
+type StoredSummary = Omit<RemovalSummary, 'seen' | 'scope'> & {
   readonly seen: [StoreId, Sequence][];
   readonly scope?: EncodedScope;
 };
@@ -55,12 +55,12 @@ export class RemovedSummaries {
   /** Caches the parsed summaries, because every write to a new key reads one. */
   readonly #parsedSummaries = new Map<NamespaceId, ParsedSummary>();
   /** The per-partition vectors of the most recently used summary. Caching them for every namespace would take a lot of memory. */
-  #recentVectors: { readonly removed?: Removed; readonly byPartition: Map<Partition, VersionVector> } = {
+  #recentVectors: { readonly removed?: RemovalSummary; readonly byPartition: Map<Partition, VersionVector> } = {
     byPartition: new Map(),
   };
 
   /** The summary of the records that were removed from a namespace. `undefined` if none were. */
-  of(view: Pick<UpdateView, 'metadataEntry'>, id: NamespaceId): Removed | undefined {
+  forNamespace(view: Pick<UpdateView, 'metadataEntry'>, id: NamespaceId): RemovalSummary | undefined {
     if (id !== this.#lastEntryName.id) this.#lastEntryName = { id, name: PREFIX + id };
     const text = view.metadataEntry(this.#lastEntryName.name);
     if (text === undefined) return undefined;
@@ -73,27 +73,31 @@ export class RemovedSummaries {
   }
 
   /** The removed writes that a new record of this key must supersede. */
-  before(view: Pick<UpdateView, 'metadataEntry'>, key: RecordKey, catalog: PartitionLookup): VersionVector | undefined {
-    const removed = this.of(view, namespaceIdOf(key));
+  removedWritesForKey(
+    view: Pick<UpdateView, 'metadataEntry'>,
+    key: RecordKey,
+    catalog: PartitionLookup,
+  ): VersionVector | undefined {
+    const removed = this.forNamespace(view, namespaceIdOf(key));
     if (!removed?.scope) return removed?.seen;
     if (removed !== this.#recentVectors.removed) this.#recentVectors = { removed, byPartition: new Map() };
     const partition = catalog.partitionIn({ partitionBy: removed.scope.by }, key);
-    const vector = this.#recentVectors.byPartition.get(partition) ?? removedIn(removed, partition);
+    const vector = this.#recentVectors.byPartition.get(partition) ?? removedWritesInPartition(removed, partition);
     this.#recentVectors.byPartition.set(partition, vector);
     return vector;
   }
 
   /** The metadata entries with the updated summaries of removed records. Store them in the transaction that removes the records. */
-  after(
+  entriesAfterRemoval(
     view: Pick<UpdateView, 'metadataEntry'>,
-    removed: ReadonlyMap<NamespaceId, Removed>,
+    removed: ReadonlyMap<NamespaceId, RemovalSummary>,
     nowMs = Number.POSITIVE_INFINITY,
   ): ReadonlyMap<string, string> {
     const entries = new Map<string, string>();
     for (const [id, newRemovals] of removed) {
-      const oldSummary = this.of(view, id);
+      const oldSummary = this.forNamespace(view, id);
       const upTo = Math.max(newRemovals.upTo, oldSummary?.upTo ?? 0);
-      const { seen, scope } = joinRemoved(oldSummary ? [oldSummary, newRemovals] : [newRemovals]);
+      const { seen, scope } = mergeRemovedWrites(oldSummary ? [oldSummary, newRemovals] : [newRemovals]);
       // Discard a stored time that is in the future. It came from a clock that was ahead, and would hide all new times.
       const oldExpiredUpToMs =
         newRemovals.expiredUpToMs && (oldSummary?.expiredUpToMs ?? 0) > nowMs ? 0 : oldSummary?.expiredUpToMs;
@@ -120,12 +124,12 @@ const UNTRACED_REMOVAL_ENTRY = 'removed-untraced';
  * deleted elsewhere, and whose tombstones it never held. The existing backup still has those values, and would never
  * get tombstones for them.
  */
-export function untracedRemoval(nowMs: number): readonly [string, string] {
+export function untracedRemovalEntry(nowMs: number): readonly [string, string] {
   return [UNTRACED_REMOVAL_ENTRY, String(nowMs)];
 }
 
 /** When this store last removed values without having held their tombstones, by the cluster's clock. 0 if it never did. */
-export function untracedRemovalMs(store: Pick<UpdateView, 'metadataEntry'>): number {
+export function readUntracedRemovalAtMs(store: Pick<UpdateView, 'metadataEntry'>): number {
   return Number(store.metadataEntry(UNTRACED_REMOVAL_ENTRY) ?? 0);
 }
 
@@ -138,17 +142,20 @@ interface RemovedRow {
 }
 
 /** Summarizes the rows that are being removed, for each namespace. Registers have no version vector, and so need no `catalog`. */
-export function removedOf(rows: readonly RemovedRow[], catalog?: PartitionLookup): Map<NamespaceId, Removed> {
-  const removed = new Map<NamespaceId, Removed>();
+export function summarizeRemovedRows(
+  rows: readonly RemovedRow[],
+  catalog?: PartitionLookup,
+): Map<NamespaceId, RemovalSummary> {
+  const removed = new Map<NamespaceId, RemovalSummary>();
   for (const [id, namespaceRows] of Map.groupBy(rows, ({ key }) => namespaceIdOf(key))) {
     // With one store per region, every partition has the same writers.
     const namespace = catalog?.hasRegionOfSeveralStores ? catalog.byId(id) : undefined;
     const writesOf = ({ key, vector }: RemovedRow): RemovedWrites =>
       catalog && namespace && namespace !== 'dropped'
-        ? removedAt(vector, namespace.partitionBy ?? 'key', catalog.partitionIn(namespace, key))
+        ? summarizeRemovedRecord(vector, namespace.partitionBy ?? 'key', catalog.partitionIn(namespace, key))
         : { seen: vector };
     removed.set(id, {
-      ...joinRemoved(namespaceRows.map(writesOf)),
+      ...mergeRemovedWrites(namespaceRows.map(writesOf)),
       upTo: namespaceRows.reduce((most, { sequence }) => Math.max(most, sequence), 0) as Sequence,
       expiredUpToMs: namespaceRows.reduce((most, { expiredAtMs }) => Math.max(most, expiredAtMs ?? 0), 0),
       unshownAtMs: namespaceRows.findLast(({ unshownAtMs }) => unshownAtMs !== undefined)?.unshownAtMs,

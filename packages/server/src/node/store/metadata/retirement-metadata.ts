@@ -13,12 +13,12 @@ import type { StoreId, StoreName } from '@meridian/core/base/ids';
 export const RETIREMENT_ENTRY = 'compared-since-retirement';
 
 /** The layout versions of the latest retirements after which comparisons have run. */
-export interface ComparedSince {
+export interface RetirementComparisons {
   readonly withAll: number;
   readonly withStore: ReadonlyMap<StoreName, number>;
 }
 
-export function comparedSinceIn(metadataEntry: string | undefined, id: StoreId): ComparedSince {
+export function parseRetirementComparisons(metadataEntry: string | undefined, id: StoreId): RetirementComparisons {
   const [owner, withAll, ...entries] = (metadataEntry ?? '').split(' ');
   if (owner !== id) return { withAll: 0, withStore: new Map() };
   const pairs = entries.map((entry) => entry.split(':'));
@@ -28,7 +28,11 @@ export function comparedSinceIn(metadataEntry: string | undefined, id: StoreId):
   };
 }
 
-export function isComparedSince({ withAll, withStore }: ComparedSince, store: StoreName, version: number): boolean {
+export function isComparedSinceRetirement(
+  { withAll, withStore }: RetirementComparisons,
+  store: StoreName,
+  version: number,
+): boolean {
   return Math.max(withAll, withStore.get(store) ?? 0) >= version;
 }
 
@@ -43,7 +47,7 @@ export function entryWithComparison(
   [store, version]: readonly [StoreName, number],
   survivors: readonly StoreName[],
 ): string {
-  const previousState = comparedSinceIn(metadataEntry, id);
+  const previousState = parseRetirementComparisons(metadataEntry, id);
   const withStore = new Map(previousState.withStore).set(
     store,
     Math.max(version, previousState.withStore.get(store) ?? 0),

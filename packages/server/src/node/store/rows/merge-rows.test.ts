@@ -1,5 +1,5 @@
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
-import { deadFromMs } from '@meridian/core/replication/stored-record';
+import { collectableFromMs } from '@meridian/core/replication/stored-record';
 import { describe, expect, it } from 'vitest';
 import type { UpdateView } from '../../../ports/store.ts';
 import { onCluster, optionsOf, THREE_REGIONS } from '../../cluster.testing.ts';
@@ -21,15 +21,15 @@ describe('a new disk whose claims cover only the write that has ended a key', ()
         position: (id: StoreId) => (id === cluster.storeId('us-1') ? { applied: 1_000 } : undefined),
         record: () => undefined,
       } as unknown as UpdateView;
-      const endMs = deadFromMs(bytes) as number;
+      const endMs = collectableFromMs(bytes) as number;
       const { writes } = mergeRows(view, [{ key, bytes }], {
         wallMs: endMs + 30_000,
         isBootstrap: true,
-        takesAll: false,
-        missingRecords: { isCopying: () => false, removedWrites: () => view.applied },
+        ignoresRemovalFloor: false,
+        missingRecords: { isBootstrapCopying: () => false, removedWrites: () => view.claims },
         addChosen: (_key, state) => state,
         isArriving: () => false,
       });
-      expect(writes.map(({ record }) => record && deadFromMs(record))).toEqual([endMs]);
+      expect(writes.map(({ record }) => record && collectableFromMs(record))).toEqual([endMs]);
     }));
 });

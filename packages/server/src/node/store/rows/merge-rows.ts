@@ -3,7 +3,7 @@
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
-import { type AddChosen, mergeRegister } from '@meridian/core/consensus/paxos/merge-register';
+import { type MarkIfKnownChosen, mergeRegister } from '@meridian/core/consensus/paxos/merge-register';
 import {
   descends,
   EMPTY_VECTOR,
@@ -18,7 +18,7 @@ import { KeyParts } from '@meridian/core/record/view/key-parts';
 import { isNewConflict } from '@meridian/core/record/view/new-conflict';
 import { isReadable } from '@meridian/core/replication/stored-record';
 import type { RecordWrite, UpdateView } from '../../../ports/store.ts';
-import { floorOf } from '../metadata/register-floors.ts';
+import { readFloorForKey } from '../metadata/register-floors.ts';
 
 export interface RowToMerge {
   readonly key: RecordKey;
@@ -40,7 +40,7 @@ export interface MergeResult {
   readonly missingOwnSequence: Sequence | undefined;
 }
 
-export type MergeView = Omit<UpdateView, 'applied'>;
+export type MergeView = Omit<UpdateView, 'claims'>;
 
 interface MergedRow {
   readonly key: RecordKey;
@@ -56,9 +56,9 @@ interface MergedRow {
  * drops the value. But this store may have lost the row instead. Dropping the value would then store a record that has
  * seen write 7 and has no value, and that record would delete the value on the other replicas.
  */
-export interface MissingRecords {
+export interface MissingRecordRules {
   /** Whether a bootstrap is copying records. A bootstrap stores them in full, and its last step removes those that were deleted. */
-  isCopying(): boolean;
+  isBootstrapCopying(): boolean;
   /** Returns a version vector that covers all writes of the key that the store may have removed. */
   removedWrites(view: MergeView, key: RecordKey): VersionVector | undefined;
 }
@@ -76,11 +76,11 @@ export interface MergeRules {
    * if it may be older than a tombstone that this store has removed. Set this only if the rows are known to be
    * newer, for example because they were read after this store's bootstrap started.
    */
-  readonly takesAll: boolean;
-  readonly addChosen: AddChosen;
+  readonly ignoresRemovalFloor: boolean;
+  readonly addChosen: MarkIfKnownChosen;
   /** Whether a layout change may have left this store without writes of the key. If so, no incoming version is dropped as already seen. */
   readonly isArriving: (key: RecordKey) => boolean;
-  readonly missingRecords: MissingRecords;
+  readonly missingRecords: MissingRecordRules;
   /** Needed only by a caller that counts `newConflicts`. */
   readonly decompress?: Decompress | undefined;
 }
@@ -92,16 +92,16 @@ export interface MergeRules {
 export function mergeRows(
   view: MergeView,
   rows: readonly RowToMerge[],
-  { wallMs, isBootstrap, takesAll, addChosen, isArriving, missingRecords, decompress }: MergeRules,
+  { wallMs, isBootstrap, ignoresRemovalFloor, addChosen, isArriving, missingRecords, decompress }: MergeRules,
 ): { readonly writes: readonly RecordWrite[]; readonly result: MergeResult } {
   const mergedByKey = new Map<RecordKey, MergedRow>();
   let missingOwnSequence: Sequence | undefined;
   let newConflicts = 0;
-  // `applied` is this store's claims. They are looked up one by one, because `view.applied` would copy all of them.
+  // `applied` is this store's claims. They are looked up one by one, because `view.claims` would copy all of them.
   const applied: VectorLookup = {
     get: (id) => (id === view.store ? ((view.nextSequence - 1) as Sequence) : view.position(id)?.applied),
   };
-  const isCopying = missingRecords.isCopying();
+  const isCopying = missingRecords.isBootstrapCopying();
   // The writes of a key that this store has both merged and possibly garbage-collected since.
   const removedOf = (key: RecordKey): VectorLookup => {
     const removed = missingRecords.removedWrites(view, key);
@@ -110,8 +110,8 @@ export function mergeRows(
   const merge = (row: RowToMerge, at: number): void => {
     if (isRegisterBytes(row.bytes)) {
       const storedBytes = mergedByKey.get(row.key)?.bytes ?? view.record(at);
-      const floor = floorOf(view, row.key);
-      const bytes = mergeRegister(row.key, storedBytes, row.bytes, isBootstrap, addChosen, floor, takesAll);
+      const floor = readFloorForKey(view, row.key);
+      const bytes = mergeRegister(row.key, storedBytes, row.bytes, isBootstrap, addChosen, floor, ignoresRemovalFloor);
       if (bytes) mergedByKey.set(row.key, { key: row.key, bytes, record: undefined, isConflict: false });
       return;
     }
@@ -123,11 +123,11 @@ export function mergeRows(
     const local = mergedByKey.get(row.key)?.record ?? (storedBytes && decodeRecord(storedBytes));
     const claims = isArriving(row.key) || (isCopying && !local) ? EMPTY_VECTOR : applied;
     // The merge drops an incoming write that `claims` covers and the local record lacks, as already superseded.
-    // In the outcome, `isIncoming` means that the merged record equals the incoming one, and `hasRivals` that
-    // concurrent partial updates of a field conflict.
+    // In the outcome, `equalsIncoming` means that the merged record equals the incoming one, and `hasFieldConflicts`
+    // that concurrent partial updates of a field conflict.
     let outcome = mergeRecords(local, incoming, claims);
     if (!outcome.changed) return;
-    if (!local && !outcome.isIncoming && claims === applied) {
+    if (!local && !outcome.equalsIncoming && claims === applied) {
       // The claims made the merge drop incoming writes of a key that has no local record. Merge again, and drop only
       // writes that this store may really have garbage-collected.
       // Drop nothing from a deleted or expired record that has partial updates (`changes`). For example, a counter
@@ -141,12 +141,12 @@ export function mergeRows(
     if (
       local &&
       decompress &&
-      !outcome.isIncoming &&
-      (outcome.hasRivals || isNewConflict(record, [local, incoming], wallMs, decompress))
+      !outcome.equalsIncoming &&
+      (outcome.hasFieldConflicts || isNewConflict(record, [local, incoming], wallMs, decompress))
     )
       newConflicts += 1;
-    const bytes = outcome.isIncoming ? row.bytes : encodeRecord(record);
-    const isConflict = outcome.hasRivals || hasSeveralValues(record, wallMs);
+    const bytes = outcome.equalsIncoming ? row.bytes : encodeRecord(record);
+    const isConflict = outcome.hasFieldConflicts || hasSeveralValues(record, wallMs);
     mergedByKey.set(row.key, { key: row.key, bytes, record, isConflict });
   };
   rows.forEach((row, at) => {
@@ -171,5 +171,5 @@ export function mergeRows(
 function hasSeveralValues(record: VersionedRecord, wallMs: number): boolean {
   if (record.siblings.length < 2) return false;
   const parts = new KeyParts(record);
-  return parts.values(false).filter((value) => parts.endOfValue(value) > wallMs).length > 1;
+  return parts.values(false).filter((value) => parts.valueExpiryMs(value) > wallMs).length > 1;
 }

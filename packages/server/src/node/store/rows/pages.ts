@@ -1,10 +1,10 @@
 import { endOfNamespace, type NamespaceId, type RecordKey, recordKey } from '@meridian/core/base/ids';
 import type { Clock } from '../../../ports/clock.ts';
 import type { PageLimits, Store, StoredRow } from '../../../ports/store.ts';
-import { restAfter } from '../../runtime/timing.ts';
+import { pauseForElapsedTime } from '../../runtime/timing.ts';
 
 /** The smallest key above this one. */
-export function above(key: RecordKey): RecordKey {
+export function smallestKeyAfter(key: RecordKey): RecordKey {
   return `${key}\0` as RecordKey;
 }
 
@@ -12,7 +12,7 @@ export function above(key: RecordKey): RecordKey {
  * Iterates over all rows of a namespace, page by page. With a `clock`, it pauses after each page for as long as the page took to read and
  * process, which leaves time for client requests.
  */
-export async function* pagesOf(
+export async function* scanNamespacePages(
   store: Store,
   id: NamespaceId,
   limits: PageLimits,
@@ -24,7 +24,7 @@ export async function* pagesOf(
     yield rows;
     const last = rows.at(-1);
     if (isComplete || !last) return;
-    if (clock) await restAfter(clock, startedAtMs);
-    from = above(last.key);
+    if (clock) await pauseForElapsedTime(clock, startedAtMs);
+    from = smallestKeyAfter(last.key);
   }
 }

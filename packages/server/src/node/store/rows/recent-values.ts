@@ -3,7 +3,7 @@ import {
   decodeBallots,
   decodeRegister,
   isRegisterBytes,
-  withBytes,
+  toEncodedValue,
 } from '@meridian/core/consensus/codec/register-codec';
 import { type Ballot, compareBallots } from '@meridian/core/consensus/paxos/ballot';
 import type { Proposal } from '@meridian/core/consensus/paxos/register';
@@ -91,7 +91,7 @@ export class RecentValues {
       bytes: bytes.buffer.byteLength > 2 * bytes.length ? new Uint8Array(bytes) : bytes,
     });
     this.#bytes += bytes.length;
-    while (this.#bytes > BYTES_MAX) this.#evictValue(this.#values.oldest as RecordKey);
+    while (this.#bytes > BYTES_MAX) this.#evictValue(this.#values.oldestKey as RecordKey);
   }
 
   #evictValue(key: RecordKey): void {
@@ -100,12 +100,12 @@ export class RecentValues {
 }
 
 export function valueBytesOf(proposal: Proposal | undefined): ValueBytes | undefined {
-  return proposal?.value ? { ballot: proposal.ballot, bytes: withBytes(proposal.value).bytes } : undefined;
+  return proposal?.value ? { ballot: proposal.ballot, bytes: toEncodedValue(proposal.value).bytes } : undefined;
 }
 
 const NO_BYTES = new Uint8Array(0);
 
 /** The encoded value of a proposal. */
-export function bytesOf({ value }: Pick<Proposal, 'value'>): Uint8Array {
-  return value ? withBytes(value).bytes : NO_BYTES;
+export function encodedProposalValue({ value }: Pick<Proposal, 'value'>): Uint8Array {
+  return value ? toEncodedValue(value).bytes : NO_BYTES;
 }

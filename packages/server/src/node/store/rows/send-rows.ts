@@ -1,7 +1,7 @@
-import { groupsOf } from '@meridian/core/base/groups';
+import { splitIntoGroups } from '@meridian/core/base/groups';
 import type { NodeName } from '@meridian/core/base/ids';
 import { MERGE, mergeResult } from '@meridian/core/protocol/calls';
-import type { RowEntries } from '@meridian/core/protocol/message-fields';
+import type { WireRows } from '@meridian/core/protocol/message-fields';
 import type { Calls } from '../../cluster/calls.ts';
 import type { RequestOptions } from '../../service/request.ts';
 import type { RowToMerge } from './merge-rows.ts';
@@ -10,7 +10,7 @@ import type { RowToMerge } from './merge-rows.ts';
 const MESSAGE_ROWS_MAX = 1_000;
 const MESSAGE_BYTES_MAX = 4 * 1024 * 1024;
 
-export interface SentRows {
+export interface SendRowsResult {
   /** How many of the rows changed the peer's record. */
   readonly applied: number;
   /** How many of the changed records have more than one live value at the peer afterwards. */
@@ -26,11 +26,11 @@ export async function sendRows(
   to: NodeName,
   rows: readonly RowToMerge[],
   { requestId, timeoutMs }: RequestOptions,
-): Promise<SentRows> {
+): Promise<SendRowsResult> {
   let applied = 0;
   let concurrent = 0;
-  for (const chunk of groupsOf(rows, MESSAGE_ROWS_MAX, MESSAGE_BYTES_MAX, ({ bytes }) => bytes.length)) {
-    const entries: RowEntries = chunk.map(({ key, bytes }) => [key, bytes] as const);
+  for (const chunk of splitIntoGroups(rows, MESSAGE_ROWS_MAX, MESSAGE_BYTES_MAX, ({ bytes }) => bytes.length)) {
+    const entries: WireRows = chunk.map(({ key, bytes }) => [key, bytes] as const);
     const [, changed, conflicts] = await calls.call(to, requestId, { timeoutMs }, [MERGE, entries], mergeResult);
     applied += changed;
     concurrent += conflicts;

@@ -2,39 +2,43 @@
 
 import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import { bytesOfRow } from '@meridian/core/replication/digests/chunk-scan';
-import { countedUntilMs } from '@meridian/core/replication/stored-record';
+import { countsInQuotaUntilMs } from '@meridian/core/replication/stored-record';
 import type { RecordWrite, UpdateView } from '../../../ports/store.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 
 /** The number of bytes by which a key's row grows; negative if it shrinks. */
-export interface Growth {
+export interface RowGrowth {
   readonly key: RecordKey;
   readonly bytes: number;
 }
 
 /** Computes how much each write grows its row, for namespaces with a quota. `keys` are the keys of the update, in the order of `view`. */
-export function growthOf(
+export function computeGrowthOfWrites(
   writes: readonly RecordWrite[],
   keys: readonly RecordKey[],
   view: UpdateView,
   catalog: Catalog,
   wallMs: number,
-): readonly Growth[] {
+): readonly RowGrowth[] {
   if (!writes.some(({ key }) => hasQuota(key, catalog))) return [];
   const indexByKey = new Map(keys.map((key, at) => [key, at]));
   return writes.flatMap(
-    ({ key, record }) => growthBy(key, view.record(indexByKey.get(key) as number), record, catalog, wallMs) ?? [],
+    ({ key, record }) =>
+      computeRowGrowth(key, view.record(indexByKey.get(key) as number), record, catalog, wallMs) ?? [],
   );
 }
 
-/** Like `growthOf`, for one row. `newRecord` is `null` if the row is removed. Returns `undefined` without a quota. */
-export function growthBy(
+/**
+ * Like `computeGrowthOfWrites`, for one row. `newRecord` is `null` if the row is removed. Returns `undefined` without a
+ * quota.
+ */
+export function computeRowGrowth(
   key: RecordKey,
   oldRecord: Uint8Array | undefined,
   newRecord: Uint8Array | null | undefined,
   catalog: Catalog,
   wallMs: number,
-): Growth | undefined {
+): RowGrowth | undefined {
   return hasQuota(key, catalog)
     ? { key, bytes: liveBytes(key, newRecord, wallMs) - liveBytes(key, oldRecord, wallMs) }
     : undefined;
@@ -50,6 +54,6 @@ function hasQuota(key: RecordKey, catalog: Catalog): boolean {
  * namespaces.
  */
 function liveBytes(key: RecordKey, stored: Uint8Array | null | undefined, wallMs: number): number {
-  if (!stored || countedUntilMs(key, stored) <= wallMs) return 0;
+  if (!stored || countsInQuotaUntilMs(key, stored) <= wallMs) return 0;
   return bytesOfRow(key, stored);
 }

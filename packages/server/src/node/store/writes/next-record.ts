@@ -4,7 +4,7 @@
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { plainKeyOf, type RecordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
-import { type Context, coveringVector, NOTHING_SEEN } from '@meridian/core/record/causality/context';
+import { type Context, coveringVector, EMPTY_CONTEXT } from '@meridian/core/record/causality/context';
 import {
   descends,
   EMPTY_VECTOR,
@@ -15,7 +15,7 @@ import {
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import type { Edit } from '@meridian/core/record/edits/edit';
 import { editRejectionError } from '@meridian/core/record/edits/edit-rejections';
-import { endOf } from '@meridian/core/record/edits/edit-value';
+import { expiryFromTtl } from '@meridian/core/record/edits/edit-value';
 import type { VersionedRecord } from '@meridian/core/record/entries/record';
 import { addsTooManySiblings, type NewValue, SIBLINGS_MAX } from '@meridian/core/record/merge/update';
 import {
@@ -23,10 +23,10 @@ import {
   type Mutation,
   type UpdateSteps,
   type ValueToStore,
-  valueIn,
+  writtenValueOf,
 } from '@meridian/core/record/mutation';
-import { contextAfter, contextOfAll } from '@meridian/core/record/view/contexts';
-import { endsIn, holdsValue, plainBytesIn } from '@meridian/core/record/view/key-parts';
+import { contextAfterWrite, contextOfWholeRecord } from '@meridian/core/record/view/contexts';
+import { expiryTimesOf, holdsValue, uncompressedRecordSize } from '@meridian/core/record/view/key-parts';
 import { isNewConflict } from '@meridian/core/record/view/new-conflict';
 import { shownValues } from '@meridian/core/record/view/whole-values';
 import type { EditedRecord } from '@meridian/core/record/write/edit-record';
@@ -92,12 +92,12 @@ export function hasEdits({ mutation, update }: KeyAccess): boolean {
 export interface StoredKey {
   readonly bytes: Uint8Array | undefined;
   /** The decoded record. `undefined` if there are no bytes, or if they are corrupt. */
-  readonly held: VersionedRecord | undefined;
+  readonly storedRecord: VersionedRecord | undefined;
   /**
-   * What the write builds on: `held`, or else an empty record whose vector clock covers the deleted records that
-   * garbage collection has removed.
+   * What the write builds on: `storedRecord`, or else an empty record whose vector clock covers the deleted records
+   * that garbage collection has removed.
    */
-  readonly current: VersionedRecord | undefined;
+  readonly baseRecord: VersionedRecord | undefined;
 }
 
 /** A field update must decompress and scan the value. That costs about this many times as much as reading it. */
@@ -111,17 +111,16 @@ const READ_AGE_MS_MAX = 1_000;
  * set back.
  * @throws CONDITION_FAILED if a read-modify-write has to restart, REPLICA_UNAVAILABLE, WRONG_TYPE, VALUE_TOO_LARGE
  */
-export function nextRecord(
+export function computeNextRecord(
   write: KeyAccess,
   stored: StoredKey,
   clockMs: number,
   parameters: WriteParameters,
 ): UpdateDecision<LocalWriteResult> {
   const { key, mutation, context, session, update, rejectsOverlap } = write;
-  // `held` is the stored record. `current` is the same, or an empty record to build on if none is stored.
-  const { held, current } = stored;
+  const { storedRecord, baseRecord } = stored;
   const { store, sequence: firstSequence } = parameters.firstDot;
-  const writer = new RecordWriter(current, parameters);
+  const writer = new RecordWriter(baseRecord, parameters);
   const hadValue = writer.hasValue;
   // After the clock was set back, an update may have read a value that is live at `clockMs` but expired for writes.
   // Restarting the update would not help, because reads use `clockMs` and keep returning the value.
@@ -129,58 +128,60 @@ export function nextRecord(
     update?.hadValue &&
     !hadValue &&
     parameters.wallMs > clockMs &&
-    new RecordWriter(current, { ...parameters, wallMs: clockMs }).hasValue
+    new RecordWriter(baseRecord, { ...parameters, wallMs: clockMs }).hasValue
   )
     throw clockWentBackError(key);
-  if (update && (hadValue !== update.hadValue || hasWrittenSince(held, context, store))) throw changedSinceRead(key);
+  if (update && (hadValue !== update.hadValue || hasWrittenSince(storedRecord, context, store)))
+    throw changedSinceReadError(key);
 
   if (context && typeof rejectsOverlap === 'string' && writer.hasInterveningWrite(context, rejectsOverlap))
-    throw changedSinceRead(key);
+    throw changedSinceReadError(key);
   // Whether the client has read writes that have not reached this replica. A delete must then store a tombstone even
   // if there is no value here, or those writes would survive the delete.
-  const deletesUnseen = context !== undefined && !descends(current?.vector ?? EMPTY_VECTOR, coveringVector(context));
+  const deletesUnseen = context !== undefined && !descends(baseRecord?.vector ?? EMPTY_VECTOR, coveringVector(context));
   // A delete also replaces an expired value, so that its bytes are removed from all replicas. The result
   // still reports that there was no value.
   const mustApplyMutation =
     mutation?.kind === 'delete'
-      ? deletesUnseen || holdsValue(current) || (stored.bytes !== undefined && !held)
+      ? deletesUnseen || holdsValue(baseRecord) || (stored.bytes !== undefined && !storedRecord)
       : mutation !== undefined && appliesTo(mutation, hadValue);
   let writtenValue: Pick<EditedRecord, 'expiresAtMs' | 'counter'> | undefined;
   if (mustApplyMutation && mutation?.kind === 'edit')
-    writtenValue = applyEdit(writer, mutation.edit, write, held, parameters.wallMs);
+    writtenValue = applyEdit(writer, mutation.edit, write, storedRecord, parameters.wallMs);
   else if (mustApplyMutation && mutation) {
-    const value = newValue(valueIn(mutation), session, clockMs);
+    const value = newValue(writtenValueOf(mutation), session, clockMs);
     const rejection = writer.overwrite(context, value, Boolean(rejectsOverlap));
-    if (rejection) throw rejection === 'overtaken' ? changedSinceRead(key) : tooManyCountersError(key);
-    if (write.siblings) for (const sibling of write.siblings) writer.overwrite(NOTHING_SEEN, { ...sibling, session });
+    if (rejection) throw rejection === 'overtaken' ? changedSinceReadError(key) : tooManyCountersError(key);
+    if (write.siblings) for (const sibling of write.siblings) writer.overwrite(EMPTY_CONTEXT, { ...sibling, session });
     writtenValue = value;
   }
-  if (update) for (const edit of update.edits) writtenValue = applyEdit(writer, edit, write, held, parameters.wallMs);
+  if (update)
+    for (const edit of update.edits) writtenValue = applyEdit(writer, edit, write, storedRecord, parameters.wallMs);
   else if (!mustApplyMutation && mutation?.kind === 'edit') writer.touchDeleted(mutation.edit);
 
   // Each step (an overwrite or an edit) that the writer has applied uses one sequence number.
-  const { steps } = writer;
+  const { dotsUsed } = writer;
   let { record } = writer;
   if (
     rejectsOverlap &&
     hadValue &&
     context &&
-    held &&
+    storedRecord &&
     record &&
     mutation?.kind === 'edit' &&
     mutation.edit.kind === 'merge'
   ) {
     // Keep the field changes that the client had not read. Reject the merge if the client has read writes that have not
     // arrived here, because a merge cannot replace fields that this store lacks.
-    record = deletesUnseen ? undefined : keepUnseenChanges(held, record, context);
+    record = deletesUnseen ? undefined : keepUnseenChanges(storedRecord, record, context);
     if (!record) throw needsWholeWriteError(key);
   }
-  if (!record || !mutation || steps === 0) {
+  if (!record || !mutation || dotsUsed === 0) {
     const result = {
       store,
-      record: held,
+      record: storedRecord,
       bytes: stored.bytes,
-      context: contextOfAll(current, false),
+      context: contextOfWholeRecord(baseRecord, false),
       existed: hadValue,
       expiresAtMs: null,
       sequence: undefined,
@@ -188,27 +189,30 @@ export function nextRecord(
     };
     return { writes: [], result };
   }
-  const bytes = encodedWithinLimits(current, record, parameters);
-  const sequence = (firstSequence + steps - 1) as Sequence;
+  const bytes = encodedWithinLimits(baseRecord, record, parameters);
+  const sequence = (firstSequence + dotsUsed - 1) as Sequence;
   const changesFields =
     mutation.kind === 'edit' && mutation.edit.kind !== 'increment' && mutation.edit.kind !== 'touch';
   return {
-    writes: [{ key, record: bytes, sequences: steps }],
-    workBytes: changesFields ? FIELD_UPDATE_COST_FACTOR * plainBytesIn(record) : 0,
+    writes: [{ key, record: bytes, sequences: dotsUsed }],
+    workBytes: changesFields ? FIELD_UPDATE_COST_FACTOR * uncompressedRecordSize(record) : 0,
     result: {
       store,
       record,
       bytes,
-      context: mutation.kind === 'edit' ? contextOfAll(record) : contextAfter(record, context, { store, sequence }),
+      context:
+        mutation.kind === 'edit'
+          ? contextOfWholeRecord(record)
+          : contextAfterWrite(record, context, { store, sequence }),
       existed: hadValue || deletesUnseen,
       expiresAtMs: writtenValue?.expiresAtMs ?? null,
       counter: writtenValue?.counter,
       sequence,
       isNewConflict:
-        held !== undefined &&
+        storedRecord !== undefined &&
         context !== undefined &&
         mutation.kind === 'put' &&
-        isNewConflict(record, [held], clockMs, parameters.compression.decompress),
+        isNewConflict(record, [storedRecord], clockMs, parameters.compression.decompress),
     },
   };
 }
@@ -237,8 +241,10 @@ function applyEdit(
   if (typeof outcome !== 'string') return outcome;
   const hasJustExpired = (expiryMs: number): boolean => expiryMs <= wallMs && expiryMs > wallMs - READ_AGE_MS_MAX;
   const isOutdated =
-    update && held && (!sameVector(context?.vector ?? EMPTY_VECTOR, held.vector) || endsIn(held).some(hasJustExpired));
-  throw isOutdated ? changedSinceRead(key) : editRejectionError(outcome, plainKeyOf(key));
+    update &&
+    held &&
+    (!sameVector(context?.vector ?? EMPTY_VECTOR, held.vector) || expiryTimesOf(held).some(hasJustExpired));
+  throw isOutdated ? changedSinceReadError(key) : editRejectionError(outcome, plainKeyOf(key));
 }
 
 /** Whether a mutation writes anything. A create needs a key without a value, and a touch or a plain merge needs a key with a value. */
@@ -249,7 +255,7 @@ function appliesTo(mutation: Mutation, hasValue: boolean): boolean {
 /** Builds the value to store for a write, or a tombstone if `value` is `undefined`. */
 function newValue(value: ValueToStore | undefined, session: VersionVector, wallMs: number): NewValue {
   if (!value) return { body: null, contentType: '', expiresAtMs: null, session };
-  const { body, contentType, ttlMs, expiresAtMs = endOf(ttlMs, wallMs) } = value;
+  const { body, contentType, ttlMs, expiresAtMs = expiryFromTtl(ttlMs, wallMs) } = value;
   return { body, contentType, expiresAtMs, session };
 }
 
@@ -283,7 +289,7 @@ function encodedWithinLimits(
     );
   }
   const bytes = encodeRecord(record);
-  if (Math.max(bytes.length, plainBytesIn(record)) > RECORD_BYTES_MAX) {
+  if (Math.max(bytes.length, uncompressedRecordSize(record)) > RECORD_BYTES_MAX) {
     throw new MeridianError(
       'VALUE_TOO_LARGE',
       'The concurrent values of this key are too large together. Read them all, merge them into one value, and write it with the context of that read.',
@@ -293,7 +299,7 @@ function encodedWithinLimits(
   return bytes;
 }
 
-export function changedSinceRead(key: RecordKey): MeridianError {
+export function changedSinceReadError(key: RecordKey): MeridianError {
   return new MeridianError(
     'CONDITION_FAILED',
     'The key has changed since it was read. Nothing was written. Read the key again, then retry.',

@@ -4,9 +4,9 @@ import { RecentlyUpdatedKeys } from './updated-keys.ts';
 
 it('the update of an earlier client waits for merges only on keys that an update has merged', () => {
   const keys = new RecentlyUpdatedKeys();
-  keys.checked(stub({ key: 'updated', mutation: { kind: 'edit' }, rejectsOverlap: 'region' }));
-  keys.checked(stub({ key: 'merged', mutation: { kind: 'edit' } }));
+  keys.trackAndTightenCheck(stub({ key: 'updated', mutation: { kind: 'edit' }, rejectsOverlap: 'region' }));
+  keys.trackAndTightenCheck(stub({ key: 'merged', mutation: { kind: 'edit' } }));
   const checkOf = (key: string) =>
-    keys.checked(stub({ key, mutation: { kind: 'put' }, rejectsOverlap: true })).rejectsOverlap;
+    keys.trackAndTightenCheck(stub({ key, mutation: { kind: 'put' }, rejectsOverlap: true })).rejectsOverlap;
   expect(['updated', 'merged'].map(checkOf)).toEqual(['region', true]);
 });

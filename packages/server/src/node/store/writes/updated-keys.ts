@@ -17,7 +17,7 @@ export class RecentlyUpdatedKeys {
   readonly #keys = new BoundedMap<RecordKey, true>(KEYS_MAX);
 
   /** Remembers the key if the write is the merge of an `update`. Returns the write with the check that it needs. */
-  checked(write: KeyAccess): KeyAccess {
+  trackAndTightenCheck(write: KeyAccess): KeyAccess {
     const { key, mutation, rejectsOverlap } = write;
     if (!rejectsOverlap) return write;
     if (mutation?.kind === 'edit') this.#keys.set(key, true);

@@ -4,15 +4,15 @@ import { tmpdir } from 'node:os';
 import { plainKeyOf, type RecordKey } from '@meridian/core/base/ids';
 import { WRITE, type WriteCall } from '@meridian/core/protocol/calls';
 import { REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
-import { compressedValue } from '@meridian/core/record/values/compressed-value';
+import { encodeCompressedValue } from '@meridian/core/record/values/compressed-value';
 import { describe, expect, it, vi } from 'vitest';
 import { SeededRandom } from '../../../../../../test/simulation/ports/seeded-random.ts';
 import type { Backup } from '../../../ports/backup-target.ts';
 import { type BackupNamespace, MergedRows } from '../../../restore/merge/merged-rows.ts';
-import { pointAt } from '../../../restore/points/restore-point.ts';
+import { findRestorePointAt } from '../../../restore/points/restore-point.ts';
 import { listBackup } from '../../backup/listing.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS, valuesOf } from '../../cluster.testing.ts';
-import { forwardedWrite } from '../../eventual/forward-write.ts';
+import { decodeForwardedWrite } from '../../eventual/forward-write.ts';
 import type { PortableRecord } from '../../service/replication.ts';
 import { EXACT, NODES, onStrongCluster } from '../../strong/registers/strong-cluster.testing.ts';
 
@@ -114,7 +114,7 @@ describe('a large value', () => {
         await cluster.put('us-1', 'key', SMALL, { in: namespace, context: '' });
         await cluster.put('us-1', 'key', LARGE, { in: namespace, context: '' });
       }
-      expect(await cluster.get('us-1', 'key', { takesCompressed: () => true })).toEqual([LARGE, SMALL]);
+      expect(await cluster.get('us-1', 'key', { acceptsCompressed: () => true })).toEqual([LARGE, SMALL]);
       await cluster.put('us-1', 'key', 'next', { in: 'last' });
       const [hidden] = (await ledger.list('last', 'key', optionsOf())).items;
       expect(hidden?.value).toMatchObject({ contentType: 'text/plain', body: { length: SMALL.length } });
@@ -224,12 +224,15 @@ describe('a compressed value that is corrupt', () => {
       backup = cluster.simulated.backups;
     }).then(async () => {
       const merged = await MergedRows.open(tmpdir(), () => true);
-      await merged.add(backup, pointAt((await listBackup(backup.target)).segments, Number.MAX_SAFE_INTEGER));
+      await merged.readCopies(
+        backup,
+        findRestorePointAt((await listBackup(backup.target)).segments, Number.MAX_SAFE_INTEGER),
+      );
       const [namespace] = await merged.namespaces();
       const keys = [];
       for await (const key of merged.keys(namespace as BackupNamespace)) keys.push(key);
       await merged.close();
-      expect([merged.corrupt, keys.map((key) => valuesOf(key as never))]).toEqual([1, [[SMALL]]]);
+      expect([merged.corruptRowCount, keys.map((key) => valuesOf(key as never))]).toEqual([1, [[SMALL]]]);
     }));
 
   it('in a row that was not sent yet holds up no other key', () =>
@@ -244,14 +247,14 @@ describe('a compressed value that is corrupt', () => {
     }));
 
   it('in a forwarded write is rejected before it reaches the store', () => {
-    const { body, contentType } = compressedValue({
+    const { body, contentType } = encodeCompressedValue({
       contentType: 'text/plain',
       plainBytes: 9,
       frame: encoder.encode('frame'),
     });
     const receive = (sent: Uint8Array) => {
       const call: WriteCall = [WRITE, 'key' as RecordKey, sent, contentType, null, null, [], 'eventual', 0];
-      return forwardedWrite([REQUEST, 1, 'test', 1_000, call], call).write.mutation;
+      return decodeForwardedWrite([REQUEST, 1, 'test', 1_000, call], call).write.mutation;
     };
     expect(receive(body)).toMatchObject({ value: { body, contentType } });
     expect(() => receive(body.subarray(0, -1))).toThrow('a compressed value is corrupt');

@@ -1,17 +1,21 @@
 import { isCompressedType } from '@meridian/core/base/media-types';
-import { type Compression, compressedValue, type TypedBytes } from '@meridian/core/record/values/compressed-value';
+import {
+  type Compression,
+  encodeCompressedValue,
+  type TypedBytes,
+} from '@meridian/core/record/values/compressed-value';
 import type { Compressor } from '../../../ports/compressor.ts';
-import type { SeenValue } from '../../service/key-values.ts';
+import type { ReturnedValue } from '../../service/key-values.ts';
 
 /** Values shorter than this are not compressed, because it would save too little. */
-export const COMPRESSED_FROM_BYTES = 1024;
+export const COMPRESSION_BYTES_MIN = 1024;
 /** A value is stored compressed only if that shrinks it to this fraction of its size, or less. */
 const COMPRESSED_SHARE_MAX = 0.8;
 
 /** Compresses large values when clients write them, and decompresses them for readers. `record/values/compressed-value.ts` has the format. */
 export class ValueCompressor {
   /** The total size of the values that this node has compressed, before and after compression. */
-  readonly bytes = { before: 0, after: 0 };
+  readonly byteTotals = { before: 0, after: 0 };
   /** Compresses and decompresses on the calling thread, for code that cannot wait for a promise. */
   readonly synchronous: Compression;
   /** Whether this node can compress with zstd. If not, it only decompresses. */
@@ -21,7 +25,7 @@ export class ValueCompressor {
   constructor(compressor: Compressor) {
     this.#compressor = compressor;
     this.canCompress = compressor.codings.includes('zstd');
-    const { zstd, decompress } = compressor.atOnce;
+    const { zstd, decompress } = compressor.synchronous;
     const compress = (value: TypedBytes): TypedBytes =>
       this.#isWorthTrying(value) ? this.#compressedIfSmallEnough(value, zstd(value.body)) : value;
     this.synchronous = { compress, decompress };
@@ -40,15 +44,15 @@ export class ValueCompressor {
   }
 
   #isWorthTrying({ body, contentType }: TypedBytes): boolean {
-    return body.length >= COMPRESSED_FROM_BYTES && this.canCompress && !isCompressedType(contentType);
+    return body.length >= COMPRESSION_BYTES_MIN && this.canCompress && !isCompressedType(contentType);
   }
 
   #compressedIfSmallEnough(value: TypedBytes, frame: Uint8Array | undefined): TypedBytes {
     const plainBytes = value.body.length;
     if (!frame || frame.length > COMPRESSED_SHARE_MAX * plainBytes) return value;
-    const compressed = compressedValue({ contentType: value.contentType, plainBytes, frame });
-    this.bytes.before += plainBytes;
-    this.bytes.after += compressed.body.length;
+    const compressed = encodeCompressedValue({ contentType: value.contentType, plainBytes, frame });
+    this.byteTotals.before += plainBytes;
+    this.byteTotals.after += compressed.body.length;
     return compressed;
   }
 
@@ -57,15 +61,15 @@ export class ValueCompressor {
    * total decompressed size, and may abort by throwing.
    */
   decompress(
-    values: readonly SeenValue[],
+    values: readonly ReturnedValue[],
     onDecompress?: (bytes: number) => void,
-  ): readonly SeenValue[] | Promise<readonly SeenValue[]> {
+  ): readonly ReturnedValue[] | Promise<readonly ReturnedValue[]> {
     // Only a compressed value has `plainBytes`, its decompressed size. Its body is a zstd frame.
     const frames = values.flatMap(({ body: frame, plainBytes }) =>
       plainBytes === undefined ? [] : [{ frame, plainBytes }],
     );
     onDecompress?.(frames.reduce((sum, { plainBytes }) => sum + plainBytes, 0));
-    const withBodies = (bodies: readonly Uint8Array[]): readonly SeenValue[] => {
+    const withBodies = (bodies: readonly Uint8Array[]): readonly ReturnedValue[] => {
       let next = 0;
       return values.map((value) =>
         value.plainBytes === undefined

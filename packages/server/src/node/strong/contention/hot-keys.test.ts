@@ -3,9 +3,9 @@ import { definitionKey } from '@meridian/core/cluster/definitions/namespace-defi
 import { statusWith } from '@meridian/core/cluster/node-status.testing';
 import type { ProposerId } from '@meridian/core/consensus/paxos/ballot';
 import { expect, it, vi } from 'vitest';
-import { AWAY, WELL } from '../../cluster/grade.ts';
+import { UNAVAILABLE, WELL } from '../../cluster/grade.ts';
 import type { Peer } from '../../cluster/peer.ts';
-import { Standing } from '../../cluster/standing.ts';
+import { OwnHealth } from '../../cluster/standing.ts';
 import { HotKeys } from './hot-keys.ts';
 
 const SHOP = 'shop.1' as NamespaceId;
@@ -30,16 +30,16 @@ function hotKeysWith(changes: Partial<typeof USUAL> = {}) {
       store: isStalled ? 'stalled' : 'answering',
       lastWrite: hasFailed ? 'failed' : 'stored',
     })),
-    upgrade: { isOn: () => true },
+    upgrade: { isEnabled: () => true },
     catalog: {
       isPlacedIn: (_id: string, region: string) => placedIn.includes(region),
       replicas: () => replicas.map((store) => ({ store })),
     },
     peers: {
-      own: new Standing(),
+      ownHealth: new OwnHealth(),
       all: () => ['eu', 'ap'].map((name) => ({ node: name, region: name, storeName: name })),
-      ofStore: (store: string) => ({ region: store.slice(0, 2) }),
-      gradeOf: ({ node }: Peer) => (node === away ? AWAY : WELL),
+      bestNodeOfStore: (store: string) => ({ region: store.slice(0, 2) }),
+      gradeOf: ({ node }: Peer) => (node === away ? UNAVAILABLE : WELL),
     },
   };
   const notices = {
@@ -49,7 +49,7 @@ function hotKeysWith(changes: Partial<typeof USUAL> = {}) {
     announceUsed: vi.fn(),
   };
   return {
-    hotKeys: new HotKeys(context as never, notices, { nodesInQueue: () => [], vacate: () => undefined }),
+    hotKeys: new HotKeys(context as never, notices, { nodesInQueue: () => [], releaseKey: () => undefined }),
     notices,
     now,
   };
@@ -73,7 +73,7 @@ it.each([
   ['leaves a region whose disk is stalled', { isStalled: true }, [], 'eu'],
 ])('a hot key %s', (_title, changes, others, node) => {
   const { hotKeys } = hotKeysWith(changes);
-  hotKeys.mark(KEY);
+  hotKeys.markHot(KEY);
   for (const region of others) hotKeys.onUsedNotice(KEY, region as RegionName, 0);
   hotKeys.onUsed([KEY]);
   expect(hotKeys.meetingPeer(SHOP, KEY)?.node ?? 'us').toBe(node);
@@ -83,7 +83,7 @@ it('takes a key to be shared for a second after it has turned hot by a lost ball
   const { hotKeys, notices, now } = hotKeysWith();
   const nodes = [];
   for (now.ms of [0, 999, 1_000]) {
-    hotKeys.onLost(KEY, undefined);
+    hotKeys.onConflictLost(KEY, undefined);
     hotKeys.onUsed([KEY]);
     nodes.push(hotKeys.meetingPeer(SHOP, KEY)?.node ?? 'us');
   }
@@ -100,15 +100,15 @@ it.each([
   ['another region', 'ap.a/one', 'eu'],
 ])('after a loss to %s, a key meets in the correct region', (_rival, proposer, node) => {
   const { hotKeys } = hotKeysWith();
-  hotKeys.onLost(KEY, proposer as ProposerId);
+  hotKeys.onConflictLost(KEY, proposer as ProposerId);
   expect(hotKeys.meetingPeer(SHOP, KEY)?.node ?? 'us').toBe(node);
 });
 
 it('tells the others of a hot key once a second, and at once when it begins to change', () => {
   const { hotKeys, notices, now } = hotKeysWith();
-  hotKeys.mark(definitionKey('shop'));
-  for (now.ms of [0, 999, 1_000]) hotKeys.mark(KEY);
-  hotKeys.mark(KEY, true);
+  hotKeys.markHot(definitionKey('shop'));
+  for (now.ms of [0, 999, 1_000]) hotKeys.markHot(KEY);
+  hotKeys.markHot(KEY, true);
   expect(notices.announceHot.mock.calls).toEqual([
     [KEY, false],
     [KEY, false],
@@ -118,7 +118,7 @@ it('tells the others of a hot key once a second, and at once when it begins to c
 
 it('lets a key cool down that only one node goes on using', () => {
   const { hotKeys, now } = hotKeysWith();
-  for (now.ms of [0, 4_999]) hotKeys.onAsked(KEY, 'eu' as NodeName, true);
+  for (now.ms of [0, 4_999]) hotKeys.onRequestFrom(KEY, 'eu' as NodeName, true);
   expect(hotKeys.isHot(KEY)).toBe(true);
   now.ms = 5_000;
   expect(hotKeys.isHot(KEY)).toBe(false);

@@ -2,7 +2,7 @@
 // the *meeting node*, which orders them so that they stop preempting each other. If only one region uses the key, that
 // node is in that region. If several do, the key is *shared*, and that node is the one nearest to the replicas. Each
 // node reports its *distance* to a namespace's replicas, in milliseconds.
-// A *grade* rates the health of a node's disk and links: `WELL` is the lowest and best, and `AWAY` the worst.
+// A *grade* rates the health of a node's disk and links: `WELL` is the lowest and best, and `UNAVAILABLE` the worst.
 
 import { BoundedMap } from '@meridian/core/base/bounded-map';
 import {
@@ -17,14 +17,14 @@ import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-defini
 import { type ProposerId, proposerStoreOf } from '@meridian/core/consensus/paxos/ballot';
 import { isIdempotencyRecordKey } from '@meridian/core/consensus/transactions/idempotency-records';
 import { USED_KEYS_SINCE } from '@meridian/core/protocol/protocol';
-import { AWAY, type Grade, SLOW, WELL, worse } from '../../cluster/grade.ts';
+import { type Grade, SLOW, UNAVAILABLE, WELL, worseGrade } from '../../cluster/grade.ts';
 import type { Peer } from '../../cluster/peer.ts';
 import type { NodeContext } from '../../store/context.ts';
-import { KeyUsers, USED_MS } from './key-users.ts';
+import { KeyUsers, REGION_USE_TTL_MS } from './key-users.ts';
 import type { Reservations } from './reservations.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'peers' | 'self' | 'status' | 'upgrade'>;
-type ReservationQueue = Pick<Reservations, 'nodesInQueue' | 'vacate'>;
+type ReservationQueue = Pick<Reservations, 'nodesInQueue' | 'releaseKey'>;
 
 /** How long a key stays hot after its last conflict. */
 const HOT_MS = 5_000;
@@ -59,15 +59,15 @@ export interface HotNotices {
 interface HotKeyState {
   /** When the key was last marked as hot, last written, and last announced to the other nodes. */
   hotAtMs: number;
-  changedAtMs: number;
+  writtenAtMs: number;
   notifiedAtMs: number;
   /** The node that sent the latest request on the key here. */
-  askedBy: NodeName | undefined;
+  lastRequester: NodeName | undefined;
   readonly users: KeyUsers;
   /** The only region that used the key, as of the last check. */
-  meetsIn: RegionName | undefined;
+  lastSoleRegion: RegionName | undefined;
   /** What this node last reported about its use of the key. */
-  sentUse: { readonly atMs: number; readonly isShared: boolean } | undefined;
+  lastUseNotice: { readonly atMs: number; readonly isShared: boolean } | undefined;
 }
 
 /**
@@ -90,26 +90,26 @@ export class HotKeys {
    * Makes a key hot after a conflict, and notifies the other nodes. `isChanging` says whether the key is being written.
    * It is false if transactions conflict on a key that they only read.
    */
-  mark(key: RecordKey, isChanging = false): void {
+  markHot(key: RecordKey, isChanging = false): void {
     if (isIdempotencyRecordKey(key) || isInCatalog(key)) return;
-    const isNewlyChanging = isChanging && !this.isChanging(key);
+    const isNewlyChanging = isChanging && !this.isRecentlyWritten(key);
     const heat = this.#makeHot(key, isChanging);
     if (!isNewlyChanging && heat.hotAtMs - heat.notifiedAtMs < RENOTIFY_MS) return;
     heat.notifiedAtMs = heat.hotAtMs;
     this.#notices.announceHot(key, isChanging);
   }
 
-  /** Like `mark`, after losing a Paxos conflict to `rival`. An unknown rival counts as being in another region. */
-  onLost(key: RecordKey, rival: ProposerId | undefined, isChanging = false): void {
+  /** Like `markHot`, after losing a Paxos conflict to `rival`. An unknown rival counts as being in another region. */
+  onConflictLost(key: RecordKey, rival: ProposerId | undefined, isChanging = false): void {
     const wasHot = this.isHot(key);
-    this.mark(key, isChanging);
+    this.markHot(key, isChanging);
     if (!wasHot) this.onUsed([key], rival && this.#isOfThisRegion(rival) ? 0 : SHARED_AFTER_CONFLICT_MS);
   }
 
   #isOfThisRegion(proposer: ProposerId): boolean {
     const { peers, self } = this.#context;
     const store = storeNameOf(proposerStoreOf(proposer));
-    return store === self.store || peers.ofStore(store)?.region === self.region;
+    return store === self.store || peers.bestNodeOfStore(store)?.region === self.region;
   }
 
   /**
@@ -129,22 +129,22 @@ export class HotKeys {
    */
   onUsed(keys: readonly RecordKey[], sharedMsMin = 0): void {
     const { catalog, clock, self, upgrade } = this.#context;
-    if (!upgrade.isOn(USED_KEYS_SINCE)) return;
+    if (!upgrade.isEnabled(USED_KEYS_SINCE)) return;
     const nowMs = clock.monotonicMs();
     const hot = keys.flatMap((key) => {
       const heat = catalog.isPlacedIn(namespaceIdOf(key), self.region) && this.#stateIfHot(key);
       return heat ? { key, heat } : [];
     });
     for (const { heat } of hot) heat.users.onUse(self.region, nowMs);
-    const sharedMs = Math.max(sharedMsMin, ...hot.map(({ heat }) => heat.users.sharedMs(nowMs)));
+    const sharedMs = Math.max(sharedMsMin, ...hot.map(({ heat }) => heat.users.remainingSharedMs(nowMs)));
     const isShared = sharedMs > 0;
     for (const { key, heat } of hot) {
       heat.users.shareUntil(nowMs + sharedMs);
       // When the key stops being shared, announce it as hot again. Otherwise it may no longer be hot at the former
       // meeting node, which would then ignore the notice that the key has moved to this region.
-      if (heat.sentUse?.isShared && !isShared) this.mark(key);
-      if (heat.sentUse?.isShared !== isShared || nowMs - heat.sentUse.atMs >= RENOTIFY_MS) {
-        heat.sentUse = { atMs: nowMs, isShared };
+      if (heat.lastUseNotice?.isShared && !isShared) this.markHot(key);
+      if (heat.lastUseNotice?.isShared !== isShared || nowMs - heat.lastUseNotice.atMs >= RENOTIFY_MS) {
+        heat.lastUseNotice = { atMs: nowMs, isShared };
         this.#notices.announceUsed(key, sharedMs);
       }
       this.#handleMove(key, heat);
@@ -155,9 +155,9 @@ export class HotKeys {
    * Marks a lock that has waiters as hot. It counts as shared, because its queue would lose its order if
    * it moved when another region joins.
    */
-  onWaitedFor(key: RecordKey): void {
-    this.mark(key, true);
-    this.onUsed([key], USED_MS);
+  onLockAwaited(key: RecordKey): void {
+    this.markHot(key, true);
+    this.onUsed([key], REGION_USE_TTL_MS);
   }
 
   /**
@@ -171,7 +171,8 @@ export class HotKeys {
     // and that request would lose its queue position if the meeting node changed.
     for (const node of new Set(this.#reservations.nodesInQueue(key)))
       heat.users.onUse(this.#context.peers.get(node)?.region ?? this.#context.self.region, nowMs);
-    if (heat.users.onUsedNotice(region, sharedMs, nowMs)) this.#notices.announceUsed(key, heat.users.sharedMs(nowMs));
+    if (heat.users.onUsedNotice(region, sharedMs, nowMs))
+      this.#notices.announceUsed(key, heat.users.remainingSharedMs(nowMs));
     this.#handleMove(key, heat);
   }
 
@@ -179,10 +180,10 @@ export class HotKeys {
   #handleMove(key: RecordKey, heat: HotKeyState): void {
     const { clock, self } = this.#context;
     const region = heat.users.soleRegion(clock.monotonicMs());
-    if (region === heat.meetsIn) return;
-    heat.meetsIn = region;
+    if (region === heat.lastSoleRegion) return;
+    heat.lastSoleRegion = region;
     const peer = this.meetingPeer(namespaceIdOf(key), key);
-    if (peer && peer.region !== self.region) this.#reservations.vacate(key);
+    if (peer && peer.region !== self.region) this.#reservations.releaseKey(key);
   }
 
   /** The only region that uses all the hot keys among `keys`, if there is one. */
@@ -202,17 +203,17 @@ export class HotKeys {
     if (!heat) {
       heat = {
         hotAtMs: NEVER,
-        changedAtMs: NEVER,
+        writtenAtMs: NEVER,
         notifiedAtMs: NEVER,
-        askedBy: undefined,
+        lastRequester: undefined,
         users: new KeyUsers(),
-        meetsIn: undefined,
-        sentUse: undefined,
+        lastSoleRegion: undefined,
+        lastUseNotice: undefined,
       };
       this.#keys.set(key, heat);
     }
     heat.hotAtMs = this.#context.clock.monotonicMs();
-    if (isChanging) heat.changedAtMs = heat.hotAtMs;
+    if (isChanging) heat.writtenAtMs = heat.hotAtMs;
     return heat;
   }
 
@@ -221,8 +222,8 @@ export class HotKeys {
   }
 
   /** Whether a hot key has been written recently. Only then is a reservation worth making other requests wait. */
-  isChanging(key: RecordKey): boolean {
-    return this.#isRecent(this.#keys.get(key)?.changedAtMs);
+  isRecentlyWritten(key: RecordKey): boolean {
+    return this.#isRecent(this.#keys.get(key)?.writtenAtMs);
   }
 
   #isRecent(atMs: number | undefined): boolean {
@@ -230,15 +231,15 @@ export class HotKeys {
   }
 
   /** Records that node `by` has sent a request on a hot key here. The key stays hot for as long as different nodes keep using it. */
-  onAsked(key: RecordKey, by: NodeName, isWrite: boolean): void {
-    if (this.#keys.get(key)?.askedBy !== by) this.mark(key, isWrite);
+  onRequestFrom(key: RecordKey, by: NodeName, isWrite: boolean): void {
+    if (this.#keys.get(key)?.lastRequester !== by) this.markHot(key, isWrite);
     const heat = this.#keys.get(key);
-    if (heat) heat.askedBy = by;
-    if (heat && isWrite) heat.changedAtMs = this.#context.clock.monotonicMs();
+    if (heat) heat.lastRequester = by;
+    if (heat && isWrite) heat.writtenAtMs = this.#context.clock.monotonicMs();
   }
 
   /** How long until all candidate meeting nodes of a newly marked key have reported their distance. 0 once they have. */
-  msUntilKnown(key: RecordKey): number {
+  msUntilDistancesKnown(key: RecordKey): number {
     const { catalog, peers } = this.#context;
     const soleRegion = this.#soleRegionOf([key]);
     const candidates = catalog
@@ -247,7 +248,8 @@ export class HotKeys {
       .filter(({ region }) => soleRegion === undefined || region === soleRegion);
     const withoutDistance = candidates.filter(
       (peer) =>
-        peers.gradeOf(peer) <= peers.own.grade && this.#notices.distanceMs(namespaceIdOf(key), peer.node) === undefined,
+        peers.gradeOf(peer) <= peers.ownHealth.grade &&
+        this.#notices.distanceMs(namespaceIdOf(key), peer.node) === undefined,
     );
     return Math.max(0, ...withoutDistance.map(({ nearestRttMs = 0 }) => nearestRttMs + DISTANCE_STEP_MS));
   }
@@ -270,15 +272,15 @@ export class HotKeys {
   #bestPeer(namespace: NamespaceId, preferred: RegionName | undefined, key?: RecordKey): Peer | undefined {
     const { catalog, peers, self, status } = this.#context;
     // The other nodes skip a node whose disk is failing, so that node must skip itself too.
-    const isSelfIneligible = !status.isStoreFit || !catalog.isPlacedIn(namespace, self.region);
+    const isSelfIneligible = !status.isStoreFitToCoordinate || !catalog.isPlacedIn(namespace, self.region);
     const distanceOf = (node: NodeName): number | undefined => this.#notices.distanceMs(namespace, node);
     const rankOf = ({ node, region }: Pick<Peer, 'node' | 'region'>): number =>
       distanceRank(distanceOf(node) ?? Number.POSITIVE_INFINITY, region === preferred);
     let best: Peer | undefined;
-    let bestGrade = isSelfIneligible ? AWAY : peers.own.grade;
+    let bestGrade = isSelfIneligible ? UNAVAILABLE : peers.ownHealth.grade;
     for (const peer of peers.all()) {
       const grade = this.#gradeOf(peer);
-      if (grade === AWAY || distanceOf(peer.node) === undefined) continue;
+      if (grade === UNAVAILABLE || distanceOf(peer.node) === undefined) continue;
       if (!catalog.isPlacedIn(namespace, peer.region)) continue;
       if (key && !catalog.replicas(key).some(({ store }) => store === peer.storeName)) continue;
       const other = best ?? self;
@@ -292,13 +294,13 @@ export class HotKeys {
    * Whether to postpone background work on a key, such as finishing a proposal or resolving an intent. A slow node or
    * disk has a stale view of a hot key, and would interrupt its writers.
    */
-  isLeftToOthers(key: RecordKey): boolean {
-    if (this.#context.peers.own.grade === WELL || !this.isHot(key)) return false;
+  shouldDeferBackgroundWork(key: RecordKey): boolean {
+    if (this.#context.peers.ownHealth.grade === WELL || !this.isHot(key)) return false;
     return this.meetingPeer(namespaceIdOf(key), key)?.reportedGrades.links === WELL;
   }
 
   /** Whether the key's meeting node is in the only region that uses the key, and that is not this node's region. */
-  belongsElsewhere(key: RecordKey): boolean {
+  isUsedOnlyInOtherRegion(key: RecordKey): boolean {
     const soleRegion = this.isHot(key) ? this.#soleRegionOf([key]) : undefined;
     if (soleRegion === undefined || soleRegion === this.#context.self.region) return false;
     return this.meetingPeer(namespaceIdOf(key), key)?.region === soleRegion;
@@ -311,10 +313,12 @@ export class HotKeys {
    */
   #gradeOf(peer: Peer): Grade {
     const { peers } = this.#context;
-    const isSilent = peer.isUp ? peers.isQuiet(peer) : this.#isRecent(peer.lastMessageAtMs);
-    const isSilenceOwnFault = peers.own.links !== WELL && peer.isServing && isSilent;
+    const isSilent = peer.isUp ? peers.isPingOverdue(peer) : this.#isRecent(peer.lastMessageAtMs);
+    const isSilenceOwnFault = peers.ownHealth.links !== WELL && peer.isServing && isSilent;
     const grade = peers.gradeOf(peer);
-    return isSilenceOwnFault || grade === SLOW ? worse(peer.reportedGrades.disk, peer.reportedGrades.links) : grade;
+    return isSilenceOwnFault || grade === SLOW
+      ? worseGrade(peer.reportedGrades.disk, peer.reportedGrades.links)
+      : grade;
   }
 }
 

@@ -1,7 +1,7 @@
 import type { RegionName } from '@meridian/core/base/ids';
 
 /** A region counts as a user of a key for this long after its last request. */
-export const USED_MS = 5_000;
+export const REGION_USE_TTL_MS = 5_000;
 /** Nodes notify each other of their requests once per second, so their views of how long a key stays shared differ by less than this. */
 const DISAGREEMENT_MS_MAX = 2_000;
 
@@ -17,7 +17,7 @@ export class KeyUsers {
   #sharedUntilMs = Number.NEGATIVE_INFINITY;
 
   onUse(region: RegionName, nowMs: number): void {
-    if (region !== this.#latest) this.shareUntil(this.#usedAtMs + USED_MS);
+    if (region !== this.#latest) this.shareUntil(this.#usedAtMs + REGION_USE_TTL_MS);
     this.#latest = region;
     this.#usedAtMs = nowMs;
   }
@@ -28,7 +28,7 @@ export class KeyUsers {
    */
   onUsedNotice(region: RegionName, sharedMs: number, nowMs: number): boolean {
     this.onUse(region, nowMs);
-    if (this.sharedMs(nowMs) > sharedMs + DISAGREEMENT_MS_MAX) return true;
+    if (this.remainingSharedMs(nowMs) > sharedMs + DISAGREEMENT_MS_MAX) return true;
     // With 0, the sender no longer considers the key shared, and now runs the key's writes in its own region. Stop
     // considering it shared here too, because no further requests will come from that region.
     if (sharedMs === 0) this.#sharedUntilMs = nowMs;
@@ -41,12 +41,12 @@ export class KeyUsers {
   }
 
   /** How long the key stays shared if there are no further requests. */
-  sharedMs(nowMs: number): number {
+  remainingSharedMs(nowMs: number): number {
     return Math.max(0, this.#sharedUntilMs - nowMs);
   }
 
   /** The only region that uses the key, or `undefined` if none or several do. */
   soleRegion(nowMs: number): RegionName | undefined {
-    return nowMs >= this.#sharedUntilMs && nowMs - this.#usedAtMs < USED_MS ? this.#latest : undefined;
+    return nowMs >= this.#sharedUntilMs && nowMs - this.#usedAtMs < REGION_USE_TTL_MS ? this.#latest : undefined;
   }
 }

@@ -8,17 +8,17 @@ const KEY = 'locks.1\0door' as RecordKey;
 
 function lineOn({ clock, time }: StoreAlone) {
   const lock = { isFree: false };
-  const turns = new Reservations(clock);
+  const reservations = new Reservations(clock);
   const waiters = new LockWaiters({
     clock,
-    turns,
-    hotKeys: { onWaitedFor() {} } as never,
+    reservations,
+    hotKeys: { onLockAwaited() {} } as never,
     isFree: async () => lock.isFree,
   });
   /** Resolves with the time at which the wait has ended, and with whether the caller has a reservation. */
   const wait = (name: string, ms = 60_000) =>
-    waiters.wait(KEY, name, ms, 100).then(() => [time.nowMs, turns.has(name)]);
-  return { lock, time, turns, waiters, wait };
+    waiters.wait(KEY, name, ms, 100).then(() => [time.nowMs, reservations.has(name)]);
+  return { lock, time, turns: reservations, waiters, wait };
 }
 
 const onLine = (play: (line: ReturnType<typeof lineOn>) => Promise<void>) => onStore((alone) => play(lineOn(alone)));
@@ -27,8 +27,8 @@ it('calls one waiter at a time, and the next if that one does not take the lock'
   onLine(async ({ waiters, wait }) => {
     const waits = [wait('gone'), wait('one'), wait('two')];
     waiters.leave(KEY, 'gone');
-    waiters.callNext(KEY);
-    waiters.callNext(KEY);
+    waiters.reserveForNextWaiter(KEY);
+    waiters.reserveForNextWaiter(KEY);
     expect(await Promise.all(waits)).toEqual([
       [0, false],
       [0, true],
@@ -51,7 +51,7 @@ it.each([
     await Promise.race([wait('one', 0), wait('two')]);
     await time.sleep(awayMs);
     void wait('one');
-    waiters.callNext(KEY);
+    waiters.reserveForNextWaiter(KEY);
     expect(turns.has(called)).toBe(true);
   }),
 );
@@ -59,10 +59,10 @@ it.each([
 it('calls a waiter again whose create was rejected', () =>
   onLine(async ({ turns, waiters, wait }) => {
     for (const name of ['one', 'two']) void wait(name);
-    waiters.callNext(KEY);
+    waiters.reserveForNextWaiter(KEY);
     turns.cancel('one');
     waiters.onRejected(KEY, 'one');
-    waiters.callNext(KEY);
+    waiters.reserveForNextWaiter(KEY);
     expect(turns.has('one')).toBe(true);
   }));
 

@@ -17,7 +17,7 @@ const ACQUIRE_MS = 500;
 interface Dependencies {
   readonly clock: Clock;
   /** The reservations of hot keys. */
-  readonly turns: Reservations;
+  readonly reservations: Reservations;
   readonly hotKeys: HotKeys;
   /** Whether the key appears to have no value. Never rejects. */
   isFree(key: RecordKey): Promise<boolean>;
@@ -29,7 +29,7 @@ interface QueueEntry {
   seenUntilMs: number;
   readonly wake: () => void;
   /** Whether the waiter was given a reservation, and has not used it yet. */
-  isCalled: boolean;
+  hasUnusedReservation: boolean;
 }
 
 /**
@@ -48,7 +48,7 @@ export class LockWaiters {
 
   /** Resolves when the caller has a reservation, or after `waitMs`. `rttMs` is the round trip to the caller's node. */
   wait(key: RecordKey, name: string, waitMs: number, rttMs: number): Promise<void> {
-    const { clock, turns: reservations } = this.#dependencies;
+    const { clock, reservations } = this.#dependencies;
     if (reservations.has(name)) return Promise.resolve();
     const queue = this.#queues.get(key) ?? new Map<string, QueueEntry>();
     if (queue.size >= RESERVATION_LIMITS.waitingMax && !queue.has(name)) return sleep(clock, waitMs);
@@ -63,7 +63,7 @@ export class LockWaiters {
         reservationMs: ACQUIRE_MS + rttMs,
         seenUntilMs: clock.monotonicMs() + waitMs,
         wake,
-        isCalled: false,
+        hasUnusedReservation: false,
       });
       if (!this.#queues.has(key)) void this.#pollWhileQueued(key, queue);
     });
@@ -79,24 +79,24 @@ export class LockWaiters {
   /** The caller's create was rejected, so it keeps its queue position. */
   onRejected(key: RecordKey, name: string): void {
     const waiter = this.#queues.get(key)?.get(name);
-    if (waiter) [waiter.isCalled, waiter.seenUntilMs] = [false, this.#dependencies.clock.monotonicMs()];
+    if (waiter) [waiter.hasUnusedReservation, waiter.seenUntilMs] = [false, this.#dependencies.clock.monotonicMs()];
   }
 
   /**
    * Gives the next waiter a reservation. Called as soon as a delete is queued, so that the waiter's
    * create is in transit during the delete's Paxos round.
    */
-  callNext(key: RecordKey): void {
-    const { clock, turns: reservations } = this.#dependencies;
-    if (reservations.isHeld(key)) return;
+  reserveForNextWaiter(key: RecordKey): void {
+    const { clock, reservations } = this.#dependencies;
+    if (reservations.isKeyReserved(key)) return;
     for (const [name, waiter] of this.#queues.get(key) ?? []) {
-      if (waiter.isCalled) continue;
-      waiter.isCalled = true;
+      if (waiter.hasUnusedReservation) continue;
+      waiter.hasUnusedReservation = true;
       // A waiter with no open request may be gone, so its reservation time counts from the end of its last request.
       // Several departed waiters thus delay the queue no longer than one does.
       const reservationMs = waiter.reservationMs - Math.max(0, clock.monotonicMs() - waiter.seenUntilMs);
       if (reservationMs <= 0) continue;
-      reservations.give(name, [key], reservationMs, () => this.callNext(key));
+      reservations.grantImmediately(name, [key], reservationMs, () => this.reserveForNextWaiter(key));
       waiter.wake();
       return;
     }
@@ -112,8 +112,8 @@ export class LockWaiters {
     this.#queues.set(key, queue);
     while (queue.size > 0) {
       // Keep the key hot, so that the lock's release is routed here, as is any request that might jump the queue.
-      hotKeys.onWaitedFor(key);
-      if (await this.#dependencies.isFree(key)) this.callNext(key);
+      hotKeys.onLockAwaited(key);
+      if (await this.#dependencies.isFree(key)) this.reserveForNextWaiter(key);
       await sleep(clock, POLL_MS);
       for (const [name, { seenUntilMs }] of queue)
         if (seenUntilMs + REQUEST_GAP_MS_MAX < clock.monotonicMs()) queue.delete(name);

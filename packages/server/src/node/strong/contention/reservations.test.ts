@@ -1,5 +1,5 @@
 import type { RecordKey } from '@meridian/core/base/ids';
-import { blank } from '@meridian/core/consensus/transactions/markers';
+import { placeholderTombstone } from '@meridian/core/consensus/transactions/markers';
 import { expect, it } from 'vitest';
 import { RESERVATION_LIMITS } from '../../runtime/limits.ts';
 import { onStore, type StoreAlone } from '../../store/store.testing.ts';
@@ -16,13 +16,13 @@ function turnsOn({ clock, time }: StoreAlone) {
   });
   /** Resolves with the time at which the wait has ended. Each letter is a key. */
   const take = (name: string, keys = 'a', waitMs?: number) =>
-    turns.take(request(name, keys, waitMs)).then(() => time.nowMs);
+    turns.acquire(request(name, keys, waitMs)).then(() => time.nowMs);
   /** Takes 10 ms, and resolves with the time of its end. */
   const write = (name: string, isApplied = true, more = {}) =>
     turns.write({
       ...request(name, 'a'),
       run: () => time.sleep(10).then(() => time.nowMs),
-      valuesAfter: () => (isApplied ? new Map([['a' as RecordKey, blank(1)]]) : undefined),
+      valuesAfter: () => (isApplied ? new Map([['a' as RecordKey, placeholderTombstone(1)]]) : undefined),
       ...more,
     });
   return { turns, time, request, take, write };
@@ -84,8 +84,8 @@ it.each([true, false])(
   (isEarly) =>
     onTurns(async ({ turns, request, take, write }) => {
       await take('one');
-      const early = isEarly ? turns.take(request('two', 'a')) : undefined;
-      const [, values] = await Promise.all([write('one'), early ?? turns.take(request('two', 'a'))]);
+      const early = isEarly ? turns.acquire(request('two', 'a')) : undefined;
+      const [, values] = await Promise.all([write('one'), early ?? turns.acquire(request('two', 'a'))]);
       expect(values !== undefined).toBe(isEarly);
     }),
 );

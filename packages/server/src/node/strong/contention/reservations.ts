@@ -18,7 +18,7 @@ export interface ReservationRequest {
   /** The node that forwarded the request here, or this node. */
   readonly from?: NodeName | undefined;
   readonly keys: readonly RecordKey[];
-  /** After waiting this long, the request proceeds despite other callers' reservations (`waitMsOf`). */
+  /** After waiting this long, the request proceeds despite other callers' reservations (`maxReservationWaitMs`). */
   readonly waitMs: number;
 }
 
@@ -35,7 +35,7 @@ interface Caller {
    * The arrival number of the caller's first request. The caller keeps this queue position until it has
    * written, so the oldest caller eventually wins.
    */
-  readonly place: number;
+  readonly queuePosition: number;
   /** For how long in total the caller may hold reservations before it attempts a write. */
   reservationMs: number;
   /**
@@ -51,11 +51,11 @@ interface Waiter {
   readonly from: NodeName | undefined;
   readonly keys: readonly RecordKey[];
   /** The queue is sorted by this number: the arrival number of the caller's first request. */
-  readonly place: number;
+  readonly queuePosition: number;
   /** The arrival number of this request. */
   readonly arrival: number;
   /** The caller's name if it is waiting for a reservation, rather than waiting to write. */
-  readonly wants: string | undefined;
+  readonly reservingCaller: string | undefined;
   /** Whether the wait ends as soon as another write changes one of the keys. */
   readonly leavesIfOvertaken: boolean;
   /**
@@ -68,12 +68,12 @@ interface Waiter {
 interface Reservation {
   readonly from: NodeName | undefined;
   readonly keys: readonly RecordKey[];
-  readonly fromMs: number;
+  readonly startedAtMs: number;
   readonly cancelTimer: CancelTimer;
 }
 
 /** How long a request may wait for reservations, and still have time for its Paxos rounds and the response. */
-export function waitMsOf({ leftMs }: Deadline, roundMs: number): number {
+export function maxReservationWaitMs({ leftMs }: Deadline, roundMs: number): number {
   return Math.max(leftMs / 4, leftMs - 250 - 6 * roundMs);
 }
 
@@ -103,7 +103,7 @@ export class Reservations {
     return name !== undefined && this.#reservations.has(name);
   }
 
-  isHeld(key: RecordKey): boolean {
+  isKeyReserved(key: RecordKey): boolean {
     return this.#reservedKeys.has(key);
   }
 
@@ -119,10 +119,15 @@ export class Reservations {
    * other. Afterwards, `has` returns whether the reservation was granted in time.
    * The result may contain the values left by the preceding write. They were current during the wait, so they can serve a read.
    */
-  take({ name, from, keys, waitMs }: ReservationRequest & { readonly name: string }): Promise<ValuesAfter | undefined> {
+  acquire({
+    name,
+    from,
+    keys,
+    waitMs,
+  }: ReservationRequest & { readonly name: string }): Promise<ValuesAfter | undefined> {
     this.#endReservationAndWait(name);
     const caller = this.#callers.get(name) ?? {
-      place: ++this.#arrivals,
+      queuePosition: ++this.#arrivals,
       reservationMs: RESERVATION_LIMITS.firstMs,
       usedMs: 0,
       beganAtMs: undefined,
@@ -140,12 +145,15 @@ export class Reservations {
         }
         resolve(values);
       };
-      this.#enqueue({ from, keys, place: caller.place, wants: name, leavesIfOvertaken: false, end }, waitMs);
+      this.#enqueue(
+        { from, keys, queuePosition: caller.queuePosition, reservingCaller: name, leavesIfOvertaken: false, end },
+        waitMs,
+      );
     });
   }
 
   /** Starts a reservation immediately. No other reservation may hold one of the keys. If it expires, `onUnused` can pass it on. */
-  give(name: string, keys: readonly RecordKey[], reservationMs: number, onUnused?: () => void): void {
+  grantImmediately(name: string, keys: readonly RecordKey[], reservationMs: number, onUnused?: () => void): void {
     this.#startReservation(name, undefined, keys, reservationMs, onUnused);
   }
 
@@ -161,7 +169,7 @@ export class Reservations {
       onUnused?.();
       this.#admitWaiters();
     });
-    this.#reservations.set(name, { from, keys, fromMs: this.#clock.monotonicMs(), cancelTimer });
+    this.#reservations.set(name, { from, keys, startedAtMs: this.#clock.monotonicMs(), cancelTimer });
     for (const key of keys) this.#reservedKeys.add(key);
   }
 
@@ -172,7 +180,7 @@ export class Reservations {
   }
 
   /** Like `stop`, for one key whose writes have moved to another node, so that its reservations here would only expire. */
-  vacate(key: RecordKey): void {
+  releaseKey(key: RecordKey): void {
     for (const waiter of this.#queue.waiters.filter(({ keys }) => keys.includes(key))) this.#dismiss(waiter);
     for (const [name, { keys }] of this.#reservations) if (keys.includes(key)) this.#release(name);
     this.#admitWaiters();
@@ -193,12 +201,19 @@ export class Reservations {
   write<Result>(write: ReservedWrite<Result>): Promise<Result> {
     const { name, keys, waitMs, ifOvertaken } = write;
     if (this.has(name)) return this.#run(write);
-    const place = this.#resetReservationTime(name)?.place ?? ++this.#arrivals;
+    const queuePosition = this.#resetReservationTime(name)?.queuePosition ?? ++this.#arrivals;
     return new Promise((resolve) => {
       const end: Waiter['end'] = (reason) =>
         resolve(ifOvertaken && reason === 'overtaken' ? Promise.resolve().then(ifOvertaken) : this.#run(write));
       this.#enqueue(
-        { from: write.from, keys, place, wants: undefined, leavesIfOvertaken: ifOvertaken !== undefined, end },
+        {
+          from: write.from,
+          keys,
+          queuePosition,
+          reservingCaller: undefined,
+          leavesIfOvertaken: ifOvertaken !== undefined,
+          end,
+        },
         waitMs,
       );
     });
@@ -263,7 +278,10 @@ export class Reservations {
       request.end(reason, values);
     };
     const waiter = { ...request, arrival: ++this.#arrivals, end };
-    this.#queue.add(waiter, this.#queue.waiters.findLastIndex(({ place }) => place <= request.place) + 1);
+    this.#queue.add(
+      waiter,
+      this.#queue.waiters.findLastIndex(({ queuePosition }) => queuePosition <= request.queuePosition) + 1,
+    );
     this.#admitWaiters();
   }
 
@@ -277,9 +295,9 @@ export class Reservations {
    * arrived before that write started (up to number `arrivedBefore`) get them, as they may be stale for later ones.
    */
   #admitWaiters(values?: ValuesAfter, arrivedBefore = 0): void {
-    this.#queue.advance(({ keys, wants, arrival, leavesIfOvertaken, end }, isFirst) => {
+    this.#queue.advance(({ keys, reservingCaller, arrival, leavesIfOvertaken, end }, isFirst) => {
       const isBlocked = (key: RecordKey): boolean =>
-        this.#reservedKeys.has(key) || (wants !== undefined && this.#writesInFlight.has(key));
+        this.#reservedKeys.has(key) || (reservingCaller !== undefined && this.#writesInFlight.has(key));
       if (leavesIfOvertaken && keys.some((key) => values?.has(key))) end('overtaken');
       else if (isFirst && !keys.some(isBlocked)) end('free', arrival <= arrivedBefore ? values : undefined);
       else return false;
@@ -290,7 +308,7 @@ export class Reservations {
   /** Ends the caller's reservation, and its wait for one. */
   #endReservationAndWait(name: string): void {
     this.#release(name);
-    const earlierRequest = this.#queue.waiters.find(({ wants }) => wants === name);
+    const earlierRequest = this.#queue.waiters.find(({ reservingCaller }) => reservingCaller === name);
     if (earlierRequest) this.#dismiss(earlierRequest);
   }
 
@@ -299,7 +317,7 @@ export class Reservations {
     if (!reservation) return;
     reservation.cancelTimer();
     // Timers may fire a little early.
-    if (caller) caller.usedMs += this.#clock.monotonicMs() - reservation.fromMs + 1;
+    if (caller) caller.usedMs += this.#clock.monotonicMs() - reservation.startedAtMs + 1;
     this.#reservations.delete(name);
     for (const key of reservation.keys) this.#reservedKeys.delete(key);
   }

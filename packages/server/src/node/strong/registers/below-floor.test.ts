@@ -2,7 +2,7 @@ import { recordKey } from '@meridian/core/base/ids';
 import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { expect, it } from 'vitest';
 import { onCluster, optionsOf, valuesOf } from '../../cluster.testing.ts';
-import { raisedFloor } from '../../store/metadata/register-floors.ts';
+import { entriesToRaiseFloor } from '../../store/metadata/register-floors.ts';
 
 it('a read proposes a value again that the rest of its majority lacks, by the floor that another node of that store has just raised', () =>
   onCluster({ us: { sharing: 2 }, eu: 1, ap: 1 }, async (cluster) => {
@@ -17,7 +17,7 @@ it('a read proposes a value again that the rest of its majority lacks, by the fl
     await read();
     await cluster.member('us-1').process!.store.update([key], (view) => ({
       writes: [{ key, record: null }],
-      notes: new Map(raisedFloor(view, id, { round: 1_000, version: 2 })),
+      metadataEntries: new Map(entriesToRaiseFloor(view, id, { round: 1_000, version: 2 })),
       result: undefined,
     }));
     // The query, a write-back that the floor rejects, and both phases. Afterwards the majority has the value.

@@ -9,7 +9,7 @@ import { REGISTER } from '@meridian/core/protocol/calls';
 import { HELLO } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf } from '../../cluster.testing.ts';
-import { raisedFloor } from '../../store/metadata/register-floors.ts';
+import { entriesToRaiseFloor } from '../../store/metadata/register-floors.ts';
 import { type AcceptorAlone, KEY, onAcceptor } from './durable-acceptor.testing.ts';
 import { writtenValue } from './registers.testing.ts';
 
@@ -80,7 +80,7 @@ describe('an acceptor', () => {
   it('names a round above which it promises, also for a key whose register was removed', () =>
     onAcceptor(async (alone) => {
       const { acceptor, store } = alone;
-      for (const [name, text] of raisedFloor(store, namespaceIdOf(KEY), { round: 40, version: 3 }))
+      for (const [name, text] of entriesToRaiseFloor(store, namespaceIdOf(KEY), { round: 40, version: 3 }))
         await store.setMetadataEntry(name, text);
       expect(await alone.answer(prepare(39))).toMatchObject({ kind: 'refused' });
       expect(await alone.answer(prepare((await acceptor.promisedRound(KEY)) + 1))).toMatchObject({ kind: 'promised' });
@@ -100,7 +100,7 @@ describe('an acceptor', () => {
 
   it('joins no quorum with a replaced store, even if only another node of its store knows of the replacement', () =>
     onAcceptor(async (acceptor) => {
-      await acceptor.known.learn(EU.id);
+      await acceptor.known.recordStoreId(EU.id);
       greet(acceptor, EU.id);
       expect(await acceptor.answer(prepare(3))).toMatchObject({ kind: 'promised' });
       await acceptor.store.setMetadataEntry(`known-store/${EU.name}`, 'eu-1.cccc');
@@ -244,7 +244,7 @@ describe('an acceptor', () => {
 
   it('rejects these after a restart too, before anybody has sent a hello', () =>
     onAcceptor(async (acceptor) => {
-      await acceptor.known.learn('eu-1.cccc' as StoreId);
+      await acceptor.known.recordStoreId('eu-1.cccc' as StoreId);
       const after = acceptor.restarted();
       expect(await after.answer(accept(3))).toMatchObject({ kind: 'stale-member', member: { id: 'eu-1.cccc' } });
       const own: Member = { name: 'us-1' as StoreName, id: 'us-1.lost' as StoreId };

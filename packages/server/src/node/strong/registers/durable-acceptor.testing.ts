@@ -78,9 +78,9 @@ export function onAcceptor(play: (acceptor: AcceptorAlone) => Promise<void>): Pr
         peers,
         log: SILENT,
         localStore,
-        losses: { of: () => undefined },
+        losses: { openLossFor: () => undefined },
         status: statusWith(() => ({ isBootstrapped: node.isBootstrapped, isVerified: !node.gate })),
-        askToWrite: () => node.gate,
+        waitUntilWritable: () => node.gate,
       } as unknown as NodeContext;
       const acceptor = new DurableAcceptor(
         context,

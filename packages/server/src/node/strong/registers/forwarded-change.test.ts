@@ -5,7 +5,13 @@ import type { Verdict } from '@meridian/core/consensus/paxos/verdict';
 import { withExtras } from '@meridian/core/protocol/extra-fields';
 import { REQUEST } from '@meridian/core/protocol/messages';
 import { expect, it } from 'vitest';
-import { changeCall, changeIn, conditionFromWire, sentVerdict, verdictIn } from './forwarded-change.ts';
+import {
+  conditionFromWire,
+  decodeChangeCall,
+  decodeVerdict,
+  encodeChangeCall,
+  encodeVerdict,
+} from './forwarded-change.ts';
 
 const SESSION = new Map([['us-1.a' as StoreId, 4 as Sequence]]);
 
@@ -18,12 +24,12 @@ it.each<Condition>([
   { kind: 'versions', versions: [3, 4] },
 ])('a change with the condition %j arrives whole', (condition) => {
   const change = request({ condition, ttlMs: 5, session: SESSION, idempotencyId: 'id', otherIds: ['former'] });
-  const [call, extras] = changeCall(
+  const [call, extras] = encodeChangeCall(
     'shop.1\0key' as RecordKey,
     { ...change, past: value(2, { requests: [applied('old', 1)] }) },
     7,
   );
-  const { past, ...arrived } = changeIn(withExtras([REQUEST, 1, 'test', 1_000, call], extras), call);
+  const { past, ...arrived } = decodeChangeCall(withExtras([REQUEST, 1, 'test', 1_000, call], extras), call);
   expect(arrived).toEqual({ ...change, versionBase: 7 });
   expect(past?.requests).toEqual([applied('old', 1)]);
 });
@@ -45,5 +51,5 @@ it('a verdict comes back whole', () => {
     counter: '7',
   };
   const counts = { store, rounds: 1, asked: 3, answered: 2 };
-  expect(verdictIn(sentVerdict(verdict, counts, true))).toEqual([verdict, counts]);
+  expect(decodeVerdict(encodeVerdict(verdict, counts, true))).toEqual([verdict, counts]);
 });

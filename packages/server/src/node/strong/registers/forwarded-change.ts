@@ -3,23 +3,29 @@
 
 import { MeridianError } from '@meridian/core/base/errors';
 import type { RecordKey } from '@meridian/core/base/ids';
-import { bytes, whole } from '@meridian/core/base/shape';
+import { bytes, wholeNumber } from '@meridian/core/base/shape';
 import { decodeRegisterValue, encodeRegisterValue } from '@meridian/core/consensus/codec/register-codec';
-import { type ChangeRequest, type Condition, versionsIn } from '@meridian/core/consensus/paxos/change';
+import { type ChangeRequest, type Condition, versionsInCondition } from '@meridian/core/consensus/paxos/change';
 import type { ClientWrite } from '@meridian/core/consensus/paxos/client-writes';
 import type { Verdict, VerdictKind } from '@meridian/core/consensus/paxos/verdict';
 import { CHANGE, type ChangeCall, type EditedChangeResult } from '@meridian/core/protocol/calls';
-import { EXTRA, type Extras, extraOf, otherRequestIds, sentClientWrite } from '@meridian/core/protocol/extra-fields';
+import {
+  EXTRA,
+  type Extras,
+  otherRequestIds,
+  readExtraField,
+  sentClientWrite,
+} from '@meridian/core/protocol/extra-fields';
 import type { Request } from '@meridian/core/protocol/messages';
-import { mutationEntries, mutationOf } from '@meridian/core/protocol/mutation-entries';
-import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
+import { mutationFromWire, mutationToWire } from '@meridian/core/protocol/mutation-entries';
+import { vectorFromWire, vectorToWire } from '@meridian/core/protocol/vector-entries';
 import type { RegisterOutcome } from './proposer.ts';
 
 /** The store that decided a request, its number of Paxos rounds, and how many replicas were asked and responded. */
 export type DecisionCounts = Pick<RegisterOutcome, 'store' | 'rounds' | 'asked' | 'answered'>;
 
 /** Encodes a write. `versionBase` is the number that new versions in the key's namespace must exceed. */
-export function changeCall(
+export function encodeChangeCall(
   key: RecordKey,
   proposed: ChangeRequest,
   versionBase: number,
@@ -27,32 +33,32 @@ export function changeCall(
   // `otherIds` are ids under which older releases may have recorded this request. `past` is set by a restore: the key's
   // version and applied requests in the backup.
   const { idempotencyId, otherIds, mutation, session, condition, past, clientWrite } = proposed;
-  const { body, contentType, ttlMs, extras: mutationExtras } = mutationEntries(mutation, undefined);
-  const [entries, versions] = [vectorEntries(session), versionsToWire(condition)];
+  const { body, contentType, ttlMs, extras: mutationExtras } = mutationToWire(mutation, undefined);
+  const [entries, versions] = [vectorToWire(session), versionsToWire(condition)];
   const extras: Extras = [
     ...(otherIds ? [[EXTRA.otherIds, otherIds] as const] : []),
     ...mutationExtras,
     ...(clientWrite ? [clientWriteExtra(clientWrite)] : []),
     ...(versionBase > 0 ? [[EXTRA.versionBase, versionBase] as const] : []),
-    ...(past ? [[EXTRA.past, encodeRegisterValue(past)] as const] : []),
+    ...(past ? [[EXTRA.restoredMetadata, encodeRegisterValue(past)] as const] : []),
   ];
   return [[CHANGE, key, idempotencyId, body, contentType, ttlMs, entries, condition.kind, versions], extras];
 }
 
-/** Decodes what `changeCall` has encoded. */
-export function changeIn(message: Request, call: ChangeCall): ChangeRequest {
+/** Decodes what `encodeChangeCall` has encoded. */
+export function decodeChangeCall(message: Request, call: ChangeCall): ChangeRequest {
   const [, _key, idempotencyId, body, contentType, ttlMs, session, kind, versions] = call;
   // A forwarded create is decoded as a put. That is safe, because its condition already requires the key to be absent.
-  const { mutation } = mutationOf(message, { body, contentType, ttlMs }, 'put');
+  const { mutation } = mutationFromWire(message, { body, contentType, ttlMs }, 'put');
   const condition = conditionFromWire(kind, versions);
-  const otherIds = extraOf(message, EXTRA.otherIds, otherRequestIds);
-  const versionBase = extraOf(message, EXTRA.versionBase, whole);
-  const sentPast = extraOf(message, EXTRA.past, bytes);
+  const otherIds = readExtraField(message, EXTRA.otherIds, otherRequestIds);
+  const versionBase = readExtraField(message, EXTRA.versionBase, wholeNumber);
+  const sentPast = readExtraField(message, EXTRA.restoredMetadata, bytes);
   const past = (sentPast && decodeRegisterValue(sentPast)) ?? undefined;
   return {
     mutation,
     condition,
-    session: vectorOf(session),
+    session: vectorFromWire(session),
     idempotencyId,
     otherIds,
     versionBase,
@@ -70,29 +76,29 @@ function clientWriteExtra({ lane, sequence, nonce, sentAtMs, hasTicket, isRetry 
 }
 
 function clientWriteIn(message: Request): ClientWrite | undefined {
-  const sent = extraOf(message, EXTRA.clientWrite, sentClientWrite);
+  const sent = readExtraField(message, EXTRA.clientWrite, sentClientWrite);
   if (!sent) return undefined;
   const [lane, sequence, nonce, sentAtMs, hasTicket, isRetry] = sent;
   return { lane, sequence, nonce, sentAtMs, hasTicket, isRetry };
 }
 
 /** Encodes the response. For a partial update (`isEdit`), it also carries the result of any increment. */
-export function sentVerdict(
+export function encodeVerdict(
   verdict: Verdict,
   { store, rounds, asked, answered: responded }: DecisionCounts,
   isEdit: boolean,
 ): EditedChangeResult {
   const { kind, version, timeMs, expiresAtMs, existed, writer, counter } = verdict;
-  const seen = vectorEntries(verdict.seen);
+  const seen = vectorToWire(verdict.seen);
   const result = [store, kind, version, timeMs, expiresAtMs, existed, writer, rounds, asked, responded, seen] as const;
   return isEdit ? [...result, counter ?? null] : result;
 }
 
-export function verdictIn(result: EditedChangeResult): readonly [Verdict, DecisionCounts] {
+export function decodeVerdict(result: EditedChangeResult): readonly [Verdict, DecisionCounts] {
   const [store, sent, version, timeMs, expiresAtMs, existed, writer, rounds, asked, responded, seen, counter] = result;
   const kind = sent as VerdictKind;
   return [
-    { kind, version, timeMs, expiresAtMs, existed, writer, seen: vectorOf(seen), counter: counter ?? undefined },
+    { kind, version, timeMs, expiresAtMs, existed, writer, seen: vectorFromWire(seen), counter: counter ?? undefined },
     { store, rounds, asked, answered: responded },
   ];
 }
@@ -102,7 +108,7 @@ export function verdictIn(result: EditedChangeResult): readonly [Verdict, Decisi
  * that the condition still holds once the tombstone's row is removed. It is encoded by appending a 0 to the list.
  */
 export function versionsToWire(condition: Condition): readonly number[] {
-  const versions = versionsIn(condition);
+  const versions = versionsInCondition(condition);
   return 'orRemoved' in condition && condition.orRemoved ? [...versions, 0] : versions;
 }
 

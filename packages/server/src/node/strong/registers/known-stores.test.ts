@@ -20,8 +20,8 @@ describe('the ids by which a store knows the others', () => {
 
   it('are kept over a restart, until a store sends a hello with a new id', () =>
     onAcceptor(async (acceptor) => {
-      await acceptor.known.learn(FIRST);
-      await acceptor.known.learn(SECOND);
+      await acceptor.known.recordStoreId(FIRST);
+      await acceptor.known.recordStoreId(SECOND);
       expect(acceptor.known.idOf(EU)).toBe(SECOND);
       const { known, peers } = acceptor.restarted();
       expect(known.idOf(EU)).toBe(SECOND);
@@ -35,7 +35,7 @@ describe('the ids by which a store knows the others', () => {
       const peer = peers.get('eu-1' as NodeName);
       if (!peer) throw new Error('eu-1 is no peer');
       const greeted = (id: StoreId) => peers.recordHello(peer, [HELLO, EU, id, 5 as Sequence, true, []]);
-      await known.learn(FIRST);
+      await known.recordStoreId(FIRST);
       greeted(FIRST);
       expect(known.idOf(EU)).toBe(FIRST);
       // Learned by another node of this store: this one receives nothing from eu-1 meanwhile.
@@ -49,17 +49,17 @@ describe('the ids by which a store knows the others', () => {
 
   it('are on disk when they are learned, and are written once', () =>
     onAcceptor(async (acceptor) => {
-      await acceptor.known.learn(FIRST);
+      await acceptor.known.recordStoreId(FIRST);
       expect(acceptor.restarted().known.idOf(EU)).toBe(FIRST);
       const startedAtMs = acceptor.time.nowMs;
-      await acceptor.known.learn(FIRST);
+      await acceptor.known.recordStoreId(FIRST);
       expect(acceptor.time.nowMs).toBe(startedAtMs);
     }));
 
   it('are not learned if the disk fails', () =>
     onAcceptor(async (acceptor) => {
       acceptor.disk.isFull = true;
-      await expect(acceptor.known.learn(FIRST)).rejects.toThrow();
+      await expect(acceptor.known.recordStoreId(FIRST)).rejects.toThrow();
       expect(acceptor.restarted().known.idOf(EU)).toBeUndefined();
     }));
 });

@@ -7,16 +7,17 @@ const ENTRY_PREFIX = 'known-store/';
 /** What this node knows about another store. */
 interface KnownStore {
   /** The name of the metadata entry that holds the other store's id. */
-  readonly note: string;
+  readonly entryName: string;
   /** The other store's id, as it was last read from this store's disk. */
   id: StoreId | undefined;
   /** The other store's earlier ids, which this process has seen replaced by a newer one. */
-  readonly former: Set<StoreId>;
+  readonly formerIds: Set<StoreId>;
 }
 
 /**
  * Called before this store sends any data to the store `id`, which may be the replacement of a lost disk. It waits until earlier read
- * leases have expired (`Grantor.meet`). `write` saves the id on disk, and is `undefined` if the id is already saved.
+ * leases have expired (`Grantor.admitStoreAfterLeasesExpire`). `write` saves the id on disk, and is `undefined` if the
+ * id is already saved.
  */
 type BeforeNewStore = (id: StoreId, write: (() => Promise<void>) | undefined) => Promise<void>;
 
@@ -48,9 +49,9 @@ export class KnownStores {
   #add(name: StoreName): KnownStore {
     const entryName = ENTRY_PREFIX + name;
     const knownStore = {
-      note: entryName,
+      entryName,
       id: this.#store.metadataEntry(entryName) as StoreId | undefined,
-      former: new Set<StoreId>(),
+      formerIds: new Set<StoreId>(),
     };
     this.#learned.set(name, knownStore);
     return knownStore;
@@ -62,21 +63,21 @@ export class KnownStores {
     if (this.#ownIdentity.id !== ownId) this.#ownIdentity = { id: ownId, name: storeNameOf(ownId) };
     if (name === this.#ownIdentity.name) return ownId;
     // The store may have joined the cluster after this node started, and then has no entry yet.
-    const knownStore = this.#learned.get(name) ?? (this.#peers.ofStore(name) && this.#add(name));
+    const knownStore = this.#learned.get(name) ?? (this.#peers.bestNodeOfStore(name) && this.#add(name));
     if (!knownStore) return this.#store.metadataEntry(ENTRY_PREFIX + name) as StoreId | undefined;
-    const id = this.#store.metadataEntry(knownStore.note) as StoreId | undefined;
+    const id = this.#store.metadataEntry(knownStore.entryName) as StoreId | undefined;
     if (id !== knownStore.id) {
-      if (knownStore.id !== undefined) knownStore.former.add(knownStore.id);
+      if (knownStore.id !== undefined) knownStore.formerIds.add(knownStore.id);
       knownStore.id = id;
     }
     // Prefer the id that the peer reports over the saved one, unless its disk is fenced or that id was replaced since.
-    const peer = this.#peers.ofStore(name);
+    const peer = this.#peers.bestNodeOfStore(name);
     const reportedId = peer?.isFenced ? undefined : peer?.storeId;
-    return reportedId === undefined || knownStore.former.has(reportedId) ? id : reportedId;
+    return reportedId === undefined || knownStore.formerIds.has(reportedId) ? id : reportedId;
   };
 
   /** Records the id of another store. It is durable when the promise resolves. */
-  async learn(id: StoreId): Promise<void> {
+  async recordStoreId(id: StoreId): Promise<void> {
     const entryName = ENTRY_PREFIX + storeNameOf(id);
     await this.#beforeNewStore(
       id,
@@ -93,7 +94,9 @@ export class KnownStores {
     return this.#peers.otherStores().every(([name]) => {
       const savedId = this.#store.metadataEntry(ENTRY_PREFIX + name) as StoreId | undefined;
       return (
-        savedId === undefined || savedId === this.idOf(name) || this.#peers.ofStore(name)?.applied.has(savedId) === true
+        savedId === undefined ||
+        savedId === this.idOf(name) ||
+        this.#peers.bestNodeOfStore(name)?.claims.has(savedId) === true
       );
     });
   }

@@ -5,17 +5,17 @@
 
 import { sameBytes } from '@meridian/core/base/bytes';
 import type { RecordKey } from '@meridian/core/base/ids';
-import { decodeEncodedValue, decodeRegister } from '@meridian/core/consensus/codec/register-codec';
+import { decodeRegister, decodeValueLazily } from '@meridian/core/consensus/codec/register-codec';
 import { decodeQuestions, encodeQuestions } from '@meridian/core/consensus/codec/register-question-codec';
 import { compareBallots, sameBallot } from '@meridian/core/consensus/paxos/ballot';
 import type { PaxosReply, Question } from '@meridian/core/consensus/paxos/messages';
 import type { KnownValues } from '@meridian/core/protocol/extra-fields';
-import { applyDelta, deltaOf } from '@meridian/core/replication/delta';
+import { applyDelta, computeDelta } from '@meridian/core/replication/delta';
 import { MESSAGE_BYTES_MAX } from '../../../ports/transport.ts';
 import { LARGE_BYTES } from '../../runtime/limits.ts';
 import type { NodeContext } from '../../store/context.ts';
 import { fingerprintOf } from '../../store/rows/fingerprint.ts';
-import { bytesOf, type ValueBytes, valueBytesOf } from '../../store/rows/recent-values.ts';
+import { encodedProposalValue, type ValueBytes, valueBytesOf } from '../../store/rows/recent-values.ts';
 
 type Dependencies = Pick<NodeContext, 'hashes' | 'links' | 'localStore'>;
 
@@ -29,7 +29,7 @@ export interface ShortenedBatch {
 }
 
 /** Shortens a batch with hashes and deltas. Returns `undefined` if that saves nothing. */
-export function shortened(
+export function shortenBatch(
   context: Dependencies,
   keys: readonly RecordKey[],
   originalQuestions: readonly Question[],
@@ -38,13 +38,13 @@ export function shortened(
   let shortBatch: { questions: Question[]; known: KnownValues[number][]; bases: Map<number, Uint8Array> } | undefined;
   originalQuestions.forEach((question, index) => {
     const isAccept = question.kind === 'accept';
-    if (isAccept && bytesOf(question).length < links.limits.deltasFromBytes) return;
-    const base = valueAtHand(context, keys[index] as RecordKey);
+    if (isAccept && encodedProposalValue(question).length < links.limits.deltaBytesMin) return;
+    const base = latestValueWithoutWaiting(context, keys[index] as RecordKey);
     // An accept with the base's own ballot is a read's write-back of the base to replicas that seem to lack it. If they
     // do, they cannot apply the delta, and resending costs a round trip. Only a large value is worth that risk.
     if (!base || (isAccept && sameBallot(base.ballot, question.ballot) && base.bytes.length < LARGE_BYTES)) return;
     const deltaOrHash = isAccept
-      ? deltaOf(base.bytes, encodeQuestions([question]), hashes.bytes)
+      ? computeDelta(base.bytes, encodeQuestions([question]), hashes.bytes)
       : fingerprintOf(base.bytes, hashes);
     if (!deltaOrHash) return;
     shortBatch ??= { questions: [...originalQuestions], known: [], bases: new Map() };
@@ -56,14 +56,14 @@ export function shortened(
 }
 
 /** The latest value of a key that this node can get without waiting for a disk. Small values are ignored. */
-export function valueAtHand(
+export function latestValueWithoutWaiting(
   { links, localStore }: Omit<Dependencies, 'hashes'>,
   key: RecordKey,
 ): ValueBytes | undefined {
-  const recent = localStore.recent.get(key);
+  const recent = localStore.recentValues.get(key);
   try {
     const row = localStore.readBytesIfLocal(key);
-    const stored = row && row.length >= links.limits.deltasFromBytes && valueBytesOf(decodeRegister(row).accepted);
+    const stored = row && row.length >= links.limits.deltaBytesMin && valueBytesOf(decodeRegister(row).accepted);
     return stored && (!recent || compareBallots(stored.ballot, recent.ballot) >= 0) ? stored : recent;
   } catch {
     // The acceptor reports the corruption when it reads the row.
@@ -72,13 +72,16 @@ export function valueAtHand(
 }
 
 /** Restores the value that a replica has omitted from its reply. */
-export function withKnownValue(reply: PaxosReply | undefined, base: Uint8Array | undefined): PaxosReply | undefined {
+export function restoreOmittedValue(
+  reply: PaxosReply | undefined,
+  base: Uint8Array | undefined,
+): PaxosReply | undefined {
   if (!base || !reply || !('accepted' in reply) || !reply.accepted) return undefined;
-  return { ...reply, accepted: { ballot: reply.accepted.ballot, value: decodeEncodedValue(base) } };
+  return { ...reply, accepted: { ballot: reply.accepted.ballot, value: decodeValueLazily(base) } };
 }
 
 /** Reconstructs the original messages from their deltas. An accept is `undefined` if this node lacks the base value of its delta. */
-export async function expanded(
+export async function expandBatch(
   { hashes, localStore }: Dependencies,
   keys: readonly RecordKey[],
   sent: readonly Question[],
@@ -90,7 +93,7 @@ export async function expanded(
     const applyDeltaTo = (base: ValueBytes | undefined) =>
       base && applyDelta(base.bytes, delta, hashes.bytes, MESSAGE_BYTES_MAX);
     questions[index] = undefined;
-    let bytes = applyDeltaTo(localStore.recent.get(key));
+    let bytes = applyDeltaTo(localStore.recentValues.get(key));
     const row = !bytes && (await localStore.readBytes(key));
     if (row) bytes = applyDeltaTo(valueBytesOf(decodeRegister(row).accepted));
     if (bytes) [questions[index]] = decodeQuestions(bytes, 1);
@@ -110,7 +113,7 @@ export function omitKnownValues(
   return known.flatMap(([index, isDelta, hash]) => {
     const reply = replies[index];
     if (isDelta || !reply || !('accepted' in reply) || !reply.accepted) return [];
-    if (!sameBytes(hash, fingerprintOf(bytesOf(reply.accepted), hashes))) return [];
+    if (!sameBytes(hash, fingerprintOf(encodedProposalValue(reply.accepted), hashes))) return [];
     replies[index] = { ...reply, accepted: { ballot: reply.accepted.ballot, value: null } };
     return index;
   });

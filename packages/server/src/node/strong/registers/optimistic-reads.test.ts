@@ -1,10 +1,10 @@
-import { majorityOf } from '@meridian/core/cluster/placement/quorum';
+import { majorityQuorum } from '@meridian/core/cluster/placement/quorum';
 import { expect, it } from 'vitest';
 import { manualClock, storedKey, stub } from '../../store/context.testing.ts';
 import { OptimisticReads } from './optimistic-reads.ts';
 import { writtenValue } from './registers.testing.ts';
 
-const FAR = { isUp: true, upAtMs: 0, region: 'eu', nearestRttMs: 6 };
+const FAR = { isUp: true, connectedAtMs: 0, region: 'eu', nearestRttMs: 6 };
 const USUAL = { isHot: false, hasReservation: false, eu: {}, ap: { isUp: false } as object };
 
 it.each<[string, Partial<typeof USUAL>, boolean]>([
@@ -12,7 +12,7 @@ it.each<[string, Partial<typeof USUAL>, boolean]>([
   ['the key is hot', { isHot: true }, false],
   ['the key is hot, and the client has its reservation', { isHot: true, hasReservation: true }, true],
   ['the majority is down', { eu: { isUp: false } }, false],
-  ['the majority has just connected', { eu: { upAtMs: 1 } }, false],
+  ['the majority has just connected', { eu: { connectedAtMs: 1 } }, false],
   ['a majority is near', { eu: { nearestRttMs: 5 } }, false],
   ['a majority is in this region', { eu: { region: 'us' } }, false],
   ['the only near replica is down', { ap: { isUp: false, region: 'us' } }, true],
@@ -28,15 +28,15 @@ it.each<[string, Partial<typeof USUAL>, boolean]>([
       catalog: {
         layout: {},
         replicas: () => ['us', 'eu', 'ap'].map((store) => ({ store })),
-        quorum: () => majorityOf(3),
+        quorum: () => majorityQuorum(3),
       },
       peers: { nodesOf: (store) => (store === 'us' ? [] : [{ ...FAR, ...(store === 'eu' ? eu : ap) }]) },
     }),
     stub({
       hotKeys: { isHot: () => isHot },
-      turns: { isHeld: () => false },
+      reservations: { isKeyReserved: () => false },
       localRequests: { latestValues: async () => [value, value] },
     }),
   );
-  expect((await reads.here(storedKey('key'), hasReservation)) !== undefined).toBe(isOptimistic);
+  expect((await reads.tryReadLocally(storedKey('key'), hasReservation)) !== undefined).toBe(isOptimistic);
 });

@@ -1,16 +1,16 @@
 import type { RecordKey } from '@meridian/core/base/ids';
-import { isEnough } from '@meridian/core/cluster/placement/quorum';
+import { satisfiesQuorum } from '@meridian/core/cluster/placement/quorum';
 import { decodeRegisterValue } from '@meridian/core/consensus/codec/register-codec';
 import { isAbsent, type RegisterValue } from '@meridian/core/consensus/paxos/register';
-import { unlessBlank, withMarkers } from '@meridian/core/consensus/transactions/markers';
+import { nullIfPlaceholder, withMarkers } from '@meridian/core/consensus/transactions/markers';
 import { TRANSACTION_BYTES_MAX } from '@meridian/core/consensus/transactions/transaction';
 import { CONSULT, consultResult } from '@meridian/core/protocol/calls';
 import { EXTRA } from '@meridian/core/protocol/extra-fields';
 import { isLive } from '@meridian/core/record/entries/record';
-import { plainBytesOf } from '@meridian/core/record/values/compressed-value';
+import { uncompressedSizeOf } from '@meridian/core/record/values/compressed-value';
 import type { Peer } from '../../cluster/peer.ts';
 import { forwardRead } from '../../routing/forward.ts';
-import type { Served } from '../../routing/outcomes.ts';
+import type { ServedBy } from '../../routing/outcomes.ts';
 import type { RunningRequest } from '../../runtime/deadline.ts';
 import type { NodeContext } from '../../store/context.ts';
 import type { HotKeys } from '../contention/hot-keys.ts';
@@ -26,13 +26,13 @@ interface Collaborators {
   readonly localRequests: LocalRequests;
   readonly hotKeys: HotKeys;
   /** The reservations of hot keys. */
-  readonly turns: Reservations;
+  readonly reservations: Reservations;
 }
 
 export interface OptimisticRead {
   readonly value: RegisterValue | null;
-  /** Where and how the read was served. Its `isGuess` marks the read as optimistic. */
-  readonly served: Served;
+  /** Where and how the read was served. It has `isOptimistic` set. */
+  readonly served: ServedBy;
 }
 
 /** After a new connection, replication needs about this long to deliver what a store missed during a short outage. */
@@ -59,21 +59,24 @@ export class OptimisticReads {
   }
 
   /** Returns `undefined` if the key should be read linearizably. Never rejects. */
-  async of(key: RecordKey, request: RunningRequest): Promise<OptimisticRead | undefined> {
-    if (this.#context.catalog.isReplicaHere(key)) return this.here(key);
+  async tryRead(key: RecordKey, request: RunningRequest): Promise<OptimisticRead | undefined> {
+    if (this.#context.catalog.isReplicaHere(key)) return this.tryReadLocally(key);
     return this.#isContended(key) ? undefined : this.#readAtReplica(key, request).catch(() => undefined);
   }
 
   /** Reads all keys optimistically, not necessarily as one snapshot. Returns `undefined` unless every key can be read that way. */
-  async ofAll(keys: readonly RecordKey[], request: RunningRequest): Promise<readonly OptimisticRead[] | undefined> {
+  async tryReadAll(
+    keys: readonly RecordKey[],
+    request: RunningRequest,
+  ): Promise<readonly OptimisticRead[] | undefined> {
     if (keys.some((key) => this.#isContended(key))) return undefined;
     const optimisticReads: OptimisticRead[] = [];
     let bytes = 0;
     for (let at = 0; at < keys.length; at += KEYS_AT_ONCE)
       for (const optimisticRead of await Promise.all(
-        keys.slice(at, at + KEYS_AT_ONCE).map((key) => this.of(key, request)),
+        keys.slice(at, at + KEYS_AT_ONCE).map((key) => this.tryRead(key, request)),
       )) {
-        bytes += optimisticRead?.value ? plainBytesOf(optimisticRead.value) : 0;
+        bytes += optimisticRead?.value ? uncompressedSizeOf(optimisticRead.value) : 0;
         if (!optimisticRead || bytes > TRANSACTION_BYTES_MAX) return undefined;
         optimisticReads.push(optimisticRead);
       }
@@ -81,7 +84,7 @@ export class OptimisticReads {
   }
 
   /** An optimistic read from this node's own store, which must be a replica of the key. */
-  async here(key: RecordKey, hasReservation = false): Promise<OptimisticRead | undefined> {
+  async tryReadLocally(key: RecordKey, hasReservation = false): Promise<OptimisticRead | undefined> {
     if ((!hasReservation && this.#isContended(key)) || !this.#isSteadilyConnected(key) || this.#isMajorityNear(key))
       return undefined;
     const [chosen, accepted = null] = await this.#collaborators.localRequests.latestValues(key);
@@ -89,14 +92,14 @@ export class OptimisticReads {
     // Only a majority can decide that a value has expired.
     if (!isAbsent(chosen) && !isLive(chosen, this.#context.clusterClock.wallMs())) return undefined;
     // Hide what transactions store in the register: the placeholder for a key never written, and the proofs of commit.
-    const value = unlessBlank(chosen);
+    const value = nullIfPlaceholder(chosen);
     const served = {
       ...this.#context.self.whoAmI(),
       asked: 1,
       answered: 1,
       hops: [],
       rounds: 0,
-      isGuess: true,
+      isOptimistic: true,
     } as const;
     return { value: value && withMarkers(value, undefined), served };
   }
@@ -106,7 +109,7 @@ export class OptimisticReads {
    * instead, which takes at least one round unless it has a lease.
    */
   async #readAtReplica(key: RecordKey, request: RunningRequest): Promise<OptimisticRead> {
-    const requestWithShortDeadline = { ...request, deadline: request.deadline.share(FORWARDED_SHARE) };
+    const requestWithShortDeadline = { ...request, deadline: request.deadline.subDeadline(FORWARDED_SHARE) };
     const extras = [[EXTRA.allowsOptimisticRead, true]] as const;
     const { result, hop } = await forwardRead(
       this.#context,
@@ -126,12 +129,12 @@ export class OptimisticReads {
       hops: [hop],
       rounds: rounds + 1,
     };
-    return { value: decodeRegisterValue(value), served: rounds > 0 ? served : { ...served, isGuess: true } };
+    return { value: decodeRegisterValue(value), served: rounds > 0 ? served : { ...served, isOptimistic: true } };
   }
 
   /** Reads of a hot key queue for reservations, and an optimistic read would jump that queue. */
   #isContended(key: RecordKey): boolean {
-    return this.#collaborators.hotKeys.isHot(key) || this.#collaborators.turns.isHeld(key);
+    return this.#collaborators.hotKeys.isHot(key) || this.#collaborators.reservations.isKeyReserved(key);
   }
 
   /**
@@ -143,7 +146,7 @@ export class OptimisticReads {
     const { catalog, clock, status } = this.#context;
     if (!status.mayVote || !status.isReady || catalog.layout.isChanging) return false;
     const nowMs = clock.monotonicMs();
-    return this.#hasMajority(key, ({ isUp, upAtMs }) => isUp && nowMs - upAtMs >= STEADY_CONNECTION_MS);
+    return this.#hasMajority(key, ({ isUp, connectedAtMs }) => isUp && nowMs - connectedAtMs >= STEADY_CONNECTION_MS);
   }
 
   /** The node's own region counts as near regardless of the measured round trip, so that load does not change what callers see. */
@@ -162,7 +165,7 @@ export class OptimisticReads {
     const stores = replicas
       .map(({ store }) => store)
       .filter((store) => store === self.store || peers.nodesOf(store).some(matches));
-    return isEnough(catalog.quorum(replicas), new Set(stores));
+    return satisfiesQuorum(catalog.quorum(replicas), new Set(stores));
   }
 }
 

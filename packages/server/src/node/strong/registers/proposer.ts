@@ -4,35 +4,35 @@ import type { Replica } from '@meridian/core/cluster/placement/by-distance';
 import { haveSameStores } from '@meridian/core/cluster/placement/quorum';
 import { CHANGES_PER_PROPOSAL_MAX } from '@meridian/core/consensus/paxos/applied-requests';
 import { type Ballot, compareBallots, type ProposerId, proposerStoreOf } from '@meridian/core/consensus/paxos/ballot';
-import { cannotBeRemoved } from '@meridian/core/consensus/paxos/cache-entry';
+import { isKeyKnownNotRemoved } from '@meridian/core/consensus/paxos/cache-entry';
 import type { ChangeRequest } from '@meridian/core/consensus/paxos/change';
 import { witnessesOfWrite } from '@meridian/core/consensus/paxos/local-read';
 import type { ReadEvidence, Transition } from '@meridian/core/consensus/paxos/operation';
-import { startChanges, startIdentity, startRead } from '@meridian/core/consensus/paxos/proposer';
+import { startChanges, startRead, startReproposal } from '@meridian/core/consensus/paxos/proposer';
 import { isAbsent, type RegisterState, type RegisterValue } from '@meridian/core/consensus/paxos/register';
 import { addReply, replyAt } from '@meridian/core/consensus/paxos/tally';
 import type { Verdict } from '@meridian/core/consensus/paxos/verdict';
 import { hasMarkers } from '@meridian/core/consensus/transactions/markers';
-import { valueIn } from '@meridian/core/record/mutation';
+import { writtenValueOf } from '@meridian/core/record/mutation';
 import type { Random } from '../../../ports/random.ts';
 import type { Deadline } from '../../runtime/deadline.ts';
 import { outcomeUnknown } from '../../runtime/errors.ts';
-import { LARGE_BYTES, LEASE_HELD_MS } from '../../runtime/limits.ts';
+import { LARGE_BYTES, LEASE_HOLDER_MS } from '../../runtime/limits.ts';
 import type { Hop } from '../../service/key-values.ts';
 import type { Clocks, ClusterView, NodeContext } from '../../store/context.ts';
-import { storeWithin } from '../../store/health/readiness.ts';
-import { wasEverHeld } from '../../store/metadata/backup-holds.ts';
-import { floorOf } from '../../store/metadata/register-floors.ts';
+import { withSharedStoreTimeout } from '../../store/health/readiness.ts';
+import { hasEverHadBackupHold } from '../../store/metadata/backup-holds.ts';
+import { readFloorForKey } from '../../store/metadata/register-floors.ts';
 import type { ChosenNotices } from './chosen/chosen-notices.ts';
 import type { DurableAcceptor } from './durable-acceptor.ts';
-import { Decisions } from './intents/decisions.ts';
+import { AttemptDecider } from './intents/decisions.ts';
 import { IntentProposer } from './intents/intent-proposer.ts';
 import type { StatusCache } from './intents/status-cache.ts';
 import type { KnownStores } from './known-stores.ts';
 import type { ConfirmedKeys } from './leases/confirmed-keys.ts';
 import type { Lease } from './leases/held-leases.ts';
-import type { LeaseEnds } from './leases/lease-ends.ts';
-import { AskReplicas } from './proposing/ask-replicas.ts';
+import type { LeaseRevoker } from './leases/lease-ends.ts';
+import { ReplicaCaller } from './proposing/ask-replicas.ts';
 import { BallotCache } from './proposing/ballot-cache.ts';
 import { Distances } from './proposing/distances.ts';
 import { KeyQueues } from './proposing/key-queues.ts';
@@ -46,7 +46,7 @@ import {
 import { ProposerIdentity } from './proposing/proposer-identity.ts';
 import { ReplicaSet } from './proposing/replica-set.ts';
 import { Rounds } from './proposing/rounds.ts';
-import { Winners } from './proposing/winners.ts';
+import { RivalWrites } from './proposing/winners.ts';
 
 type Dependencies = ClusterView &
   Clocks &
@@ -59,7 +59,7 @@ type Dependencies = ClusterView &
  * Before it picks a ballot, a write reads which round the local replica has promised. It waits at most this
  * long for that read, because the round is only a hint that avoids a rejected ballot.
  */
-export const HINT_MS_MAX = 100;
+export const HINT_READ_MS_MAX = 100;
 /** Each change in a shared proposal may have to scan the whole value. This limits the bytes that they scan in total. */
 const EDITED_BYTES_MAX = 1024 * 1024;
 
@@ -67,7 +67,7 @@ interface Collaborators {
   readonly acceptor: DurableAcceptor;
   readonly knownStores: KnownStores;
   readonly notices: ChosenNotices;
-  readonly leaseEnds: LeaseEnds;
+  readonly leaseEnds: LeaseRevoker;
   readonly confirmed: ConfirmedKeys;
   readonly random: Random;
   /** Called when a change of this node has lost against another proposer. */
@@ -83,7 +83,7 @@ export interface RegisterOutcome {
   readonly answered: number;
   readonly hops: readonly Hop[];
   /** The replies and the ballot on which a quorum read's result rests. */
-  readonly found?: ReadEvidence | undefined;
+  readonly readEvidence?: ReadEvidence | undefined;
   readonly isByLease?: true;
 }
 
@@ -91,7 +91,7 @@ export interface RegisterChangeOutcome extends RegisterOutcome {
   /** Whether the change was applied, or why it was rejected. */
   readonly verdict: Verdict;
   /** The ballot with which `value` was chosen; `null` for a register that was never written. */
-  readonly chosen: Ballot | null;
+  readonly chosenBallot: Ballot | null;
 }
 
 /**
@@ -106,7 +106,7 @@ export interface RegisterChangeOutcome extends RegisterOutcome {
 export class Proposer {
   readonly statusCache: StatusCache;
   readonly intentProposer: IntentProposer;
-  readonly decisions: Decisions;
+  readonly decisions: AttemptDecider;
   readonly #context: Dependencies;
   readonly #acceptor: DurableAcceptor;
   readonly #notices: ChosenNotices;
@@ -118,9 +118,9 @@ export class Proposer {
   readonly #replicas = new WeakMap<readonly Replica[], ReplicaSet>();
   /** Like `#replicas`, for namespaces with `localReads: home`, whose proposals name the previous value's writer. */
   readonly #replicasWithHomes = new WeakMap<readonly Replica[], ReplicaSet>();
-  readonly #winners = new Winners();
+  readonly #winners = new RivalWrites();
   readonly #runContext: RunContext;
-  readonly #askReplicas: AskReplicas;
+  readonly #askReplicas: ReplicaCaller;
 
   constructor(context: Dependencies, collaborators: Collaborators) {
     const { acceptor, knownStores, notices, leaseEnds, confirmed, random, onConflict } = collaborators;
@@ -133,19 +133,19 @@ export class Proposer {
     this.#cache = new BallotCache(context.cacheLimits.ballotsMax);
     this.#distances = new Distances(context);
     this.#queues = new KeyQueues(clock, (key) => this.#replicasOf(key));
-    const askReplicas = new AskReplicas(context, acceptor);
+    const askReplicas = new ReplicaCaller(context, acceptor);
     this.#askReplicas = askReplicas;
     const rounds = new Rounds({
       clock,
       self: self.store,
       askReplicas,
-      hasHolds: () => wasEverHeld(context.store),
-      onHeldByAll: (key, ballot) => {
+      usesBackupHolds: () => hasEverHadBackupHold(context.store),
+      onAcceptedByAll: (key, ballot) => {
         // Replication skips a row that all replicas are reported to have. So do not report this while a layout change is adding replicas
         // of the key, because the new replicas still need the row.
         const { catalog } = context;
         if (!catalog.layout.isChanging || haveSameStores(catalog.holders(key), catalog.replicas(key)))
-          notices.onHeldByAll(key, ballot);
+          notices.onAcceptedByAll(key, ballot);
       },
     });
     const winners = this.#winners;
@@ -176,13 +176,13 @@ export class Proposer {
         );
       },
       promisedRound: ({ key, deadline }) => this.#promisedRound(key, deadline),
-      chosenHere: (key) =>
-        storeWithin(context, HINT_MS_MAX, acceptor.held(key)).then(
+      readLocallyChosen: (key) =>
+        withSharedStoreTimeout(context, HINT_READ_MS_MAX, acceptor.readState(key)).then(
           ({ committed }) => committed,
           () => undefined,
         ),
     });
-    this.decisions = new Decisions(this.intentProposer, this.statusCache);
+    this.decisions = new AttemptDecider(this.intentProposer, this.statusCache);
   }
 
   /**
@@ -205,7 +205,7 @@ export class Proposer {
   ): Promise<ReadEvidence['queries']> {
     const { members } = queries;
     const unrepliedMembers = members.filter(({ name }, at) => stores.includes(name) && !replyAt(queries, at));
-    const timeout = { timeoutMs: LEASE_HELD_MS };
+    const timeout = { timeoutMs: LEASE_HOLDER_MS };
     const batch = { keys: [key], questions: [{ kind: 'query', members }], requestId, timeout } as const;
     let replies = queries;
     await Promise.all(
@@ -221,7 +221,7 @@ export class Proposer {
     const replicas = this.#replicasOf(call.key);
     this.#context.losses.rejectIfLost(call.key);
     replicas.ensureReachable('Nothing was read.');
-    return this.#run(replicas, call, startRead(replicas.proposer, replicas.attempt(0)));
+    return this.#run(replicas, call, startRead(replicas.proposerConfig, replicas.newAttempt(0)));
   }
 
   /** Runs one operation to completion, and notifies the other replicas of the ballot that was chosen. */
@@ -233,7 +233,7 @@ export class Proposer {
       leases,
       await OperationRun.run(this.#runContext, replicas, call, firstStep),
     );
-    if (catalog.isInForce(call.key, replicas.replicas, replicas.quorum)) return outcome;
+    if (catalog.isQuorumStillValid(call.key, replicas.replicas, replicas.quorum)) return outcome;
     // The layout changed during the operation. The result must also hold among the new replicas before it is returned to the client.
     return this.#repeatWithNewReplicas(call, outcome);
   }
@@ -243,16 +243,18 @@ export class Proposer {
    * as the read `leases` that it held before the write was sent remain valid.
    */
   #announceAndConfirm({ key }: OperationCall, leases: readonly Lease[], outcome: RunOutcome): RunOutcome {
-    const { done, chosenButNotHere } = outcome;
-    const chosen = done.chosen ?? chosenButNotHere;
+    const { done, chosenBallotMissingHere } = outcome;
+    const chosen = done.chosen ?? chosenBallotMissingHere;
     if (!chosen) return outcome;
     if (done.accepts && leases.length > 0)
       this.#confirmed.confirm(key, { ballot: chosen, leases }, witnessesOfWrite(done.accepts));
     // Even if this store's reply lacked the value, check its row again before announcing the value as missing here.
     // This store replies first, and the value often reaches it before the other replicas have replied.
     const wasMissing =
-      chosenButNotHere !== undefined || done.behind.includes(this.#context.self.store) || this.#hasMovedAway(key);
-    this.#notices.announce(key, chosen, wasMissing && !this.#acceptor.isKnownToHave(key, chosen));
+      chosenBallotMissingHere !== undefined ||
+      done.laggingStores.includes(this.#context.self.store) ||
+      this.#hasMovedAway(key);
+    this.#notices.announce(key, chosen, wasMissing && !this.#acceptor.isKnownToHaveAccepted(key, chosen));
     return outcome;
   }
 
@@ -280,7 +282,7 @@ export class Proposer {
   async #proposeAgain(call: OperationCall): Promise<RunOutcome> {
     const replicas = this.#replicasOf(call.key);
     const floor = await this.#promisedRound(call.key, call.deadline);
-    const firstStep = startIdentity(replicas.proposer, replicas.attempt(floor));
+    const firstStep = startReproposal(replicas.proposerConfig, replicas.newAttempt(floor));
     return this.#run(replicas, call, firstStep);
   }
 
@@ -289,10 +291,10 @@ export class Proposer {
    * Knowing that the value is chosen is not enough, because it may have been chosen by the replicas of an earlier layout.
    * @throws QUORUM_UNAVAILABLE
    */
-  async spread(key: RecordKey, requestId: string, deadline: Deadline): Promise<void> {
+  async ensureAcceptedByQuorum(key: RecordKey, requestId: string, deadline: Deadline): Promise<void> {
     await this.#queues.run(key, deadline, async () => {
       const { done } = await this.#read({ key, requestId, deadline });
-      if (done.isSpread) return;
+      if (done.isAcceptedByQuorum) return;
       await this.#proposeAgain({ key, requestId, deadline });
     });
   }
@@ -340,9 +342,9 @@ export class Proposer {
     deadline: Deadline,
   ): Promise<RegisterState> {
     // This loads the row into memory, so that the other replicas need not send a value that this store has.
-    if (this.#context.store.shared) await this.#acceptor.held(key);
+    if (this.#context.store.shared) await this.#acceptor.readState(key);
     await this.#settle(key, unfinishedBallot, requestId, deadline);
-    const state = await this.#acceptor.held(key);
+    const state = await this.#acceptor.readState(key);
     if (state.committed) await this.#acceptor.flagAsChosen(new Map([[key, state.committed.ballot]]));
     return state;
   }
@@ -350,10 +352,10 @@ export class Proposer {
   async #settle(key: RecordKey, unfinishedBallot: Ballot, requestId: string, deadline: Deadline): Promise<void> {
     const { chosen, result } = (await this.#read({ key, requestId, deadline })).done;
     const isKeyAbsent = result.kind === 'read' && isAbsent(result.value) && !hasMarkers(result.value);
-    const { accepted, committed } = await this.#acceptor.held(key);
+    const { accepted, committed } = await this.#acceptor.readState(key);
     // Propose nothing for an absent key. Its rows may have been removed, and the replicas would create them again to
     // store their promises. A new tombstone would also restart the removal at all replicas.
-    if (isKeyAbsent && !accepted) return this.#acceptor.forgetMissed(key, unfinishedBallot);
+    if (isKeyAbsent && !accepted) return this.#acceptor.clearMissedMarker(key, unfinishedBallot);
     const ballot = chosen ?? unfinishedBallot;
     const isOwnProposal = proposerStoreOf(ballot.proposer) === this.#context.store.id;
     // No new proposal is needed in two cases:
@@ -381,11 +383,18 @@ export class Proposer {
 
   #changeInBatch(call: OperationCall, request: ChangeRequest): Promise<RegisterChangeOutcome> {
     const { key, deadline } = call;
-    const countMax = Math.min(CHANGES_PER_PROPOSAL_MAX - 1, Math.floor(EDITED_BYTES_MAX / this.#cache.bytesOf(key)));
-    const companions = this.#queues.companions<ChangeRequest, RegisterChangeOutcome>(key, deadline, countMax);
-    const requests = [request, ...companions.map(({ change }) => change)];
-    const outcomes = this.#change({ ...call, companions }, requests);
-    for (const [at, batchedChange] of companions.entries()) {
+    const countMax = Math.min(
+      CHANGES_PER_PROPOSAL_MAX - 1,
+      Math.floor(EDITED_BYTES_MAX / this.#cache.estimateValueBytes(key)),
+    );
+    const batchedRequests = this.#queues.takeBatchableChanges<ChangeRequest, RegisterChangeOutcome>(
+      key,
+      deadline,
+      countMax,
+    );
+    const requests = [request, ...batchedRequests.map(({ change }) => change)];
+    const outcomes = this.#change({ ...call, batchedRequests }, requests);
+    for (const [at, batchedChange] of batchedRequests.entries()) {
       const changeOutcome = outcomes.then((all) => all[at + 1] as RegisterChangeOutcome);
       const timeoutError = () =>
         outcomeUnknown(
@@ -407,20 +416,20 @@ export class Proposer {
     // Garbage collection removes a deleted key's row, and with it the promise for the cached ballot. The *floor* is the
     // highest ballot round among the rows removed from this namespace. A cached ballot above the floor is therefore
     // safe. Any other is usable only if this key's row cannot have been removed.
-    const floor = floorOf(this.#context.store, key);
+    const floor = readFloorForKey(this.#context.store, key);
     const isAboveFloor = entry !== undefined && entry.ballot.round > floor.round;
     // Without a usable cached ballot, start above the round that the local replica has promised. Reading
     // that round from the local store is cheaper than having a ballot rejected.
     const promisedRound = isAboveFloor ? 0 : await this.#promisedRound(key, deadline);
-    const cached = isAboveFloor || (entry && cannotBeRemoved(entry, promisedRound)) ? entry : undefined;
+    const cached = isAboveFloor || (entry && isKeyKnownNotRemoved(entry, promisedRound)) ? entry : undefined;
     const aboveRound = Math.max(promisedRound === 0 ? 0 : promisedRound + ROUNDS_AHEAD, floor.round);
     // An *offer* asks the remote replicas to promise and accept in one step. A large value is not offered: it takes
     // several round trips to transfer, and a separate prepare phase ensures that the transfer is not wasted.
     const mayOffer = bytesOf(requests[0] as ChangeRequest) < LARGE_BYTES && !isInCatalog(key);
     const firstStep = startChanges(
-      replicas.proposer,
+      replicas.proposerConfig,
       this.#withVersionBase(key, requests),
-      mayOffer ? replicas.attemptNear(aboveRound, key) : replicas.attempt(aboveRound),
+      mayOffer ? replicas.newOfferAttempt(aboveRound, key) : replicas.newAttempt(aboveRound),
       cached,
     );
     const outcome = await this.#run(replicas, call, firstStep);
@@ -428,7 +437,7 @@ export class Proposer {
     if (cache) this.#cache.put(key, cache);
     if (result.kind !== 'change')
       throw new Error("Internal error: a strong write returned a read's result. Please report this bug.");
-    const chosen = outcome.done.chosen ?? outcome.chosenButNotHere ?? null;
+    const chosenBallot = outcome.done.chosen ?? outcome.chosenBallotMissingHere ?? null;
     const { value, store, rounds, asked, answered: responded, hops } = this.#registerOutcomeOf(outcome);
     return result.verdicts.map((verdict) => ({
       value,
@@ -438,7 +447,7 @@ export class Proposer {
       answered: responded,
       hops,
       verdict,
-      chosen,
+      chosenBallot,
     }));
   }
 
@@ -452,7 +461,7 @@ export class Proposer {
   #replicasOf(key: RecordKey): ReplicaSet {
     const { catalog } = this.#context;
     const replicaList = catalog.replicas(key);
-    const hasHome = catalog.hasHome(key);
+    const hasHome = catalog.usesHomeLeases(key);
     const replicaSets = hasHome ? this.#replicasWithHomes : this.#replicas;
     let replicas = replicaSets.get(replicaList);
     if (!replicas) {
@@ -472,9 +481,9 @@ export class Proposer {
    * the other replicas can decide without it.
    */
   #promisedRound(key: RecordKey, deadline: Deadline): Promise<number> {
-    const promisedRound = storeWithin(
+    const promisedRound = withSharedStoreTimeout(
       this.#context,
-      Math.min(HINT_MS_MAX, deadline.leftMs / 4),
+      Math.min(HINT_READ_MS_MAX, deadline.leftMs / 4),
       this.#acceptor.promisedRound(key),
     );
     return this.#context.store.shared ? promisedRound.catch(() => 0) : promisedRound;
@@ -491,13 +500,13 @@ export class Proposer {
       asked,
       answered: responded,
       hops,
-      found: done.found,
+      readEvidence: done.readEvidence,
     };
   }
 }
 
 function bytesOf({ mutation }: ChangeRequest): number {
-  return valueIn(mutation)?.body.length ?? 0;
+  return writtenValueOf(mutation)?.body.length ?? 0;
 }
 
 function firstOf(outcomes: readonly RegisterChangeOutcome[]): RegisterChangeOutcome {

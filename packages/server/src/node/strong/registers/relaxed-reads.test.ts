@@ -3,7 +3,7 @@ import { decodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import { proposerIdFor } from '@meridian/core/consensus/paxos/ballot';
 import type { Accept } from '@meridian/core/consensus/paxos/messages';
 import { describe, expect, it } from 'vitest';
-import { begin } from '../../runtime/deadline.ts';
+import { startRequest } from '../../runtime/deadline.ts';
 import { Sleeps } from '../../runtime/sleeps.ts';
 import type { NodeContext } from '../../store/context.ts';
 import { ChosenFlags } from './chosen/chosen-flags.ts';
@@ -41,7 +41,7 @@ function readsOf({ acceptor, clock, store, disk }: AcceptorAlone) {
     bootstrap: { isBootstrapped: () => true },
     self: { whoAmI: () => ({}) },
     metrics: { readsLocal: 0 },
-    peers: { otherStores: () => [], sharingStore: () => [] },
+    peers: { otherStores: () => [], nodesSharingOwnStore: () => [] },
     localStore: {
       readBytes: async () => {
         const bytes = disk.durableRecord(KEY);
@@ -55,16 +55,17 @@ function readsOf({ acceptor, clock, store, disk }: AcceptorAlone) {
   } as unknown as NodeContext;
   const noted: number[] = [];
   const unfinished = {
-    note: (_key: string, { round }: { round: number }) => noted.push(round),
-    mayLackLater: () => false,
+    trackDiscovered: (_key: string, { round }: { round: number }) => noted.push(round),
+    mayHaveMissedLaterValue: () => false,
   };
   const view = new VisibleRegister(flags, () => 0);
   const reads = new RelaxedReads(context, flags, view, unfinished as unknown as UnfinishedProposals);
   const read = async () =>
-    (await reads.read(KEY, begin(clock, { requestId: 'test', level: 'eventual', timeoutMs: 100 }))).value?.version;
+    (await reads.read(KEY, startRequest(clock, { requestId: 'test', level: 'eventual', timeoutMs: 100 }))).value
+      ?.version;
   /** The version that a listing shows, or a node that holds no replica. */
   const viewed = () =>
-    decodeRegister(view.ofBytes(KEY, disk.durableRecord(KEY) as Uint8Array)).committed?.value?.version;
+    decodeRegister(view.visibleBytes(KEY, disk.durableRecord(KEY) as Uint8Array)).committed?.value?.version;
   return { flags, database, noted, read, viewed };
 }
 

@@ -2,12 +2,17 @@ import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import { decodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import { compareBallots } from '@meridian/core/consensus/paxos/ballot';
 import type { Proposal, RegisterValue } from '@meridian/core/consensus/paxos/register';
-import { unlessBlank } from '@meridian/core/consensus/transactions/markers';
+import { nullIfPlaceholder } from '@meridian/core/consensus/transactions/markers';
 import { isFreshEnough } from '../../routing/freshness.ts';
-import type { ReadOutcome, Served } from '../../routing/outcomes.ts';
-import { readBootstrapped, readElsewhereIfCorrupt, readLocalFirst, readNearest } from '../../routing/replica-reads.ts';
+import type { ReadOutcome, ServedBy } from '../../routing/outcomes.ts';
+import {
+  readElsewhereIfCorrupt,
+  readFromBootstrappedReplica,
+  readFromNearestReplica,
+  readLocalFirst,
+} from '../../routing/replica-reads.ts';
 import type { RunningRequest } from '../../runtime/deadline.ts';
-import { UNFLAGGED_MS } from '../../runtime/limits.ts';
+import { CHOSEN_VALUE_DELAY_MS_MAX } from '../../runtime/limits.ts';
 import type { ClusterView, NodeContext } from '../../store/context.ts';
 import { stalenessMs } from '../../store/freshness/staleness.ts';
 import type { ChosenFlag, ChosenFlags } from './chosen/chosen-flags.ts';
@@ -30,7 +35,7 @@ type Dependencies = ClusterView &
 
 export interface RelaxedReadResult {
   readonly value: RegisterValue | null;
-  readonly served: Served;
+  readonly served: ServedBy;
   /** How stale the value may be. `null` if that is unknown. */
   readonly stalenessMs: number | null;
 }
@@ -39,7 +44,7 @@ export interface RelaxedReadResult {
 interface KnownBefore {
   /** An in-memory record that a ballot is chosen, which the stored row may not show yet. */
   readonly flag: ChosenFlag | undefined;
-  readonly behindMs: number | null;
+  readonly replicationLagMs: number | null;
 }
 
 /**
@@ -66,12 +71,12 @@ export class RelaxedReads {
     // A store that is still being bootstrapped may lack the key. So it asks the complete replicas first,
     // and serves the read itself only if none responds.
     const remoteOutcome = !isReplicaHere
-      ? await readNearest(this.#context, read)
+      ? await readFromNearestReplica(this.#context, read)
       : bootstrap.isBootstrapped()
         ? undefined
-        : await readBootstrapped(this.#context, read);
+        : await readFromBootstrappedReplica(this.#context, read);
     if (remoteOutcome) return relaxedResultOf(remoteOutcome);
-    const before = { flag: this.#flags.of(key), behindMs: stalenessMs(this.#context, namespaceIdOf(key)) };
+    const before = { flag: this.#flags.get(key), replicationLagMs: stalenessMs(this.#context, namespaceIdOf(key)) };
     try {
       const reading = localStore.readBytes(key);
       if (!(reading instanceof Promise)) return this.#resultHere(key, reading, before);
@@ -95,7 +100,7 @@ export class RelaxedReads {
     const result = await this.read(key, request);
     // The staleness is unknown if this store may have missed a value of the key, or has accepted one that it does not know to be
     // chosen. Such a value may have been chosen long ago.
-    const isStalenessKnown = result.served.rounds === 0 && !this.#unfinished.mayHave(key);
+    const isStalenessKnown = result.served.rounds === 0 && !this.#unfinished.mayHaveUnfinished(key);
     return isStalenessKnown && isFreshEnough(result.stalenessMs, request) ? result : undefined;
   }
 
@@ -105,9 +110,9 @@ export class RelaxedReads {
     const served = { ...self.whoAmI(), asked: 1, answered: 1, hops: [], rounds: 0 };
     const visibleProposal = this.#visibleProposal(key, bytes, before.flag);
     return {
-      value: unlessBlank(visibleProposal?.value ?? null),
+      value: nullIfPlaceholder(visibleProposal?.value ?? null),
       served,
-      stalenessMs: this.#stalenessMs(key, visibleProposal, before.behindMs),
+      stalenessMs: this.#stalenessMs(key, visibleProposal, before.replicationLagMs),
     };
   }
 
@@ -115,13 +120,16 @@ export class RelaxedReads {
   #stalenessMs(key: RecordKey, visibleProposal: Proposal | undefined, behindMs: number | null): number | null {
     // The staleness is unknown if the row has a transaction's pending write (`intent.next`), which may have committed
     // long ago. The same holds if this store may have missed a later value.
-    if (visibleProposal?.value?.markers?.intent?.next || this.#unfinished.mayLackLater(key, visibleProposal?.ballot))
+    if (
+      visibleProposal?.value?.markers?.intent?.next ||
+      this.#unfinished.mayHaveMissedLaterValue(key, visibleProposal?.ballot)
+    )
       return null;
     // `flag` has the latest ballot known to be chosen. If its value has not arrived here yet, add the time that
-    // replication may take to deliver it (`UNFLAGGED_MS`).
-    const flag = this.#flags.of(key);
+    // replication may take to deliver it (`CHOSEN_VALUE_DELAY_MS_MAX`).
+    const flag = this.#flags.get(key);
     const isValueInTransit = flag && (!visibleProposal || compareBallots(visibleProposal.ballot, flag.ballot) < 0);
-    return isValueInTransit && behindMs !== null ? behindMs + UNFLAGGED_MS : behindMs;
+    return isValueInTransit && behindMs !== null ? behindMs + CHOSEN_VALUE_DELAY_MS_MAX : behindMs;
   }
 
   /** The chosen proposal that the read returns. A later, undecided proposal is tracked, so that it gets finished. */
@@ -131,8 +139,8 @@ export class RelaxedReads {
     before: ChosenFlag | undefined,
   ): Proposal | undefined {
     if (!bytes) return undefined;
-    const { accepted, committed } = this.#view.of(key, decodeRegister(bytes), before);
-    if (accepted && accepted !== committed) this.#unfinished.note(key, accepted.ballot);
+    const { accepted, committed } = this.#view.visibleState(key, decodeRegister(bytes), before);
+    if (accepted && accepted !== committed) this.#unfinished.trackDiscovered(key, accepted.ballot);
     return committed;
   }
 }

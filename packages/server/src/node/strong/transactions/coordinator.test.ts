@@ -1,4 +1,4 @@
-import { blank } from '@meridian/core/consensus/transactions/markers';
+import { placeholderTombstone } from '@meridian/core/consensus/transactions/markers';
 import type { TransactionStep } from '@meridian/core/consensus/transactions/transaction';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { expect, it } from 'vitest';
@@ -20,11 +20,14 @@ it.each([
   ['no rejected edit', OUT_OF_BOUNDS, true, undefined],
 ])('values that are not of one moment return %s', async (_title, step, checksOptimisticRead, kind) => {
   let version = 0;
-  const intentReads = { read: async () => ({ ...blank(0), version: ++version }), peek: async () => undefined };
-  const replicas = { proposer: { id: 'eu.1/1' }, attempt: () => ({ round: 1, wallMs: 0 }) };
+  const intentReads = {
+    read: async () => ({ ...placeholderTombstone(0), version: ++version }),
+    peek: async () => undefined,
+  };
+  const replicas = { proposerConfig: { id: 'eu.1/1' }, newAttempt: () => ({ round: 1, wallMs: 0 }) };
   const parts = { snapshots: new Snapshots({ intentReads } as never), intentProposer: { replicasOf: () => replicas } };
   const coordinator = new Coordinator({ catalog: { versionBaseOf: () => 0 } } as never, parts as never);
   const transaction = { steps: [PASSES, step], session: EMPTY_VECTOR, checksOptimisticRead };
-  const call = { namespace: 'bank.1', requestId: 'test', deadline: { share: () => undefined } };
+  const call = { namespace: 'bank.1', requestId: 'test', deadline: { subDeadline: () => undefined } };
   expect((await coordinator.read(transaction as never, call as never))?.kind).toBe(kind);
 });

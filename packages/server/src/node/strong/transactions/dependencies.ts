@@ -4,7 +4,7 @@ import type { NamespaceId } from '@meridian/core/base/ids';
 import { recordKey } from '@meridian/core/base/ids';
 import type { Deadline } from '../../runtime/deadline.ts';
 import type { DurableAcceptor } from '../registers/durable-acceptor.ts';
-import type { Decisions } from '../registers/intents/decisions.ts';
+import type { AttemptDecider } from '../registers/intents/decisions.ts';
 import type { IntentProposer } from '../registers/intents/intent-proposer.ts';
 import type { IntentReads } from '../registers/intents/intent-reads.ts';
 import type { StatusCache } from '../registers/intents/status-cache.ts';
@@ -14,7 +14,7 @@ import type { OperationCall } from '../registers/proposing/operation-run.ts';
 export interface IntentDependencies {
   readonly intentProposer: IntentProposer;
   /** Determines whether an attempt to commit a transaction has succeeded. `statusCache` caches the outcomes. */
-  readonly decisions: Decisions;
+  readonly decisions: AttemptDecider;
   readonly statusCache: StatusCache;
   readonly intentReads: IntentReads;
   readonly acceptor: DurableAcceptor;
@@ -26,10 +26,10 @@ export interface NamespaceCall {
   readonly requestId: string;
   readonly deadline: Deadline;
   /** For a batch of transactions: whether the node that forwarded one of them may have stopped waiting for it. */
-  readonly hasGivenUp?: () => boolean;
+  readonly isAbandonedBySender?: () => boolean;
 }
 
-export function callFor({ namespace, requestId, deadline }: NamespaceCall, key: string): OperationCall {
+export function callForKey({ namespace, requestId, deadline }: NamespaceCall, key: string): OperationCall {
   return { key: recordKey(namespace, key), requestId, deadline };
 }
 

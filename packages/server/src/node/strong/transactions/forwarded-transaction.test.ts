@@ -4,13 +4,19 @@ import type { Transaction, TransactionOutcome } from '@meridian/core/consensus/t
 import { withExtras } from '@meridian/core/protocol/extra-fields';
 import { REQUEST } from '@meridian/core/protocol/messages';
 import { expect, it } from 'vitest';
-import { outcomeIn, sentOutcome, transactCall, transactExtras, transactionIn } from './forwarded-transaction.ts';
+import {
+  decodeTransactCall,
+  decodeTransactResult,
+  encodeTransactCall,
+  encodeTransactExtras,
+  encodeTransactResult,
+} from './forwarded-transaction.ts';
 
 const CHANGES = [
   request({ ttlMs: 5 }),
   request({ expiresAtMs: 6 }),
   request({ body: null }),
-  request({ edit: { kind: 'increment', by: '1', max: 9, needsWhole: true } }),
+  request({ edit: { kind: 'increment', by: '1', max: 9, requiresInteger: true } }),
 ];
 const ACTIONS = ['get', 'check', ...CHANGES.map(({ mutation }) => mutation)] as const;
 const RESULT = { value: null, existed: false, counter: '7' };
@@ -29,10 +35,10 @@ it.each([
     session: new Map([['us-1.a' as StoreId, 4 as Sequence]]),
     ...options,
   };
-  const call = transactCall('shop.1' as NamespaceId, transaction, []);
-  expect(transactionIn(withExtras([REQUEST, 1, 'test', 1_000, call], transactExtras(transaction)), call)).toEqual(
-    transaction,
-  );
+  const call = encodeTransactCall('shop.1' as NamespaceId, transaction, []);
+  expect(
+    decodeTransactCall(withExtras([REQUEST, 1, 'test', 1_000, call], encodeTransactExtras(transaction)), call),
+  ).toEqual(transaction);
 });
 
 it.each<TransactionOutcome>([
@@ -40,5 +46,8 @@ it.each<TransactionOutcome>([
   { kind: 'failed', at: 2, reason: 'too-many-requests', result: RESULT },
   { kind: 'too-large' },
 ])('the outcome $kind comes back whole', (outcome) => {
-  expect(outcomeIn(sentOutcome({ outcome, hasTurn: true }, []))).toEqual({ outcome, hasTurn: true });
+  expect(decodeTransactResult(encodeTransactResult({ outcome, hasReservation: true }, []))).toEqual({
+    outcome,
+    hasReservation: true,
+  });
 });

@@ -16,26 +16,32 @@ import {
   type TransactCall,
   type TransactResult,
 } from '@meridian/core/protocol/calls';
-import { detailedEditEntries, detailedEditOf } from '@meridian/core/protocol/edit-entries';
-import { EXTRA, type Extras, extraOf, otherRequestIds, sentReadOnlyKeys } from '@meridian/core/protocol/extra-fields';
+import { decodeDetailedEdit, encodeDetailedEdit } from '@meridian/core/protocol/edit-entries';
+import {
+  EXTRA,
+  type Extras,
+  otherRequestIds,
+  readExtraField,
+  sentReadOnlyKeys,
+} from '@meridian/core/protocol/extra-fields';
 import type { Request } from '@meridian/core/protocol/messages';
-import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
-import { DELETE, type Mutation, valueIn } from '@meridian/core/record/mutation';
+import { vectorFromWire, vectorToWire } from '@meridian/core/protocol/vector-entries';
+import { DELETE, type Mutation, writtenValueOf } from '@meridian/core/record/mutation';
 import { checkCompressed } from '@meridian/core/record/values/compressed-value';
 import { conditionFromWire, versionsToWire } from '../registers/forwarded-change.ts';
 
 /** The result of a transaction, whichever node has run it. */
-export interface Routed {
+export interface RoutedTransactionResult {
   readonly outcome: TransactionOutcome;
   /** Whether the keys are reserved: other transactions on them wait for this client's next transaction. */
-  readonly hasTurn: boolean;
+  readonly hasReservation: boolean;
 }
 
 /**
  * Encodes a transaction. `isForUpdate` marks a read that precedes a commit. With `isOnlyRepeat`, the transaction may
  * only return the stored result of an earlier try with the same idempotency key, and is not applied.
  */
-export function transactCall(
+export function encodeTransactCall(
   namespace: NamespaceId,
   transaction: Transaction,
   hotKeys: readonly string[],
@@ -52,27 +58,27 @@ export function transactCall(
       ] as const,
   );
   const sentIdempotencyRecord = idempotencyRecord ? ([idempotencyRecord.key, idempotencyRecord.id] as const) : null;
-  return [TRANSACT, namespace, sent, vectorEntries(session), sentIdempotencyRecord, isForUpdate, isOnlyRepeat, hotKeys];
+  return [TRANSACT, namespace, sent, vectorToWire(session), sentIdempotencyRecord, isForUpdate, isOnlyRepeat, hotKeys];
 }
 
 /**
  * Encodes the optional fields of a transaction. `overflowingIds` are the request ids of a single-key write that runs as
  * a transaction, because its register has no room for another idempotency key.
  */
-export function transactExtras({ readOnlyKeys, overflowingIds }: Transaction): Extras {
+export function encodeTransactExtras({ readOnlyKeys, overflowingIds }: Transaction): Extras {
   if (overflowingIds) return [[EXTRA.otherIds, overflowingIds]];
   return readOnlyKeys ? [[EXTRA.readOnlyKeys, readOnlyKeys]] : [];
 }
 
 /** Encodes a mutation as [value to put, partial update]. Both are `null` for a delete. */
 function encodeMutation(mutation: Mutation): StepChange {
-  const value = valueIn(mutation);
+  const value = writtenValueOf(mutation);
   if (value) return [[value.body, value.contentType, value.ttlMs, value.expiresAtMs ?? null], null];
-  return [null, mutation.kind === 'edit' ? detailedEditEntries(mutation.edit) : null];
+  return [null, mutation.kind === 'edit' ? encodeDetailedEdit(mutation.edit) : null];
 }
 
 /** @throws MalformedBytes */
-export function transactionIn(
+export function decodeTransactCall(
   message: Request,
   [, _namespace, sent, session, sentIdempotencyRecord, isForUpdate, isOnlyRepeat]: TransactCall,
 ): Transaction {
@@ -81,11 +87,11 @@ export function transactionIn(
     return { key, action, condition: conditionFromWire(kind, versions) };
   });
   const idempotencyRecord = sentIdempotencyRecord ? decodeIdempotencyRecord(sentIdempotencyRecord) : undefined;
-  const readOnlyKeys = extraOf(message, EXTRA.readOnlyKeys, sentReadOnlyKeys);
-  const overflowingIds = extraOf(message, EXTRA.otherIds, otherRequestIds);
+  const readOnlyKeys = readExtraField(message, EXTRA.readOnlyKeys, sentReadOnlyKeys);
+  const overflowingIds = readExtraField(message, EXTRA.otherIds, otherRequestIds);
   return {
     steps,
-    session: vectorOf(session),
+    session: vectorFromWire(session),
     idempotencyRecord,
     overflowingIds,
     isForUpdate,
@@ -99,26 +105,35 @@ function decodeIdempotencyRecord([key, id]: SentIdempotencyRecord): Transaction[
 }
 
 function decodeMutation([value, edit]: StepChange): Mutation {
-  if (!value) return edit ? { kind: 'edit', edit: detailedEditOf(edit) } : DELETE;
+  if (!value) return edit ? { kind: 'edit', edit: decodeDetailedEdit(edit) } : DELETE;
   const [body, contentType, ttlMs, expiresAtMs] = value;
   checkCompressed({ body, contentType });
   return { kind: 'put', value: { body, contentType, ttlMs, expiresAtMs: expiresAtMs ?? undefined } };
 }
 
 /** Encodes the response. The index and reason of the failed step are 0 and '' if no step failed. */
-export function sentOutcome({ outcome, hasTurn: hasReservation }: Routed, hotKeys: readonly string[]): TransactResult {
+export function encodeTransactResult(
+  { outcome, hasReservation }: RoutedTransactionResult,
+  hotKeys: readonly string[],
+): TransactResult {
   if (outcome.kind === 'failed')
     return [outcome.kind, encodeResults([outcome.result]), outcome.at, outcome.reason, hasReservation, hotKeys];
   return [outcome.kind, encodeResults('results' in outcome ? outcome.results : []), 0, '', hasReservation, hotKeys];
 }
 
-export function outcomeIn([sent, bytes, at, reason, hasReservation]: TransactResult): Routed {
+export function decodeTransactResult([
+  sent,
+  bytes,
+  at,
+  reason,
+  hasReservation,
+]: TransactResult): RoutedTransactionResult {
   const kind = sent as TransactionOutcome['kind'];
   const results = decodeResults(bytes);
   if (kind === 'failed')
     return {
       outcome: { kind, at, reason: reason as VerdictKind, result: results[0] as StepResult },
-      hasTurn: hasReservation,
+      hasReservation,
     };
-  return { outcome: kind === 'applied' || kind === 'repeated' ? { kind, results } : { kind }, hasTurn: hasReservation };
+  return { outcome: kind === 'applied' || kind === 'repeated' ? { kind, results } : { kind }, hasReservation };
 }

@@ -19,10 +19,10 @@ const rowOf = (value: RegisterValue, key = KEY) => ({
 
 function sweeping(value: RegisterValue, { isHeld = true, isStopping = false } = {}) {
   const clock = manualClock();
-  const [resolveMarkers, learn, held] = [vi.fn(), vi.fn(), vi.fn().mockResolvedValue(chosenState(value))];
+  const [resolveMarkers, recordStatus, readState] = [vi.fn(), vi.fn(), vi.fn().mockResolvedValue(chosenState(value))];
   const sweep = new MarkerSweep(
     stub<NodeContext>({ clock, log: SILENT_LOG, lifecycle: { isStopping }, catalog: { isHeldHere: () => isHeld } }),
-    stub<IntentDependencies>({ acceptor: { held }, statusCache: { learn } }),
+    stub<IntentDependencies>({ acceptor: { readState }, statusCache: { recordStatus } }),
     stub<IntentResolver>({ resolveMarkers }),
     () => {},
   );
@@ -34,7 +34,7 @@ function sweeping(value: RegisterValue, { isHeld = true, isStopping = false } = 
       await setImmediate();
     }
   };
-  return { sweep, clock, pass, resolveMarkers, learn, held };
+  return { sweep, clock, pass, resolveMarkers, learn: recordStatus, held: readState };
 }
 
 describe('the sweep of transaction markers', () => {
@@ -52,7 +52,7 @@ describe('the sweep of transaction markers', () => {
 
   it('follows a row from its intent until it is clean', () => {
     const { sweep } = sweeping(WITH_INTENT);
-    const isTidied = sweep.watchPresent();
+    const isTidied = sweep.trackCurrentBacklog();
     expect([...sweep.keysWithIntents()]).toEqual([KEY]);
     sweep.onRows([rowOf(WITH_COMMIT_MARKER)]);
     expect([[...sweep.keysWithIntents()], isTidied()]).toEqual([[], false]);

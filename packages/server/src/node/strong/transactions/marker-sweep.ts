@@ -29,9 +29,9 @@ interface MarkedRow {
   /** When the row's current interval began. */
   readonly sinceMs: number;
   /** The ids of the attempts that the previous inspection found in the row. */
-  readonly ids: readonly string[];
+  readonly attemptIds: readonly string[];
   /** How many intervals in a row the inspection was skipped. */
-  readonly passes: number;
+  readonly skippedIntervals: number;
   hasIntent: boolean;
 }
 
@@ -75,7 +75,7 @@ export class MarkerSweep {
   }
 
   /** Whether the sweep tracks all rows with markers, as far as the store has been scanned. */
-  get knowsAll(): boolean {
+  get tracksAllMarkedRows(): boolean {
     return !this.#needsScan;
   }
 
@@ -83,7 +83,7 @@ export class MarkerSweep {
    * Remembers the rows that have markers now, and returns a function to poll. It returns `true` once each of those
    * rows has been free of markers at some poll, even if the row has new markers since.
    */
-  watchPresent(): () => boolean {
+  trackCurrentBacklog(): () => boolean {
     let keys = [...this.#markedRows.keys()];
     return () => {
       keys = keys.filter((key) => this.#markedRows.has(key));
@@ -108,9 +108,15 @@ export class MarkerSweep {
     }
   }
 
-  #track(key: RecordKey, ids: readonly string[], hasIntent: boolean, passes = 0): void {
+  #track(key: RecordKey, attemptIds: readonly string[], hasIntent: boolean, skippedIntervals = 0): void {
     if (this.#markedRows.size >= KEYS_MAX) this.#needsScan = true;
-    else this.#markedRows.set(key, { sinceMs: this.#context.clock.monotonicMs(), ids, passes, hasIntent });
+    else
+      this.#markedRows.set(key, {
+        sinceMs: this.#context.clock.monotonicMs(),
+        attemptIds,
+        skippedIntervals,
+        hasIntent,
+      });
   }
 
   #inspectDue(): void {
@@ -120,19 +126,19 @@ export class MarkerSweep {
       this.#scanAgain();
     }
     const dueMs = clock.monotonicMs() - INSPECT_INTERVAL_MS;
-    for (const [key, { sinceMs, ids, passes, hasIntent }] of this.#markedRows) {
-      if (sinceMs > dueMs || this.job.running >= CONCURRENCY || lifecycle.isStopping) break;
+    for (const [key, { sinceMs, attemptIds, skippedIntervals, hasIntent }] of this.#markedRows) {
+      if (sinceMs > dueMs || this.job.runningCount >= CONCURRENCY || lifecycle.isStopping) break;
       this.#markedRows.delete(key);
-      const isSkipped = !hasIntent && passes < SKIPS_MAX;
-      this.#track(key, ids, hasIntent, isSkipped ? passes + 1 : 0);
+      const isSkipped = !hasIntent && skippedIntervals < SKIPS_MAX;
+      this.#track(key, attemptIds, hasIntent, isSkipped ? skippedIntervals + 1 : 0);
       if (isSkipped) continue;
-      void this.job.track(() => this.#inspect(key, ids)).then(() => this.#inspectDue());
+      void this.job.runItem(() => this.#inspect(key, attemptIds)).then(() => this.#inspectDue());
     }
   }
 
   async #inspect(key: RecordKey, previousIds: readonly string[]): Promise<void> {
     const { acceptor, statusCache } = this.#collaborators;
-    const state = this.#context.catalog.isHeldHere(key) ? await acceptor.held(key) : undefined;
+    const state = this.#context.catalog.isHeldHere(key) ? await acceptor.readState(key) : undefined;
     const { intent, commitMarkers } = state?.accepted?.value?.markers ?? NO_MARKERS;
     const attempts = intent ? [intent.attempt, ...commitMarkers] : commitMarkers;
     this.#markedRows.delete(key);
@@ -142,7 +148,7 @@ export class MarkerSweep {
         attempts.map(({ id }) => id),
         intent !== undefined,
       );
-    for (const { id } of commitMarkers) statusCache.learn(id, 'committed');
+    for (const { id } of commitMarkers) statusCache.recordStatus(id, 'committed');
     const lingeringAttempts = attempts.filter(({ id }) => previousIds.includes(id));
     await Promise.all(lingeringAttempts.map((attempt) => this.#resolver.resolveMarkers(namespaceIdOf(key), attempt)));
   }

@@ -3,7 +3,7 @@ import { namespaceIdOf, plainKeyOf, type RecordKey } from '@meridian/core/base/i
 import { IDEMPOTENCY_KEY_LENGTH } from '@meridian/core/consensus/paxos/applied-requests';
 import type { ChangeRequest } from '@meridian/core/consensus/paxos/change';
 import type { Verdict, VerdictKind } from '@meridian/core/consensus/paxos/verdict';
-import { overflowRecordsOf } from '@meridian/core/consensus/transactions/idempotency-records';
+import { overflowRecordPrefixFor } from '@meridian/core/consensus/transactions/idempotency-records';
 import type { StepResult, Transaction } from '@meridian/core/consensus/transactions/transaction';
 import { OTHER_IDS_MAX } from '@meridian/core/protocol/extra-fields';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
@@ -80,7 +80,8 @@ export class OverflowingChanges {
     { mutation, condition, session, idempotencyId, otherIds = [] }: IdempotentChange,
   ): Transaction {
     // The first part of the id identifies the idempotency key, and names the record. The rest identifies the request.
-    const name = overflowRecordsOf(this.#context.hashes.text(key)) + idempotencyId.slice(0, IDEMPOTENCY_KEY_LENGTH);
+    const name =
+      overflowRecordPrefixFor(this.#context.hashes.text(key)) + idempotencyId.slice(0, IDEMPOTENCY_KEY_LENGTH);
     return {
       steps: [{ key, action: mutation, condition }],
       session,

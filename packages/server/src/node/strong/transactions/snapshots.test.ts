@@ -5,9 +5,9 @@ import { Snapshots } from './snapshots.ts';
 function snapshotWith(removals: () => string | null) {
   const intentReads = {
     read: async () => null,
-    peek: async () => ({ value: null, promisedRound: 0, removals: removals() }),
+    peek: async () => ({ value: null, promisedRound: 0, removalStamp: removals() }),
   };
-  const call = { namespace: 'bank.1', requestId: 'test', deadline: { share: () => undefined } };
+  const call = { namespace: 'bank.1', requestId: 'test', deadline: { subDeadline: () => undefined } };
   return new Snapshots({ intentReads } as never).take(['a', 'b'], call as never);
 }
 

@@ -67,9 +67,9 @@ it('tells the outcomes of its attempts, and its distance, only to the stores of 
     const [peer, other] = await afterTelling(alone, (notices) => {
       for (const status of statuses) notices.announce([KEY], status, status, false);
     });
-    expect(statuses.map(peer.statusCache.of)).toEqual(statuses);
+    expect(statuses.map(peer.statusCache.statusOf)).toEqual(statuses);
     expect(peer.notices.distanceMs(SHOP, SENDER)).toBe(30);
-    expect(statuses.map(other.statusCache.of)).toEqual([undefined, undefined]);
+    expect(statuses.map(other.statusCache.statusOf)).toEqual([undefined, undefined]);
   }));
 
 it.each([
@@ -80,7 +80,7 @@ it.each([
 ])('tells an outcome to %s', (_whom, isHot, ofPeer, expected) =>
   onStore(async (alone) => {
     const others = await afterTelling(alone, (notices) => notices.announce([KEY], 'id', 'committed', isHot), ofPeer);
-    expect(others.map(({ statusCache }) => statusCache.of('id'))).toEqual(expected);
+    expect(others.map(({ statusCache }) => statusCache.statusOf('id'))).toEqual(expected);
     if (!expected[1]) expect(others[1].notices.distanceMs(SHOP, SENDER)).toBeUndefined();
   }),
 );

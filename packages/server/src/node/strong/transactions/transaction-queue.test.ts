@@ -15,7 +15,7 @@ async function burst(isOn: boolean) {
   const time = new VirtualTime();
   const clock = new ProcessClock(time, 0);
   clock.timer = (ms, fire) => time.at(ms + 50, fire);
-  const shedding = { isOn, refused: 0 };
+  const shedding = { isOn, rejectedCount: 0 };
   const leftAtBeginMs: number[] = [];
   const queue = new TransactionQueue(clock, new LoadWindow(clock, shedding), async (_group, { deadline }) => {
     leftAtBeginMs.push(deadline.leftMs);
@@ -40,7 +40,7 @@ it('rejects the transactions that an overloaded node could not finish in time, a
   const { shedding, leftAtBeginMs, rejections, tookMs } = await burst(true);
   expect(Math.min(...leftAtBeginMs)).toBeGreaterThan(ATTEMPT_MS);
   expect(tookMs).toBeLessThan(TIMEOUT_MS);
-  expect([leftAtBeginMs.length + rejections.length, shedding.refused]).toEqual([SENT, rejections.length]);
+  expect([leftAtBeginMs.length + rejections.length, shedding.rejectedCount]).toEqual([SENT, rejections.length]);
   expect(rejections[0]).toMatchObject({ code: 'RATE_LIMITED', figures: { limit: 'nodeLoad' } });
 });
 

@@ -1,8 +1,8 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { type RecordKey, recordKey } from '@meridian/core/base/ids';
 import {
+  allTransactionKeys,
   bytesOfStep,
-  keysOf,
   TRANSACTION_BYTES_MAX,
   TRANSACTION_KEYS_MAX,
   type Transaction,
@@ -11,11 +11,11 @@ import {
 import type { CancelTimer, Clock } from '../../../ports/clock.ts';
 import { permitExpired } from '../../runtime/errors.ts';
 import { KeyQueue } from '../../runtime/key-queue.ts';
-import { CHANGE_BYTES_PENDING_MAX } from '../../runtime/limits.ts';
+import { STRONG_WRITE_BYTES_PENDING_MAX } from '../../runtime/limits.ts';
 import { isOverloaded, type LoadWindow } from '../../runtime/load-window.ts';
 import { hasWaitedTooLong, type QueuedRequest } from '../../runtime/waiting.ts';
 import { MustReroute } from '../registers/proposing/operation-run.ts';
-import { type FinishedAttempt, tooLate } from './coordinator.ts';
+import { type FinishedAttempt, transactionTimeoutError } from './coordinator.ts';
 import { type NamespaceCall, windowSlotsFor } from './dependencies.ts';
 
 /** How many transactions may wait for their keys at one node. */
@@ -23,7 +23,7 @@ export const TRANSACTIONS_WAITING_MAX = 2_000;
 const BATCH_SIZE_MAX = 128;
 const TOO_MANY = 'Too many transactions are queued at this node. Nothing was written. Try again later.';
 
-export interface Queued {
+export interface QueuedTransaction {
   readonly transaction: Transaction;
   readonly call: NamespaceCall;
   /**
@@ -37,13 +37,13 @@ export interface Queued {
 }
 
 /** Runs a batch of transactions in one attempt. Returns an outcome for each, or `undefined` if another node should run the batch. */
-type Run = (batch: readonly Queued[], call: NamespaceCall) => Promise<FinishedAttempt | undefined>;
+type Run = (batch: readonly QueuedTransaction[], call: NamespaceCall) => Promise<FinishedAttempt | undefined>;
 
 export interface QueuedResult extends Pick<FinishedAttempt, 'values'> {
   readonly outcome: TransactionOutcome;
 }
 
-interface Job extends Queued, QueuedRequest {
+interface Job extends QueuedTransaction, QueuedRequest {
   readonly keys: readonly RecordKey[];
   readonly bytes: number;
   readonly outcome: PromiseWithResolvers<QueuedResult | undefined>;
@@ -87,16 +87,16 @@ export class TransactionQueue {
   }
 
   /** @throws RATE_LIMITED, or any error that `run` throws */
-  async add(queued: Queued): Promise<QueuedResult | undefined> {
+  async add(queued: QueuedTransaction): Promise<QueuedResult | undefined> {
     const { transaction, call } = queued;
     const bytes = transaction.steps.reduce((sum, step) => sum + bytesOfStep(step), 0);
-    if (this.#isFull || this.#bytes + bytes > CHANGE_BYTES_PENDING_MAX)
-      throw this.#wasWindowFull ? this.#window.rejection(TOO_MANY) : new MeridianError('RATE_LIMITED', TOO_MANY);
-    const keys = keysOf(transaction).map((key) => recordKey(call.namespace, key));
+    if (this.#isFull || this.#bytes + bytes > STRONG_WRITE_BYTES_PENDING_MAX)
+      throw this.#wasWindowFull ? this.#window.rejectRequest(TOO_MANY) : new MeridianError('RATE_LIMITED', TOO_MANY);
+    const keys = allTransactionKeys(transaction).map((key) => recordKey(call.namespace, key));
     const job: Job = {
       ...queued,
       deadline: call.deadline,
-      hadMs: call.deadline.leftMs,
+      leftOnArrivalMs: call.deadline.leftMs,
       keys,
       bytes,
       outcome: Promise.withResolvers(),
@@ -114,7 +114,7 @@ export class TransactionQueue {
   get #isFull(): boolean {
     const [first] = this.#queue.waiters;
     const { length } = this.#queue.waiters;
-    const waitedMs = first && this.#wasWindowFull ? first.hadMs - first.deadline.leftMs : 0;
+    const waitedMs = first && this.#wasWindowFull ? first.leftOnArrivalMs - first.deadline.leftMs : 0;
     return length >= TRANSACTIONS_WAITING_MAX || isOverloaded(length, waitedMs);
   }
 
@@ -129,30 +129,30 @@ export class TransactionQueue {
     [this.#isStartScheduled, this.#hasAttemptEnded] = [false, false];
     const batchByKey = new Map<RecordKey, Batch>();
     // The number of free slots in the window.
-    let { room } = this.#window;
+    let { freeSlots } = this.#window;
     const joinsBatch = (job: Job, isFirst: boolean): boolean => {
       if (!isFirst) return false;
       // An existing batch is filled even without room in the window, because a hot key gets only one attempt per round trip.
-      if (room <= 0 && !job.keys.some((key) => batchByKey.has(key))) return false;
+      if (freeSlots <= 0 && !job.keys.some((key) => batchByKey.has(key))) return false;
       const [batch = { jobs: [], keys: new Set<RecordKey>(), bytes: 0 }, secondBatch] = new Set(
         job.keys.flatMap((key) => batchByKey.get(key) ?? []),
       );
       if (secondBatch || job.keys.some((key) => this.#busyKeys.has(key)) || !fitsInBatch(job, batch)) return false;
       job.cancelTimer?.();
       batch.jobs.push(job);
-      room += windowSlotsFor(batch.keys.size);
+      freeSlots += windowSlotsFor(batch.keys.size);
       batch.bytes += job.bytes;
       for (const key of job.keys) {
         batch.keys.add(key);
         batchByKey.set(key, batch);
       }
-      room -= windowSlotsFor(batch.keys.size);
+      freeSlots -= windowSlotsFor(batch.keys.size);
       return true;
     };
-    if (room > 0) this.#queue.advance(joinsBatch);
+    if (freeSlots > 0) this.#queue.advance(joinsBatch);
     for (const job of this.#queue.waiters) if (!job.cancelTimer) this.#giveUpAtDeadline(job);
     for (const batch of new Set(batchByKey.values())) void this.#runBatch(batch);
-    this.#wasWindowFull = room <= 0;
+    this.#wasWindowFull = freeSlots <= 0;
   }
 
   #giveUpAtDeadline(job: Job): void {
@@ -164,19 +164,19 @@ export class TransactionQueue {
     if (!this.#queue.waiters.some(({ cancelTimer }) => cancelTimer)) return;
     const lastJobByKey = new Map(this.#queue.waiters.flatMap((job) => job.keys.map((key) => [key, job] as const)));
     this.#queue.keepOnly((job) => {
-      // `hadMs` is the time that the job had left on arrival. On an overloaded node, an attempt that starts with less
-      // than a third of it would end with an unknown outcome.
-      const isLate = this.#wasWindowFull && 3 * job.deadline.leftMs < job.hadMs;
+      // On an overloaded node, an attempt that starts with less than a third of the time that the job had left on
+      // arrival would end with an unknown outcome.
+      const isLate = this.#wasWindowFull && 3 * job.deadline.leftMs < job.leftOnArrivalMs;
       if (!isLate && !job.keys.some((key) => hasWaitedTooLong(job, lastJobByKey.get(key) as Job))) return true;
       job.cancelTimer?.();
-      job.outcome.reject(isLate ? this.#window.rejection(TOO_MANY) : tooLate(job.call));
+      job.outcome.reject(isLate ? this.#window.rejectRequest(TOO_MANY) : transactionTimeoutError(job.call));
       return false;
     });
   }
 
   #giveUp(job: Job): void {
     this.#queue.remove(job);
-    job.outcome.reject(tooLate(job.call));
+    job.outcome.reject(transactionTimeoutError(job.call));
     this.#startSoon();
   }
 
@@ -196,7 +196,7 @@ export class TransactionQueue {
     try {
       const finishedAttempt = await this.#run(jobs, {
         ...first.call,
-        hasGivenUp: () => jobs.some(isAbandonedBySender),
+        isAbandonedBySender: () => jobs.some(isAbandonedBySender),
       });
       for (const [at, job] of jobs.entries())
         job.outcome.resolve(

@@ -10,7 +10,7 @@ it('runs no forwarded transaction outside the regions of its namespace', async (
   const unused = {} as never;
   const routing = new TransactionRouting(context as never, unused, unused, unused, unused);
   const call: TransactCall = [TRANSACT, 'shop.1' as NamespaceId, [], [], null, false, false, []];
-  expect(await codeOf(routing.onCall('eu-1' as NodeName, [REQUEST, 1, 'test', 1_000, call], call, unused))).toBe(
-    'REPLICA_UNAVAILABLE',
-  );
+  expect(
+    await codeOf(routing.onForwardedTransaction('eu-1' as NodeName, [REQUEST, 1, 'test', 1_000, call], call, unused)),
+  ).toBe('REPLICA_UNAVAILABLE');
 });

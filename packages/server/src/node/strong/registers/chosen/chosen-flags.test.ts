@@ -59,7 +59,7 @@ describe('a flag for a chosen ballot', () => {
     onAcceptor(async (acceptor) => {
       const { flags, missed } = flagsOf(acceptor, accepted === 'before the notice');
       flags.add(KEY, ballot(3));
-      if (accepted === 'like all replicas') flags.onHeldByAll(KEY, ballot(3));
+      if (accepted === 'like all replicas') flags.onAcceptedByAll(KEY, ballot(3));
       if (accepted === 'after the notice') flags.onRow(KEY, ballot(3), undefined);
       await acceptor.time.sleep(10_000);
       expect(missed).toEqual(expected);
@@ -72,7 +72,7 @@ describe('a flag for a chosen ballot', () => {
       const { flags, known } = flagsOf(acceptor);
       await acceptor.answer(accept(3));
       flags.add(KEY, ballot(3));
-      expect([flags.has(KEY, ballot(3)), flags.has(KEY, ballot(2)), known]).toEqual([true, false, ['key@3']]);
+      expect([flags.isChosen(KEY, ballot(3)), flags.isChosen(KEY, ballot(2)), known]).toEqual([true, false, ['key@3']]);
       expect(acceptor.durable()?.committed).toBeUndefined();
       await acceptor.time.sleep(10_000);
       expect(acceptor.durable()?.committed?.ballot).toEqual(ballot(3));
@@ -88,10 +88,10 @@ describe('a flag for a chosen ballot', () => {
       const bytes = acceptor.disk.durableRecord(KEY);
       if (!before || !bytes) throw new Error('nothing was accepted');
       expect(flags.withChosen(KEY, before)).toBe(before);
-      expect(new VisibleRegister(flags, () => 0).ofBytes(KEY, bytes)).toBe(bytes);
+      expect(new VisibleRegister(flags, () => 0).visibleBytes(KEY, bytes)).toBe(bytes);
       flags.add(KEY, ballot(3));
       expect(flags.withChosen(KEY, before).committed).toBe(before.accepted);
-      expect(decodeRegister(new VisibleRegister(flags, () => 0).ofBytes(KEY, bytes)).committed).toEqual(
+      expect(decodeRegister(new VisibleRegister(flags, () => 0).visibleBytes(KEY, bytes)).committed).toEqual(
         before.accepted,
       );
       await acceptor.answer(accept(5));
@@ -138,10 +138,14 @@ describe('a flag for a chosen ballot', () => {
         const state = acceptor.durable();
         return state && flags.withChosen(KEY, state).committed?.ballot;
       };
-      expect([flags.has(KEY, ballot(3)), shown()]).toEqual([true, ballot(3)]);
+      expect([flags.isChosen(KEY, ballot(3)), shown()]).toEqual([true, ballot(3)]);
       // What was said last has passed the first by.
       await acceptor.answer(accept(7));
-      expect([flags.has(KEY, ballot(3)), flags.has(KEY, ballot(7)), shown()]).toEqual([false, true, ballot(7)]);
+      expect([flags.isChosen(KEY, ballot(3)), flags.isChosen(KEY, ballot(7)), shown()]).toEqual([
+        false,
+        true,
+        ballot(7),
+      ]);
       flags.add(KEY, ballot(9));
       expect(shown()).toEqual(ballot(7));
       await acceptor.time.sleep(10_000);
@@ -157,7 +161,7 @@ describe('a flag for a chosen ballot', () => {
       flags.add(KEY, ballot(5));
       await acceptor.answer(accept(5));
       flags.add(KEY, ballot(7));
-      expect([flags.has(KEY, ballot(3)), flags.has(KEY, ballot(5))]).toEqual([false, true]);
+      expect([flags.isChosen(KEY, ballot(3)), flags.isChosen(KEY, ballot(5))]).toEqual([false, true]);
       flags.job.stop();
     }));
 
@@ -167,9 +171,9 @@ describe('a flag for a chosen ballot', () => {
       await acceptor.answer(accept(5));
       flags.add(KEY, ballot(3));
       flags.add(KEY, ballot(5));
-      expect(flags.has(KEY, ballot(5))).toBe(true);
+      expect(flags.isChosen(KEY, ballot(5))).toBe(true);
       for (const round of [7, 9]) flags.add(KEY, ballot(round));
-      expect(flags.has(KEY, ballot(5))).toBe(true);
+      expect(flags.isChosen(KEY, ballot(5))).toBe(true);
       await acceptor.time.sleep(10_000);
       expect(acceptor.durable()?.committed?.ballot).toEqual(ballot(5));
       flags.job.stop();
@@ -182,7 +186,8 @@ describe('a flag for a chosen ballot', () => {
       flags.add(KEY, ballot(3));
       flags.add(KEY, ballot(5));
       const bytes = acceptor.disk.durableRecord(KEY) ?? new Uint8Array();
-      const listed = () => decodeRegister(new VisibleRegister(flags, () => 0).ofBytes(KEY, bytes)).committed?.ballot;
+      const listed = () =>
+        decodeRegister(new VisibleRegister(flags, () => 0).visibleBytes(KEY, bytes)).committed?.ballot;
       expect(listed()).toEqual(ballot(5));
       flags.add(KEY, ballot(7));
       expect(listed()).toEqual(ballot(5));
@@ -195,7 +200,7 @@ describe('a flag for a chosen ballot', () => {
       await acceptor.answer(accept(5));
       flags.add(KEY, ballot(5));
       flags.add(KEY, ballot(3));
-      expect(flags.has(KEY, ballot(5))).toBe(true);
+      expect(flags.isChosen(KEY, ballot(5))).toBe(true);
       await acceptor.time.sleep(10_000);
       expect(acceptor.durable()?.committed?.ballot).toEqual(ballot(5));
       flags.job.stop();
@@ -231,7 +236,7 @@ describe('a flag for a chosen ballot', () => {
       flags.add(KEY, ballot(3));
       acceptor.disk.isFull = true;
       await acceptor.time.sleep(20_000);
-      expect(flags.has(KEY, ballot(3))).toBe(true);
+      expect(flags.isChosen(KEY, ballot(3))).toBe(true);
       acceptor.disk.isFull = false;
       await acceptor.time.sleep(20_000);
       expect(acceptor.durable()?.committed?.ballot).toEqual(ballot(3));
@@ -288,10 +293,10 @@ describe('a flag for a chosen ballot', () => {
         follow();
         await acceptor.time.sleep(10_000);
       };
-      await choose(3, () => flags.onHeldByAll(KEY, ballot(3)));
-      await choose(5, () => flags.onHeldByAll(KEY, ballot(4)));
+      await choose(3, () => flags.onAcceptedByAll(KEY, ballot(3)));
+      await choose(5, () => flags.onAcceptedByAll(KEY, ballot(4)));
       await choose(7, () => {
-        flags.onHeldByAll(KEY, ballot(7));
+        flags.onAcceptedByAll(KEY, ballot(7));
         flags.onNoticeMissed();
       });
       expect(rows).toEqual([1, 0, 1, 1, 1, 1]);

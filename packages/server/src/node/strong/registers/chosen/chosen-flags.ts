@@ -36,7 +36,7 @@ export interface ChosenFlag {
    * An earlier chosen ballot of the register. Until the value of `ballot` arrives, the row may still hold this earlier value, and reads
    * need to know that it is chosen.
    */
-  readonly earlier: Ballot | undefined;
+  readonly earlierBallot: Ballot | undefined;
   /** When the flag was queued for writing to its row. */
   readonly queuedAtMs: number;
   /**
@@ -45,7 +45,7 @@ export interface ChosenFlag {
    */
   readonly missedNotices: number;
   /** Whether all replicas are known to have accepted the ballot. */
-  isHeldByAll: boolean;
+  isAcceptedByAll: boolean;
   /** Whether this store's row is known to have accepted the ballot. */
   isAcceptedHere: boolean;
 }
@@ -119,8 +119,8 @@ export class ChosenFlags {
    * failed.
    */
   get isOverdue(): boolean {
-    const { oldest } = this.#flags;
-    const flag = oldest === undefined ? undefined : this.#flags.get(oldest);
+    const { oldestKey } = this.#flags;
+    const flag = oldestKey === undefined ? undefined : this.#flags.get(oldestKey);
     const dueMs = this.#clock.monotonicMs() - OVERDUE_MS;
     return (flag !== undefined && flag.queuedAtMs < dueMs) || this.#failedAtMs > dueMs;
   }
@@ -129,7 +129,7 @@ export class ChosenFlags {
    * Takes a snapshot of the flags that are in memory now. The returned function checks whether each of them has since
    * been written to its row, or superseded by a later flag.
    */
-  watchPresent(): () => boolean {
+  trackCurrentBacklog(): () => boolean {
     const currentFlags = [...this.#flags].map(([key, { ballot }]) => ({ key, ballot }));
     return () => !currentFlags.some(({ key, ballot }) => this.#isCurrentFlag(key, ballot));
   }
@@ -142,7 +142,7 @@ export class ChosenFlags {
    * From now on, writes chosen flags to their rows without the usual delay. A node calls this before it shuts down, because flags that
    * are only in memory are not replicated.
    */
-  hurry(): void {
+  stopDelayingWrites(): void {
     this.#writeDelayMs = 0;
     this.#writeDue();
   }
@@ -157,13 +157,13 @@ export class ChosenFlags {
     const previousFlag = this.#flags.get(key);
     // Notices can arrive late or twice. An old one must not replace the flag of a later ballot, or delay its write.
     if (previousFlag && compareBallots(previousFlag.ballot, ballot) >= 0) return;
-    const earlier = previousFlag && (previousFlag.earlier ?? previousFlag.ballot);
+    const earlierBallot = previousFlag && (previousFlag.earlierBallot ?? previousFlag.ballot);
     this.#flags.put(key, {
       ballot,
-      earlier,
+      earlierBallot,
       queuedAtMs: this.#clock.monotonicMs(),
       missedNotices: this.#missedNotices,
-      isHeldByAll: false,
+      isAcceptedByAll: false,
       isAcceptedHere,
     });
     // Write the flag immediately for the cluster's definitions, such as namespaces. Nodes apply a
@@ -176,7 +176,7 @@ export class ChosenFlags {
 
   #evictOldest(): void {
     for (let left = WRITE_BATCH_SIZE; left > 0; left--) {
-      const key = this.#flags.oldest as RecordKey;
+      const key = this.#flags.oldestKey as RecordKey;
       const { ballot } = this.#flags.take(key) as ChosenFlag;
       this.#onValueMissing(key, ballot);
     }
@@ -193,9 +193,9 @@ export class ChosenFlags {
   }
 
   /** Called when all replicas have accepted this ballot. */
-  onHeldByAll(key: RecordKey, ballot: Ballot): void {
+  onAcceptedByAll(key: RecordKey, ballot: Ballot): void {
     const flag = this.#flags.get(key);
-    if (flag && sameBallot(flag.ballot, ballot)) flag.isHeldByAll = true;
+    if (flag && sameBallot(flag.ballot, ballot)) flag.isAcceptedByAll = true;
   }
 
   /**
@@ -211,7 +211,7 @@ export class ChosenFlags {
     });
   }
 
-  of(key: RecordKey): ChosenFlag | undefined {
+  get(key: RecordKey): ChosenFlag | undefined {
     return this.#flags.get(key);
   }
 
@@ -220,37 +220,37 @@ export class ChosenFlags {
    * `previousFlag` is the key's flag from before the caller read the row. Without it, a flag that was written to disk
    * just after that read could be found neither in the row nor in memory.
    */
-  has(key: RecordKey, ballot: Ballot, previousFlag?: ChosenFlag): boolean {
+  isChosen(key: RecordKey, ballot: Ballot, previousFlag?: ChosenFlag): boolean {
     const flag = this.#flags.get(key);
     if (flag) this.#dropEarlierIfReplaced(key, flag, ballot);
     return isFlagged(flag, ballot) || isFlagged(previousFlag, ballot);
   }
 
-  /** Forgets the previous chosen ballot (`earlier`) once the row has accepted the latest one. */
+  /** Forgets the previous chosen ballot (`earlierBallot`) once the row has accepted the latest one. */
   #dropEarlierIfReplaced(key: RecordKey, flag: ChosenFlag, acceptedInRow: Ballot | undefined): void {
-    if (flag.earlier && sameBallot(flag.ballot, acceptedInRow))
-      this.#flags.replace(key, { ...flag, earlier: undefined });
+    if (flag.earlierBallot && sameBallot(flag.ballot, acceptedInRow))
+      this.#flags.replace(key, { ...flag, earlierBallot: undefined });
   }
 
   /** Returns the register's state with the key's in-memory flag applied, so that a flagged value appears as `committed`. */
   withChosen(key: RecordKey, state: RegisterState): RegisterState {
     const flag = this.#flags.get(key);
     if (!flag) return state;
-    const { ballot, earlier } = flag;
+    const { ballot, earlierBallot } = flag;
     this.#dropEarlierIfReplaced(key, flag, state.accepted?.ballot);
-    const isEarlier = earlier !== undefined && sameBallot(state.accepted?.ballot, earlier);
-    return commit(state, { kind: 'commit', ballot: isEarlier ? earlier : ballot }).state;
+    const isEarlier = earlierBallot !== undefined && sameBallot(state.accepted?.ballot, earlierBallot);
+    return commit(state, { kind: 'commit', ballot: isEarlier ? earlierBallot : ballot }).state;
   }
 
   /**
    * Frees the in-memory flag once the key's row makes it redundant. Called for each register row that was written to disk.
    * - The whole flag is dropped if the row marks its ballot, or a later one, as chosen.
-   * - Otherwise its `earlier` ballot is dropped if the row marks that ballot as chosen, or has moved on to a later one.
+   * - Otherwise its `earlierBallot` is dropped if the row marks that ballot as chosen, or has moved on to a later one.
    */
   onRow(key: RecordKey, accepted: Ballot | undefined, committed: Ballot | undefined): void {
     const flag = this.#flags.get(key);
     if (!flag) return;
-    const { ballot, earlier } = flag;
+    const { ballot, earlierBallot } = flag;
     if (committed && compareBallots(ballot, committed) <= 0) {
       this.#flags.take(key);
       return;
@@ -261,9 +261,10 @@ export class ChosenFlags {
       this.#onUnwritten(key);
     }
     const isEarlierObsolete =
-      earlier &&
-      ((committed && compareBallots(earlier, committed) <= 0) || (accepted && compareBallots(earlier, accepted) < 0));
-    if (isEarlierObsolete) this.#flags.replace(key, { ...flag, earlier: undefined });
+      earlierBallot &&
+      ((committed && compareBallots(earlierBallot, committed) <= 0) ||
+        (accepted && compareBallots(earlierBallot, accepted) < 0));
+    if (isEarlierObsolete) this.#flags.replace(key, { ...flag, earlierBallot: undefined });
   }
 
   #writeDue(): void {
@@ -280,15 +281,15 @@ export class ChosenFlags {
 
   /** Writes these flags to their rows. If the write fails, they are queued again and retried when they are next due. */
   #write(dueBallots: ReadonlyMap<RecordKey, Ballot>): void {
-    void this.job.track(() => this.#writeRows(dueBallots)).then(() => this.#writeDue());
+    void this.job.runItem(() => this.#writeRows(dueBallots)).then(() => this.#writeDue());
   }
 
   async #writeRows(dueBallots: ReadonlyMap<RecordKey, Ballot>): Promise<void> {
     const acceptedHere = new Set<RecordKey>();
     for (const [key, ballot] of dueBallots) {
       const flag = this.#flags.get(key);
-      if (flag?.isAcceptedHere || flag?.isHeldByAll) acceptedHere.add(key);
-      if (flag?.isHeldByAll && flag.missedNotices === this.#missedNotices) this.#skippableRows.set(key, ballot);
+      if (flag?.isAcceptedHere || flag?.isAcceptedByAll) acceptedHere.add(key);
+      if (flag?.isAcceptedByAll && flag.missedNotices === this.#missedNotices) this.#skippableRows.set(key, ballot);
     }
     try {
       const missed = await this.#acceptor.flagAsChosen(dueBallots);
@@ -315,5 +316,5 @@ export class ChosenFlags {
 }
 
 function isFlagged(flag: ChosenFlag | undefined, ballot: Ballot): boolean {
-  return flag !== undefined && (sameBallot(flag.ballot, ballot) || sameBallot(flag.earlier, ballot));
+  return flag !== undefined && (sameBallot(flag.ballot, ballot) || sameBallot(flag.earlierBallot, ballot));
 }

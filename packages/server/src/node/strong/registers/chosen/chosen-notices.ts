@@ -1,8 +1,8 @@
 import type { NodeName, RecordKey } from '@meridian/core/base/ids';
 import { PendingBatch } from '@meridian/core/base/pending-batch';
-import { whole } from '@meridian/core/base/shape';
+import { wholeNumber } from '@meridian/core/base/shape';
 import { type Ballot, type ProposerId, proposerStoreOf } from '@meridian/core/consensus/paxos/ballot';
-import { EXTRA, extraOf, withExtras } from '@meridian/core/protocol/extra-fields';
+import { EXTRA, readExtraField, withExtras } from '@meridian/core/protocol/extra-fields';
 import { CHOSEN, type ChosenBallots } from '@meridian/core/protocol/messages';
 import type { Peer } from '../../../cluster/peer.ts';
 import type { NodeContext } from '../../../store/context.ts';
@@ -58,7 +58,7 @@ export class ChosenNotices {
     // one of them proposes the value again (`UnfinishedProposals`).
     if (isOwnProposal && isMissingHere) {
       // This node's pings then warn the peers that their registers may be out of date.
-      peers.onUnannounced();
+      peers.onUndeliveredNotice();
       return;
     }
     // Notify every node of each store. Several nodes can share one store (PostgreSQL), and each keeps in its own memory which ballots
@@ -84,7 +84,7 @@ export class ChosenNotices {
   /** Handles a peer's notice: flags each ballot in it as chosen, if this store holds the key. */
   onChosen(peer: Peer, notice: ChosenBallots, listener: ChosenListener): void {
     const [, proposer, keys, rounds] = notice;
-    peer.notices.onNotice(extraOf(notice, EXTRA.notices, whole), this.#context.clock.monotonicMs());
+    peer.notices.onNotice(readExtraField(notice, EXTRA.notices, wholeNumber), this.#context.clock.monotonicMs());
     const isReportedByProposer = proposerStoreOf(proposer) === peer.storeId;
     keys.forEach((key, at) => {
       const round = rounds[at];
@@ -107,8 +107,8 @@ export class ChosenNotices {
    * Called when all replicas have accepted the ballot. They are also notified that it is chosen, so
    * replication need not send them the row.
    */
-  onHeldByAll(key: RecordKey, ballot: Ballot): void {
-    this.#flags.onHeldByAll(key, ballot);
+  onAcceptedByAll(key: RecordKey, ballot: Ballot): void {
+    this.#flags.onAcceptedByAll(key, ballot);
   }
 
   stop(): void {
@@ -125,7 +125,7 @@ export class ChosenNotices {
       if (links.send(node, withExtras([CHOSEN, proposer, keys, rounds], [[EXTRA.notices, noticeCounts.sent]])))
         continue;
       this.#flags.onNoticeMissed();
-      peers.onUnannounced();
+      peers.onUndeliveredNotice();
     }
   }
 }

@@ -1,10 +1,10 @@
 import type { RecordKey } from '@meridian/core/base/ids';
 import type { NodeContext } from '../../../store/context.ts';
-import { floorOf } from '../../../store/metadata/register-floors.ts';
+import { readFloorForKey } from '../../../store/metadata/register-floors.ts';
 import type { DurableAcceptor } from '../durable-acceptor.ts';
 import { ChosenFlags } from './chosen-flags.ts';
 import { ChosenNotices } from './chosen-notices.ts';
-import { PromptFlags } from './prompt-flags.ts';
+import { WatchedFlagWriter } from './prompt-flags.ts';
 import { type FinishingCollaborators, UnfinishedProposals } from './unfinished-proposals.ts';
 import { VisibleRegister } from './visible-register.ts';
 
@@ -22,11 +22,11 @@ type Dependencies = Pick<
 export class Learner {
   readonly flags: ChosenFlags;
   /** Writes the flags of watched namespaces to their rows without delay. */
-  readonly promptFlags: PromptFlags;
+  readonly promptFlags: WatchedFlagWriter;
   readonly notices: ChosenNotices;
   readonly unfinished: UnfinishedProposals;
   /** Decides which value a read returns if it asks no other replica. */
-  readonly view: VisibleRegister;
+  readonly visibleRegister: VisibleRegister;
   readonly #acceptor: DurableAcceptor;
 
   constructor(context: Dependencies, acceptor: DurableAcceptor, finishing: FinishingCollaborators) {
@@ -37,13 +37,13 @@ export class Learner {
       clock,
       log,
       (key, ballot) => this.unfinished.forget(key, ballot),
-      (key, ballot) => this.unfinished.note(key, ballot, true),
-      (key) => this.promptFlags.onUnwritten(key),
+      (key, ballot) => this.unfinished.trackDiscovered(key, ballot, true),
+      (key) => this.promptFlags.onUnwrittenFlag(key),
     );
-    this.promptFlags = new PromptFlags(this.flags, acceptor, clock);
+    this.promptFlags = new WatchedFlagWriter(this.flags, acceptor, clock);
     this.notices = new ChosenNotices(context, this.flags);
     this.unfinished = new UnfinishedProposals(context, this.flags, finishing);
-    this.view = new VisibleRegister(this.flags, (key) => floorOf(store, key).round);
+    this.visibleRegister = new VisibleRegister(this.flags, (key) => readFloorForKey(store, key).round);
   }
 
   /** Whether flags or unfinished proposals are delayed, so that a long-chosen value may not be replicated yet. */
@@ -52,8 +52,8 @@ export class Learner {
   }
 
   /** Writes the key's flag to its row without the usual delay. Returns `undefined` if the key has no flag in memory. */
-  saveNow(key: RecordKey): Promise<unknown> | undefined {
-    const flag = this.flags.of(key);
+  writeFlagNow(key: RecordKey): Promise<unknown> | undefined {
+    const flag = this.flags.get(key);
     return flag && this.#acceptor.flagAsChosen(new Map([[key, flag.ballot]]));
   }
 }

@@ -3,15 +3,15 @@ import { expect, it, vi } from 'vitest';
 import { StoreFullError } from '../../../../ports/store.ts';
 import { storedKey, stub } from '../../../store/context.testing.ts';
 import { onStore } from '../../../store/store.testing.ts';
-import { PromptFlags } from './prompt-flags.ts';
+import { WatchedFlagWriter } from './prompt-flags.ts';
 
 it('writes all flags of a namespace once it is watched, and new ones until the watchers have gone', () =>
   onStore(async ({ clock, time }) => {
     const keys = Array.from({ length: 513 }, (_none, at) => storedKey(`${at}`));
     const flagAsChosen = vi.fn().mockRejectedValue(new StoreFullError());
     const written = () => flagAsChosen.mock.calls.flatMap(([ballots]) => [...ballots.keys()]);
-    const flags = new PromptFlags(
-      stub({ keys: vi.fn().mockReturnValue([...keys, storedKey('a', 'other')]), of: () => ({}) }),
+    const flags = new WatchedFlagWriter(
+      stub({ keys: vi.fn().mockReturnValue([...keys, storedKey('a', 'other')]), get: () => ({}) }),
       stub({ flagAsChosen }),
       clock,
     );
@@ -20,7 +20,7 @@ it('writes all flags of a namespace once it is watched, and new ones until the w
       expect(written()).toEqual(keys);
     }
     for (const key of ['watched', 'too late']) {
-      flags.onUnwritten(storedKey(key));
+      flags.onUnwrittenFlag(storedKey(key));
       await time.sleep(10_001);
     }
     expect(written().slice(keys.length)).toEqual([storedKey('watched')]);

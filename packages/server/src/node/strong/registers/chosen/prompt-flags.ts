@@ -14,7 +14,7 @@ const WRITE_BATCH_SIZE = 512;
  * This class writes the flags of watched namespaces immediately, because watchers see only the rows. If that fails, or
  * the value has not arrived yet, the flag stays in `ChosenFlags`, which handles it like any other flag.
  */
-export class PromptFlags {
+export class WatchedFlagWriter {
   readonly #flags: ChosenFlags;
   readonly #acceptor: DurableAcceptor;
   readonly #clock: Clock;
@@ -36,12 +36,12 @@ export class PromptFlags {
   watch(id: NamespaceId): Promise<unknown> {
     const wasWatched = this.#isWatched(id);
     this.#watchedUntilMs.set(id, this.#clock.monotonicMs() + WATCHED_MS);
-    if (!wasWatched) for (const key of this.#flags.keys()) this.onUnwritten(key);
+    if (!wasWatched) for (const key of this.#flags.keys()) this.onUnwrittenFlag(key);
     return this.#latestWrite;
   }
 
   /** Called when a key has a flag that its row lacks. Schedules the write if the namespace is watched. */
-  onUnwritten(key: RecordKey): void {
+  onUnwrittenFlag(key: RecordKey): void {
     if (this.#watchedUntilMs.size === 0 || !this.#isWatched(namespaceIdOf(key))) return;
     if (!this.#keysToWrite) {
       const keysToWrite = new Set<RecordKey>();
@@ -60,7 +60,7 @@ export class PromptFlags {
   #write(keys: readonly RecordKey[]): Promise<unknown> {
     this.#keysToWrite = undefined;
     const ballots = keys.flatMap((key): [RecordKey, Ballot][] => {
-      const flag = this.#flags.of(key);
+      const flag = this.#flags.get(key);
       return flag ? [[key, flag.ballot]] : [];
     });
     const writes: Promise<unknown>[] = [];

@@ -3,7 +3,10 @@ import { decodeRegisterValue, encodeRegisterValue } from '@meridian/core/consens
 import { compareBallots } from '@meridian/core/consensus/paxos/ballot';
 import type { Proposal } from '@meridian/core/consensus/paxos/register';
 
-/** `ShownValues` keeps two maps, a newer and an older one. When the newer one reaches either of these limits, it replaces the older one. */
+/**
+ * `ReturnedValueCache` keeps two maps, a newer and an older one. When the newer one reaches either of these limits, it
+ * replaces the older one.
+ */
 const ENTRIES_MAX = 8_192;
 const BYTES_MAX = 8 * 1024 * 1024;
 
@@ -14,7 +17,7 @@ const BYTES_MAX = 8 * 1024 * 1024;
  * - Another node that shares the store wrote the new proposal, and had not learned that the value was chosen.
  * The cache consists of two maps. When the newer one is full, the older one is dropped.
  */
-export class ShownValues {
+export class ReturnedValueCache {
   #newer = new Map<RecordKey, Proposal>();
   #older = new Map<RecordKey, Proposal>();
   #bytes = 0;

@@ -5,7 +5,7 @@ import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-def
 import { decodeRegister, encodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import { proposerIdFor } from '@meridian/core/consensus/paxos/ballot';
 import { EMPTY_REGISTER, type Proposal, type RegisterState } from '@meridian/core/consensus/paxos/register';
-import { announcedUnstreamed, EXTRA, extraOf } from '@meridian/core/protocol/extra-fields';
+import { announcedUnstreamed, EXTRA, readExtraField } from '@meridian/core/protocol/extra-fields';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { PING, REQUEST, REQUEST_FIELD } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
@@ -178,7 +178,8 @@ describe('a node that finishes the proposal of another', () => {
     cluster.passes = (from, _to, message) => {
       if (from === 'eu-1' && message[KIND] === PING)
         hasWarned ||=
-          extraOf(message, EXTRA.unstreamed, announcedUnstreamed)?.[announcedUnstreamed.field.registers] === true;
+          readExtraField(message, EXTRA.unstreamed, announcedUnstreamed)?.[announcedUnstreamed.field.registers] ===
+          true;
       return true;
     };
     await cluster.time.sleep(10_000);

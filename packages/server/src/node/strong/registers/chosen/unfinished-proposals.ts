@@ -5,12 +5,12 @@ import { type Ballot, compareBallots, proposerStoreOf, sameBallot } from '@merid
 import type { Random } from '../../../../ports/random.ts';
 import type { StoredRow } from '../../../../ports/store.ts';
 import { Deadline } from '../../../runtime/deadline.ts';
-import { Job, WHOLE_STORE_MS } from '../../../runtime/job.ts';
-import { LARGE_BYTES, UNFLAGGED_MS } from '../../../runtime/limits.ts';
+import { FULL_SCAN_BEHIND_AFTER_MS, Job } from '../../../runtime/job.ts';
+import { CHOSEN_VALUE_DELAY_MS_MAX, LARGE_BYTES } from '../../../runtime/limits.ts';
 import { yieldToOthers } from '../../../runtime/timing.ts';
 import type { ClusterView, NodeContext } from '../../../store/context.ts';
-import { pagesOf } from '../../../store/rows/pages.ts';
-import { valueAtHand } from '../known-values.ts';
+import { scanNamespacePages } from '../../../store/rows/pages.ts';
+import { latestValueWithoutWaiting } from '../known-values.ts';
 import type { Proposer } from '../proposer.ts';
 import type { ChosenFlags } from './chosen-flags.ts';
 import { UnreplicatedValues } from './unreplicated-values.ts';
@@ -26,9 +26,9 @@ const FINISH_AFTER_MS = 3_000;
 const CHECK_INTERVAL_MS = 1_000;
 /**
  * A proposal counts as late if it is finished more than this long after it was accepted. Its value may then miss
- * `UNFLAGGED_MS`, the time within which a chosen value is normally replicated.
+ * `CHOSEN_VALUE_DELAY_MS_MAX`, the time within which a chosen value is normally replicated.
  */
-const IN_TIME_MS = UNFLAGGED_MS - 1_000;
+const IN_TIME_MS = CHOSEN_VALUE_DELAY_MS_MAX - 1_000;
 /** How many unfinished proposals are resolved concurrently. The number is low, so that client requests are not slowed down. */
 const CONCURRENCY = 64;
 /** How many unfinished proposals are tracked in memory. Any beyond this limit are found later, by a scan of the store. */
@@ -51,7 +51,7 @@ export interface FinishingCollaborators {
   /** A getter, because the proposer reports to the learner and is therefore built after it. */
   readonly proposer: () => Pick<Proposer, 'handOver' | 'isProposerOf' | 'settle'>;
   /** Whether to postpone work on a hot key, because this node is slow and would interrupt the key's writers. */
-  readonly isLeftToOthers: (key: RecordKey) => boolean;
+  readonly shouldDeferBackgroundWork: (key: RecordKey) => boolean;
   /** Called with each page of a scan, so that other components need no scan of their own. */
   readonly onScanned: (rows: readonly StoredRow[]) => void;
 }
@@ -69,7 +69,7 @@ interface Unsettled {
    * Whether this store accepted the proposal at `seenAtMs`. If the proposal was instead discovered
    * later, its value may have been chosen long before.
    */
-  readonly isNew: boolean;
+  readonly isJustAccepted: boolean;
 }
 
 /**
@@ -98,7 +98,7 @@ export class UnfinishedProposals {
     this.#context = context;
     this.#finishing = finishing;
     this.#unreplicated = new UnreplicatedValues(context);
-    this.scanJob = new Job(context, { name: 'proposal-search', behindAfterMs: WHOLE_STORE_MS });
+    this.scanJob = new Job(context, { name: 'proposal-search', behindAfterMs: FULL_SCAN_BEHIND_AFTER_MS });
     this.job = new Job(context, {
       name: 'proposals',
       // The interval is random, so that one replica usually checks first and finishes the proposals for all.
@@ -119,16 +119,18 @@ export class UnfinishedProposals {
    */
   get isOverdue(): boolean {
     const wasJustLate = this.#context.clock.monotonicMs() - this.#lateAtMs < FINISH_AFTER_MS + 2 * CHECK_INTERVAL_MS;
-    return !this.knowsAll || wasJustLate || [...this.#running.values()].some((unsettled) => this.#isLate(unsettled));
+    return (
+      !this.isTrackingAll || wasJustLate || [...this.#running.values()].some((unsettled) => this.#isLate(unsettled))
+    );
   }
 
-  #isLate({ isNew, seenAtMs }: Unsettled): boolean {
-    return !isNew || this.#context.clock.monotonicMs() - seenAtMs > IN_TIME_MS;
+  #isLate({ isJustAccepted, seenAtMs }: Unsettled): boolean {
+    return !isJustAccepted || this.#context.clock.monotonicMs() - seenAtMs > IN_TIME_MS;
   }
 
   /** Whether `keys` has every unfinished proposal of the store. */
-  get knowsAll(): boolean {
-    return !this.#needsScan && this.scanJob.running === 0;
+  get isTrackingAll(): boolean {
+    return !this.#needsScan && this.scanJob.runningCount === 0;
   }
 
   /**
@@ -137,7 +139,7 @@ export class UnfinishedProposals {
    * store would replicate.
    */
   get hasHandedOver(): boolean {
-    return this.knowsAll && ![...this.#unsettled, ...this.#running].some((entry) => this.#mustHandOver(...entry));
+    return this.isTrackingAll && ![...this.#unsettled, ...this.#running].some((entry) => this.#mustHandOver(...entry));
   }
 
   #mustHandOver(key: RecordKey, { ballot, isMissed }: Unsettled): boolean {
@@ -156,28 +158,28 @@ export class UnfinishedProposals {
   }
 
   /** Whether the key may have an unfinished proposal. True for all keys while a scan is pending. */
-  mayHave(key: RecordKey): boolean {
+  mayHaveUnfinished(key: RecordKey): boolean {
     return this.#unsettled.has(key) || this.#running.has(key) || this.#needsScan;
   }
 
   /** Whether this store may have missed a chosen value with a higher ballot than the one that reads return. */
-  mayLackLater(key: RecordKey, visibleBallot: Ballot | undefined): boolean {
+  mayHaveMissedLaterValue(key: RecordKey, visibleBallot: Ballot | undefined): boolean {
     const isLater = (entry: Unsettled | undefined): boolean =>
       entry?.isMissed === true && (!visibleBallot || compareBallots(entry.ballot, visibleBallot) > 0);
     return isLater(this.#unsettled.get(key)) || isLater(this.#running.get(key));
   }
 
   /** Tracks a proposal that was discovered some time after it was accepted, or whose attempt has to be repeated. */
-  note(key: RecordKey, ballot: Ballot, isMissed = false): void {
+  trackDiscovered(key: RecordKey, ballot: Ballot, isMissed = false): void {
     this.#track(key, ballot, isMissed, false);
   }
 
-  #track(key: RecordKey, ballot: Ballot, isMissed: boolean, isNew: boolean): void {
+  #track(key: RecordKey, ballot: Ballot, isMissed: boolean, isJustAccepted: boolean): void {
     const previousEntry = this.#unsettled.get(key);
     if (sameBallot(previousEntry?.ballot, ballot) && previousEntry?.isMissed === isMissed) return;
     if (previousEntry) this.#unsettled.delete(key);
     if (this.#unsettled.size >= KEYS_MAX) this.#needsScan = true;
-    else this.#unsettled.set(key, { ballot, isMissed, isNew, seenAtMs: this.#context.clock.monotonicMs() });
+    else this.#unsettled.set(key, { ballot, isMissed, isJustAccepted, seenAtMs: this.#context.clock.monotonicMs() });
   }
 
   /**
@@ -200,8 +202,8 @@ export class UnfinishedProposals {
     for (const { key, record } of rows) {
       if (!isRegisterBytes(record)) continue;
       const { accepted, committed, missed } = decodeBallots(record);
-      if (missed) this.note(key, missed, true);
-      else if (accepted && accepted !== committed && !this.#flags.has(key, accepted))
+      if (missed) this.trackDiscovered(key, missed, true);
+      else if (accepted && accepted !== committed && !this.#flags.isChosen(key, accepted))
         this.#track(key, accepted, false, !this.#running.has(key));
       else if (!sameBallot(this.#unsettled.get(key)?.ballot, accepted)) this.#unsettled.delete(key);
       // The row now looks finished, but the store that proposed the value may be unable to replicate it. Record that on
@@ -231,7 +233,7 @@ export class UnfinishedProposals {
    * count, because a busy store always has some.
    */
   #hasOldProposals(): boolean {
-    for (const { isNew } of this.#unsettled.values()) if (!isNew) return true;
+    for (const { isJustAccepted } of this.#unsettled.values()) if (!isJustAccepted) return true;
     return false;
   }
 
@@ -239,7 +241,7 @@ export class UnfinishedProposals {
   #settleDue(): void {
     const dueMs = this.#context.clock.monotonicMs() - FINISH_AFTER_MS;
     const { links } = this.#context;
-    const hasLargeTransfers = this.#unsettled.size > 0 && links.hasLargeCalls;
+    const hasLargeTransfers = this.#unsettled.size > 0 && links.hasDelayedLargeCalls;
     for (const [key, unsettled] of this.#unsettled) {
       if (unsettled.seenAtMs > dueMs || this.#running.size >= CONCURRENCY || this.job.isStopped) break;
       const mayBeInTransit =
@@ -252,12 +254,12 @@ export class UnfinishedProposals {
   }
 
   /** Whether another node of this store made the proposal, and is still up. Only that node knows whether the value is in transit. */
-  #isFromLiveNodeOfThisStore({ ballot, isNew, seenAtMs }: Unsettled): boolean {
+  #isFromLiveNodeOfThisStore({ ballot, isJustAccepted, seenAtMs }: Unsettled): boolean {
     const { store, peers } = this.#context;
-    if (!store.shared || !isNew || proposerStoreOf(ballot.proposer) !== store.id) return false;
-    const otherNodes = peers.sharingStore();
+    if (!store.shared || !isJustAccepted || proposerStoreOf(ballot.proposer) !== store.id) return false;
+    const otherNodes = peers.nodesSharingOwnStore();
     const haveStayedUp =
-      otherNodes.length > 0 && otherNodes.every((peer) => peers.isLive(peer) && peer.upAtMs <= seenAtMs);
+      otherNodes.length > 0 && otherNodes.every((peer) => peers.isLive(peer) && peer.connectedAtMs <= seenAtMs);
     return haveStayedUp && !this.#finishing.proposer().isProposerOf(ballot);
   }
 
@@ -265,16 +267,16 @@ export class UnfinishedProposals {
    * Whether another store in this region made the proposal, and is still up. Its value arrives here long before it
    * reaches the other regions.
    */
-  #isOfLiveNeighbour(key: RecordKey, { ballot, isNew, seenAtMs }: Unsettled): boolean {
+  #isOfLiveNeighbour(key: RecordKey, { ballot, isJustAccepted, seenAtMs }: Unsettled): boolean {
     const { catalog, peers, self } = this.#context;
     const store = storeNameOf(proposerStoreOf(ballot.proposer));
-    const peer = isNew && store !== self.store ? peers.ofStore(store) : undefined;
-    if (peer?.region !== self.region || !peers.isLive(peer) || peer.upAtMs > seenAtMs) return false;
+    const peer = isJustAccepted && store !== self.store ? peers.bestNodeOfStore(store) : undefined;
+    if (peer?.region !== self.region || !peers.isLive(peer) || peer.connectedAtMs > seenAtMs) return false;
     return catalog.isReplicaHere(key) && catalog.replicas(key).some(({ region }) => region !== self.region);
   }
 
   #mayBeLarge(key: RecordKey, { isMissed }: Unsettled): boolean {
-    return isMissed || (valueAtHand(this.#context, key)?.bytes.length ?? 0) >= LARGE_BYTES;
+    return isMissed || (latestValueWithoutWaiting(this.#context, key)?.bytes.length ?? 0) >= LARGE_BYTES;
   }
 
   #settle(key: RecordKey, unsettled: Unsettled): void {
@@ -284,13 +286,13 @@ export class UnfinishedProposals {
     if (!needsHandOver && !catalog.isReplicaHere(key)) {
       // This store is not a replica of the key, so it cannot resolve the proposal. But a layout change may be about to make it one, if it
       // already receives the key's rows. In that case, keep tracking a value that it may have missed.
-      if (isMissed && catalog.isHeldHere(key)) this.note(key, ballot, true);
+      if (isMissed && catalog.isHeldHere(key)) this.trackDiscovered(key, ballot, true);
       return;
     }
-    if (!needsHandOver && !isMissed && this.#finishing.isLeftToOthers(key)) {
+    if (!needsHandOver && !isMissed && this.#finishing.shouldDeferBackgroundWork(key)) {
       // Try again later. This counts as a failed attempt, because watchers and reads with a bound on staleness rely on
       // `isOverdue`.
-      this.note(key, ballot);
+      this.trackDiscovered(key, ballot);
       this.#lateAtMs = clock.monotonicMs();
       return;
     }
@@ -300,16 +302,17 @@ export class UnfinishedProposals {
     const finishing = needsHandOver
       ? proposer.handOver(key, 'settle', deadline).then(() => true)
       : proposer.settle(key, ballot, 'settle', deadline).then(({ missed, accepted, committed }) => {
-          if (missed) this.note(key, missed, true);
+          if (missed) this.trackDiscovered(key, missed, true);
           // The row may have a later proposal, whose entry was replaced when an attempt for this one failed.
-          else if (accepted && accepted !== committed && !this.#unsettled.has(key)) this.note(key, accepted.ballot);
+          else if (accepted && accepted !== committed && !this.#unsettled.has(key))
+            this.trackDiscovered(key, accepted.ballot);
           return !missed && accepted === committed;
         });
-    void this.job.track(async () => ({ isUnfinished: !(await finishing) }));
+    void this.job.runItem(async () => ({ isUnfinished: !(await finishing) }));
     void finishing
       .catch(() => {
         // If no majority responds, the proposal is tracked again and retried later.
-        this.note(key, ballot, isMissed);
+        this.trackDiscovered(key, ballot, isMissed);
         return false;
       })
       .then((isFinished) => {
@@ -332,9 +335,9 @@ export class UnfinishedProposals {
 
   async #scanAll(): Promise<void> {
     const { catalog, store, clock } = this.#context;
-    const strongNamespaces = catalog.held().filter(({ mode }) => mode === 'strong');
+    const strongNamespaces = catalog.retainedNamespaces().filter(({ mode }) => mode === 'strong');
     for (const id of [CATALOG_NAMESPACE, ...strongNamespaces.map((namespace) => namespace.id)])
-      for await (const rows of pagesOf(store, id, PAGE)) {
+      for await (const rows of scanNamespacePages(store, id, PAGE)) {
         for (const { key, record } of rows) if (isRegisterBytes(record)) this.#trackUnsettled(key, record);
         this.#finishing.onScanned(rows);
         // Yield after each page, so that client requests can run.
@@ -345,7 +348,7 @@ export class UnfinishedProposals {
 
   #trackUnsettled(key: RecordKey, record: Uint8Array): void {
     const { accepted, committed, missed } = decodeBallots(record);
-    if (missed) this.note(key, missed, true);
-    else if (accepted && accepted !== committed) this.note(key, accepted);
+    if (missed) this.trackDiscovered(key, missed, true);
+    else if (accepted && accepted !== committed) this.trackDiscovered(key, accepted);
   }
 }

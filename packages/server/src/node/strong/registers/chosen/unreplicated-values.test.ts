@@ -2,7 +2,7 @@ import type { RecordKey } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
 import { recordedLog } from '../../../recorded-log.testing.ts';
 import { PING_MS } from '../../../runtime/limits.ts';
-import { PENDING_ENTRY, pendingIn } from '../../../store/metadata/comparison-schedule.ts';
+import { PENDING_COMPARISONS_ENTRY, parsePendingComparisons } from '../../../store/metadata/comparison-schedule.ts';
 import { onStore } from '../../../store/store.testing.ts';
 import { UnreplicatedValues } from './unreplicated-values.ts';
 
@@ -22,6 +22,6 @@ it.each([
     await time.sleep(PING_MS);
     start(node).keepOnly(() => false);
     await time.sleep(PING_MS);
-    expect([...pendingIn(store.metadataEntry(PENDING_ENTRY)).pending]).toEqual(compared);
+    expect([...parsePendingComparisons(store.metadataEntry(PENDING_COMPARISONS_ENTRY)).pending]).toEqual(compared);
   }),
 );

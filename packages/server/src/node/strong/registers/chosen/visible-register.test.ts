@@ -4,7 +4,7 @@ import type { Proposal } from '@meridian/core/consensus/paxos/register';
 import { describe, expect, it } from 'vitest';
 import { writtenValue } from '../registers.testing.ts';
 import type { ChosenFlags } from './chosen-flags.ts';
-import { ShownValues } from './shown-values.ts';
+import { ReturnedValueCache } from './shown-values.ts';
 import { VisibleRegister } from './visible-register.ts';
 
 const proposer = proposerIdFor('us-1.aaaa' as StoreId, 'life');
@@ -16,7 +16,7 @@ const proposal = (round: number, bytes = 1): Proposal => ({
 
 describe('a value that was shown', () => {
   it('stays visible until a later one is committed', () => {
-    const shown = new ShownValues();
+    const shown = new ReturnedValueCache();
     shown.put(keyOf(1), proposal(5));
     shown.put(keyOf(1), proposal(3));
     const versions = [undefined, proposal(4), proposal(5), proposal(7)].map(
@@ -31,7 +31,7 @@ describe('a value that was shown', () => {
       [20_000, 1],
       [30, 1024 * 1024],
     ] as const) {
-      const shown = new ShownValues();
+      const shown = new ReturnedValueCache();
       for (let at = 0; at < count; at++) shown.put(keyOf(at), proposal(5, bytes));
       const kept = Array.from({ length: count }, (_, at) => shown.latest(keyOf(at), undefined) !== undefined);
       expect([kept[0], kept[count - 1]]).toEqual([false, true]);
@@ -42,11 +42,14 @@ describe('a value that was shown', () => {
 
 it('shows no value from before a key was removed', () => {
   let flagged: number | undefined = 5;
-  const flags = { has: (_key: RecordKey, { round }: { round: number }) => round === flagged } as unknown as ChosenFlags;
+  const flags = {
+    isChosen: (_key: RecordKey, { round }: { round: number }) => round === flagged,
+  } as unknown as ChosenFlags;
   const shownWith = (floorRound: number): number | undefined => {
     const view = new VisibleRegister(flags, () => floorRound);
     const shown = (accepted: Proposal) =>
-      view.of(keyOf(1), { promised: accepted.ballot, accepted, committed: undefined, isHearsay: false }).committed;
+      view.visibleState(keyOf(1), { promised: accepted.ballot, accepted, committed: undefined, isHearsay: false })
+        .committed;
     flagged = 5;
     expect(shown(proposal(5))?.ballot.round).toBe(5);
     flagged = undefined;

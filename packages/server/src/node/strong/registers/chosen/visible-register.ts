@@ -5,14 +5,14 @@ import {
   decodeRegister,
   encodeRegister,
   isAbsentInRegister,
+  isLastAcceptedChosen,
   isRegisterBytes,
-  isSettledRegister,
 } from '@meridian/core/consensus/codec/register-codec';
 import { type Ballot, compareBallots, higherBallot, sameBallot } from '@meridian/core/consensus/paxos/ballot';
 import type { Proposal, RegisterState } from '@meridian/core/consensus/paxos/register';
-import { mayBeLeftOut } from '@meridian/core/replication/quorums/listing-proof';
+import { mayOmitFromListing } from '@meridian/core/replication/quorums/listing-proof';
 import type { ChosenFlag, ChosenFlags } from './chosen-flags.ts';
-import { ShownValues } from './shown-values.ts';
+import { ReturnedValueCache } from './shown-values.ts';
 
 /**
  * Decides which value of a register this node returns when it does not ask other replicas. This applies to eventual reads, including
@@ -24,7 +24,7 @@ import { ShownValues } from './shown-values.ts';
  */
 export class VisibleRegister {
   readonly #flags: ChosenFlags;
-  readonly #returnedValues = new ShownValues();
+  readonly #returnedValues = new ReturnedValueCache();
 
   readonly #floorRound: (key: RecordKey) => number;
 
@@ -36,12 +36,12 @@ export class VisibleRegister {
 
   /**
    * Returns the register's state with `committed` set to the chosen proposal that a read may return. `flagBefore` is what the node knew
-   * in memory about the key's chosen ballot before it read the row (see `ChosenFlags.has`).
+   * in memory about the key's chosen ballot before it read the row (see `ChosenFlags.isChosen`).
    */
-  of(key: RecordKey, state: RegisterState, flagBefore?: ChosenFlag): RegisterState {
+  visibleState(key: RecordKey, state: RegisterState, flagBefore?: ChosenFlag): RegisterState {
     const { accepted, committed } = state;
     if (!accepted || accepted === committed) return state;
-    if (this.#flags.has(key, accepted.ballot, flagBefore)) {
+    if (this.#flags.isChosen(key, accepted.ballot, flagBefore)) {
       this.#returnedValues.put(key, accepted);
       return { ...state, committed: accepted, isHearsay: false };
     }
@@ -53,24 +53,24 @@ export class VisibleRegister {
     return withCommitted(state, accepted, latest);
   }
 
-  /** Like `of`, for an encoded row. A row of an eventual namespace is returned unchanged. */
-  ofBytes(key: RecordKey, bytes: Uint8Array): Uint8Array {
-    if (!isRegisterBytes(bytes) || (this.#flags.of(key) === undefined && !this.#returnedValues.has(key))) return bytes;
+  /** Like `visibleState`, for an encoded row. A row of an eventual namespace is returned unchanged. */
+  visibleBytes(key: RecordKey, bytes: Uint8Array): Uint8Array {
+    if (!isRegisterBytes(bytes) || (this.#flags.get(key) === undefined && !this.#returnedValues.has(key))) return bytes;
     const state = decodeRegister(bytes);
-    const visible = this.of(key, state);
+    const visible = this.visibleState(key, state);
     return visible === state ? bytes : encodeRegister(visible);
   }
 
   /**
    * Whether a listing may skip this row because it holds a chosen tombstone. The tombstone may be marked as chosen in the row, or only in
    * this node's memory. A *settled* row is one that has the mark itself.
-   * `mayBeLeftOut` (replication/quorums/listing-proof.ts) explains why skipping is safe.
+   * `mayOmitFromListing` (replication/quorums/listing-proof.ts) explains why skipping is safe.
    */
   isDeleted(key: RecordKey, bytes: Uint8Array): boolean {
     if (!isRegisterBytes(bytes)) return false;
     try {
-      if (isSettledRegister(bytes)) return mayBeLeftOut(bytes);
-      return isAbsentInRegister(bytes) && this.#flags.has(key, decodeBallots(bytes).accepted as Ballot);
+      if (isLastAcceptedChosen(bytes)) return mayOmitFromListing(bytes);
+      return isAbsentInRegister(bytes) && this.#flags.isChosen(key, decodeBallots(bytes).accepted as Ballot);
     } catch (error) {
       // A corrupt row does not count as deleted. The corruption is reported when its value is decoded.
       if (error instanceof MalformedBytes) return false;

@@ -2,9 +2,9 @@ import { namespaceIdOf, recordKey } from '@meridian/core/base/ids';
 import type { TransactionAttempt } from '@meridian/core/consensus/paxos/register';
 import {
   type AttemptStatus,
-  ballotOf,
   hasCommitMarker,
   hasMarker,
+  intentBallotAt,
 } from '@meridian/core/consensus/transactions/markers';
 import type { OperationCall } from '../proposing/operation-run.ts';
 import type { IntentProposer } from './intent-proposer.ts';
@@ -21,7 +21,7 @@ import type { StatusCache } from './status-cache.ts';
  * Any node may do this at any time, without the attempt's coordinator and without waiting for a timeout
  * (rule 4 in docs/internals/transactions.md).
  */
-export class Decisions {
+export class AttemptDecider {
   readonly #intentProposer: IntentProposer;
   readonly #statusCache: StatusCache;
   readonly #running = new Map<string, Promise<AttemptStatus>>();
@@ -34,7 +34,7 @@ export class Decisions {
   /** `call.key` may be any key in the attempt's namespace. @throws QUORUM_UNAVAILABLE, RATE_LIMITED */
   decide(attempt: TransactionAttempt, call: OperationCall): Promise<AttemptStatus> {
     const { id } = attempt;
-    const cachedStatus = this.#statusCache.of(id);
+    const cachedStatus = this.#statusCache.statusOf(id);
     if (cachedStatus) return Promise.resolve(cachedStatus);
     // Join a decision that is already running, because two concurrent decisions on one node would preempt each other's fences.
     const running = this.#running.get(id);
@@ -48,14 +48,14 @@ export class Decisions {
     const namespace = namespaceIdOf(call.key);
     const values = await Promise.all(
       attempt.keys.map((key, at) =>
-        this.#intentProposer.fenced({ ...call, key: recordKey(namespace, key) }, ballotOf(attempt, at)),
+        this.#intentProposer.fenceAndRead({ ...call, key: recordKey(namespace, key) }, intentBallotAt(attempt, at)),
       ),
     );
     // After an interrupted cleanup, only some commit markers are left, so one marker proves the commit. If
     // the attempt counted as dropped, nothing would remove those markers.
     const isProven = values.some((value) => hasCommitMarker(value, attempt.id));
     const status = isProven || values.every((value) => hasMarker(value, attempt.id)) ? 'committed' : 'dropped';
-    this.#statusCache.learn(attempt.id, status);
-    return this.#statusCache.of(attempt.id) ?? status;
+    this.#statusCache.recordStatus(attempt.id, status);
+    return this.#statusCache.statusOf(attempt.id) ?? status;
   }
 }

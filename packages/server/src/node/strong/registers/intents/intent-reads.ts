@@ -8,14 +8,20 @@ import { invariant } from '@meridian/core/base/invariant';
 import { flag } from '@meridian/core/base/shape';
 import { decodeRegisterValue, encodeRegisterValue } from '@meridian/core/consensus/codec/register-codec';
 import { isAbsent, type RegisterValue, type TransactionAttempt } from '@meridian/core/consensus/paxos/register';
-import { hasIntent, hasMarker, isCommitted, NO_MARKERS, resolved } from '@meridian/core/consensus/transactions/markers';
+import {
+  applyCommittedIntent,
+  hasIntent,
+  hasMarker,
+  isCommitted,
+  NO_MARKERS,
+} from '@meridian/core/consensus/transactions/markers';
 import { INSPECT, type InspectCall } from '@meridian/core/protocol/calls';
 import {
   EXTRA,
-  extraOf,
-  type InspectedResult,
-  inspectedResult,
+  type InspectResultWithOutcomes,
+  inspectResultWithOutcomes,
   type ReportedOutcomes,
+  readExtraField,
   SENT_OUTCOMES_MAX,
 } from '@meridian/core/protocol/extra-fields';
 import { REQUEST_FIELD, type Request } from '@meridian/core/protocol/messages';
@@ -23,12 +29,16 @@ import { forwardRead } from '../../../routing/forward.ts';
 import type { Deadline } from '../../../runtime/deadline.ts';
 import { noReplicaHere } from '../../../runtime/errors.ts';
 import type { NodeContext } from '../../../store/context.ts';
-import { storeWithin } from '../../../store/health/readiness.ts';
-import { floorOf, removalCountOf, startOfRemovalCount } from '../../../store/metadata/register-floors.ts';
+import { withSharedStoreTimeout } from '../../../store/health/readiness.ts';
+import {
+  entriesToStartRemovalCount,
+  readFloorForKey,
+  removalCountOf,
+} from '../../../store/metadata/register-floors.ts';
 import type { DurableAcceptor } from '../durable-acceptor.ts';
 import type { LeasedReads } from '../leases/leased-reads.ts';
 import type { OperationCall } from '../proposing/operation-run.ts';
-import type { Decisions } from './decisions.ts';
+import type { AttemptDecider } from './decisions.ts';
 import type { IntentProposer } from './intent-proposer.ts';
 import type { StatusCache } from './status-cache.ts';
 
@@ -48,7 +58,7 @@ type Dependencies = Pick<
 >;
 
 /** What the nearest replica of a key knows without asking others. */
-export interface Peeked {
+export interface PeekResult {
   /** The last value that the replica knows to be chosen. */
   readonly value: RegisterValue | null;
   readonly promisedRound: number;
@@ -57,11 +67,11 @@ export interface Peeked {
    * namespace. If two reads return the same stamp, the key was not created and removed in between. `null` if the key
    * has a value, no stamp was requested, or the replica cannot provide one.
    */
-  readonly removals: string | null;
+  readonly removalStamp: string | null;
 }
 
 /** Adds the last value that the replica has accepted, which may have the intent of an attempt that has since committed. */
-type PeekedHere = Peeked & { readonly accepted: RegisterValue | null };
+type PeekedHere = PeekResult & { readonly accepted: RegisterValue | null };
 
 const WANTS_OUTCOMES = [[EXTRA.wantsOutcomes, true]] as const;
 
@@ -69,7 +79,7 @@ interface Collaborators {
   readonly reads: LeasedReads;
   readonly acceptor: DurableAcceptor;
   readonly intentProposer: IntentProposer;
-  readonly decisions: Decisions;
+  readonly decisions: AttemptDecider;
   readonly statusCache: StatusCache;
 }
 
@@ -94,29 +104,29 @@ export class IntentReads {
    * dropped, and the intent is ignored without reading the other keys.
    */
   async read(call: OperationCall, droppedId?: string): Promise<RegisterValue | null> {
-    const stored = await this.stored(call);
-    return droppedId !== undefined && hasIntent(stored, droppedId) ? stored : this.shown(stored, call);
+    const stored = await this.readStoredValue(call);
+    return droppedId !== undefined && hasIntent(stored, droppedId) ? stored : this.resolveVisibleValue(stored, call);
   }
 
   /**
    * Returns the value that a client sees, given that a read has just found `first` in the register (rule 6). The result may still have
    * markers, which the caller must ignore.
    */
-  async shown(first: RegisterValue | null, call: OperationCall): Promise<RegisterValue | null> {
+  async resolveVisibleValue(first: RegisterValue | null, call: OperationCall): Promise<RegisterValue | null> {
     const intent = first?.markers?.intent;
     if (!first || !intent) return first;
     // `intent.next` is the value if the attempt commits. It is `undefined` if the attempt only reads this key.
     const hasCommitted = intent.next !== undefined && (await this.#hasCommitted(intent.attempt, call));
     // If another key lacks its marker, the attempt may also have committed and been cleaned up since the first read.
     // So read this key again.
-    const stored = !intent.next || hasCommitted ? first : await this.stored(call);
-    const value = hasCommitted ? resolved(first) : stored;
+    const stored = !intent.next || hasCommitted ? first : await this.readStoredValue(call);
+    const value = hasCommitted ? applyCommittedIntent(first) : stored;
     const remainingIntent = stored?.markers?.intent;
     if (!remainingIntent || !this.#hasExpired(value)) return value;
     // An expiry takes effect only once its tombstone is chosen, and no change may bypass an undecided
     // intent. So decide the attempt first.
     await this.#collaborators.decisions.decide(remainingIntent.attempt, call);
-    return this.shown(await this.#collaborators.intentProposer.rewrite(call), call);
+    return this.resolveVisibleValue(await this.#collaborators.intentProposer.reproposeCurrentValue(call), call);
   }
 
   #hasExpired(value: RegisterValue | null): boolean {
@@ -125,21 +135,23 @@ export class IntentReads {
 
   async #hasCommitted({ id, keys }: TransactionAttempt, call: OperationCall): Promise<boolean> {
     const { statusCache } = this.#collaborators;
-    if (isCommitted(statusCache.of(id))) return true;
+    if (isCommitted(statusCache.statusOf(id))) return true;
     const [namespace, ownKey] = [namespaceIdOf(call.key), plainKeyOf(call.key)];
     const otherKeys = keys.filter((key) => key !== ownKey);
     invariant(
       otherKeys.length === keys.length - 1,
       'rule 6 of transactions: an intent lists its own key, and lists it once',
     );
-    const values = await Promise.all(otherKeys.map((key) => this.stored({ ...call, key: recordKey(namespace, key) })));
+    const values = await Promise.all(
+      otherKeys.map((key) => this.readStoredValue({ ...call, key: recordKey(namespace, key) })),
+    );
     if (!values.every((value) => hasMarker(value, id))) return false;
-    statusCache.learn(id, 'committed');
+    statusCache.recordStatus(id, 'committed');
     return true;
   }
 
   /** A linearizable read of the value as it is stored, with any intent left unresolved. */
-  async stored(call: OperationCall): Promise<RegisterValue | null> {
+  async readStoredValue(call: OperationCall): Promise<RegisterValue | null> {
     const { key, requestId, deadline } = call;
     if (this.#context.catalog.isReplicaHere(key))
       return (await this.#collaborators.reads.read(key, requestId, deadline)).value;
@@ -147,24 +159,26 @@ export class IntentReads {
   }
 
   /** Asks only the nearest replica, so the result may be stale. Returns `undefined` if no replica responds by the deadline. */
-  peek(call: OperationCall, withRemovals: boolean): Promise<Peeked | undefined> {
+  peek(call: OperationCall, withRemovals: boolean): Promise<PeekResult | undefined> {
     const peeking = this.#context.catalog.isReplicaHere(call.key)
-      ? storeWithin(this.#context, call.deadline.leftMs, this.#peekHere(call.key, withRemovals))
+      ? withSharedStoreTimeout(this.#context, call.deadline.leftMs, this.#peekHere(call.key, withRemovals))
       : this.#askReplica(call, false);
     return peeking.catch(() => undefined);
   }
 
   async #peekHere(key: RecordKey, withRemovals: boolean): Promise<PeekedHere> {
-    const state = await this.#collaborators.acceptor.held(key);
+    const state = await this.#collaborators.acceptor.readState(key);
     const value = state.committed?.value ?? null;
-    const floor = floorOf(this.#context.store, key);
+    const floor = readFloorForKey(this.#context.store, key);
     // For a key without a value, the highest round of the namespace's removed rows (the floor) counts as promised.
     const promisedRound = state.accepted ? state.promised.round : Math.max(state.promised.round, floor.round);
-    const removals = withRemovals && isAbsent(value) ? await this.#computeRemovalStamp(key) : null;
-    return { value, promisedRound, removals, accepted: state.accepted?.value ?? null };
+    const removalStamp = withRemovals && isAbsent(value) ? await this.#computeRemovalStamp(key) : null;
+    return { value, promisedRound, removalStamp, accepted: state.accepted?.value ?? null };
   }
 
-  /** Computes `Peeked.removals`. The store starts counting a namespace's removed rows when it is first asked. */
+  /**
+   * Computes `PeekResult.removalStamp`. The store starts counting a namespace's removed rows when it is first asked.
+   */
   async #computeRemovalStamp(key: RecordKey): Promise<string | null> {
     const { store, localStore, catalog } = this.#context;
     const id = namespaceIdOf(key);
@@ -172,40 +186,40 @@ export class IntentReads {
     if (removalCountOf(store, id) === undefined)
       await localStore.update([key], (view) => ({
         writes: [],
-        notes: new Map(startOfRemovalCount(view, id)),
+        metadataEntries: new Map(entriesToStartRemovalCount(view, id)),
         result: undefined,
       }));
     const count = removalCountOf(store, id);
     // A store that does not count toward quorums proves nothing. `epoch` is the version number of the layout.
-    return count !== undefined && this.#context.status.isCounted
+    return count !== undefined && this.#context.status.countsTowardQuorum
       ? `${store.id} ${catalog.layout.epoch} ${count}`
       : null;
   }
 
-  async #askReplica({ key, requestId, deadline }: OperationCall, isLinearizable: boolean): Promise<Peeked> {
+  async #askReplica({ key, requestId, deadline }: OperationCall, isLinearizable: boolean): Promise<PeekResult> {
     const request = { requestId, deadline, level: 'strong', timeoutMs: deadline.timeoutMs } as const;
     const call: InspectCall = [INSPECT, key, isLinearizable];
-    const { result } = await forwardRead(this.#context, key, call, inspectedResult, request, WANTS_OUTCOMES);
-    const [bytes, promisedRound, removals, outcomes = []] = result;
+    const { result } = await forwardRead(this.#context, key, call, inspectResultWithOutcomes, request, WANTS_OUTCOMES);
+    const [bytes, promisedRound, removalStamp, outcomes = []] = result;
     for (const [id, isResolved] of outcomes)
-      this.#collaborators.statusCache.learn(id, isResolved ? 'resolved' : 'committed');
-    return { value: decodeRegisterValue(bytes), promisedRound, removals };
+      this.#collaborators.statusCache.recordStatus(id, isResolved ? 'resolved' : 'committed');
+    return { value: decodeRegisterValue(bytes), promisedRound, removalStamp };
   }
 
-  /** Serves `stored` or `peek` for a node that is not a replica of the key. */
+  /** Serves `readStoredValue` or `peek` for a node that is not a replica of the key. */
   async onInspect(
     request: Request,
     [, key, isLinearizable]: InspectCall,
     deadline: Deadline,
-  ): Promise<InspectedResult> {
+  ): Promise<InspectResultWithOutcomes> {
     if (!this.#context.catalog.isReplicaHere(key)) throw noReplicaHere();
     const call = { key, requestId: request[REQUEST_FIELD.requestId], deadline };
-    const { value, promisedRound, removals, accepted } = isLinearizable
-      ? { value: await this.stored(call), promisedRound: 0, removals: null, accepted: null }
+    const { value, promisedRound, removalStamp, accepted } = isLinearizable
+      ? { value: await this.readStoredValue(call), promisedRound: 0, removalStamp: null, accepted: null }
       : await this.#peekHere(key, true);
-    const result = [encodeRegisterValue(value), promisedRound, removals] as const;
+    const result = [encodeRegisterValue(value), promisedRound, removalStamp] as const;
     // Add outcomes only on request, because a node running 0.9.0 would reject a longer result.
-    const outcomes = extraOf(request, EXTRA.wantsOutcomes, flag) ? this.#outcomesIn([accepted, value]) : [];
+    const outcomes = readExtraField(request, EXTRA.wantsOutcomes, flag) ? this.#outcomesIn([accepted, value]) : [];
     return outcomes.length > 0 ? [...result, outcomes] : result;
   }
 
@@ -215,7 +229,7 @@ export class IntentReads {
       const { intent, commitMarkers } = value?.markers ?? NO_MARKERS;
       return (intent ? [intent.attempt, ...commitMarkers] : commitMarkers).map(({ id }) => id);
     });
-    const committed = [...new Set(ids)].filter((id) => isCommitted(statusCache.of(id)));
-    return committed.slice(0, SENT_OUTCOMES_MAX).map((id) => [id, statusCache.of(id) === 'resolved']);
+    const committed = [...new Set(ids)].filter((id) => isCommitted(statusCache.statusOf(id)));
+    return committed.slice(0, SENT_OUTCOMES_MAX).map((id) => [id, statusCache.statusOf(id) === 'resolved']);
   }
 }

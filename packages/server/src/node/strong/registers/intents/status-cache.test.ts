@@ -4,14 +4,14 @@ import { StatusCache } from './status-cache.ts';
 it('never lets a status go back', () => {
   const cache = new StatusCache();
   const known = (['dropped', 'committed', 'dropped', 'resolved', 'committed'] as const).map((status) => {
-    cache.learn('attempt', status);
-    return cache.of('attempt');
+    cache.recordStatus('attempt', status);
+    return cache.statusOf('attempt');
   });
   expect(known).toEqual(['dropped', 'committed', 'committed', 'resolved', 'resolved']);
 });
 
 it('keeps recent attempts, and forgets old ones', () => {
   const cache = new StatusCache();
-  for (let at = 0; at < 70_000; at++) cache.learn(`${at}`, 'committed');
-  expect([cache.of('0'), cache.of('40000')]).toEqual([undefined, 'committed']);
+  for (let at = 0; at < 70_000; at++) cache.recordStatus(`${at}`, 'committed');
+  expect([cache.statusOf('0'), cache.statusOf('40000')]).toEqual([undefined, 'committed']);
 });

@@ -1,5 +1,5 @@
-import type { AttemptStatus, StatusOf } from '@meridian/core/consensus/transactions/markers';
-import { STATUSES } from '@meridian/core/consensus/transactions/markers';
+import type { AttemptStatus, AttemptStatusLookup } from '@meridian/core/consensus/transactions/markers';
+import { ATTEMPT_STATUSES } from '@meridian/core/consensus/transactions/markers';
 import { CACHE_LIMITS } from '../../../runtime/limits.ts';
 
 /**
@@ -16,15 +16,15 @@ export class StatusCache {
     this.#statusesMax = statusesMax;
   }
 
-  readonly of: StatusOf = (id) => this.#newer.get(id) ?? this.#older.get(id);
+  readonly statusOf: AttemptStatusLookup = (id) => this.#newer.get(id) ?? this.#older.get(id);
 
   /**
    * Records a status, unless a more definite one is known. A status only advances, in this order: `dropped` (found not
    * to have committed), `committed`, `resolved` (committed, and all its intents are applied).
    */
-  learn(id: string, status: AttemptStatus): void {
-    const cachedStatus = this.of(id);
-    if (cachedStatus && STATUSES.indexOf(cachedStatus) >= STATUSES.indexOf(status)) return;
+  recordStatus(id: string, status: AttemptStatus): void {
+    const cachedStatus = this.statusOf(id);
+    if (cachedStatus && ATTEMPT_STATUSES.indexOf(cachedStatus) >= ATTEMPT_STATUSES.indexOf(status)) return;
     this.#newer.set(id, status);
     if (this.#newer.size < this.#statusesMax) return;
     this.#older = this.#newer;

@@ -22,7 +22,7 @@ export class BaseHomes {
    * Call this after the acceptor has replied to a Paxos message (`question`). Returns the `baseHome` of the proposal
    * that the reply accepts or reports, if this message or an earlier one carried it.
    */
-  after(key: RecordKey, question: Question | undefined, reply: PaxosReply): Home | undefined {
+  recordAndGetBaseHome(key: RecordKey, question: Question | undefined, reply: PaxosReply): Home | undefined {
     if (reply.kind === 'refused' || reply.kind === 'stale-member') return undefined;
     if (question?.kind === 'accept' && question.baseHome !== undefined)
       this.#latestAccepts.set(key, { ballot: question.ballot, baseHome: question.baseHome });

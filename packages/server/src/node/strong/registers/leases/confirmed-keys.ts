@@ -3,9 +3,9 @@
 // which this store may have missed. So a key is read locally only after a quorum read or a write has *confirmed* it.
 
 import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
-import { isEnough } from '@meridian/core/cluster/placement/quorum';
+import { satisfiesQuorum } from '@meridian/core/cluster/placement/quorum';
 import type { Ballot } from '@meridian/core/consensus/paxos/ballot';
-import { covers, homeOf } from '@meridian/core/consensus/paxos/lease-scope';
+import { homeStoreOf, scopeCovers } from '@meridian/core/consensus/paxos/lease-scope';
 import type { Member } from '@meridian/core/consensus/paxos/messages';
 import type { RegisterValue } from '@meridian/core/consensus/paxos/register';
 import type { NodeContext } from '../../../store/context.ts';
@@ -43,11 +43,11 @@ export class ConfirmedKeys {
    * guarantees nothing about values that were accepted before it started or after it ended.
    */
   leasesFor(key: RecordKey): readonly Lease[] {
-    return this.#heldLeases.isReader ? this.#heldLeases.in(namespaceIdOf(key)) : NO_LEASES;
+    return this.#heldLeases.hasRequestedLeases ? this.#heldLeases.unexpiredIn(namespaceIdOf(key)) : NO_LEASES;
   }
 
   /** The key's confirmation, reduced to the leases that are still among the current `leases`. `undefined` if those do not form a quorum. */
-  under(key: RecordKey, leases: readonly Lease[]): Confirmation | undefined {
+  findConfirmation(key: RecordKey, leases: readonly Lease[]): Confirmation | undefined {
     const confirmation = this.#newer.get(key) ?? this.#older.get(key);
     if (!confirmation) return undefined;
     const remainingLeases = confirmation.leases.filter((lease) => leases.includes(lease));
@@ -57,9 +57,9 @@ export class ConfirmedKeys {
   }
 
   /** Whether the leases that have this stored value in their scope form a quorum, as a local read requires. */
-  cover(key: RecordKey, leases: readonly Lease[], value: RegisterValue | null): boolean {
-    const home = homeOf(value);
-    const covering = leases.filter(({ scope }) => covers(scope, home));
+  doLeasesCoverValue(key: RecordKey, leases: readonly Lease[], value: RegisterValue | null): boolean {
+    const home = homeStoreOf(value);
+    const covering = leases.filter(({ scope }) => scopeCovers(scope, home));
     return this.#formQuorum(key, covering);
   }
 
@@ -75,7 +75,7 @@ export class ConfirmedKeys {
   }
 
   /** Protects the confirmation of a key that is in use from eviction. */
-  keep(key: RecordKey): void {
+  markRecentlyUsed(key: RecordKey): void {
     const confirmation = this.#newer.has(key) ? undefined : this.#older.get(key);
     if (confirmation) this.#remember(key, confirmation);
   }
@@ -85,7 +85,7 @@ export class ConfirmedKeys {
     const { catalog, self, status } = this.#context;
     if (catalog.layout.isChanging || !status.mayVote) return false;
     const stores = new Set([self.store, ...leases.map(({ grantor }) => grantor)]);
-    return isEnough(catalog.quorum(catalog.replicas(key)), stores);
+    return satisfiesQuorum(catalog.quorum(catalog.replicas(key)), stores);
   }
 
   #remember(key: RecordKey, confirmation: Confirmation): void {

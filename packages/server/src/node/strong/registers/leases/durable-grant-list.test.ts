@@ -12,21 +12,21 @@ it('allows a lease only while its reader is on disk, which lasts a minute beyond
     const clock = manualClock();
     const start = () => new DurableGrantList({ store, clock, log: SILENT_LOG });
     const first = start();
-    first.keep(...pair);
-    first.update();
-    expect(first.keep(...pair)).toBe(false);
+    first.requestListing(...pair);
+    first.pruneAndSave();
+    expect(first.requestListing(...pair)).toBe(false);
     await time.sleep(PING_MS);
-    expect(first.keep(...pair)).toBe(true);
+    expect(first.requestListing(...pair)).toBe(true);
 
     const restarted = start();
     clock.nowMs = 60_000;
-    restarted.update();
+    restarted.pruneAndSave();
     expect(restarted.pairs()).toEqual([pair]);
     clock.nowMs += 1;
-    restarted.update();
-    expect(restarted.keep(...pair)).toBe(false);
+    restarted.pruneAndSave();
+    expect(restarted.requestListing(...pair)).toBe(false);
     for (const onDisk of [[], [pair]]) {
-      restarted.update();
+      restarted.pruneAndSave();
       await time.sleep(PING_MS);
       expect(start().pairs()).toEqual(onDisk);
     }

@@ -35,16 +35,16 @@ export class DurableGrantList {
 
   /**
    * Records that the store `reader` requests a read lease in the namespace. Returns whether the pair is already in the list
-   * on disk, which it must be before the lease is granted. If it is not, a later `update` writes it.
+   * on disk, which it must be before the lease is granted. If it is not, a later `pruneAndSave` writes it.
    */
-  keep(namespace: NamespaceId, reader: StoreId): boolean {
+  requestListing(namespace: NamespaceId, reader: StoreId): boolean {
     const pair = `${namespace} ${reader}`;
     this.#wanted.set(pair, this.#context.clock.monotonicMs());
     return this.#durable.has(pair);
   }
 
   /** Drops the pairs without a recent request, and writes the list to disk in the background if it has changed. */
-  update(): void {
+  pruneAndSave(): void {
     const { store, clock, log } = this.#context;
     for (const [pair, atMs] of this.#wanted)
       if (clock.monotonicMs() - atMs > LISTED_AFTER_REQUEST_MS) this.#wanted.delete(pair);

@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
 import { storedKey, stub } from '../../../store/context.testing.ts';
-import { readersOf } from './grantor.ts';
+import { leaseHoldersOfKey } from './grantor.ts';
 
 it('makes a write wait only for the lease holders that are replicas of its key', () => {
   const awaited = (...readers: string[]) =>
-    readersOf(
-      stub({ hasReaders: true, readersIn: () => readers.map((id) => ({ id })) }),
+    leaseHoldersOfKey(
+      stub({ hasLeaseHolders: true, leaseHoldersIn: () => readers.map((id) => ({ id })) }),
       stub({ isHeldBy: (store) => store === 'eu-1' }),
       storedKey('a'),
     );

@@ -4,9 +4,9 @@ import { END_LEASE, LEASE } from '@meridian/core/protocol/calls';
 import { describe, expect, it, vi } from 'vitest';
 import { SeededRandom } from '../../../../../../../test/simulation/ports/seeded-random.ts';
 import { recordedLog } from '../../../recorded-log.testing.ts';
-import { LEASE_HELD_MS, LEASE_KEPT_MS, PING_MS } from '../../../runtime/limits.ts';
+import { LEASE_GRANTOR_MS, LEASE_HOLDER_MS, PING_MS } from '../../../runtime/limits.ts';
 import { onStore, type StoreAlone } from '../../../store/store.testing.ts';
-import { type Grantor, PAUSE_MS } from './grantor.ts';
+import { type Grantor, LEASE_DENIAL_MS } from './grantor.ts';
 import { Grants } from './grants.ts';
 import { SharedGrants } from './shared-grants.ts';
 
@@ -14,7 +14,7 @@ const SHOP = 'shop.1' as NamespaceId;
 const READER = 'eu-1.a' as StoreId;
 const VIEW = {
   mayGrant: (_from: string, view: string) => view === 'same',
-  suspendedFor: (work: () => unknown) => work(),
+  suspendLeasesDuring: (work: () => unknown) => work(),
 };
 
 const start = (alone: StoreAlone, Kind: typeof Grants | typeof SharedGrants = Grants): Grantor =>
@@ -23,7 +23,7 @@ const start = (alone: StoreAlone, Kind: typeof Grants | typeof SharedGrants = Gr
 /** Asks for a lease, or renews it, and returns its number. `run` names the reader's process. */
 const ask = async (grants: Grantor, run = 'one', view = 'same', scope: LeaseScope = 'all') =>
   (await grants.onLease('eu-1' as NodeName, [LEASE, READER, run, view, [SHOP]], scope))[0] ?? null;
-const readersAt = (grants: Grantor, namespace: NamespaceId) => grants.readersIn(namespace).map(({ id }) => id);
+const readersAt = (grants: Grantor, namespace: NamespaceId) => grants.leaseHoldersIn(namespace).map(({ id }) => id);
 const release = (grants: Grantor, run: string) =>
   grants.onLease('eu-1' as NodeName, [LEASE, READER, run, '', []], 'all');
 
@@ -47,10 +47,10 @@ describe.each([
   it('keeps its number while it is renewed, and gets another after it has lapsed', () =>
     onLease(async (grants, alone) => {
       const number = await ask(grants);
-      await alone.time.sleep(LEASE_HELD_MS);
+      await alone.time.sleep(LEASE_HOLDER_MS);
       expect(await ask(grants)).toBe(number);
       for (const [ms, readers] of [
-        [LEASE_HELD_MS, [READER]],
+        [LEASE_HOLDER_MS, [READER]],
         [PING_MS, []],
       ] as const) {
         await alone.time.sleep(ms);
@@ -58,7 +58,7 @@ describe.each([
         await alone.time.sleep(100);
         expect(readersAt(grants, SHOP)).toEqual(readers);
       }
-      expect(grants.hasReaders).toBe(false);
+      expect(grants.hasLeaseHolders).toBe(false);
       expect(await ask(await untilGranted(grants, alone))).not.toBe(number);
     }));
 
@@ -69,16 +69,16 @@ describe.each([
     onLease(async (grants, { time }) => {
       const [former, scope, askedAtMs] = [await ask(grants), ['eu-1' as StoreName], time.nowMs];
       while (!(await ask(grants, 'one', 'same', scope))) {
-        if (time.nowMs - askedAtMs < LEASE_HELD_MS)
-          expect(grants.readersIn(SHOP)).toEqual([{ id: READER, scope: 'all' }]);
-        expect(time.nowMs - askedAtMs).toBeLessThan(3 * LEASE_KEPT_MS);
+        if (time.nowMs - askedAtMs < LEASE_HOLDER_MS)
+          expect(grants.leaseHoldersIn(SHOP)).toEqual([{ id: READER, scope: 'all' }]);
+        expect(time.nowMs - askedAtMs).toBeLessThan(3 * LEASE_GRANTOR_MS);
         grants.onTick();
         await time.sleep(PING_MS);
       }
-      expect(time.nowMs - askedAtMs).toBeGreaterThan(LEASE_HELD_MS);
+      expect(time.nowMs - askedAtMs).toBeGreaterThan(LEASE_HOLDER_MS);
       expect(await ask(grants, 'one', 'same', scope)).not.toBe(former);
       expect(await ask(grants)).toBeNull();
-      expect(grants.readersIn(SHOP)).toEqual([{ id: READER, scope }]);
+      expect(grants.leaseHoldersIn(SHOP)).toEqual([{ id: READER, scope }]);
     }));
 
   it('is still known after a restart, in its own namespace only', () =>
@@ -91,17 +91,17 @@ describe.each([
     onLease(async (grants, alone) => {
       const { time } = alone;
       const grantedAtMs = time.nowMs;
-      const ended = grants.onEnd([END_LEASE, READER, SHOP]).then(() => time.nowMs);
+      const ended = grants.onEndLease([END_LEASE, READER, SHOP]).then(() => time.nowMs);
       await time.sleep(PING_MS);
       await untilGranted(grants, alone);
-      expect((await ended) - grantedAtMs).toBeCloseTo(LEASE_KEPT_MS, -1);
-      expect(time.nowMs - grantedAtMs).toBeGreaterThan(PAUSE_MS);
+      expect((await ended) - grantedAtMs).toBeCloseTo(LEASE_GRANTOR_MS, -1);
+      expect(time.nowMs - grantedAtMs).toBeGreaterThan(LEASE_DENIAL_MS);
     }));
 
   it('goes on when a writer ends that of another reader', () =>
     onLease(async (grants, { time }) => {
       const number = await ask(grants);
-      const ended = grants.onEnd([END_LEASE, 'ap-1.a' as StoreId, SHOP]);
+      const ended = grants.onEndLease([END_LEASE, 'ap-1.a' as StoreId, SHOP]);
       await time.sleep(PING_MS);
       expect(await ask(grants)).toBe(number);
       await ended;
@@ -110,11 +110,11 @@ describe.each([
   it('holds up a new disk and a new layout until it has run out', () =>
     onLease(async (grants, { time }) => {
       const [grantedAtMs, saveId] = [time.nowMs, vi.fn(async () => {})];
-      expect(grants.isOverIn(1)).toBe(false);
-      await grants.meet('ap-1.new' as StoreId, saveId);
-      expect(time.nowMs - grantedAtMs).toBeGreaterThan(LEASE_HELD_MS);
+      expect(grants.haveLeasesExpiredBefore(1)).toBe(false);
+      await grants.admitStoreAfterLeasesExpire('ap-1.new' as StoreId, saveId);
+      expect(time.nowMs - grantedAtMs).toBeGreaterThan(LEASE_HOLDER_MS);
       expect(saveId).toHaveBeenCalledOnce();
-      expect(grants.isOverIn(1)).toBe(true);
+      expect(grants.haveLeasesExpiredBefore(1)).toBe(true);
     }));
 });
 
@@ -141,7 +141,7 @@ describe('an embedded store', () => {
   it('keeps a released lease for as long as another process of the reader relies on it', () =>
     onStore(async (alone) => {
       const grants = await untilGranted(start(alone), alone);
-      await alone.time.sleep(LEASE_KEPT_MS - 1);
+      await alone.time.sleep(LEASE_GRANTOR_MS - 1);
       await ask(grants, 'two');
       await release(grants, 'two');
       expect(readersAt(grants, SHOP)).toEqual([READER]);

@@ -3,7 +3,7 @@ import { statusWith } from '@meridian/core/cluster/node-status.testing';
 import { expect, it } from 'vitest';
 import { SeededRandom } from '../../../../../../../test/simulation/ports/seeded-random.ts';
 import { SLOW, WELL } from '../../../cluster/grade.ts';
-import { LEASE_HELD_MS, PING_MS } from '../../../runtime/limits.ts';
+import { LEASE_HOLDER_MS, PING_MS } from '../../../runtime/limits.ts';
 import { Sleeps } from '../../../runtime/sleeps.ts';
 import { onStore, type StoreAlone } from '../../../store/store.testing.ts';
 import { HeldLeases } from './held-leases.ts';
@@ -29,7 +29,7 @@ function readerOn({ clock, store, time }: StoreAlone) {
     status: statusWith(() => facts),
     catalog: { all: () => [{ id: facts.id, placement: { us: 1, eu: 1 }, localReads: facts.localReads }] },
     peers: {
-      own: { disk: facts },
+      ownHealth: { disk: facts },
       sharesStore: () => false,
       all: () => ['eu', 'ap'].map((region) => ({ region, storeName: `${region}-1` })),
     },
@@ -40,7 +40,7 @@ function readerOn({ clock, store, time }: StoreAlone) {
     context.sleeps.onTick();
     held.onTick();
     await time.sleep(PING_MS);
-    return held.in(SHOP);
+    return held.unexpiredIn(SHOP);
   };
   return { facts, held, afterTick };
 }
@@ -49,10 +49,10 @@ it('counts a lease from when it has asked, and not from the reply', () =>
   onStore(async (alone) => {
     const { held, afterTick } = readerOn(alone);
     await afterTick();
-    await alone.time.sleep(LEASE_HELD_MS - PING_MS - 1);
-    expect(held.in(SHOP)).toMatchObject([{ grantor: 'eu-1' }]);
+    await alone.time.sleep(LEASE_HOLDER_MS - PING_MS - 1);
+    expect(held.unexpiredIn(SHOP)).toMatchObject([{ grantor: 'eu-1' }]);
     await alone.time.sleep(1);
-    expect(held.in(SHOP)).toEqual([]);
+    expect(held.unexpiredIn(SHOP)).toEqual([]);
   }));
 
 it('tells a renewed lease from one that was granted after a gap', () =>
@@ -85,9 +85,9 @@ it.each([100, 6_000, -6_000])('loses its leases at once if the wall clock jumps 
     await afterTick();
     held.onTick();
     alone.clock.offsetMs += ms;
-    expect(held.in(SHOP)).toEqual([]);
+    expect(held.unexpiredIn(SHOP)).toEqual([]);
     await alone.time.sleep(PING_MS);
-    expect(held.in(SHOP), 'what was asked for before the jump').toEqual([]);
+    expect(held.unexpiredIn(SHOP), 'what was asked for before the jump').toEqual([]);
     expect(await afterTick()).toHaveLength(1);
   }),
 );
@@ -107,7 +107,7 @@ it('has no lease once it has stopped', () =>
     const { held, afterTick } = readerOn(alone);
     await afterTick();
     held.stop();
-    expect(held.in(SHOP)).toEqual([]);
+    expect(held.unexpiredIn(SHOP)).toEqual([]);
     expect(await afterTick()).toEqual([]);
   }));
 

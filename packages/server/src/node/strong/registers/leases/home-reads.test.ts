@@ -2,7 +2,7 @@ import { HOME_READS_SINCE, PROTOCOL_VERSION } from '@meridian/core/protocol/prot
 import { describe, expect, it } from 'vitest';
 import { onCluster, optionsOf, type Regions, type TestCluster, THREE_REGIONS } from '../../../cluster.testing.ts';
 import { changeTo } from '../../../layout/rebalance/changing-cluster.testing.ts';
-import { LEASE_KEPT_MS, PING_MS } from '../../../runtime/limits.ts';
+import { LEASE_GRANTOR_MS, PING_MS } from '../../../runtime/limits.ts';
 import type { NamespaceChange } from '../../../service/namespaces.ts';
 import {
   add,
@@ -91,7 +91,7 @@ describe('with local reads at home, a key', () => {
       const heldUp = writeMs(clients, 'eu-1', 'key', 'new');
       for (const key of ['other', 'fresh']) expect(await writeMs(clients, 'eu-1', key)).toBeLessThan(2 * NEAR_MS);
       expect(await msOf(cluster, () => clients.read('eu-1', 'second'))).toBeLessThan(2 * NEAR_MS);
-      expect(await heldUp).toSatisfy((ms: number) => ms > FAR_MS && ms < LEASE_KEPT_MS + PING_MS);
+      expect(await heldUp).toSatisfy((ms: number) => ms > FAR_MS && ms < LEASE_GRANTOR_MS + PING_MS);
       expect(await clients.get('ap-1', 'key').catch(() => 'nothing')).toBe('nothing');
       expect(await writeMs(clients, 'eu-1', 'second')).toBeLessThan(2 * NEAR_MS);
     }));
@@ -184,7 +184,7 @@ describe('the setting', () => {
       let version = 0;
       for (const name of ['all', 'home', 'ap', 'home', 'none', 'home'] as const) {
         const changing = set(cluster, { localReads: name === 'ap' ? [name] : name });
-        for (const endMs = cluster.time.nowMs + 2 * LEASE_KEPT_MS; cluster.time.nowMs < endMs; ) {
+        for (const endMs = cluster.time.nowMs + 2 * LEASE_GRANTOR_MS; cluster.time.nowMs < endMs; ) {
           await clients.put('eu-1', 'key', `${++version}`);
           const shown = await Promise.all(NODES.map((node) => clients.get(node, 'key')));
           expect(shown).toEqual(NODES.map(() => `${version}`));

@@ -1,8 +1,8 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
-import type { OpenLease } from '@meridian/core/consensus/paxos/readers';
+import type { BlockingLease } from '@meridian/core/consensus/paxos/readers';
 import { END_LEASE, type EndLeaseCall, endLeaseResult } from '@meridian/core/protocol/calls';
-import { LEASE_KEPT_MS } from '../../../runtime/limits.ts';
+import { LEASE_GRANTOR_MS } from '../../../runtime/limits.ts';
 import type { NodeContext } from '../../../store/context.ts';
 import type { Grantor } from './grantor.ts';
 
@@ -30,7 +30,7 @@ interface CallsForLease {
  * Lets a proposer proceed although the holder of a read lease does not respond. The proposer asks the store that
  * granted the lease (the *grantor*) to stop renewing it, and waits until the lease has expired.
  */
-export class LeaseEnds {
+export class LeaseRevoker {
   readonly #context: Dependencies;
   readonly #grants: Grantor;
   readonly #calls = new Map<string, CallsForLease>();
@@ -44,7 +44,7 @@ export class LeaseEnds {
    * Asks the grantor to end the lease. Resolves with `true` once the grantor confirms that it has expired, and with `false` if the call
    * fails.
    */
-  async end(key: RecordKey, lease: OpenLease, requestId: string): Promise<boolean> {
+  async end(key: RecordKey, lease: BlockingLease, requestId: string): Promise<boolean> {
     const name = `${lease.grantor.id} ${lease.reader} ${namespaceIdOf(key)}`;
     const calls = this.#calls.get(name) ?? { running: 0, next: undefined };
     this.#calls.set(name, calls);
@@ -62,19 +62,19 @@ export class LeaseEnds {
     return hasExpired;
   }
 
-  async #callGrantor(key: RecordKey, { grantor, reader }: OpenLease, requestId: string): Promise<boolean> {
+  async #callGrantor(key: RecordKey, { grantor, reader }: BlockingLease, requestId: string): Promise<boolean> {
     const { self, peers, calls } = this.#context;
     const call: EndLeaseCall = [END_LEASE, reader, namespaceIdOf(key)];
     try {
-      if (grantor.name === self.store) return (await this.#grants.onEnd(call)) === grantor.id;
+      if (grantor.name === self.store) return (await this.#grants.onEndLease(call)) === grantor.id;
     } catch (error) {
       // A shared store keeps its leases in the database, so this local call can fail like a remote one.
       if (error instanceof MeridianError) return false;
       throw error;
     }
-    const node = peers.ofStore(grantor.name)?.node;
+    const node = peers.bestNodeOfStore(grantor.name)?.node;
     const response =
-      node && calls.call(node, requestId, 2 * LEASE_KEPT_MS, call, endLeaseResult).catch(() => undefined);
+      node && calls.call(node, requestId, 2 * LEASE_GRANTOR_MS, call, endLeaseResult).catch(() => undefined);
     return (await response) === grantor.id;
   }
 }

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { stub } from '../../../store/context.testing.ts';
-import { leaseHolders } from './lease-holders.ts';
+import { listLeaseHolderRegions } from './lease-holders.ts';
 
 it('names each region with a lease once, for the namespaces with local reads', () => {
   const namespaces = [
@@ -8,14 +8,14 @@ it('names each region with a lease once, for the namespaces with local reads', (
     { id: 'b', name: 'b', localReads: 'all' },
     { id: 'c', name: 'c' },
   ];
-  const holders = leaseHolders(
+  const holders = listLeaseHolderRegions(
     stub({
       self: { region: 'us' },
       catalog: { all: () => namespaces },
-      peers: { ofStore: () => ({ region: 'eu' }) },
+      peers: { bestNodeOfStore: () => ({ region: 'eu' }) },
     }),
-    stub({ readersIn: () => [{ id: 'eu-1.a' }, { id: 'eu-2.a' }] }),
-    stub({ in: (id) => (id === 'a' ? [{}] : []) }),
+    stub({ leaseHoldersIn: () => [{ id: 'eu-1.a' }, { id: 'eu-2.a' }] }),
+    stub({ unexpiredIn: (id) => (id === 'a' ? [{}] : []) }),
   );
   expect(holders).toEqual([
     { name: 'a', regions: ['us', 'eu'] },

@@ -32,7 +32,7 @@ function pair() {
     return result;
   };
   const requests = new LeaseRequests({ calls: { call } } as never, new SeededRandom(2));
-  return { state, lists, ask: (list: LeaseList) => requests.ask(PEER, list) };
+  return { state, lists, ask: (list: LeaseList) => requests.requestLeases(PEER, list) };
 }
 
 it('renews a thousand leases with as many bytes as one, also while one of them is rejected', async () => {

@@ -60,8 +60,8 @@ export class LeaseLists {
     const kept = this.#kept.get(from);
     if (!kept || kept.id !== listId) return [null, []];
     kept.usedAtMs = this.#clock.monotonicMs();
-    const numbers = await numbersFor(kept.list, (call, scope) => this.#grants.onLease(from, call, scope));
-    if (!kept.answer || !areEqual(kept.answer.numbers, numbers))
+    const numbers = await requestLeaseNumbers(kept.list, (call, scope) => this.#grants.onLease(from, call, scope));
+    if (!kept.answer || !areNestedListsEqual(kept.answer.numbers, numbers))
       kept.answer = { id: this.#random.id(RENEWAL_ID_LENGTH), numbers };
     return kept.answer.id === responseId ? null : [kept.answer.id, numbers];
   }
@@ -76,7 +76,7 @@ export class LeaseLists {
  * Makes one LEASE call per scope (the values that a lease covers), and returns each namespace's lease number. `run` is
  * the id of the reader's process, and `view` is its hash of the layout and the store ids.
  */
-export async function numbersFor(
+export async function requestLeaseNumbers(
   [reader, run, view, groups]: LeaseList,
   ask: (call: LeaseCall, scope: LeaseScope) => LeaseResult | Promise<LeaseResult>,
 ): Promise<LeaseResult> {
@@ -89,8 +89,8 @@ export async function numbersFor(
 
 type Nested = string | null | readonly Nested[];
 
-export function areEqual(one: Nested, other: Nested | undefined): boolean {
+export function areNestedListsEqual(one: Nested, other: Nested | undefined): boolean {
   if (one === other) return true;
   if (!Array.isArray(one) || !Array.isArray(other) || one.length !== other.length) return false;
-  return one.every((item, at) => areEqual(item, other[at]));
+  return one.every((item, at) => areNestedListsEqual(item, other[at]));
 }

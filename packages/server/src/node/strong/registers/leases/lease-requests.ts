@@ -11,15 +11,15 @@ import { EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
 import { SHORT_RENEWALS_SINCE } from '@meridian/core/protocol/protocol';
 import type { Random } from '../../../../ports/random.ts';
 import type { Peer } from '../../../cluster/peer.ts';
-import { LEASE_HELD_MS } from '../../../runtime/limits.ts';
+import { LEASE_HOLDER_MS } from '../../../runtime/limits.ts';
 import type { NodeContext } from '../../../store/context.ts';
-import { areEqual, type LeaseResponse, numbersFor, RENEWAL_ID_LENGTH } from './lease-lists.ts';
+import { areNestedListsEqual, type LeaseResponse, RENEWAL_ID_LENGTH, requestLeaseNumbers } from './lease-lists.ts';
 
 interface SentList {
   readonly id: string;
   readonly list: LeaseList;
   /** The grantor's latest response to this list. Until there is a response, each call carries the full list. */
-  answer: LeaseResponse | undefined;
+  lastResponse: LeaseResponse | undefined;
 }
 
 /**
@@ -38,32 +38,32 @@ export class LeaseRequests {
   }
 
   /** Requests the leases of `list` from a node. Resolves with their numbers in list order, or with an empty array if the call fails. */
-  ask({ node, protocol = 0 }: Peer, list: LeaseList): Promise<LeaseResult> {
+  requestLeases({ node, protocol = 0 }: Peer, list: LeaseList): Promise<LeaseResult> {
     const asking = protocol >= SHORT_RENEWALS_SINCE ? this.#renew(node, list) : this.#askInFull(node, list);
     return asking.catch(() => []);
   }
 
   async #renew(node: NodeName, list: LeaseList): Promise<LeaseResult> {
     let sent = this.#sent.get(node);
-    if (!sent || !areEqual(sent.list, list)) {
-      sent = { id: this.#random.id(RENEWAL_ID_LENGTH), list, answer: undefined };
+    if (!sent || !areNestedListsEqual(sent.list, list)) {
+      sent = { id: this.#random.id(RENEWAL_ID_LENGTH), list, lastResponse: undefined };
       this.#sent.set(node, sent);
     }
     // An "unchanged" result refers to the response that this call names. Another response may arrive while the call is in flight.
-    const lastResponse = sent.answer;
+    const lastResponse = sent.lastResponse;
     const call: RenewLeasesCall = [RENEW_LEASES, sent.id, lastResponse?.id ?? null, lastResponse ? null : list];
-    const result = await this.#context.calls.call(node, 'lease', LEASE_HELD_MS, call, renewLeasesResult);
+    const result = await this.#context.calls.call(node, 'lease', LEASE_HOLDER_MS, call, renewLeasesResult);
     if (!result) return lastResponse?.numbers ?? [];
     const [id, numbers] = result;
-    sent.answer = id === null ? undefined : { id, numbers };
+    sent.lastResponse = id === null ? undefined : { id, numbers };
     return numbers;
   }
 
   /** For a node with an older protocol, which needs the whole list each time. */
   #askInFull(node: NodeName, list: LeaseList): Promise<LeaseResult> {
-    return numbersFor(list, (call, scope) => {
+    return requestLeaseNumbers(list, (call, scope) => {
       const extras: Extras = scope === 'all' ? [] : [[EXTRA.scope, scope]];
-      return this.#context.calls.call(node, 'lease', LEASE_HELD_MS, call, leaseResult, extras);
+      return this.#context.calls.call(node, 'lease', LEASE_HOLDER_MS, call, leaseResult, extras);
     });
   }
 }

@@ -3,7 +3,7 @@ import { statusWith } from '@meridian/core/cluster/node-status.testing';
 import { expect, it } from 'vitest';
 import { xxh3Hashes } from '../../../../adapters/system/xxh3-hashes.ts';
 import { SLOW, WELL } from '../../../cluster/grade.ts';
-import { LeaseView } from './lease-view.ts';
+import { LeaseEligibility } from './lease-view.ts';
 
 const READER = 'eu-1' as NodeName;
 const USUAL = {
@@ -21,7 +21,7 @@ const USUAL = {
 };
 
 /** The view of the shared store us-1. */
-function viewWith(changes: Partial<typeof USUAL> = {}): LeaseView {
+function viewWith(changes: Partial<typeof USUAL> = {}): LeaseEligibility {
   const facts = { ...USUAL, ...changes };
   const context = {
     hashes: xxh3Hashes,
@@ -29,7 +29,7 @@ function viewWith(changes: Partial<typeof USUAL> = {}): LeaseView {
     catalog: { layout: facts },
     status: statusWith(() => ({ isBootstrapped: facts.isBootstrapped })),
     peers: {
-      own: { grade: WELL },
+      ownHealth: { grade: WELL },
       otherStores: () => [['ap-1']],
       all: () => [{ layout: facts, slowLinks: facts.slowLinks }],
       get: () => ({ storeName: READER }),
@@ -38,10 +38,10 @@ function viewWith(changes: Partial<typeof USUAL> = {}): LeaseView {
       gradeOf: () => facts.grade,
     },
   };
-  return new LeaseView(context as never, { ...facts, idOf: () => facts.thirdId } as never);
+  return new LeaseEligibility(context as never, { ...facts, idOf: () => facts.thirdId } as never);
 }
 
-const grants = (view: LeaseView) => view.mayGrant(READER, viewWith().fingerprint() ?? '');
+const grants = (view: LeaseEligibility) => view.mayGrant(READER, viewWith().fingerprint() ?? '');
 
 it.each([
   ['the reader knows another layout', { epoch: 2 }],
@@ -64,7 +64,7 @@ it('ignores whom a node that is down could not reach', () => {
 
 it('grants no lease while it is suspended, and does again even if that work fails', async () => {
   const view = viewWith();
-  const failing = view.suspendedFor(() => Promise.reject(new Error('full')));
+  const failing = view.suspendLeasesDuring(() => Promise.reject(new Error('full')));
   expect(grants(view)).toBe(false);
   await expect(failing).rejects.toThrow('full');
   expect(grants(view)).toBe(true);

@@ -1,7 +1,7 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import type { Peer } from '../../../cluster/peer.ts';
 import type { NodeContext } from '../../../store/context.ts';
-import { recordedEpoch } from '../../../store/metadata/layout-metadata.ts';
+import { readLayoutEpoch } from '../../../store/metadata/layout-metadata.ts';
 import type { KnownStores } from '../known-stores.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'hashes' | 'peers' | 'status' | 'store'>;
@@ -17,7 +17,7 @@ export const SHARED_LEASES_ENTRY = 'shared-leases';
  * Both must know the same layout, and the same id (that is, the same disk) for every store. Only then is the majority
  * that grants leases sure to overlap every majority that can choose a value.
  */
-export class LeaseView {
+export class LeaseEligibility {
   readonly #context: Dependencies;
   readonly #stores: KnownStores;
   #suspensions = 0;
@@ -35,7 +35,8 @@ export class LeaseView {
     const { store, catalog, status, peers, hashes } = this.#context;
     if (this.#suspensions > 0 || catalog.layout.isChanging || !status.mayVote) return undefined;
     // Another process of this shared store may already have recorded a later layout or a newer store id than this one knows.
-    if (store.shared && (recordedEpoch(store) > catalog.layout.epoch || !this.#stores.areIdsCurrent)) return undefined;
+    if (store.shared && (readLayoutEpoch(store) > catalog.layout.epoch || !this.#stores.areIdsCurrent))
+      return undefined;
     const otherIds = peers.otherStores().map(([name]) => this.#stores.idOf(name) ?? name);
     const ids = [store.id, ...otherIds].sort((one, other) => (one < other ? -1 : 1));
     return hashes.text(`${catalog.layout.epoch} ${ids.join(' ')}`).toString(36);
@@ -47,7 +48,7 @@ export class LeaseView {
     const reader = peers.get(node);
     if (fingerprint !== this.fingerprint() || !reader || peers.isRetired(reader)) return false;
     // Deny the lease if the reader is slower than this node (a higher grade), because every write would wait for it.
-    if (peers.gradeOf(reader) > peers.own.grade) return false;
+    if (peers.gradeOf(reader) > peers.ownHealth.grade) return false;
     // Also deny the lease if a live peer has a broken or slow link to the reader. Each write from that
     // peer would wait, at worst until the lease expires.
     const hasBadLinkToReader = ({ layout, slowLinks }: Peer) =>
@@ -56,7 +57,7 @@ export class LeaseView {
   }
 
   /** Runs `work`, and meanwhile keeps this store from granting or requesting leases. */
-  async suspendedFor(work: () => Promise<void>): Promise<void> {
+  async suspendLeasesDuring(work: () => Promise<void>): Promise<void> {
     this.#suspensions += 1;
     try {
       await work();

@@ -1,6 +1,6 @@
 import type { RecordKey } from '@meridian/core/base/ids';
 import { statusWith } from '@meridian/core/cluster/node-status.testing';
-import { majorityOf } from '@meridian/core/cluster/placement/quorum';
+import { majorityQuorum } from '@meridian/core/cluster/placement/quorum';
 import { EMPTY_REGISTER, type Proposal } from '@meridian/core/consensus/paxos/register';
 import { ballot, MEMBERS, proposal, state, value } from '@meridian/core/consensus/paxos/register.testing';
 import { expect, it } from 'vitest';
@@ -35,18 +35,18 @@ it.each([
     cacheLimits: CACHE_LIMITS,
     clusterClock: { wallMs: () => 100 },
     status: statusWith(() => ({ isBootstrapped: facts.isBootstrapped })),
-    catalog: { layout: facts, replicas: () => [], quorum: () => majorityOf(3) },
+    catalog: { layout: facts, replicas: () => [], quorum: () => majorityQuorum(3) },
   };
-  const found = {
+  const readEvidence = {
     ballot: ballot(2),
-    queries: { members: MEMBERS, answers: MEMBERS.map(() => ({ kind: 'held', accepted: proposal(2) })) },
+    queries: { members: MEMBERS, responses: MEMBERS.map(() => ({ kind: 'held', accepted: proposal(2) })) },
   };
-  const held = { isReader: true, onRead() {}, in: () => [facts.lease] } as never;
+  const heldLeases = { hasRequestedLeases: true, onRead() {}, unexpiredIn: () => [facts.lease] } as never;
   const reads = new LeasedReads(context as never, {
-    proposer: { read: async () => ({ found, value: value(2), isByLease: false }) } as never,
-    acceptor: { held: async () => facts.row } as never,
-    held,
-    confirmed: new ConfirmedKeys(context as never, held),
+    proposer: { read: async () => ({ readEvidence, value: value(2), isByLease: false }) } as never,
+    acceptor: { readState: async () => facts.row } as never,
+    heldLeases,
+    confirmed: new ConfirmedKeys(context as never, heldLeases),
   });
   const read = () => reads.read(KEY, 'test', {} as Deadline);
   expect(await read()).toMatchObject({ isByLease: false });

@@ -1,5 +1,5 @@
 import type { RecordKey } from '@meridian/core/base/ids';
-import { canServeRead, witnessesOf } from '@meridian/core/consensus/paxos/local-read';
+import { canServeRead, witnessesOfRead } from '@meridian/core/consensus/paxos/local-read';
 import type { ReadEvidence } from '@meridian/core/consensus/paxos/operation';
 import type { Deadline } from '../../../runtime/deadline.ts';
 import type { NodeContext } from '../../../store/context.ts';
@@ -14,7 +14,7 @@ interface Collaborators {
   readonly proposer: Proposer;
   readonly acceptor: DurableAcceptor;
   /** The read leases that this store holds. */
-  readonly held: HeldLeases;
+  readonly heldLeases: HeldLeases;
   /** The keys that may be read locally under those leases. */
   readonly confirmed: ConfirmedKeys;
 }
@@ -38,29 +38,31 @@ export class LeasedReads {
    * @throws QUORUM_UNAVAILABLE
    */
   read(key: RecordKey, requestId: string, deadline: Deadline): Promise<RegisterOutcome> {
-    const { held, proposer } = this.#collaborators;
-    held.onRead(key);
-    return held.isReader ? this.#readLeased(key, requestId, deadline) : proposer.read(key, requestId, deadline);
+    const { heldLeases, proposer } = this.#collaborators;
+    heldLeases.onRead(key);
+    return heldLeases.hasRequestedLeases
+      ? this.#readLeased(key, requestId, deadline)
+      : proposer.read(key, requestId, deadline);
   }
 
   async #readLeased(key: RecordKey, requestId: string, deadline: Deadline): Promise<RegisterOutcome> {
     const { acceptor, confirmed, proposer } = this.#collaborators;
     const { clusterClock, metrics, store } = this.#context;
     const leases = confirmed.leasesFor(key);
-    const confirmation = confirmed.under(key, leases);
-    const row = confirmation && (await acceptor.held(key).catch(() => undefined));
+    const confirmation = confirmed.findConfirmation(key, leases);
+    const row = confirmation && (await acceptor.readState(key).catch(() => undefined));
     if (row && canServeRead(row, confirmation.ballot, clusterClock.wallMs())) {
       const value = row.accepted?.value ?? null;
-      if (confirmed.cover(key, confirmation.leases, value)) {
-        confirmed.keep(key);
+      if (confirmed.doLeasesCoverValue(key, confirmation.leases, value)) {
+        confirmed.markRecentlyUsed(key);
         metrics.readsByLease += 1;
         return { value, store: store.id, rounds: 0, asked: 1, answered: 1, hops: [], isByLease: true };
       }
     }
     const result = await proposer.read(key, requestId, deadline);
-    // `found` has the replies and the ballot on which the quorum read's result rests.
-    if (result.found && confirmed.cover(key, leases, result.value))
-      void this.#confirm(key, result.found, leases, requestId);
+    // `readEvidence` has the replies and the ballot on which the quorum read's result rests.
+    if (result.readEvidence && confirmed.doLeasesCoverValue(key, leases, result.value))
+      void this.#confirm(key, result.readEvidence, leases, requestId);
     return result;
   }
 
@@ -76,9 +78,9 @@ export class LeasedReads {
     requestId: string,
   ): Promise<void> {
     const { confirmed, proposer } = this.#collaborators;
-    if (confirmed.confirm(key, { ballot, leases }, witnessesOf(queries, ballot))) return;
+    if (confirmed.confirm(key, { ballot, leases }, witnessesOfRead(queries, ballot))) return;
     const grantors = leases.map(({ grantor }) => grantor);
     const allQueries = await proposer.queryRemaining(key, queries, grantors, requestId);
-    confirmed.confirm(key, { ballot, leases }, witnessesOf(allQueries, ballot));
+    confirmed.confirm(key, { ballot, leases }, witnessesOfRead(allQueries, ballot));
   }
 }

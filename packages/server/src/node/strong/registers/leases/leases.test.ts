@@ -8,7 +8,7 @@ import type { SimulatedServer } from '../../../../../../../test/simulation/ports
 import { packSmall } from '../../../../adapters/tcp/message-codec.ts';
 import { codeOf, layoutOf, optionsOf, type TestCluster, THREE_REGIONS } from '../../../cluster.testing.ts';
 import { beginChange, untilPhase, untilStable } from '../../../layout/rebalance/changing-cluster.testing.ts';
-import { LEASE_HELD_MS, LEASE_KEPT_MS, PING_MS } from '../../../runtime/limits.ts';
+import { LEASE_GRANTOR_MS, LEASE_HOLDER_MS, PING_MS } from '../../../runtime/limits.ts';
 import type { NamespaceChange } from '../../../service/namespaces.ts';
 import { EXACT, NODES, onStrongCluster, type StrongClients } from '../strong-cluster.testing.ts';
 import { SHARED_LEASES_ENTRY } from './lease-view.ts';
@@ -104,7 +104,7 @@ describe('a strong namespace with local reads', () => {
       expect(await readsByLease(clients, 'ap-1')).toBe(true);
       for (const other of others) cluster.split(other, 'ap-1');
       await cluster.time.sleep(1_000);
-      expect(await writeMs(clients, 'two')).toBeLessThan(LEASE_KEPT_MS + (others.length === 1 ? 1_000 : 0));
+      expect(await writeMs(clients, 'two')).toBeLessThan(LEASE_GRANTOR_MS + (others.length === 1 ? 1_000 : 0));
       expect(await clients.get('ap-1', 'key').catch(() => 'two')).toBe('two');
       for (let later = 0; later < 20; later++) {
         expect(await writeMs(clients, 'more')).toBeLessThan(2 * ROUNDS_MS);
@@ -165,7 +165,7 @@ describe('a strong namespace with local reads', () => {
       await beginChange(cluster, layoutOf({ ...THREE_REGIONS, sa: 1 }).regions);
       const announcedAtMs = cluster.time.nowMs;
       await untilPhase(cluster, 'copying');
-      expect(cluster.time.nowMs - announcedAtMs).toBeGreaterThan(LEASE_HELD_MS);
+      expect(cluster.time.nowMs - announcedAtMs).toBeGreaterThan(LEASE_HOLDER_MS);
       await untilStable(cluster);
       await cluster.settle();
       expect(await readsByLease(clients, 'sa-1')).toBe(true);
@@ -186,7 +186,7 @@ describe('a strong namespace with local reads', () => {
       const nodes = cluster.simulated.members.map(({ name }): string => name);
       for (const node of nodes) expect(await readsByLease(clients, node)).toBe(true);
       for (const node of nodes.slice(0, 4)) for (const away of nodes.slice(4)) cluster.split(node, away);
-      expect(await writeMs(clients, 'one')).toBeLessThan(LEASE_KEPT_MS + PING_MS + ROUNDS_MS);
+      expect(await writeMs(clients, 'one')).toBeLessThan(LEASE_GRANTOR_MS + PING_MS + ROUNDS_MS);
       await cluster.time.sleep(PING_MS);
       expect(await writeMs(clients, 'two')).toBeLessThan(ROUNDS_MS);
       cluster.heal();
@@ -215,7 +215,7 @@ describe('a strong namespace with local reads', () => {
       while (!disk.durableNote(SHARED_LEASES_ENTRY)?.includes('ap-1')) await cluster.time.sleep(10);
       const notedAtMs = cluster.time.nowMs;
       while (!cluster.node('ap-1').metrics().leases[0]?.held) await cluster.time.sleep(10);
-      expect(cluster.time.nowMs - notedAtMs).toBeGreaterThan(LEASE_HELD_MS);
+      expect(cluster.time.nowMs - notedAtMs).toBeGreaterThan(LEASE_HOLDER_MS);
     }));
 
   it('has a node of a shared store read its leases again before it serves reads after a rest', () =>
@@ -223,7 +223,7 @@ describe('a strong namespace with local reads', () => {
       await cluster.time.sleep(90_000);
       const { store } = cluster.member('us-2').process as Process;
       const restedMs = (): number => cluster.time.nowMs - (store.shared?.metadataAsOfMs ?? 0);
-      expect(restedMs()).toBeGreaterThan(LEASE_HELD_MS);
+      expect(restedMs()).toBeGreaterThan(LEASE_HOLDER_MS);
       await clients.read('us-2', 'key');
       expect(restedMs()).toBeLessThan(ROUNDS_MS);
     }));

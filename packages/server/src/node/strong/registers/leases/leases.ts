@@ -5,9 +5,9 @@ import { ConfirmedKeys } from './confirmed-keys.ts';
 import type { Grantor } from './grantor.ts';
 import { Grants } from './grants.ts';
 import { HeldLeases } from './held-leases.ts';
-import { LeaseEnds } from './lease-ends.ts';
+import { LeaseRevoker } from './lease-ends.ts';
 import { LeaseLists } from './lease-lists.ts';
-import { LeaseView } from './lease-view.ts';
+import { LeaseEligibility } from './lease-view.ts';
 import { SharedGrants } from './shared-grants.ts';
 
 type Dependencies = Pick<
@@ -35,13 +35,13 @@ type Dependencies = Pick<
 export function buildLeases(context: Dependencies, random: Random) {
   const knownStores = new KnownStores(context.store, context.peers, (id, write) => {
     // `write` saves the peer's id, and is set only if the id is new.
-    if (write) heldLeases.drop();
-    return grants.meet(id, write);
+    if (write) heldLeases.dropAll();
+    return grants.admitStoreAfterLeasesExpire(id, write);
   });
-  const view = new LeaseView(context, knownStores);
+  const view = new LeaseEligibility(context, knownStores);
   const grants: Grantor = new (context.store.shared ? SharedGrants : Grants)(context, view, random);
   const leaseLists = new LeaseLists(context.clock, grants, random);
   const heldLeases = new HeldLeases(context, view, random);
   const confirmed = new ConfirmedKeys(context, heldLeases);
-  return { knownStores, grants, leaseLists, heldLeases, confirmed, leaseEnds: new LeaseEnds(context, grants) };
+  return { knownStores, grants, leaseLists, heldLeases, confirmed, leaseEnds: new LeaseRevoker(context, grants) };
 }

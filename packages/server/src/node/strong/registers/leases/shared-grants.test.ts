@@ -1,9 +1,9 @@
 import type { NamespaceId, NodeName, StoreId } from '@meridian/core/base/ids';
 import { END_LEASE, LEASE } from '@meridian/core/protocol/calls';
 import { expect, it, vi } from 'vitest';
-import { LEASE_KEPT_MS } from '../../../runtime/limits.ts';
+import { LEASE_GRANTOR_MS } from '../../../runtime/limits.ts';
 import { manualClock, SILENT_LOG, stub } from '../../../store/context.testing.ts';
-import { PAUSE_MS } from './grantor.ts';
+import { LEASE_DENIAL_MS } from './grantor.ts';
 import { SharedGrants } from './shared-grants.ts';
 
 const [SHOP, BANK] = ['shop.1', 'bank.1'] as [NamespaceId, NamespaceId];
@@ -15,8 +15,8 @@ async function granting() {
   let [entry, ids]: [string | undefined, number] = [undefined, 0];
   const metadataEntry = () => entry;
   const update = vi.fn().mockImplementation(async (_keys, change) => {
-    const { notes, result } = change({ metadataEntry });
-    [entry] = notes.values();
+    const { metadataEntries, result } = change({ metadataEntry });
+    [entry] = metadataEntries.values();
     return result;
   });
   const grants = new SharedGrants(
@@ -30,19 +30,19 @@ async function granting() {
   );
   const ask = async (reader: StoreId, namespaces = [SHOP, BANK]) =>
     (await grants.onLease('node' as NodeName, [LEASE, reader, 'run', 'view', namespaces], 'all')).map(Boolean);
-  for (clock.nowMs of [0, LEASE_KEPT_MS]) for (const reader of [EU, AP]) await ask(reader);
+  for (clock.nowMs of [0, LEASE_GRANTOR_MS]) for (const reader of [EU, AP]) await ask(reader);
   const tickAfter = async (ms: number) => {
     clock.nowMs += ms;
     grants.onTick();
     await new Promise(setImmediate);
   };
-  const readers = (namespace: NamespaceId) => grants.readersIn(namespace).map(({ id }) => id);
+  const readers = (namespace: NamespaceId) => grants.leaseHoldersIn(namespace).map(({ id }) => id);
   return { grants, clock, mayGrant, update, ask, tickAfter, readers };
 }
 
 it('ends only the lease of the named reader in the named namespace', async () => {
   const { grants, ask } = await granting();
-  await grants.onEnd([END_LEASE, EU, SHOP]);
+  await grants.onEndLease([END_LEASE, EU, SHOP]);
   expect([await ask(EU), await ask(AP)]).toEqual([
     [false, true],
     [true, true],
@@ -53,7 +53,7 @@ it('lets the leases expire that a reader does not renew', async () => {
   const { clock, ask, tickAfter, readers } = await granting();
   clock.nowMs += 1;
   await ask(EU, [SHOP]);
-  await tickAfter(LEASE_KEPT_MS - 1);
+  await tickAfter(LEASE_GRANTOR_MS - 1);
   expect([readers(SHOP), readers(BANK)]).toEqual([[EU], []]);
 });
 
@@ -62,9 +62,9 @@ it.each([
   ['does not pause a reader because another one has renewed', AP, [EU]],
 ])('%s', async (_title, renewing, expected) => {
   const { grants, ask, tickAfter, readers } = await granting();
-  await grants.onEnd([END_LEASE, EU, SHOP]);
+  await grants.onEndLease([END_LEASE, EU, SHOP]);
   await ask(renewing);
-  await tickAfter(PAUSE_MS - 1);
+  await tickAfter(LEASE_DENIAL_MS - 1);
   await ask(EU);
   expect(readers(SHOP)).toEqual(expected);
   await tickAfter(1);
@@ -76,7 +76,7 @@ it('does not extend a lease for a request with another scope', async () => {
   const { grants, clock, tickAfter, readers } = await granting();
   clock.nowMs += 1;
   expect(await grants.onLease('node' as NodeName, [LEASE, EU, 'run', 'view', [SHOP]], [])).toEqual([null]);
-  await tickAfter(LEASE_KEPT_MS - 1);
+  await tickAfter(LEASE_GRANTOR_MS - 1);
   expect(readers(SHOP)).toEqual([]);
 });
 
@@ -92,7 +92,7 @@ it('records no lease for a reader with another view, and denies one if the view 
 it('writes to the database only once to remove leases, and only when they have expired', async () => {
   const { grants, clock, update, tickAfter } = await granting();
   update.mockClear().mockReturnValue(new Promise(() => {}));
-  await tickAfter(LEASE_KEPT_MS - 1);
+  await tickAfter(LEASE_GRANTOR_MS - 1);
   expect(update).not.toHaveBeenCalled();
   clock.nowMs += 1;
   grants.onTick();

@@ -1,13 +1,13 @@
 import type { NamespaceId, NodeName, StoreId } from '@meridian/core/base/ids';
-import { isSameScope, type LeaseScope, type Reader } from '@meridian/core/consensus/paxos/lease-scope';
+import { isSameScope, type LeaseReader, type LeaseScope } from '@meridian/core/consensus/paxos/lease-scope';
 import type { EndLeaseCall, LeaseCall, LeaseResult } from '@meridian/core/protocol/calls';
 import type { Random } from '../../../../ports/random.ts';
-import { LEASE_KEPT_MS } from '../../../runtime/limits.ts';
+import { LEASE_GRANTOR_MS } from '../../../runtime/limits.ts';
 import { inBackground, sleep } from '../../../runtime/timing.ts';
 import type { NodeContext } from '../../../store/context.ts';
-import { asMeridianError } from '../../../store/store-errors.ts';
-import { type Grantor, PAUSE_MS } from './grantor.ts';
-import { type LeaseView, SHARED_LEASES_ENTRY } from './lease-view.ts';
+import { rethrowAsMeridianError } from '../../../store/store-errors.ts';
+import { type Grantor, LEASE_DENIAL_MS } from './grantor.ts';
+import { type LeaseEligibility, SHARED_LEASES_ENTRY } from './lease-view.ts';
 
 type Dependencies = Pick<NodeContext, 'clock' | 'log' | 'store'>;
 
@@ -31,13 +31,13 @@ type Leases = readonly StoredLease[];
  * processes share no clock. Instead, each process measures from when it first saw a lease or a renewal.
  * A lease lets its holder (the *reader*) serve strong reads locally, so proposers must be told to wait for the holder.
  * Invariants:
- * 1. Every process knows of a lease before it takes effect. A process may use a cached list for `LEASE_HELD_MS`, so a
- * new lease is granted only after it has been in the list for `LEASE_KEPT_MS`, which is longer.
- * 2. Each renewal is a transaction. A lease has expired once it has not been renewed for `LEASE_KEPT_MS`.
+ * 1. Every process knows of a lease before it takes effect. A process may use a cached list for `LEASE_HOLDER_MS`, so a
+ * new lease is granted only after it has been in the list for `LEASE_GRANTOR_MS`, which is longer.
+ * 2. Each renewal is a transaction. A lease has expired once it has not been renewed for `LEASE_GRANTOR_MS`.
  */
 export class SharedGrants implements Grantor {
   readonly #context: Dependencies;
-  readonly #view: LeaseView;
+  readonly #view: LeaseEligibility;
   readonly #random: Random;
   #cachedEntry: { readonly text: string | undefined; readonly leases: Leases } = { text: undefined, leases: [] };
   /** When this process first saw each lease, and each renewal of a lease. */
@@ -48,7 +48,7 @@ export class SharedGrants implements Grantor {
   readonly #pausedUntilMs = new Map<string, number>();
   #isRemoving = false;
 
-  constructor(context: Dependencies, view: LeaseView, random: Random) {
+  constructor(context: Dependencies, view: LeaseEligibility, random: Random) {
     this.#context = context;
     this.#view = view;
     this.#random = random;
@@ -60,11 +60,11 @@ export class SharedGrants implements Grantor {
     return this.#cachedEntry.leases;
   }
 
-  get hasReaders(): boolean {
+  get hasLeaseHolders(): boolean {
     return this.#leases.length > 0;
   }
 
-  readersIn(namespace: NamespaceId): readonly Reader[] {
+  leaseHoldersIn(namespace: NamespaceId): readonly LeaseReader[] {
     return this.#leases
       .filter((lease) => lease.namespace === namespace)
       .map(({ reader, scope = 'all' }) => ({ id: reader, scope }));
@@ -79,7 +79,7 @@ export class SharedGrants implements Grantor {
     const nowMs = this.#context.clock.monotonicMs();
     // A reader that asks to renew a lease that has blocked a write gets no lease in that namespace for a while.
     for (const lease of this.#leases)
-      if (lease.reader === reader && lease.isEnding) this.#pausedUntilMs.set(pairOf(lease), nowMs + PAUSE_MS);
+      if (lease.reader === reader && lease.isEnding) this.#pausedUntilMs.set(pairOf(lease), nowMs + LEASE_DENIAL_MS);
     const unpausedNamespaces = namespaces.filter(
       (namespace) => (this.#pausedUntilMs.get(pairOf({ namespace, reader })) ?? 0) <= nowMs,
     );
@@ -119,7 +119,7 @@ export class SharedGrants implements Grantor {
   }
 
   /** Stops renewing a lease whose holder blocks a proposer. Resolves once the lease has expired. */
-  async onEnd([, reader, namespace]: EndLeaseCall): Promise<StoreId> {
+  async onEndLease([, reader, namespace]: EndLeaseCall): Promise<StoreId> {
     const isLeaseToEnd = (lease: StoredLease): boolean => lease.namespace === namespace && lease.reader === reader;
     const { id } = this.#context.store;
     const leases = await this.#updateLeases((oldLeases) =>
@@ -156,12 +156,12 @@ export class SharedGrants implements Grantor {
   }
 
   /** Whether all leases that were granted before the layout with this version number have expired. */
-  isOverIn(epoch: number): boolean {
+  haveLeasesExpiredBefore(epoch: number): boolean {
     return this.#leftAfterMs(`epoch ${epoch}`) <= 0;
   }
 
   /** Saves a peer's new store id (`write`), and waits until the leases granted before that have expired. */
-  async meet(id: StoreId, write: (() => Promise<void>) | undefined): Promise<void> {
+  async admitStoreAfterLeasesExpire(id: StoreId, write: (() => Promise<void>) | undefined): Promise<void> {
     if (write) {
       await write();
       this.#changesSeenAtMs.delete(id);
@@ -179,13 +179,13 @@ export class SharedGrants implements Grantor {
   }
 
   /**
-   * Counts down `LEASE_KEPT_MS` from the first call with this `name`, and returns the time left. The name is that of a lease, a renewal,
-   * a layout's epoch or a store id.
+   * Counts down `LEASE_GRANTOR_MS` from the first call with this `name`, and returns the time left. The name is that of
+   * a lease, a renewal, a layout's epoch or a store id.
    */
   #countdownLeftMs(seenAtMs: Map<string, number>, name: string): number {
     const nowMs = this.#context.clock.monotonicMs();
     if (!seenAtMs.has(name)) seenAtMs.set(name, nowMs);
-    return (seenAtMs.get(name) as number) + LEASE_KEPT_MS - nowMs;
+    return (seenAtMs.get(name) as number) + LEASE_GRANTOR_MS - nowMs;
   }
 
   async #sleep(ms: number): Promise<void> {
@@ -196,9 +196,9 @@ export class SharedGrants implements Grantor {
   #updateLeases(change: (oldLeases: Leases) => Leases): Promise<Leases> {
     const changing = this.#context.store.update([], (view) => {
       const result = change(parseLeases(view.metadataEntry(SHARED_LEASES_ENTRY)));
-      return { writes: [], notes: new Map([[SHARED_LEASES_ENTRY, JSON.stringify(result)]]), result };
+      return { writes: [], metadataEntries: new Map([[SHARED_LEASES_ENTRY, JSON.stringify(result)]]), result };
     });
-    return changing.catch(asMeridianError);
+    return changing.catch(rethrowAsMeridianError);
   }
 }
 

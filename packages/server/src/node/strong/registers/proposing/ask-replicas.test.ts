@@ -10,7 +10,7 @@ import { CALLS_PENDING_MAX } from '../../../runtime/limits.ts';
 import type { NodeContext } from '../../../store/context.ts';
 import type { DurableAcceptor } from '../durable-acceptor.ts';
 import { writtenValue } from '../registers.testing.ts';
-import { AskReplicas } from './ask-replicas.ts';
+import { ReplicaCaller } from './ask-replicas.ts';
 
 const HERE = 'us-1' as StoreName;
 const THERE = 'eu-1' as StoreName;
@@ -26,7 +26,7 @@ const replyTo = (question: Question): PaxosReply =>
 /** This store and one peer, which reply to everything but questions about the key `lost`. */
 class Bench {
   readonly calls: { readonly to: string; readonly asked: readonly string[] }[] = [];
-  readonly askReplicas: AskReplicas;
+  readonly askReplicas: ReplicaCaller;
   isAway = false;
 
   constructor() {
@@ -43,7 +43,7 @@ class Bench {
     const context = {
       self: { store: HERE },
       store: {},
-      peers: { ofStore: (name: StoreName) => ({ node: `node of ${name}` }) },
+      peers: { bestNodeOfStore: (name: StoreName) => ({ node: `node of ${name}` }) },
       calls: { call },
     };
     const acceptor = {
@@ -52,7 +52,7 @@ class Bench {
         return take('here', keys, questions);
       },
     };
-    this.askReplicas = new AskReplicas(context as unknown as NodeContext, acceptor as unknown as DurableAcceptor);
+    this.askReplicas = new ReplicaCaller(context as unknown as NodeContext, acceptor as unknown as DurableAcceptor);
   }
 
   async ask(to: StoreName, ...asked: readonly (readonly [RecordKey, Question])[]) {

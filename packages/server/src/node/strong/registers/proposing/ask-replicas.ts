@@ -16,10 +16,10 @@ import type { SlidingTimeout } from '../../../cluster/calls.ts';
 import type { Peer } from '../../../cluster/peer.ts';
 import { CALLS_PENDING_MAX, LARGE_BYTES } from '../../../runtime/limits.ts';
 import type { NodeContext } from '../../../store/context.ts';
-import { storeWithin } from '../../../store/health/readiness.ts';
-import { bytesOf } from '../../../store/rows/recent-values.ts';
+import { withSharedStoreTimeout } from '../../../store/health/readiness.ts';
+import { encodedProposalValue } from '../../../store/rows/recent-values.ts';
 import type { DurableAcceptor } from '../durable-acceptor.ts';
-import { type ShortenedBatch, shortened, withKnownValue } from '../known-values.ts';
+import { restoreOmittedValue, type ShortenedBatch, shortenBatch } from '../known-values.ts';
 
 type Dependencies = Pick<
   NodeContext,
@@ -42,7 +42,7 @@ export interface QuestionBatch {
  * A batch for another region is *shortened* to save bandwidth. Large accepts are sent as deltas against the previous
  * value, and other questions carry the hash of the value that this node has, so that replies can omit that value.
  */
-export class AskReplicas {
+export class ReplicaCaller {
   readonly #context: Dependencies;
   readonly #acceptor: DurableAcceptor;
   /** How many Paxos messages to other nodes await a reply, counting one per key. */
@@ -59,7 +59,7 @@ export class AskReplicas {
   }
 
   /** Whether this message may have to wait for the link, and so must not share a batch with others. */
-  isSlow(key: RecordKey, question: Question): boolean {
+  mustTravelAlone(key: RecordKey, question: Question): boolean {
     return isLarge(question) || (this.#largeInFlight.size > 0 && this.#largeInFlight.has(key));
   }
 
@@ -73,11 +73,15 @@ export class AskReplicas {
     try {
       // The local call has a timeout too, because a shared store's database can be down. The round then continues without this replica.
       if (to === this.#context.self.store)
-        return await storeWithin(this.#context, timeoutMs, this.#acceptor.handleQuestions(keys, questions, timeoutMs));
+        return await withSharedStoreTimeout(
+          this.#context,
+          timeoutMs,
+          this.#acceptor.handleQuestions(keys, questions, timeoutMs),
+        );
       if (this.#pending >= CALLS_PENDING_MAX) return undefined;
       this.#pending += keys.length;
       try {
-        const isSlow = keys.length === 1 && this.isSlow(keys[0] as RecordKey, questions[0] as Question);
+        const isSlow = keys.length === 1 && this.mustTravelAlone(keys[0] as RecordKey, questions[0] as Question);
         return await (isSlow
           ? this.#askAfterTransfer(to, batch)
           : this.#askPeer(to, batch, this.#shortenedFor(to, batch)));
@@ -116,9 +120,9 @@ export class AskReplicas {
 
   #shortenedFor(to: StoreName, { keys, questions }: QuestionBatch): ShortenedBatch | undefined {
     const { peers, self } = this.#context;
-    if (peers.ofStore(to)?.region === self.region) return undefined;
+    if (peers.bestNodeOfStore(to)?.region === self.region) return undefined;
     if (this.#lastShortened?.of !== questions)
-      this.#lastShortened = { of: questions, short: shortened(this.#context, keys, questions) };
+      this.#lastShortened = { of: questions, short: shortenBatch(this.#context, keys, questions) };
     return this.#lastShortened.short;
   }
 
@@ -127,9 +131,9 @@ export class AskReplicas {
     const { keys, questions, requestId, timeout } = batch;
     const { peers, calls, localStore } = this.#context;
     const call: RegisterCall = [REGISTER, keys, this.#encodeOnce(short?.questions ?? questions)];
-    const { node } = peers.ofStore(to) as Peer;
+    const { node } = peers.bestNodeOfStore(to) as Peer;
     const [, bytes, readersByReply, omittedIndexes] = await (short
-      ? calls.call(node, requestId, timeout, call, shortRegisterResult, [[EXTRA.known, short.known]])
+      ? calls.call(node, requestId, timeout, call, shortRegisterResult, [[EXTRA.knownValues, short.known]])
       : calls.call<ShortRegisterResult | readonly [...RegisterResultWithReaders, undefined?]>(
           node,
           requestId,
@@ -142,9 +146,9 @@ export class AskReplicas {
     for (const [at, readers] of readersByReply ?? []) replies[at] &&= withReaders(replies[at], readers);
     if (bytes.length >= LARGE_BYTES)
       for (const [at, reply] of replies.entries())
-        if (reply && 'accepted' in reply) localStore.recent.onReceived(keys[at] as RecordKey, reply.accepted);
+        if (reply && 'accepted' in reply) localStore.recentValues.onReceived(keys[at] as RecordKey, reply.accepted);
     if (!short) return replies;
-    for (const at of omittedIndexes ?? []) replies[at] &&= withKnownValue(replies[at], short.bases.get(at));
+    for (const at of omittedIndexes ?? []) replies[at] &&= restoreOmittedValue(replies[at], short.bases.get(at));
     // A delta gets no reply if the replica lacks the value that the delta is based on.
     const failedDeltas = short.known.flatMap(([at, isDelta]) => (isDelta && !replies[at] ? at : []));
     if (failedDeltas.length === 0) return replies;
@@ -168,5 +172,5 @@ export class AskReplicas {
 }
 
 function isLarge(question: Question): boolean {
-  return question.kind === 'accept' && bytesOf(question).length >= LARGE_BYTES;
+  return question.kind === 'accept' && encodedProposalValue(question).length >= LARGE_BYTES;
 }

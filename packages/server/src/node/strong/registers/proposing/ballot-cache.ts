@@ -48,7 +48,7 @@ export class BallotCache {
     this.#bytes += bytes - (this.#entries.get(key)?.bytes ?? 0);
     this.#entries.put(key, { entry, bytes });
     while (this.#entries.size > this.#entriesMax || this.#bytes > BYTES_MAX)
-      this.take(this.#entries.oldest as RecordKey);
+      this.take(this.#entries.oldestKey as RecordKey);
   }
 
   proposalOf(key: RecordKey): BallotCacheEntry['proposal'] {
@@ -56,7 +56,7 @@ export class BallotCache {
   }
 
   /** The approximate size of the key's last value, if that is cached. */
-  bytesOf(key: RecordKey): number {
+  estimateValueBytes(key: RecordKey): number {
     return this.#entries.get(key)?.bytes ?? ENTRY_BYTES;
   }
 

@@ -18,7 +18,7 @@ const CACHE_MS = 10;
 
 interface Cached<Value> {
   readonly atMs: number;
-  readonly answer: Value;
+  readonly value: Value;
 }
 
 interface Rtts {
@@ -27,7 +27,7 @@ interface Rtts {
   /** The latest round-trip time plus commit latency of each available replica, in ascending order. */
   readonly latest: readonly number[];
   /** The highest of those latest times among the healthy replicas. */
-  readonly slowestWellMs: number;
+  readonly slowestHealthyMs: number;
 }
 
 /** Estimates round-trip times to a key's replicas from this node's measurements. Proposers derive timeouts and backoffs from them. */
@@ -49,7 +49,7 @@ export class Distances {
   }
 
   /** The best-case time to get replies from `required` replicas, by the shortest round trips ever measured. */
-  nearestMs(replicas: readonly Replica[], required: number): number {
+  nearestQuorumMs(replicas: readonly Replica[], required: number): number {
     return this.#rttsTo(replicas).shortest[required - 1] ?? 0;
   }
 
@@ -57,14 +57,14 @@ export class Distances {
    * The reply time of the slowest replica that is healthy or needed for a quorum, by the latest
    * measurements. A round's timeout is derived from it.
    */
-  slowestMs(replicas: readonly Replica[], required: number): number {
-    const { latest, slowestWellMs } = this.#rttsTo(replicas);
-    return Math.max(slowestWellMs, latest[required - 1] ?? this.farthestMs(replicas));
+  slowestReplyMs(replicas: readonly Replica[], required: number): number {
+    const { latest, slowestHealthyMs } = this.#rttsTo(replicas);
+    return Math.max(slowestHealthyMs, latest[required - 1] ?? this.farthestMs(replicas));
   }
 
   #rttsTo(replicas: readonly Replica[]): Rtts {
     return this.#cached(this.#rtts, replicas, () => {
-      const peers = replicas.map(({ store }) => this.#context.peers.ofStore(store));
+      const peers = replicas.map(({ store }) => this.#context.peers.bestNodeOfStore(store));
       const shortest = peers.map((peer) => peer?.nearestRttMs ?? 0).sort((one, other) => one - other);
       // A grade rates a peer's health, from `WELL` upward. Peers that are down rate above `VERY_SLOW`.
       const latestUpTo = (grade: Grade): number[] =>
@@ -72,12 +72,12 @@ export class Distances {
           .filter((peer) => !peer || this.#context.peers.gradeOf(peer) <= grade)
           .map((peer) => (peer?.rttMs ?? 0) + (peer?.reportedGrades.commitMs ?? 0))
           .sort((one, other) => one - other);
-      return { shortest, latest: latestUpTo(VERY_SLOW), slowestWellMs: latestUpTo(WELL).at(-1) ?? 0 };
+      return { shortest, latest: latestUpTo(VERY_SLOW), slowestHealthyMs: latestUpTo(WELL).at(-1) ?? 0 };
     });
   }
 
   /** Chooses the replicas that a read asks first: the nearest `required` ones if all are near, and otherwise all. */
-  enoughOf(members: Members, required: number): Members {
+  replicasToAskFirst(members: Members, required: number): Members {
     if (members.length <= required) return members;
     return this.#cached(this.#firstToAsk, members, () => this.#sortIfAllNear(members)?.slice(0, required) ?? members);
   }
@@ -87,7 +87,7 @@ export class Distances {
     const { self, peers } = this.#context;
     const near: { readonly member: Member; readonly rttMs: number }[] = [];
     for (const member of members) {
-      const peer = member.name === self.store ? undefined : peers.ofStore(member.name);
+      const peer = member.name === self.store ? undefined : peers.bestNodeOfStore(member.name);
       const rttMs =
         member.name === self.store ? 0 : peer && peers.gradeOf(peer) === WELL ? peer.nearestRttMs : undefined;
       if (rttMs === undefined || rttMs > NEAR_MS) return undefined;
@@ -103,9 +103,9 @@ export class Distances {
   #cached<Key extends object, Value>(cache: WeakMap<Key, Cached<Value>>, key: Key, compute: () => Value): Value {
     const nowMs = this.#context.clock.monotonicMs();
     const cachedResult = cache.get(key);
-    if (cachedResult && nowMs - cachedResult.atMs < CACHE_MS) return cachedResult.answer;
+    if (cachedResult && nowMs - cachedResult.atMs < CACHE_MS) return cachedResult.value;
     const value = compute();
-    cache.set(key, { atMs: nowMs, answer: value });
+    cache.set(key, { atMs: nowMs, value });
     return value;
   }
 }

@@ -174,7 +174,7 @@ describe('changes of one key', () => {
             KEY,
             deadline,
             async () => {
-              const others = queues.companions<string, string>(KEY, deadline, 3);
+              const others = queues.takeBatchableChanges<string, string>(KEY, deadline, 3);
               turns.push([name, ...others.map(({ change }) => change)]);
               for (const { change, settle } of others) settle(Promise.resolve(`${change} with ${name}`));
               await time.sleep(10);

@@ -2,14 +2,14 @@ import { type Figures, MeridianError } from '@meridian/core/base/errors';
 import type { RecordKey } from '@meridian/core/base/ids';
 import type { Clock } from '../../../../ports/clock.ts';
 import type { Deadline } from '../../../runtime/deadline.ts';
-import { CHANGE_BYTES_PENDING_MAX, SMALL_BYTES, WRITES_PENDING_MAX } from '../../../runtime/limits.ts';
+import { SMALL_BYTES, STRONG_WRITE_BYTES_PENDING_MAX, WRITES_PENDING_MAX } from '../../../runtime/limits.ts';
 import { hasWaitedTooLong, type QueuedRequest } from '../../../runtime/waiting.ts';
 
 /** How many *changes* (writes of a strong key through Paxos) of one key may be queued at this node. */
-export const WAITING_MAX = 1_000;
+export const CHANGES_QUEUED_PER_KEY_MAX = 1_000;
 
 /** A queued change that is taken out of the queue and proposed in one batch with the running change of its key. */
-export interface Companion<Change, Result> {
+export interface BatchedChange<Change, Result> {
   readonly change: Change;
   readonly deadline: Deadline;
   readonly settle: (batchResult: Promise<Result>) => void;
@@ -37,9 +37,9 @@ interface KeyReplicas {
 type Work<Result> = () => Promise<Result>;
 
 interface WorkOptions {
-  /** The memory that the change holds until it is done. It counts against `CHANGE_BYTES_PENDING_MAX`. */
+  /** The memory that the change holds until it is done. It counts against `STRONG_WRITE_BYTES_PENDING_MAX`. */
   readonly bytes?: number;
-  /** Set this if the change may be batched with an earlier one of the same key: see `companions`. */
+  /** Set this if the change may be batched with an earlier one of the same key: see `takeBatchableChanges`. */
   readonly change?: unknown;
 }
 
@@ -74,13 +74,13 @@ export class KeyQueues {
     work: Work<Result>,
     { bytes = 0, change }: WorkOptions = {},
   ): Promise<Result> {
-    const exceedsBytesMax = bytes > SMALL_BYTES && this.#pendingBytes + bytes > CHANGE_BYTES_PENDING_MAX;
+    const exceedsBytesMax = bytes > SMALL_BYTES && this.#pendingBytes + bytes > STRONG_WRITE_BYTES_PENDING_MAX;
     if (this.#pending >= WRITES_PENDING_MAX || exceedsBytesMax) {
       const details = { changesPending: this.#pending, bytesPending: this.#pendingBytes };
       return rateLimited('Too many writes are queued at this node.', details);
     }
     const waiting = this.#waiting.get(key);
-    if (waiting && waiting.length >= WAITING_MAX) {
+    if (waiting && waiting.length >= CHANGES_QUEUED_PER_KEY_MAX) {
       const details = { waiting: waiting.length };
       return rateLimited('Too many writes to this key are queued at this node.', details);
     }
@@ -122,11 +122,11 @@ export class KeyQueues {
    * does not qualify. A change qualifies if it may be batched and has time left for a Paxos round. It must also have at most twice as
    * much time left as the running change, because the whole batch fails at the running change's deadline.
    */
-  companions<Change, Result>(
+  takeBatchableChanges<Change, Result>(
     key: RecordKey,
     { leftMs }: Deadline,
     countMax: number,
-  ): readonly Companion<Change, Result>[] {
+  ): readonly BatchedChange<Change, Result>[] {
     const waiting = this.#waiting.get(key) ?? EMPTY_QUEUE;
     const { roundMs } = this.#replicasOf(key);
     const mayJoinBatch = (next: QueuedChange | undefined): boolean =>
@@ -153,7 +153,7 @@ export class KeyQueues {
       const entry: QueuedChange = {
         change,
         deadline,
-        hadMs: deadline.leftMs,
+        leftOnArrivalMs: deadline.leftMs,
         begin: () => {
           const lastQueued = this.#waiting.get(key)?.at(-1) ?? entry;
           // Do not start a change that has no time left for one Paxos round, because it could only end with an unknown outcome.

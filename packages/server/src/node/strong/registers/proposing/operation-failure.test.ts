@@ -1,5 +1,5 @@
 import type { RegionName, StoreName } from '@meridian/core/base/ids';
-import { majorityOf } from '@meridian/core/cluster/placement/quorum';
+import { majorityQuorum } from '@meridian/core/cluster/placement/quorum';
 import { expect, it } from 'vitest';
 import { operationFailure } from './operation-failure.ts';
 import type { ReplicaSet } from './replica-set.ts';
@@ -9,17 +9,17 @@ const STORES = ['us', 'eu', 'ap'];
 /** Three replicas in three regions, of which some are away. */
 function failure(away: readonly string[], answered: readonly string[], more = {}): string {
   const replicas = {
-    quorum: majorityOf(STORES.length),
+    quorum: majorityQuorum(STORES.length),
     size: STORES.length,
-    isEnoughWithout: (missing: readonly unknown[]) => STORES.length - missing.length >= 2,
-    missing: (hasResponded = (_store: string) => true) =>
+    hasQuorumWithout: (missing: readonly unknown[]) => STORES.length - missing.length >= 2,
+    missingReplicas: (hasResponded = (_store: string) => true) =>
       STORES.filter((store) => away.includes(store) || !hasResponded(store)).map((store) => ({
         store: store as StoreName,
         region: store as RegionName,
       })),
   } as unknown as ReplicaSet;
   const names = answered as readonly StoreName[];
-  const usual = { replicas, answered: names, isRead: true, isDoubtful: false, isWritableHere: true };
+  const usual = { replicas, respondedStores: names, isRead: true, isOutcomeUnknown: false, isWritableHere: true };
   const error = operationFailure({ ...usual, ...more });
   return `${error.code}: ${error.message}`;
 }
@@ -35,7 +35,7 @@ it('a failed operation blames replicas that are away, too little time, or other 
 });
 
 it('a change that may have been applied has an unknown outcome', () => {
-  expect(failure([], ['us'], { isRead: false, isDoubtful: true })).toMatch(/^OUTCOME_UNKNOWN/);
+  expect(failure([], ['us'], { isRead: false, isOutcomeUnknown: true })).toMatch(/^OUTCOME_UNKNOWN/);
 });
 
 it.each([

@@ -1,7 +1,7 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import type { StoreName } from '@meridian/core/base/ids';
 import { regionsOf } from '@meridian/core/cluster/placement/by-distance';
-import { isEnough } from '@meridian/core/cluster/placement/quorum';
+import { satisfiesQuorum } from '@meridian/core/cluster/placement/quorum';
 import { outcomeUnknown, quorumUnavailable } from '../../../runtime/errors.ts';
 import type { ReplicaSet } from './replica-set.ts';
 
@@ -9,10 +9,10 @@ import type { ReplicaSet } from './replica-set.ts';
 interface FailedOperation {
   readonly replicas: ReplicaSet;
   /** The replicas that responded. */
-  readonly answered: readonly StoreName[];
+  readonly respondedStores: readonly StoreName[];
   readonly isRead: boolean;
   /** Whether a change may have been applied. */
-  readonly isDoubtful: boolean;
+  readonly isOutcomeUnknown: boolean;
   /** Whether this node's own store accepts writes. */
   readonly isWritableHere: boolean;
 }
@@ -22,15 +22,16 @@ interface FailedOperation {
  * RATE_LIMITED if competing changes kept winning, and QUORUM_UNAVAILABLE if too few replicas responded.
  */
 export function operationFailure(operation: FailedOperation): MeridianError {
-  const { replicas, answered: responded, isRead, isDoubtful, isWritableHere } = operation;
+  const { replicas, respondedStores: responded, isRead, isOutcomeUnknown, isWritableHere } = operation;
   const { quorum } = replicas;
-  const unreachable = replicas.missing();
-  const isReachable = replicas.isEnoughWithout(unreachable);
-  const hasQuorumResponded = isEnough(quorum, new Set(responded));
-  const missing = hasQuorumResponded ? unreachable : replicas.missing((store) => responded.includes(store));
+  const unreachable = replicas.missingReplicas();
+  const isReachable = replicas.hasQuorumWithout(unreachable);
+  const hasQuorumResponded = satisfiesQuorum(quorum, new Set(responded));
+  const missing = hasQuorumResponded ? unreachable : replicas.missingReplicas((store) => responded.includes(store));
   const reached = Math.min(replicas.size - missing.length, responded.length);
   const details = { required: quorum.required, reached, missingRegions: regionsOf(missing) };
-  if (isDoubtful) return outcomeUnknown('The replicas that responded did not reach consensus on the change.', details);
+  if (isOutcomeUnknown)
+    return outcomeUnknown('The replicas that responded did not reach consensus on the change.', details);
   const outcome = isRead ? 'Nothing was read.' : 'Nothing was written.';
   if (hasQuorumResponded && isReachable) {
     const detail = `The request timed out because of contention on this key. ${outcome} Try again later.`;

@@ -39,15 +39,15 @@ export class ProposerIdentity {
    * A store's *floor* is the highest ballot round and version among the deleted keys that it has garbage-collected from
    * a namespace. For a key without a row, the store rejects proposals that do not exceed the floor.
    */
-  floorElsewhere(key: RecordKey): Floor {
+  highestRemoteFloor(key: RecordKey): Floor {
     return (this.#floors.size > 0 && this.#floors.get(namespaceIdOf(key))) || NO_FLOOR;
   }
 
-  onFloorElsewhere(key: RecordKey, floor: Floor): void {
-    this.#floors.set(namespaceIdOf(key), highestFloor([floor, this.floorElsewhere(key)]));
+  recordRemoteFloor(key: RecordKey, floor: Floor): void {
+    this.#floors.set(namespaceIdOf(key), highestFloor([floor, this.highestRemoteFloor(key)]));
   }
 
-  idOf(name: StoreName): StoreId | undefined {
+  storeIdOf(name: StoreName): StoreId | undefined {
     return this.#knownStores.idOf(name);
   }
 }

@@ -1,6 +1,6 @@
 import type { NodeName, RecordKey, RegionName, StoreId, StoreName } from '@meridian/core/base/ids';
 import { statusWith } from '@meridian/core/cluster/node-status.testing';
-import { majorityOf } from '@meridian/core/cluster/placement/quorum';
+import { majorityQuorum } from '@meridian/core/cluster/placement/quorum';
 import { proposerIdFor, RoundNumbers, ZERO_BALLOT } from '@meridian/core/consensus/paxos/ballot';
 import { floorBallot, NO_FLOOR } from '@meridian/core/consensus/paxos/floor';
 import type { Accept, Held, Member, PaxosReply, Question } from '@meridian/core/consensus/paxos/messages';
@@ -13,13 +13,13 @@ import { Deadline } from '../../../runtime/deadline.ts';
 import type { NodeContext } from '../../../store/context.ts';
 import { StatusCache } from '../intents/status-cache.ts';
 import { writtenValue } from '../registers.testing.ts';
-import type { AskReplicas, QuestionBatch } from './ask-replicas.ts';
+import type { QuestionBatch, ReplicaCaller } from './ask-replicas.ts';
 import type { Distances } from './distances.ts';
 import { OperationRun, type RunContext } from './operation-run.ts';
 import type { ProposerIdentity } from './proposer-identity.ts';
 import { ReplicaSet } from './replica-set.ts';
 import { Rounds } from './rounds.ts';
-import { Winners } from './winners.ts';
+import { RivalWrites } from './winners.ts';
 
 const member = (name: string, id = `${name}.id`): Member => ({ name: name as StoreName, id: id as StoreId });
 const [HERE, NEAR, FAR] = [member('us-1'), member('eu-1'), member('ap-1')];
@@ -110,31 +110,31 @@ class Bench {
       peers: {
         isStoreServing: isLive,
         gradeOfStore: (name: StoreName) => (this.slow.has(name) ? SLOW : WELL),
-        ofStore: (name: StoreName) => ({ node: name as string as NodeName, region: 'eu' }),
+        bestNodeOfStore: (name: StoreName) => ({ node: name as string as NodeName, region: 'eu' }),
       },
     };
     const distances = {
-      enoughOf: (all: readonly Member[]) => all.slice(0, near),
+      replicasToAskFirst: (all: readonly Member[]) => all.slice(0, near),
       farthestMs: () => 1,
-      slowestMs: () => 1,
+      slowestReplyMs: () => 1,
     };
     const identity = {
       id: PROPOSER,
       rounds: new RoundNumbers(),
       statusCache: new StatusCache(),
-      onFloorElsewhere: () => {},
-      idOf: (name: StoreName) => MEMBERS.find((one) => one.name === name)?.id,
+      recordRemoteFloor: () => {},
+      storeIdOf: (name: StoreName) => MEMBERS.find((one) => one.name === name)?.id,
     };
     this.replicas = new ReplicaSet(
       context as unknown as NodeContext,
       MEMBERS.map(({ name }) => ({ store: name, region: 'us' as RegionName })),
       identity as unknown as ProposerIdentity,
       distances as unknown as Distances,
-      majorityOf(MEMBERS.length),
+      majorityQuorum(MEMBERS.length),
       () => true,
     );
     const askReplicas = {
-      isSlow: () => false,
+      mustTravelAlone: () => false,
       ask: async (name: string, { keys, questions }: QuestionBatch) => {
         this.asked.push(`${name}: ${questions[0]?.kind} ${keys.map((one) => one.split('\0')[1]).join()}`);
         if (this.away.has(name)) return undefined;
@@ -146,8 +146,8 @@ class Bench {
     const rounds = new Rounds({
       clock,
       self: HERE.name,
-      askReplicas: askReplicas as unknown as AskReplicas,
-      onHeldByAll: (of, { round }) => void this.heldByAll.push(`${of.split('\0')[1]} ${round}`),
+      askReplicas: askReplicas as unknown as ReplicaCaller,
+      onAcceptedByAll: (of, { round }) => void this.heldByAll.push(`${of.split('\0')[1]} ${round}`),
     });
     const random = { uint32: () => 0, id: () => '' };
     this.#context = {
@@ -158,13 +158,13 @@ class Bench {
       endLease: async () => false,
       decide: async () => undefined,
       promisedRound: async () => 0,
-      winners: new Winners(),
+      winners: new RivalWrites(),
       isWritableHere: () => true,
     };
   }
 
   read(name: string | number, timeoutMs = 1_000) {
-    const first = startRead(this.replicas.proposer, this.replicas.attempt(0));
+    const first = startRead(this.replicas.proposerConfig, this.replicas.newAttempt(0));
     return OperationRun.run(
       this.#context,
       this.replicas,
@@ -181,11 +181,14 @@ class Bench {
       session: new Map(),
       condition: { kind: 'always' as const },
     };
-    const attempt = { ...this.replicas.attempt(8), near: isOffer ? { members: [HERE], floor: NO_FLOOR } : undefined };
+    const attempt = {
+      ...this.replicas.newAttempt(8),
+      near: isOffer ? { members: [HERE], floor: NO_FLOOR } : undefined,
+    };
     const entry = isCached
       ? { ballot: ballot(4), proposal: { ...proposal, value: current }, members: attempt.members }
       : undefined;
-    const first = startChanges(this.replicas.proposer, [request], attempt, entry);
+    const first = startChanges(this.replicas.proposerConfig, [request], attempt, entry);
     const call = { key: key(name), requestId: 'request', deadline: new Deadline(this.#context.clock, 1_000) };
     return OperationRun.run(this.#context, this.replicas, call, first);
   }
@@ -285,9 +288,9 @@ describe('changes that begin in one turn of the event loop', () => {
     async (how) => {
       const bench = new Bench((_name, _key, question) => acceptance(question));
       bench[how].add('us-1');
-      const { done, chosenButNotHere } = await bench.change('a');
+      const { done, chosenBallotMissingHere } = await bench.change('a');
       expect(done).toMatchObject({ result: { kind: 'change' }, chosen: null });
-      expect(chosenButNotHere).toEqual(ballot(4));
+      expect(chosenBallotMissingHere).toEqual(ballot(4));
     },
   );
 

@@ -14,7 +14,7 @@ const SLACK_MS = 20;
  *   once.
  * - If it finished at 150 ms, the two writes competed, and more contention is likely to follow.
  */
-export class Winners {
+export class RivalWrites {
   readonly #latestWrites = new BoundedMap<RecordKey, { readonly ballot: Ballot; readonly atMs: number }>(KEYS_MAX);
   readonly #rivals = new BoundedMap<RecordKey, ProposerId>(KEYS_MAX);
 
