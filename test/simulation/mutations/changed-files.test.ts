@@ -12,7 +12,7 @@ const SUBMISSION_SECONDS = 4 * 3600;
 /** It shows that bugs can be planted and found, whatever has changed. */
 const ALWAYS = 'acknowledge-before-sync';
 /** For all other bugs together, however much has changed. */
-const CPU_SECONDS_MAX = 115;
+const CPU_SECONDS_MAX = 60;
 const NAMES_SHOWN = 10;
 
 const git = (...args: readonly string[]): string =>
