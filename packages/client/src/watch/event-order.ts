@@ -13,8 +13,9 @@ const DELETED_MAX = 100_000;
 /** After a reset, the longest wait for a node that may have omitted keys only because it lags. */
 const READY_DELAY_MS_MAX = 30_000;
 
+/** What is remembered of a key's last event. `Versioned` is the key's `context`, and its `version` if it is strong. */
 interface LastEvent extends Versioned {
-  /** A hash of the event. The same version can have different content once part of it has expired. */
+  /** A hash of the event's data. When a value expires, the key's data changes, but its version does not. */
   readonly digest: number;
   readonly seenAtMs: number;
 }
@@ -34,15 +35,17 @@ export class EventOrder<Value = unknown> {
    * yet, with the time of their last event.
    */
   #notYetResent: Map<string, number> | undefined;
-  /** Whether the keys in `#notYetResent` belonged to a namespace that no longer exists. */
+  /** Whether the last reset had the reason `namespace`: it was recreated, restored, or given another conflict rule. */
   #isNewNamespace = false;
   /** When the node sent `ready`, if that event is still being withheld from the consumer. */
   #readyWithheldSinceMs: number | undefined;
+  /** The position from which the consumer can resume. `undefined` during a reset, which cannot be resumed halfway. */
   #cursor: string | undefined;
   /** Whether the watch started at a cursor, so that the consumer may hold keys that this object has not seen. */
   readonly #isResumed: boolean;
   #isReady = false;
 
+  /** `parse` decodes the JSON of a `put` or `delete`. The `cursor` `'now'` starts a watch without the current keys. */
   constructor(parse: (text: string) => unknown, cursor?: string, nowMs: () => number = () => performance.now()) {
     this.#parse = parse;
     this.#nowMs = nowMs;
@@ -50,7 +53,7 @@ export class EventOrder<Value = unknown> {
     this.#isResumed = cursor !== undefined;
   }
 
-  /** Whether the events so far include this write of the key. */
+  /** Whether the key's last event is at least as new as this write. */
   has(key: string, write: Versioned): boolean {
     const last = this.#live.get(key) ?? this.#deleted.get(key);
     return last !== undefined && includes(last, write);
@@ -130,9 +133,9 @@ export class EventOrder<Value = unknown> {
     this.#live.delete(key);
     this.#deleted.set(key, now);
     if (this.#deleted.size > 2 * DELETED_MAX) this.#deleted = new Map([...this.#deleted].slice(-DELETED_MAX));
-    // A delete is passed on if the consumer is known to have the key. For a key that this watch has never seen, it is
-    // passed on too, except while all keys are being resent: that state includes recently deleted keys, which matter
-    // only to a consumer that resumed from a cursor, and may have them from before.
+    // A delete is passed on if the consumer is known to have the key, and normally also if the key was never seen.
+    // But during a reset, the node also sends recently deleted keys. Only a consumer that resumed from a cursor may
+    // have such a key from an earlier watch, so only that consumer gets the delete.
     return live !== undefined || wasAwaitingResend || (!deleted && (this.#isResumed || !this.#notYetResent));
   }
 }

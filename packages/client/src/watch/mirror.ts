@@ -1,5 +1,6 @@
 // Mirrors: in-process copies of some keys, which a watch keeps up to date, so that reading them needs no request.
 // A client's write to a mirrored key waits briefly until the mirror has it (`untilShown`), for read-your-writes.
+// A mirror is *ready* from the node's first `ready` event, which follows the initial state of the watched keys.
 
 import { refusal, warnOnce } from '../given-options.ts';
 import type { Requests } from '../requests.ts';
@@ -44,7 +45,7 @@ export interface Mirror<Value = unknown> extends Iterable<readonly [key: string,
 
 interface MirroredEntry<Value> {
   readonly entry: PutEvent<Value>;
-  /** When the first of the entry's values expires. */
+  /** When the first of the entry's siblings (or its only value) expires. `Infinity` if none has a TTL. */
   readonly changesAtMs: number;
 }
 
@@ -80,8 +81,8 @@ export class Mirrors {
   }
 
   /**
-   * Resolves with whether the write becomes visible in all mirrors of the key within a second, or with
-   * `undefined` if the key has no mirror.
+   * Resolves with whether a write becomes visible in all mirrors of the key within a second. The `context` from the
+   * write's response identifies the write. Resolves with `undefined` if there is no context, or the key has no mirror.
    */
   async untilShown(namespace: string, key: string, { context }: Partial<Versioned>): Promise<boolean | undefined> {
     const mirrors = [...this.#openMirrors].filter((mirror) => mirror.follows(namespace, key));
@@ -183,6 +184,7 @@ class WatchingMirror<Value> implements Mirror<Value> {
       namespace,
       signal,
       progressMs: PROGRESS_MS,
+      // Once the mirror is ready, it keeps reconnecting even after a permanent error, such as a revoked token.
       neverGivesUp: true,
       onError,
       onConnected,
@@ -277,6 +279,7 @@ class WatchingMirror<Value> implements Mirror<Value> {
   }
 }
 
+/** The entry's siblings, or its only value if there is no conflict. A `ValueSeen` is one value with its metadata. */
 function valuesIn<Value>(entry: Entry<Value>): readonly ValueSeen<Value>[] {
   return entry.siblings ?? [entry];
 }

@@ -35,7 +35,7 @@ export interface StreamOptions extends WatchOptions {
 
 export interface Connected {
   readonly endpoint: string;
-  /** The node's time, in whole seconds. */
+  /** The node's time in milliseconds. It comes from the `Date` header, so it is accurate only to a second. */
   readonly timeMs: number;
   /** Ends this connection, so that the next one goes to the client's currently preferred node. */
   readonly drop: () => void;
@@ -53,6 +53,8 @@ export async function* sentEvents(
   const { signal, progressMs = PROGRESS_MS } = options;
   let { cursor } = options;
   const problemReporter = new Troubles(options.onError);
+  // `wasReady`: some connection has sent `ready`. `isReady` and `isConnected`, below, are about the current connection.
+  // `wasRejected`: there has been a non-transient error since the last `ready`.
   let [failures, hasEverConnected, wasReady, wasRejected] = [0, false, false, false];
   let connectionAbort = new AbortController();
   const nodeSearch = new BetterNode(
@@ -98,6 +100,7 @@ export async function* sentEvents(
         }
       } catch (error) {
         signal.throwIfAborted();
+        // Finding a better node aborts the current connection. That is no failure, so switch without a pause.
         if (nodeSearch.isFound) continue;
         nodeSearch.end();
         // `isPassing` means transient. Any other error is final if it prevents a connection. In an open stream it gets
@@ -160,7 +163,7 @@ async function* readEvents(
   };
   const connectionError = (reason: string, cause?: unknown) =>
     new MeridianUnreachableError(endpoint, reason, { isTimeout: silenceReason !== undefined, wasSent: true, cause });
-  // `liveness` is shared with the client's other calls to this node, which may notice sooner that it is dead.
+  // `liveness` tracks whether this node responds. The client's other calls share it, and may detect a dead node sooner.
   const stopListening = liveness?.addUnresponsiveListener(() =>
     giveUp('the watch was disconnected, because other requests to this node got no response'),
   );

@@ -40,6 +40,7 @@ export class Troubles {
     this.#isCutOff = reach <= 0.5 && isLeftBehind(freshness);
     if (!this.#isCutOff || wasCutOff) return;
     const detail = `${endpoint} cannot reach a majority of the replicas, so the watch is missing changes made at other nodes until they are reachable again. Check "meridian status".`;
+    // `true`: this counts as persistent, so it is logged if there is no `onError`.
     this.#report(new MeridianRequestError(503, 'REPLICA_UNAVAILABLE', detail, { reach }), true);
   }
 
@@ -51,9 +52,9 @@ export class Troubles {
 }
 
 /**
- * Whether the error is transient, so that the same request may succeed later. This includes all 5xx
- * errors, even those that advise against a retry: a node with a new disk may reject a new feature only because it has
- * not yet learned that the cluster's upgrade is finished.
+ * Whether the error is transient: the node was unreachable, or the error advises a retry, either immediately (`retry`)
+ * or after a delay (`later`). All 5xx errors count too, whatever they advise: a node with a new disk may reject a new
+ * feature only because it has not yet learned that the cluster's upgrade is finished.
  */
 export function isPassing(error: unknown): boolean {
   if (error instanceof MeridianRequestError)

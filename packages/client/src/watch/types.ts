@@ -19,7 +19,10 @@ export interface WatchOptions extends CommonOptions {
   readonly cursor?: string | undefined;
   /** `false` omits the values. */
   readonly values?: boolean | undefined;
-  /** Requests a `progress` event at this interval, at most once per second. Its cursor keeps a stored cursor fresh while no key changes. */
+  /**
+   * Requests a `progress` event at this interval, at most once per second. These events carry cursors, so the
+   * application has a recent one to save even while no key changes.
+   */
   readonly progressMs?: number | undefined;
 }
 
@@ -45,7 +48,7 @@ export interface DeleteEvent extends WithCursor {
   readonly value?: undefined;
   /** Whether the value's TTL has expired. Also `false` if that is unknown. */
   readonly expired: boolean;
-  /** `context` and `version` are both absent if the key was found to be gone after a reset. */
+  /** `context` and `version` are both absent if the client inferred the delete, because a `reset` omitted the key. */
   readonly context?: string;
   readonly version?: number;
 }
@@ -60,11 +63,15 @@ interface StreamStatusEvent extends WithCursor {
 export type WatchEvent<Value = unknown> =
   | KeyEvent<Value>
   /**
-   * The full state follows. Before `ready`, a `delete` is emitted for each key that this watch has
-   * emitted a `put` for and that no longer exists.
+   * The watch starts, or cannot resume: a `put` for every existing key follows, and then `ready`. Before `ready`, a
+   * `delete` is emitted for each key that this watch has emitted a `put` for and that no longer exists.
+   * `reason` is a short code for the cause, such as `start` (there was no cursor) or `disk` (a store lost its disk).
    */
   | (StreamStatusEvent & { readonly type: 'reset'; readonly reason: string })
-  /** The watch has caught up. It has every write that any region had acknowledged `stalenessMs` ago; `null` if that is unknown. */
+  /**
+   * `ready`: the watch has caught up. `progress`: the periodic report that `progressMs` requests. In both, the watch
+   * has every write that any region had acknowledged `stalenessMs` ago. `stalenessMs` is `null` if it is unknown.
+   */
   | (StreamStatusEvent & {
       readonly type: 'ready' | 'progress';
       readonly stalenessMs: number | null;

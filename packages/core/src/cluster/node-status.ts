@@ -47,19 +47,22 @@ export interface NodeFacts {
   readonly isVerified: boolean;
   /** No peer has responded to verify the store, so the first write will give it a new id instead of waiting. */
   readonly isNewIdOnDemand: boolean;
-  /** The store was verified, and is saving the new id for a refill (a repeated bootstrap). */
+  /** `isVerified` is false only briefly, while an already verified store saves the new id that a refill needs. */
   readonly isRefillStarting: boolean;
   /** The store has received the data that the other replicas hold. */
   readonly isBootstrapped: boolean;
-  /** The bootstrap has taken longer than it would in a new cluster. */
+  /** The node started a few seconds ago or more, which is longer than a bootstrap takes in a new cluster. */
   readonly isBootstrapLate: boolean;
-  /** The store started empty in a cluster that has data, and has not finished copying that data. */
+  /** The store started empty in a cluster that has data, and is still copying it. False during a refill. */
   readonly isCopyingData: boolean;
   /** Only the database of a shared store can be `unreachable`. A `stalled` store serves reads, but takes seconds to commit. */
   readonly store: 'answering' | 'unreachable' | 'stalled';
   /** The outcome of the last write to the store. */
   readonly lastWrite: 'stored' | 'no-room' | 'failed';
-  /** A stand-in can take over the store's work: another node of the same database, or else a majority of the stores. */
+  /**
+   * Others can take over this node's work. With a shared database, another node of that database must be serving. With
+   * an embedded store, the other serving stores must form a majority.
+   */
   readonly hasStandIn: boolean;
   readonly hasCorruptFiles: boolean;
   /** Corrupt files held keys that have no other replica. */
@@ -81,7 +84,11 @@ interface Rule {
   readonly when: (facts: NodeFacts) => boolean;
   readonly forbids: readonly Activity[];
   readonly isReady: boolean | ((facts: NodeFacts) => boolean);
-  /** What the state is about. Only one state per subject is reported, because the others mostly follow from it. */
+  /**
+   * What the state is about: the `node` as a whole, its `store` (disk or database), lost `keys` that no other replica
+   * has, lost `rows` that others still have, or a loss in the `cluster`. Only one state per subject is reported,
+   * because the others mostly follow from it.
+   */
   readonly subject: 'node' | 'store' | 'keys' | 'rows' | 'cluster';
   /** The explanation for operators, which follows the node's name. `{}` stands for names of files or stores. */
   readonly reason: string;
@@ -116,7 +123,8 @@ const RULES = {
     reason:
       'it has a disk that was declared lost; set that disk aside, and restart with its replacement or a new disk; if no other store remains, reuse the old disk with: meridian layout accept-loss',
   },
-  // The node must vote, because that is how nodes agree on a changed cluster file. Only nodes with the same file request its vote.
+  // Voting stays allowed, because that is how nodes agree on a changed cluster file. Only nodes with the same file
+  // request this node's vote.
   disputed: {
     when: (facts) => facts.isClusterFileDisputed,
     forbids: ['read', 'write'],
@@ -321,13 +329,14 @@ class NodeStatus {
    * Even then the node does not vote in these cases, which depend on the proposal:
    * - It does not hold the key, or the key is affected by `majority-lost` or `keys-lost`.
    * - Its disk fails to read the key or to store the vote.
-   * - The proposer is fenced, has not sent its hello, follows an incompatible layout, or has a different id for one of the replicas.
+   * - The proposer is fenced, has not completed its handshake, follows an incompatible layout, or has a different id
+   *   for one of the replicas.
    * - The proposer's store is retired and does not know that yet, or the proposer counts a retired store
    *   among the replicas. To *retire* a store is to declare it lost for good. Cluster metadata keys are exempt.
    * - The value defines a namespace that the running layout change would leave without replicas.
    * - Another node's request arrives after this node has started shutting down its components, which is the last step of `stopping`.
-   * A proposal passes these checks on its way from `node/dispatch/peer-messages.ts` through
-   * `peer-calls.ts` and `DurableAcceptor` to the store.
+   * The server makes these checks, in `node/dispatch/peer-messages.ts`, `peer-calls.ts` and its Paxos acceptor
+   * (`DurableAcceptor`).
    */
   get mayVote(): boolean {
     return this.#noRuleApplies(NO_VOTES);

@@ -1,4 +1,5 @@
-// Checks whether a client's grants allow an operation.
+// Checks whether a client's grants allow an operation. A *grant* allows some *verbs* (kinds of operation, such as
+// `read` or `admin`) on the keys with a given prefix, in one namespace (`shop`) or several (`shop-*`, `*`).
 
 import { type Grant, VERBS, type Verb } from './grants.ts';
 
@@ -43,7 +44,7 @@ export function allows(permissions: Permissions, verb: Verb, namespace: string, 
   return false;
 }
 
-/** Whether `verb` is allowed on the cluster as a whole. */
+/** Whether `verb` is allowed on the cluster as a whole. That takes a grant for the namespace `*` and all keys. */
 export function allowsOnCluster(permissions: Permissions, verb: Verb): boolean {
   return permissions[verb].some(({ name, isNamePrefix, prefix }) => isNamePrefix && name === '' && prefix === '');
 }

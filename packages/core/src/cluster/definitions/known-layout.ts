@@ -4,8 +4,8 @@ import { findRetirement, type LayoutDefinition, type RetiredStore, type RunningL
 
 /**
  * The cluster's layout as this node knows it, in two versions: the latest that it has received, and the latest on its own disk.
- * A store that was retired (declared lost) is *away* until it *returns* with a new store id. The two versions may
- * disagree about this. A restart reverts the node to the version on disk, so the more cautious result is used:
+ * A store that was retired (declared lost) is *away* until it *returns* with a new store id (`returnedAs`). The two
+ * versions may disagree about this. A restart reverts the node to the version on disk, so the safer result is used:
  * - Tombstone removal waits for a store until both versions mark it as retired.
  * - A store that has returned is treated as retired until both versions mark it as returned.
  */
@@ -24,14 +24,15 @@ export class KnownLayout {
     return this.#latest;
   }
 
-  /** How many rows of this node's store hold the layout: 1 once it is saved, otherwise 0. Counts of user keys subtract this number. */
+  /** The layout takes one row in this node's store once it is saved. Status reports leave it out of their row count. */
   get storedRowCount(): number {
     return this.#saved ? 1 : 0;
   }
 
   /**
    * The number of the current phase, counted over all *online* layout changes: those that move data in phases while the
-   * cluster runs. Until the first of them, `running` is unset, the epoch is 0, and the cluster file gives the layout.
+   * cluster runs. A definition's `running` field describes the latest of them. Until the first, that field is unset,
+   * the epoch is 0, and the cluster file gives the layout.
    */
   get epoch(): number {
     return this.#latest?.running?.epoch ?? 0;
@@ -77,9 +78,10 @@ export class KnownLayout {
   }
 
   /**
-   * Whether the store with this id is retired (declared lost), so that the other stores must treat it as down. A retired store
-   * may have missed deletes whose tombstones the others have since removed. If it rejoined, it would serve deleted data. After
-   * merging the others' changes, it would also wrongly report that it has seen those deletes.
+   * Whether this store id is retired, so that the other stores must treat it as down. That holds for any id of a store
+   * that is away, and for the old ids of one that has returned. A retired store may have missed deletes whose
+   * tombstones the others have since removed. If it rejoined, it would serve deleted data. After merging the others'
+   * changes, it would also wrongly report that it has seen those deletes.
    */
   isRetired(id: StoreId): boolean {
     return findRetirement(this.#latest, id) !== undefined || findRetirement(this.#saved, id) !== undefined;
@@ -90,12 +92,12 @@ export class KnownLayout {
     return isAway(this.#latest, store) && isAway(this.#saved, store);
   }
 
-  /** Whether the store was ever retired, even if it has come back. */
+  /** Whether the store was ever retired, even if it has returned. */
   wasRetired(store: StoreName): boolean {
     return this.#latest?.retired.some((entry) => entry.store === store) ?? false;
   }
 
-  /** The retired stores that have not come back. */
+  /** The stores that are away. Unlike `isRetiredAndAway`, this goes by the latest version alone. */
   absentRetiredStores(): readonly RetiredStore[] {
     return this.#latest?.retired.filter(({ returnedAs }) => returnedAs === undefined) ?? [];
   }

@@ -28,16 +28,19 @@ export interface LayoutDefinition {
   readonly version: number;
   /** Always `stable`, even during a layout change. The phase of a layout change in progress is in `running.phase`. */
   readonly phase: 'stable';
+  /** The regions and their stores, without nodes or addresses. During an online change, these remain the old ones. */
   readonly regions: readonly PlacedRegion[];
   /** The stores that were ever retired, with one entry per store name. */
   readonly retired: readonly RetiredStore[];
   /**
-   * Missing until the layout is first changed online. From then on, nodes take the layout from this field, not from their cluster files.
+   * Missing until the layout is first changed *online*, by moving data in phases while the cluster runs. From then on,
+   * nodes take the layout from this field, not from their cluster files.
    */
   readonly running?: RunningLayout | undefined;
   /**
    * If a majority of the catalog's replicas lose their data, an operator must agree to continue without it (*accept*
-   * the loss). Each loss gets a number when it is detected (`Loss.mark`). Those below this value have been accepted.
+   * the loss). Each loss gets a number from the clock when it is detected (`mark` in loss.ts). The losses with a number
+   * below this value have been accepted.
    */
   readonly lossesAcceptedBelow?: number | undefined;
   /** The cluster's permanent id, once the nodes have agreed on one. Setting it does not change `version`. */
@@ -75,7 +78,7 @@ export type Placements = Readonly<Record<NamespaceId, Placement>>;
 /** A store that was permanently lost. The other stores remove tombstones without waiting for it. */
 export interface RetiredStore {
   readonly store: StoreName;
-  /** The version of the layout in which the store was retired. */
+  /** The `LayoutDefinition.version` in which the store was retired. Unlike `RunningLayout.since`, it is no epoch. */
   readonly since: number;
   /** The store ids that the retired store is known to have had. If it comes back, it must use an id that is not in this list. */
   readonly ids: readonly StoreId[];
@@ -229,7 +232,10 @@ export function withPause(definition: LayoutDefinition, isPaused: boolean): Layo
   return { ...definition, version: definition.version + 1, running: { ...running, isPaused } };
 }
 
-/** Cancels a change by swapping its two layouts. Returns `undefined` if it is too late for that, or the change is already cancelled. */
+/**
+ * Cancels a change by swapping its two layouts. Returns `undefined` if no change is in progress, if it is already
+ * cancelled, or if it is too late because the old replicas are deleting their data.
+ */
 export function withChangeCancelled(definition: LayoutDefinition, reason?: string): LayoutDefinition | undefined {
   const { running } = definition;
   const phase = running && !running.isCancelled ? phaseAfterCancel(running.phase) : undefined;
@@ -249,6 +255,7 @@ export function withChangeCancelled(definition: LayoutDefinition, reason?: strin
   return { ...definition, version: definition.version + 1, running: rollback };
 }
 
+/** Keeps only the fields of each region that determine which stores hold a key. */
 function placementFieldsOf(regions: readonly PlacedRegion[]): readonly PlacedRegion[] {
   return regions.map(({ name, stores, formerStores = [] }) => ({ name, stores, formerStores }));
 }

@@ -9,20 +9,23 @@ import { majoritySize, type Replica } from '../placement/by-distance.ts';
  * those writes.
  *
  * If versions 8 and 9 of a key were lost, the next write must not get version 8 again. So accepting raises each
- * namespace's `versionBase`, the lower bound on new versions of its keys. The raised base is also the record of the
- * acceptance: a loss counts as accepted once the base is above its `mark`. So no node can know of the acceptance and
- * still use the old base.
+ * namespace's `versionBase`, the lower bound on new versions of its keys. A loss counts as accepted in a namespace once
+ * `versionBase` is above the loss's `mark`. So no node can know of the acceptance and still use the old `versionBase`.
  */
 export interface Loss {
   /** The stores that lost their data. */
   readonly stores: readonly StoreName[];
   /** The namespaces in which these stores form a majority for some keys. May include the catalog (metadata). */
   readonly namespaces: readonly NamespaceId[];
-  /** An upper bound on the `versionBase` of these namespaces when the loss was detected. */
+  /**
+   * An upper bound on the `versionBase` of these namespaces when the loss was detected. It is derived from the clock,
+   * so a later loss has a higher mark.
+   */
   readonly mark: number;
   /**
-   * Identifies the assignment of keys to stores when the loss was detected. If the assignment has changed since, it is
-   * unknown which keys `stores` held.
+   * Identifies the layout under which `stores` held the lost keys: its phase number (epoch), or its hash if it was
+   * never changed online. Under any other layout, it is unknown which keys those were, so all keys of `namespaces`
+   * count as affected.
    */
   readonly placedBy: number;
   /**
@@ -30,7 +33,10 @@ export interface Loss {
    * reappears, its values must not replace newer ones.
    */
   readonly shutOut?: readonly StoreId[];
-  /** Whether disks were rolled back to a snapshot. Restoring a backup omits the writes that the rollback undid. */
+  /**
+   * Whether the disks were rolled back to a snapshot, rather than lost entirely (a *plain* loss). The writes that a
+   * rollback undid must stay undone, so a later restore from a backup omits them.
+   */
   readonly isRollback?: boolean;
 }
 
@@ -52,7 +58,7 @@ export function mergeLosses(known: readonly Loss[], reported: readonly Loss[]): 
   return merged;
 }
 
-/** Whether `one` makes `other` redundant: it is as recent, and includes all of its stores, namespaces and disks. */
+/** Whether `one` makes `other` redundant: it is at least as recent, and covers the same or more data and disks. */
 function covers(one: Loss, other: Loss): boolean {
   if (one.mark < other.mark || one.placedBy !== other.placedBy) return false;
   // A rollback and a plain loss do not cover each other, with one exception: a rollback covers a plain loss with the

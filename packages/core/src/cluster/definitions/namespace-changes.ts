@@ -2,9 +2,10 @@
 // end of its retention. A *definition* is the catalog's entry for one namespace name.
 //
 // - A *generation* numbers the successive namespaces of that name.
-// - `kept` lists the dropped namespaces that can still be restored. Stores keep and replicate their data for as long as
-//   they are listed, and consensus orders all changes to the list. No store deletes the data by its own clock, because
-//   a restore must find either all of the data or no namespace to restore.
+// - `kept` lists the *hidden* namespaces of that name: dropped ones that can still be restored, and ones into which a
+//   backup is being restored. Stores keep and replicate their data for as long as they are listed, and consensus orders
+//   all changes to the list. No store deletes the data by its own clock, because a restore must find either all of the
+//   data or no namespace to restore.
 // - The *version base* is a lower bound on the new versions of a namespace's strong keys. It is raised so that versions
 //   never go back after a restore or a data loss.
 
@@ -40,7 +41,7 @@ const VERSIONS_PER_MS = 1_000;
 const BASE_STEP = 1_000_000_000;
 /** All settings, in the order in which a change adds them to a definition. The stored JSON keeps that order. */
 const SETTINGS_IN_ORDER = settingsStartingWith('partitionBy', 'keepDeletedSeconds', 'atomicOnly');
-/** The settings that can simply be overwritten. The others have `changes: 'never'` or `changes: 'by-moving'`. */
+/** The settings that can simply be overwritten. The others never change (`mode`), or need a data move (`placement`). */
 const REPLACEABLE = SETTINGS_IN_ORDER.filter(({ changes }) => changes === undefined);
 
 /** A backup's metadata about the namespace that it contains. */
@@ -140,6 +141,8 @@ export function withRestoreTarget(
     keptUntilMs: nowMs + keepMs,
     // Distinguishes the target of a running restore from a dropped namespace.
     isFilling: true,
+    // Only strong namespaces have `localReads` (the regions with read leases) and `formerIds` (the namespaces that the
+    // data comes from, which are needed to recognize a retry from before the restore).
     localReads: isStrong ? localReads : undefined,
     versionBase: nextVersionBase([inBackup, oldDefinition, ...(oldDefinition.kept ?? [])], nowMs),
     formerIds: isStrong ? inBackup.ids : undefined,
@@ -147,11 +150,14 @@ export function withRestoreTarget(
   return { ...oldDefinition, kept: [...(oldDefinition.kept ?? []), restoreTarget], lastGeneration: generation };
 }
 
-/** The definition after a dropped namespace becomes live again. `drop` must be an element of `definition.kept`. */
+/**
+ * The definition after a hidden namespace becomes live: a dropped one, or the target of a finished restore from a
+ * backup. `drop` is that namespace, and must be an element of `definition.kept`.
+ */
 export function definitionAfterRestore(definition: Definition, drop: HiddenNamespace, nowMs: number): Definition {
   const { droppedAtMs: _, keptUntilMs: __, isFilling: ___, ...live } = drop;
   const kept = definition.kept?.filter((other) => other !== drop) ?? [];
-  // If another namespace has had the name meanwhile, the version base must rise above the versions that it issued.
+  // If another namespace has had the name meanwhile, the version base must rise above that other one's versions.
   const versionBase =
     drop.generation === definition.generation
       ? drop.versionBase

@@ -25,13 +25,13 @@ export interface Definition extends NamespaceFields {
   readonly generation: number;
   readonly isDropped: boolean;
   /**
-   * The hidden namespaces of this name, oldest first: dropped namespaces that can be restored, and
-   * namespaces that a restore is writing into.
+   * The namespaces of this name that clients cannot see, oldest first: dropped ones that can be made live again
+   * (*restored*), and ones into which a backup is being copied.
    */
   readonly kept?: readonly HiddenNamespace[];
   /**
-   * The highest generation number ever given to a namespace of this name. It is above `generation` if, for example, an earlier namespace of
-   * the name was restored.
+   * The highest generation ever used for this name. If generation 2 is dropped and generation 1 is restored, then
+   * `generation` is 1 and this is 2.
    */
   readonly lastGeneration?: number;
 }
@@ -84,7 +84,7 @@ export function lastGenerationOf({ generation, lastGeneration = 0 }: Definition)
   return Math.max(generation, lastGeneration);
 }
 
-/** A dropped namespace that can be restored. */
+/** A `HiddenNamespace` as it is listed: with its id and name, and without its settings. */
 export interface DroppedNamespace {
   /** The id distinguishes this namespace from others that have had the same name. */
   readonly id: NamespaceId;

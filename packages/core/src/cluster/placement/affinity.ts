@@ -1,4 +1,5 @@
-// Weighted rendezvous hashing: scores each store's affinity to each partition.
+// Weighted rendezvous hashing: scores each store's affinity to each partition. A `Coroutine` is a generator that yields
+// between steps, so that the caller can interleave other work.
 
 import type { Coroutine } from '../../base/coroutine.ts';
 import type { LayoutStore } from './layout.ts';
@@ -15,7 +16,8 @@ const AFFINITY_UNIT = 2 ** 30;
  * Computes each store's *affinity* to each partition: a pseudo-random score. The store with the highest score wins the partition.
  *
  * This is weighted rendezvous hashing. Each store draws an exponentially distributed "wait" for each partition, and the smallest `wait /
- * capacity` gives the highest affinity. So a store's chance to win is proportional to its capacity.
+ * capacity` gives the highest affinity. So a store's chance to win is proportional to its capacity. The affinity is
+ * `sqrt(share / wait)`, where `share` is the store's fraction of the total capacity. The root does not change who wins.
  *
  * The waits are not drawn independently. Every store uses the same 1,024 values, shuffled by a generator seeded with its name. They are the
  * expected order statistics of an exponential distribution (Rényi: sums of 1 / (n - i)). Compared with independent draws, this halves the

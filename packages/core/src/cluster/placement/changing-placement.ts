@@ -20,11 +20,12 @@ export class ChangingPlacement {
   readonly #newTable: PlacementTable;
   /** Caches the union of an old and a new list of replicas, so that the same two lists always give the same array object. */
   readonly #unions = new WeakMap<readonly Replica[], WeakMap<readonly Replica[], readonly Replica[]>>();
+  /** The joint quorum of each union in `#unions` whose old and new replicas differ. */
   readonly #quorums = new WeakMap<readonly Replica[], Quorum>();
   readonly #everyStore: { readonly before: readonly Replica[]; readonly after: readonly Replica[] };
   /**
-   * Which of the two layouts is the original (`#originalSide`), and which the operator requested
-   * (`#requestedSide`). Normally they are `before` and `after`. Cancelling the change swaps them.
+   * Data always moves from the old layout (`before`) to the new (`after`). In a change from A to B, the *original*
+   * layout A is `before`, and the *requested* layout B is `after`. Once it is cancelled, B is `before` and A `after`.
    */
   readonly #originalSide: 'before' | 'after';
   readonly #requestedSide: 'before' | 'after';
@@ -53,6 +54,7 @@ export class ChangingPlacement {
     return this.#replicasOn(PHASE_RULES[this.phase].stored, placed, partition);
   }
 
+  /** Whether the store is one of the partition's `holders`. */
   hosts(store: StoreName, placed: NamespacePlacement, partition: Partition): boolean {
     return this.holders(placed, partition).some((replica) => replica.store === store);
   }

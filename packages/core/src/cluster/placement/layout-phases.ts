@@ -1,6 +1,7 @@
 /**
  * The phases of an online layout change. A phase starts only when every store has saved the previous phase to disk and has
  * finished its work for it. So nodes are at most one phase apart, and only adjacent phases must be compatible.
+ * - `stable`: no change is in progress. The layout is the new one (`after`) of the last change.
  * - `announced`: the new replicas start to get writes too.
  * - `copying`: they copy the existing data.
  * - `both`: a quorum needs a majority of the old replicas and a majority of the new ones (a joint quorum).
@@ -42,8 +43,10 @@ export function phaseAfter(phase: LayoutPhase): LayoutPhase {
 /**
  * The phase in which the rollback starts if a layout change is cancelled in `phase`. A rollback is a change with the two layouts
  * swapped. Returns `undefined` if there is no change, or if it is too late because the old replicas are deleting their data.
- * Before the phase `switched`, every quorum includes a majority of the old replicas, so they can take over immediately. In
- * `switched`, the new replicas form quorums alone. The rollback must then start with joint quorums of old and new replicas.
+ * For a cancelled change from layout A to layout B:
+ * - Before `switched`, every quorum has included a majority of A. So A can form quorums alone immediately, which is the
+ *   rollback's phase `switched`.
+ * - In `switched`, B has formed quorums alone. So the rollback must start with joint quorums, in its phase `both`.
  */
 export function phaseAfterCancel(phase: LayoutPhase): LayoutPhase | undefined {
   if (phase === 'stable' || phase === 'cleaning') return undefined;

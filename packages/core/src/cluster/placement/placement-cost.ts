@@ -3,7 +3,7 @@
 import { majoritySize } from './by-distance.ts';
 import type { Placement } from './layout.ts';
 
-/** The largest number of regions in which a replica and its nearest neighbour form a majority. */
+/** With one replica in each of up to three regions, any replica and its nearest neighbour form a majority. */
 const FAST_REGION_COUNT = 3;
 /** A latency gain below this, averaged over the regions, is not worth moving data for. */
 const GAIN_MS_MIN = 5;
@@ -26,9 +26,9 @@ export interface NetworkLatency {
 
 export interface RegionCost {
   readonly region: string;
-  /** `null` if it depends on an unknown round-trip time. */
+  /** The latency for clients in this region. `null` if it depends on an unknown round-trip time. */
   readonly wait: NetworkLatency | null;
-  /** A lower bound: the latency if all unknown round-trip times are 0. */
+  /** A lower bound on `wait`: the latency if all unknown round-trip times are 0. */
   readonly waitMin: NetworkLatency;
 }
 
@@ -105,7 +105,10 @@ function replicaCountsOf(placement: Placement, regions: readonly Region[]): Repl
   return new Map(replicaCounts.filter(([, count]) => count > 0));
 }
 
-/** A region without a replica forwards its requests to the nearest region that has one. */
+/**
+ * The latency for clients in `region`. The *proposer* is the region that runs Paxos for them: `region` itself if it has
+ * a replica, and otherwise the nearest region that has one.
+ */
 function costFrom(region: string, replicaCounts: ReplicaCounts, rttMs: RoundTrips): RegionCost {
   const hopMs = (to: string): number | undefined => (to === region ? 0 : rttMs(region, to));
   const latencyThrough = (proposer: string, unknownMs: number): NetworkLatency => {
@@ -134,7 +137,8 @@ function costFrom(region: string, replicaCounts: ReplicaCounts, rttMs: RoundTrip
 
 /**
  * The latency of requests that the region `proposer` coordinates. A read takes one round trip to a majority. A first
- * write takes one if that region's own replicas are at most one vote short of a majority, and otherwise two.
+ * write (`firstWriteMs`) takes two, one per Paxos phase. But if the region's own replicas are at most one vote short of
+ * a majority, it takes only one: a remote replica can then promise and accept in a single step.
  */
 function latencyAt(proposer: string, replicaCounts: ReplicaCounts, rttMs: (to: string) => number): NetworkLatency {
   const replyTimesMs = [...replicaCounts]

@@ -15,13 +15,14 @@ import { nextTokenCounts, tokenBounds } from './token-counts.ts';
  *
  * 1. Rendezvous hashing gives each partition to the store with the highest score for it, its *affinity*. This moves few tokens when stores
  *    change, but leaves the stores 5 to 10% off their shares.
- * 2. Tokens are moved until all shares are within `BALANCE_TOLERANCE`. The moves that lose the least affinity are chosen, because the
- *    closer the result is to step 1, the less it changes when a store is added or removed. This is a minimum-cost flow, found by successive
- *    shortest paths.
+ * 2. Tokens are moved until each store is within 5% of its share, or within one token (`tokenBounds`). The moves that
+ *    lose the least affinity are chosen, because the closer the result is to step 1, the less it changes when a store
+ *    is added or removed. This is a minimum-cost flow, found by successive shortest paths.
  */
 export function* allocateTokens(stores: readonly LayoutStore[], hash: Hash64): Coroutine<Uint16Array> {
   const allocation = new Allocation(yield* computeAffinities(stores, hash));
   const bounds = tokenBounds(stores);
+  // First bring every store down to its maximum token count, and then every store up to its minimum.
   yield* allocation.shiftTowards(bounds.map(({ most }) => most));
   yield* allocation.shiftTowards(bounds.map(({ least }) => least));
   return allocation.owner;
@@ -50,6 +51,7 @@ export function* reallocateTokens(
     for (const token of tokens ?? []) affinities[store]![token]! += KEEP_BONUS;
   });
   const allocation = new Allocation(affinities);
+  // `nextTokenCounts` gives each new store its share, and keeps the others as close to their counts as balance allows.
   const currentCounts = oldTokens.map((tokens) => tokens?.length);
   yield* allocation.shiftTowards(nextTokenCounts(stores, currentCounts));
   return allocation.owner;

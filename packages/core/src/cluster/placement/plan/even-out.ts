@@ -1,4 +1,5 @@
-// Rebalances the stores of each region by tuning their capacity corrections.
+// Rebalances the stores of each region by tuning their *corrections*. The hash ring treats a store as if it had
+// `capacity * correction`, so a correction below 1 gives it less data.
 
 import type { Coroutine } from '../../../base/coroutine.ts';
 import type { RegionName } from '../../../base/ids.ts';
@@ -11,7 +12,7 @@ import { estimateBalance, type RegionBalance } from './store-balance.ts';
 
 /** A region counts as balanced if each store's data is within this fraction of its share by capacity. */
 export const REBALANCE_TOLERANCE = 0.05;
-/** The maximum number of rounds of adjusting the stores' capacities. A region that can be balanced at all needs one to ten rounds. */
+/** The maximum number of rounds of adjusting the corrections. A region that can be balanced at all needs one to ten. */
 const ROUNDS_MAX = 16;
 /** Each round corrects only half of a store's deviation, so that no more partitions move than necessary. */
 const STEP = 0.5;
@@ -52,6 +53,7 @@ export function* rebalanceRegions(
         ? bestAttempt.region
         : withAdjustedCorrections(attempt);
     });
+    // `withStoreHistory` records the changed corrections as the next layout version, from which the rings are derived.
     const trialTable = yield* table.deriveTableFor(
       { ...table.layout, regions: withStoreHistory(currentRegions, regions) },
       hash,
@@ -86,6 +88,10 @@ function fullnessOf({ stores }: LayoutRegion, balance?: RegionBalance): readonly
   );
 }
 
+/**
+ * Lowers the correction of each store that is too full, and raises it for each that is too empty. A fullness below 0.1
+ * counts as 0.1, so that an empty store's correction stays finite.
+ */
 function withAdjustedCorrections({ region, fullness }: Attempt): LayoutRegion {
   const stores = region.stores.map((store, at) => {
     const correction = (store.correction ?? 1) / Math.max(0.1, fullness[at]!) ** STEP;
