@@ -3,10 +3,11 @@ import { covers, descends, type VersionVector } from '../record/causality/versio
 import { type VersionedRecord, withChanges } from '../record/entries/record.ts';
 
 /**
- * The garbage collection rules by which a store removes a record that has only tombstones or expired values. They rely on
- * *claims*: for each store, the sequence up to which a replica has merged that store's writes. Without any one of the
- * rules, deleted values are resurrected or new values are lost: `change-stream.property.test.ts` disables each rule to
- * demonstrate this. Expired records have one more rule, in `expiry-promise.ts`.
+ * The four *rules of removal*, by which a store garbage-collects a record that has only tombstones or expired values.
+ * Each function below implements one. They rely on *claims*: for each store, the sequence up to which a replica has
+ * merged that store's writes. Without any one of the rules, deleted values are resurrected or new values are lost:
+ * `change-stream.property.test.ts` disables each rule to demonstrate this. Expired records have one more rule, in
+ * `expiry-promise.ts`.
  */
 
 /**
@@ -76,16 +77,17 @@ export function baseRecordForNewKey(removed: VersionVector | undefined): Version
 }
 
 /**
- * Drops the values and changes of `record` that a peer has already garbage-collected (rule 4 of removal: absence is a deletion). Call
- * this when the peer has no record for the key. `claims` are the peer's claims from before it was asked. If they cover a value, the peer once had that
- * value, and so must have removed it.
+ * Drops the values and changes (CRDT entries) of `record` that a peer has already garbage-collected (rule 4 of removal:
+ * absence is a deletion). Call this when the peer, asked for the key, had no record. `claims` are the peer's claims
+ * from before that request. If they cover a value, the peer once had that value, and so must have removed it.
  *
  * Returns `record` itself if no value is dropped, and `undefined` if the claims cover the whole record.
  */
 export function withoutCollectedByPeer(record: VersionedRecord, claims: VersionVector): VersionedRecord | undefined {
   if (descends(claims, record.vector)) return undefined;
-  // Marks (which record how much of a counter was overwritten) are kept, and so are the tombstones of a record that
-  // still has changes (CRDT entries). The peer accepts both again with the writes that it lacks (see `mergeRecords`).
+  // Two things stay even if the peer has removed them: marks, which record how much of a counter was overwritten, and
+  // the tombstones of a record that still has changes. When the peer receives this record's newer writes, it takes both
+  // back (`mergeRecords`), so that the replicas end up identical.
   const changes = record.changes?.filter(({ dot, kind }) => !covers(claims, dot) || kind === 'mark');
   const siblings = record.siblings.filter(({ dot, body }) => !covers(claims, dot) || (changes && body === null));
   if (siblings.length === record.siblings.length && changes === record.changes) return record;

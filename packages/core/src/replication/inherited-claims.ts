@@ -6,15 +6,15 @@ import { PARTITIONS, type Partition } from '../cluster/placement/partition.ts';
 import type { PlacementTable } from '../cluster/placement/placement-table.ts';
 import { EMPTY_VECTOR, join, sequenceIn, type VersionVector } from '../record/causality/version-vector.ts';
 
-/** A peer from which this store was bootstrapped, with the claims that the peer had before its records were read. */
+/** A peer whose records this store has copied, with the claims that the peer had before those records were read. */
 interface Source {
   readonly store: StoreName;
   readonly claims: VersionVector;
 }
 
 /**
- * A group of this store's keys that have the same placement and the same `holders`. The holders are the peers that are replicas of these
- * keys, among those from which this store has copied records.
+ * A group of this store's keys that have the same placement and the same `holders`: the sources that are replicas of
+ * these keys.
  */
 interface KeyGroup {
   readonly placement: Placement;
@@ -44,8 +44,8 @@ export function inheritedClaims(
     const region = table.regionOfStore(storeNameOf(id));
     let lowestClaim = highestClaim;
     for (const { placement, holders } of groups) {
-      // For this store's own former ids, keep the highest claim of any peer. This store's claims on those ids must match its
-      // peers' claims, and no stream would raise them later, because those ids make no further writes.
+      // An id with this store's name belongs to one of its earlier disks. For such an id, keep the highest claim of any
+      // peer. A lower claim would stay behind the peers' forever: the id writes no more, so no stream would raise it.
       if (storeNameOf(id) === self || !mayHold(placement, region)) continue;
       const claimOfGroup = holders.reduce((max, { claims }) => Math.max(max, sequenceIn(claims, id)), 0);
       lowestClaim = Math.min(lowestClaim, claimOfGroup) as Sequence;

@@ -22,13 +22,13 @@ export interface RemovedWrites {
 }
 
 export interface RemovalScope {
-  /** The method by which keys were mapped to partitions. */
+  /** The method by which keys were mapped to partitions: by the whole key, by its hash tag, or by its namespace. */
   readonly by: PartitionBy;
   /** Per store id, a bitmap of the partitions in which the id has occurred. An id without an entry applies to every partition. */
   readonly partitions: ReadonlyMap<StoreId, bigint>;
 }
 
-/** The summary of one removed record. */
+/** The summary of one removed record, whose version vector is `seen`. */
 export function summarizeRemovedRecord(seen: VersionVector, by: PartitionBy, partition: Partition): RemovedWrites {
   const bit = 1n << BigInt(partition);
   return { seen, scope: { by, partitions: new Map([...seen.keys()].map((id) => [id, bit])) } };
@@ -61,7 +61,7 @@ export function mergeRemovedWrites(summaries: readonly RemovedWrites[]): Removed
 const BITMAP_MARK = '#';
 const BITMAP_LENGTH_MAX = BITMAP_MARK.length + PARTITIONS / 4;
 
-/** The encoded form of a scope, used in a store's metadata and between nodes. */
+/** The schema of an encoded scope, used in a store's metadata and between nodes. The numbers are maximum lengths. */
 export const encodedScope = tuple(
   { by: text<PartitionBy>(16) },
   { partitions: list(tuple({ storeId: text<StoreId>(220) }, { partitions: text(BITMAP_LENGTH_MAX) }), 4096) },
@@ -72,7 +72,10 @@ export function encodeScope({ by, partitions }: RemovalScope): EncodedScope {
   return [by, [...partitions].map(([id, bits]) => [id, encodePartitions(bits)] as const)];
 }
 
-/** Returns `undefined`, which is always safe, for a scope that a later release has computed by an unknown method. */
+/**
+ * Returns `undefined` for a scope that a later release has computed by an unknown method. Having no scope is always
+ * safe, because every removed write then applies to every partition.
+ */
 export function decodeScope(encoded: EncodedScope | undefined): RemovalScope | undefined {
   if (!encoded) return undefined;
   const [by, entries] = encoded;

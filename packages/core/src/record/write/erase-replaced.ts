@@ -1,6 +1,7 @@
 // Erases overwritten data from the record of a key that still exists. An edit of a field adds a change (CRDT entry)
 // that hides the field's old content, but that content can remain in the stored value. This file *blanks* such fields,
 // that is, replaces their content with a placeholder. It also reports whether data remains that it cannot erase.
+// A *legacy collection* is a hash or set in the format of release 0.3.0.
 
 import { sameDot } from '../causality/dot.ts';
 import type { FieldEntry } from '../entries/crdt-entry.ts';
@@ -15,9 +16,9 @@ import { hiddenValues } from '../view/hidden-values.ts';
 import type { KeyView, StoredValue } from '../view/shown-key.ts';
 
 /**
- * Returns the record with every field that edits have replaced blanked in its values, or `undefined` if there
- * are no such fields. An edit itself blanks only the winner's removed and large fields. The key's visible
- * content stays the same, and merges keep the blanked form, because it is shorter.
+ * Blanks every field that edits have replaced, in the record's stored values. Returns `undefined` if there is none.
+ * An edit blanks less when it is written: only the winning sibling, and there only removed or large fields.
+ * The key's visible content stays the same, and merges keep the blanked form, because it is shorter.
  */
 export function blankReplacedFields(key: KeyView, { compress }: Compression): VersionedRecord | undefined {
   const { record } = key;
@@ -30,7 +31,8 @@ export function blankReplacedFields(key: KeyView, { compress }: Compression): Ve
 }
 
 /**
- * A *folded* value, which a write has stored again with its changes applied, must not be blanked. Otherwise:
+ * A write may *fold* a value: store it again with its changes applied, and with the time in `foldedMs`.
+ * Such a value must not be blanked. Otherwise:
  * 1. Replica B folds the change that hides the field `x` into the value, and drops that change.
  * 2. Replica A folds the same value later, still has the change, and blanks `x`.
  * 3. Their merge keeps A's later fold, regardless of length, but not the change. Readers see the placeholder in `x`.
@@ -43,6 +45,7 @@ function isLegacyCollection(stored: Sibling): boolean {
   return stored.body !== null && legacyCollectionTypeOf(originalContentType(stored as StoredValue)) !== undefined;
 }
 
+/** The stored value with its overwritten fields blanked, or `undefined` if none is longer than the placeholder. */
 function blankedBody(key: KeyView, stored: Sibling): Uint8Array | undefined {
   if (!stored.body || !key.record.changes) return undefined;
   const value = stored as StoredValue;
@@ -60,7 +63,10 @@ function fieldChangesOf({ parts }: KeyView, type: ObjectType): readonly FieldEnt
   return decodePageChanges(parts.table.pagesOfFields(rootPathOf(type))).filter((change) => change.kind === 'field');
 }
 
-/** Whether the record may contain a value, or a set member, that no read of the key returns. Only deleting the key removes such data. */
+/**
+ * Whether the record may contain a value, or a set member, that no read of the key returns. Only deleting the key
+ * removes such data. `values` are the key's live values, and `sources` the stored siblings behind each of them.
+ */
 export function mayHaveHiddenData(key: KeyView): boolean {
   const { record, parts, values, viewOptions } = key;
   const isShown = ({ dot }: Sibling) => values.some(({ sources }) => sources.some((one) => sameDot(one.dot, dot)));
@@ -76,6 +82,7 @@ export function mayHaveHiddenData(key: KeyView): boolean {
     OBJECT_TYPES.some(hasFieldsWithoutObject) ||
     // The removal of a set member contains the member itself, in its path.
     fieldChangesOf(key, 'set').some(({ value }) => !value) ||
+    // Values that lost a conflict under last-writer-wins, and are not in the ledger yet.
     (viewOptions.isLww && hiddenValues(key).length > 0)
   );
 }

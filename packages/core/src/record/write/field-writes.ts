@@ -6,7 +6,8 @@
 // it with a placeholder in the stored object, to free its space.
 //
 // An increment is stored as a *count*, one store's sum of increments. A *mark* records how much of a count a later
-// write has overwritten. *Tallies* means counts and marks together. A record stores its changes in *pages*.
+// write has overwritten. A record stores its changes in a *table*, which is divided into *pages*.
+// `key.values` are the key's live values, winner first. A value's `sources` are the stored siblings behind it.
 
 import { compareDots, sameDot } from '../causality/dot.ts';
 import { EMPTY_VECTOR } from '../causality/version-vector.ts';
@@ -36,8 +37,8 @@ import type { Draft } from './draft.ts';
  */
 export const SPARE_REMOVALS_KEPT: Readonly<Record<ObjectType, number>> = { json: 256, hash: 32, set: 32 };
 /**
- * The number of earlier changes that a field of a JSON object retains, at about ten bytes each. They reveal whether a put has
- * left the field unchanged. Fewer are retained if the object's changes take `SMALL_TABLE_BYTES` or more.
+ * The length of the history (`buildFieldHistory`) that a field of a JSON object retains, at about ten bytes per entry.
+ * `EARLIER_MAX_IF_LARGE` applies instead if the record's changes take `SMALL_TABLE_BYTES` or more.
  */
 const EARLIER_MAX = 64;
 const EARLIER_MAX_IF_LARGE = 3;
@@ -48,8 +49,8 @@ const SMALL_TABLE_BYTES = 16 * 1024;
  */
 const BLANKED_FROM_BYTES = 256;
 /**
- * A losing version whose field is written again goes to the ledger as a whole object, but only if the
- * record is at most this large, because every write carries the ledger.
+ * The largest record whose conflict losers an edit saves to the ledger (`findOverwrittenLosers`). Each loser is saved
+ * as a whole object, and every later write carries the ledger.
  */
 const LEDGER_RECORD_BYTES_MAX = 32 * 1024;
 
@@ -75,6 +76,7 @@ export function writeFields(draft: Draft, object: ResolvedObject, steps: readonl
   const storedDots = key.values.flatMap(({ sources }) => sources.map(({ dot }) => dot));
 
   const pages = key.parts.table.pagesOfFields();
+  // A client's context can carry the sums of only so many counters. Beyond that, counts remember their own recent sums.
   const hasManyCountsAndMarks = sumPageStat(pages, 'countsAndMarks') > CONTEXT_TALLIES_MAX;
   const historyLengthMax =
     object.type !== 'json' ? 0 : key.parts.table.bytes < SMALL_TABLE_BYTES ? EARLIER_MAX : EARLIER_MAX_IF_LARGE;
@@ -82,7 +84,8 @@ export function writeFields(draft: Draft, object: ResolvedObject, steps: readonl
   let lastPosition = pages.reduce((max, { summary }) => Math.max(max, summary.lastPlace), 0);
   const spareRemovals: FieldEntry[] = [];
   const writtenPaths = new Set<Path>();
-  // The members of a replaced object are gone, whether or not this store has blanked them.
+  // Whether this or an earlier edit has replaced the winner's stored content at `path`. If that was an object, its
+  // members are hidden already, whether or not this store has blanked them.
   const isReplaced = (path: Path): boolean =>
     writtenPaths.has(path) || (storedDots[0] !== undefined && wasReplaced(storedDots[0], draft.changesAt(path)));
   for (const step of steps) {
@@ -220,6 +223,7 @@ export function findOverwrittenLosers(
   type: ObjectType,
   steps: readonly FieldStep[],
 ): readonly WholeValue[] {
+  // Each field edit leaves a *stamp*. Without one, no fields can be in conflict.
   if (!key.viewOptions.isLww || key.parts.stamps.length === 0) return [];
   const setSteps = steps.filter(({ kind }) => kind === 'set');
   if (setSteps.length === 0 || uncompressedRecordSize({ ...key.record, ledger: [] }) > LEDGER_RECORD_BYTES_MAX)
@@ -254,7 +258,10 @@ function dropSpareRemovals(draft: Draft, objects: readonly ResolvedObject[], add
   draft.drop(oldest.filter(({ path }) => !stored.some((fields) => fields.has(path))));
 }
 
-/** Removes the bytes of removed and overwritten fields from the stored value, so that they are eventually erased from disk. */
+/**
+ * Blanks `fields` in the winner's stored value, so that their bytes are eventually erased from disk. Values in the
+ * special formats of release 0.3.0 (not *ordinary*, or *legacy*) are left as they are.
+ */
 function blankStored(draft: Draft, object: ResolvedObject, fields: ReadonlyMap<Path, Uint8Array>): void {
   const source = draft.key.values[0]?.sources[0];
   const stored = source && (draft.siblings.find(({ dot }) => sameDot(dot, source.dot)) as StoredValue | undefined);

@@ -9,6 +9,7 @@
 // If concurrent writes set `size` to 1 and 2, the object is read as two *versions*, one with each of these *rivals*.
 // A *root* is the path prefix shared by all changes that apply to one type of value: JSON object, hash, set or number.
 // A value's `sources` are the stored siblings behind it. A value that edits alone have created has none.
+// A stored sibling's `causal.seen` covers the writes that its writer had seen.
 // The *target* is the value that the client replaces. `RecordWriter` carries out the plans that this file returns.
 
 import { sameBytes } from '../../base/bytes.ts';
@@ -62,7 +63,10 @@ export function canFold({ record, viewOptions }: KeyView): boolean {
   );
 }
 
-/** Plans a write that replaces all changes. Its target is the value with the digest `shownAs`, if there is one. */
+/**
+ * Plans a write that replaces all changes. Its target is the value with the digest `shownAs`. There is no target if
+ * `shownAs` is unset, or is the constant `SELECT_BY_DOT` instead of a digest. `mayFold` is the result of `canFold`.
+ */
 export function planOtherValuesByDigest(key: KeyView, shownAs: number | undefined, mayFold: boolean): OtherValues {
   const versions = new Map(key.values.map((value) => [value, versionsOf(value)]));
   const hasDigest = (one: WholeValue): boolean => digestOfValue(one, key.viewOptions.decompress) === shownAs;
@@ -86,6 +90,7 @@ export function planOtherValuesByDigest(key: KeyView, shownAs: number | undefine
 /**
  * Plans a write whose context identifies the target by its dot, `context.extraDot` (`SELECT_BY_DOT`). The write
  * replaces the changes that the client has seen, and the remaining changes still apply to all values.
+ * Without `extraDot`, the target is the object that edits alone have created. `isPut` is false for a delete.
  */
 export function planOtherValuesByDot(currentKey: KeyView, context: Context, isPut: boolean): OtherValues {
   const key = withoutUnseenRivals(currentKey, context);
@@ -106,8 +111,8 @@ export function planOtherValuesByDot(currentKey: KeyView, context: Context, isPu
   );
   const isUntouched = (value: VisibleValue): boolean =>
     !replacedChanges.some(({ path }) => path.slice(0, 1) === rootOfChanges(key, value));
-  // The changes under these values' roots need no further preserving: either the write replaces none of them, or it
-  // writes a new form of the target, which includes them.
+  // No other value has to be rewritten to save the changes that apply to these values. Either the write replaces none
+  // of those changes, or it stores them anyway: in the client's new value, or in the target's other versions.
   const valuesPreservingChanges = [
     ...key.values.filter(isUntouched),
     ...(replacedValue && (isPut || versions.length > 0) ? [replacedValue] : []),
@@ -177,7 +182,7 @@ function showsAllChanges({ parts }: KeyView, { object, sources: [source] }: Visi
   );
 }
 
-/** The path prefix of the changes that apply to a value. `undefined` if none apply. */
+/** The root of the changes that apply to a value: `KEY_PATH` for an incremented number, `undefined` if none apply. */
 function rootOfChanges(key: KeyView, value: VisibleValue): Path | undefined {
   return value.object?.root.path ?? (key.counts.length > 0 && key.amountOf(value) !== undefined ? KEY_PATH : undefined);
 }
@@ -195,6 +200,7 @@ function foldValue(value: VisibleValue): FoldedSibling {
  * Whether the value may show changes here that the client did not see in it. Say that a put at store A absorbed the
  * change `paid` into a new sibling Y, and the client then read X at A, without `paid`. This store lacks Y, so its X
  * still shows `paid`. Replacing the change along with X would make `paid` invisible until Y arrives.
+ * The context's `inherited` covers what the writers of siblings such as Y had seen.
  */
 function mayShowUnreadChanges(
   { record, parts }: KeyView,
@@ -203,6 +209,7 @@ function mayShowUnreadChanges(
 ): boolean {
   if (!object || !inherited || descends(record.vector, vector)) return false;
   const isMovedToSibling = (dot: Dot): boolean => covers(inherited, dot) && covers(vector, dot);
+  // A count sums its store's increments from the sequence `start` on. Those up to `markedUpTo` are replaced already.
   const isPartlyMovedToSibling = ({ dot: { store }, start }: Count, group: readonly CrdtEntry[]): boolean => {
     const markedUpTo = lastMarkOf(store, group)?.upTo ?? 0;
     if (markedUpTo < start) return isMovedToSibling({ store, sequence: start });
@@ -221,6 +228,7 @@ function mayShowUnreadChanges(
  * with `size` 2, and replaces the first. Its write removes both rivals, so the version with 2 must be rewritten.
  * Returns `undefined` if the store cannot find the client's version: the winner here may be a version that had lost at
  * the store where the client read. `key` is `currentKey` after `withoutUnseenRivals`.
+ * `versionDigest` identifies the client's version, if it read several. A version's `loser` is unset for the winner.
  */
 function otherVersions(
   currentKey: KeyView,
@@ -253,6 +261,7 @@ function otherVersions(
  * Whether later edits have resolved the conflict that the client read, for example by setting `size` to 3 after seeing
  * both 1 and 2. It is not enough that only one version is left: a put, a delete or a removal may have replaced just
  * one of the rivals, and the remaining version may then be one that the client did not mean to replace.
+ * The result is also false for a value that has ever been folded (`foldedMs`).
  */
 function isConflictResolved(
   currentKey: KeyView,

@@ -1,9 +1,12 @@
-// Applies puts and deletes to keys that have changes (CRDT entries). The simpler case of keys without changes is in merge/update.ts.
-// A *count* is one store's sum of increments. If A's count is 5 and the client saw 3, its put leaves a *mark* of 3.
-// Readers subtract the mark, so 2 survive. An *early mark* is written for a count that has not arrived here yet.
+// Applies puts and deletes to keys that have changes (CRDT entries). merge/update.ts handles keys without changes.
+// A change applies to one field, or is *key-level*, like a TTL or the key's own counter, and has the path `KEY_PATH`.
+// A *count* is one store's sum of increments. If A's count is 5 and the client saw a *total* of 3, its put leaves a
+// *mark* of 3. Readers subtract the mark, so 2 survive. If a field's count has not arrived here yet, the put leaves an
+// *early mark*, which names the field only by the digest of its path.
 // If the write replaces only one sibling, the others must still show the changes that it removes. So they are
 // *folded*: stored again with those changes applied.
-// Release 0.3.0 stored a TTL as a sibling, with the content type `LIFETIME`.
+// Release 0.3.0 stored a TTL as a sibling, with the content type `LIFETIME`. It also wrapped a value or tombstone that
+// overwrote a counter, which `unwrapOverwrite` undoes.
 
 import { invariant } from '../../base/invariant.ts';
 import { EARLIEST_INCARNATION, EMPTY_DIGEST_LIST } from '../causality/causal-metadata.ts';
@@ -28,7 +31,7 @@ import { isFullyReplaced, seenCountsNotYetReceived, seenTotalOf, seenTotalsAt } 
 
 /**
  * Writes a value or a tombstone that replaces the values and changes that `context` has seen, or all of
- * them if there is no context. If `folded` is given, exactly those values are kept.
+ * them if there is no context. If `folded` is given, the values in it are the only old siblings that stay.
  */
 export function overwrite(
   key: KeyView,
@@ -39,13 +42,14 @@ export function overwrite(
   folded?: readonly FoldedSibling[],
 ): WrittenRecord {
   // A write that replaces only one sibling must not replace siblings that have yet to arrive here. So its context is
-  // limited to the writes that this record has.
+  // limited to the writes that this record has. `effectiveContext` does the same under last-writer-wins.
   const seen =
     folded && context
       ? restrictContextTo(context, key.record.vector)
       : effectiveContext(key.record, context, key.viewOptions.isLww);
   // Under last-writer-wins, say that a put's client had read write W, which this store lacked. When W arrives, the put
-  // only hides it. A delete of that put must remove W too, or W would become visible. `causal.seen` covers such writes.
+  // only hides it. A delete of that put must remove W too, or W would become visible. The tombstone's `causal.seen`
+  // covers W, because it includes the writes that the put had seen.
   const seenByDelete = key.viewOptions.isLww && !value.body ? value.causal?.seen : undefined;
   const replaced = seenByDelete ? { ...seen, vector: join(seen.vector, seenByDelete) } : seen;
   const draft = new Draft(key, writing, rules, key.viewOptions.isLww ? replacedLosers(key, context, replaced) : []);
@@ -53,9 +57,9 @@ export function overwrite(
 
   const fieldChanges = decodePageChanges(key.parts.table.pagesOfFields());
   const allChanges = [...draft.keyLevelChanges, ...fieldChanges];
-  // The client may have read a write W that this store lacks, and W may have replaced the marks here with its own.
-  // Merging W would then drop both sets: these marks as replaced by W, and W's as replaced by this write. The
-  // increments would count twice, so these marks get a new dot.
+  // The client may have read a write W that this store lacks, and W may have replaced this record's marks with new
+  // ones. Merging W would then drop both sets: the old marks as replaced by W, and W's as replaced by this write.
+  // Readers would add the replaced increments to the value again. So the old marks get this write's dot.
   if (!descends(key.record.vector, seen.vector)) draft.renewMarks(allChanges);
   if (seenByDelete) draft.drop(allChanges.filter((one) => covers(seenByDelete, one.dot)));
   replaceAt(draft, KEY_PATH, draft.keyLevelChanges, seen);
@@ -75,7 +79,11 @@ export function overwrite(
   return { record: draft.buildRecord(seen.vector), dot };
 }
 
-/** The stored form of a folded value. `foldedMs` rises with each fold, so that merges keep the latest form. */
+/**
+ * The stored form of a folded value. Its causal metadata is kept, except for two fields: `seen` now also covers the
+ * `replaced` writes, and `foldedMs` rises with each fold, so that merges keep the latest form.
+ * The numbered rules are those of docs/internals/changes.md.
+ */
 function foldedSibling(
   { rules, timeMs }: Draft,
   { sibling, foldedValue, hasChanges }: FoldedSibling,
@@ -125,13 +133,15 @@ function replaceAt(draft: Draft, path: Path, changes: readonly CrdtEntry[], seen
 /**
  * The replaced values that go to the ledger: those that had lost a conflict, and also the winner if the client may
  * never have seen it. If fields of an object conflict, each losing writer has its own `version` of the object. The
- * version of the put (`PUT_PARTY`) counts as replaced along with the stored value, whose dot is `version.baseDot`.
+ * put that stored the object can be such a writer (`PUT_PARTY`). Its version is also replaced if `seen` covers that
+ * put's dot, `version.baseDot`.
  */
 function replacedLosers(key: KeyView, context: Context | undefined, seen: Context): readonly WholeValue[] {
   const { record, values, parts } = key;
   const [winner] = values;
   if (!winner) return [];
   const isWinnerKnown = !context || (hasSeen(context, winner.dot) && descends(record.vector, coveringVector(context)));
+  // Each field edit leaves a *stamp*. Without one, no fields can be in conflict.
   if (isWinnerKnown && values.length === 1 && parts.stamps.length === 0) return [];
   const allValues = wholeValuesOf(key);
   return [...allValues.slice(0, isWinnerKnown ? 0 : 1), ...losersOf(key, allValues)].filter(
@@ -141,7 +151,10 @@ function replacedLosers(key: KeyView, context: Context | undefined, seen: Contex
   );
 }
 
-/** When the key would have expired without the delete. Increments that the delete has not seen expire at that time too. */
+/**
+ * When the key would have expired without the delete, or `null` for never. Increments that the delete has not seen
+ * expire at that time too. A winner without `sources` has no stored value, and consists only of changes.
+ */
 function formerExpiryOf({ parts, values }: KeyView): number | null {
   const [winner] = values;
   if (winner) return winner.expiresAtMs ?? (winner.sources.length === 0 ? impliedExpiryIn(parts.changes) : null);
@@ -149,7 +162,8 @@ function formerExpiryOf({ parts, values }: KeyView): number | null {
 }
 
 /**
- * The expiry time of the key's *implied* TTLs (fallbacks that any explicit TTL overrides), if it has no other TTL.
+ * The latest expiry time of the key's *implied* TTLs, if it has no other TTL. An implied TTL (`isDefaultTtl`) is a
+ * fallback that any explicit TTL overrides.
  * Setting the TTL of a deleted key stores such a TTL, for concurrent edits that survive the delete
  * (`touch-deleted.ts`). A further delete must carry that time forward.
  */

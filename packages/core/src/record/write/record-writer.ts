@@ -4,6 +4,8 @@
 // A key that is created, deleted and created again has had two lifetimes, or *incarnations*.
 // A context with `valueSelector` replaces only one of the key's values. It names that value by a digest, or, if
 // `valueSelector` is `SELECT_BY_DOT`, by the dot in `extraDot`.
+// A context carries the totals of the key's own counter in `totals`, and those of counter fields in `fieldTotals`.
+// A *plain* record has only values and tombstones. Only last-writer-wins namespaces have a `ledgerPolicy`.
 
 import { invariant } from '../../base/invariant.ts';
 import {
@@ -112,6 +114,7 @@ export class RecordWriter {
   overwrite(sentContext: Context | undefined, value: NewValue, rejectsOverlap = false): OverwriteRejection | undefined {
     const record = this.#record ?? EMPTY_RECORD;
     const { firstDot, wallMs } = this.#parameters;
+    // A client that may not read the key was given false totals of 0.
     const context = sentContext && withoutHiddenTotals(sentContext, record.vector);
     if (context && rejectsOverlap) {
       if (hasNewerWriteAt(firstDot.store, record, context, wallMs) || this.#isRecreatedSince(context))
@@ -130,7 +133,8 @@ export class RecordWriter {
       return undefined;
     }
 
-    // The write replaces at most one value. The others stay, if possible with the changes folded (applied) into them.
+    // The write replaces at most one value, its *target*. The others stay, if possible with the changes folded
+    // (applied) into them.
     const mayFold = canFold(this.#view);
     const others =
       context.valueSelector === SELECT_BY_DOT && mayFold && !isUnknown
@@ -154,8 +158,9 @@ export class RecordWriter {
   }
 
   /**
-   * Whether a write has arrived since the client's read that must make this write fail. With `region`, only this
-   * store's puts, deletes and field changes count. With `all`, any write that has reached this store does.
+   * Whether another write has arrived since the client's read, so that the client's write must fail. If `by` is
+   * `region`, this looks only for this store's puts, deletes and field changes. If it is `all`, it looks for any write
+   * that has reached this store.
    */
   hasInterveningWrite(context: Context, by: 'region' | 'all'): boolean {
     const [record, { firstDot, wallMs }] = [this.#record, this.#parameters];
@@ -171,6 +176,7 @@ export class RecordWriter {
     );
   }
 
+  /** Applies a partial update. It may create the key, hence the `true` for `#incarnationOf`. */
   edit(edit: Edit): EditedRecord | EditRejection {
     const edited = editRecord(this.#view, edit, this.#nextWriteStamp(this.#incarnationOf(true)), this.#parameters);
     if (typeof edited === 'string') return edited;
@@ -180,7 +186,8 @@ export class RecordWriter {
 
   /**
    * Handles an edit that was rejected because the key is absent. A TTL change (touch) of a deleted key may still be
-   * stored, so that concurrent increments that survive the delete expire. Returns `undefined` if nothing is written.
+   * stored, so that concurrent increments that survive the delete expire. It never creates the key, hence the `false`.
+   * Returns `undefined` if nothing is written.
    */
   touchDeleted(edit: Edit): EditedRecord | undefined {
     if (!this.#record) return undefined;
@@ -194,7 +201,10 @@ export class RecordWriter {
     return this.#cachedView;
   }
 
-  /** Whether the key that the client read has expired, and was created again. Its old content would mix with the changes of the new key. */
+  /**
+   * Whether the key that the client read has expired, and was created again: its current incarnation started later
+   * (`firstMs`). The old content that the client writes back would mix with the changes of the new key.
+   */
   #isRecreatedSince({ incarnation }: Context): boolean {
     // `endMs` is the expiry time that the client read, or 0 if it found the key deleted.
     const hasExpired =
@@ -204,14 +214,15 @@ export class RecordWriter {
 
   /**
    * Whether, since the client's read, this store has given the key an earlier expiry time than `value`
-   * has. The later expiry time would win.
+   * has. The later time of `value` would win, and silently undo that TTL. Default TTLs, which no edit has set
+   * explicitly, are ignored.
    */
   #hasShorterTtlSince({ vector }: Context, { body, expiresAtMs }: NewValue): boolean {
     const isUnseen = ({ dot }: CrdtEntry): boolean =>
       dot.store === this.#parameters.firstDot.store && !covers(vector, dot);
     const isShorter = (change: CrdtEntry): boolean =>
       change.kind === 'ttl' && !change.isDefaultTtl && change.endMs < nullToNever(expiresAtMs);
-    // The context of a single value does not show which TTLs its client has seen.
+    // A context with an empty vector names a single value, and does not show which TTLs its client has seen.
     if (!body || vector.size === 0) return false;
     return this.#record?.changes?.keyLevelChanges.some((change) => isShorter(change) && isUnseen(change)) ?? false;
   }
@@ -286,7 +297,10 @@ export class RecordWriter {
     };
   }
 
-  /** The incarnation that the next step belongs to. A step that `creates` the key starts a new incarnation if the key is absent. */
+  /**
+   * The incarnation that the next step belongs to. That is the current one, unless the key is absent and the step
+   * `creates` it. Rule 9 is in docs/internals/changes.md.
+   */
   #incarnationOf(creates: boolean): Incarnation {
     const { siblings, changes } = this.#record ?? EMPTY_RECORD;
     const onlySibling = siblings[0];

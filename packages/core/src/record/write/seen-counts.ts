@@ -3,6 +3,8 @@
 //
 // Store A has added 5 to a counter: that sum is A's *count*. The client read when it was 3, so its context carries a
 // *total* of 3 for A. Its put records a *mark* of 3, which readers subtract, so 2 survive.
+// A `Total` also has the `sequence` of the last increment in it. A count's `dot` is that of its latest increment, and
+// `firstDotOf` gives that of its first.
 //
 // A context has the totals of the key's own counter in `totals`, and those of counter fields in `fieldTotals`, keyed by
 // a digest of the field's path. If there were too many to carry, `fieldTotals` is an empty map.
@@ -21,8 +23,9 @@ import { KEY_PATH, type Path } from '../values/paths.ts';
 import { firstDotOf } from '../view/key-parts.ts';
 
 /**
- * The totals that the client has seen at a path. This includes those of a sibling value that the client does not
- * replace, which `fieldTotals` has under the digest plus `OTHER_VALUE_DIGEST_OFFSET`.
+ * The totals that the client has seen of the counter at `path`, which is `KEY_PATH` for the key's own counter.
+ * If a counter field belongs to a sibling that the client read but does not replace, `fieldTotals` has its totals under
+ * the path's digest plus `OTHER_VALUE_DIGEST_OFFSET`. The result includes those totals too.
  */
 export function seenTotalsAt(path: Path, { totals, fieldTotals }: Context): Context['totals'] {
   const ofField = (digest: number) => {
@@ -48,7 +51,10 @@ export function seenTotalOf({ path, dot, earlier }: Count, context: Context): To
   );
 }
 
-/** A count is replaced entirely if the context has its current total, or has seen its start and has no total for it. */
+/**
+ * Whether the client's write replaces the whole count. It does if the client has seen the count's latest total. If the
+ * total that it saw is unknown, having seen the count's first increment is enough.
+ */
 export function isFullyReplaced(count: Count, context: Context): boolean {
   const total = seenTotalOf(count, context);
   return total ? total.sequence >= count.dot.sequence : covers(context.vector, firstDotOf(count));
@@ -82,8 +88,9 @@ export function mayHaveSeenCounts(
 }
 
 /**
- * The field counts that a client has seen, but that this store's record lacks, each with the digest of its path. If the
- * total is unknown, `ALL_FIELDS` takes the place of the digest: the client has seen all counts up to that write.
+ * The field counts that a client has seen, but that this store's record lacks, as `[path digest, store, total]`.
+ * If the amount is unknown, `ALL_FIELDS` takes the place of the digest. That means: in every field, the client has seen
+ * that store's increments up to `total.sequence`.
  */
 export function* seenCountsNotYetReceived(
   recordVector: VersionVector,

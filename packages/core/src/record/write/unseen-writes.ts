@@ -1,5 +1,7 @@
 // Detects writes in a record that a client has not read, so that a read-modify-write can restart instead of creating a
 // conflict. A record has values and *changes* (CRDT entries from partial updates), which set or increment fields.
+// A client's context says what it has read: the writes that its `vector` covers, and possibly one more, `extraDot`.
+// `coveringVector` combines the two.
 
 import type { StoreId } from '../../base/ids.ts';
 import { type Context, coveringVector, hasSeen } from '../causality/context.ts';
@@ -11,8 +13,9 @@ import type { Sibling, VersionedRecord } from '../entries/record.ts';
 
 /**
  * Which writes since the client's read make its write fail:
- * - `true`: the puts and deletes of its region;
- * - `region`: also the fields that its region has set or removed;
+ * - `false`: none;
+ * - `true`: puts and deletes made in the client's region;
+ * - `region`: those, and also partial updates that set or removed a field in that region;
  * - `all`: any write that has reached the replica.
  */
 export type RejectedOverlap = boolean | 'region' | 'all';
@@ -21,7 +24,8 @@ export type RejectedOverlap = boolean | 'region' | 'all';
 export function hasUnseenWrite(record: VersionedRecord, context: Context): boolean {
   const { vector, extraDot: valueDot } = context;
   if (vector.size > 0) return !descends(coveringVector(context), record.vector);
-  // A context without a vector names a single value, and does not show which other values its client has read.
+  // A context with an empty vector names a single value, and does not show which other values its client has read. So
+  // check only whether that value has been replaced, or an unread change has set or removed a field.
   const isReplaced =
     valueDot !== undefined &&
     descends(record.vector, coveringVector(context)) &&
@@ -60,7 +64,10 @@ export function keepUnseenChanges(
     : afterMerge;
 }
 
-/** Whether the merge dropped an unread count (one store's sum of increments), or marked it as replaced. */
+/**
+ * Whether the merge has replaced an unread *count*, one store's sum of increments. It may have dropped the count, or
+ * added a *mark*, which cancels the increments of the store `countStore` up to the sequence `upTo`.
+ */
 function replacesUnseenCount(beforeMerge: VersionedRecord, afterMerge: VersionedRecord, context: Context): boolean {
   const isKept = (entries: readonly CrdtEntry[], dot: Dot): boolean =>
     entries.some((one) => one.kind === 'count' && sameDot(one.dot, dot)) &&

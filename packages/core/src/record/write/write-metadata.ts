@@ -4,13 +4,15 @@
 // - `disputedPathDigests`: fields that only look unchanged. A client puts `status` from `new` to `cancelled`, and then
 //   back to `new`. A concurrent field change (CRDT entry) that also started from `new` must still conflict with the
 //   second put;
-// - `winDigests`: conflicts that earlier puts won. A put's `cancelled` wins against the change `paid`, and the next put
-//   merely writes `cancelled` back. That put must lose to `shipped`, the change that follows `paid`. `UNKNOWN_DIGEST`
-//   in the list means that any field may be such a win.
+// - `winDigests`: field conflicts that earlier puts won. Put 1 sets `status` to `cancelled`, and wins against a
+//   concurrent change to `paid`. Put 2 edits another field, and merely carries `cancelled` over. If a change from
+//   `paid` to `shipped` then arrives, put 2 must lose to it, as put 1 would have. `UNKNOWN_DIGEST` in the list means
+//   that any field may be such a win.
 //
 // A field change lists in `seenValueDots` the dots of the values that it overwrote, and has in `previousDigest` a
 // digest of the field's previous content. A context's `extraDot` is the dot of the client's previous put, or of the
-// single value that it read.
+// single value that it read. In the second case, the context's `vector` may be empty. `coveringVector` combines both.
+// A value's `sources` are the stored siblings behind it.
 
 import { EMPTY_DIGEST_LIST, type Incarnation } from '../causality/causal-metadata.ts';
 import { type Context, coveringVector, hasSeen, type SeenIncarnation } from '../causality/context.ts';
@@ -32,7 +34,10 @@ import type { KeyView, VisibleValue } from '../view/shown-key.ts';
  * bytes each. The latest wins are the most likely to conflict with another change.
  */
 const WINS_MAX = 8;
-/** A context without an incarnation comes from a record without causal metadata. */
+/**
+ * The default for a context without an incarnation, which comes from a record without causal metadata. It starts before
+ * all others, and never ends: `endMs` is the expiry time that the client read, or 0 if it found the key deleted.
+ */
 const ANY_INCARNATION: SeenIncarnation = { firstMs: 0, endMs: NEVER };
 
 /**
@@ -58,8 +63,9 @@ export function joinReadIncarnation(
 
 /**
  * Computes `CausalMetadata.seen`: the writes that the client has read, and those that their writers had seen. The
- * latter are added because the context of a single value omits them. The result is only ever compared with changes
- * (CRDT entries), so it is left empty if the key has certainly never had any.
+ * latter come from `context.inherited` and from the siblings that the client read, because the context's vector may
+ * omit them. The result is only ever compared with changes (CRDT entries), so it is left empty if the key has certainly
+ * never had any. A context with `totals` has read a counter, and so proves that there were changes.
  */
 export function computeSeenWrites(
   record: VersionedRecord,
@@ -72,7 +78,7 @@ export function computeSeenWrites(
     if (causal?.seen.size && hasSeen(clientView, dot)) seen = join(seen, causal.seen);
   const hasHadChanges = record.changes || context?.totals || record.siblings.some(({ causal }) => causal?.seen.size);
   // A store cannot determine whether the key has had changes if it lacks some of what the client has
-  // read, or if a value is in the old format.
+  // read, or if a value is from a release that wrote no causal metadata.
   const cannotTell =
     context && (!descends(record.vector, clientView.vector) || record.siblings.some(({ causal }) => !causal));
   const mayHaveHadChanges = hasHadChanges || (isPut && cannotTell);
@@ -85,7 +91,7 @@ export function computeSeenWrites(
  * `paid`).
  */
 export function findDisputedFields(key: KeyView, context: Context): readonly number[] {
-  // Each field edit leaves a stamp. If the client has seen all stamps, it has missed no edit.
+  // Each field edit also leaves a *stamp*, an entry with its dot. A client that has seen all stamps has missed no edit.
   if (key.parts.stamps.every(({ dot }) => covers(context.vector, dot))) return EMPTY_DIGEST_LIST;
   const { object, sources: [replacedValue] = [] } = findValueClientRead(key, context) ?? {};
   if (!object || !replacedValue) return EMPTY_DIGEST_LIST;
@@ -101,6 +107,7 @@ export function findDisputedFields(key: KeyView, context: Context): readonly num
     // If both the value and the change are in the format of release 0.4.0, there is no record of whether
     // the client has read an earlier change.
     if (!change.incarnation && !replacedValue.causal) return false;
+    // A change carries its field's history. This is the oldest change in that history that the client has not seen.
     const firstUnseenChange = firstUnseen(change, context.vector);
     // The client has read the field again since the replaced value was written.
     if (firstUnseenChange !== firstUnseen(change, seen)) return false;
@@ -133,7 +140,8 @@ export function collectEarlierWins(
     changes || siblings.some(({ causal }) => causal?.winDigests.length)
       ? knownWins(viewOfKey(), context)
       : EMPTY_DIGEST_LIST;
-  // A client that sends the context of its previous put has not read again. If the wins of that put were unknown, so are this put's wins.
+  // A client that sends the context of its previous put has not read again. If the wins of that put were unknown, so
+  // are this put's wins. With a `valueSelector`, `extraDot` names a value that the client read, not its previous put.
   const { extraDot, valueSelector } = context;
   const previousPut =
     extraDot && valueSelector === undefined ? siblings.find(({ dot }) => sameDot(dot, extraDot)) : undefined;
@@ -158,7 +166,8 @@ function knownWins(key: KeyView, context: Context): readonly number[] {
     !one.seenValueDots.some((dot) => sameDot(dot, replacedValue.dot));
   const rivals = decodePageChanges(key.parts.table.pagesOfFields(object.root.path)).filter(mayHaveLost);
   if (rivals.length === 0) return inheritedWins;
-  // Serialize the object as readers see it, and collect the conflicting fields in which the put's content wins.
+  // Serialize the object as readers see it, and collect the conflicting fields that `replacedValue` wins.
+  // `PUT_PARTY` means that the winning content is the stored value's, not a change's.
   const wonPaths: Path[] = [];
   const visibleJson = object.json((path, [winner]) => {
     if (winner?.party === PUT_PARTY) wonPaths.push(path);

@@ -14,7 +14,17 @@ import {
 import type { VersionVector } from '../../record/causality/version-vector.ts';
 import type { SourceOffset } from './offset.ts';
 
-/** Why a watcher is reset and receives the full state. `no-cut` means that it had to move, but had no watermark. */
+/**
+ * Why a watcher is reset and receives the full state:
+ * - `start`: it had no cursor.
+ * - `cursor`: its cursor is corrupt, or from another cluster.
+ * - `removed`: a source has garbage-collected a deletion or expiry that the watcher may not have seen.
+ * - `namespace`: the namespace was recreated or replaced, or its conflict rule has changed.
+ * - `disk`: a store that may hold watched keys has lost its data, or was retired.
+ * - `layout`: the layout has changed too much for the watcher to stay or move.
+ * - `no-cut`: it had to move, but had no watermark for some new source.
+ * - `clock`: the time in its cursor is too far ahead of a source's clock.
+ */
 export const RESET_REASONS = ['start', 'cursor', 'removed', 'namespace', 'disk', 'layout', 'no-cut', 'clock'] as const;
 export type ResetReason = (typeof RESET_REASONS)[number];
 
@@ -28,6 +38,7 @@ export interface Watermark {
 /** The state on which a node and a cursor must agree for the cursor's offsets to be valid at that node. */
 export interface CursorBasis {
   readonly namespace: NamespaceId;
+  /** Whether the namespace resolves conflicts by last writer wins. */
   readonly isLww: boolean;
   /**
    * The fingerprint of the cluster file. The file determines the layout until the first online layout
@@ -58,24 +69,24 @@ export interface WatchView extends CursorBasis {
   /** The stores that the node reads from. Each key has one of them as its source. */
   readonly sources: readonly StoreId[];
   /**
-   * The oldest layout epoch whose cursors may stay at their offsets. Since then, the layout has changed at most once.
-   * So a source that has the same keys as in that epoch has had them throughout.
+   * The oldest layout epoch whose cursors may stay at their offsets. An older cursor may span two layout changes, in
+   * which a source could have lost keys and regained them. `assignmentHash` would not reveal that.
    */
   readonly minEpochToKeepOffsets: number;
   /**
-   * The oldest layout epoch whose watermarks allow a move. Since then, the stores that currently serve have received
-   * all writes of their keys.
+   * The oldest layout epoch whose watermarks allow a move. Before that epoch, a store that is a source now may not have
+   * been sent all writes of the keys that it now serves.
    */
   readonly minEpochToMove: number;
-  /** Whether the store was declared gone for good, has left the layout and no longer counts, or is still present. */
+  /** `retired`: declared gone for good. `left`: no longer in the layout, or in a region without the namespace. */
   readonly membershipStatusOf: (id: StoreId) => 'retired' | 'left' | 'present';
 }
 
-/** A node's information about a watcher whose keys are all in one partition. The watcher's view has only the source of that partition. */
+/** Extra information for a watcher whose keys are all in one partition. Its view has only that partition's source. */
 export interface SinglePartitionInfo {
   /** The replicas of the partition. `undefined` while the layout changes. */
   readonly replicas: readonly StoreName[] | undefined;
-  /** The assignment hash of all partitions, of which the view covers a subset. Cursors of release 0.8.0 carry this hash. */
+  /** The `assignmentHash` that a view of all partitions would have. Cursors of release 0.8.0 carry this hash. */
   readonly fullAssignmentHash: number | undefined;
 }
 
@@ -109,7 +120,10 @@ export function cursorActionFor(checkpoint: Checkpoint, view: WatchView, focus?:
   if (!watermark || !view.sources.every((id) => watermark.sequences.has(id))) return reset('no-cut');
   if (watermark.epoch < view.minEpochToMove) return reset('layout');
   const timeMs = Math.min(...[...offsets.values()].map((offset) => offset.timeMs));
-  // `null` means that nothing is known yet of the new source's removals, and that no scan of existing keys is needed.
+  // In each new source, the watcher reads the writes after its watermark, and the expiries from `timeMs` on.
+  // - `expiredUpTo`: it has seen none of the rows that expire at exactly `timeMs`.
+  // - `untracedRemovalTimeSum`: it does not know yet whether the source has removed values without a tombstone.
+  // - `initialScanFrom`: it needs no scan of the existing keys.
   const offsetIn = (id: StoreId): SourceOffset => ({
     sequence: watermark.sequences.get(id) as Sequence,
     timeMs,

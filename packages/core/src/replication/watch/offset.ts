@@ -7,14 +7,16 @@ import { invariant } from '../../base/invariant.ts';
  * initial state, all existing rows in key order.
  */
 export interface SourceOffset {
-  /** The watcher has read the change index up to this sequence. */
+  /** The watcher has read the list of written rows up to this sequence. */
   readonly sequence: Sequence;
-  /** The watcher has seen all expirations before this time, and those at exactly this time for rows up to `expiredUpTo`. */
+  /** The watcher has read the rows that expired before this time. */
   readonly timeMs: number;
+  /** Of the rows that expired at exactly `timeMs`, the watcher has read those up to this sequence. */
   readonly expiredUpTo: Sequence;
   /**
-   * A number that changes whenever the store removes a value without leaving a row that records the removal. A watcher
-   * would miss such a removal, so a change of this number resets it. `null` if the store is new to the watcher.
+   * A checksum of the times at which the store last removed a value *untraced*: without leaving a row that records the
+   * removal. A watcher would miss such a removal, so it must fetch the whole state again if this number changes.
+   * `null` if the store is new to the watcher.
    */
   readonly untracedRemovalTimeSum: number | null;
   /** The key at which the scan of existing rows continues. `null` once the watcher has the whole state. */

@@ -1,6 +1,7 @@
 // Compares entity tags to decide which of two responses for a key is older. A long poll needs this,
 // because its tag may come from another replica.
-// An eventual key's tag starts with its writes: `k3x95~` is write 5 of the store whose id ends in `k3x9`.
+// An eventual key's tag starts with its writes: `k3x95~` is write 5 of the store whose id ends in `k3x9`. A part of the
+// signed context follows.
 
 import type { StoreId } from '../../base/ids.ts';
 import type { Context } from '../../record/causality/context.ts';
@@ -11,7 +12,10 @@ const ID_LENGTH = 4;
 /** The tag of a strong key. Its version numbers (first group) are comparable only if the second group is equal. */
 const REGISTER_TAG = /^v(\d+)\.([^~]+)$/;
 
-/** The first part of a record's tag: the last write per store that the client has seen, each followed by `~`. */
+/**
+ * The first part of a record's tag: the last write per store that the client has seen, each followed by `~`.
+ * `extraDot` is a further write that the client has seen, apart from those in `vector`.
+ */
 export function formatWritesForTag({ vector, extraDot }: Context): string {
   let text = extraDot ? formatWrite(extraDot.store, extraDot.sequence) : '';
   // A record merged during a read has its stores in arbitrary order, but must get the same tag as when it is stored.
@@ -24,8 +28,8 @@ function formatWrite(store: StoreId, sequence: number): string {
 }
 
 /**
- * Whether the response with `tag` lacks a write that the response with `other` had. This is also true
- * if the key has since been deleted and garbage-collected. To tell the two apart, the caller must check whether the
+ * Whether the response with `tag` lacks a write that the response with `other` had. If so, either its replica is
+ * behind, or the key has since been deleted and garbage-collected. To find out which, the caller must check whether the
  * replica is up to date. Returns `false` for tags that cannot be compared.
  */
 export function lacksWriteOf(tag: string, other: string): boolean {
@@ -44,8 +48,9 @@ function parseWrites(tag: string): readonly (readonly [store: string, sequence: 
 
 /**
  * Whether the response with `tag` still shows a value that had already expired in the response with `other`, because
- * its replica's clock is behind. Once a value has expired, a record's tag ends with the number of live values. So if
- * `other` ends with `.1`, and a response for the same version has a `valueCount` of 2, the result is true.
+ * its replica's clock is behind. `valueCount` is the number of values in the response with `tag`.
+ * Once a value has expired, the number of live values is appended to a record's tag. `version` is the part before it.
+ * So the result is true if `other` is `<version>.1`, `tag` is `<version>`, and `valueCount` is 2.
  */
 export function showsValueExpiredIn(tag: string, valueCount: number, other: string): boolean {
   const [, version, liveValueCount] = /^(.*~[^~.]+)\.(\d+)$/.exec(other) ?? [];

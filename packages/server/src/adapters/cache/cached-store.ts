@@ -41,7 +41,7 @@ const CHANGES_AT_START_BYTES_MAX = 4 * 1024 * 1024;
 
 export interface CachedStoreOptions extends Omit<GuardedCacheOptions, 'counters'> {
   readonly store: Store;
-  /** Older entries are not served, even if the cache still has them. */
+  /** Entries older than this are not served, even if the cache still has them. */
   readonly ttlMs: number;
   /** Larger records are not cached. */
   readonly valueBytesMax: number;
@@ -80,9 +80,10 @@ export class CachedStore implements Store {
   readonly #ttlMs: number;
   readonly #valueBytesMax: number;
   readonly #counters = new CacheCounters();
+  /** The sequence of each key's last known change, which reveals stale cache entries. */
   readonly #changed: ChangedKeys;
   readonly #lookups = new Map<RecordKey, Lookup>();
-  /** The store's id when `#lookups` were started. If the id changes, new reads must not join them. */
+  /** The store's id when `#lookups` were started. If the id changes, new callers must not *join* (share) them. */
   #lookupsStoreId: StoreId | undefined;
   readonly #reads = new Map<RecordKey, StoreRead>();
   /** How many commits are being written to the cache. */
@@ -90,7 +91,8 @@ export class CachedStore implements Store {
   readonly #whenWritten: (() => void)[] = [];
   #isClosed = false;
   /**
-   * The store's id when its database was found rolled back. Cache entries under this id may have writes that it lacks.
+   * The store's id when its database was found rolled back (`onRegressed`), for example by a restore. Cache entries
+   * under this id may have writes that the database has lost.
    */
   #rolledBackStoreId: StoreId | undefined;
   #closing: Promise<void> | undefined;
@@ -141,7 +143,8 @@ export class CachedStore implements Store {
   }
 
   /**
-   * Reads a record that may be slightly stale. `isEnough` decides whether a result with these claims is recent enough.
+   * Reads a record that may be slightly stale. `isEnough` gets the claims of a cache entry, or of a store read in
+   * progress, and decides whether that result is recent enough for the caller.
    */
   async getRecent(key: RecordKey, isEnough?: (claims: VersionVector) => boolean): Promise<RecentRecord> {
     const { id } = this.#store;
@@ -162,12 +165,15 @@ export class CachedStore implements Store {
     return this.#readStore(key, isEnough, lookupResult);
   }
 
-  /** While true, other nodes may have changed any key without this node's knowledge. */
+  /**
+   * While true, other nodes may have changed any key without this node's knowledge. This node knows all commits made
+   * before `caughtUpAsOfMs`.
+   */
   get #isBehind(): boolean {
     return this.shared !== undefined && this.#isOld(this.shared.caughtUpAsOfMs);
   }
 
-  /** Whether a monotonic time is too long ago to rely on, or precedes the last suspension of this process. */
+  /** Whether a monotonic time is too long ago to rely on, or is from before the machine last woke from suspension. */
   #isOld(atMs: number): boolean {
     return (
       this.#clock.monotonicMs() - atMs > COMMIT_LAG_MS_MAX ||
@@ -206,7 +212,10 @@ export class CachedStore implements Store {
     return { record: entry.record, ageMs: Math.max(0, ageMs) };
   }
 
-  /** Reads the store, or joins a read that is in progress if it is recent enough for this caller. */
+  /**
+   * Reads the store, or joins a read that is in progress if it is recent enough for this caller. `lookupResult` is
+   * `undefined` if the cache was bypassed or did not respond. The row is then not cached.
+   */
   async #readStore(
     key: RecordKey,
     isEnough: ((claims: VersionVector) => boolean) | undefined,
@@ -286,13 +295,16 @@ export class CachedStore implements Store {
       if (update) await this.#writeThrough(update);
       return result;
     } catch (error) {
-      // The update may have been committed, so the entries that it would replace must be invalidated.
+      // A *doubtful* update may have been committed despite the error, so its keys must be evicted from the cache.
       if (update && error instanceof StoreFailedError && error.isDoubtful) this.#drop(update);
       throw error;
     }
   }
 
-  /** Writes a commit to the cache. Afterwards, no read in this process returns a result from before the commit. */
+  /**
+   * Writes a commit to the cache, or only evicts its keys if it has too many writes. Afterwards, no read in this
+   * process returns a result from before the commit.
+   */
   async #writeThrough(update: CommittedUpdate): Promise<void> {
     if (update.writes.length > VALUES_SENT_MAX) {
       this.#drop(update);

@@ -137,6 +137,7 @@ export class GuardedCache {
   async #fill(store: StoreId, fills: readonly CacheFill[]): Promise<undefined> {
     const outcomes = await this.#call(WRITE_TIMEOUT_MS, () => this.#cache.fill(store, fills));
     if (!outcomes) return;
+    // `kept` means that the cache has stored the entry.
     const keptCount = outcomes.filter((outcome) => outcome === 'kept').length;
     this.#counters.fills += keptCount;
     this.#counters.fillsRejected += outcomes.length - keptCount;
@@ -145,6 +146,7 @@ export class GuardedCache {
   async #write(store: StoreId, writes: readonly CacheWrite[]): Promise<undefined> {
     const outcomes = await this.#call(WRITE_TIMEOUT_MS, () => this.#cache.write(store, lastOfEachKey(writes)));
     if (!outcomes) this.#counters.writesMissed += writes.length;
+    // A write that neither replaced an entry (`kept`) nor removed one (`dropped`) is left out of the metric.
     for (const outcome of outcomes ?? [])
       if (outcome === 'kept' || outcome === 'dropped') this.#counters.writeThroughs += 1;
   }
@@ -162,6 +164,7 @@ export class GuardedCache {
     return this.#withTimeout(PROBE_TIMEOUT_MS, callCache, () => undefined).then((result) => result === true);
   }
 
+  /** Resolves with `undefined` if the call fails or times out. The flag of `settle` is `true` only for a timeout. */
   #withTimeout<Result>(
     timeoutMs: number,
     callCache: () => Promise<Result>,

@@ -13,13 +13,16 @@ import type { RecordWrite } from '../../ports/store.ts';
  */
 export const VALUES_SENT_MAX = 16;
 
-/** A committed update: the state that its `decide` function saw, and the writes that it returned. */
+/** A committed `Store.update`: the store's state before it, and the writes that it made. */
 export interface CommittedUpdate {
   readonly store: StoreId;
+  /** The sequence of the first record written. Each further record gets the next one. */
   readonly nextSequence: Sequence;
   /** The store's claims (replication watermarks) before the update. */
   readonly applied: VersionVector;
+  /** A write whose `record` is `null` removes its key. */
   readonly writes: readonly RecordWrite[];
+  /** The replication positions that the update has set. Each has, in `applied`, the new claim on one store. */
   readonly positions: ReadonlyMap<StoreId, StreamPosition> | undefined;
   readonly atMs: number;
 }
@@ -40,7 +43,7 @@ export function cacheWritesOf(update: CommittedUpdate, valueBytesMax: number): r
   });
 }
 
-/** The store's claims after the update. Other updates in the same commit may have added more. */
+/** The store's claims after the update. They are a lower bound: other updates in the same commit may raise them. */
 function claimsAfter({ store, nextSequence, applied, writes, positions }: CommittedUpdate): VersionVector {
   const claims = new Map(applied);
   for (const [origin, position] of positions ?? []) {

@@ -16,7 +16,11 @@ import {
   ROW_OVERHEAD_BYTES,
 } from './stored-form.ts';
 
-/** Queues a batch, and calls `write` when the batch is next, with the store's format at that time. */
+/**
+ * Queues a batch, and calls `write` when it is the batch's turn, with the store's on-disk format version at that time.
+ * `head` and `records` are the store's head entry (see `#head`) and record count after the batch. `replacedRows` is the
+ * number of rows that the batch overwrites or removes.
+ */
 type SubmitBatch = (
   write: (format: number) => Promise<void>,
   head: Head | undefined,
@@ -66,7 +70,8 @@ export class Batch {
 
   /**
    * Puts a row, or removes it if there is no `record`. Also deletes the index entries of the key's previous row, whose
-   * sequence is `replacedSequence` (0 if there is none).
+   * sequence is `replacedSequence` (0 if there is none). `replacedRowDeadFromMs` is that row's time in the index of
+   * dead rows, if it has an entry there.
    */
   applyRow({ key, sequence, record, replacedSequence, replacedRowDeadFromMs }: MemtableRow): void {
     if (replacedSequence > 0) {
@@ -90,6 +95,7 @@ export class Batch {
       encodeRow(key, { sequence, record }, this.#withChecksums, this.#rowBuffer),
     );
     this.#batch.put(KEY_PREFIX.index + encodeKeyNumber(sequence), Buffer.from(`${record.length} ${key}`));
+    // The index of dead rows is sorted by the time from which garbage collection may remove each row.
     const fromMs = collectableFromMs(record);
     if (fromMs !== undefined)
       this.#batch.put(KEY_PREFIX.dead + encodeKeyNumber(fromMs) + encodeKeyNumber(sequence), Buffer.from(key));

@@ -13,9 +13,11 @@ const JUST_AFTER = Buffer.of(0, 0xff);
 export interface CompactionLimits {
   /** The size of LevelDB's own memtable, which it writes to an SSTable when it is full. LevelDB keeps at most two of them. */
   readonly bufferBytes: number;
+  /** The target size of the SSTables that LevelDB's compactions write. */
   readonly fileBytes: number;
   /**
-   * The size of the SSTables that flushes and earlier releases write, if larger than `fileBytes`. A compaction needs disk space for them.
+   * The size of the SSTables that flushes and earlier releases write, if larger than `fileBytes`. A compaction needs
+   * disk space to rewrite them.
    */
   readonly largeFileBytes?: number;
 }
@@ -73,6 +75,7 @@ export class Compactor {
 
   /** Splits a range into pieces that `compact` handles in about a second each. */
   async splitIntoPieces({ first, last }: LevelKeyRange): Promise<readonly LevelKeyRange[]> {
+    // `coldReads` moves reads that would wait for the disk to the thread pool.
     const tableStartKeys = await this.#tables.coldReads.run(() => this.#tables.tableFirstKeys(first, last));
     const starts = [first, ...tableStartKeys.filter((_key, at) => at % PIECE_TABLES === PIECE_TABLES - 1)];
     return starts.map((start, at) => ({ first: start, last: starts[at + 1] ?? last }));
@@ -105,8 +108,9 @@ export class Compactor {
   }
 
   /**
-   * Runs a full compaction, which erases replaced and removed rows from the disk. No older cursor may be open, because LevelDB
-   * would keep the replaced SSTables for it. Writes wait while a piece is compacted, and `beforePiece` can let them finish first.
+   * Runs a full compaction, which erases replaced and removed rows from the disk. No cursor from before this call may
+   * still be open, because LevelDB would keep the replaced SSTables for it. Writes wait while a piece is compacted, so
+   * the caller can use `beforePiece`, which is awaited before each piece, to let running writes finish.
    * @throws the error of LevelDB
    */
   async eraseRemoved(beforePiece?: () => Promise<void> | undefined): Promise<void> {
@@ -117,7 +121,7 @@ export class Compactor {
       await this.#rewriteTables(piece);
     }
     // The manifest records the key at which each level's last compaction ended, and could thus retain a removed key.
-    // So end with a compaction of the sentinel `LAST_KEY`.
+    // So end with a compaction of `LAST_KEY`, a sentinel that sorts after all real keys.
     const writeLastKey = () => this.#database.write(() => this.#level.put(LAST_KEY, EMPTY_VALUE, { sync: true }));
     await writeLastKey();
     await this.#level.compact(LAST_KEY, LAST_KEY);

@@ -45,9 +45,11 @@ export interface SalvageOptions {
   readonly knownCorruptFiles: readonly CorruptFile[];
   /** Returns the id for the new store. Receives the corrupt store's id, if that is readable, and may throw to stop the salvage. */
   readonly createStoreId: (former: StoreId | undefined) => StoreId;
+  /** Whether the cluster has any store besides this one. */
   readonly hasOtherStores: boolean;
   /** The random number that identifies the entries of the new store's write-ahead log. */
   readonly logSalt: number;
+  /** The size of each file of that log. */
   readonly segmentBytes: number;
   readonly limits: DatabaseLimits;
   readonly hasRoomFor: DiskSpaceCheck;
@@ -80,6 +82,7 @@ export async function salvage(options: SalvageOptions): Promise<SalvageResult> {
   const log = await CommitLog.create(to, options.segmentBytes, options.logSalt);
   await log.close();
   await touchAfterCreation(join(to, SEGMENT_FILES[0]));
+  // `true` allows LevelDB to create the database.
   const database = await Database.open(join(to, LEVELDB_FILES_DIRECTORY), options.limits, true);
   try {
     await database.raiseFormat(state.format ?? formatWithoutHead(state, options));
@@ -92,6 +95,8 @@ export async function salvage(options: SalvageOptions): Promise<SalvageResult> {
     const formerIds = [...(earlierSalvage?.formerIds ?? []), ...(state.formerId ? [state.formerId] : [])];
     const salvageMetadata: Salvage = { stage: 'salvaged', files, lost, formerIds };
     const notes = new Map([...state.notes, [SALVAGE_METADATA, JSON.stringify(salvageMetadata)]]);
+    // Write the head and the metadata entries last, by flushing a memtable without rows. `false` means that no earlier
+    // attempt has flushed a part of it.
     const rows = new Memtable(emptyState(id));
     rows.addCommit({ rows: [], removed: [], after: { ...emptyState(id), sequence, notes } });
     await writeRows(database, rows, { logNumber: 0, logSalt: log.salt, logBytes: log.bytesMin }, hasRoomFor, false);
@@ -143,7 +148,8 @@ class CorruptStoreReader {
 
   constructor(surveyResult: CorruptionSurvey) {
     this.#survey = surveyResult;
-    // If the head is in a corrupt range, it is unknown which commits are missing, so every key counts as possibly lost.
+    // `lostSpans` are the key ranges whose entries may be missing or outdated. If the head is in one of them, it is
+    // unknown which commits are missing, so every key counts as possibly lost.
     this.#mayHaveLostAnyKey = surveyResult.lostSpans.some((span) => spanContains(span, HEAD_KEY));
   }
 
@@ -205,7 +211,7 @@ class CorruptStoreReader {
       else this.#mayHaveLostAnyKey = this.hasSkippedEntries = true;
     }
     // Suppose that the stored count is 100 records, but 90 were read. A known corrupt range of records explains the
-    // difference, if the manifest can be trusted. Otherwise the missing 10 could be any keys.
+    // difference, if LevelDB's manifest, its list of SSTables, is usable. Otherwise the missing 10 could be any keys.
     const isExplained =
       this.#survey.hasTrustedManifest && this.#survey.lostSpans.some((span) => spansOverlap(span, RECORDS_SPAN));
     if (count !== this.#recordsExpected && !isExplained) this.#mayHaveLostAnyKey = true;
@@ -247,7 +253,11 @@ function toRecordKeySpan({ first, last }: TableSpan): KeySpan {
   return { from: from as RecordKey, to: `${upTo}\0` as RecordKey };
 }
 
-/** Reads the commits of the write-ahead log that were not flushed yet. Of a corrupt log, it reads the intact ones. */
+/**
+ * Reads the commits of the write-ahead log that were not flushed yet: those after the entry `head.logNumber`. The log
+ * is opened read-only (`true`). If it is corrupt, only its intact commits are returned. Without a head, the last
+ * flushed entry and the log's salt are unknown, so all intact commits are returned.
+ */
 async function readUnflushedCommits(
   head: Head | undefined,
   directory: string,
