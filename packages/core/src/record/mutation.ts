@@ -12,7 +12,7 @@ export type Mutation<Value = ValueToStore> =
   /** Writes a value only if the key has no live value. */
   | { readonly kind: 'create'; readonly value: Value }
   | { readonly kind: 'delete' }
-  /** Computes the new value from the key's value at the time the write is applied. */
+  /** A partial update, such as an increment. It acts on whatever value the key has when the write is applied. */
   | { readonly kind: 'edit'; readonly edit: Edit };
 
 /** A value as it will be stored: possibly compressed, and with the namespace's default TTL filled in if the client gave none. */
@@ -50,8 +50,8 @@ export function editsOf(mutation: Mutation<unknown>, update: UpdateSteps | undef
 }
 
 /**
- * Whether the write takes effect only if the key has a value (delete, touch, a merge that does not create), or only if
- * it has none (create). Puts and the edits that create a key apply in both cases.
+ * Whether the write's effect depends on whether the key has a value. A `create` needs a key without one. A delete needs
+ * a value, and so does an edit that cannot create the key: a new TTL, or a JSON merge patch without its `create` flag.
  */
 export function dependsOnPresence(mutation: Mutation<unknown>): boolean {
   return mutation.kind === 'edit' ? !createsKey(mutation.edit) : mutation.kind !== 'put';

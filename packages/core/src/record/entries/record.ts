@@ -18,8 +18,9 @@ export interface Sibling {
    */
   readonly contentType: string;
   /**
-   * When the value expires, in milliseconds since 1970 on the cluster clock. `null` if it never does. For a
-   * tombstone that replaced changes, the time at which the deleted key would have expired.
+   * When the value expires, in milliseconds since 1970 on the cluster clock. `null` if it never does.
+   * If the key had changes, its tombstone keeps the time at which the key would have expired. An increment that is
+   * concurrent with the delete, and so survives it, expires then.
    */
   readonly expiresAtMs: number | null;
   /**
@@ -93,8 +94,8 @@ export function withChanges(
 }
 
 /**
- * Whether any write of the record has left causal metadata. Every edit leaves a key-level change, so
- * checking key-level changes is enough.
+ * Whether any write of the record has left causal metadata: `causal` in a sibling, or `incarnation` (which lifetime of
+ * the key it belongs to) in a change. As in `latestWriteTimeMs`, the changes of fields need not be checked.
  */
 export function hasCausalMetadata({ siblings, changes }: VersionedRecord): boolean {
   return (

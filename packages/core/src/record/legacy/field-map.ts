@@ -36,7 +36,7 @@ export class FieldMap {
     const map = new FieldMap();
     const pace = new PauseBudget();
     map.#fields = collector.fields;
-    // An entry counts as removed only if another concurrent version of the map lacks it, so the check is skipped if there is one version.
+    // Only another version can have removed an entry. `collector.seen` has one vector per version.
     const hasOneVersion = collector.seen.length === 1;
     for (const [name, entries] of collector.fields) {
       const kept = hasOneVersion ? entries : entries.filter((entry) => !collector.isRemoved(entry));
@@ -85,14 +85,17 @@ interface Entry {
 }
 
 /**
- * The last three elements identify the entry's write. They are omitted if that is the write that stored this version.
+ * The last three elements identify the entry's write, whose store is the one at `indexInSeen` in `StoredFieldMap.seen`.
+ * They are omitted if that is the write that stored this version.
  */
 type StoredEntry = readonly [name: string, value: string, indexInSeen?: number, sequence?: number, timeMs?: number];
 
 /** The JSON form of a map. Stores and backups contain this form, so later releases must still be able to read it. */
 interface StoredFieldMap {
   readonly values: StoredEntry[];
+  /** The increments. */
   readonly counts: StoredEntry[];
+  /** The version vector of the writes that this version's writer had seen. */
   readonly seen: readonly (readonly [StoreId, Sequence])[];
 }
 
@@ -200,8 +203,8 @@ function tooManyEntriesError(): RangeError {
 }
 
 /**
- * Whether two entries of a field are duplicates. Normally that means that the same write made both. If neither entry names its write, two
- * values are duplicates, because only the first would be shown. Two such increments are distinct, because they add up.
+ * Whether two entries of a field are duplicates. Normally that means that the same write made both. If neither has a
+ * `write`, two values are duplicates, because `get` returns only the first. Two increments are not: they add up.
  */
 function isSame(one: Entry, other: Entry): boolean {
   if (one.isCount !== other.isCount) return false;

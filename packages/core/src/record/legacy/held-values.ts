@@ -23,7 +23,8 @@ export interface DecodedSibling {
   readonly subtotal: Subtotal | undefined;
   /**
    * The dot by which a `LIFETIME` sibling refers to this one, to give it a new expiry time. Normally it is this sibling's own dot. A
-   * counter's subtotal gets a new dot with each increment, so the dot of its first increment is used.
+   * counter's subtotal gets a new dot with each increment, so the dot of its first increment is used
+   * (`Subtotal.start`).
    */
   readonly ttlTargetDot: Dot;
 }
@@ -31,7 +32,8 @@ export interface DecodedSibling {
 /**
  * Decodes a record's siblings, keeping their order. Each gets the expiry time that a `LIFETIME` sibling has set for it, if any.
  *
- * A store's share of a counter (its subtotal) can arrive here after the write that overwrote it. Such a subtotal is left out.
+ * A subtotal can arrive after the `OVERWRITE` that replaced it. That `OVERWRITE` has a *mark* for the subtotal's store:
+ * the sequence number and the total up to which it replaced the increments. A fully replaced subtotal is left out.
  */
 export function decodeLegacySiblings(record: VersionedRecord): readonly DecodedSibling[] {
   const { siblings } = record;

@@ -12,13 +12,13 @@ const NO_BYTES = new Uint8Array(0);
 /**
  * Orders the variants of one write, preferred first. Returns 0 only if they are equal. They differ for these reasons:
  * - A later write has *folded* partial updates into the value: stored it with them applied, under its old dot. The
- *   variant folded later is preferred.
- * - An import has dropped the causal metadata of a value. The variant with causal metadata is preferred.
+ *   variant folded later is preferred. `causal.foldedMs` is the time of the last fold, or 0 if there was none.
+ * - An import has dropped `causal`, the metadata about what the writer had seen. The variant that has it is preferred.
  * - A partial update that removes fields also erases their content from the stored value. The shorter variant is
  *   preferred.
  * - An import supplies an uncompressed value that other replicas hold compressed. The compressed variant is preferred.
  * - Two stores move a value to the ledger, each with the partial updates and the TTL that it knows. Either variant is
- *   acceptable.
+ *   acceptable, so the remaining comparisons only make all replicas choose the same one.
  */
 export function compareSiblingVariants(one: Sibling, other: Sibling): number {
   if (one === other) return 0;

@@ -18,7 +18,10 @@ export interface LedgerPolicy {
   readonly keepMs: number;
 }
 
-/** Builds the entry for a value that a write with the timestamp `timeMs` moves to the ledger, at wall-clock time `wallMs`. */
+/**
+ * Builds the entry for a value that a write with the timestamp `timeMs` moves to the ledger, at wall-clock time
+ * `wallMs`. The ledger does not keep `causal`, the metadata about what the value's writer had seen.
+ */
 export function ledgerEntryOf(
   { causal: _causal, ...sibling }: Sibling,
   timeMs: number,
@@ -35,7 +38,10 @@ export function compareLedgerEntries(left: LedgerEntry, right: LedgerEntry): num
   return compareSiblings(left.sibling, right.sibling);
 }
 
-/** `compareSiblingVariants` compares the stored content, which can differ between replicas even for the same write. */
+/**
+ * Whether two entries are identical. Equal dots are not enough, because replicas can hold different bytes (*variants*)
+ * for one write, such as compressed and uncompressed.
+ */
 export function sameLedgerEntry(left: LedgerEntry, right: LedgerEntry): boolean {
   return (
     left.hiddenAtMs === right.hiddenAtMs &&
@@ -50,7 +56,7 @@ export function sameLedgerEntry(left: LedgerEntry, right: LedgerEntry): boolean 
  * merge.
  * - An entry is dropped if it has expired by `lastTimeMs`, the time of the record's last write.
  * - A value that occurs twice is kept once, with the earlier time at which it was hidden.
- * - If there are too many entries or bytes, the latest entries stay.
+ * - If there are too many entries or bytes, the values that were written last stay.
  */
 export function buildLedger(entries: readonly LedgerEntry[], lastTimeMs: number | undefined): readonly LedgerEntry[] {
   const byDot = new Map<string, LedgerEntry>();
@@ -71,8 +77,9 @@ export function buildLedger(entries: readonly LedgerEntry[], lastTimeMs: number 
 }
 
 /**
- * Chooses between two ledger entries for the same write. The entry that was made first is kept: partial updates may
- * since have changed the object, so the later entry may lack the very field in which this write lost.
+ * Chooses between two ledger entries for the same write: the one that was made first. Say that the write set `size` to
+ * 1 in an object, and lost. An entry holds the whole object as it was when the entry was made. Partial updates may have
+ * changed the object before the second entry was made, so that entry may no longer have `size` 1.
  */
 function preferredEntry(one: LedgerEntry, other: LedgerEntry): LedgerEntry {
   const order =

@@ -1,6 +1,6 @@
-// Merges the changes (CRDT entries) of two records. A record stores its changes sorted and split into pages, and the
-// merge skips the pages that both have in common. `own` always refers to the local record, and `theirs` to the
-// incoming.
+// Merges the changes (CRDT entries) of two records. Each change has a `path`, which names the field that it applies to.
+// A record stores its changes in a *table*, sorted by path and split into pages. The merge skips the pages that both
+// records have. `own` always refers to the local record, and `theirs` to the incoming.
 
 import { sameBytes } from '../../base/bytes.ts';
 import { invariant } from '../../base/invariant.ts';
@@ -27,6 +27,7 @@ export interface MergedChanges {
 
 /**
  * Merges the changes of two records by the same rule as siblings: a change is kept if the other side has it too, or has not seen its dot.
+ * This is rule 1 of docs/internals/changes.md.
  */
 export function mergeChanges(local: MergeSide, incoming: MergeSide): MergedChanges {
   const outcome = { equalsLocal: true, equalsIncoming: true, hasFieldConflicts: false };
@@ -105,6 +106,7 @@ function* paired(
   }
 }
 
+/** Whether both changes set the same field, to different values. A `null` value is a removal, not a set. */
 function areConflicting(one: CrdtEntry | undefined, other: CrdtEntry): boolean {
   if (one?.kind !== 'field' || other.kind !== 'field' || one.path !== other.path) return false;
   return one.value !== null && other.value !== null && !sameBytes(one.value, other.value);

@@ -82,10 +82,11 @@ function mergeEntries(
     if (kept) keptLocal.push(kept);
     if (kept !== sibling) isLocalKept = false;
   }
-  // An exception to the rule about claims. This store garbage-collects a deleted counter. Store B still has the record,
-  // and increments the counter. B's record keeps the old tombstone and the old *marks* (the overwritten amounts of the
-  // counter). This store's claims cover both, but discarding them would leave the two replicas with different bytes
-  // under the same vector. Readers see neither, so this store accepts them again along with the new write.
+  // Normally, what `claims` covers is not added again. There is one exception:
+  // 1. A counter is deleted. That leaves a tombstone and *marks*: changes that record the deleted amounts.
+  // 2. This store garbage-collects the record. Store B still has it, increments the counter, and sends the record.
+  // 3. B's record still has the tombstone and the marks, which `claims` covers. Without them, this store would have the
+  //    same vector as B, but different bytes. Tombstones and marks show no data, so this store accepts them again.
   const readmitsCollected = !local && hasChanges && !descends(claims, incoming.vector);
   const addedSiblings = incoming.siblings.filter(
     ({ dot, body }) =>
@@ -129,9 +130,10 @@ function mergedChangesOf(
 type VariantComparator = (one: Sibling, other: Sibling) => number;
 
 /**
- * Orders the variants of a value in a record without changes. Unless a write has stored the value with changes applied
- * (`foldedMs`), variants can differ only in their compression: after an import, one replica may hold the value
- * uncompressed. The compressed variant wins, so that all replicas end up with the same bytes.
+ * A cheaper `compareSiblingVariants` for records without changes. Their variants normally differ only in compression:
+ * after an import, one replica may hold the value uncompressed. The compressed variant wins on all replicas.
+ * The full comparison is still needed if a write has stored the value again with changes applied (at the time
+ * `causal.foldedMs`), or if only one variant has the metadata in `causal`.
  */
 function compareCompression(one: Sibling, other: Sibling): number {
   if (one.causal?.foldedMs || one.causal?.foldedMs !== other.causal?.foldedMs)

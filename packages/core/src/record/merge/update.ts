@@ -52,7 +52,9 @@ export const SIBLINGS_MAX = 100;
  * that the client has seen according to `context`. The record's version vector then includes that of the context.
  *
  * A write without a context replaces all that this replica holds, so only truly concurrent writes become siblings. If the context names a
- * single write (`Context.extraDot`), this replica must already have that write.
+ * single write besides its vector (`Context.extraDot`), this replica must already have that write.
+ *
+ * `ledgerPolicy` is set only in a last-writer-wins namespace. docs/internals/changes.md has the numbered rules.
  */
 export function updateRecord(
   current: VersionedRecord | undefined,
@@ -87,9 +89,10 @@ export function updateRecord(
 }
 
 /**
- * The siblings that a write leaves in place. Tombstones are dropped even if the context has not seen them, because the vector
- * still covers the writes that they deleted. Another replica may have removed them already, and keeping them here would make the
- * two records differ. The same applies to the values of a record whose values have all expired.
+ * The siblings that a write leaves in place: those that its client has not seen, with two exceptions.
+ * - Tombstones are always dropped. That is safe, because the record's vector still covers the deleted writes.
+ * - If all values of the record have expired, they are dropped too.
+ * In both cases, another replica may have garbage-collected the record, so keeping them would make the replicas differ.
  */
 function keptSiblings(oldRecord: VersionedRecord, seen: Context, wallMs: number): readonly Sibling[] {
   const unseen = oldRecord.siblings.filter(({ dot: siblingDot, body }) => body !== null && !hasSeen(seen, siblingDot));
@@ -134,6 +137,7 @@ export function effectiveContext(
  * values that readers never saw, so it gets the replaced values that had lost a conflict.
  * If the write replaces this replica's winner, the winner goes to the ledger too in two cases: the writer had not seen it, or had
  * seen writes that this replica lacks. The writer may then have read a different winner, at another replica.
+ * `context` is what the client sent, and `seen` is its `effectiveContext`.
  */
 export function ledgerEntriesForWrite(
   oldRecord: VersionedRecord,
@@ -153,12 +157,12 @@ export function ledgerEntriesForWrite(
 }
 
 /**
- * Detects an overlapping write, for clients that prefer a rejection to a conflict.
+ * Detects a write between a client's read and its put, for clients that prefer a rejection to a conflict.
  * Returns `true` if both of these hold:
  * - `store` has written the key since the client read it. Writes of other stores alone do not count: they may be
  *   concurrent anyway, and waiting for them to pause could starve the client.
- * - The key has a value or a tombstone that the client has not seen, from `store` or from a store that built on its
- *   write. Partial updates alone do not count, because a put preserves them.
+ * - The key has a value or a tombstone that the client has not seen. It need not come from `store`, whose write another
+ *   store may have replaced. Partial updates alone do not count, because a put preserves them.
  */
 export function hasNewerWriteAt(store: StoreId, record: VersionedRecord, context: Context, wallMs: number): boolean {
   const { vector, extraDot, valueSelector } = context;
@@ -173,8 +177,10 @@ export function hasNewerWriteAt(store: StoreId, record: VersionedRecord, context
     extraDot !== undefined && sameDot(one.dot, extraDot) && !one.causal?.foldedMs;
   if (valueSelector === SELECT_BY_DOT && record.siblings.some(isUnchangedTarget)) return false;
   if (vector.size > 0) return unseen.length > 0;
-  // A context without a vector names a single value, and does not show which other values its client has read. So
-  // unseen values count only if that value has been replaced.
+  // A context with only `extraDot` names a single value, and does not show which other values its client has read. So
+  // unseen values are a reason to reject the write only if the named value has been replaced.
   if (extraDot) return unseen.length > 0 && !record.siblings.some(({ dot }) => sameDot(dot, extraDot));
+  // Here a `valueSelector` is the digest of one value, which does not show what else the client has read either.
+  // Without one, the context is empty: the client saw no value, so any live value is new to it.
   return valueSelector === undefined && unseen.some((one) => isLive(one, wallMs));
 }

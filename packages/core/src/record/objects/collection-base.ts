@@ -1,6 +1,7 @@
 import { memoLimits } from '../../base/memo-limits.ts';
-// Parses a hash or set (a *collection*) that is stored as one value rather than as CRDT entries: in strong namespaces,
-// after a restore or a rename, and by release 0.3.0. The result is the *base* to which field changes are applied.
+// Parses a Redis hash or set (a *collection*) that is stored as one value rather than as CRDT entries. That happens in
+// strong namespaces, after a restore or a rename, and in data of release 0.3.0. The value is a JSON object, with one
+// *member* per hash field or set element. The result is the *base*, to which later changes of fields are applied.
 
 import { JsonError, JsonScanner } from '../../base/json/scanner.ts';
 import { textIfUtf8 } from '../../base/texts.ts';
@@ -42,6 +43,8 @@ const parsedCache = new Memo<MembersBase | UnreadableReason>(32 * 1024 * 1024, (
 /**
  * Parses a collection. `versions` normally has one stored value. Only in the format of release 0.3.0 can it have
  * several concurrently written siblings, which are then merged field by field.
+ * From `collectionsFromBytes` up, the result is cached. The bytes are copied first, so that the cache does not keep
+ * their whole record in memory.
  */
 export function parseCollectionBase(
   versions: readonly StoredCollection[],
@@ -78,9 +81,9 @@ function parseCollection(
 }
 
 /**
- * A large collection that is searched and modified as bytes. In a strong namespace each write creates
- * a new collection, and allocating a string per member name would cost several times as much as the
- * write. So only a reader of all members pays for those strings.
+ * A large collection that is searched and modified as bytes, whereas `MembersBase` has a `Map` of all members. In a
+ * strong namespace each write creates a new collection, and a string per member name would cost several times as much
+ * as the write. So the `Map` is built only for a reader of all members.
  */
 class IndexedBase extends MembersBase {
   readonly json: Uint8Array;

@@ -7,11 +7,18 @@ import type { StoredCollection } from './collection-base.ts';
 import { hasMoreEntriesThan, sizeOf } from './collection-size.ts';
 import type { ResolvedObject } from './shown-object.ts';
 
-/** A hash or set as Redis's commands see it: names and values are binary strings. Looking up one entry does not read the others. */
+/**
+ * A hash or set as Redis's commands see it: names and values are binary strings, with one character per byte. It is
+ * stored as a JSON object, with one member per entry. Looking up one entry does not read the others.
+ */
 export class CollectionFields {
   readonly type: Collection;
+  /** The stored JSON object (`root.base`), with the changes (CRDT entries) that later commands have made to it. */
   readonly #object: ResolvedObject;
-  /** The stored values. Empty if the collection consists only of changes (CRDT entries). */
+  /**
+   * The stored values behind `#object`: normally one, or none if the collection consists only of changes. Only the
+   * format of release 0.3.0 can have several, which were written concurrently.
+   */
   readonly #versions: readonly StoredCollection[];
 
   constructor(object: ResolvedObject, versions: readonly StoredCollection[]) {

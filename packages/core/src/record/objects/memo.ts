@@ -20,7 +20,10 @@ export class Memo<Result> {
   readonly #bytesMax: number;
   readonly #bytesOf: (result: Result) => number;
   #bytes = 0;
-  /** The process-wide limits under which the entries were cached. Replacing those limits clears the cache. */
+  /**
+   * The process-wide limits under which the entries were cached. Their `memoryShare` is the fraction of `#bytesMax`
+   * that the cache may use. The simulator replaces the limits, which clears the cache.
+   */
   #limits = memoLimits;
 
   constructor(bytesMax: number, bytesOf: (result: Result) => number) {

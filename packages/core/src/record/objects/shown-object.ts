@@ -10,7 +10,8 @@
 //
 // Throughout, `ownChanges` or `here` holds the changes at a field's own path, and `nestedChanges` or `below` those of
 // its nested fields. A change's `earlier` lists the field's previous changes, and `seenValueDots` the dots of the puts
-// that it overwrites. The put's `causal.seen` covers the writes that its client had read.
+// that it overwrites. The put's `causal.seen` covers the writes that its client had read. Puts of releases before 0.5.0
+// have no `causal`. `NO_DIGEST` stands for a missing field, and `UNKNOWN_DIGEST` for content that was not recorded.
 
 import type { StoreId } from '../../base/ids.ts';
 import { invariant } from '../../base/invariant.ts';
@@ -83,8 +84,9 @@ export class ResolvedObject {
   readonly root: ObjectNode;
   readonly changes: CrdtTable;
   /**
-   * Whether `changes` may still contain changes that the put supersedes. Those are the changes that the put's client
-   * had read, or that the writer of a value which the put replaced had read, even if that value had expired.
+   * Whether `changes` may still contain changes that the put *supersedes*: those in its `causal.seen` (`#isSeenByPut`).
+   * It covers what the put's client had read, and also what the writers of the replaced values had read, even if those
+   * values had expired.
    */
   readonly mayHaveSupersededChanges: boolean;
   readonly #put: BaseWrite | undefined;
@@ -165,7 +167,7 @@ export class ResolvedObject {
    */
   #addLostRemovals(lost: Removal[], parent: ObjectNode, member: MemberGroup, baseValue: Uint8Array | undefined): void {
     const { name, ownChanges, nestedChanges = NONE } = member;
-    // Set only if there is a put, and it lacks this field.
+    // Set only if the put stored the parent object without this field. A parent with the `EMPTY` base came from edits.
     const put = baseValue || parent.base === MembersBase.EMPTY ? undefined : this.#put;
     // A put that omits a field which its client had read counts as a removal of that field.
     const isRemovedByPut = put?.causal && this.#wasThereBeforePut(ownChanges, nestedChanges);
@@ -224,13 +226,15 @@ export class ResolvedObject {
     if (start !== undefined) {
       const total = encodeFieldAmount(this.type, start + sum);
       // If a write replaced an unknown part of a count, the sum may be wrong. That count is then shown as a conflict.
+      // The total has no single writer, so it is listed under `PUT_PARTY`.
       const inexactCounts = choose === PICK_WINNER ? [] : counts.filter((count) => hasInexactMark(count, here));
       if (inexactCounts.length === 0) return total;
       const countRivals = inexactCounts.map((count) => rivalOf(count, encodeFieldAmount(this.type, count.total)));
       return this.#chooseValue(path, [{ ...rivalOf(latest, total), party: PUT_PARTY }, ...countRivals], choose);
     }
-    // The chosen value is not a number, so the counts compete with it. The exception is a losing version of a field
-    // whose winner is a number: the counts were added to that winner, so this version shows its losing value.
+    // The chosen value is not a number, so the sum of the counts becomes its rival. There is one exception. Say that
+    // the field's winner is 10, and `choose` has picked the loser `"ten"`. The counts already show in the winning
+    // version, added to 10. So this version shows just `"ten"`.
     if (
       choose !== PICK_WINNER &&
       this.#amountOf(this.#resolveWithoutCounts(path, baseValue, here, below, PICK_WINNER)) !== undefined
@@ -264,6 +268,8 @@ export class ResolvedObject {
    * The rivals for changes that the put supersedes, but that are still in the record. A client reads the change `paid`
    * at store A, and puts at B, which lacks `paid` and so cannot remove it. When `paid` arrives, it never wins. But it
    * is kept as a loser: if it had already lost a conflict at A, the client may never have seen its value.
+   * `others` are the field's remaining rivals. If none is an object, the changes in `below` form one as a further
+   * rival, which gets the dot and the time of exactly the latest of those that set a value.
    */
   #listSupersededRivals(
     path: Path,
@@ -281,7 +287,11 @@ export class ResolvedObject {
       : rivals;
   }
 
-  /** Lists the writes that compete for a field, winner first. */
+  /**
+   * Lists the writes that compete for a field, winner first. Among changes, an object wins over other values, and those
+   * win over a removal. `objectCreator` is the change that makes the field an object: it sets the field to `{}`, or
+   * gives a nested field a value.
+   */
   #listRivals(
     path: Path,
     baseValue: Uint8Array | undefined,
@@ -308,7 +318,8 @@ export class ResolvedObject {
         ? this.#digestOfPut(baseValue, baseObject)
         : undefined;
     const isPutChanged = putDigest !== undefined && !fields.some((field) => this.#agreesWithPut(field, putDigest));
-    // A merge and a put that each created an object where there was none do not conflict: the object has the members of both.
+    // If a change and the put each created an object in a missing field, they do not conflict, but share the object: it
+    // has the members of both.
     const isShared =
       isPutChanged &&
       baseObject &&
@@ -328,8 +339,8 @@ export class ResolvedObject {
     if (isPutChanged && !isShared) {
       const { dot, timeMs, causal } = this.#put as BaseWrite;
       const put = { value: baseObject ?? baseValue, party: PUT_PARTY, writer: dot.store, timeMs, dot: latest.dot };
-      // A put that has missed several changes of the field does not win, however late its timestamp. Without
-      // causal metadata, this is inferred from the put's content.
+      // A put that has missed several changes of the field does not win, however late its timestamp. A put without
+      // `causal` counts as stale if it still has the content that one of the `earlier` changes replaced.
       const isStale = fields.some(({ earlier }) =>
         earlier.some((one) => (causal ? !covers(causal.seen, one.dot) : one.previousDigest === putDigest)),
       );
@@ -337,7 +348,7 @@ export class ResolvedObject {
         win === UNKNOWN_DIGEST || win === digestOfWin(path, putDigest, changeDot);
       // Say that an earlier put's `cancelled` won against the change `paid`, and this put merely wrote `cancelled`
       // back. When `shipped`, the successor of `paid`, arrives, this put has in effect missed several changes too, and
-      // loses. `causal.winDigests` has the digests of such earlier wins. With `UNKNOWN_DIGEST`, any field may be one.
+      // loses. `causal.winDigests` has the digests of such earlier wins. `UNKNOWN_DIGEST` there matches any field.
       const isInheritedWin = fields.some(({ earlier }) =>
         earlier.some((one) => causal?.winDigests.some(matchesWinAgainst(one.dot))),
       );
@@ -425,7 +436,10 @@ function isRemoval(change: CrdtEntry): boolean {
   return change.kind === 'field' && change.value === null;
 }
 
-/** Whether a write has replaced part of this count without knowing exactly how much of it the client had read. */
+/**
+ * Whether a write has replaced part of this count without knowing exactly how much of it the client had read. A mark
+ * that ends (`upTo`) before the count's first increment (`start`) belongs to an earlier count of the same store.
+ */
 function hasInexactMark({ dot, start }: Count, here: readonly CrdtEntry[]): boolean {
   const mark = lastMarkOf(dot.store, here);
   return mark?.isInexact === true && mark.upTo >= start;
@@ -442,7 +456,7 @@ function rivalOf({ dot, timeMs }: CrdtEntry, value: FieldValue): Rival {
 
 /**
  * The latest of the changes that give a field a value. If its time does not matter (`isExact` is
- * false), returns any such change, which reads fewer pages.
+ * false), returns any such change, so that fewer changes have to be decoded.
  */
 function latestWithValue(changes: Iterable<CrdtEntry>, isExact: boolean): CrdtEntry | undefined {
   let latest: CrdtEntry | undefined;

@@ -1,5 +1,7 @@
 // The names and values in Redis hashes and sets are arbitrary bytes, but JSON objects hold only text. Bytes that are readable
 // UTF-8 are represented as that text. All other bytes are represented as a data URL: `data:;base64,AAEC`.
+// Here, bytes are passed as a *binary string*, with one character per byte. A `QuotedName` is a JSON string, including
+// its quotes. An *entry* is a field of a hash, or a member of a set.
 
 import {
   asciiBytesOf,

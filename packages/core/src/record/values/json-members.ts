@@ -1,4 +1,6 @@
 // Reads and writes the members of JSON objects as bytes, so that values keep their exact digits and formatting.
+// A member's name has two forms: a `MemberName` is a range of UTF-8 bytes without quotes or escapes, and a `QuotedName`
+// is a string as `JSON.stringify` writes it, with its quotes.
 
 import { ByteWriter } from '../../base/bytes.ts';
 import { JsonError, JsonScanner } from '../../base/json/scanner.ts';
@@ -38,6 +40,7 @@ export function isValidJson(bytes: Uint8Array): boolean {
   }
 }
 
+/** Skips a whole value. The scanner's method returns `false` when it pauses inside a long value, and then resumes. */
 export function skipValue(scanner: JsonScanner): undefined {
   while (!scanner.skipValue());
 }
@@ -50,7 +53,7 @@ export function readValue(scanner: JsonScanner): Uint8Array {
   return scanner.bytes.subarray(from, scanner.offset);
 }
 
-/** Reads a member's name and the colon after it. */
+/** Reads a member's name and the colon after it. If no quote comes next, `take` throws a `JsonError`. */
 export function readName(scanner: JsonScanner): MemberName {
   if (scanner.peek() !== QUOTE) scanner.take(QUOTE, 'a member name');
   const { bytes, offset } = scanner;

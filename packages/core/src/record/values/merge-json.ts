@@ -1,4 +1,5 @@
-// Applies JSON merge patches (RFC 7396) directly to bytes, without parsing values.
+// Applies JSON merge patches (RFC 7396) directly to bytes, without parsing values. The *target* is the JSON object
+// that a patch is applied to.
 
 import { JSON_DEPTH_MAX, JsonError, JsonScanner } from '../../base/json/scanner.ts';
 import { textOfUtf8 } from '../../base/texts.ts';
@@ -31,8 +32,8 @@ interface Member {
   readonly members: Members | undefined;
   readonly isRemoval: boolean;
   /**
-   * The number of the last target object that had a member of this name, or 0 if none had. Objects are numbered from 1
-   * as they are merged. If the current object lacks the name, this member is appended to it.
+   * Tells `MergeBuilder.merge` whether the object that it is merging already has this name, or needs it appended. That
+   * method numbers the objects from 1, and stores the number here when it finds the name. Initially 0.
    */
   lastMatchedObject: number;
 }
@@ -46,7 +47,7 @@ type IsRemoval = (json: Uint8Array, at: number) => boolean;
  */
 export function removesField(json: Uint8Array, removeWith: string | undefined): boolean {
   if (removeWith === undefined) return json[0] === LETTER_N;
-  // An escaped character takes six bytes.
+  // The length check avoids parsing long strings. An escaped character takes at most six bytes.
   return json[0] === QUOTE && json.length <= 6 * removeWith.length + 2 && JSON.parse(textOfUtf8(json)) === removeWith;
 }
 
@@ -88,6 +89,10 @@ function applyPatch(target: Uint8Array, builder: MergeBuilder, members: Members)
   }
 }
 
+/**
+ * Indexes the members of a patch by name. With `isMerge`, as for `mergeJson`, nested objects are indexed too, and
+ * `PATCH_FIELDS_MAX` applies. Without it, as for `replaceMembers`, a nested object is a value like any other.
+ */
 function readPatch(scanner: JsonScanner, isMerge: boolean, isRemovalMember: IsRemoval): Members {
   let fields = 0;
   const readObject = (depth: number): Members => {

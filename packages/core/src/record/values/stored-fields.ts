@@ -6,14 +6,14 @@ import { isObject } from './json-members.ts';
 import { JsonBase, type ObjectBase } from './object-base.ts';
 import { childNameInPath, type Path, type QuotedName } from './paths.ts';
 
-/** The part of an object that these functions need. */
+/** The part of an object that these functions need: `base` is its stored value, and `path` prefixes all its paths. */
 interface StoredObject {
   readonly root: { readonly path: Path; readonly base: ObjectBase };
 }
 
 /**
- * The placeholder, the JSON number 0: blanking turns `{"a":"secret"}` into `{"a":0}`. The name stays, so that a write
- * can still tell that the change which removes `a` is needed to hide a stored field.
+ * The placeholder, the JSON number 0: blanking turns `{"a":"secret"}` into `{"a":0}`. The name stays. It tells later
+ * writes that the stored value has a field `a`, so they must keep the change that removes `a`.
  */
 export const BLANK = Uint8Array.of(0x30);
 
@@ -32,8 +32,8 @@ export function readStoredFields({ root }: StoredObject, paths: readonly Path[])
 
 /**
  * Returns the stored value with `fields` (from `readStoredFields`) blanked, or `undefined` if that would not make it
- * shorter. Fields of up to `keptBytes` are kept. The default keeps the members of a set, which are too short to be
- * worth blanking.
+ * shorter. Fields of up to `keptBytes` are not blanked. The default spares the members of a set, whose value is always
+ * `true`, which is too short to be worth blanking.
  */
 export function blankFields(
   object: StoredObject,

@@ -11,7 +11,9 @@
 // - `valueSelector`: set if the client replaces only one of several values. It is that value's digest, or
 //   `SELECT_BY_DOT`;
 // - `incarnation`: which lifetime of the key, from creation to deletion or expiry, the client read;
-// - `inherited`: the writes that the writers of the values had seen.
+// - `inherited`: the writes that the writers of the values had seen. Each stored value has these in `causal.seen`.
+//
+// A *plain* record has only values and tombstones, and no changes.
 
 import type { StoreId } from '../../base/ids.ts';
 import {
@@ -46,6 +48,7 @@ export const CONTEXT_TALLIES_MAX = 48;
 /**
  * The context of a client that was shown the whole record. Anyone can decode a context, so it includes field totals only for a
  * client that `mayRead` the key. Few clients request the context, so its totals are computed lazily.
+ * If only a vector is needed, the record itself serves as the context.
  */
 export function contextOfWholeRecord(record: VersionedRecord | undefined, mayRead = true): Context {
   if (!record) return EMPTY_CONTEXT;
@@ -98,7 +101,10 @@ function seenIncarnationOf(record: VersionedRecord): SeenIncarnation | undefined
   return { firstMs: incarnation.firstMs, endMs: Math.max(0, ...expiryTimes) };
 }
 
-/** Joins the vectors of what the siblings' writers had seen. Skips each vector that `vector` already covers. */
+/**
+ * Computes `inherited`: joins the `causal.seen` of all siblings, except those that `vector` already covers. With
+ * `EMPTY_VECTOR`, none is skipped. Returns `undefined` if there is nothing to join.
+ */
 export function indirectlySeenWrites(record: VersionedRecord, vector = record.vector): Context['inherited'] {
   let inherited: Context['inherited'];
   for (const { causal } of record.siblings)
@@ -152,9 +158,11 @@ function contextIdentifying(record: VersionedRecord, value: WholeValue, decompre
         totals,
         fieldTotals,
         valueSelector: SELECT_BY_DOT,
+        // An object whose fields are in conflict is shown in several versions. This says which one the client got.
         versionDigest: value.version?.digest,
-        // Lists what other siblings' writers had seen beyond this value's writer. For a folded value, lists what every
-        // writer had seen: the value's `causal.seen` also covers changes that it lacks, which a sibling's put replaced.
+        // Skips the siblings whose writers had seen no more of this record than this value's writer had (`meet` is the
+        // minimum of two vectors). If the value is folded, none is skipped. Its `causal.seen` can then cover changes
+        // that are missing from the value, because a sibling's put had replaced them.
         inherited: indirectlySeenWrites(record, causal && !isFolded ? meet(record.vector, causal.seen) : EMPTY_VECTOR),
       };
     return {
@@ -182,8 +190,10 @@ export function contextAfterWrite(record: VersionedRecord, sentContext: Context 
   const hasOtherContent =
     record.siblings.length > 1 || record.changes?.keyLevelChanges.some(({ kind }) => kind !== 'mark');
   if (!sentContext || !hasOtherContent) {
+    // `mayRead` is false, because a writer may lack read permission. So the field totals come without their amounts.
     const all = contextOfWholeRecord(record, false);
-    // Returning the totals that the client has sent reveals nothing new, and a store that lacks this write needs them.
+    // Amounts that the client itself has sent are put back. That reveals nothing new, and the client's next write needs
+    // them if it reaches a store that lacks this write.
     if (!sentContext?.fieldTotals?.size || !all.fieldTotals?.size) return all;
     const { vector, totals, inherited, incarnation } = all;
     return {
@@ -244,14 +254,15 @@ function latestTotalPerStore(changes: readonly CrdtEntry[]): Totals {
 
 /** Describes the single object that a client was shown. */
 interface OneObject {
+  /** The prefix of the paths of its fields, which depends on its type: JSON, hash or set. */
   readonly root: Path;
-  /** Whether the put of another value has seen this increment, while the put of this object has not. */
+  /** Whether a sibling's put has seen the count with this dot, while the put that stored this object has not. */
   readonly isSeenOnlyByOtherPut: (count: Dot) => boolean;
 }
 
 /**
- * The totals of counter fields, by path digest. Without `withAmounts`, counts are omitted, and marks carry
- * only the sequence that they cover. That is enough for a store that has the marks.
+ * The totals of counter fields, by path digest. Without `withAmounts`, fields that have counts are omitted, and marks
+ * carry only the sequence that they cover, with an amount of 0. That is enough for a store that has the marks.
  * Returns `undefined` if no field is a counter, and an empty map if there are too many totals for a context.
  */
 function collectFieldTotals(changes: CrdtTable, withAmounts: boolean, shownObject?: OneObject): Context['fieldTotals'] {
@@ -270,8 +281,11 @@ function collectFieldTotals(changes: CrdtTable, withAmounts: boolean, shownObjec
     const belongsToOtherValue = ([store, { sequence }]: readonly [StoreId, Total]) =>
       isOfOtherType ||
       (shownObject?.isSeenOnlyByOtherPut({ store, sequence }) && lastMarkOf(store, group)?.upTo === sequence);
-    // Totals that belong to another of the key's values get a flagged digest, so that the client's write does not
-    // mark them as replaced at a store that lacks their counts.
+    // A total belongs to another of the key's values in two cases:
+    // - Its field is in an object of another type. An *early* mark, written before its count arrived, has no type.
+    // - Only a sibling's put has seen the count, and a mark covers all of it.
+    // Adding `OTHER_VALUE_DIGEST_OFFSET` flags such totals, so that the client's write does not mark them as replaced
+    // at a store that lacks their counts.
     for (const [contextDigest, totalsOfValue] of Map.groupBy(totals, (total) =>
       belongsToOtherValue(total) ? digest + OTHER_VALUE_DIGEST_OFFSET : digest,
     ))

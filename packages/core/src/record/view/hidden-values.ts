@@ -5,6 +5,8 @@
 //   with `size` 1 is A's losing version.
 // - Values produced by *late changes*: field changes (CRDT entries) that arrived after the write that replaced them.
 // A `WholeValue` is a value serialized with its changes applied. A value's `sources` are the stored siblings behind it.
+// If an object has several versions, each has a `version`, whose `baseDot` identifies the object, and the winning one
+// lists the conflicting fields in `conflicts`. A `KeyView` has the visible `values`, and the decoded record in `parts`.
 
 import { sameBytes } from '../../base/bytes.ts';
 import { sameDot } from '../causality/dot.ts';
@@ -26,8 +28,8 @@ export function hiddenValues(key: KeyView): readonly WholeValue[] {
 }
 
 /**
- * The subset of `hiddenValues` produced by late changes. The store that replaced these changes did not have them yet,
- * so it could not move them to the ledger.
+ * The subset of `hiddenValues` produced by late changes. The store that made the replacing write did not have those
+ * changes yet, so it could not move their values to the ledger.
  */
 export function valuesFromLateChanges(key: KeyView): readonly WholeValue[] {
   const { lateChanges } = key.parts;
@@ -57,8 +59,9 @@ function winnerWithLateChanges(
 }
 
 /**
- * All values of a key except the winner. A loser that needs a new dot is omitted if the ledger already
- * has it, or each write would add it again.
+ * All values of the view except the winner, such as the losing versions of an object. A last-writer-wins view omits
+ * losing siblings: `hiddenSiblings` finds those. A loser that `needsNewDot` is left out if the ledger already has it.
+ * Otherwise each write would add it again, under another dot.
  */
 export function losersOf(key: KeyView, allValues = wholeValuesOf(key)): readonly WholeValue[] {
   return allValues.slice(1).filter((loser) => !needsNewDot(key, loser) || !isInLedger(key, loser, allValues));
@@ -67,10 +70,10 @@ export function losersOf(key: KeyView, allValues = wholeValuesOf(key)): readonly
 /**
  * Whether a losing version needs a new dot to enter the ledger, which keeps one value per dot. It does if other content
  * can have the same dot:
- * - The version is a put's, which borrows the dot of the change that it lost to.
- * - It is not its store's main losing version, but an extra one for a conflict inside a nested object.
- * - It contains a losing nested object, whose members can come from several writes.
- * - The ledger has another write under this dot. Releases up to 0.5.0 may have stored a put under the dot of a merge.
+ * - The version shows the fields that a put lost. Such a version borrows the dot of the change that the put lost to.
+ * - Its store has several losing versions, and this is not the *main* one, but one for a conflict in a nested object.
+ * - It contains a losing nested object (`hasLostObject`), whose members can come from several writes.
+ * - The ledger has another write under this dot. Releases up to 0.5.0 may have filed a put under a change's dot.
  */
 export function needsNewDot({ record }: KeyView, { version, dot, timeMs }: WholeValue): boolean {
   if (!version) return false;
@@ -102,7 +105,10 @@ export function hasUnpreservedContent(key: KeyView, loser: WholeValue, winner: W
   );
 }
 
-/** The ledger entries that have the same timestamp as a value, and will survive the next write. */
+/**
+ * The ledger entries that may be earlier copies of a value, and that will survive the next write. A copy can have a new
+ * dot, so it is recognized by its timestamp.
+ */
 function ledgerEntriesWithSameTime(
   { record, viewOptions: { nowMs } }: KeyView,
   { timeMs }: WholeValue,

@@ -43,8 +43,8 @@ import { KEY_PATH, rootPathOf } from '../values/paths.ts';
 import { lateChanges } from './late-changes.ts';
 
 /**
- * A count or a mark that release 0.3.0 stored as a sibling, flagged by `isReleased`. It stays a sibling until a write
- * replaces it.
+ * A count or a mark that release 0.3.0 stored as a sibling. `isReleased` only means "written by that release". On disk
+ * it stays a sibling until a write replaces it.
  */
 export type LegacyChange = (Count | Mark) & { readonly isReleased: true };
 
@@ -68,6 +68,7 @@ interface Span {
 const NONE: readonly never[] = [];
 
 export class KeyParts {
+  /** The changes, both key-level and of fields, sorted by path and split into pages. */
   readonly table: CrdtTable;
   /** The values and tombstones, latest first. */
   readonly siblings: readonly Sibling[];
@@ -77,26 +78,28 @@ export class KeyParts {
   readonly stamps: readonly Stamp[];
   /** The current incarnation of the key. */
   readonly incarnation: Incarnation;
-  /** The changes of incarnations that have ended. All other members of this class exclude them. */
+  /** The changes of incarnations that have ended. They are left out of `table`, `changes`, `counts` and `stamps`. */
   readonly pastIncarnationChanges: readonly CrdtEntry[] = NONE;
   /**
-   * The changes that arrived after the write that replaced them (`late-changes.ts`). All other members
-   * of this class except `incarnation` exclude them.
+   * The changes that arrived after the write that replaced them (`late-changes.ts`). They are left out of `table`,
+   * `changes`, `counts` and `stamps` too, but only after `incarnation` has been computed.
    */
   readonly lateChanges: readonly CrdtEntry[];
   /**
-   * The marks in `table` that are derived rather than stored: from a mark written before its count arrived, or, under
-   * last-writer-wins, from a put or delete that has seen a count (`early-marks.ts`).
+   * The marks in `table` that are computed rather than stored (`early-marks.ts`). They have two sources:
+   * - An *early* mark, which was written before its count arrived.
+   * - Under last-writer-wins, a put or delete that has seen a count. It *implies* a mark for the whole count.
    */
   readonly derivedMarks: readonly Mark[];
   /** Values and tombstones of incarnations before this time are not part of the key. */
   readonly #sinceMs: number;
+  /** Nor are those of incarnations that start at or after this time. It is `NEVER` unless a `span` was given. */
   readonly #beforeMs: number;
   /** The TTLs that clients have set explicitly. */
   readonly #explicitTtls: readonly TtlEntry[];
   /**
-   * For records of release 0.4.0, which had no incarnations: the time of the last edit that created the key. Such an
-   * edit writes a default TTL if it specifies none, and the time is taken from that TTL. Unset if any TTL is explicit.
+   * For records of release 0.4.0, which had no incarnations: when an edit last created the key. An edit that creates a
+   * key without a TTL writes a default TTL, so this is the timestamp of that change. Unset if any TTL is explicit.
    */
   readonly #createdAtMs: number | undefined;
   /** The expiry time of the longest applicable TTL, if there is one. */
@@ -105,7 +108,7 @@ export class KeyParts {
   /**
    * With `isLww` (last-writer-wins), a put or delete replaces the counts that it has seen even without a stored mark,
    * and late changes are excluded unless `hidesLate` is false.
-   * `span` is for the constructor's internal use, to compute when some of the key's incarnations end.
+   * Only `findCurrentIncarnation` passes `span`, to look at some of the key's incarnations and find when they end.
    */
   constructor(record: VersionedRecord, isLww = false, span?: Span, hidesLate = isLww) {
     let table = record.changes ?? CrdtTable.EMPTY;
@@ -145,6 +148,7 @@ export class KeyParts {
     this.siblings = siblings;
     this.changes = changes;
     this.counts = liveCounts(changes);
+    // Only stamps, including creations, have a `type`: that of their object (JSON, hash or set).
     this.stamps = changes.filter((change) => 'type' in change);
     const ttls = changes.filter((change) => change.kind === 'ttl');
     // `named` has the TTLs that clients set explicitly. Default TTLs apply only if there is no explicit one.
@@ -201,7 +205,7 @@ export class KeyParts {
     return this.stamps.filter((stamp) => stamp.kind === 'creation' && hasEntries(stamp));
   }
 
-  /** The expiry times of everything that the record holds, under both conflict policies (siblings and last-writer-wins). */
+  /** The expiry times of everything that the record holds, under both conflict policies (`isLww` false and true). */
   get expiryTimes(): readonly number[] {
     const ends = this.values(false).map((value) => this.valueExpiryMs(value));
     const { counts, stamps } = this;
@@ -223,9 +227,9 @@ export class KeyParts {
   }
 
   /**
-   * When the value or count with `valueDot` expires. If a TTL's writer had seen it (the TTL lists it in
-   * `seenValueDots`), it expires with the key's TTL. Otherwise it expires with that TTL or at `ownEndMs`, whichever is
-   * later.
+   * When the value or count with `valueDot` expires. Without an explicit TTL on the key, that is `ownEndMs`, the expiry
+   * time that it was written with. If the writer of an explicit TTL had seen it (`seenValueDots`), it expires with the
+   * key's TTL. Otherwise the later of the two applies.
    */
   #applyKeyTtl(valueDot: Dot, ownEndMs: number): number {
     if (this.#ttlEndMs === undefined || this.#explicitTtls.length === 0) return ownEndMs;
@@ -268,7 +272,12 @@ function lastEnd(changes: readonly { readonly endMs: number }[]): number {
   return changes.reduce((last, { endMs }) => Math.max(last, endMs), 0);
 }
 
-/** Converts the internal siblings of release 0.3.0 to changes, and gives that release's values the expiry times that its TTLs had set. */
+/**
+ * Converts the internal siblings of release 0.3.0, and adds the resulting changes to the key-level changes `ofKey`:
+ * - A *subtotal* becomes a count. That release kept no `earlier` totals, and only fields have a `place` (position).
+ * - An `OVERWRITE`, a value or tombstone that was written over a counter, is unwrapped, and its marks become changes.
+ * - A TTL is applied to the expiry times of the siblings that it names.
+ */
 function withLegacyConverted(
   record: VersionedRecord,
   ofKey: readonly CrdtEntry[],

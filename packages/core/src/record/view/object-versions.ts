@@ -2,8 +2,10 @@
 // Stores A and B concurrently set `size` to 1 and 2, and B wins. The two values are *rivals*. The winning version has
 // `size` 2, and A's version has `size` 1. A *party* is a writer: a store that edited fields, or the put that stored the
 // object. "Lost" and "loss" always refer to such a conflict.
+// A *lost object* is a nested object that has lost the conflict for its field, and so is not part of the winner.
 // If A's `a = 5` and A's `a.x = 1` both lose, one version cannot show both. `a = 5` is then in A's *main* version, and
-// `a.x = 1` gets a further version.
+// `a.x = 1` gets a further version. So a `LosingVersionId` has the party, a `depth` (0 for `a = 5`, 1 for `a.x = 1`),
+// and whether the conflict is inside a lost object.
 
 import type { StoreId } from '../../base/ids.ts';
 import { memoLimits } from '../../base/memo-limits.ts';
@@ -39,12 +41,13 @@ export interface ObjectVersions {
     readonly timeMs: number;
     readonly writer: StoreId;
     readonly loser: LosingVersionId;
+    /** Whether one of the values that the party lost with is an object that field changes have built or modified. */
     readonly hasLostObject: boolean;
     readonly digest: number;
   }[];
 }
 
-/** A response lists at most this many conflicting fields, and as many overruled removals. */
+/** A response lists at most this many conflicting fields, and as many deletes and removals that lost. */
 export const CONFLICTS_LISTED_MAX = 1_000;
 
 const versionsCache = new Memo<ObjectVersions>(
@@ -52,7 +55,10 @@ const versionsCache = new Memo<ObjectVersions>(
   ({ winner, losers }) => winner.length * (1 + losers.length),
 );
 
-/** Serializes the object of a value. Without `withLosers`, only the winner and `lostRemovals` are set. */
+/**
+ * Serializes the object of a value, whose `sources` are the stored siblings behind it. Without `withLosers`, only the
+ * winner and `lostRemovals` are set. The result is cached if the object takes at least `objectsFromBytes`.
+ */
 export function serializedVersions(
   { sources }: VisibleValue,
   object: ResolvedObject,
@@ -76,6 +82,7 @@ export function serializedVersions(
   });
 }
 
+/** Passes no `ConflictResolver` to `object.json`, which then picks the winner of each field. */
 function serializeWinnerOnly(object: ResolvedObject): ObjectVersions {
   const lostRemovals: Removal[] = [];
   const winner = object.json(undefined, object.root, lostRemovals);
@@ -108,8 +115,8 @@ function serializeAllVersions(object: ResolvedObject, put: Dot | undefined): Obj
     .map((loss) => {
       const { loser, hasLostObject } = loss;
       const { dot, timeMs, writer } = loss.latest;
-      // The put's version normally borrows the dot of the merge that it lost to. If that merge also lost a field to the
-      // put, the merge's version has that dot too. The put's version then uses the put's own dot.
+      // The put's losing version normally borrows the dot of the edit that it lost to. But if that edit has lost
+      // another field, the edit's losing version has that dot already. The put's version then uses the put's own dot.
       const isDotTaken =
         isMainLosingVersionOf(PUT_PARTY, loser) &&
         dot.sequence === losses.mainVersionOf(dot.store)?.latest.dot.sequence;
@@ -132,8 +139,9 @@ interface Loss {
 /** The losing rivals, grouped by the version that shows them. */
 class Losses {
   readonly all: Loss[] = [];
-  /** Per party, the paths of its losses from the root down to its latest loss. */
+  /** Per party, the path of the loss that was added last, after the paths of the enclosing fields that it lost too. */
   readonly #lossPaths = new Map<string, readonly Path[]>();
+  /** The same for losses inside lost objects, whose depth is counted separately. */
   readonly #lossPathsInLostObjects = new Map<string, readonly Path[]>();
   /** By party and path, the version of each rival that is not in its party's main version. */
   readonly #nestedLosses = new Map<string, Loss>();
@@ -149,11 +157,15 @@ class Losses {
     if (rival.timeMs >= loss.latest.timeMs) loss.latest = rival;
   }
 
+  /** The party's version that is not in a lost object, and has depth 0. */
   mainVersionOf(party: string): Loss | undefined {
     return this.#find(party, false, 0);
   }
 
-  /** Chooses the values of one losing version: its own rival, else a lost object that contains one, else the winner. */
+  /**
+   * Chooses the values of one losing version. In each field, it takes the first of these that exists: the rival that
+   * belongs to this version, a lost object with such a rival inside it, or the winner.
+   */
   resolverFor(loss: Loss): ConflictResolver {
     return (path, rivals) =>
       rivals.findLast(

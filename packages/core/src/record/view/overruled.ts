@@ -21,8 +21,8 @@ export function findOverruledRemovals(
   const { siblings } = record;
   const { lostRemovals = NONE } = winner;
   if (lostRemovals.length === 0 && !siblings.some(isTombstone)) return NONE;
-  // A put that omits a field normally counts as removing it. That does not hold if there are concurrent values: the
-  // put may lack the field simply because only another value has ever had it.
+  // If the put that stored `winner` omits a field, `lostRemovals` can list that as a removal, under the put's dot. With
+  // concurrent values, such entries are dropped: the put may lack the field because only another value ever had it.
   const hasRivalValues = siblings.filter((one) => !isTombstone(one)).length > 1;
   const removals = hasRivalValues ? lostRemovals.filter(({ dot }) => !sameDot(dot, winner.dot)) : lostRemovals;
   const deletes = lostDeletes(record, viewOptions).map(({ dot, timeMs }) => ({ path: KEY_PATH, dot, timeMs }));
@@ -44,7 +44,8 @@ function lostDeletes(record: VersionedRecord, viewOptions: ViewOptions): readonl
     tombstonesOverruledBy(record.changes?.keyLevelChanges).length === 0
   )
     return NONE;
-  // `sources` are stored values. `counts` are increments, and `creations` are field edits that may create the key.
+  // A visible value has no `sources` (stored values) if edits alone have produced it. Only two kinds of edit can do
+  // that: increments (`counts`), and field edits that may create the key, such as `HSET` (`creations`).
   const { values, counts, parts } = new KeyView(record, viewOptions);
   return values.some(({ sources }) => sources.length > 0)
     ? tombstones
@@ -52,9 +53,11 @@ function lostDeletes(record: VersionedRecord, viewOptions: ViewOptions): readonl
 }
 
 /**
- * Whether a change was made to the key that the tombstone deleted, rather than to a re-created key. An edit that found
- * the key deleted has a later timestamp than the tombstone (rule 3 of docs/internals/changes.md), and starts a later
- * incarnation, that is, a new lifetime of the key (rule 9).
+ * Whether a change (the CRDT entry of an edit) was made to the key that the tombstone deleted, rather than to a
+ * re-created key. An edit that found the key deleted has a later timestamp than the tombstone (rule 3 of
+ * docs/internals/changes.md), and starts a later incarnation, that is, a new lifetime of the key (rule 9).
+ * An incarnation is identified by its start time. If regions created the key concurrently, it has several, from
+ * `firstMs` to `lastMs`. The tombstone's incarnation is in its `causal` metadata, which old releases did not write.
  */
 function isOfDeletedKey({ kind, timeMs, incarnation }: CrdtEntry, { timeMs: deletedMs, causal }: Sibling): boolean {
   // A mark only records how much of a counter was overwritten. It shows no data, so it cannot overrule a delete.

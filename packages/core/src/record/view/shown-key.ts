@@ -2,7 +2,7 @@
 // If a put stored 10, and stores A and B have since added 2 and 3, readers see 15. Each store's sum is its *count*.
 // Other changes set fields or TTLs. A field edit also leaves a *stamp*, which records its time and writer. An edit that
 // may create the key, such as `HSET`, leaves a *creation*: a stamp that makes the object exist without a stored value.
-// An `endMs` is an expiry time, or infinity for never.
+// An `endMs` is an expiry time, or infinity for never. *Legacy* means stored in the format of release 0.3.0.
 
 import type { StoreId } from '../../base/ids.ts';
 import { JSON_MEDIA } from '../../base/media-types.ts';
@@ -57,6 +57,7 @@ export interface VisibleValue extends StoredValue {
 export class KeyView {
   readonly record: VersionedRecord;
   readonly viewOptions: ViewOptions;
+  /** The record, split into siblings and kinds of change, with their expiry times. It does not depend on `nowMs`. */
   readonly parts: KeyParts;
   /** The counts that have not expired. */
   readonly counts: readonly Count[];
@@ -84,7 +85,10 @@ export class KeyView {
     return new KeyView(this.record, { ...this.viewOptions, isLww: false }, this.withLateChanges().parts);
   }
 
-  /** The same key including late changes, which arrived after the write that replaced them. */
+  /**
+   * The same key including late changes, which arrived after the write that replaced them. `KeyParts` hides them under
+   * last-writer-wins, unless its last argument, `hidesLate`, is false.
+   */
   withLateChanges(): KeyView {
     const { record, viewOptions, parts } = this;
     if (parts.lateChanges.length === 0) return this;
@@ -92,8 +96,9 @@ export class KeyView {
   }
 
   /**
-   * The incarnation (lifetime of the key) that a write continues. It includes every visible value, even if a node
-   * with a faster clock considered that value expired, and started a new incarnation.
+   * The incarnation (lifetime of the key, which began at `firstMs`) that a write continues. A node with a fast clock
+   * may have considered a value expired, and started a new incarnation. In a record without changes, that value can
+   * still be visible here, so `firstMs` is moved back to include it.
    */
   get incarnation(): Incarnation {
     const { incarnation } = this.parts;
@@ -104,7 +109,7 @@ export class KeyView {
     };
   }
 
-  /** The fields of a value, if it is an object. */
+  /** The fields of a value, if it is an object. For a hash or set that cannot be parsed, returns the reason. */
   objectOf(value: VisibleValue): ResolvedObject | UnreadableReason | undefined {
     if (value.object || value.sources.length === 0) return value.object;
     const type = collectionTypeOf(originalContentType(value));
@@ -121,8 +126,8 @@ export class KeyView {
 
   /**
    * Orders values latest first. An edit applies to all siblings, which then share its timestamp. Such ties are broken
-   * by the times of their puts, so that the edit does not change the winner. The exception is numbers whose counts all
-   * come from release 0.3.0, which ordered them by their dots.
+   * by the times of their puts, so that the edit does not change the winner. A tie with a number or other non-object
+   * skips that step if the key has only legacy counts, or none: release 0.3.0 broke such ties by dot alone.
    */
   #compare(left: VisibleValue, right: VisibleValue): number {
     const [one, other] = [left, right].map(({ object, sources }) =>
@@ -164,7 +169,10 @@ export class KeyView {
     });
   }
 
-  /** Release 0.3.0 shows all live versions of a hash or set as one value, even under last-writer-wins. */
+  /**
+   * The siblings that are merged with a legacy hash or set. Release 0.3.0 shows all live versions of it as one value,
+   * even under last-writer-wins, so `parts.values` is called with `isLww` false.
+   */
   #legacyVersionsOf(version: StoredValue): readonly StoredValue[] {
     const { parts } = this;
     const isLive = (value: Sibling): boolean => parts.valueExpiryMs(value) > this.viewOptions.nowMs;
@@ -191,6 +199,7 @@ export class KeyView {
     const isLegacy = counts.every(isLegacyChange);
     let isAdded = false;
     const valuesWithCounts = values.map((value) => {
+      // Legacy counts are added only to integers.
       const amount = this.amountOf(value, isLegacy);
       if (amount === undefined) return value;
       isAdded = true;

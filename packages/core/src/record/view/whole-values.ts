@@ -2,6 +2,7 @@
 // If stores A and B concurrently set the field `size` to 1 and 2, the object appears in two *versions*: the winner with
 // 2, and a losing version with 1. There is one for each losing writer, or *party*: a store that edited fields, or the
 // put that stored the object. A *change* is a CRDT entry, which such an edit adds to the record.
+// The input is a `VisibleValue`. If it has an `object`, its changes have yet to be serialized into its `body`.
 
 import type { StoreId } from '../../base/ids.ts';
 import type { Dot } from '../causality/dot.ts';
@@ -73,7 +74,7 @@ export function versionPreferringPut(value: VisibleValue): WholeValue {
   return withBody(value, value.object?.json(PREFER_PUT) ?? value.body);
 }
 
-/** A value with the winner in each of its fields. */
+/** A value with the winner in each of its fields. `withLosers` is false, so no losing version is serialized. */
 export function winningVersionOf(value: VisibleValue): WholeValue {
   return value.object ? withWinner(value, serializedVersions(value, value.object, false)) : withBody(value, value.body);
 }
@@ -116,7 +117,10 @@ function typeOfObject(value: VisibleValue, { type }: ResolvedObject): string {
   return type === 'json' ? originalContentType(value) : contentTypeFor(type);
 }
 
-/** Whether a record's siblings can be returned exactly as stored. This runs for every read. */
+/**
+ * Whether a record's siblings can be returned exactly as stored: it is *plain* (has only values and tombstones), and
+ * has no hash or set in the format of release 0.3.0, which must be converted. This runs for every read.
+ */
 function isAsStored(record: VersionedRecord): boolean {
   if (!isPlainRecord(record)) return false;
   for (const sibling of record.siblings) if (legacyCollectionTypeOf(originalContentType(sibling))) return false;

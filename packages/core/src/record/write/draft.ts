@@ -51,13 +51,18 @@ export interface WrittenRecord {
  * (rule 2 of docs/internals/changes.md), and leaves a mark for each count of another store that it drops (rule 4).
  */
 export class Draft {
-  /** The view of the key before this write. */
+  /**
+   * The view of the key before this write. `values` and `counts` are what readers saw, and each value's `sources` are
+   * the siblings behind it. `parts` has the decoded record: all changes in `table`, the key-level ones in `changes`.
+   */
   readonly key: KeyView;
   /**
    * The write's dot, wall-clock time and session token, and the lifetime of the key (incarnation) that it belongs to.
+   * It is unrelated to the kind of change that is called a stamp.
    */
   readonly writeStamp: WriteStamp;
   readonly rules: WriteRules;
+  /** The write's timestamp: at least the wall-clock time, and later than all timestamps in the record. */
   readonly timeMs: number;
   /** The stored siblings that are kept: values, tombstones, and the TTLs of release 0.3.0. */
   siblings: readonly Sibling[];
@@ -70,8 +75,9 @@ export class Draft {
   readonly #newLedgerEntries: LedgerEntry[] = [];
 
   /**
-   * `losers` are values that lost a conflict, and that this write moves to the ledger. Those that need a new dot there
-   * take the first dots, and the write gets the next dot.
+   * `losers` are values that lost a conflict, and that this write moves to the ledger. The ledger keeps one value per
+   * dot, so a loser whose dot is ambiguous needs a new one. If `writing.dot` is A:7 and two losers do, they get A:7 and
+   * A:8, and the write gets A:9.
    */
   constructor(key: KeyView, writing: WriteStamp, rules: WriteRules, losers: readonly WholeValue[] = []) {
     let dotsUsed = 0;
@@ -139,7 +145,10 @@ export class Draft {
     else this.#addedFields.push(change);
   }
 
-  /** Drops changes. Marks are kept, because their counts may still be incremented. */
+  /**
+   * Drops changes, and leaves a mark for each count of another store. Marks among `changes` are not dropped, because
+   * their counts may still be incremented.
+   */
   drop(changes: Iterable<CrdtEntry>): void {
     for (const change of changes) {
       if (change.kind === 'mark') continue;
@@ -207,7 +216,8 @@ export class Draft {
         this.addMark(KEY_PATH, change.countStore, { sequence: change.upTo, total: change.total });
       }
     for (const mark of this.#marks.values()) this.add(mark);
-    // This store never increments a fully replaced count again, so such counts and their marks can go.
+    // This store never increments a fully replaced count again, so its own such counts and their marks can go. This
+    // handles the key's counter, and `withoutFinished` handles the fields.
     for (const change of findDroppableChanges(dot.store, this.#keyLevelChanges)) this.#remove(change);
 
     // Keep the siblings that store the legacy counts which this write has not dropped.
@@ -231,7 +241,7 @@ export class Draft {
     return withChanges({ vector, siblings, ledger }, withoutFinished(changes, dot.store));
   }
 
-  /** The internal siblings of release 0.3.0 are not values, so they do not count. */
+  /** Whether the draft keeps no value, and no key-level change but marks. Legacy siblings are ignored. */
   #hasOnlyTombstonesAndMarks(): boolean {
     return (
       this.siblings.every((one) => one.body === null || !isOrdinarySibling(one)) &&
@@ -266,7 +276,8 @@ export class Draft {
 
   /**
    * Drops the changes that readers no longer see: those of earlier lifetimes of the key, those that arrived
-   * after the write that replaced them, expired counts, and those of a key or object that is gone.
+   * after the write that replaced them, expired counts, and those of a key or object that is gone. A change with a
+   * `type` is a stamp: if no visible object has that type, the stamp goes, with all field changes of that type.
    */
   #dropEndedChanges(): void {
     const { values, counts, parts } = this.key;

@@ -1,6 +1,10 @@
 // Applies an edit (partial update) to a key of an eventual namespace, by adding CRDT entries (changes) to its record.
 // Every field edit also writes a *stamp*, a key-level change with the edit's time and session token. An edit that may
 // create the key writes a *creation* instead: a stamp that makes the object exist even without a stored value.
+//
+// There are four kinds of edit: `increment` adds to the key's number, `increment-fields` adds to numbers in its fields,
+// `merge` applies a JSON merge patch, and `touch` only sets the TTL. A field edit has a `type` if it requires one type
+// of object, as commands on Redis hashes and sets do. `MERGE_BYTES_MAX` and `CHANGES_BYTES_MAX` then do not apply.
 import { EMPTY_VECTOR, join } from '../causality/version-vector.ts';
 import { createsKey, type Edit, type FieldIncrement, type Increment, type Merge } from '../edits/edit.ts';
 import type { EditRejection } from '../edits/edit-rejections.ts';
@@ -23,7 +27,10 @@ import { addCount } from './add-count.ts';
 import { Draft, type WriteRules, type WrittenRecord } from './draft.ts';
 import { findOverwrittenLosers, writeFields } from './field-writes.ts';
 
-/** The maximum size of an object's changes. Only very long paths reach this limit before `MERGE_BYTES_MAX`. */
+/**
+ * The maximum size of an object's changes. Each change stores its field's whole path. Unless those paths are very long,
+ * the object first reaches `MERGE_BYTES_MAX`, the limit on its size as JSON.
+ */
 export const CHANGES_BYTES_MAX = 8 * 1024 * 1024;
 /**
  * To apply a change, a reader scans the stored value once per nesting level above the change. This
@@ -36,7 +43,7 @@ const CHANGE_OVERHEAD_BYTES_MIN = 12;
 /** A record after an edit, with the result for the client. */
 export interface EditedRecord extends WrittenRecord {
   readonly expiresAtMs: number | null;
-  /** The result of an increment, as text. For a field increment, the results of its steps, separated by commas. */
+  /** The result of an increment, as text. For `increment-fields`, each field's result, separated by commas. */
   readonly counter?: string | undefined;
 }
 
@@ -109,8 +116,8 @@ function editFields(
 }
 
 /**
- * Replaces the object's stamps, and also its creations if the new stamp is a creation. Their session
- * tokens are merged into the new stamp.
+ * Adds a stamp in place of the earlier ones for the same type of object. A creation is replaced only by another
+ * creation. The new stamp takes over the session tokens of those that it replaces.
  */
 function addStamp(draft: Draft, stamp: Pick<Stamp, 'kind' | 'type' | 'endMs'>): void {
   const replacedStamps = draft.keyLevelChanges.filter(
@@ -141,6 +148,7 @@ function applyTtl(draft: Draft, edit: Edit, editedValue: VisibleValue | undefine
     ...key.values.flatMap(({ sources }) => sources.map(({ dot }) => dot)),
     ...key.counts.filter(isLegacyChange).map(firstDotOf),
   ];
+  // The other kinds of edit store their session token with their increment or their stamp.
   const session = edit.kind === 'touch' ? writeStamp.session : EMPTY_VECTOR;
   draft.add({
     kind: 'ttl',
