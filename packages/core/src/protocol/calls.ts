@@ -35,8 +35,14 @@ import {
  * field is one of these numbers.
  *
  * Each constant in lower case is a *shape*, which validates a value: `wholeNumber` is a non-negative integer, `flag` a
- * boolean, `vector` a version vector, and `text(n)` a string of limited length. `withOptionalFields` appends optional
- * fields to a tuple. A constant such as `READ_FIELD` maps a call's field names to their positions in the array.
+ * boolean, `vector` a version vector, and `text(n)` and `list(item, n)` have a length of at most n.
+ * `withOptionalFields` appends optional fields to a tuple. A constant such as `READ_FIELD` maps a call's field names to
+ * their positions in the array.
+ *
+ * These fields occur in several calls or results:
+ * - `session`: the client's session token.
+ * - `stalenessMs`: how far the store's data may lag behind the latest writes, or `null` if that is unknown.
+ * - `rounds`: how many sequential rounds of messages to other replicas the request took.
  */
 
 export const READ = 0;
@@ -87,6 +93,7 @@ const write = tuple(
   { ttlMs: nullable(wholeNumber) },
   { context: nullable(context) },
   { session: vector },
+  // The consistency level.
   { level: text(16) },
   // 1 means: write only if the key has no value.
   { conditions: wholeNumber },
@@ -131,6 +138,7 @@ const change = tuple(
   { contentType: text(255) },
   { ttlMs: nullable(wholeNumber) },
   { session: vector },
+  // The write's precondition (`Condition`), such as `absent` or `present`, and the versions that it names.
   { conditionKind: text(16) },
   { conditionVersions: list(wholeNumber, 64) },
 );
@@ -188,6 +196,7 @@ const scanBack = tuple(
   { rowsMax: wholeNumber },
   { bytesMax: wholeNumber },
   { session: nullable(vector) },
+  // Whether to leave deleted keys out of the page.
   { isWithoutDeleted: flag },
 );
 
@@ -198,7 +207,7 @@ const scanBack = tuple(
 const lease = tuple(
   { kind: exactValue(LEASE) },
   { reader: storeId },
-  // Identifies the current run of the reader's process.
+  // An id that changes whenever the reader's process restarts.
   { run: text(64) },
   // A fingerprint of the reader's view of the stores and the layout.
   { view: text(64) },
@@ -322,8 +331,13 @@ const resolveMarkers = tuple(
 );
 export const RESOLVE_FIELD = resolveMarkers.field;
 /**
- * `lead` and `lead-now` ask the receiver to coordinate a cut (see `cut` below). The other steps are the phases of one
- * cut at one store.
+ * `lead-now` asks the receiver to coordinate a new cut (see `cut` below), and `lead` also accepts a recent one. The
+ * coordinator then sends these steps to each store:
+ * 1. `prepare`: let the backup catch up with the store.
+ * 2. `hold`: briefly block the writes that complete transactions.
+ * 3. `copy`: read the remaining rows into memory. They are the store's *part* of the cut.
+ * 4. `release`, or `abandon` for a store that is left out of the cut: end the hold.
+ * With `stored`, a node then tells the others that it has uploaded its part.
  */
 export type CutStep = 'lead' | 'lead-now' | 'prepare' | 'hold' | 'copy' | 'release' | 'abandon' | 'stored';
 /**
@@ -343,7 +357,11 @@ const subscribers = tuple(
 );
 
 const STEP_KEYS_MAX = 10_000;
-/** Reads a consistent snapshot of keys at their decider, the replica that runs atomic operations on them. Result: `readStepResult`. */
+/**
+ * Reads a consistent snapshot of eventual keys at their *decider*, the replica that runs atomic operations on them.
+ * Such an operation is called a *step* here, and is unrelated to the steps of TRANSACT and CUT. Result:
+ * `readStepResult`.
+ */
 const readStep = tuple(
   { kind: exactValue(READ_STEP) },
   { keys: list(recordKey, STEP_KEYS_MAX) },
@@ -351,8 +369,8 @@ const readStep = tuple(
   { turn: nullable(text(64)) },
 );
 /**
- * Writes and reads keys in one transaction at their decider. For a key that is only read, the change
- * in the WRITE call is a placeholder. Result: `writeStepResult`.
+ * Writes and reads keys in one transaction at their decider. Each key is sent as a WRITE call. If `isWritten` is false,
+ * the key is only read, and that call's write is not applied. Result: `writeStepResult`.
  */
 const writeStep = tuple(
   { kind: exactValue(WRITE_STEP) },
@@ -401,7 +419,7 @@ export type CallKind = Call[typeof KIND];
 export const readResult = tuple(
   { record: nullable(bytes) },
   { storeId },
-  // Whether the store may count in a quorum.
+  // Whether this response counts toward a read quorum.
   { isCounted: flag },
   { stalenessMs: nullable(wholeNumber) },
 );
@@ -428,7 +446,7 @@ export const scanResult = tuple(
   { rows },
   // Whether these are the last rows of the range.
   { isComplete: flag },
-  // Whether the store may count in a quorum.
+  // Whether this response counts toward a read quorum.
   { isCounted: flag },
   { stalenessMs: nullable(wholeNumber) },
 );
@@ -452,8 +470,8 @@ export type ShortRegisterResult = ValueOf<typeof shortRegisterResult>;
 /** The result of a LEASE call: the lease number per namespace, or `null` if no lease is granted. */
 export const leaseResult = list(nullable(text(64)), 100_000);
 /**
- * `null` means unchanged from the response whose id the call carried. A store that does not know the
- * list grants nothing, and its response has no id.
+ * The result of a RENEW_LEASES call. It is `null` if the lease numbers are the same as in the response that the call's
+ * `answerId` names. A store that does not know the call's `listId` grants nothing, and returns no `answerId`.
  */
 export const renewLeasesResult = nullable(tuple({ answerId: nullable(text(32)) }, { numbers: leaseResult }));
 export const endLeaseResult = storeId;
@@ -484,6 +502,7 @@ export const consultResult = tuple(
 );
 export const statusResult = tuple({ records: wholeNumber }, { usedBytes: wholeNumber }, { sequence });
 export const fetchResult = rows;
+/** The latest database transaction: its serial number (`version`) and its unique name. */
 export const latestResult = tuple({ storeId }, { version: wholeNumber }, { transactionName });
 export const absentResult = tuple(
   { storeId },
@@ -514,7 +533,8 @@ export const backupResult = list(storeBackup, 100);
 export const removalSummary = tuple({ floor }, { vector });
 export const removedResult = tuple({ storeId }, { summaries: list(removalSummary, 100_000) });
 /**
- * Since protocol `REMOVAL_SCOPES_SINCE`, a *scope* may follow: the partitions in which each store wrote those records.
+ * A `removalSummary`. Since the protocol version `REMOVAL_SCOPES_SINCE`, a *scope* may follow: the partitions in which
+ * each store wrote the removed records.
  */
 const scopedSummary = withOptionalFields(removalSummary, encodedScope) as Shape<
   readonly [...ValueOf<typeof removalSummary>, EncodedScope?]
@@ -532,7 +552,7 @@ export const pageCoverage = tuple(
 export const listingPageResult = withOptionalFields(scanResult, pageCoverage) as Shape<
   readonly [...ValueOf<typeof scanResult>, ValueOf<typeof pageCoverage>?]
 >;
-/** The resulting numbers of an increment (`Edited.counter`). */
+/** The resulting number of an increment, or several separated by commas (`EditResult.counter`). */
 const countedValue = nullable(text(1_000_000));
 /** The subtotals of a counter as a client saw them: one per store, as of one of that store's writes. */
 export const sentTotals = list(tuple({ storeId }, { sequence }, { total: text(64) }), 4096);
@@ -546,11 +566,11 @@ const sentFieldTotals = list(tuple({ path: wholeNumber }, { totals: sentTotals }
 export const sentFieldContext = tuple({ fieldTotals: nullable(sentFieldTotals) }, { shownAs: nullable(wholeNumber) });
 export type SentFieldContext = ValueOf<typeof sentFieldContext>;
 /**
- * Appended to the result of an edit: the counter's new value, and each store's share of the counter, for the
- * writer's new context. The result of a put or delete also carries the totals of fields.
+ * Appended to the result of an edit (a partial update): the counter's new value, and each store's subtotal, for the
+ * writer's new context.
  */
 export const counterResult = tuple({ value: countedValue }, { totals: nullable(sentTotals) });
-/** `counterResult`, optionally followed by the subtotals of counters in fields. */
+/** `counterResult`, optionally followed by the subtotals of counters in fields, which a put or delete also returns. */
 export const counterResultWithFields = withOptionalFields(counterResult, sentFieldTotals) as Shape<
   readonly [...ValueOf<typeof counterResult>, ValueOf<typeof sentFieldTotals>?]
 >;
@@ -598,7 +618,9 @@ export const watchResult = tuple(
   { reset: nullable(text<ResetReason>(16)) },
   { rows: list(watchedRow, 100_000) },
   { to: watchOffset },
+  // Whether a watcher at `to` has everything that is visible in the store.
   { isComplete: flag },
+  // The store's clock.
   { clockMs: wholeNumber },
   // For each other store, a sequence up to which this store had that store's data before it read the page.
   { watermark: vector },
@@ -620,8 +642,9 @@ export const transactResult = tuple(
   { hotKeys: list(text(1024), 100) },
 );
 /**
- * Only a local read reports `promisedRound` and `removals`. `removals` changes whenever the replica agrees to remove
- * deleted keys. If two reads of an absent key return the same text, the key was not created and removed in between.
+ * The result of an INSPECT call. Only a local read (one without `isLinearizable`) reports `promisedRound`, the round of
+ * the replica's Paxos promise, and `removals`. `removals` changes whenever the replica agrees to remove deleted keys.
+ * If two reads of an absent key return the same `removals`, the key was not created and removed in between.
  */
 export const inspectResult = tuple({ value: bytes }, { promisedRound: wholeNumber }, { removals: nullable(text(300)) });
 export const resolveResult = flag;

@@ -6,9 +6,11 @@ import type { DetailedEdit, WireEdit } from '../record/edits/edit-fields.ts';
 const NO_BYTES = new Uint8Array(0);
 
 /**
- * Encodes the short form of an edit: [kind, step, min, max, TTL, JSON]. A *touch* is an edit that only sets the TTL.
- * This form has no field for the namespace's default TTL, so an increment without its own TTL carries the default. A
- * JSON merge patch uses the `min` position for `removeWith`, the string that removes a field in the patch.
+ * Encodes the short form of an edit: [kind, amount to add, min, max, TTL, JSON]. Unused positions hold '0' or `null`.
+ * - `merge`: the JSON is a merge patch. The `min` position holds `removeWith`, the string that removes a field in it.
+ * - `increment-fields`: the JSON has the amount to add to each field.
+ * - `touch`: only sets the TTL.
+ * - `increment`: without a TTL of its own, it carries the namespace's default, for which this form has no position.
  */
 function encodeShortForm(edit: Edit): WireEdit {
   if (edit.kind === 'merge') return [edit.kind, '0', edit.removeWith ?? null, null, null, edit.patch];
@@ -22,7 +24,7 @@ function encodeShortForm(edit: Edit): WireEdit {
 /**
  * Encodes an edit with all its options: [short form, own TTL, default TTL, a touch's expiry time, object type, flag].
  * - Each TTL is wrapped in a list, which is empty if the TTL is unset, because `null` means no expiry.
- * - For an increment, the flag (`requiresInteger`) requires an integer. For a merge, it allows creating the key.
+ * - The flag makes an increment reject a current value that is not an integer, and lets a merge create the key.
  */
 export function encodeDetailedEdit(edit: Edit): DetailedEdit {
   const listOf = (ttlMs: number | null | undefined) => (ttlMs === undefined ? [] : [ttlMs]);

@@ -80,9 +80,9 @@ const follow = tuple(
   { kind: exactValue(FOLLOW) },
   { origin: storeId },
   { follower: storeId },
-  // The origin's sequence at which the stream resumes.
+  // How far the follower has read the origin's stream. The stream resumes at this sequence.
   { cursor: sequence },
-  // The follower's claim on the origin's writes.
+  // The sequence up to which the follower has merged all of the origin's writes.
   { claim: sequence },
   // Asks for all records. Otherwise only records with writes of the origin are sent.
   { isBootstrap: flag },
@@ -96,7 +96,7 @@ const unfollow = tuple(
   { follower: storeId },
   { stream: wholeNumber },
 );
-/** A batch of a change stream. */
+/** A batch of a change stream: the origin's rows between the sequences `from` and `upTo`. */
 const replicationBatch = tuple(
   { kind: exactValue(REPLICATION_BATCH) },
   { origin: storeId },
@@ -176,11 +176,13 @@ const committed = tuple(
   { upTo: sequence },
   // `null` if there are too many to send.
   { rows: nullable(list(tuple({ key: recordKey }, { sequence }, { record: bytes }), 4096)) },
-  // Whether anything besides rows has changed.
+  // Whether the store's replication positions, metadata entries or id have changed too.
   { changesState: flag },
+  // A counter that increases by one with each transaction that changes anything.
   { version: wholeNumber },
+  // The transaction's unique name. `version` alone is ambiguous, because a restored database reissues versions.
   { name: transactionName },
-  // The name of the store's previous transaction.
+  // The name of the store's previous transaction. A node that knows that transaction has missed none.
   { nameBefore: transactionName },
 );
 
@@ -192,7 +194,8 @@ const decided = tuple(
   // The ids of attempts that are applied on all their keys, so that the proofs of their commit (commit markers) can be
   // removed.
   { resolved: list(text(32), 4096) },
-  // The sender's round-trip time to a majority.
+  // The sender's round-trip time to a majority of the replicas, plus that to the farthest one, for the first namespace
+  // that the message concerns. The extra field `distances` has this time for each namespace.
   { majorityRttMs: wholeNumber },
 );
 export const DECIDED_FIELD = decided.field;
@@ -209,6 +212,7 @@ const publishedRun = tuple(
 /** A batch of messages for subscribers. It may be lost. */
 const published = tuple(
   { kind: exactValue(PUBLISHED) },
+  // A random id of the sending process, and the batch's number within that process. Together they identify duplicates.
   { processId: text(32) },
   { number: wholeNumber },
   { runs: list(publishedRun, 4096) },
@@ -225,6 +229,7 @@ const fragment = tuple(
   // The number and the length refer to the whole message. A length of 0 means that the remaining fragments will not be sent.
   { number: wholeNumber },
   { length: wholeNumber },
+  // The byte offset of `part` in the whole message.
   { from: wholeNumber },
   { part: bytes },
 );
@@ -245,10 +250,12 @@ export const ECHO_FIELD = echo.field;
 export const ORIGIN_IDS_MAX = 256;
 /**
  * Identifies the cluster that the sender's store belongs to (`StoreOrigin`), so that stores of different clusters do
- * not replicate to each other. It precedes the hello, and is sent again when it changes.
+ * not replicate to each other. It precedes the hello, and is sent again when it changes. Despite its name, it is
+ * unrelated to the origin of a change stream.
  */
 const origin = tuple(
   { kind: exactValue(ORIGIN) },
+  // The cluster's id, name and former names.
   { id: nullable(text(64)) },
   { name: text(255) },
   { formerNames: list(text(255), FORMER_NAMES_MAX) },
@@ -256,6 +263,7 @@ const origin = tuple(
   { isBlank: flag },
   // The store's own id, and the ids of the stores from which it has replicated.
   { storeIds: list(storeId, ORIGIN_IDS_MAX) },
+  // Asks the receiver to send its own ORIGIN message.
   { wantsReply: flag },
 );
 
@@ -287,6 +295,7 @@ export function messageShapeForVersion(version: number): Shape<readonly [number,
   // Older versions lack ORIGIN, the last kind of message, and all calls from RENEW_LEASES on.
   const knownShapes =
     version < CLUSTER_ID_SINCE ? messages.slice(0, ORIGIN).with(REQUEST, requestOf(RENEW_LEASES)) : messages;
+  // `oneOfOrLater` selects the shape by the message's kind, and also accepts kinds that only later versions know.
   return oneOfOrLater(
     knownShapes.map((kind) => withOptionalFields(kind as TupleShape<readonly [number, ...unknown[]]>, extraFields)),
   );

@@ -9,9 +9,10 @@ import { isOverflowMark } from './overflowed-requests.ts';
 import { type AppliedRequest, isPlaceholder, type RegisterValue } from './register.ts';
 
 /**
- * The maximum number of idempotency keys in a register after a restore. It exceeds the usual limit, `REQUESTS_MAX`, so
- * that a full list from the backup fits alongside a full current list. The encoding has room for that: it reserves
- * `PROPOSAL_ID_KEEP_VERSIONS` further entries for requests without a key, but each proposer needs only one.
+ * The maximum number of idempotency keys in a register after a restore. It is twice the usual limit (`REQUESTS_MAX`),
+ * so that a full list from the backup fits alongside a full current list. The codec accepts a list this long, because
+ * it allows 2,048 further entries (`PROPOSAL_ID_KEEP_VERSIONS`) for requests without an idempotency key. Those requests
+ * leave most of that room unused: they take only one entry per proposer.
  */
 export const RESTORED_REQUESTS_MAX = 2_000;
 
@@ -21,7 +22,10 @@ export const RESTORED_REQUESTS_MAX = 2_000;
  */
 export type RestoredMetadata = RegisterValue;
 
-/** The past of a value that was backed up at `atMs`. `undefined` if the key had never been written. */
+/**
+ * The past of a value that was backed up at `atMs`. `undefined` if the key had never been written: it has no value, or
+ * only the *placeholder* that a transaction stores for such a key.
+ */
 export function extractRestoredMetadata(value: RegisterValue | null, atMs: number): RestoredMetadata | undefined {
   if (!value || isPlaceholder(value)) return undefined;
   const { version, writer, timeMs, expiresAtMs } = value;
@@ -40,6 +44,7 @@ function missingRequests(
   past: RestoredMetadata,
 ): readonly AppliedRequest[] {
   if (currentRequests.some(({ answer }) => answer)) return [];
+  // A request's id begins with a hash of its idempotency key.
   const keyOf = ({ id }: AppliedRequest): string => id.slice(0, IDEMPOTENCY_KEY_LENGTH);
   const currentKeys = new Set(currentRequests.map(keyOf));
   return past.requests.filter((request) => request.hasIdempotencyKey && !currentKeys.has(keyOf(request)));
@@ -47,8 +52,8 @@ function missingRequests(
 
 /**
  * Adds restored requests to a register's current requests, preferring the newest if not all fit. Regardless of the
- * backup's age, each is retained for `REQUEST_KEEP_MS` from now, because applications retry their requests after the
- * restore.
+ * backup's age, each is retained for at least an hour (`REQUEST_KEEP_MS`) from now, because applications retry their
+ * requests after the restore.
  */
 export function withRestoredRequests(
   currentRequests: readonly AppliedRequest[],
@@ -64,6 +69,7 @@ export function withRestoredRequests(
   const earliestMs = Math.floor(wallMs) - REQUEST_KEEP_MS;
   const timesInPast = new Map(past.requests.map(({ id, timeMs }) => [id, timeMs]));
   // An idempotency key expires two hours after its `timeMs`: `REQUEST_KEEP_MS` plus an equal margin for clock skew.
+  // So a request whose time is raised to `earliestMs`, an hour ago, has one hour left.
   const renew = (request: AppliedRequest): AppliedRequest => {
     const timeMs = timesInPast.get(request.id);
     return timeMs === undefined ? request : { ...request, timeMs: Math.max(request.timeMs, timeMs, earliestMs) };
@@ -74,7 +80,8 @@ export function withRestoredRequests(
     ...missing.filter(isOverflowMark),
   ].map(renew);
   let version = 0;
-  // Each request needs a distinct version. Versions can collide if the namespace was re-created and has counted from 1 again.
+  // Each listed request needs a distinct register version. A restored and a current request can have the same version
+  // if the namespace was re-created, because its versions then started from 1 again.
   return [...renewed, ...added]
     .sort((left, right) => left.version - right.version)
     .map((request) => {
@@ -86,7 +93,7 @@ export function withRestoredRequests(
 /**
  * The version that a restored value must exceed. If the backup has version 50 and the register is at version 3, the
  * namespace was re-created. The former namespace may have issued versions above 50 after the backup, and these must not
- * be reused, so the bound is then derived from the clock.
+ * be reused. The bound is then `versionByClock`, a number above every version issued so far.
  */
 export function restoredVersionBase(currentVersion: number, past: RestoredMetadata, wallMs: number): number {
   return currentVersion >= past.version ? currentVersion : Math.max(past.version, versionByClock(wallMs));

@@ -101,8 +101,11 @@ function applySteps(
     proposalId,
     wallMs,
     compression,
+    // An expired key already has a tombstone (see `ValuesByKey`).
     isExpired: false,
+    // Without a time that the replicas agree on, no idempotency key is dropped from the register's list.
     agreedMs: null,
+    // A floor bounds the versions of garbage-collected rows. Here the version of a key's placeholder does that.
     floor: NO_FLOOR,
   };
   const results: StepResult[] = [];
@@ -112,7 +115,7 @@ function applySteps(
     const current = valueOfKey(key);
     const existed = !isAbsent(current);
     // `overflowingIds` is set for a single-key change that runs as a transaction because the register's list of
-    // idempotency keys is full. The register may have applied and listed the request before that.
+    // idempotency keys is full. If the list has one of these ids, an earlier try was applied before the list filled up.
     if (overflowingIds && findByIdempotencyKey(current, overflowingIds)) return { kind: 'listed' };
     // A string action is a `get` or a `check`. Any other action is a write.
     if (typeof action === 'string') {
@@ -141,6 +144,10 @@ function applySteps(
   return { kind: 'applied', results };
 }
 
+/**
+ * A step's result for the client, without the register's bookkeeping for transactions and retries. `existed` is whether
+ * the key had a live value before the step, `counter` is the result of an increment, and `withBody` is set for a `get`.
+ */
 function buildStepResult(
   stored: RegisterValue | null,
   existed: boolean,
@@ -197,6 +204,7 @@ function withUnchangedValues(
   const results = outcome.results.map((result, at) => {
     const step = steps[at];
     const current = step?.action === 'get' && result.existed && !result.value?.body ? valueOfKey(step.key) : undefined;
+    // If the key is unchanged, return it as the original `get` did: as existing, without a counter, and with its body.
     return current && current.version === result.value?.version && current.timeMs === result.value.timeMs
       ? buildStepResult(current, true, undefined, true)
       : result;

@@ -28,11 +28,12 @@ export function isCommitted(status: AttemptStatus | undefined): boolean {
   return status === 'committed' || status === 'resolved';
 }
 
-/** The ballot under which the attempt proposes its intent for the key at `keyIndex`. */
+/** The Paxos ballot under which the attempt proposes its intent for the key at `keyIndex` in its list of keys. */
 export function intentBallotAt({ proposer, rounds }: TransactionAttempt, keyIndex: number): Ballot {
   return { round: rounds[keyIndex] as number, proposer };
 }
 
+/** `id` is the id of an attempt, here and in the next two functions. */
 export function hasCommitMarker(value: RegisterValue | null, id: string): boolean {
   return value?.markers?.commitMarkers.some((commitMarker) => commitMarker.id === id) ?? false;
 }
@@ -73,8 +74,9 @@ export function withMarkers(value: RegisterValue, markers: Markers | undefined):
  * Makes a placeholder tombstone for a key without a value. A transaction needs it to store an intent, or to have a
  * value accepted under a higher ballot so that a delayed intent is rejected. To clients, the key looks as if it had
  * never been written.
- * The key may have existed before its row was garbage-collected, and versions must not be reused. So `version` must be
- * at least the highest removed version, which replicas no longer report once they hold this placeholder.
+ * The key may have existed before its row was garbage-collected, and versions must not be reused. A replica without a
+ * row reports the highest version that it has garbage-collected, but one with this placeholder does not. So `version`
+ * must be at least that high.
  */
 export function placeholderTombstone(version: number): RegisterValue {
   const emptyFields = {

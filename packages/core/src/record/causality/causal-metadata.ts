@@ -8,8 +8,8 @@ import type { VersionVector } from './version-vector.ts';
 
 /**
  * One lifetime of a key. A new incarnation starts whenever a write finds the key absent, and is identified by the time of that
- * write. The two times differ if the writer saw several incarnations as one key, because regions had created the key
- * concurrently.
+ * write. Normally `firstMs` and `lastMs` both hold that time. If regions created the key concurrently, a writer that
+ * sees their incarnations joins them, and records the earliest and the latest start.
  */
 export interface Incarnation {
   readonly firstMs: number;
@@ -34,11 +34,14 @@ export interface CausalMetadata {
    */
   readonly disputedPathDigests: readonly number[];
   /**
-   * The digests of the last few field conflicts that earlier puts won against a concurrent change. For example, a put
-   * of `cancelled` wins against a change to `paid`, and the next put merely carries `cancelled` over. When a change
-   * from `paid` to `shipped` arrives, that next put loses to it, as the earlier put would have.
-   * `UNKNOWN_DIGEST` means that any field may be such a win. It is used if the put's store lacked some of what the
-   * client had read, or if the put hides changes that the client had not read.
+   * The digests of the last few field conflicts that earlier puts won against a concurrent change. For example:
+   * 1. Put P sets `status` to `cancelled`, and wins against a concurrent change to `paid`.
+   * 2. Put Q follows P and leaves `cancelled` in place. This list records P's win.
+   * 3. A change from `paid` to `shipped` arrives. P would lose to it, because a put that has missed several changes of
+   *    a field loses. The recorded win makes Q lose too.
+   * The special entry `UNKNOWN_DIGEST` means that the list may be incomplete, so any field may hold such a win. It is
+   * added if the put's store lacked some of what the client had read, or if the put supersedes, under last writer wins,
+   * writes that the client had not read.
    */
   readonly winDigests: readonly number[];
   /** The time of the last write that *folded* changes into this value: stored it with them applied. Otherwise 0. */

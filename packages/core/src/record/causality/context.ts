@@ -37,8 +37,9 @@ export interface Context {
    * The writes that the client has seen only indirectly, if `vector` lacks some of them. For example, the client read a
    * value whose writer had seen write W, at a replica that has not received W. The client's write records that it has
    * seen W (`CausalMetadata.seen`), but neither waits for W nor replaces it.
-   * With `SELECT_BY_DOT`, there is a second case: the client replaces sibling X, and the writer of sibling Y had seen
-   * more than the writer of X. X may then lack changes that Y's writer has replaced.
+   * If the client replaces only sibling X (`SELECT_BY_DOT`), this also lists what the writers of the other siblings had
+   * seen beyond X's writer. Those writers may have replaced changes that X does not include, and this list lets a store
+   * that lacks their siblings detect that.
    */
   readonly inherited?: VersionVector | undefined;
   /**
@@ -57,15 +58,17 @@ export interface SeenIncarnation {
 }
 
 /**
- * A value of `valueSelector`: the context covers the whole read, and `extraDot` identifies the value, unless the value
- * consists only of changes.
+ * The `valueSelector` of a context in which `vector` covers everything that the client read, and `extraDot` is the dot
+ * of the one value that it replaces. An object that was built only by partial updates has no dot, so `extraDot` is then
+ * unset.
  */
 export const SELECT_BY_DOT = 1;
 
 /**
- * Added to a path's digest in `fieldTotals`, to flag a counter that is not part of the value that the client replaces:
- * - The client replaces a set, and the counter is a field of a conflicting hash.
- * - The client replaces sibling X, and only the put of sibling Y has seen and replaced the increments.
+ * Added to a path's digest in `fieldTotals`, to flag a counter that is not part of the value that the client replaces.
+ * There are two such cases:
+ * - The client replaces a Redis set, and the counter is a field of a conflicting Redis hash.
+ * - The client replaces sibling X, but the increments are part of sibling Y, because only Y's writer had seen them.
  * A store that has not received the flagged increments must not record them as replaced, or no value would keep them.
  */
 export const OTHER_VALUE_DIGEST_OFFSET = 2 ** 42;

@@ -116,6 +116,7 @@ function editFields(
       type === 'json' ? editJson(current, edit, decompress) : editCollection(current, type, edit, decompress);
     if (typeof editedObject === 'string') return editedObject;
     const { body, counter } = editedObject;
+    // A hash or set ceases to exist when its last entry is removed.
     if (type !== 'json' && body === EMPTY_OBJECT) return { value: undefined };
     if (!edit.type && body.length > MERGE_BYTES_MAX) return 'too-large';
     const contentType = current && type === 'json' ? originalContentType(current) : contentTypeFor(type);
@@ -136,8 +137,11 @@ function editJson(current: PlainValue | undefined, edit: Merge | FieldIncrement,
     return body ? { body, counter: undefined } : 'no-object';
   }
   if (!isValidObject(json)) return 'no-object';
+  // `planFields` takes a `ResolvedObject`: a stored value, the put that wrote it, and the CRDT entries on top of it.
+  // A strong key has no such entries, so the put does not matter. The plan has one step per field.
   const plan = planFields(new ResolvedObject('json', new JsonBase(json), undefined, CrdtTable.EMPTY), edit);
   if (typeof plan === 'string') return plan;
+  // Replace each amount in the edit's JSON with the field's new value, and apply the result as a merge patch.
   const patch = buildJsonWithLeaves(plan.patch, incrementResultsOf(plan).map(bodyOfAmount).values());
   return { body: mergeJson(json, patch) as Uint8Array, counter: formatIncrementResults(plan) };
 }
@@ -155,7 +159,7 @@ function editCollection(
     ? parseCollectionBase([{ ...plainCopyOf(current), ...ANY_WRITE }], decompress)
     : MembersBase.EMPTY;
   if (typeof base === 'string') return 'no-object';
-  // A `ResolvedObject` is a stored value (`base`) with CRDT entries applied. A strong key has no such entries.
+  // As in `editJson`, the object has only a stored value (`base`): no put and no CRDT entries.
   const object = new ResolvedObject(type, base, undefined, CrdtTable.EMPTY);
   const plan = planFields(object, edit);
   if (typeof plan === 'string') return plan;
@@ -224,7 +228,7 @@ export function expiryFromTtl(ttlMs: number | null, wallMs: number): number | nu
 /** An upper bound on the number of bytes by which an edit makes a value grow. */
 export function addedBytesMax(edit: Edit): number {
   if (edit.kind === 'merge') return edit.patch.length;
-  // The shortest step, `"":1e29,`, can become a number of 30 digits in quotes.
+  // In the worst case, the 8 bytes `"":1e29,` become a field with a quoted 30-digit number: under 5 times as long.
   if (edit.kind === 'increment-fields') return 5 * edit.steps.length;
   return edit.kind === 'increment' ? AMOUNT_LENGTH_MAX : 0;
 }

@@ -20,18 +20,23 @@ import { type FieldPatch, readFieldPatch } from './field-patch.ts';
  */
 export const PLAN_PATHS_LENGTH_MAX = 4 * 1024 * 1024;
 
-/** The effect of an edit on one field. `before` is the field's previously visible value. A `null` value removes it. */
+/**
+ * The effect of an edit on one field:
+ * - `set` gives the field the JSON `value`, or removes the field if that is `null`. `before` is its previous value.
+ * - `count` adds `by` to the field's number, which gives `sum`.
+ */
 export type FieldStep =
   | { readonly kind: 'set'; readonly path: Path; readonly value: Uint8Array | null; readonly before: FieldValue }
   | { readonly kind: 'count'; readonly path: Path; readonly by: Amount; readonly sum: Amount };
 
 export interface FieldPlan {
+  /** The edit's JSON, parsed into nested maps. */
   readonly patch: FieldPatch;
   /** Parents come before their members. No path occurs twice. */
   readonly steps: readonly FieldStep[];
   /** The nesting depth of the patch. */
   readonly depth: number;
-  /** Whether the object may grow by more than the digits that a counter gains. */
+  /** Whether the object may grow, so that its size must be checked. Extra digits in an existing counter are ignored. */
   readonly mayGrow: boolean;
 }
 
@@ -93,6 +98,7 @@ class Planner {
     // Only an existing object has a `base`, its stored content.
     const currentValues = 'base' in parent ? this.#object.members(parent, [...patch.keys()]) : [];
     let at = 0;
+    // Each `name` includes its JSON quotes, so a path is built by plain concatenation, as in `"a""x"`.
     for (const [name, member] of patch) {
       const [path, before] = [parent.path + name, currentValues[at++]];
       const rejection =

@@ -32,7 +32,7 @@ export interface FieldEntry extends EntryBase {
   readonly kind: 'field';
   /** JSON, or `null` for a removal. The only object stored here is `{}`: an object's members are separate changes. */
   readonly value: Uint8Array | null;
-  /** The field's position in insertion order. Fields that are in no stored value are shown in this order. */
+  /** The field's position in insertion order. Readers see fields in this order, unless a put has stored the field. */
   readonly place: number;
   /**
    * The digest of the field's content as the writer saw it. A concurrent put that has the same content
@@ -61,14 +61,15 @@ export interface Count extends EntryBase {
   /** The sum of the store's increments since `start`. */
   readonly total: Amount;
   /**
-   * The totals before the last few increments, oldest first. Normally a client's context carries the totals that it
-   * saw. These are kept only if the object has had more counts than a context can carry.
+   * The values that `total` had before the last few increments, oldest first. They show how much a client had seen when
+   * its context cannot say so. They are therefore kept only if the object has had more counts than a context can carry.
    */
   readonly earlier: readonly Total[];
   /** The field's position in insertion order, as in a `FieldEntry`. */
   readonly place: number;
-  /** The key's expiry time as the writer saw it. Only a key-level count has an expiry time and a session. */
+  /** The key's expiry time as the writer saw it. Only a key-level count has one. */
   readonly endMs: number;
+  /** The writer's session token. Only a key-level count has one. */
   readonly session: VersionVector;
 }
 
@@ -82,7 +83,10 @@ export interface Mark extends EntryBase {
   readonly countStore: StoreId;
   readonly upTo: Sequence;
   readonly total: Amount;
-  /** Set if the exact total was unknown, so that `total` is a later total. The field then shows the count as a conflict. */
+  /**
+   * Set if the count's total at `upTo` was unknown. `total` is then a later total, which may hide increments that the
+   * client never saw, so the field shows the count as a conflict.
+   */
   readonly isInexact?: boolean | undefined;
 }
 
@@ -98,8 +102,8 @@ export interface TtlEntry extends EntryBase {
 }
 
 /**
- * A key-level entry that records the latest edit of an object's fields. An edit that may create the key writes the kind
- * `creation`, which also makes the object exist without a stored value.
+ * A key-level entry that records the latest edit of an object's fields. Its kind is `creation` if the edit may create
+ * the key, and otherwise `stamp`. A `creation` also makes the object exist even if no put has stored a value.
  */
 export interface Stamp extends EntryBase {
   readonly kind: 'creation' | 'stamp';

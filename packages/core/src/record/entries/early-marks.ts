@@ -15,7 +15,7 @@ import { type Count, type CrdtEntry, groupByPath, type Mark } from './crdt-entry
 import { type CrdtTable, decodePageChanges } from './crdt-table.ts';
 import type { Sibling } from './record.ts';
 
-/** The path prefix of early marks. It sorts before the roots of all objects. */
+/** The path prefix of early marks. It sorts before the paths of all fields, which begin with a letter. */
 const EARLY_ROOT = '#';
 const NONE: readonly Mark[] = [];
 
@@ -51,7 +51,8 @@ export function resolveEarlyMarks(table: CrdtTable): readonly Mark[] {
 
 /**
  * Under last-writer-wins, derives a mark for each count that a sibling's writer had seen (`causal.seen`), so that the
- * count is treated as fully replaced. A put or delete in that mode replaces only the counts that its store has:
+ * count is treated as fully replaced. This is needed because a put or delete in that mode replaces only the counts that
+ * its store has:
  * 1. A client reads at A, where a count was already replaced, so its context has no total for the count.
  * 2. It puts at B, which never had the count. B writes neither an ordinary nor an early mark.
  * 3. An older record brings the count to B. Without a derived mark, the count would become visible.
@@ -59,7 +60,8 @@ export function resolveEarlyMarks(table: CrdtTable): readonly Mark[] {
 export function impliedMarks(siblings: readonly Sibling[], table: CrdtTable): readonly Mark[] {
   const findSiblingThatSaw = ({ dot }: CrdtEntry): Sibling | undefined =>
     siblings.find(({ causal }) => causal && covers(causal.seen, dot));
-  // Every edit leaves a key-level change, so no field page is decoded unless such a change has arrived late.
+  // Every partial update also leaves a change at the key's own path. If no sibling's writer had seen one of those, no
+  // count has arrived late, and the pages of the fields need not be decoded.
   if (!table.keyLevelChanges.some((change) => change.kind !== 'mark' && findSiblingThatSaw(change))) return NONE;
   const counterChanges = decodePageChanges(table.pagesOfFields().filter(({ summary }) => summary.countsAndMarks > 0));
   return [table.keyLevelChanges, ...groupByPath(counterChanges)]
@@ -81,18 +83,20 @@ export function impliedMarks(siblings: readonly Sibling[], table: CrdtTable): re
  */
 function findEarlyMarkFor(count: Count, group: readonly CrdtEntry[], table: CrdtTable): Mark | undefined {
   const { path, dot, start } = count;
+  // Two early marks may apply: the one for this field, which has a total, and the one for all fields, which has none.
   const [withTotal, withoutTotal] = [digestOfPath(path), ALL_FIELDS].map((digest) =>
     lastMarkOf(dot.store, table.at(earlyMarkPathOf(digest))),
   );
   const mark =
     withoutTotal && withoutTotal.upTo > (withTotal?.upTo ?? 0) ? fillInMarkTotal(count, withoutTotal) : withTotal;
+  // A mark that ends before the count's first increment (`start`) belongs to an earlier count of the same store.
   const isNewer = mark && mark.upTo >= start && mark.upTo > (lastMarkOf(dot.store, group)?.upTo ?? 0);
   return isNewer ? { ...mark, path } : undefined;
 }
 
 /**
- * Fills in the total of an `ALL_FIELDS` mark from the count's history. If the history does not reach back far enough,
- * uses the current total and flags the mark as inexact.
+ * Fills in the total of an `ALL_FIELDS` mark from the count's last few totals (`earlier`). If they do not reach back to
+ * the mark, uses the current total and flags the mark as inexact.
  */
 function fillInMarkTotal({ dot, total, earlier }: Count, mark: Mark): Mark {
   if (dot.sequence <= mark.upTo) return { ...mark, upTo: dot.sequence, total };
