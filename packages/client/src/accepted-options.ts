@@ -1,6 +1,6 @@
 // Lists the options that each client call accepts, with advice for unsupported options that users bring from other
-// clients. A constant is named after its call: `PUT` describes `put`, and `CLIENT` the constructor. Each call checks
-// its options against its constant, through `given-options.ts`.
+// clients. Most exported constants are named after their call: `PUT` describes `put`, and `CLIENT` the constructor.
+// Each call checks its options against its constant, through `given-options.ts`.
 
 import type { OptionName } from './option-kinds.ts';
 import type * as Options from './options.ts';
@@ -20,11 +20,15 @@ export interface Accepted {
   readonly refused: Advice;
 }
 
-/** Lists the option names of a type. The type checker ensures that none is missing, and that each has a declared kind. */
+/**
+ * Lists the option names of a type. The type checker ensures that none is missing. Where the list is used as
+ * `OptionName`s, it also ensures that each option has a validator in `option-kinds.ts`.
+ */
 function namesOf<Given>(names: Record<keyof Given, true>): readonly (keyof Given)[] {
   return Object.keys(names) as (keyof Given)[];
 }
 
+// Patterns and advice that several calls share. `KEY_SPACE[1]` reuses a pair's advice text for another pattern.
 const TTL =
   /^ttl|ttl(?:in)?(?:s|ms|secs?|seconds|millis)?$|^(?:expir|maxage|life(?:time|span)|timetolive|valid(?:for|until)|(?:delete|evict)(?:after|at))|^(?:[ep]x(?:at)?|exp|lease)$/;
 const CONDITION = /^(?:ifmatch|ifnonematch|context|etag|version|versionstamp|cas|condition)$/;
@@ -118,6 +122,7 @@ export const NO_OPTIONS = optionsForRead([]);
 /** For `ring`, `rings` and `inspectKey`, the calls that show where keys are stored. */
 export const RING = optionsForRead(['namespace']);
 export const LEDGER = optionsForRead(namesOf<Options.RequestOptions>(requestFields));
+/** For reads that take no `schema`: `getRaw`, and a `batch` that only reads. */
 export const READ = optionsForRead(readOptionNames);
 export const GET = optionsForRead([...readOptionNames, 'schema']);
 export const RANGE = namesOf<ListRange>({
@@ -132,9 +137,15 @@ export const RANGE = namesOf<ListRange>({
   sizes: true,
   cursor: true,
 });
-/** Other clients divide these options between two arguments in different ways, and call the page size `batchSize` or `count`. */
+/**
+ * For the second argument of `list(range, options)`. It also accepts the range's fields, because other clients divide
+ * the options between the two arguments differently. `batchSize` and `count` are their names for the page size.
+ */
 export const LIST = optionsForRead([...RANGE, ...readOptionNames, 'maxItems', 'batchSize', 'count'], FILTER);
-/** Rejects every unknown option: if a misspelled bound were ignored, the caller would operate on unintended keys. */
+/**
+ * For the first argument, `range`. The empty pattern rejects every unknown option: if a misspelled bound were ignored,
+ * the caller would operate on unintended keys.
+ */
 export const LIST_RANGE = optionsForRead(LIST.names, FILTER, [/(?:)/, `A range has \`${RANGE.join('`, `')}\`.`]);
 
 const watchFields = { namespace: true, signal: true, onError: true } as const;
@@ -160,7 +171,9 @@ export const LOCK = writing(
   [/duration/, 'Use `ttlSeconds`.'],
 );
 
+/** For `restore`, which writes a value from the ledger again. */
 export const RESTORE = writing(LEDGER.names);
+/** For `putText`, `putRaw`, `createText` and `createRaw`. */
 export const WRITE = writing(namesOf<Options.WriteOptions>(write));
 export const DELETE = writing(namesOf<Options.DeleteOptions>({ ...write, valueContext: true }));
 export const CREATE = writing(

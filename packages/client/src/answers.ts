@@ -21,7 +21,10 @@ export function unlessNotFound(response: HttpAnswer): HttpAnswer | undefined {
   throw problemOf(response);
 }
 
-/** The error code of a response. Unlike `problemOf`, this creates no error, whose stack trace would cost more than the rest of a read. */
+/**
+ * The error code of a response. `problemOf` would parse the response into an `Error`, whose stack trace costs more than
+ * the rest of a read.
+ */
 function codeOf(response: HttpAnswer): unknown {
   try {
     return ((response.json ?? JSON.parse(decodeBodyText(response))) as { readonly code?: unknown }).code;
@@ -30,7 +33,7 @@ function codeOf(response: HttpAnswer): unknown {
   }
 }
 
-/** The *head* of a response: the metadata in its headers. `receipt` is an optional report of how it was served. */
+/** The *head* of a response: the metadata in its headers. It may include a `receipt`, a report on how it was served. */
 export function headOf(response: HttpAnswer): AnswerHead {
   return fillHead({}, response);
 }
@@ -55,13 +58,17 @@ function fillHead<Head extends { -readonly [Name in keyof AnswerHead]: AnswerHea
 }
 
 /**
- * The header metadata of a response about a value. If a proxy removed the ETag, it is `""`, which matches no version.
+ * Like `headOf`, for a response about a value, where `context` and `etag` are always set. If a proxy removed the ETag,
+ * `etag` is the empty tag `""`, which matches no version.
  */
 export function valueHeadOf(response: HttpAnswer): ValueHead {
   return fillHead({ context: '', etag: '""' }, response);
 }
 
-/** Also `false` if a proxy has removed the ETag, which is the only indication of the namespace's mode. */
+/**
+ * Whether the response came from an eventual namespace, whose ETags contain no version. If a proxy has removed the
+ * ETag, nothing shows the namespace's mode, and the result is `false`.
+ */
 export function isOfEventualNamespace({ etag = '""', version }: AnswerHead): boolean {
   return etag !== '""' && version === undefined;
 }

@@ -23,13 +23,16 @@ import {
 import { isFrameworkSignal } from './runtimes.ts';
 import type { Slot } from './slots.ts';
 
-/** The timing and retry settings of one request. The first attempt uses its `slot`, and later ones get their own. */
+/** The timing and retry settings of one request. */
 export interface Pace {
   /** The total time allowed for the request, excluding network time. */
   readonly timeoutMs: number;
   /** The hedging delay: after this long without a response, the request also goes to the next node, if a duplicate is harmless. */
   readonly patienceMs: number;
-  /** The permit for one in-flight request, if the caller has already acquired it for the first node. */
+  /**
+   * A permit under the first node's limit on in-flight requests, if the caller has already acquired one. Only the first
+   * attempt uses it. Each later attempt acquires a new permit.
+   */
   readonly slot?: Slot | undefined;
   /** Whether to keep retrying until the timeout while no node is reachable, or all report that they did nothing. */
   readonly retryUnsent?: boolean | undefined;
@@ -76,6 +79,7 @@ export class Attempts<Node extends TargetNode = HttpConnection> {
       deadlineMs: performance.now() + timeoutMs,
       patienceMs: patienceMs + uploadMs,
       retriesUnsent: retryUnsent === true,
+      // A caller that passes `onDoubt` accepts a rejection while the write is in doubt. The callback reports the doubt.
       resolvesUnknownOutcomes: request.onDoubt !== undefined,
     };
     this.#abortController = sendsDuplicates(this.#call) ? new AbortController() : undefined;
@@ -112,6 +116,7 @@ export class Attempts<Node extends TargetNode = HttpConnection> {
       this.#timer = setTimeout(this.#advance, timerDelayMs(Math.ceil(step.untilMs - nowMs)));
   };
 
+  /** When the node at this index last completed a write of this client to the request's key. */
   readonly #keyProgressAtNode = (node: number): KeyProgress | undefined =>
     this.#request.keyProgress?.get((this.#nodes[node] as Node).endpoint);
 
@@ -125,6 +130,7 @@ export class Attempts<Node extends TargetNode = HttpConnection> {
   }
 
   #send(attempt: TrackedAttempt, nowMs: number): void {
+    // `isRetry`: an earlier attempt of this write is in doubt.
     const { isRetry, isLookup } = attempt;
     const isFirst = this.#attempts.push(attempt) === 1;
     const slot = isFirst ? this.#firstSlot : undefined;
@@ -137,7 +143,8 @@ export class Attempts<Node extends TargetNode = HttpConnection> {
       sentAtMs = sinceMs ?? sentAtMs;
       this.#advance();
     };
-    // The hedging delay runs from when the request leaves the client's queue until the response headers arrive.
+    // The hedging delay starts when the request leaves the client's queue (`onSent`). It is cancelled, by passing
+    // `undefined`, when the response headers arrive (`onHead`).
     if (this.#abortController) {
       request.signal = this.#abortController.signal;
       request.onSent = () => setWaitStart(performance.now());
@@ -180,7 +187,10 @@ export class Attempts<Node extends TargetNode = HttpConnection> {
     return { answer: answer as HttpAnswer, node: this.#nodes[node] as Node };
   }
 
-  /** Picks the failure that matters most to the caller: an unknown outcome first, then a response. */
+  /**
+   * Reports a call without a final response. If any attempts are in doubt, only those are considered, because the
+   * caller must learn of them. Returns the last error response among the attempts, or throws if none got a response.
+   */
   #returnOrThrowFailure(): Served<Node> {
     const nonLookupAttempts = this.#attempts.filter(({ isLookup }) => !isLookup);
     const attemptsInDoubt =

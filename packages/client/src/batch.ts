@@ -9,7 +9,10 @@ import { mayBeApplied, outcomeOfCode } from './retries.ts';
 import type { BatchOperation, BatchResult } from './types.ts';
 import { withText } from './values.ts';
 
-/** How long a batch's operations may be queued before their own timeout starts. */
+/**
+ * The extra time allowed for a batch, beyond the timeout of one operation. Operations may be queued for this long
+ * before each one's timeout starts. Retries share this allowance with the first request.
+ */
 export const BATCH_WAIT_MS = 30_000;
 
 interface IndexedOperation extends Pick<BatchOperation, 'op' | 'key'> {
@@ -28,13 +31,13 @@ export async function sendBatch(
   options: RequestOptions,
 ): Promise<readonly BatchResult[]> {
   const retryDeadlineMs = performance.now() + BATCH_WAIT_MS;
-  // The endpoints that have not been tried yet, to which a retry is restricted.
+  // The endpoints that have not been tried yet. `onServed` reports them, and `among` restricts a retry to them.
   let untriedEndpoints: readonly string[] | undefined;
   const onServed = (untried: readonly string[]): void => {
     untriedEndpoints = untried;
   };
-  // If the session token is invalid, the batch still gets status 200, and each operation gets the error. A response
-  // carries a new session token if any operation ran, so such a response is no rejection.
+  // Whether the node rejected the session token. The batch then still gets status 200, and each operation gets the
+  // error. If the response has a new token (`meridian-session`), some operation ran, so the old token was accepted.
   const rejectsSession = (response: HttpAnswer): boolean => {
     if (response.status !== 200 || response.headers.has('meridian-session')) return false;
     const results = requests.listIn<BatchResult>(requests.json(response), 'results');
@@ -94,7 +97,7 @@ function operationsToRetry(
   operations: readonly string[],
   results: readonly BatchResult[],
 ): readonly IndexedOperation[] {
-  // `decided` means applied, or rejected for a reason that holds at every node.
+  // An outcome is `not-applied`, `unknown` or `decided`: applied, or rejected for a reason that holds at every node.
   const outcomes = results.map(({ status, code = '' }) => (Number(status) < 500 ? 'decided' : outcomeOfCode(code)));
   if (results.length !== operations.length || outcomes.every((outcome) => outcome === 'decided')) return [];
   const keysNotToRetry = new Set<string>();

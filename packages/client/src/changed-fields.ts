@@ -16,6 +16,7 @@ export type Fields = Readonly<Record<string, unknown>>;
 export function storedFields(value: unknown, digits: Digits | undefined): Fields | undefined {
   if (!hasFields(value)) return undefined;
   try {
+    // `true` makes `jsonText` treat the value as stored data, which adds a warning if it contains a `bigint`.
     const stored = copyIfPlainJson(value) ?? parseExact(jsonText(value, digits, true));
     return hasFields(stored) ? stored : undefined;
   } catch {
@@ -39,6 +40,7 @@ export function changesBetween(before: Fields, after: Fields): FieldChanges {
   const removeWith = randomHex(12);
   const merge = difference(before, after, removeWith);
   if (setsNull(merge)) return { merge, removeWith };
+  // No field becomes `null`, so removals, if there are any, can use the standard marker `null` instead.
   return { merge: JSON.stringify(merge).includes(removeWith) ? difference(before, after, null) : merge };
 }
 
@@ -82,7 +84,8 @@ function isSame(one: unknown, other: unknown): boolean {
   if (typeof one !== 'object' || typeof other !== 'object' || one === null || other === null) return one === other;
   if (Array.isArray(one))
     return Array.isArray(other) && one.length === other.length && one.every((item, at) => isSame(item, other[at]));
-  // A full-precision number is an object with `rawJSON`. It never equals an ordinary object with a field of that name.
+  // `parseExact` may return a number as an object with `rawJSON`, for which `hasFields` is false. Such a number never
+  // equals an ordinary object with a field of that name.
   if (Array.isArray(other) || ('rawJSON' in one && hasFields(one) !== hasFields(other))) return false;
   const names = Object.keys(one);
   return (

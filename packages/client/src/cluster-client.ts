@@ -1,9 +1,10 @@
 // The client's administrative calls. Each validates its arguments, sends a request, and checks the response.
-// - `requests.ask` sends a request, throws for an error status, and returns the parsed body.
+// - `requests.ask(method, path, body, fields)` sends a request, throws for an error status, and returns the parsed
+//   response. Among the `fields`, `waitMs` extends the timeout, and `repeated: 'same'` marks the request as idempotent,
+//   so that it may be retried on another node.
 // - `taken(name, value, validator)` validates an argument, and returns its value.
 // - `writing(names)` describes a call that modifies something and accepts these options. `RING` describes a read-only
 //   call whose only option is `namespace`.
-// - `repeated: 'same'` marks a request as idempotent, so that it may be retried on another node.
 // - `withField` and `withList` return a response body if it has the named field. Otherwise they throw `foreign`, the
 //   error for a response from a server that is not a Meridian node.
 
@@ -361,8 +362,8 @@ export class ClusterClient {
   }
 
   /**
-   * Dry run of a layout change: reports which data would move. Without `layout`, reports what would rebalance
-   * the stores of each region, or how balanced they are if the node accepts no changes.
+   * Dry run of a layout change: reports which data would move. Without `layout`, plans a rebalance of each
+   * region's stores. An older node that cannot change the layout then reports only how balanced the stores are.
    * @throws MeridianRequestError LAYOUT_CONFLICT if the change is impossible, with the reason
    */
   async planLayout(layout?: Api.WantedLayout): Promise<Api.LayoutPlan> {
@@ -433,7 +434,7 @@ export class ClusterClient {
     );
   }
 
-  /** Shows which stores hold the replicas of a key, and why. */
+  /** Shows which stores hold the replicas of a key, and why. For a whole namespace, use `rings`. */
   async ring(key: string, options?: Pick<RequestOptions, 'namespace'>): Promise<Api.RingAnswer> {
     const namespace = this.#requests.namespaceOf(optionsOf('ring', options, RING));
     const query = { key: taken('key', key, TEXT), namespace: taken('namespace', namespace, TEXT) };
@@ -491,8 +492,10 @@ export class ClusterClient {
   /**
    * Creates a hidden namespace to be filled with `restoreRecords`, and returns its id.
    * `restoreNamespace` with `replace` then swaps it in for the live namespace.
-   * The `former` settings describe the backed-up namespace: its generation (which rises each time that its name is
-   * reused), the lower bound on new versions of its keys, and the ids that it has had.
+   * Three settings describe the namespace in the backup:
+   * - `formerGeneration`: its generation, which rises each time that its name is reused. The restore raises it.
+   * - `formerVersionBase`: the version at which its keys started. New versions start far above it.
+   * - `formerIds`: the ids of the namespaces that it was restored from, followed by its own id.
    */
   async prepareRestore(
     name: string,
@@ -524,6 +527,7 @@ export class ClusterClient {
     const response = await this.#requests.ask(
       'POST',
       path`/admin/restore`,
+      // The caller's `repeated` is a body field. It is unrelated to `repeated: 'same'`, which allows retries.
       bodyFromFields({ into: taken('into', into, TEXT), replace, repeated, records }),
       { repeated: 'same' },
     );
@@ -561,8 +565,8 @@ export class ClusterClient {
   }
 
   /**
-   * Anti-entropy: compares this node's store with those of one region or all, and repairs differences in both
-   * directions.
+   * Anti-entropy: compares this node's store with the stores of `region`, or by default of all regions, and repairs
+   * differences in both directions.
    */
   async sync(what: { region?: string; namespace?: string } = {}): Promise<Api.SyncAnswer> {
     const response = await this.#requests.ask('POST', path`/replicate/sync`, bodyFromArgument('what', what), {

@@ -22,6 +22,7 @@ import { type Claim, type Slot, Slots } from './slots.ts';
  */
 export type RepeatedEffect = 'none' | 'same' | 'again';
 
+/** A request and its sending options. `Target` supplies the method, path and query. */
 export interface HttpRequest extends Target {
   /** The key's path, for a request that has the key only in its body. */
   readonly keyPath?: string | undefined;
@@ -57,7 +58,10 @@ export interface HttpRequest extends Target {
    * Set on a write that has an id, by which nodes detect duplicates. Returns the `Accept` header that carries the id.
    */
   readonly identify?: (isRetry: boolean) => string;
-  /** Holds at most one prefetched `Authorization` header. The first send removes it, so later sends fetch a new one. */
+  /**
+   * Holds at most one `Authorization` header, already obtained from the application's token function. The first send
+   * removes it, so that later sends call that function again.
+   */
   readonly unusedTokens?: string[];
   /** Set on a duplicate of a write, sent while an earlier attempt may still be applied. */
   readonly isRetry?: boolean;
@@ -67,9 +71,9 @@ export interface HttpRequest extends Target {
   readonly keyProgress?: Map<string, KeyProgress>;
   /** With several endpoints, restricts the request to these. */
   readonly among?: readonly string[] | undefined;
-  /** With several endpoints, called with those that follow the responding one in the failover order. */
+  /** With several endpoints, called on a response. `untried` has the endpoints after its sender, in failover order. */
   readonly onServed?: (untried: readonly string[]) => void;
-  /** The request has no consistency option, so the client's default level is not sent. */
+  /** Set on a request that is always strongly consistent, so that the client's default level is not sent with it. */
   readonly isAlwaysStrong?: boolean;
 }
 
@@ -86,7 +90,7 @@ export interface HttpAnswer {
   readonly liveness?: Liveness;
   /** A sentence to append to the error if a retry got 401 or 403, so that it could not learn a write's outcome. */
   readonly denial?: string;
-  /** Set if the response leaves it unknown whether a write was applied. */
+  /** Set if the response leaves it unknown whether a write was applied. Has the write's idempotency key, if any. */
   readonly doubt?: Doubt;
 }
 
@@ -126,6 +130,7 @@ export interface Sender {
 export class HttpConnection implements Sender {
   readonly endpoint: string;
   readonly slots: Slots;
+  /** The failure detector for this node. */
   readonly liveness = new Liveness();
   readonly #timeoutMs: number;
   readonly #transport: Transport;
@@ -186,7 +191,8 @@ export class HttpConnection implements Sender {
 
   /**
    * Sends the request, and resends it in the older format if the node or a gateway rejects the new format.
-   * `firstTimeoutMs` is the full timeout if the request was not queued. Without it, the time until `endMs` is used.
+   * `firstTimeoutMs` is the timeout of the first send: the request's full timeout, or `undefined` if the request had to
+   * wait for its slot. In that case, and for the resend, the timeout is the time left until `endMs`.
    */
   async #sendWithFormatFallback(
     request: HttpRequest,
@@ -195,10 +201,11 @@ export class HttpConnection implements Sender {
     slot: Slot | undefined,
   ): Promise<HttpAnswer> {
     const send = (form: Target, leftMs = endMs - performance.now()) => this.#sendOnce(request, form, leftMs, slot);
+    // `proxySafeForm` builds the new format. It sets `isNew` only if the result differs from the older format.
     const form = performance.now() < this.#olderFormatUntilMs ? olderForm(request) : proxySafeForm(request);
     let response = await send(form, firstTimeoutMs);
     if (form.isNew && refusesNewForm(response)) {
-      // A gateway may reject only the lookup path, so a rejected lookup does not switch the format.
+      // Lookups have a separate path prefix, which may be all that a gateway rejects. So they do not switch the format.
       if (!request.isLookup) this.#olderFormatUntilMs = performance.now() + OLDER_FORMAT_MS;
       response = await send(olderForm(request));
     } else if (form.isNew && isForbiddenByGateway(response)) {
@@ -303,6 +310,7 @@ function parseEndpointUrl(endpoint: string): URL {
   return url;
 }
 
+/** A node's own 403 has the code `FORBIDDEN`, so any other 403 comes from a gateway. */
 function isForbiddenByGateway(response: HttpAnswer): boolean {
   return response.status === 403 && problemOf(response).code !== 'FORBIDDEN';
 }

@@ -18,7 +18,7 @@ const COMPARE_EVERY_MS = 30_000;
 const COMPARE_AGAIN_MS = 1_000;
 /** The longest that a request waits for a comparison. */
 const COMPARE_MS_MAX = 1_000;
-/** A request joins a comparison that started less than `JOIN_WINDOW_MS` ago, and polls for its end. */
+/** If a comparison started less than `JOIN_WINDOW_MS` ago, a request polls for its end instead of starting another. */
 const [JOIN_WINDOW_MS, POLL_INTERVAL_MS] = [50, 2];
 /**
  * The default limit on in-flight requests per node. Each takes a connection, and many systems limit a
@@ -38,7 +38,11 @@ function defaultInFlightLimit(nodeCount: number): number {
   return isBun ? Math.floor(IN_FLIGHT_MAX_IN_BUN / Math.min(nodeCount, 3)) : IN_FLIGHT_MAX.ofSeveral;
 }
 
-/** @throws TypeError if there is no endpoint, or if one is not an http or https URL */
+/**
+ * Creates the sender for these endpoints.
+ * @param retryUnsent whether to retry until the timeout while no node is reachable, or all report that they did nothing
+ * @throws TypeError if there is no endpoint, or if one is not an http or https URL
+ */
 export function senderTo(
   endpoints: readonly string[],
   timeoutMs: number,
@@ -63,6 +67,8 @@ function singleNodeSender(node: HttpConnection, defaultTimeoutMs: number, retryU
     endpoint: node.endpoint,
     send: (request) => {
       const { timeoutMs = defaultTimeoutMs } = request;
+      // `patienceMs` is the hedging delay: the wait for a response before a duplicate is sent, if that is safe.
+      // `false` selects the delay for writes, because reads are not hedged when there is only one node.
       const pace = { timeoutMs, patienceMs: computeHedgingDelayMs(false, timeoutMs), retryUnsent };
       return new Attempts(nodes, request, pace).run().then(({ answer: response }) => response);
     },
@@ -94,6 +100,7 @@ export class Endpoints implements Sender {
   /** The preferred node is first. */
   #nodes: readonly HttpConnection[];
   #comparisonBeganAtMs = Number.NEGATIVE_INFINITY;
+  /** When the last comparison ended. */
   #comparedAtMs = Number.NEGATIVE_INFINITY;
   #nextComparisonAtMs = Number.NEGATIVE_INFINITY;
 
@@ -121,8 +128,9 @@ export class Endpoints implements Sender {
     if (startedMs >= this.#nextComparisonAtMs)
       await this.#joinOrRunComparison(Math.min(COMPARE_MS_MAX, timeoutMs / 2), request.signal);
     const isQuickRead = request.method === 'GET' || (request.routedLike !== undefined && request.repeated === 'none');
-    // The hedging delay: how long to wait before the next node is tried too. It is shorter for reads, and for automatic
-    // batches (`routedLike`) that only read (`repeated` is `none`).
+    // The hedging delay is shorter for a *quick read*: a GET, or a batch that the client formed from concurrent calls
+    // (`routedLike` is set) and that only reads (`repeated` is `none`). `waitMs` is extra time for a slow request, and
+    // `holdMs` the duration of a long poll.
     const patienceMs = computeHedgingDelayMs(isQuickRead, timeoutMs + waitMs, holdMs);
     // `undefined` if the request needs no slot.
     const slotRequest = claimOf(request, startedMs, timeoutMs);
@@ -153,6 +161,7 @@ export class Endpoints implements Sender {
       this.#holders.forget(holder);
       holder.slots.dismiss();
     };
+    // A response is overdue after `SLOW_MS`.
     const slowTimer = setTimeout(dropHolder, SLOW_MS + (request.holdMs ?? 0));
     try {
       const { answer: response, node } = await new Attempts(nodes, request, pace).run();
@@ -172,9 +181,10 @@ export class Endpoints implements Sender {
   async #sendToPreferred(nodes: readonly HttpConnection[], request: HttpRequest, pace: Pace): Promise<HttpAnswer> {
     const [preferred] = this.#nodes;
     const sentAtMs = performance.now();
-    // If this count has not risen when the response is overdue, the node is suspected of having stopped.
+    // `liveness` is the node's failure detector. If this count has not risen when the response is overdue, it suspects
+    // that the node has stopped. Once another node responds, it tells its listeners, the watches on the stopped node.
     const responseCount = nodes[0]?.liveness.responseCount ?? 0;
-    // Marks the node as slow well before the timeout. If it has stopped, later requests then go to another node.
+    // Reacts to a slow node well before the timeout. If it has stopped, later requests then go to another node.
     const slowTimer = setTimeout(() => this.#onSlow(nodes[0], responseCount), SLOW_MS + (request.holdMs ?? 0));
     try {
       const { answer: response, node } = await new Attempts(nodes, request, pace).run();

@@ -1,7 +1,8 @@
 // Builds the JSON request bodies (envelopes) of writes: the value, its encoding and media type, and the TTL.
 // `digits` has the exact digits of the large integers that JavaScript rounded when the key was read.
-// `jsonText` serializes a stored value, and `argumentText` any other field. `JsonMembers` maps field names to such JSON
-// texts. `refusal` is the error for an invalid argument.
+// `jsonText(value, digits, isStored, name)` serializes a value, merge or increment. If `isStored` is true, it warns
+// about a `bigint`, which a read would return as a number. `argumentText` serializes any other field.
+// `JsonMembers` maps field names to such JSON texts. `refusal` is the error for an invalid argument.
 
 import { valueForm } from '../../core/src/base/media-types.ts';
 import type { Digits } from './exact-json.ts';
@@ -86,6 +87,7 @@ const EDIT_OPTIONS = ['ttlSeconds', 'ttl'] as const;
 export function operationText(given: BatchOperation, digits?: Digits): Json {
   // Translates the TTL options of other clients, such as Redis's `EX`, to Meridian's.
   const operation = withOwnTtl(given, given.op === 'put' ? PUT_OPTIONS : EDIT_OPTIONS);
+  // `plainOptions`, below, validates the named options and copies them.
   if (operation.op === 'increment' || operation.op === 'touch' || operation.op === 'merge') {
     const { ttlSeconds: _ttlSeconds, ...others }: Pick<WriteOptions, 'ttlSeconds' | 'ttl'> = operation;
     const head = argumentTexts({ op: operation.op, key: operation.key });
@@ -100,7 +102,8 @@ export function operationText(given: BatchOperation, digits?: Digits): Json {
     { encoding, contentType, ttl, ttlSeconds, expiresAt, siblings },
     PUT_OPTIONS,
   );
-  // If the options have `siblings`, the put replaces only the first of them (the winner), by using its context.
+  // `siblings` comes from an earlier read. The put then uses the context of the first sibling (the winner), so that it
+  // replaces only that value.
   return jsonObject({
     ...argumentTexts({ ...others, context: contextOfWinner(options) ?? context }),
     ...valueFields(value, options, digits),

@@ -52,9 +52,11 @@ const WARNINGS_MAX = 100;
 const warnedSubjects = new Set<string>();
 
 /**
- * Validates a call's options, which no compiler has checked in plain JavaScript, and returns them as plain values of
- * their declared kinds. Translates other clients' TTL options, and warns once per ignored option.
- * @throws MeridianRequestError INVALID_PARAMETER for a value of the wrong kind, or if ignoring an option could change the outcome
+ * Validates a call's options, which no compiler has checked in plain JavaScript, and returns a validated copy, made
+ * by `plainOptions`. Translates other clients' TTL options, and warns once per ignored option.
+ * @param accepted the `names` of the call's options, and patterns for names that are `refused` rather than ignored
+ * @throws MeridianRequestError INVALID_PARAMETER for an invalid value, or if ignoring an option could change the
+ * outcome
  */
 export function optionsOf<Options extends object>(
   method: string,
@@ -88,6 +90,7 @@ function withUnknownOptionsChecked(
   rejected: Advice,
 ): GivenOptions {
   const options = withOwnTtl(given, names);
+  // As in `put(key, value, entry)`. The fields of a read result that are not options are then ignored silently.
   const isReadResult = 'value' in options || ('context' in options && names.includes('context'));
   for (const [name, value] of Object.entries(options)) {
     if (value === false && CREATE_OPTION_NAMES.test(normalizedName(name)) && !names.includes(name))
@@ -103,8 +106,8 @@ function withUnknownOptionsChecked(
 }
 
 /**
- * Replaces another client's TTL option with its equivalent in `names`. Milliseconds are rounded up to
- * seconds. `ttlSeconds` or `ttl` takes precedence.
+ * Replaces another client's TTL option with Meridian's equivalent, if that is among the accepted `names`. For example,
+ * `{ px: 1500 }` becomes `{ ttlSeconds: 2 }`, rounded up. An explicit `ttlSeconds` or `ttl` takes precedence.
  * @throws MeridianRequestError INVALID_PARAMETER if the TTL is not a positive number
  */
 export function withOwnTtl<Options extends object>(given: Options, names: readonly string[]): Options {
@@ -149,7 +152,8 @@ export function expectNoOptions<Client extends object>(
 function checkNonObjectOptions(method: string, given: unknown, { names, isWrite }: Accepted): void {
   if (typeof given === 'function') throw refusal('options', `\`${method}\` takes no callback. It returns a promise.`);
   const problem = `\`${method}\` takes its options as an object`;
-  // `keys.map(remove)` passes an index, which in these calls cannot be meant as a TTL or a limit.
+  // `Array.map` passes an index as the second argument, as in `keys.map(client.delete, client)`. For `delete` and for
+  // calls without options, a number cannot be meant as a TTL or a limit, so it is safe to ignore.
   const isIndex = typeof given === 'number' && (method === 'delete' || names.length === 0);
   if (!isWrite || isIndex) warnOnce(problem, `${problem}, and has ignored an argument that is not an object.`);
   else if (method === 'delete') throw refusal('options', `${problem}. For several keys, use \`batch\`.`);

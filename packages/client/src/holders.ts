@@ -10,8 +10,8 @@ import { TextDecoder } from './platform.ts';
 /** The endpoints are queried about a namespace at most once per this interval. */
 const REFRESH_INTERVAL_MS = 2_000;
 /**
- * A node that has not responded for this long may have stopped. Requests for its keys then go to the client's preferred
- * (fastest) node instead. By then that node knows whether the other is down, and forwards them to a working replica.
+ * A holder that has not responded for this long may have stopped, so requests for its keys go to the client's preferred
+ * (fastest) node. By then the preferred node knows whether the holder is down, and forwards them to a working replica.
  */
 const SILENCE_MS_MAX = 2_000;
 const QUERY_TIMEOUT_MS = 2_000;
@@ -22,6 +22,7 @@ const KEY_PATH = /^(?:\/namespaces\/([^/]+))?\/kv\/([^/]+)$/;
 interface Partitions {
   /** The namespace's id, which is hashed together with each key. */
   readonly id: string;
+  /** Which part of a key is hashed to find its partition. */
   readonly partitionBy: PartitionBy;
   readonly region: string;
   /** One character per partition: `1` if the node's store holds that partition. */
@@ -31,6 +32,7 @@ interface Partitions {
 interface NamespaceRouting {
   /** When the nodes were last queried for their partitions. */
   readonly askedAtMs: number;
+  /** Each node's latest response to that query. */
   readonly ofNodes: Map<HttpConnection, Partitions>;
 }
 
@@ -44,7 +46,7 @@ export class Holders {
   readonly #respondedAtMs = new Map<HttpConnection, number>();
 
   /**
-   * Moves a node that holds the request's key to the front, if there is one in the first node's region.
+   * `nodes` starts with the preferred node. If its region has a holder of the request's key, moves that to the front.
    * Returns the same array if the order is unchanged.
    */
   inOrder(nodes: readonly HttpConnection[], request: HttpRequest): readonly HttpConnection[] {
@@ -110,8 +112,8 @@ export class Holders {
 }
 
 /**
- * The request's namespace and key, both URL-encoded as in the path. A POST names its key in `keyPath`, or if it is an
- * automatic batch, one of its keys in `routedLike`.
+ * The request's namespace and key, both URL-encoded as in the path. A POST has its key in the body, so
+ * `keyPath` supplies the key's path. For a batch formed from concurrent calls, `routedLike` is the path of one key.
  */
 function parseNamespaceAndKey({
   method,

@@ -10,6 +10,7 @@ const PEM_CERTIFICATE_START = '-----BEGIN CERTIFICATE-----';
 
 /** Clients with identical certificates get the same object, and so share their connections. */
 export interface Certificates {
+  /** Unique within the process. Part of the key under which connections are pooled. */
   readonly id: number;
   readonly secureContext: SecureContext;
   /** For the requests that go through `node:https`. */
@@ -40,6 +41,7 @@ export function getOrCreateCertificates({ ca, clientCertificate }: TlsOptions): 
 
 function newCertificates(secureContext: SecureContext): Certificates {
   let agent: Agent | undefined;
+  // `timeout` closes connections that stay idle for that long.
   const options = { secureContext, keepAlive: true, timeout: IDLE_MS_MAX };
   const newAgent = (): Agent => new (process.getBuiltinModule('node:https').Agent)(options);
   return { id: ++lastId, secureContext, agent: () => (agent ??= newAgent()) };

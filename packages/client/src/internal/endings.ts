@@ -32,20 +32,22 @@ export function classifyRequest(request: HttpRequest): CallKind {
 /**
  * - `done`: the result is final.
  * - `rejected`: every node would reject the request.
- * - `postponed`: it was rejected, but a retry can still get a final result.
+ * - `postponed`: the request was rejected, as by a rate limit, but a retry can still get a final result.
  * - `declined`: this node did nothing, and another may serve it.
  * - `gateway`: a proxy reported an error, possibly after forwarding the request.
- * - `unknown`: the node does not know whether it was applied.
+ * - `unknown`: the node does not know whether the request was applied.
+ *
+ * `isRetry` is set if an earlier attempt of the same write may have been applied, or may still be.
  */
 export function classifyResponse(response: HttpAnswer, { isLookup, isRetry }: Partial<Attempt> = {}): Ending {
   const { status, headers } = response;
   if (isLookup) {
     // `meridian-replayed` marks a stored result. A gateway may have removed that header, so any success from a node
-    // counts too: a lookup succeeds only if the node has the result.
+    // (`meridian-region`) is final too: a lookup succeeds only if the node has the result.
     if (headers.has('meridian-replayed') || (status < 300 && headers.has('meridian-region'))) return 'done';
   } else if (status < 400) return 'done';
-  // An error with a ticket comes from a strong namespace. That stores the result of a retry with the key, even a
-  // rejection, so no duplicate can change the result.
+  // An error with a ticket comes from a strong namespace. There, the key's register stores the result of a retry, even
+  // a rejection, so no duplicate can change the result.
   const hasTicket = headers.has('meridian-ticket');
   if (isRetry && hasTicket) return 'done';
   // The rejection of a first attempt is not stored, so it is not final while a duplicate may still be applied.
@@ -71,7 +73,10 @@ export function classifySendError(error: unknown, kind: CallKind): Ending {
   return kind === 'read' && isReset ? 'broken' : 'unsent';
 }
 
-/** Whether the node is overloaded. Unlike a rate limit, overload is no reason to split a batch. */
+/**
+ * Whether a 429 means that the node is overloaded, rather than that the client hit its rate limit. The calls of a
+ * rate-limited batch are resent individually. After overload they are not.
+ */
 export function isOverload(response: HttpAnswer): boolean {
   return response.status === 429 && problemOf(response).figures.limit === 'nodeLoad';
 }

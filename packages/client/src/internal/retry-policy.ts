@@ -21,7 +21,7 @@ export type CallKind = 'read' | 'retryable' | 'keyed' | 'repeatable' | 'identifi
  * The outcome of an attempt.
  * - `done`: a success, or a result that no duplicate can change.
  * - `rejected`: rejected for a reason that applies at every node.
- * - `postponed`: rejected, but a retry can still get a final result.
+ * - `postponed`: rejected, as by a rate limit, but a retry can still get a final result.
  * - `declined`: the node did nothing, and another node may be able to serve the call.
  * - `unsent`: the request reached no node.
  * - `broken`: the connection broke.
@@ -80,7 +80,7 @@ export const SLOW_MS = 1_000;
 const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [50, 1_000];
 /** An unsent call is not retried with less than this fraction of its timeout left: its outcome could stay unknown. */
 const REMAINING_FRACTION_MIN = 0.1;
-/** A key's queue counts as stalled if it has completed nothing for this fraction of the timeout. */
+/** A node's queue of writes to a key is *stalled* if none has completed for this fraction of the timeout. */
 const STALLED_FRACTION = 1 / 9;
 /** Writes sent within this fraction of the timeout of each other may complete in any order. */
 const REORDERED_FRACTION = 1 / 30;
@@ -88,15 +88,20 @@ const REORDERED_FRACTION = 1 / 30;
 const LOOKUPS_MAX = 2;
 /** A rate-limited call is not retried with less time left than this, because its outcome could stay unknown. */
 const REMAINING_MS_MIN = 1_000;
-/** A write's result is kept with its key for at least this long after the write was sent. */
+/** Nodes remember a write's result, to detect duplicates, for at least this long after the write was sent. */
 const RESULT_KEPT_MS_MIN = 60_000;
+/** How many times a write is resent after a node has rejected its id. */
 const ID_REJECTIONS_MAX = 2;
 
 const FIRST_ATTEMPT: Omit<Attempt, 'waitsSinceMs'> = { node: 0, round: 0, isLookup: false, isRetry: false };
 const WAIT: Step = { action: 'wait' };
 const FAIL: Step = { action: 'fail' };
 
-/** See `Call.patienceMs`. `holdMs` is how long the node may deliberately hold a read (long poll). */
+/**
+ * Computes `Call.patienceMs`.
+ * @param isQuickRead whether the call is a read that should return quickly, and so is hedged sooner
+ * @param holdMs how long the node may deliberately hold a read (long poll)
+ */
 export function computeHedgingDelayMs(isQuickRead: boolean, timeoutMs: number, holdMs = 0): number {
   return isQuickRead ? holdMs + Math.min(SLOW_MS, timeoutMs / 3) : timeoutMs / 3;
 }
@@ -111,7 +116,10 @@ export function sendsDuplicates({ kind, nodeCount }: Call): boolean {
   return kind === 'retryable' || (nodeCount > 1 && kind !== 'identified' && kind !== 'plain');
 }
 
-/** The call's next step. Call this again after each step, and whenever an attempt changes. */
+/**
+ * The call's next step. Call this again after each step, and whenever an attempt changes.
+ * @param progressAt returns the `KeyProgress` of the node at this index, if it has any
+ */
 export function nextStep(
   call: Call,
   attempts: readonly Attempt[],
@@ -142,7 +150,7 @@ export function nextStep(
   if (triesSameNode(call, attempts, last)) return send(last.node, last.round, dueMs);
   if (last.node + 1 < call.nodeCount && last.ending !== 'postponed') return send(last.node + 1, last.round, dueMs);
 
-  // This round is over. After a backoff, the next round starts at the first node, if one is still allowed.
+  // This round is over. If another round is still allowed, it starts at the first node, after a backoff.
   const nextRoundAtMs = dueMs + backoffMs(last.round + 1, PAUSE_MS_MIN, PAUSE_MS_MAX);
   return nextRoundAtMs < latestRoundStartMs(call, last, isInDoubt) ? send(0, last.round + 1, nextRoundAtMs) : idle;
 }
@@ -214,8 +222,8 @@ export function pauseAfterRateLimitMs(retryAfterMs: number, leftMs: number, jitt
 
 /**
  * What a write does after a node rejects its id. This is reached only if none of the client's own attempts is in doubt.
- * - `drop-ticket`: resend with the same id, but no ticket. The JavaScript runtime may have sent the request twice on
- *   its own, and if the first one was applied, the unchanged id lets the node detect the duplicate.
+ * - `drop-ticket`: remove the ticket from the id, and resend. The rest of the id is kept, because the JavaScript
+ *   runtime may have sent the request twice on its own. If the first copy was applied, the node detects the duplicate.
  * - `new-id`: the id was rejected even without a ticket, so a clone of this process is using the same id.
  * - `in-doubt`: do not resend, because the write is so old that nodes may have forgotten its result.
  * - `give-up`: return the rejection.
@@ -261,7 +269,8 @@ export function decideAfterFailedBatchCall(
   leftMs: number,
 ): 'alone' | 'in-doubt' | 'return' {
   if (!isRead && attemptMayBeApplied(ending)) return 'in-doubt';
-  // An unbatched call renews its session, and does not share the response size limit with other calls.
+  // Two rejections may not recur if the call is sent alone. An unbatched call recovers from a rejected session token,
+  // and an unbatched read does not share the response size limit with other calls.
   const isCausedByBatching = code === 'INVALID_SESSION' || (isRead && code === 'VALUE_TOO_LARGE');
   return (ending !== 'rejected' || isCausedByBatching) && leftMs > 0 ? 'alone' : 'return';
 }

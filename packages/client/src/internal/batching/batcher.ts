@@ -17,7 +17,7 @@ const CALLS_MAX = 100;
 const BATCH_LENGTH_MAX = 128 * 1024;
 /**
  * The limit on full batches in flight. Further batches wait in the client, or a burst would overload
- * the node. A slow batch stops counting toward the limit.
+ * the node. A full batch has `CALLS_MAX` calls. After `SLOW_MS` in flight, it stops counting toward the limit.
  */
 const FULL_BATCHES_MAX = 16;
 
@@ -32,7 +32,7 @@ interface BatchProperties {
    * The endpoint whose store holds the key. `undefined` if the call goes to the client's preferred (fastest) endpoint.
    */
   readonly replicaEndpoint: string | undefined;
-  /** Sends a batch within the session of its calls. */
+  /** Sends a batch with the session token of its calls. Calls of different sessions have different functions. */
   readonly send: (request: BatchRequest, timeoutMs: number) => Promise<HttpAnswer>;
 }
 
@@ -64,7 +64,7 @@ export class Batcher {
   readonly #fullBatches: Slots;
   #waiting: WaitingCall[] = [];
   #hasWrites = false;
-  /** Set until the flushed calls have resumed and sent their requests. */
+  /** Set by `flushBefore` for one microtask, in which any calls to be sent individually send their requests. */
   #isFlushing = false;
 
   constructor(endpoint: string) {
@@ -84,7 +84,8 @@ export class Batcher {
 
   /**
    * Call before a request that is not batched. Sends the waiting calls first, unless they and the request are all reads.
-   * @returns whether the caller must wait for one microtask, during which those calls resume
+   * @returns whether the caller must wait for one microtask. Otherwise its request could overtake a flushed call that
+   * is sent individually, which happens only after that call's promise has resolved.
    */
   flushBefore(isRead: boolean): boolean {
     if (this.#waiting.length === 0 || (isRead && !this.#hasWrites)) return this.#isFlushing;
@@ -137,9 +138,10 @@ export class Batcher {
         (group[at] as WaitingCall).resolve(decideCallOutcome(response, isRead, leftMs));
       return;
     }
-    // The batch failed as a whole. `ending` classifies the failure, treating the batch as a request that is unsafe to
-    // resend (`plain`). An overloaded node has done nothing, which the ending `declined` expresses. The retry policy
-    // then decides whether the calls are resent individually, and whether batching pauses in this namespace.
+    // The batch failed as a whole. From the class of the failure (its `ending`), the retry policy decides whether the
+    // calls are resent individually, and whether batching pauses in this namespace.
+    // - `'plain'` classifies the error as for a request that is unsafe to resend.
+    // - `'declined'`, used for an overloaded node, is the ending for a node that did nothing.
     const ending =
       'status' in batchOutcome ? classifyResponse(batchOutcome) : classifySendError(batchOutcome.error, 'plain');
     const { resendsIndividually, pausesBatching } = decideAfterFailedBatch(
@@ -170,7 +172,8 @@ export class Batcher {
 
 /**
  * Whether the batch was rejected for one invalid call. That fails the whole batch, but is no reason to avoid later
- * batches. An error that names the field `automatic` comes from an older node, which rejects every automatic batch.
+ * batches. The exception is an error about the body field `automatic`, which `buildBatchRequest` sets: it comes from
+ * an older node, which rejects every automatic batch.
  */
 function isRejectedForInvalidCall(response: HttpAnswer): boolean {
   const { code, detail } = problemOf(response);
@@ -201,8 +204,8 @@ function findContendedKeys(waiting: readonly WaitingCall[]): ReadonlySet<string>
 }
 
 /**
- * Builds the batch request. Nodes before 0.10.0 reject the `automatic` field. Unlike a header, a body
- * field cannot be silently dropped by a gateway.
+ * Builds the batch request. The field `automatic` tells it from an application's own batch, and makes nodes before
+ * 0.10.0 reject it. It is in the body because a gateway could silently drop a header.
  */
 function buildBatchRequest(
   { namespace, isRead, keyPath, authorization }: BatchableCall,
@@ -224,6 +227,7 @@ function decideCallOutcome(response: BatchedResponse, isRead: boolean, leftMs: n
   if (response.status < 300) return response;
   const { status, code } = response;
   const step = decideAfterFailedBatchCall(isRead, classifyErrorStatus(status, code), code, leftMs);
+  // `alone`: the call is resent individually.
   if (step === 'alone') return { leftMs };
   // `doubt` marks a failed write that may nevertheless have been applied.
   return step === 'in-doubt' ? Object.assign(response, { doubt: {} }) : response;

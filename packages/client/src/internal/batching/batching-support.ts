@@ -8,13 +8,16 @@ import { SLOW_MS } from '../retry-policy.ts';
 const NAMESPACES_MAX = 1_000;
 /** After a gateway or an older node rejects a batch, the namespace's calls are sent individually for this long. */
 const PAUSE_MS = 10_000;
-/** This many calls are sent individually before a namespace's first response. Any more would wait for a connection anyway. */
+/**
+ * Until a namespace's first response, this many calls are sent individually, and further calls wait for that response.
+ * That costs them little, because they would otherwise wait for a connection.
+ */
 const FIRST_CALLS_MAX = 300;
 
 /** The calls that are made in a namespace before its first response shows whether it supports batching. */
 interface FirstBurst {
   calls: number;
-  /** Resolves with how long the calls waited. */
+  /** What the calls beyond `FIRST_CALLS_MAX` wait for. Resolves with the duration of the wait, in milliseconds. */
   waiting?: Promise<number>;
   /** Ends the wait. */
   end?: () => void;
@@ -43,7 +46,8 @@ export class BatchingSupport {
 
   /**
    * Counts a call in a namespace whose batching support is not yet known. The first `FIRST_CALLS_MAX` calls proceed
-   * immediately. Later ones get a promise, and wait briefly for the first response, so that they can be batched.
+   * immediately. Later ones get a promise, and wait for the first response, so that they can be batched. The wait lasts
+   * at most `SLOW_MS`, the time after which the client considers a response slow.
    */
   waitIfBurstIsLarge(namespace: string): Promise<number> | undefined {
     const burst = this.#firstBursts.get(namespace) ?? { calls: 0 };
@@ -63,8 +67,11 @@ export class BatchingSupport {
   }
 
   /**
-   * Learns from the response to an unbatched call whether the namespace supports batching. `meridian-ticket` marks a
-   * strong namespace, which never does. `meridian-region` shows that the response came from a node, not a proxy.
+   * Learns from the response to an unbatched call whether the namespace supports batching. The headers:
+   * - `meridian-batching`: it does.
+   * - `meridian-ticket`: the namespace is strong, so it does not.
+   * - Only `meridian-region`: a node, not a proxy, responded without offering batching. If support was unknown, the
+   *   namespace is recorded as unsupported.
    */
   onResponse(namespace: string, { headers }: HttpAnswer): void {
     const batchFromMs = this.#batchFromMs.get(namespace);

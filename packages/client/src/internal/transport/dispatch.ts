@@ -14,7 +14,10 @@ const SYNC_BYTES_MAX = 64 * 1024;
 
 let acceptEncoding: string | undefined;
 
-/** Sends a non-streaming request through undici's `dispatch`. `prefix` is the endpoint's path. */
+/**
+ * Sends a non-streaming request through undici's `dispatch`. `prefix` is the endpoint's path. The returned `Exchange`
+ * has the pending response, and can abort the request.
+ */
 export function dispatch(dispatcher: Dispatcher, origin: string, prefix: string, request: OutgoingRequest): Exchange {
   const { method, target, headers, body = null } = request;
   acceptEncoding ??= shouldRequestZstd() ? 'zstd, gzip' : 'gzip';
@@ -22,6 +25,7 @@ export function dispatch(dispatcher: Dispatcher, origin: string, prefix: string,
   // The same header that `fetch` sends. Some firewalls reject a request without it.
   headers['user-agent'] = 'node';
   const handler = new Handler(request.onHead);
+  // `idempotent: false` tells undici that the request is unsafe to resend. Retries are up to the retry policy.
   dispatcher.dispatch({ origin, path: prefix + target, method, headers, body, idempotent: false }, handler);
   return handler;
 }
@@ -43,7 +47,10 @@ class ResponseHeaders {
   }
 }
 
-/** Implements the handler interfaces of both undici 6 and later versions. Each version uses one of them. */
+/**
+ * Implements both of undici's handler interfaces. Version 6 calls `onConnect`, `onHeaders`, `onData`, `onComplete` and
+ * `onError`. Later versions call `onRequestStart` and the `onResponse...` methods.
+ */
 class Handler implements Exchange {
   readonly response: Promise<HttpAnswer>;
   readonly #onHead: OutgoingRequest['onHead'];
@@ -131,6 +138,7 @@ class Handler implements Exchange {
   }
 
   onError(error: unknown): void {
+    // `failureOf` describes the error. Its second argument says whether the request may have been sent.
     this.#reject(new NoResponse(failureOf(error, this.#connection !== undefined), error));
   }
 }
