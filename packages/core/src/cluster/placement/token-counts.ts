@@ -1,4 +1,5 @@
-// Computes how many hash-ring tokens each store should own, based on its capacity.
+// Computes how many hash-ring tokens each store should own, based on its capacity. A region's ring has one token per
+// partition, so the counts of the region's stores add up to `PARTITIONS`.
 
 import type { LayoutStore } from './layout.ts';
 import { PARTITIONS } from './partition.ts';
@@ -15,7 +16,10 @@ interface TokenBounds {
   readonly most: number;
 }
 
-/** Each store's fraction of the total capacity, after each capacity was multiplied by the store's tuning factor, `correction`. */
+/**
+ * Each store's fraction of the total capacity. Capacities are first multiplied by `correction`, a factor per store that
+ * evens out the data among a region's stores.
+ */
 export function capacityShares(stores: readonly LayoutStore[]): number[] {
   const corrected = stores.map(({ capacity, correction = 1 }) => capacity * correction);
   const total = corrected.reduce((sum, capacity) => sum + capacity, 0);

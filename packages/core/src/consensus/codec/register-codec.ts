@@ -3,6 +3,9 @@
 //
 // A value may carry transaction *markers*: an intent (a provisional write), or commit markers (proof that a transaction
 // has committed). An *idempotency record* is a register that only stores a transaction's result, for retries.
+//
+// A value also lists its *requests*: the recent writes that were applied to it, kept so that retries are recognized.
+// The field `committed` holds the last proposal known to be chosen by Paxos, and is unrelated to transaction commits.
 
 import { ByteReader, ByteWriter, MalformedBytes } from '../../base/bytes.ts';
 import type { Sequence, StoreId } from '../../base/ids.ts';
@@ -101,6 +104,7 @@ export function hasIntentInRegister(bytes: Uint8Array): boolean {
 /** The approximate size of a register's row, excluding its value. */
 const REGISTER_BYTES = 100;
 
+/** Adds the row size for a request that stores a transaction's result. `foldRequests` calls it for each request. */
 const addResultSize: RequestFold = (sum, _hasIdempotencyKey, _timeMs, resultBytes) =>
   resultBytes === undefined ? sum : sum + REGISTER_BYTES + resultBytes;
 
@@ -139,7 +143,7 @@ export function registerHasCompressedValue(bytes: Uint8Array): boolean {
   return peekIsCompressed(reader);
 }
 
-/** Merges the token stored with the register's last accepted value into `sessionToken`. @throws MalformedBytes */
+/** Merges the writer's session token, stored in the last accepted value, into `sessionToken`. @throws MalformedBytes */
 export function mergeRegisterSessionInto(sessionToken: Map<StoreId, Sequence>, bytes: Uint8Array): void {
   const reader = readerAtAcceptedValue(bytes);
   if (reader) mergeValueSessionInto(sessionToken, reader);
@@ -156,7 +160,7 @@ function readerAtAcceptedValue(bytes: Uint8Array): ByteReader | undefined {
   return reader;
 }
 
-/** Must not be used for the zero ballot, which has no proposer. */
+/** Skips a ballot's round and proposer id. Must not be used for round 0 (nothing promised), which has no id. */
 function skipBallot(reader: ByteReader): void {
   reader.varint();
   reader.skipTextUnchecked();
@@ -172,6 +176,7 @@ export function encodeRegister(state: RegisterState): Uint8Array {
   const kind = kindOf(state);
   writer.uint8(REGISTER_FORMAT);
   writer.uint8(kind);
+  // A ballot omits its proposer id if that equals the last argument, the previous ballot's id. The first has none ('').
   writeBallot(writer, promised, '');
   if (missed) writeBallot(writer, missed, promised.proposer);
   if (!accepted) return writer.take();
@@ -356,14 +361,15 @@ export function registerAbsentFromMs(bytes: Uint8Array): number | undefined {
 }
 
 /**
- * Like `registerAbsentFromMs`, but a register without a value is needed for as long as clients may retry its
- * requests. @throws MalformedBytes
+ * The time until which a register's row must be kept, or `undefined` for no limit. This is `registerAbsentFromMs`,
+ * except that a tombstone is kept for as long as clients may retry the writes that it lists. @throws MalformedBytes
  */
 export function registerNeededUntilMs(bytes: Uint8Array): number | undefined {
   const atAccepted = readerAtAcceptedValue(bytes);
   const fromMs = computeAbsentFromMs(bytes, atAccepted);
   if (fromMs !== 0 || !atAccepted) return fromMs;
-  // There is no value (`fromMs` is 0). The row still stores the results of recent writes and their idempotency keys.
+  // There is no value (`fromMs` is 0). Writes without an idempotency key (`clientWrites`) and requests with one are
+  // remembered for different times, so take the later end.
   return Math.max(
     clientWritesKeptUntilMs(peekClientWrites(atAccepted)),
     foldRequests(atAccepted, extendRetentionForRetries),
@@ -375,10 +381,11 @@ function computeAbsentFromMs(bytes: Uint8Array, atAccepted: ByteReader | undefin
   // Stores call this for every row that they write, so the common case, a value that never expires, is
   // decided from the value's first byte.
   if (atAccepted && peekNeverExpires(atAccepted)) return undefined;
+  // With `readExpiry`, each `value` is an expiry time: 0 for a tombstone, and infinity if the value never expires.
   const { accepted, committed, missed } = decodeWith(bytes, readExpiry);
   const deadFromMs = Math.max(accepted?.value ?? 0, committed?.value ?? 0);
   if (missed || deadFromMs === Number.POSITIVE_INFINITY) return undefined;
   // A tombstone with transaction markers is still needed. An expiring value reports its expiry time even
-  // if it has markers, for the sake of watchers.
+  // if it has markers, so that watchers of the key learn when it expires.
   return deadFromMs === 0 && atAccepted && peekHasMarkers(atAccepted) ? undefined : deadFromMs;
 }

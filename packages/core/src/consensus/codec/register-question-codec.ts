@@ -6,9 +6,12 @@ import { readBallot, writeBallot } from './register-ballot-codec.ts';
 import { readEncodedValue, writeValue } from './register-value-codec.ts';
 
 /**
- * Encodes the Paxos messages (questions) that a proposer sends to one replica in one call, each about a different register. Every
- * question lists the ids of all replicas. If the list is the same as in the previous question, one bit replaces it. A repeated
- * proposer id is left out too.
+ * Encodes the Paxos messages (*questions*) that a proposer sends to one replica in one call, each about a different
+ * register. A question is a prepare, an accept, or a query, which reads without promising anything. Its first byte has
+ * the kind and the flags below.
+ *
+ * Every question lists the key's replicas with their store ids (`members`). If the list is the same as in the previous
+ * question, one bit replaces it. A ballot likewise omits its proposer id if the previous ballot has the same one.
  */
 
 const PREPARE = 0;
@@ -24,13 +27,14 @@ const HAS_CHOSEN = 16;
  * Marks an *offer*: a combined prepare and accept. Its `base` holds what the proposer assumed when it computed the
  * value, for the replica to check:
  * - `ballot`: the proposal that the value builds on. Not written, because it equals the message's `chosen` ballot.
- * - `floorVersion`: an upper bound on the versions of deleted registers whose rows were removed.
- * - `pastMs`: a time that has already passed.
+ * - `floorVersion`: no deleted register whose row was garbage-collected had a higher version than this.
+ * - `pastMs`: the replica's clock has reached this time, which the proposer used, for example, to expire a value.
  */
 const HAS_BASE = 32;
 /**
- * The accept names the *home* of the value that it replaces: the store that wrote that value, which determines the read
- * leases that cover it. An empty store name means that there is no home. Since protocol 16.
+ * The accept names the *home* of the value that it replaces (`baseHome`): the store that wrote that value. A read lease
+ * may cover only values with certain homes, so the accept need not wait for the holders of other leases. An empty name
+ * stands for `null`: a tombstone or a missing value has no home. Independent of `HAS_BASE`. Since protocol 16.
  */
 const HAS_BASE_HOME = 64;
 const ACCEPT_ONLY_FLAGS = HAS_NEXT | HAS_CHOSEN | HAS_BASE | HAS_BASE_HOME;

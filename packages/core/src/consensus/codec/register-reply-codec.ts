@@ -6,16 +6,17 @@ import { readBallot, writeBallot } from './register-ballot-codec.ts';
 import { readEncodedValue, writeValue } from './register-value-codec.ts';
 
 /**
- * Encodes one replica's replies to a batch of Paxos messages, called questions (register-question-codec.ts), in the same order. Anything
- * that a reply has in common with its question or with the previous reply is left out.
+ * Encodes one replica's replies to a batch of *questions*, in the same order. A question is a Paxos prepare or accept,
+ * or a query, which reads without promising anything (register-question-codec.ts). Anything that a reply has in common
+ * with its question or with the previous reply is left out.
  */
 
-/** The reply to a prepare (`promised`) or to a query (`held`). Both report the replica's state of the register. */
+/** The reply to a prepare (kind `promised`) or a query (kind `held`). Both report the replica's state of the key. */
 const STATE_REPORT = 0;
 const ACCEPTED = 1;
 /**
- * A shorter form of the `ACCEPTED` reply, which leaves out the ballot that the acceptor has promised. It is used if that is exactly the
- * ballot that the proposer asked for.
+ * An accept also asks the replica to promise a ballot (`requestedPromise`), and `ACCEPTED` reports the ballot that is
+ * now promised. If the two are equal, this shorter reply is used, which omits the ballot.
  */
 const ACCEPTED_AS_ASKED = 2;
 const REJECTED = 3;
@@ -23,12 +24,13 @@ const REJECTED = 3;
 const STALE_MEMBER = 4;
 const NO_REPLY = 5;
 const KIND_MASK = 7;
-/** The flags in the first byte of a `STATE_REPORT` reply begin here. */
+// The remaining constants are flags in the first byte of a `STATE_REPORT` reply.
 const HAS_ACCEPTED = 8;
 /** Set if the replica only copied its accepted proposal from others after losing its disk, so it is not a vote. */
 const IS_HEARSAY = 16;
+/** Set if the reply includes `committed`, the last ballot that the replica knows to be chosen. */
 const HAS_COMMITTED = 32;
-/** Set if the last chosen ballot equals the accepted one, and so is not written again. */
+/** Set instead of `HAS_COMMITTED` if `committed` equals the accepted ballot, and so is not written again. */
 const SAME_COMMITTED = 64;
 /** Set if the replica's wall-clock time is the same as in the previous `STATE_REPORT`, and so is omitted. */
 const SAME_CLOCK = 128;

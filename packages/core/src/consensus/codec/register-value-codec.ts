@@ -12,12 +12,14 @@ import { advanceToIntentValue, beginsWithIntent, readMarkers, skipMarkers, write
 /**
  * Encodes the value of a register, alone or as part of the register's state. The format number in register-codec.ts covers values too.
  *
- * A value lists the recent requests that were applied to it, so that retries are recognized. In values from earlier releases, these
- * requests lack the id of the proposing store. Such values can still be read.
+ * To recognize retries, a value has two lists. `requests` has the recently applied requests, each under a hash of its
+ * idempotency key, or else under an id from its proposer. `clientWrites` has the results of recent writes without an
+ * idempotency key, under ids from their clients, and is an opaque blob here. In values from earlier releases,
+ * `requests` lack the id of the proposing store. Such values can still be read.
  *
  * The fields, in order, with optional ones in brackets: flags, version, writer (the proposing store), time, content
  * type, [expiry], [session token], [client writes], [requests], [body], [transaction markers].
- * Below, "the next value" is the encoded value at the reader's position.
+ * Below, "the next value" is the encoded value at the reader's position, and is unrelated to an intent's `next` field.
  */
 
 /** The first byte of `null`, the value of a register that was never written. Other values set the bit `VALUE`. */
@@ -26,10 +28,7 @@ const VALUE = 1;
 const FLAG_TOMBSTONE = 2;
 const FLAG_EXPIRES = 4;
 const FLAG_SESSION = 8;
-/**
- * Set if a list of applied requests follows. It may be preceded by `clientWrites`: the encoded results of recent writes
- * without an idempotency key, which also serve to recognize retries.
- */
+/** Set if the list `requests` follows. It may be preceded by `clientWrites`. */
 const FLAG_REQUESTS = 16;
 /** Set if the value is compressed. Its content type is then written as an empty string. */
 const FLAG_COMPRESSED = 32;
@@ -60,9 +59,9 @@ const REQUEST_EXPIRES = 8;
 const REQUEST_WRITER = 16;
 /** Set if the request was an increment, whose result follows its id. */
 const REQUEST_HAS_COUNTER = 32;
-/** Set in the idempotency record of a transaction, whose results follow the id. */
+/** Set if a transaction's results (`answer`) follow the id. They are kept for retries, in a register of their own. */
 const REQUEST_HAS_RESULT = 64;
-/** The flags for a request's own expiry and writer. The request that wrote the current value must not have them: it uses the value's. */
+/** These flags signal that a request's expiry and writer are encoded, so they exclude `REQUEST_WROTE_VALUE`. */
 const EARLIER_REQUEST_FLAGS = REQUEST_EXPIRES | REQUEST_WRITER;
 const REQUEST_FLAGS =
   REQUEST_HAS_KEY |
@@ -75,7 +74,10 @@ const REQUEST_FLAGS =
 
 /** Up to this many requests are checked for duplicate ids by comparing every pair. */
 const FEW_REQUESTS = 4;
-/** The maximum length of a value's request list, counting requests with and without an idempotency key. */
+/**
+ * The maximum length of `requests`: up to `REQUESTS_MAX` entries with an idempotency key, and at most one other entry
+ * for each of the last `PROPOSAL_ID_KEEP_VERSIONS` versions.
+ */
 const REQUEST_LIST_MAX = REQUESTS_MAX + PROPOSAL_ID_KEEP_VERSIONS;
 /** Scratch space for `skipRequests`: a hash table of the ids skipped so far, with two slots per request. */
 const skippedIds = new Int32Array(2 * REQUEST_LIST_MAX);
@@ -442,7 +444,7 @@ export function peekNeverExpires(reader: ByteReader): boolean {
   return (reader.peek() & (VALUE | FLAG_TOMBSTONE | FLAG_EXPIRES)) === VALUE;
 }
 
-/** Merges the token that is stored with the next value into `sessionToken`. @throws MalformedBytes */
+/** Merges the writer's session token, stored in the next value, into `sessionToken`. @throws MalformedBytes */
 export function mergeValueSessionInto(sessionToken: Map<StoreId, Sequence>, reader: ByteReader): void {
   const flags = reader.uint8();
   if (!(flags & FLAG_SESSION)) return;
@@ -484,7 +486,7 @@ function skipOrReadValue(reader: ByteReader): RegisterValue | undefined {
 /**
  * Validates and skips a value's list of recent requests without decoding it. Strings are compared by hash, and `writerHash` is
  * the hash of the value's writer. An empty string has the hash 0. Returns `false` if the list may be invalid. The
- * caller must then rewind and use `readRequests`.
+ * caller must then rewind and decode the value with `readValue`, whose checks are exact.
  * @throws MalformedBytes
  */
 function skipRequests(reader: ByteReader, valuesVersion: number, writerHash: number): boolean {

@@ -2,8 +2,10 @@
 // the register's state and a message, and returns the new state and the reply. It keeps the invariants of `RegisterState`.
 //
 // A state of `undefined` means that this store has no row for the register. The key may have been deleted and its row removed. So the
-// acceptor then acts as if it had promised `floor`, an upper bound on the ballots of all removed rows (floor.ts).
-// `storedOrFloorState` returns that assumed state, or the stored state if there is a row.
+// acceptor then acts as if it had promised `floor`, an upper bound on the ballot rounds and the versions of all removed
+// rows (floor.ts). `storedOrFloorState` returns that assumed state, or the stored state if there is a row.
+//
+// A state's `committed` is the last proposal that this store knows to be chosen.
 //
 // An accepted proposal is *hearsay* if the store only copied it from other replicas after losing its disk. It is
 // reported to proposers, but does not count as this store's vote.
@@ -103,9 +105,9 @@ export function acceptOffer(
   const [{ ballot }, base, acceptedBallot] = [offer, offer.base as OfferBase, state.accepted?.ballot];
   // A read may have propagated the proposal to this replica before the offer arrived.
   if (sameBallot(acceptedBallot, ballot)) return accept(storedState, offer, knownId, floor);
-  // If this replica has no value, the key may have been deleted and its row removed since the base was read. The floor
-  // rules that out if the base's round is above it. For a key that the proposer found empty, the floor must be no
-  // higher than the one that the proposer assumed (`floorVersion`).
+  // If this replica has no value, the key may have been deleted and its row removed since the base was read. That is
+  // ruled out if the base's round is above `floor.round`. If the proposer found the key empty (no `base.ballot`), it
+  // picked a version above `base.floorVersion`, so this replica must not have removed any higher version.
   const mayBeRemoved = base.ballot ? base.ballot.round <= floor.round : base.floorVersion < floor.version;
   if (!acceptedBallot && mayBeRemoved)
     return unchanged(state, { kind: 'refused', ballot, promised: floorBallot(floor) });
@@ -159,8 +161,8 @@ export function mergeRespectingPromises(
 /**
  * Merges another replica's state of a register into a new store that replaces a lost disk. The new store must know everything
  * that the lost disk may have promised or accepted, so it takes the highest ballots of both states, regardless of promises.
- * The new store replies to no proposer until it has merged from enough replicas to overlap every majority: n + 1 -
- * majority, of n replicas. Each of those replicas persists the new store's id before it sends anything.
+ * The new store replies to no proposer until it has merged from enough replicas to overlap every majority
+ * (n + 1 - majority, so 2 of 3). Each of those replicas persists the new store's id before it sends anything.
  */
 export function mergeForRecovery(
   storedState: RegisterState | undefined,
@@ -173,7 +175,8 @@ export function mergeForRecovery(
 
 /**
  * Builds the result of a merge: the higher promise and the later chosen proposal of both states. `candidate` becomes
- * the accepted proposal, unless that chosen proposal is at least as new.
+ * the accepted proposal, unless that chosen proposal is at least as new. `isCandidateHearsay` is true if `candidate` is
+ * only a copy, and false if it is this store's vote.
  */
 function mergeStates(
   state: RegisterState,
@@ -220,7 +223,7 @@ function findStaleMember(members: Members, knownId: StoreIdLookup): Member | und
   return undefined;
 }
 
-/** The last ballot known to be chosen. A replica that has accepted nothing reports its floor in this field instead. */
+/** A reply's `committed` field: the last ballot known to be chosen, or the floor if nothing was accepted. */
 function committedBallot({ accepted, committed }: RegisterState, floor: Floor): Ballot | null {
   if (!accepted && floor.round > 0) return floorBallot(floor);
   return committed?.ballot ?? null;

@@ -1,7 +1,8 @@
-// A register's value lists the recent requests that were applied to it, so that a retry is not applied twice. A request with a
-// client's idempotency key stays in the list for a fixed time. Other requests are listed under an id that the proposer generates
-// for its own retries, and stay until the register has had a fixed number of further changes. If a proposer cannot determine
-// whether its request was dropped from the list, it reports the outcome as unknown and does not apply the request again.
+// A register's value lists the recent requests that were applied to it, so that a retry is not applied twice. A request
+// with a client's idempotency key stays in the list for a fixed time. Other requests are listed under an id that the
+// proposer generates for its own retries, and stay until the register has had a fixed number of further changes. If a
+// proposer's request is not listed but is old enough to have been dropped, the proposer reports the outcome as unknown
+// and does not apply the request again.
 
 import { codeUnitAt } from '../../base/key-map.ts';
 import { type ProposerId, splitProposerId } from './ballot.ts';
@@ -14,8 +15,8 @@ export const REQUEST_KEEP_MS = 60 * 60 * 1000;
 /** The tolerated clock skew. Idempotency keys are kept this much longer than `REQUEST_KEEP_MS`. */
 const REQUEST_CLOCK_MARGIN_MS = 60 * 60 * 1000;
 /**
- * The maximum number of idempotency keys per register, at about 60 bytes each. Further keys get separate idempotency records
- * (`overflowed-requests.ts`), because forgetting an idempotency key early could let its request be applied twice.
+ * The maximum number of idempotency keys per register, at about 60 bytes each. Each further one is stored in a row of
+ * its own (`overflowed-requests.ts`), because forgetting an old one early could let its request be applied twice.
  */
 export const REQUESTS_MAX = 1000;
 export const REQUEST_ID_LENGTH_MAX = 32;
@@ -111,10 +112,10 @@ export function countExpiredIdempotencyKeys(value: RegisterValue, wallMs: number
 /**
  * The version that the register's next change builds on. This is normally the current version.
  *
- * A register without a value may have been deleted and removed, together with its list of applied requests.
- * `floor.version` is the highest version of any removed register, or 0 if none was removed. If it is 100, the next
- * change builds on 100 + `PROPOSAL_ID_KEEP_VERSIONS`. A proposer's retry from before the removal therefore looks too
- * old to be still listed, and is not applied twice (`mayBeForgotten`).
+ * A register without a value may have been deleted and garbage-collected, together with its list of applied requests.
+ * `floor.version` is the highest version of any such register, or 0 if there is none. If it is 100, the next change
+ * builds on 100 + `PROPOSAL_ID_KEEP_VERSIONS`. This jump makes `mayBeForgotten` true for every request up to version
+ * 100, so a proposer's retry of such a request is not applied twice.
  */
 export function baseVersionForNextChange(current: RegisterValue | null, floor: Floor): number {
   if (current) return current.version;
@@ -130,7 +131,10 @@ export function mayBeForgotten(current: RegisterValue | null, version: number, f
   return baseVersionForNextChange(current, floor) - version >= PROPOSAL_ID_KEEP_VERSIONS;
 }
 
-/** The time until which the value must be kept because clients may still retry its requests; 0 if there are none. */
+/**
+ * The time until which the value must be kept because clients may still retry its writes; 0 if there are none. This
+ * includes `clientWrites`, a second list, for clients' retries of writes without an idempotency key.
+ */
 export function retainForRetriesUntilMs({ requests, clientWrites }: RegisterValue): number {
   let untilMs = clientWritesKeptUntilMs(clientWrites);
   for (const { hasIdempotencyKey, timeMs } of requests)

@@ -1,6 +1,9 @@
 // Ballots that replicas have promised, but that the proposer has not used yet. When a replica accepts a value, it also
 // promises the proposer's next ballot. The proposer caches that ballot, so its next change of the key needs only the
 // accept phase of Paxos. A transaction likewise *reserves* a ballot for each key before it proposes anything.
+//
+// Garbage collection eventually *removes* the rows of deleted keys. A replica keeps only its *floor*, an upper bound on
+// their ballot rounds and versions. For a key without a row, it rejects all ballots up to the floor.
 
 import { countExpiredIdempotencyKeys } from './applied-requests.ts';
 import { type Ballot, type ProposerId, sameBallot } from './ballot.ts';
@@ -21,7 +24,7 @@ export interface BallotCacheEntry {
   readonly ballot: Ballot;
   readonly proposal: Proposal | undefined;
   readonly members: Members;
-  /** If there is no `proposal`: the upper bound on the versions of removed registers, as reported in the promises. */
+  /** If there is no `proposal`: the highest floor reported in the promises. The key's next version must exceed it. */
   readonly floor?: Floor | undefined;
 }
 
@@ -35,6 +38,7 @@ const OUTDATED_REQUESTS_MAX = 64;
  * Whether a cache entry lets the next change skip the prepare phase. The entry must have been made by this proposer, and its replicas
  * must still have the same store ids. A value with an expiry time, or with many expired idempotency keys, always needs the prepare phase.
  * Expiry is decided by the replicas' clocks, which the proposer learns from the replies to a prepare.
+ * `round` is for the ballot that the replicas will promise next, so it must be above the cached ballot's round.
  */
 export function canSkipPrepare(
   { ballot, proposal, members }: BallotCacheEntry,
@@ -56,10 +60,10 @@ export function canSkipPrepare(
 
 /**
  * Whether the key cannot have been deleted and garbage-collected since its entry was cached. A row is removed only once
- * every replica has the tombstone. The proposer's own store has no tombstone if the cached value is live and the
- * store's promise (`promisedRound`) is still the cached ballot.
+ * every replica has the tombstone, so it suffices that the proposer's own store has none. That is so if the cached
+ * value is not a tombstone, and the round that this store has promised (`promisedRound`) is still the cached one.
  *
- * If this returns `false`, the caller may use the entry only if its round is above the rounds of all removed registers.
+ * If this returns `false`, the caller may use the entry only if the cached ballot's round is above the floor.
  * Otherwise a replica that has removed the row would reject the ballot, and the outcome would be unknown: a rejected
  * change looks the same as one that was applied, deleted and removed in the meantime.
  */
@@ -87,8 +91,8 @@ export interface ReservedBallot extends BallotCacheEntry {
   readonly promises: readonly Promised[];
   /**
    * Set if only the *near* replicas, those in the proposer's region, have promised. The others then get an *offer*,
-   * which they promise and accept in one step. Such a ballot is never cached, and `proposal` may be stale (rule E in
-   * docs/internals/registers.md).
+   * which they promise and accept in one step. No majority has promised such a ballot yet, so it is never cached, and
+   * `proposal` may be stale (rule E in docs/internals/registers.md).
    */
   readonly offer?: Offer | undefined;
 }

@@ -5,7 +5,8 @@
 // that the client gives each write (`RegisterValue.clientWrites`).
 //
 // A value is *live* if it is neither deleted nor expired. A delete leaves a tombstone, and garbage collection later
-// *removes* the tombstone's row.
+// *removes* the tombstone's row. A *placeholder* is a tombstone that a transaction has put in a key without a value.
+// `nullIfPlaceholder` turns it into `null`, so that the key still looks as if it had never been written.
 
 import { TIME_MS_MAX } from '../../record/causality/hybrid-clock.ts';
 import { EMPTY_VECTOR, type VersionVector } from '../../record/causality/version-vector.ts';
@@ -72,7 +73,7 @@ export interface ChangeRequest {
   readonly otherIds?: readonly string[] | undefined;
   /** Identifies duplicates of a write that has no idempotency key. */
   readonly clientWrite?: ClientWrite | undefined;
-  /** The new version must exceed this number. A namespace raises it to avoid reusing versions, as after a restore. */
+  /** The new version must exceed this number. It is raised per namespace, as after a restore, to avoid reuse. */
   readonly versionBase?: number | undefined;
   /**
    * Set by a restore: the key's version and applied requests in the backup. If there are idempotency keys to restore,
@@ -83,7 +84,7 @@ export interface ChangeRequest {
 
 export interface ChangeContext {
   readonly proposer: ProposerId;
-  /** The id under which the register remembers the request if it has no idempotency key: see `proposalRequestId`. */
+  /** The id under which `requests` lists changes without an idempotency key, to detect the proposer's own retries. */
   readonly proposalId: string;
   /** The proposer's wall-clock time. */
   readonly wallMs: number;
@@ -147,7 +148,8 @@ function applyUnlessDuplicate(
   writes: ClientWrites,
   write: ClientWrite,
 ): ChangeOutcome {
-  // The stored result of a duplicate, or a string that says why the write must not be applied.
+  // The stored result of a duplicate, or a string that says why the write must not be applied. A verdict's `seen` is
+  // the session token of the value that the verdict reveals to the client.
   const earlierResult = writes.findEarlierResult(write);
   if (typeof earlierResult === 'string')
     return { verdict: verdictWithoutWrite(earlierResult, current, false), value: current };
@@ -156,8 +158,7 @@ function applyUnlessDuplicate(
   // Rule 2 of docs/internals/retries.md: the rejection of a retry is stored too, or a delayed duplicate
   // could still be applied afterwards.
   if (outcome.verdict.kind !== 'changed' && !write.isRetry) return outcome;
-  // `nullIfPlaceholder` returns `null` for a key that was never written, even if a transaction has left a placeholder
-  // in it.
+  // Results are stored inside the value, so a key that was never written needs a tombstone to hold this one.
   const stored = nullIfPlaceholder(outcome.value) ? outcome : withNewTombstone(outcome, request, context);
   writes.add(write, stored.verdict);
   return stored;
@@ -169,6 +170,7 @@ function withNewTombstone(
   request: ChangeRequest,
   context: ChangeContext,
 ): ChangeOutcome {
+  // There are no earlier requests to keep (`[]`), and no live value existed (`false`).
   const deleted = buildNextVersion(value, request, NO_VALUE, context, [], false);
   return { verdict: { ...deleted.verdict, kind: verdict.kind, counter: verdict.counter }, value: deleted.value };
 }
@@ -189,7 +191,7 @@ export function applyChange(
     return { verdict: verdictWithoutWrite('key-reused', current, !isAbsent(current)), value: current };
   if (before && current) return { verdict: repeatedVerdict(before, current), value: current };
   const live = isAbsent(current) || context.isExpired ? null : current;
-  // A register whose list of idempotency keys was full stores further keys in separate records. Only a transaction can
+  // A register whose list of idempotency keys was full stores further ones in separate rows. Only a transaction can
   // check those, so the verdict `too-many-requests` makes the caller run this request as a transaction.
   if (idempotencyId !== null && hasOverflowRecords(current, context.agreedMs))
     return withoutChange('too-many-requests', current, live, context);
@@ -262,7 +264,7 @@ export function checkConditionAgainstRead(
   read: RegisterValue | null,
   { condition, clientWrite }: ChangeRequest,
 ): Verdict | undefined {
-  // A duplicate of this write may be the reason why the condition fails.
+  // A duplicate of this write may be the reason why the condition fails. Passing 0 as the time skips the age check.
   if (clientWrite && new ClientWrites(read?.clientWrites, 0).findEarlierResult(clientWrite)) return undefined;
   const live = isAbsent(read) ? null : read;
   const kind = conditionRejection(read, live, condition);
@@ -310,7 +312,10 @@ function withoutChange(
   return { verdict: kind === 'out-of-bounds' ? { ...verdict, counter: numberTextOrZero(live?.body) } : verdict, value };
 }
 
-/** The verdict of a request that writes nothing. It describes `value`, which the request found in the register. */
+/**
+ * The verdict of a request that writes nothing. It describes `value`, which the request found in the register.
+ * `existed` tells the client whether the key had a live value.
+ */
 function verdictWithoutWrite(kind: VerdictKind, value: RegisterValue | null, existed: boolean): Verdict {
   const { version, timeMs, expiresAtMs, writer } = nullIfPlaceholder(value) ?? {
     version: 0,

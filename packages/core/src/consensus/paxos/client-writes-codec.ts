@@ -1,7 +1,7 @@
 // Binary codec for `RegisterValue.clientWrites`: the results of recent writes, which a register stores to recognize
 // retries. A client sends its writes in *lanes* (write slots), one write per lane at a time, and the register keeps
-// each lane's last write. A write's *ticket* records the cluster time of its first attempt. A client's very first write
-// has no ticket.
+// each lane's last write. A write's *ticket* records the cluster time of its first attempt. Clients derive tickets from
+// earlier responses, so a client's very first write has none.
 
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import type { StoreId } from '../../base/ids.ts';
@@ -12,12 +12,17 @@ export interface StoredWrite {
   readonly lane: number;
   /** The write's number within its lane. Two writes of a lane are duplicates if `sequence` and `nonce` both match. */
   readonly sequence: number;
+  /** Tells apart client processes that were started from one memory snapshot, and so share their lanes. */
   readonly nonce: number;
   /** When the first attempt was sent, according to the cluster clock. For a write without a ticket, its arrival time. */
   readonly sentAtMs: number;
-  /** The `sentAtMs` of the lane's last write whose outcome was decided by a retry, or 0. */
+  /**
+   * The `sentAtMs` of the lane's last write whose stored result came from a retry, or 0. That write's first attempt
+   * may still be in flight. Despite the name, this is not the time of the retry.
+   */
   readonly retriedAtMs: number;
   readonly hasTicket: boolean;
+  /** What a duplicate is told. The session token (`seen`) is not stored. A success has the kind `repeated`. */
   readonly result: Omit<Verdict, 'seen'>;
 }
 
@@ -33,7 +38,8 @@ export interface StoredWrites {
 
 const HAS_TICKET = 1;
 const EXISTED = 2;
-// Each of the following flags signals that an optional field is present.
+// Each of the following flags signals that an optional field is present: `retriedAtMs`, the `kind` of a result that is
+// not a success, `expiresAtMs`, a `writer` (proposing store) that differs from the previous result's, and `counter`.
 const RETRIED = 4;
 const REJECTED = 8;
 const EXPIRES = 16;

@@ -1,7 +1,9 @@
 // A client may retry a write at another node, and the write must still be applied only once. So a client numbers its
 // writes within *lanes* (write slots), each of which has one write in flight at a time. A register stores the result of
 // the last write in each recent lane. If that is write 7, a retry of 7 gets the stored result, and a delayed 6 is
-// rejected. A write's *ticket* records the cluster time of its first attempt (`sentAtMs`).
+// rejected. A write's *ticket* records the cluster time of its first attempt (`sentAtMs`). Only writes with a ticket
+// are retried. Two writes of a lane are duplicates if they have the same number (`sequence`) and the same `nonce`,
+// which tells apart client processes that were started from one memory snapshot.
 // docs/internals/retries.md has the numbered rules.
 
 import {
@@ -61,7 +63,8 @@ export class ClientWrites {
   add({ lane, sequence, nonce, sentAtMs, hasTicket, isRetry }: ClientWrite, result: StoredWrite['result']): void {
     const { writes } = this.#stored;
     const at = writes.findIndex((write) => write.lane === lane);
-    // The new entry also blocks the lane's earlier writes, so it must be retained at least as long as their entries would have been.
+    // The new entry also blocks the lane's earlier writes, so it must be kept at least as long as the entry that it
+    // replaces. `retriedAtMs` is the `sentAtMs` of the lane's last write whose result came from a retry, or 0.
     const replacedEntry = at < 0 ? undefined : writes.splice(at, 1)[0];
     writes.push({
       lane,
@@ -70,7 +73,7 @@ export class ClientWrites {
       sentAtMs: Math.max(sentAtMs, replacedEntry?.sentAtMs ?? 0),
       retriedAtMs: Math.max(isRetry ? sentAtMs : 0, replacedEntry?.retriedAtMs ?? 0),
       hasTicket: hasTicket || replacedEntry?.hasTicket === true,
-      // Only duplicates read the stored result, so a success is stored as `repeated`.
+      // Only duplicates read the stored result, so a success (`changed`) is stored as `repeated` (already applied).
       result: result.kind === 'changed' ? { ...result, kind: 'repeated' } : result,
     });
     this.hasChanged = true;

@@ -2,8 +2,9 @@
 // replicas, which then make proposers wait until the lease holder has each new value.
 //
 // The holder's row may still lack a write from before the leases began. So each key must first be *confirmed*: a quorum
-// read or a write establishes the key's current ballot, say 7. A replica that had already accepted ballot 8 may not
-// have made that proposer wait, so its lease does not count. The replicas that held nothing newer are the *witnesses*.
+// read or a write establishes the key's current ballot, say 7. A replica that had already accepted ballot 8 may have
+// done so before it granted its lease, and then the proposer of 8 does not wait for the holder. So for this key, the
+// majority of leases must come from replicas that held nothing newer than 7, the *witnesses*.
 // The rule number refers to "Reading at home" in docs/internals/registers.md.
 
 import { type Ballot, compareBallots } from './ballot.ts';
@@ -15,6 +16,7 @@ import { replyAt, type Tally } from './tally.ts';
  * After a quorum read, selects the replicas whose read leases can make later reads of the key local. These are the
  * replicas that had accepted no ballot above `readBallot`, the ballot that the read returned. When one of them accepts a
  * newer value, it reports the lease holder to the proposer, so the holder gets that value too.
+ * `queries` has the replicas that the read asked (`members`), and their replies.
  */
 export function witnessesOfRead(queries: Tally<QueryReply>, readBallot: Ballot | undefined): readonly Member[] {
   return queries.members.filter((_member, at) => {
@@ -45,6 +47,7 @@ export function canServeRead(
   wallMs: number,
 ): boolean {
   if (!accepted) return ballot === undefined;
+  // `committed` is the last proposal known to be chosen.
   if (accepted !== committed) return false;
   if (ballot && compareBallots(accepted.ballot, ballot) < 0) return false;
   const { value } = accepted;

@@ -21,7 +21,7 @@ export interface Member {
 /**
  * The replicas of the key with their store ids, as known to the proposer. The list keeps the votes of a lost disk out of quorums.
  * Every prepare, accept and query carries it, and an acceptor rejects the message if it knows a different id for one of the
- * replicas. An acceptor learns the new id at the latest when it helps to bootstrap the replacement disk (`recover`).
+ * replicas. An acceptor learns the new id at the latest when it helps to bootstrap the replacement disk.
  */
 export type Members = readonly Member[];
 
@@ -46,14 +46,14 @@ export interface Accept {
   readonly chosen: Ballot | null;
   /**
    * Makes this message an *offer*: an accept for a ballot that the replica has not promised yet (`offer.ts`). An offer
-   * must be delivered at most once.
+   * must be delivered at most once, because the proposer takes a rejection as proof that the replica never accepts it.
    */
   readonly base?: OfferBase | undefined;
   /**
    * A read lease lets a replica serve strong reads locally, so writes must wait for its holder. A lease may cover only
    * the values written by certain stores. This field names the store that wrote the value being replaced (its *home*),
-   * if that value is known to be chosen, and is `null` for a tombstone or no value. The reply then lists only the
-   * holders whose leases cover that value. If unset, the reply lists all lease holders.
+   * or is `null` for a tombstone or no value. The reply then lists only the holders whose leases cover that value.
+   * The field may be set only if that value is known to be chosen. If it is unset, the reply lists all lease holders.
    */
   readonly baseHome?: Home | undefined;
 }

@@ -1,6 +1,8 @@
 // The linearizable read of a register. It takes one round if a majority agrees. Otherwise a second round, called settling, writes
 // the highest proposal back to a majority. A replica's successful reply to a query has the kind `held`, and reports the
-// state that it holds. Each function returns a `Transition`, which tells the caller to send, wait, retry or end.
+// state that it holds: its `accepted` proposal, its `promised` ballot, and `committed`, the last ballot that it knows
+// to be chosen. `reportsState` tests for such a reply. A `Tally` collects the replies to one message.
+// Each function returns a `Transition`, which tells the caller to send, wait, retry or end.
 
 import type { StoreName } from '../../base/ids.ts';
 import { hasMarkers } from '../transactions/markers.ts';
@@ -64,7 +66,8 @@ export function afterQuery(operation: Operation, phase: Phase & { kind: 'query' 
       ? retryTransition(operation, repliesOf(queries))
       : waitTransition(operation);
   }
-  // A majority has replied, but disagrees. While replies are outstanding, the caller may wait for them or settle now.
+  // A majority has replied, but disagrees. While replies are outstanding, the caller may wait for them or start the
+  // write-back now (`true` is `canSettle`).
   return pendingReplyCount(queries) > 0 ? waitTransition(operation, true) : startWriteBack(operation, queries);
 }
 
@@ -80,8 +83,8 @@ export function startWriteBack(operation: Operation, queries: Tally<QueryReply>)
   const { members } = operation.attempt;
   let accepts = startTally<AcceptReply>(members, queries.quorum);
   const replicasToAsk: Member[] = [];
-  // A replica that has already accepted the proposal counts without being asked again. The exception is one that only
-  // copied the proposal after losing its disk (`isHearsay`).
+  // A replica that has already accepted the proposal counts toward the quorum without being asked again. The exception
+  // is one that only copied the proposal after losing its disk (`isHearsay`).
   for (const [at, member] of members.entries()) {
     const reply = replyAt(queries, at);
     const { ballot } = proposal;
@@ -94,13 +97,14 @@ export function startWriteBack(operation: Operation, queries: Tally<QueryReply>)
       });
     else replicasToAsk.push(member);
   }
+  // This accept asks for no advance promise (`next`), and reports no ballot as `chosen`. One reply may be decisive.
   const message = { kind: 'accept', ...proposal, next: null, members, chosen: null } as const;
   return sendTransition(operation, { kind: 'settle', queries, proposal, accepts }, replicasToAsk, message, 1);
 }
 
 export function afterWriteBack(operation: Operation, phase: Phase & { kind: 'settle' }): Transition {
   const { queries, proposal, accepts } = phase;
-  // An acceptance counts only once the stores that hold a read lease from that acceptor have the value too.
+  // An acceptance is a vote only once all holders of that acceptor's read leases (`readers`) have the value too.
   const countsAsVote = (reply: AcceptReply): boolean =>
     isAcceptance(reply) && haveReadersAccepted(reply, proposal.ballot, accepts, queries);
   if (isQuorum(accepts, countsAsVote)) return endRead(operation, queries, proposal);
@@ -154,7 +158,7 @@ function hasExpired(replicaStates: readonly Held[], { body, expiresAtMs, markers
 /**
  * Whether any replica that replied must be notified that this proposal is chosen. For a tombstone, replicas without a
  * value are ignored. If notified, such a replica would conclude that it had missed a value, would read the key, and
- * would then notify the others in turn.
+ * would then notify the others in turn. A tombstone that holds transaction state (`hasMarkers`) is treated as a value.
  */
 function needsCommitNotice(replicaStates: readonly Held[], { ballot, value }: Proposal): boolean {
   const isPlainTombstone = isAbsent(value) && !hasMarkers(value);

@@ -22,19 +22,20 @@ export interface AppliedRequest {
   readonly version: number;
   readonly timeMs: number;
   readonly expiresAtMs: number | null;
+  /** Whether the key had a value, neither deleted nor expired, before the change. */
   readonly existed: boolean;
   /** The store that proposed the change. `null` without an idempotency key, and in rows written by releases that did not store it. */
   readonly writer: StoreId | null;
   /** The result of an increment. Stored only for requests with an idempotency key. */
   readonly counter?: string | undefined;
-  /** The encoded results of a transaction. Only its idempotency record has them. */
+  /** The encoded results of a transaction. Set only in the separate register that stores them for retries. */
   readonly answer?: Uint8Array | undefined;
 }
 
 /** The value of a register. Immutable: each change makes a new one with the next version. */
 export interface RegisterValue {
   /**
-   * Counts the changes of the register, from 1. It jumps ahead if the key may have been deleted and removed
+   * Counts the changes of the register, from 1. It jumps ahead if the key may have been deleted and garbage-collected
    * (`baseVersionForNextChange`). No two values of a register ever have the same version, so it serves as the `ETag`.
    */
   readonly version: number;
@@ -54,7 +55,10 @@ export interface RegisterValue {
   readonly session: VersionVector;
   /** The recent changes that the register remembers in order to recognize retries, oldest first. */
   readonly requests: readonly AppliedRequest[];
-  /** The results of recent writes, keyed by client write id and encoded by `client-writes-codec.ts`. Only proposers decode them. */
+  /**
+   * Serves clients' retries of writes without an idempotency key: the recent results, under the id that the client gave
+   * each write. Encoded by `client-writes-codec.ts`, and decoded only by proposers.
+   */
   readonly clientWrites?: Uint8Array | undefined;
   /**
    * What transactions have left in the value. Set from the key's first transaction on, even when no marker remains, so
@@ -84,9 +88,9 @@ export interface RegisterState {
   /** The last proposal that this replica knows to be chosen. A read at level `eventual` may return it. */
   readonly committed: Proposal | undefined;
   /**
-   * Whether `accepted` is only a copy, taken from other replicas when this store replaced a lost disk (`recover`). It is reported to
-   * proposers, because the lost disk may have accepted it. It does not count as a vote, because this store never accepted it and may have
-   * promised a higher ballot.
+   * Whether `accepted` is only a copy, taken from other replicas when this store replaced a lost disk. It is reported
+   * to proposers, because the lost disk may have accepted it. It does not count as a vote, because this store never
+   * accepted it and may have promised a higher ballot.
    */
   readonly isHearsay: boolean;
   /**
