@@ -91,7 +91,7 @@ async function backUp(
   if (storeWithoutCut)
     await printNotice(
       dependencies.stderr,
-      `The store ${storeWithoutCut.store} reports that ${storeWithoutCut.problem}. A namespace with transactions may be restored as of an earlier backup, or with a partial transaction. Run this again when all stores can be reached.`,
+      `The backup was written, but has no consistent snapshot across stores. The store ${storeWithoutCut.store} reports that ${storeWithoutCut.problem}. Restoring a namespace with transactions could fall back to an earlier backup, or include a partial transaction. Run this again when all stores can be reached.`,
       flags,
     );
   return { stores, missing };
