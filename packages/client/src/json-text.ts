@@ -57,16 +57,20 @@ export function checkedJson(name: string, given: unknown, isOperation = false): 
   throw invalid(name, `\`${name}\` must be the text of exactly one JSON value, in valid Unicode.`);
 }
 
+/** The text of a primitive, of UTF-8 bytes, or of an object with a custom `toString`. Otherwise `undefined`. */
 function argumentAsString(given: unknown): string | undefined {
   if (typeof given !== 'object' || given === null || given instanceof String) return String(given);
   return given instanceof Uint8Array ? new TextDecoder('utf-8', { fatal: true }).decode(given) : ownTextOf(given);
 }
 
 /**
- * Serializes a value to JSON. A `bigint`, numbers from `parseExact`, and integers that were rounded when the key was read are
- * written at full precision. As in `JSON.stringify`, object members that are `undefined` or functions are omitted. Warns once
- * per kind of value that is read back as something else, such as a `Buffer` or a `Date`.
- * @param isStored whether the value is stored, so that a `bigint` gets that warning. False for an increment amount.
+ * Serializes a value to JSON. A `bigint` is written at full precision, and so is an `ExactNumber`: a number from the
+ * parser `parseExact`, which keeps its source text. As in `JSON.stringify`, object members that are `undefined` or
+ * functions are omitted. Warns once per kind of value that is read back as something else, such as a `Date`.
+ * @param digits for a value that was read and is now written back: the original text of the integers that JavaScript
+ * rounded. For example, 9007199254740993 is read as 9007199254740992, and is written with its original digits again.
+ * @param isStored whether the value is stored and later read back, unlike an increment amount. Only then does a
+ * `bigint` cause a warning.
  * @throws MeridianRequestError INVALID_BODY for what JSON cannot represent, and `JSON.stringify` would
  * silently replace: `undefined`, `NaN`, a promise, a map, a set, bytes nested in a value
  */
@@ -88,7 +92,7 @@ export function argumentTexts(members: object): JsonMembers {
 interface SerializeState {
   /** The name of the argument being serialized. */
   readonly name: string;
-  /** The original digits of the integers that were rounded when the key was read. */
+  /** As in `jsonText`. A number maps to `undefined` if several different integers were rounded to it. */
   readonly digits: Digits | undefined;
   /** Whether the value is stored, and later read back. */
   readonly isStored: boolean;
@@ -129,7 +133,7 @@ function checkNumber(value: number, path: string, state: SerializeState): void {
 }
 
 /**
- * Checks a deeply nested value with `JSON.stringify`, which detects cycles. `check` could recurse practically forever.
+ * Checks a deeply nested value with `JSON.stringify`, because the value may be circular, which `check` cannot detect.
  */
 function checkDeep(value: object, path: string, state: SerializeState): void {
   state.isPlain = false;

@@ -57,7 +57,7 @@ export const LIMIT: Kind<number> = {
   take: (given) => (given === Number.POSITIVE_INFINITY ? given : NUMBER.take(given)),
 };
 
-/** Also accepts the string `null`, as in a query string. */
+/** Seconds, or `null` for no expiry. `Infinity` and the string `'null'`, as in a query string, also become `null`. */
 export const TTL: Kind<number | null> = {
   what: 'a number of seconds, or null for a value that never expires.',
   take: (given) =>
@@ -114,7 +114,7 @@ export const FLAG: Kind<boolean> = {
   },
 };
 
-/** A stricter `FLAG`, for options that have never accepted a word such as `'yes'`. */
+/** A stricter `FLAG`: accepts only `true`, and `false`, 0 or `''`. Rejects 1, and words such as `'yes'` or `'no'`. */
 export const BOOLEAN: Kind<boolean> = {
   what: FLAG.what,
   take: (given) => (given && given !== true ? INVALID : FLAG.take(given)),
@@ -148,7 +148,10 @@ export const ENDPOINTS: Kind<readonly string[]> = {
   },
 };
 
-/** The `siblings` option of a write. The first sibling's context is sent, so it must be a valid header value. */
+/**
+ * The `siblings` option of a write. The first sibling's `valueContext`, the token with which the write replaces only
+ * that sibling, is sent in a header, so it must be a valid header value.
+ */
 export const SIBLINGS = fitting<unknown>('the `siblings` of an entry that was read.', (given) => {
   if (!Array.isArray(given) || !given.every(isRecord)) return false;
   const context: unknown = given[0]?.valueContext ?? '';
@@ -164,7 +167,10 @@ export function tagOf(given: unknown): string {
   return Object.prototype.toString.call(given).slice(8, -1);
 }
 
-/** The primitive value that an object represents, for a number from `parseExact`, a `Date`, a `URL`, or a library's decimal or id type. */
+/**
+ * The primitive value that an object represents: a `Date`, a `URL`, a library's decimal or id type, or a number from
+ * the JSON parser `parseExact`, which is an object that holds the number's source text (`exactTextOf`).
+ */
 function toPrimitive(given: unknown): unknown {
   if (typeof given !== 'object' || given === null) return given;
   const exactText = exactTextOf(given);

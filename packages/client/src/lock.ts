@@ -120,8 +120,9 @@ function rewordNamespaceModeError(error: unknown): MeridianRequestError | undefi
 
 /**
  * A lock: a key with a TTL, whose value identifies the holder. The TTL is counted from when a request was
- * sent, which is before any node started counting. No request has an idempotency key, because nodes retain only a
- * thousand idempotency keys per key. After a write with an unknown outcome, a read shows who holds the lock.
+ * sent, which is before any node started counting. No request has an idempotency key, because writes become more
+ * expensive once a key has accumulated a thousand of them. Instead, after a write with an unknown outcome, a read shows
+ * who holds the lock.
  */
 class Lock {
   readonly #key: LockedKey;
@@ -163,7 +164,10 @@ class Lock {
     return this.#lossController.signal;
   }
 
-  /** Acquires the lock, and returns the fencing token. Once a node has responded, it keeps retrying through outages. */
+  /**
+   * Acquires the lock, and returns the fencing token. Fails at once if no node is reachable at the start. Once a node
+   * has responded, transient errors are retried until `waitMs` has passed.
+   */
   async acquire(waitMs: number, signal: AbortSignal | undefined): Promise<number> {
     const waitedMs = stopwatch();
     let failingForMs: (() => number) | undefined;
@@ -184,6 +188,7 @@ class Lock {
           ...this.#reservation,
         });
       } catch (error) {
+        // Two cases count like a response: the request never left the client's queue, or it may have created the lock.
         hasResponded ||=
           error instanceof MeridianRequestError || timedOutInClientQueue(error) || this.#msSinceTtlStart !== undefined;
         if (!isTransient(error) || !hasResponded || waitedMs() >= waitMs) throw error;
@@ -305,6 +310,7 @@ class Lock {
     }
   }
 
+  /** `SKIPS_QUEUE` exempts a request from the client's in-flight limit, so that other calls cannot delay it. */
   #optionsOfRequest(signal: AbortSignal | undefined): RequestOptions & WithSkipsQueue {
     return { signal, timeoutMs: this.#requestTimeoutMs, [SKIPS_QUEUE]: true };
   }
@@ -350,8 +356,10 @@ class Lock {
   }
 
   /**
-   * Keeps trying to remove the lock: for the duration of one request after a failure, and for as long as
-   * a request with an unknown outcome may still create the lock.
+   * Keeps trying to remove the lock in the background, in two cases:
+   * - The last removal failed with a transient error. It is retried for up to `requestLifetimeMs`.
+   * - The last removal did not fail, but a create request with an unknown outcome may still be applied after it.
+   * @param first the failure of the removal in `release`, if any
    */
   async #keepRemoving(first: Failure | undefined): Promise<void> {
     // `TRAVEL_MS` is the allowance for network time.
@@ -418,6 +426,7 @@ function ignoreConditionFailure(error: unknown): undefined {
  */
 function isTransient(error: unknown): boolean {
   if (!(error instanceof MeridianRequestError)) return error instanceof MeridianUnreachableError;
+  // `retry` is the error's advice: `retry` now, retry `later`, or `check` first whether the write was applied.
   return error.retry === 'retry' || error.retry === 'later' || (error.retry === 'check' && error.status >= 500);
 }
 

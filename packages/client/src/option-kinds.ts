@@ -3,6 +3,11 @@
 // - `fitting(description, test)` builds a validator from a predicate. The description goes into the error message.
 // - `optional(kind, ...values)` builds one that treats `null` and the listed values as if the option were absent.
 // - `taken(name, value, kind)` runs a validator, and returns the accepted value.
+// The imported validators that are easy to confuse:
+// - `BOOLEAN` accepts booleans. `FLAG` also accepts words and numbers, such as `'yes'` and 1.
+// - `NUMBER` accepts finite numbers. `LIMIT` also accepts `Infinity`.
+// - `TEXT` accepts any valid Unicode. `HEADER` accepts only text that an HTTP header can carry.
+// - `TTL` (seconds) and `TIME` (a date) take `null` to mean that the value never expires. So they are not `optional`.
 
 import {
   BOOLEAN,

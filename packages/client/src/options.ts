@@ -24,7 +24,7 @@ export interface ClientOptions {
   readonly timeoutMs?: number | undefined;
   /**
    * How many requests may be in flight to each node. Others queue in order, within their timeouts. Watches and
-   * requests that maintain a lock do not count. If the limit is above 1, reads may exceed it by a sixteenth rather
+   * requests that maintain a lock are exempt. If the limit is above 1, reads may exceed it by a sixteenth rather
    * than wait for writes. Defaults to 512, or 300 with several endpoints (fewer in Bun).
    */
   readonly maxInFlight?: number | undefined;
@@ -123,8 +123,8 @@ export interface WriteOptions extends RequestOptions, WriteConditions {
   /**
    * What happens if the key was written since the read that returned `context`.
    * - `keep` (default): an eventual namespace keeps both values.
-   * - `refuse`: the write fails with CONDITION_FAILED if the key was put or deleted in the same region.
-   * - `refuse-region`: it also fails if fields of the value were changed with `merge` in that region.
+   * - `refuse`: the write fails with CONDITION_FAILED if the key was put or deleted in the region of this write.
+   * - `refuse-region`: it also fails if fields of the value were changed in that region, with the client's `merge`.
    * - `refuse-all`: it fails after any write, from any region, that has reached the node.
    */
   readonly overlap?: 'keep' | 'refuse' | 'refuse-region' | 'refuse-all' | undefined;
@@ -132,8 +132,8 @@ export interface WriteOptions extends RequestOptions, WriteConditions {
 
 /**
  * An entry that `get` returned can be passed as these options, as in `put(key, newValue, entry)`. The write then
- * replaces the entry's `value`, and keeps its media type and expiry. If the entry has `siblings`, the other values are
- * kept.
+ * replaces the entry's `value`, and keeps its media type and expiry. If the entry has `siblings` (concurrent values),
+ * only the first is replaced, which is the one that `get` returned as `value`.
  */
 export interface PutOptions extends WriteOptions, WithSchema {
   /** The media type of a value that is text, or base64 with `encoding`. Without it, the value is JSON. */
@@ -166,6 +166,7 @@ export interface FieldIncrementOptions extends EditOptions, Pick<WriteOptions, '
 export interface IncrementOptions extends FieldIncrementOptions {
   /** If the result would be below this, nothing changes, and the call fails with CONDITION_FAILED. Only in strong namespaces. */
   readonly min?: number | undefined;
+  /** Like `min`, for a result that would be above this. */
   readonly max?: number | undefined;
 }
 

@@ -19,10 +19,11 @@ export function withPatience(sender: Sender, defaultTimeoutMs: number): Sender {
     send: async (request) => {
       const deadlineMs = performance.now() + (request.timeoutMs ?? defaultTimeoutMs);
       let response = await sender.send(request);
-      // `routedLike` is set only on a batch that the client formed from concurrent calls. A 429 means overload or a
-      // rate limit. A batch is resent only after overload: a rate limit admits a batch only as a whole, so the client
-      // retries the batch's calls individually instead.
+      // A 429 means that the node is overloaded, or that the client has exceeded a rate limit. Both are retried, with
+      // one exception: a rate-limited batch that the client formed from concurrent calls (marked by `routedLike`).
+      // A rate limit admits a batch only as a whole, so its 429 is returned, and its calls are retried individually.
       while (response.status === 429 && (request.routedLike === undefined || isOverload(response))) {
+        // `Retry-After` plus random jitter, or `undefined` if too little of the timeout would be left afterwards.
         const waitMs = pauseAfterRateLimitMs(
           parseRetryAfterMs(response),
           deadlineMs - performance.now(),

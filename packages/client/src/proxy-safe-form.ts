@@ -25,8 +25,9 @@ const ALTERED_IN_PATHS = /(?:^|\/)\.{0,2}(?:\/|$)|[\\\p{Cc}]/u;
  * the response to the duplicate would be wrong. So `PUT /kv/a` is sent as `POST /kv/a?method=PUT`.
  * Apache rejects `%2F` in a path, so a key's slashes stay unescaped. A key that proxies would then alter, such as
  * `a//b`, moves to the query, and `-` takes its place: `GET /kv/-?key=a%2F%2Fb`.
- * Older nodes must reject this format rather than misread it, but they accept a `POST` to `/kv/` and `/kv/batch`. So a
- * `PUT` or `DELETE` of the key `batch`, or of the empty key, also uses `/kv/-`.
+ * Older nodes must reject this format rather than misread it. They would take `POST /kv/batch?method=PUT` for a batch,
+ * and they accept a `POST` to `/kv/` too. So a `PUT` or `DELETE` of the key `batch` also uses `/kv/-`, and so does a
+ * prefix delete (`DELETE /kv/`), whose key is empty.
  */
 export function proxySafeForm(request: Target): Form {
   const { method, query } = request;
@@ -58,7 +59,7 @@ function splitKeyPath({ method, path }: Target): { readonly keys: string; readon
   return { keys, key: decodeURIComponent(key) };
 }
 
-/** Whether a node rejected the new format itself, and therefore did nothing. */
+/** Whether a node rejected a request because it does not know the proxy-safe format, and therefore did nothing. */
 export function refusesNewForm(response: { readonly status: number; readonly bytes: Uint8Array }): boolean {
   if (response.status !== 400) return response.status === 405;
   const { code, figures } = problemOf(response);

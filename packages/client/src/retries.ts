@@ -14,8 +14,8 @@ import { isFrameworkSignal } from './runtimes.ts';
 export type Outcome = 'decided' | 'not-applied' | 'unknown';
 
 /**
- * The effect of sending a request twice: `none` for a read, `same` if it is applied once, `again` if twice. A request
- * can state this itself, in `repeated`.
+ * The effect of sending a request twice: `none` for a read, `same` for a write that is still applied only once, and
+ * `again` for a write that would be applied twice. A request can state this itself, in `repeated`.
  */
 export function repeatedEffectOf({ method, headers, repeated }: HttpRequest): RepeatedEffect {
   if (repeated) return repeated;
@@ -27,8 +27,10 @@ export function repeatedEffectOf({ method, headers, repeated }: HttpRequest): Re
 
 /**
  * Whether this write can be retried at any node, because every node detects a duplicate by its write id, and returns
- * the original result. `identify` is set if the write has an id. `repeated` is then `same` only if the write also has a
- * *ticket*: a timestamp from an earlier response of a strong namespace, by which nodes reject a retry that is too old.
+ * the original result. That takes two things:
+ * - A write id. The request then has the function `identify`, which returns the header that carries the id.
+ * - A *ticket*: a timestamped token from an earlier response of a strong namespace, by which nodes reject a retry that
+ *   is too old to be recognized. A write with an id has `repeated: 'same'` only if it has a ticket.
  */
 export function isRetryable({ identify, repeated }: HttpRequest): boolean {
   return identify !== undefined && repeated === 'same';
@@ -58,6 +60,7 @@ export function outcomeOfError(error: unknown): Outcome {
 
 /** Whether a write whose call failed with this error may have been applied, or may still be. */
 export function mayBeApplied(error: unknown): boolean {
+  // The status matters because definite rejections, such as a failed condition (412), have the advice `check` too.
   if (error instanceof MeridianRequestError) return error.status >= 500 && error.retry === 'check';
   return outcomeOfError(error) === 'unknown';
 }

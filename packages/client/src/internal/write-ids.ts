@@ -18,8 +18,8 @@ const NONCES = 2 ** 28;
 /** Refilled for each write. A pre-generated pool of random numbers would be captured in a memory snapshot. */
 const RANDOM = new Uint32Array(1);
 /**
- * The limit on concurrent retryable writes per key. Further writes wait in the client. A key stores
- * 512 results, and applies only 64 writes per round trip.
+ * The limit on concurrent writes with a ticket, per key. Further writes wait in the client. More lanes would not help:
+ * a strong key stores only 512 results for all clients together, and applies only 64 writes per round trip.
  */
 const LANES_MAX = 256;
 const KEY_PATH = /^((?:\/namespaces\/[^/]+)?\/kv\/)[^/]+$/;
@@ -32,22 +32,23 @@ interface KeyWrites {
   readonly freeLanes: number[];
   /** Enforces `LANES_MAX`. */
   readonly slots: Slots;
-  /** When each endpoint last completed a write to the key. */
+  /** When each endpoint last completed a write to the key. The sender updates it, and uses it to time retries. */
   readonly progress: Map<string, KeyProgress>;
 }
 
 interface Call {
   readonly request: HttpRequest;
   /**
-   * The path of the namespace's keys, under which its ticket is cached. `undefined` for a batch, which gets no ticket.
+   * The namespace as a path, such as `/namespaces/shop/kv/`, by which `#tickets` is indexed. `undefined` for a batch,
+   * which thus finds no ticket.
    */
   readonly namespace: string | undefined;
   readonly key: KeyWrites;
   /** The call's permit under the limit `LANES_MAX`. */
   slot?: Slot | undefined;
   /**
-   * Generated when the first attempt leaves the queue, so that a burst uses no more lanes than it has requests in
-   * flight.
+   * Generated only when the first attempt is actually sent, after any wait in the client, so that a burst uses no more
+   * lanes than it has requests in flight.
    */
   id?: WriteId;
   /** Returns the time since the write was first sent. */
@@ -75,6 +76,7 @@ export class WriteIds implements Sender {
   }
 
   send(request: HttpRequest): Promise<HttpAnswer> {
+    // `keyPath` is set if the request names its key only in the body.
     const path = request.keyPath ?? request.path;
     const namespace = KEY_PATH.exec(path)?.[1];
     if (namespace === undefined) return this.#sender.send(request);
@@ -108,7 +110,7 @@ export class WriteIds implements Sender {
   #sendWithinKeyLimit(call: Call): Promise<HttpAnswer> {
     const { request, namespace = '', key } = call;
     const [startedMs, timeoutMs] = [performance.now(), request.timeoutMs ?? this.#timeoutMs];
-    // Only writes with a ticket are limited. `claimOf` builds the request for a slot.
+    // Only writes with a ticket count toward `LANES_MAX`. `claimOf` returns `undefined` for a write that must not wait.
     const slotRequest = this.#tickets.has(namespace) ? claimOf(request, startedMs, timeoutMs) : undefined;
     call.slot = slotRequest && key.slots.takeNow(slotRequest);
     if (!slotRequest || call.slot) return this.#send(call, timeoutMs);
@@ -121,6 +123,8 @@ export class WriteIds implements Sender {
   #send(call: Call, timeoutMs: number, rejections = 0): Promise<HttpAnswer> {
     const { request, namespace = '', key } = call;
     const deadlineMs = performance.now() + timeoutMs;
+    // A function that returns the ticket, with its time advanced to the present. If `call.id` is already set, this is a
+    // resend after the id was rejected, which has no ticket.
     const ticket = call.id ? undefined : this.#tickets.get(namespace);
     // Called for each attempt. The id travels in the `Accept` header.
     const identify = (isRetry: boolean): string => {
@@ -137,7 +141,11 @@ export class WriteIds implements Sender {
         if (isIdRejected || (response.status < 300 && !response.headers.has('meridian-ticket')))
           this.#tickets.delete(namespace);
         if (!isIdRejected || !call.id) return response;
-        // The node rejected the write's id. If it is safe, the write is resent without its ticket, or with a new id.
+        // The node rejected the write's id. The possible steps:
+        // - `drop-ticket`: resend with the same id, but without its ticket.
+        // - `new-id`: the id had no ticket, so a clone of this process is using the same id. Resend with a new one.
+        // - `in-doubt`: do not resend. The runtime may have sent a duplicate, whose result nodes may have forgotten.
+        // - `give-up`: return the rejection, after too many of them.
         const step = decideAfterRejectedId(call.id.ticket !== undefined, call.ageMs?.() ?? 0, rejections);
         if (step === 'give-up') return response;
         if (step === 'in-doubt')

@@ -34,6 +34,7 @@ export class Run {
   constructor(requests: TransactionRequests, options: TransactionOptions, mayReadOptimistically: boolean) {
     this.#requests = requests;
     this.#isReadOnly = Boolean(options.readOnly);
+    // `forUpdate` announces that a commit will follow, so the node may reserve contended keys for this transaction.
     this.reads = new Reads(requests, { ...options, forUpdate: !this.#isReadOnly }, mayReadOptimistically);
   }
 
@@ -77,7 +78,8 @@ export class Run {
       },
       increment: (key, amount, given) => {
         const by = amount === undefined ? 1 : amount;
-        // Catches `increment(key, { max: 5 })`, where the options were passed in place of the amount.
+        // Rejects `increment(key, { ttlSeconds: 5 })`, where the options were passed in place of the amount. An object
+        // (`hasFields`) is otherwise a valid amount, which increments fields.
         if (hasFields(by) && given === undefined) refuseOptionsAsStep(by, Accepted.INCREMENT.names);
         const options = optionsOf('tx.increment', given, Accepted.TRANSACTION_INCREMENT);
         this.#bufferWrite({
@@ -137,6 +139,8 @@ export class Run {
   /** The value that a read sees after this buffered put or delete. */
   #valueAfter({ op, text }: Write): unknown {
     if (op !== 'put') return undefined;
+    // `text` is the serialized put, which has `value` and `encoding` like the result of a read. So it is decoded like
+    // one: base64 becomes a string if the media type is text (`withText`), and otherwise bytes (`plainValueOf`).
     this.reads.keepDigitsOf(text);
     return plainValueOf(withText(this.#requests.parse(text) as ValueSeen));
   }

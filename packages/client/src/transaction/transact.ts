@@ -36,7 +36,7 @@ export async function transact(
   // unless its retry advice already tells the caller to `check` the outcome first.
   if (response.doubt && adviceFor(response.status, problemOf(response).code) !== 'check')
     throw outcomeUnknown(options.idempotencyKey as string, problemOf(response));
-  // Parses the results, or throws the response's error.
+  // Despite its name, `applied` also handles a rejection: it returns the results, or throws the response's error.
   return requests.applied(steps, response, options);
 }
 
@@ -49,6 +49,7 @@ function serializeOperation(given: TransactionOperation | string, index: number)
       'ifMatch',
       `\`ifMatch\` of operations[${index}] is undefined, so it would have no condition. Nothing was written. Use \`ifNoneMatch: '*'\` if the key had no value, or leave \`ifMatch\` out.`,
     );
+  // `checkedJson` validates an operation given as JSON text. `true` makes it reject a `key` that is not valid Unicode.
   return {
     text:
       typeof given === 'string' ? checkedJson('operations', given, true) : operationText(operation as BatchOperation),

@@ -31,8 +31,11 @@ export class FetchTransport implements Transport {
   async #exchange(request: OutgoingRequest, signal: AbortSignal): Promise<HttpAnswer> {
     const { method, target, body } = request;
     const cacheBypass = this.#cacheBypassSettings();
-    // Some runtimes resend a request on their own. The guard's options prevent that, or else it reports `mayResend`.
+    // Deno and Bun may silently resend a write. `guard.options` are `fetch` options that prevent that. Where none can,
+    // `guard.mayResend` is set.
     const guard = resendGuardFor(request, this.#isGlobal);
+    // Node reports a failed TLS handshake with the same codes as a connection that breaks later. Recording the errors
+    // that occur while connecting lets `failureOf`, below, tell that nothing was sent.
     const stopRecording = this.#endpoint.startsWith('https:') ? recordConnectErrorsOfFetch() : undefined;
     try {
       const response = await this.#fetch(this.#endpoint + target, {
@@ -49,11 +52,14 @@ export class FetchTransport implements Transport {
         ...guard.options,
       });
       const { status, headers } = response;
+      // Tells the caller that the headers have arrived, and how large the body will be.
       request.onHead(Number(headers.get('content-length') ?? 0));
       if (request.isStream && status === 200 && response.body)
         return { status, headers, bytes: new Uint8Array(), stream: response.body };
       return { status, headers, bytes: new Uint8Array(await response.arrayBuffer()) };
     } catch (error) {
+      // `failure.wasSent`: a server may have received the request. If the runtime may have resent it, even a failure to
+      // connect counts as sent, because that may have been the second attempt.
       const failure = failureOf(error);
       throw new NoResponse(guard.mayResend ? { ...failure, wasSent: true } : failure, error);
     } finally {

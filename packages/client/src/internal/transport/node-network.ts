@@ -23,8 +23,9 @@ export interface FetchChoice {
   readonly fetch: typeof fetch;
   /** Whether `fetch` is or calls the global function. */
   readonly isGlobal: boolean;
-  /** Whether `fetch` was supplied by the application, in which case it receives all requests. */
+  /** Whether the application passed `fetch` as an option, even if it is the global one. It then gets all requests. */
   readonly isFromApplication: boolean;
+  /** From the options `ca` and `clientCertificate`. If set, `fetch` is the client's own, which uses them for https. */
   readonly certificates?: Certificates | undefined;
 }
 
@@ -78,8 +79,9 @@ class NodeTransport implements Transport {
     this.#origin = origin;
     this.#pathPrefix = endpoint.slice(origin.length);
     this.#hasCertificates = tlsCertificates !== undefined;
-    // A URL with credentials does not begin with its origin, and `fetch` rejects it.
+    // A URL such as `http://user:password@host` does not begin with its origin. It goes to `fetch`, which rejects it.
     this.#mayBypassFetch = !isFromApplication && endpoint.startsWith(origin);
+    // The pool is passed only to the global `fetch`. With certificates, `send` calls that for an http endpoint.
     this.#fetchTransport = new FetchTransport(
       endpoint,
       isGlobal || (certificates && !tlsCertificates) ? this.#withPool(send) : send,
@@ -87,7 +89,10 @@ class NodeTransport implements Transport {
     );
   }
 
-  /** Whether requests currently bypass `fetch`, and use undici's faster `dispatch`. */
+  /**
+   * Whether requests currently bypass `fetch`, and use undici's faster `dispatch`. They do not if a framework, mock or
+   * proxy has replaced the global `fetch` or its dispatcher, unless they need certificates, and so use neither.
+   */
   get isDirect(): boolean {
     if (!this.#mayBypassFetch) return false;
     return (this.#hasCertificates || (isFetchUntouched() && isDispatcherUntouched())) && this.#pool.open();
@@ -109,6 +114,8 @@ class NodeTransport implements Transport {
       return response;
     };
     const onFailure = (error: NoResponse): never => {
+      // An aborted request counts as hung if it had waited for `SLOW_MS`. Any other failure counts as a broken
+      // connection, unless the request was never sent.
       if (isAborted ? performance.now() - sentAtMs >= SLOW_MS : error.failure.wasSent)
         pool.onConnectionFailed(activityCounter);
       throw error;

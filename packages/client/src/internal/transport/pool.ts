@@ -25,7 +25,7 @@ export class Pool implements Dispatcher {
   #activityCounter = 0;
   /** When the pool was last used, by the wall clock, which also advances while the process is suspended. */
   #usedAtMs = 0;
-  /** Requests that are held briefly after an idle period. */
+  /** The requests that `#holdForEventLoopTurn` is holding. `undefined` while requests are sent immediately. */
   #delayedSends: (() => void)[] | undefined;
 
   constructor(secureContext: object | undefined) {
@@ -43,6 +43,7 @@ export class Pool implements Dispatcher {
   /** Call only after `open`. */
   dispatch(options: object, handler: object): boolean {
     // undici waits for a timer before it reuses a connection, so under fake timers each request gets a new connection.
+    // `reset` makes undici close it after the response.
     const singleUseAgent = hasFakeTimers() && newAgent(SETTINGS, this.#secureContext);
     if (singleUseAgent) {
       dispatchTo(singleUseAgent, { ...options, reset: true }, handler);
@@ -51,6 +52,7 @@ export class Pool implements Dispatcher {
     const nowMs = Date.now();
     const idleMs = nowMs - this.#usedAtMs;
     this.#usedAtMs = nowMs;
+    // `IDLE_MS_MAX` is the connections' idle timeout, which a frozen process cannot have enforced.
     if (idleMs > IDLE_MS_MAX) this.#replaceConnections();
     else if (idleMs > MAY_BE_FROZEN_AFTER_MS) this.#holdForEventLoopTurn();
     const agent = this.#agent as Agent;
@@ -73,6 +75,7 @@ export class Pool implements Dispatcher {
       this.#delayedSends = undefined;
       for (const send of delayedSends) send();
     };
+    // Twice, so that one whole turn of the event loop, with its timers and I/O, lies in between.
     atEndOfEventLoopTurn(() => atEndOfEventLoopTurn(release));
   }
 

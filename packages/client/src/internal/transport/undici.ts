@@ -40,7 +40,7 @@ function globalsOutsideSandbox(): unknown {
 /**
  * A connection retains the async context of the request that opened it. In Jest, a test's context holds
  * the whole sandbox, which is reported as a leak. So in Jest, requests start in this module's context.
- * Elsewhere they keep the caller's context, which tracing needs.
+ * Elsewhere this constant is `undefined`, and requests keep the caller's context, which tracing needs.
  */
 const MODULE_CONTEXT =
   hasUndici() && globalsOutsideSandbox() !== globalThis
@@ -48,8 +48,8 @@ const MODULE_CONTEXT =
     : undefined;
 
 /**
- * Whether a test has faked the timers that undici uses. undici waits for a timer before it reuses a connection, so it
- * would then hang. Jest's fake timers do not count, because they exist only inside Jest's sandbox.
+ * Whether a test has faked the timers that undici uses. A request on a reused connection would then hang, because
+ * undici first waits for a timer. Always `false` in Jest, whose fake timers exist only inside its sandbox.
  */
 export function hasFakeTimers(): boolean {
   // The fake timers of Vitest and Sinon have a `clock` property. Frameworks and tracers wrap the
@@ -122,8 +122,9 @@ export function newAgent(settings: object, secureContext: object | undefined): A
 }
 
 /**
- * An application's `fetch` may use another major version of undici than Node's. Its handlers are then compatible only
- * with that version's global dispatcher, which this returns. `undefined` if Node's own version accepts the handler.
+ * Returns the global dispatcher that accepts `handler`, or `undefined` if an `Agent` of Node's own undici accepts it.
+ * The handler may come from another major version of undici, if the application has installed its own `fetch`.
+ * undici 8 rejects the older kind of handler (`onConnect`), and versions up to 6 reject the newer kind.
  */
 export function dispatcherForOtherVersion(handler: object): Dispatcher | undefined {
   const { [OLDER_DISPATCHER]: older, [NEWER_DISPATCHER]: newer } = globals();
