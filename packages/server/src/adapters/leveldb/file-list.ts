@@ -1,4 +1,6 @@
 // Parses LevelDB's manifest, and truncates torn or corrupt tails of the manifest and of LevelDB's own logs.
+// Both kinds of file are sequences of checksummed records. `parseIntactChanges` returns the manifest edits or write
+// batches before the first corrupt record, and the offset `end` at which they end.
 
 import { existsSync } from 'node:fs';
 import { readdir, readFile, truncate } from 'node:fs/promises';
@@ -11,6 +13,7 @@ import { isFileLostError, stripKeySuffix, type TableSpan, tableFileName } from '
 
 /** The contents of LevelDB's manifest. The file `CURRENT` names the manifest. */
 export interface Manifest {
+  /** The size in bytes of each live SSTable. All three maps are keyed by file number. */
   readonly tables: TableSizes;
   /** The key range of each SSTable that the manifest has ever listed, including tables that have since been compacted. */
   readonly spans: ReadonlyMap<number, TableSpan>;
@@ -81,6 +84,7 @@ function applyManifestEdits(manifestEdits: readonly Buffer[]): Manifest | undefi
         const number = reader.varint();
         tables.set(number, reader.varint());
         levels.set(number, first);
+        // LevelDB appends a sequence number and a type to each stored key. `stripKeySuffix` removes them.
         spans.set(number, { first: stripKeySuffix(reader.bytes()), last: stripKeySuffix(reader.bytes()) });
       }
     }

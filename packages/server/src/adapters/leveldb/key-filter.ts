@@ -6,7 +6,7 @@ import { KeyBloomFilter } from './stored-keys.ts';
 /** The scan that builds the filter pauses after each page, which takes about 1 ms to process. This leaves most of the time to requests. */
 const KEY_PAGE = { keys: 512, restMs: 10 };
 
-/** Scans the index that maps sequence numbers to keys. Yields its values, which contain the keys, in pages. */
+/** Scans the index that maps sequence numbers to keys. Yields pages of its values, `<record length> <key>`. */
 type IndexScan = (atOnce: number) => AsyncIterable<readonly string[]>;
 
 /**
@@ -36,6 +36,7 @@ export class KeyFilter {
     return this.#filter?.mayHold(key) !== false;
   }
 
+  /** Starts a build if there is no filter yet, or if it is full. `records` is the number of keys in the database. */
   rebuildIfNeeded(records: number, scanIndex: IndexScan): void {
     if (!this.#nextFilter && (this.#filter?.isFull ?? true))
       this.#rebuilding = this.#rebuild(records, scanIndex).catch(() => undefined);
@@ -50,8 +51,8 @@ export class KeyFilter {
 
   /**
    * Builds a new filter in the background, which takes about half a minute per million keys. The build
-   * must start between two batches, since it would miss the keys of a batch that is not written yet. If
-   * LevelDB fails or is closed in the meantime, the filter is never used.
+   * must not start while a write batch is being assembled: that batch's keys have already passed `add`, but the scan
+   * cannot see them yet. If LevelDB fails or is closed during the build, the new filter is never used.
    * The keys come from the index by sequence. A scan of the records would also read and verify all their values.
    */
   async #rebuild(records: number, scanIndex: IndexScan): Promise<void> {

@@ -87,6 +87,7 @@ function limitsFor({ totalBytes }: DiskSpace): DatabaseLimits {
  * @throws StoreOpenError with a one-line description of the problem
  */
 export async function openEmbeddedStore(options: EmbeddedStoreOptions): Promise<Store> {
+  // The adapter relies on internals of its LevelDB packages, so it rejects versions that it was not tested with.
   ensureTestedVersions();
   const { path } = options;
   const topmostCreated = await makeDirectory(path);
@@ -139,11 +140,13 @@ function withPinnedPaths(directory: PinnedDirectory, options: EmbeddedStoreOptio
 
 async function openPinned(options: OpenOptions, space: DiskSpace, lock: FileLock): Promise<Store> {
   const { path, dataDirectory, directory } = options;
+  // A crash may have left a finished salvage that has not replaced the corrupt data directory yet.
   await finishSalvageSwap(dataDirectory);
   // A recursive `mkdir` would loop forever in a pinned directory that has been deleted.
   if (!existsSync(dataDirectory)) await mkdir(dataDirectory, 0o700);
   const store = await openOrSalvage(options, space, lock);
-  // If `acceptLoss` fails, the operator's `accept-loss` file stays, so the next startup retries.
+  // The operator accepts the loss of corrupt rows by creating an `accept-loss` file. `acceptLoss` then has the lost
+  // keys treated as absent, and deletes that file. If it fails, the file stays, so the next startup retries.
   if (isLossAccepted(path)) await acceptLoss(path, store).catch((error: unknown) => options.onError?.(error));
   await directory.check();
   return store;
@@ -211,7 +214,7 @@ async function openMonitored(options: OpenOptions, space: DiskSpace, lock: FileL
     await monitor.close(isCorruption(cause));
     if (monitor.corruptFiles.length === 0 && !isCorruption(cause)) throw error;
     // If LevelDB has been open, it may have compacted the corrupt files away. Save a report, so that the
-    // next startup still detects the corruption.
+    // next startup still detects the corruption. `blocks` lists the corrupt blocks of an otherwise readable SSTable.
     const mayBeCompacted = !(error instanceof CorruptStoreError) && monitor.corruptFiles.some(({ blocks }) => blocks);
     if (mayBeCompacted) await writeCorruptionReport(directory, monitor.corruptFiles).catch(() => undefined);
     throw corruptStoreError(directory, monitor.corruptFiles, cause);
@@ -267,6 +270,7 @@ async function openLocked(
     if (lmdbStore) {
       await lmdbStore.close();
       lmdbStore = undefined;
+      // Without this mark, an earlier release could reuse, after a rollback, sequences that this store has handed out.
       await LegacyLmdbStore.markAsOutdatedCopy(path);
     }
     // Salvage and migration replace these files, so they are watched only from here on.
@@ -424,6 +428,7 @@ async function openDatabase(
     if (corrupt.length > 0) throw corruptStoreError(directory, corrupt);
     await truncateLevelDbLogs(levelDbPath, manifest);
     return {
+      // `false`: do not create a database. `heldTables` lets reads use the SSTables that the monitor keeps open.
       database: await Database.open(levelDbPath, limits, false, {
         heldTables: monitor,
         keyRanges: liveTableSpans(manifest),
@@ -447,7 +452,7 @@ async function openDatabase(
 async function reopenDatabase(levelDbPath: string, limits: DatabaseLimits, monitor: TableMonitor): Promise<Database> {
   const manifest = existsSync(join(levelDbPath, 'CURRENT')) ? await readManifest(levelDbPath) : undefined;
   if (manifest) await truncateLevelDbLogs(levelDbPath, manifest);
-  return Database.open(levelDbPath, limits, false, {
+  return Database.open(levelDbPath, limits, /* isNew */ false, {
     heldTables: monitor,
     keyRanges: manifest && liveTableSpans(manifest),
   });
@@ -460,7 +465,7 @@ async function reopenDatabase(levelDbPath: string, limits: DatabaseLimits, monit
 async function makeDatabase(levelDbPath: string, limits: DatabaseLimits): Promise<void> {
   const unfinished = `${levelDbPath}-new`;
   for (const path of [unfinished, levelDbPath]) await rm(path, { recursive: true, force: true });
-  await (await Database.open(unfinished, limits, true)).close();
+  await (await Database.open(unfinished, limits, /* isNew */ true)).close();
   await rename(unfinished, levelDbPath);
 }
 
@@ -508,9 +513,11 @@ async function createOrMigrate(
     // The log's files must be durable before LevelDB's metadata refers to them.
     await syncDirectories(directory, directory);
     await syncParents();
+    // `readCreationTime` trusts a file's creation time only if its change time differs.
     await touchAfterCreation(join(directory, SEGMENT_FILES[0]));
     if (!lmdbStore) {
       const state = emptyState(storeIdFor(storeName, random.id(STORE_ID_RANDOM_LENGTH)));
+      // Flushing an empty memtable writes only the metadata. `false`: there are no replaced rows to look up.
       await writeRows(database, new Memtable(state), checkpointOf(log), hasRoomFor, false);
       return { log, state, isNew: true, origin: undefined };
     }
@@ -551,6 +558,7 @@ async function recover(
   if (entries.length === 0) return { log, state, isNew: false, origin };
   const rows = buildMemtableFromLog(entries, state);
   try {
+    // `true` makes the flush look up the rows that it replaces, because a crash may have interrupted an earlier flush.
     await writeRows(database, rows, checkpointOf(log), (bytes) => space.hasRoomToOpenAfter(bytes), true);
     return { log, state: rows.stateAfter, isNew: false, origin };
   } catch (error) {
@@ -562,6 +570,7 @@ async function recover(
   }
 }
 
+/** What LevelDB's metadata records about the log: the last flushed entry, the salt in all entries, the file length. */
 function checkpointOf({ lastEntryNumber, salt, bytesMin }: CommitLog): LogCheckpoint {
   return { logNumber: lastEntryNumber, logSalt: salt, logBytes: bytesMin };
 }

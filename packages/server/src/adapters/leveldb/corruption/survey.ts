@@ -17,6 +17,7 @@ import type { ReadableTable } from './intact-entries.ts';
 /** The result of verifying all SSTables of a corrupt store: which tables are readable, and which keys are affected. */
 export interface CorruptionSurvey {
   readonly tables: readonly ReadableTable[];
+  /** The names of all corrupt or missing files, including those that were known before the survey. */
   readonly corruptNames: readonly string[];
   /** The key ranges in which entries may be missing, or older than the last one written. */
   readonly lostSpans: readonly TableSpan[];
@@ -28,7 +29,8 @@ export interface CorruptionSurvey {
 
 /**
  * Verifies all SSTables without changing them. `knownCorruptFiles` lists corruption that was found earlier,
- * including in files that have since been deleted.
+ * including in files that have since been deleted. A corrupt file's `blocks` are the key ranges of its corrupt blocks.
+ * They are known only for an SSTable whose index block is intact.
  */
 export async function surveyCorruption(
   path: string,
@@ -41,7 +43,7 @@ export async function surveyCorruption(
     return undefined;
   });
   const numbersOnDisk = (await readdir(path)).filter(isTable).map((name) => Number.parseInt(name, 10));
-  // Distrust a manifest that names a missing SSTable: it may have lost the record of the compaction that replaced that file.
+  // If the manifest names a missing SSTable, the manifest may have lost the record of the compaction that replaced it.
   const hasTrustedManifest =
     manifest !== undefined && [...manifest.tables.keys()].every((number) => numbersOnDisk.includes(number));
   const numbers = new Set([...(manifest?.tables.keys() ?? []), ...(hasTrustedManifest ? [] : numbersOnDisk)]);
@@ -92,6 +94,6 @@ async function surveyTable(
 /** Returns the key ranges that an SSTable's corrupt blocks may have held, or the table's whole range if the blocks are unknown. */
 function corruptSpansOf({ name, blocks }: CorruptFile, manifest: Manifest | undefined): readonly TableSpan[] {
   const tableSpan = manifest?.spans.get(Number.parseInt(name, 10)) ?? ALL_KEYS;
-  // The index has no lower bound for a table's first block, whose `first` is therefore ''.
+  // An SSTable's index gives no lower bound for its first block, whose `first` is therefore ''.
   return blocks?.map(({ first, last }) => ({ first: first === '' ? tableSpan.first : first, last })) ?? [tableSpan];
 }

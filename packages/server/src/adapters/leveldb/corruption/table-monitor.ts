@@ -52,9 +52,10 @@ const MONITOR_LIMITS: MonitorLimits = {
 };
 
 /**
- * Sets how often each table is verified again: about every 3 hours in a store of 1 GB, and at least once a week. A
- * store of up to `SMALL_BYTES` is verified every `againAfterMs`. This low rate is enough, because every read verifies
- * its own blocks, so the scrubber only has to find corruption in data that is never read.
+ * These three constants set how often each table is verified again: about every 3 hours in a store of 1 GB, and at
+ * least once a week. A store of up to `SMALL_BYTES` is verified every `againAfterMs`. The scrubber reads at
+ * `bytesPerSecond` while tables are due, and idles in between, which gives this lower average. That is enough, because
+ * every read verifies the blocks that it uses, so the scrubber only has to find corruption in data that is never read.
  */
 const AVERAGE_BYTES_PER_SECOND = 100_000;
 const PASS_MS_MAX = 7 * 24 * 3_600_000;
@@ -74,8 +75,8 @@ const OPEN_TABLES_MAX = 4_096;
  */
 const OPEN_TABLES_SHARE_MAX = 1 / 3;
 /**
- * SSTables are kept open only while this much disk space is free, in addition to the store's reserve. An open file
- * keeps its space after a compaction has deleted it, so on a nearly full disk LevelDB would run out of space.
+ * SSTables are kept open only while this much disk space is free, beyond the space that the store always keeps free.
+ * An open file keeps its space after a compaction has deleted it, so LevelDB could otherwise fill a nearly full disk.
  */
 const FREE_BYTES_TO_KEEP_OPEN = 1024 * 1024 * 1024;
 
@@ -114,6 +115,7 @@ export class TableMonitor implements OpenTables {
   /** Serializes the operations that open or close the files that are kept open. */
   readonly #updates = new SerialQueue();
   readonly #stopped = new AbortController();
+  /** `undefined` until `start`, that is, while the store is still being opened. */
   #database: MonitoredDatabase | undefined;
   #startedAtMs = 0;
   #openCount = 0;
@@ -175,7 +177,7 @@ export class TableMonitor implements OpenTables {
 
   /** Closes and forgets all files without verifying them. Call it when the database is replaced, since the new one reuses their numbers. */
   async releaseAllTables(): Promise<void> {
-    for (const table of [...this.#tables.values()]) await this.#release(table, false);
+    for (const table of [...this.#tables.values()]) await this.#release(table, /* isReplaced */ false);
   }
 
   start(database: MonitoredDatabase): void {
@@ -218,6 +220,7 @@ export class TableMonitor implements OpenTables {
       if (!sizes || this.#stopped.signal.aborted) return;
       this.#trackNewTables(sizes);
       await this.#openOrCloseLiveTables(sizes);
+      // A table that is no longer listed was replaced, so `true` has it verified before it is closed.
       for (const table of [...this.#tables.values()]) if (!sizes.has(table.number)) await this.#release(table, true);
     });
   }
@@ -250,8 +253,8 @@ export class TableMonitor implements OpenTables {
   #trackNewTables(sizes: TableSizes): void {
     const added = [...sizes].filter(([number]) => !this.#tables.has(number)).sort(([one], [other]) => other - one);
     for (const [number, bytes] of added) {
-      // A file that LevelDB has just written counts as just verified. Otherwise, under heavy writes, the scrubber would be busy with new
-      // files and never reach the older ones.
+      // A table that appears after `start` has just been written, and is treated as just verified. Otherwise, under
+      // heavy writes, the scrubber would be busy with new files and never reach the older ones.
       const checkedAtMs = this.#database ? performance.now() : NEVER;
       this.#tables.set(number, { number, bytes, openHandle: undefined, checkedAtMs });
     }

@@ -53,7 +53,7 @@ export interface OpenedLog {
 export class CommitLog {
   /** A random number that every entry of this log carries. It distinguishes real entries from stored values that only look like entries. */
   readonly salt: number;
-  /** The minimum length of a segment file. A shorter file has lost data. */
+  /** The length to which each segment file was preallocated. A shorter file has lost data. */
   readonly bytesMin: number;
   readonly #segments: readonly [Segment, Segment];
   #activeIndex: 0 | 1 = 0;
@@ -90,7 +90,8 @@ export class CommitLog {
 
   /**
    * Opens an existing log, and returns the entries to replay: those with numbers above `lastFlushedNumber`.
-   * If `bytesMin` is given, each file must be at least that long. With `isReadOnly`, the files are not changed.
+   * LevelDB already has the entries up to that number. If `bytesMin` is given, each file must be at least that long.
+   * With `isReadOnly`, the files are not changed.
    * @throws CorruptStoreError if an entry in the middle is corrupt, or if a file is too short or missing: acknowledged writes would be lost
    */
   static async open(
@@ -177,6 +178,7 @@ export class CommitLog {
     this.#lastEntryNumber += 1;
     segment.end += entry.length;
     segment.bytes = Math.max(segment.bytes, segment.end);
+    // Read ahead after a segment's first entry, and whenever the log reaches another multiple of `INLINE_BYTES_MAX`.
     if (end === 0 || (end % INLINE_BYTES_MAX) + entry.length >= INLINE_BYTES_MAX) this.#readAhead(segment);
   }
 
@@ -274,8 +276,8 @@ function readUnflushedEntries(segment: SegmentReader, lastFlushedNumber: number,
     last = entry.number;
     at += roundUpToSectors(entry.bytes.length);
   }
-  // A segment is flushed as a whole. So if its first entries were flushed, it has nothing to replay. The rest of the
-  // file is not examined, so return no `end`: the caller would zero that sector, and might destroy a newer entry.
+  // A segment is flushed as a whole. So if its first entries were flushed, it has nothing to replay. Return no `end`,
+  // because the caller zeroes the sector there. The rest of the file was not examined, and may hold a newer entry.
   if (at > 0 && last <= lastFlushedNumber) return { entries, end: undefined };
   for (const laterEntry of segment.entriesFrom(at)) {
     if (laterEntry.number > Math.max(last, lastFlushedNumber))
@@ -363,6 +365,7 @@ async function ensureNoCommits(path: string, file: string): Promise<void> {
   if (!handle) return;
   try {
     const { size } = await handle.stat();
+    // The salt is unknown here. With `undefined`, the reader accepts any salt.
     if (!new SegmentReader(handle.fd, size, undefined).entryAt(0)) return;
     throw unreadableError(
       path,

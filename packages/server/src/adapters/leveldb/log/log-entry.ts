@@ -10,8 +10,8 @@ import { readSequence, SEQUENCE_BYTES, writeSequence, writeText } from '../key-c
  * One commit in the write-ahead log. Its header has 24 bytes: a magic number, the CRC-32 of all that follows, the
  * length of the payload, the log's salt and the number of the entry. The payload follows.
  * Entries start at multiples of 512 bytes. A disk writes whole sectors, so a torn entry does not corrupt the previous entry.
- * The salt is random and secret, because a client's value may contain bytes that look like an entry. When the segment is
- * reused, recovery can encounter such leftover bytes, and without the salt it would replay them as a commit.
+ * The salt is a secret random number, because a client's value may contain bytes that look like an entry. Log files are
+ * overwritten in place, so recovery can find such leftover bytes, and without the salt would replay them as a commit.
  */
 export interface LogEntry {
   /** The number of the previous entry plus one. Numbering continues across rotations and restarts. */
@@ -26,7 +26,7 @@ export interface LogEntry {
 /** A commit's changes to the store's metadata. Most commits change only the sequence, and have no `StateChange`. */
 export interface StateChange {
   readonly id: StoreId;
-  /** The replication positions that changed, by the store whose writes they track. */
+  /** The replication positions that changed. Each says how far this store has merged the writes of the given store. */
   readonly positions: readonly (readonly [StoreId, StreamPosition])[];
   /** The stores whose replication positions were deleted. */
   readonly forgotten: readonly StoreId[];
@@ -41,6 +41,7 @@ const LENGTH_AT = 8;
 const SALT_AT = 12;
 const NUMBER_AT = 16;
 const HEADER_BYTES = 24;
+/** The fixed part of an encoded row: its key's length, its sequence, and its record's length. */
 const ROW_BYTES = 2 + SEQUENCE_BYTES + 4;
 const BUFFER_BYTES = 256 * 1024;
 /** A grown buffer is kept up to this size. A node that has fallen behind would otherwise allocate a new buffer for each commit. */
@@ -123,6 +124,7 @@ export function roundUpToSectors(bytes: number): number {
 
 /** Returns an upper bound for the encoded size of a commit, not counting its `StateChange`. */
 function encodedBytesMax({ rows, removed }: CommitChanges): number {
+  // The payload has four fixed fields: the sequence, a length and two counts. A UTF-16 unit is at most 3 UTF-8 bytes.
   let bytes = HEADER_BYTES + 4 * SEQUENCE_BYTES;
   for (const { key, record } of rows) bytes += ROW_BYTES + key.length * 3 + record.length;
   for (const { key } of removed) bytes += 2 + key.length * 3;

@@ -1,6 +1,7 @@
 // The embedded store's three paged reads: by key range, by sequence, and of *dead* (deleted or expired) rows. New
 // commits are in the *active* memtable, older ones in the *frozen* memtable that is being flushed, and the rest in
-// LevelDB.
+// LevelDB. A *deleted* key still has a row, its tombstone. A *removed* key has none: a memtable shows the removal as a
+// row without a `record`.
 
 import { keyOrder, type RecordKey, type Sequence } from '@meridian/core/base/ids';
 import {
@@ -37,7 +38,9 @@ const DEAD_ENTRIES_READ_MIN = 64;
 
 /** The methods of `LoggedDatabase` that `deadRows` needs. */
 interface LoggedDatabaseMethods {
+  /** Reads a key's current row, and keeps it in memory for the commit that is likely to follow. */
   readAhead(key: RecordKey): KeylessRow | undefined | Promise<KeylessRow | undefined>;
+  /** Starts to flush the memtables before they are full, unless it has done so recently. */
   flushEarly(): void;
 }
 
@@ -70,7 +73,8 @@ export class LayeredPageReader {
 
   /**
    * Implements `Store.scan`. The memtables are read before the first `await`, so that they reflect the
-   * same point in time as LevelDB's cursor.
+   * same point in time as LevelDB's cursor. The page omits the rows for which `mayLeaveOut` returns true, but they
+   * count toward `rowsMax`. The argument of `page.build` says whether the page reaches the end of the range.
    */
   async scan(from: RecordKey, to: RecordKey, limits: ScanLimits, mayLeaveOut?: MayLeaveOut): Promise<RowPage> {
     const { rowsMax, isReverse } = limits;
@@ -132,7 +136,8 @@ export class LayeredPageReader {
     }
     // LevelDB is needed only if the requested changes begin before the oldest memtable's first commit.
     if (after < (frozen ?? active).stateBefore.sequence) {
-      // Skip LevelDB's row if a memtable had replaced it when this call began. Keys added since then do not count.
+      // Skip LevelDB's row if a memtable had replaced it when this call began. The active memtable had `keyCount` keys
+      // then. Keys that it has gained since are missing from `fromMemtables`, so their rows in LevelDB are kept.
       const isReplaced = (key: RecordKey) => active.isAmongFirstKeys(key, keyCount) || frozen?.get(key) !== undefined;
       for await (const rows of this.#levelDb().rowsAfter(after, isReplaced, limits.rowsMax + 1))
         if (!addAll(page, rows)) return endPartialChangesPage(page);
@@ -140,7 +145,10 @@ export class LayeredPageReader {
     return addAll(page, fromMemtables) ? { ...page.build(true), upTo } : endPartialChangesPage(page);
   }
 
-  /** Returns a page of the rows that are deleted or expired at `atMs`, continuing after `cursor`. */
+  /**
+   * Returns a page of the rows that are deleted or expired at `atMs`, continuing after `cursor`. The result's `next` is
+   * the cursor for the next page, or `undefined` after the last page.
+   */
   async deadRows(
     atMs: number,
     cursor: DeadRowCursor | undefined,
@@ -205,7 +213,7 @@ export class LayeredPageReader {
   }
 }
 
-/** Takes the memtable rows that would fill a page by themselves, and one more. Removals do not count. */
+/** Takes the memtable rows that would fill a page by themselves, and one more. Removals take no room in a page. */
 function takePageOfRows(rows: Iterable<MemtableRow>, limits: PageLimits): readonly MemtableRow[] {
   const takenRows: MemtableRow[] = [];
   const page = new RowPageBuilder(limits);

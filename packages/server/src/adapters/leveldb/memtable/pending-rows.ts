@@ -9,24 +9,28 @@ import { SortedKeys } from './sorted-keys.ts';
 /** How many new rows one search for dead (deleted or expired) rows examines. That takes about 1 ms of event loop time. */
 const EXAMINED_ROWS_MAX = 8_192;
 
-/** A row in the memtable: it is durable in the write-ahead log, and reaches LevelDB when its segment is flushed. */
+/** A row in the memtable: it is durable in the write-ahead log, and reaches LevelDB when the memtable is flushed. */
 export interface MemtableRow {
   readonly key: RecordKey;
   readonly sequence: Sequence;
-  /** `undefined` if the key was removed. */
+  /** `undefined` if the key was *removed* from the store. A key that is only *deleted* has a record, its tombstone. */
   readonly record: Uint8Array | undefined;
   /**
-   * The sequence of the row that this one replaces in LevelDB, or 0 if there is none. The flush needs it to delete the old row's index
-   * entries. The old row may still be in an earlier memtable, which is flushed first.
+   * The sequence of the *old row*, which this row replaces in LevelDB, or `NO_SEQUENCE` (0) if there is none. The flush
+   * needs it to delete the old row's index entries. The old row may still be in an earlier memtable, which is flushed
+   * first.
    */
   readonly replacedSequence: Sequence;
-  /** The time from which the key's previous row is dead (deleted or expired). `undefined` if there is no such row, or it never expires. */
+  /**
+   * The time from which the old row is dead (deleted or expired), as `collectableFromMs` reads it from a record.
+   * `undefined` if there is no old row, or it never expires.
+   */
   readonly replacedRowDeadFromMs: number | undefined;
 }
 
 /**
- * The memtable: the rows of one log segment, held in memory until they are flushed to LevelDB. It can be read by key, in key order, and in
- * sequence order.
+ * The memtable: the rows of one file of the write-ahead log, held in memory until they are flushed to LevelDB. It can
+ * be read by key, in key order, and in sequence order.
  *
  * Invariants: it shows only the latest change of each key, and only commits that are durable. Rows arrive in ascending order of their
  * sequences, which the binary search in `rowsAfter` relies on.
@@ -36,7 +40,8 @@ export class Memtable {
   readonly #sortedKeys = new SortedKeys();
   /**
    * These four arrays are indexed by key number: keys are numbered in order of first appearance. `#latestAddresses`
-   * holds the address of the key's latest row in `#arena`, which stores the rows' bytes.
+   * holds the address of the key's latest row in `#arena`, which stores the rows' bytes. (A `row` of type `number`
+   * below is such an address.) The last two arrays hold `replacedSequence` and `replacedRowDeadFromMs`.
    */
   readonly #keys: RecordKey[] = [];
   readonly #latestAddresses: number[] = [];

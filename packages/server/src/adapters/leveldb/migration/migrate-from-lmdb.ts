@@ -28,6 +28,7 @@ export function buildMemtableFromLog(
   stateInLevelDb = state,
 ): Memtable {
   const rows = new Memtable(stateInLevelDb);
+  // An empty commit advances the memtable's metadata to `state`, so that the flush also writes that difference.
   rows.addCommit({ rows: [], removed: [], after: state });
   for (const entry of entries)
     rows.addCommit({
@@ -50,20 +51,22 @@ export interface LmdbMigration {
 }
 
 /**
- * Migrates the store of an earlier release to LevelDB, and returns its state. The state is written
- * last, so after an interrupted migration the database counts as empty.
+ * Migrates the store of an earlier release to LevelDB, and returns its metadata. The metadata is written last, so after
+ * an interrupted migration, the next startup treats the database as empty and starts over.
  * @throws NoRoomForRows, or the error of LevelDB
  */
 export async function migrateFromLmdb(
   database: Database,
   { lmdbStore, log, origin, hasRoomFor, onProgress }: LmdbMigration,
 ): Promise<StoreState> {
+  // `entries` are the commits that only the old store's write-ahead log has. `state` is the metadata before them.
   const { recordCount, state, entries } = lmdbStore;
   const writer = new RowWriter(database, hasRoomFor);
   try {
     let rowsDone = 0;
     for (const row of lmdbStore.rows()) {
       rowsDone += 1;
+      // LevelDB starts empty, so the row replaces none. `add` returns true if it has written a full batch.
       if (await writer.add({ ...row, replacedSequence: NO_SEQUENCE, replacedRowDeadFromMs: undefined }))
         onProgress(rowsDone, recordCount);
     }
@@ -73,6 +76,7 @@ export async function migrateFromLmdb(
     await writer.close();
   }
   const rows = buildMemtableFromLog(entries, state, emptyState(state.id));
+  // `true` makes the flush look up in LevelDB which rows the log entries replace.
   await writeRows(database, rows, log, hasRoomFor, true);
   return rows.stateAfter;
 }

@@ -93,11 +93,13 @@ class Inspector {
   readonly #toDelete = new Set<string>();
   /** Maps each key to the length of its value. */
   readonly #toRewrite = new Map<string, number>();
-  /** The sequences in the index. Sequences that have a row are marked. */
+  /** The sequences in the index by sequence. `#onRow` marks each sequence that has a row. */
   readonly #indexedSequences = new SequenceSet();
   /** The rows without an index entry. They were removed, and have reappeared. */
   readonly #reappearedRows = new Map<RecordKey, Sequence>();
+  /** The number of valid rows found so far. */
   #records = 0;
+  /** The number of rows according to the count that the store has saved in LevelDB. */
   #storedCount = 0;
   #head: StoredHead | undefined;
 
@@ -107,6 +109,7 @@ class Inspector {
   }
 
   async run(): Promise<Inspection> {
+    // An index key is a one-character prefix and a sequence. In the index of dead rows, a time precedes the sequence.
     await this.#read(INDEX, (key) => this.#indexedSequences.add(decodeKeyNumber(key, 1)));
     await this.#read(AFTER_INDEX, (key, value) => key.startsWith(KEY_PREFIX.record) && this.#onRow(key, value));
     await this.#read(BEFORE_INDEX, (key, value) => {
@@ -118,6 +121,7 @@ class Inspector {
       )
         this.#onStrayIndexEntry(key);
     });
+    // If some entries of the index by sequence have no row, read that index again to find them.
     if (this.#indexedSequences.size > this.#records)
       await this.#read(INDEX, (key, value) => this.#onIndexEntry(key, value));
     // The bug can only add index entries. So an index with fewer entries than the stored record count is corrupt. Rows
@@ -160,6 +164,7 @@ class Inspector {
 
   #onRow(levelKey: string, value: Buffer): void {
     const { key, sequence } = decodeRow(bytesOf(levelKey).toString('utf8', 1) as RecordKey, value);
+    // `mark` returns whether the index has this sequence.
     if (this.#indexedSequences.mark(sequence)) {
       this.#records += 1;
       return;
@@ -189,4 +194,5 @@ class Inspector {
   }
 }
 
+/** Keys that are read from tables are strings with one character per byte. */
 const bytesOf = (key: string): Buffer => Buffer.from(key, 'latin1');
