@@ -16,6 +16,7 @@ import type { PeerConnection } from './peer-connection.ts';
  */
 export class PeerLink {
   readonly main: PeerConnection;
+  /** Further bulk messages are rejected once `#queuedBulkMessages` holds this many bytes. */
   readonly #bytesMax: number;
   #bulk: PeerConnection | undefined;
   /**
@@ -61,6 +62,7 @@ export class PeerLink {
     this.#queuedBulkMessages = [];
   }
 
+  /** The `urgent` lane uses the main connection, and `bulk` the other. Returns whether the message was accepted. */
   send(message: Message, lane: Lane): boolean {
     if (lane === 'urgent' || !this.main.purpose) return this.main.send(message);
     if (this.#bulk) return this.#bulk.send(message);

@@ -40,8 +40,8 @@ export interface TcpOptions {
   readonly log: Log;
   readonly limits?: Partial<TcpLimits>;
   /**
-   * A node's region. Cross-region traffic is compressed. Superseded once `setNodes` has supplied the
-   * regions. If unset, all nodes are in one region.
+   * A node's region, until `setNodes` supplies it. If unset, all nodes are in one region until then. The region matters
+   * because cross-region traffic is compressed.
    */
   readonly regionOf?: (node: NodeName) => RegionName | undefined;
   /** The regions whose nodes may relay connections for other nodes. Default: all. */
@@ -72,6 +72,7 @@ class TcpNode implements TcpTransport {
   readonly newestVersion = PROTOCOL_VERSION;
   readonly #options: TcpOptions;
   readonly #limits: TcpLimits;
+  /** The handshake keys, derived from `secret` and `otherSecrets`. */
   readonly #key: Uint8Array;
   readonly #otherKeys: readonly Uint8Array[];
   readonly #metrics = emptyMetrics();
@@ -81,6 +82,7 @@ class TcpNode implements TcpTransport {
   readonly #liveLinks = new Map<NodeName, PeerLink>();
   readonly #inbound: Inbound;
   readonly #outbound: Outbound;
+  /** The connections that this node *relays*: it forwards the bytes between two peers whose direct link has failed. */
   readonly #relays: Relays;
   readonly #peersEverUp = new Set<NodeName>();
   readonly #openConnections = new Set<PeerConnection>();
@@ -198,6 +200,7 @@ class TcpNode implements TcpTransport {
     return this.#outbound.isRouteFailing(node);
   }
 
+  /** Disconnects the peers that use an older protocol version, and rejects them from now on. */
   requireVersion(version: number): void {
     this.#oldestVersion = Math.max(this.#oldestVersion, version);
     for (const { main: connection } of [...this.#liveLinks.values()])
@@ -248,7 +251,8 @@ class TcpNode implements TcpTransport {
   }
 
   /**
-   * The remote address of the connection that this node dialed to `node`, if it is older than the handshake timeout.
+   * The remote address of the connection that this node dialed to `node`, if that connection is older than the
+   * handshake timeout. A connected peer does not dial, so a handshake under its name reveals a duplicate node name.
    */
   #establishedPeerAddress(node: NodeName): string | undefined {
     const sinceMs = this.#outbound.dialers.get(node)?.authenticatedAtMs ?? Number.POSITIVE_INFINITY;
@@ -301,11 +305,15 @@ class TcpNode implements TcpTransport {
     );
   }
 
-  /** Counts and logs a closed connection, schedules the redial, and reports the peer as down if it was up. */
+  /**
+   * Counts and logs a closed connection, schedules the redial, and reports the peer as down if it was up. `peerFault`
+   * is a code for what the peer did wrong, if anything. Unless it is excused below, it is reported as a `rejection`.
+   */
   #onClosed(connection: PeerConnection, reason: string, peerFault: PeerFault | undefined): void {
     this.#inbound.onHandshakeEnded(connection);
     void connection.whenClosed().then(() => this.#openConnections.delete(connection));
     if (connection.purpose?.kind === 'probe') return;
+    // Set only if this node dialed the connection.
     const dialer = this.#outbound.dialerOf(connection);
     const { peer, remote } = connection;
     const link = peer && this.#liveLinks.get(peer);

@@ -48,6 +48,7 @@ export interface AccessDependencies {
   readonly jwtVerifier?: JwtVerifier | undefined;
 }
 
+/** The identity of a client with valid credentials. An `Identity` is a name for the log, and a view of the service. */
 interface Client extends Identity {
   /** When the client's credentials expire; `Infinity` if they never do. */
   readonly expiresAtMs: number;
@@ -92,6 +93,7 @@ export class ClosedAccess implements ServiceAccess {
     this.#dependencies = dependencies;
     this.#roles = rules.roles;
     this.#log = new AccessLog(dependencies.log, dependencies.clock, rules.mode);
+    // `false`: not authenticated. `rules.anonymous` lists the roles of clients that send no credentials.
     this.publicService = this.#guardedServiceFor(ANONYMOUS, [], false);
     this.#anonymousIdentity =
       rules.anonymous.length > 0
@@ -145,6 +147,7 @@ export class ClosedAccess implements ServiceAccess {
     };
   }
 
+  /** A view of the service for these roles. It rejects with FORBIDDEN if `isAuthenticated`, else UNAUTHENTICATED. */
   #guardedServiceFor(name: string, roles: readonly string[], isAuthenticated: boolean): Service {
     const permissions = permissionsOf(roles.flatMap((role) => BUILT_IN_ROLES.get(role) ?? this.#roles.get(role) ?? []));
     return guardedService(this.#service, { name, roles, isAuthenticated, permissions }, this.#rules.mode, this.#log);
@@ -181,6 +184,7 @@ export class ClosedAccess implements ServiceAccess {
 
   async #identifyAfterRefresh(token: string): Promise<Identity> {
     const hasReadQuorum = await this.#refreshTokens();
+    // Without a quorum, a token that is still unknown may be valid, so `isUnchecked` is `true`.
     return (
       this.#clientOfToken(token) ??
       (hasReadQuorum

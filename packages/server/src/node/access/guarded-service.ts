@@ -63,6 +63,7 @@ export type SubServiceName = Exclude<
   'node' | 'region' | 'client' | 'permit' | 'checkAhead' | 'mayChange'
 >;
 
+/** For each sub-service, the permission rule of each method. `tokens` is about session tokens, not access tokens. */
 export const PERMISSIONS: { readonly [Name in SubServiceName]: PermissionRules<Service[Name]> } = {
   keyValues: KEY_VALUE_PERMISSIONS,
   severalKeys: SEVERAL_KEYS_PERMISSIONS,
@@ -113,6 +114,8 @@ export function guardedService(service: Service, client: GuardedClient, mode: Ac
     node: service.node,
     region: service.region,
     client: client.isAuthenticated ? client : undefined,
+    // Checks a cluster-wide permission for work that a front end does itself, such as serving metrics. If that work is
+    // an administrative action, `act` names it for the audit log. It has no target (`undefined`).
     permit: (verb, caller, act) => {
       guard.check({ verb }, caller);
       if (act !== undefined) log.logAction(caller, client.name, act, undefined, 'allowed');
@@ -135,8 +138,8 @@ class ClientGuard implements Guard {
   }
 
   /**
-   * Wraps one service method in its permission check. The method's last argument must be the `Caller` that sent the
-   * request. Each part of the rule is optional:
+   * Wraps the method `service[part][call]` in its permission check. The method's last argument must be the `Caller`
+   * that sent the request. Each member of the rule is optional:
    * - `check` runs before the call, and `checkEach` checks each item of a list separately;
    * - `guardArguments` adds checks to the callbacks among the arguments;
    * - `filterResult` filters the result down to what the client may see;
@@ -214,7 +217,10 @@ class ClientGuard implements Guard {
     return this.mode === 'log' || allowsAnythingIn(this.#client.permissions, namespace, ['write', 'delete']);
   }
 
-  /** With `alwaysEnforce`, a missing permission throws even in mode `log`. */
+  /**
+   * Checks a `verb`, such as `read`, on a key or key prefix, or on the cluster if no namespace is given. With
+   * `alwaysEnforce`, a missing permission throws even in mode `log`.
+   */
   check(permission: RequiredPermission, caller: Caller, alwaysEnforce = false): void {
     const { verb, namespace, key, prefix } = permission;
     const { permissions } = this.#client;
@@ -225,12 +231,16 @@ class ClientGuard implements Guard {
     if (!isAllowed) this.#reject(permission, caller, alwaysEnforce);
   }
 
+  /** A failure is reported as a missing `read` permission. Mode `log` only logs it (`alwaysEnforce` is `false`). */
   checkAnyPermissionIn(namespace: string, caller: Caller): void {
     if (!allowsAnythingIn(this.#client.permissions, namespace))
       this.#reject({ verb: 'read', namespace }, caller, false);
   }
 
-  /** An early check, before a request's body is read. `somewhereIn` needs a permission on any key of that namespace. */
+  /**
+   * An early check, before a request's body is read. `{ somewhereIn: 'carts', verb: 'write' }` passes if the client may
+   * write at least one key of the namespace `carts`. Without a `verb`, any permission there is enough.
+   */
   checkAhead(permission: RequiredPermission | RequiredOnAnyKey, caller: Caller): void {
     // Mode `log` only logs rejections. Skip this early check in that mode, because the call that follows is checked and logged anyway.
     if (this.mode === 'log') return;

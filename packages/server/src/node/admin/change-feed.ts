@@ -29,15 +29,15 @@ const READERS_MAX = 10_000;
  * Serves the change feed: the keys that were written in this store, in sequence order.
  * Suppose that a key is deleted at sequence 7, and its tombstone is garbage collected (*removed*) while a reader is
  * still at 5. The store no longer lists the key, so the feed adds it from `removedKeys`, which remembers such keys for
- * an hour. A reader that may have missed a deletion nevertheless gets CHANGES_FORGOTTEN.
+ * an hour. If `removedKeys` no longer has, or never had, a key that a reader needs, the reader gets CHANGES_FORGOTTEN.
  */
 export class ChangeFeed implements ChangeService {
   readonly #context: Dependencies;
   readonly #removedKeys: Gc['removedKeys'];
   /**
    * The readers of the feed, each identified by the sequence that it has reached. The value is the time at which the
-   * reader started or last caught up, on the logical clock of `removedKeys`. A reader needs only the keys that were
-   * removed after that time.
+   * reader started or last caught up. That time is a counter of `removedKeys`, which orders reads and removals. A
+   * reader needs only the keys that were removed after that time.
    */
   readonly #readers = new Map<Sequence, number>();
 
@@ -62,7 +62,7 @@ export class ChangeFeed implements ChangeService {
     const sinceSequence = since as Sequence;
     this.#reportUnobservedRemovals();
     const now = this.#removedKeys.nextLogicalTime();
-    // A reader at sequence 0 starts now. An untracked reader may have started at any time.
+    // A reader at sequence 0 (`NO_SEQUENCE`) starts now. An untracked reader may have started at any time.
     const readerStartTime =
       sinceSequence === NO_SEQUENCE ? now : (this.#readers.get(sinceSequence) ?? Number.NEGATIVE_INFINITY);
     const page = await store
@@ -70,6 +70,7 @@ export class ChangeFeed implements ChangeService {
       .catch(rethrowAsMeridianError);
     const removed = this.#removedKeys.listAfter(sinceSequence, readerStartTime);
     if (!removed) throw changesForgottenError();
+    // The page covers the sequences up to `page.upTo`. `page.isComplete` means that it has reached the store's end.
     const rows = mergeRemovedKeys(
       page.rows,
       removed.filter(({ sequence }) => sequence <= page.upTo),
@@ -91,6 +92,7 @@ export class ChangeFeed implements ChangeService {
     const { catalog, localStore } = this.#context;
     // `retainedNamespaces` lists the namespaces whose data is kept, including dropped ones that can still be restored.
     for (const { id } of catalog.retainedNamespaces()) {
+      // The summary is durable. Its `upTo` is the highest sequence of any row that was removed from the namespace.
       const removed = localStore.removalSummaryOf(id);
       if (removed) this.#removedKeys.detectMissedRemovals(removed.upTo);
     }
@@ -124,7 +126,8 @@ export class ChangeFeed implements ChangeService {
       }
       const decoded = decodeRowAsRecord(record);
       if (!decoded) continue;
-      // A record with partial updates (`decoded.changes`) has two forms: as stored, and with the updates applied.
+      // `decoded.changes` are the record's partial updates, not changes of the feed. Such a record is returned in
+      // two forms: as stored, and with the updates applied.
       bytes += decoded.changes
         ? 2 * uncompressedRecordSize(decoded) + PARTIAL_UPDATE_WEIGHT * decoded.changes.bytes
         : uncompressedRecordSize(decoded);

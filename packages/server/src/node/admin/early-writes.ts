@@ -60,11 +60,12 @@ export class EarlyWrites {
     if (this.#mustRecordWriter) await store.setMetadataEntry(WRITERS_ENTRY, [...this.#writerIds, store.id].join(' '));
   }
 
-  /** Whether the rows of a dropped namespace are still needed. */
+  /** Whether a dropped namespace's rows must not be deleted yet, because they may hold early writes to carry over. */
   needsRowsOf(id: NamespaceId): boolean {
     return id === BUILT_IN && this.#writerIds.length > 0;
   }
 
+  /** Phrases for the node's status, in which "it" is this node. */
   problems(): readonly string[] {
     if (this.#problem === undefined || this.#writerIds.length === 0) return [];
     return [
@@ -81,6 +82,7 @@ export class EarlyWrites {
   get #mustRecordWriter(): boolean {
     const { bootstrap, catalog, peers, store } = this.#context;
     if (this.#writerIds.length > 0) return !this.#writerIds.includes(store.id);
+    // The store is new, has not learned the cluster's definition of `default`, and is not the cluster's only store.
     return (
       bootstrap.isNeverBootstrapped && !catalog.hasDefinitionOf(DEFAULT_NAMESPACE) && peers.otherStores().length > 0
     );
@@ -92,7 +94,8 @@ export class EarlyWrites {
 
   /**
    * Whether the store has bootstrapped, or has learned that the cluster still uses the built-in `default`. In the
-   * second case, tracking stops at once: the early writes are then ordinary writes, which a later restore must replace.
+   * second case, the early writes are already in the right namespace, and tracking stops at once. Otherwise a later
+   * restore, which should replace them like any other write, would cause them to be carried over.
    */
   get #canFinish(): boolean {
     const { bootstrap, catalog } = this.#context;
@@ -101,6 +104,7 @@ export class EarlyWrites {
 
   async #finish(): Promise<void> {
     const { store } = this.#context;
+    // If several nodes share the store, first read what the others have written to it.
     await store.shared?.refresh();
     if (this.#isDefaultReplaced) await this.#carryOver();
     if (!this.job.isStopped) await store.setMetadataEntry(WRITERS_ENTRY, '');
@@ -138,8 +142,9 @@ export class EarlyWrites {
     if (lastEarlySequence === 0) return undefined;
     const ttlSeconds = catalog.get(DEFAULT_NAMESPACE)?.defaultTtlSeconds;
     // Replicas would drop the original dots as already seen. So the values get new dots of an invented store: for the
-    // writer `us-1.k3j9`, `early-writes.k3j9`. They are the same in every attempt, so the import is idempotent.
+    // writer `us-1.k3j9`, `early-writes.k3j9`. The new dots are the same in every attempt, so the import is idempotent.
     const store = `early-writes.${writers[0]?.split('.')[1]}` as StoreId;
+    // `isLww: false` lists all concurrent values, not only the last writer's. The copies carry no session token.
     const siblings = shownValues(record, { nowMs: clusterClock.wallMs(), isLww: false, decompress })
       .filter(({ dot }) => writers.includes(dot.store))
       .map(({ body, contentType, timeMs, expiresAtMs }, at) => ({

@@ -43,7 +43,10 @@ interface RowGroup {
   readonly rows: RowToMerge[];
 }
 
-/** `applied` counts the rows that changed a replica, and `concurrent` those of them whose key now has a conflict. */
+/**
+ * Two counts are inherited. `applied`: the rows that changed a replica. `concurrent`: the applied rows whose key now
+ * has a conflict.
+ */
 interface ImportCounts extends SendRowsResult {
   /** The number of rows that no replica has confirmed. */
   readonly unconfirmed: number;
@@ -114,8 +117,8 @@ export class RecordImport implements ImportService {
 
   /**
    * Rejects imported records that reference a write that has not been made yet. Suppose that a record names write 900
-   * of store A, which has made only 500. A's next writes to the key would appear superseded, and no replica could serve
-   * a session that has read the record.
+   * of store A, which has made only 500. A's next writes to the key would appear superseded. Also, a client that read
+   * the record would get write 900 in its session token, and its later reads would wait for a write that nobody has.
    */
   async #rejectFutureWrites(highestSequences: ReadonlyMap<StoreId, Sequence>, options: RequestOptions): Promise<void> {
     for (const [store, sequence] of highestSequences) {
@@ -144,7 +147,7 @@ export class RecordImport implements ImportService {
   async #rejectMisplacedDots(key: RecordKey, { siblings, changes }: VersionedRecord): Promise<void> {
     const { catalog, appliedSequences, localStore } = this.#context;
     if (!catalog.isHeldHere(key)) return;
-    // The record's values, and its CRDT entries (`changes.keyLevelChanges`).
+    // The record's values without tombstones, and its CRDT entries that apply to the whole key rather than to a field.
     const entries = [...siblings.filter(({ body }) => body !== null), ...(changes?.keyLevelChanges ?? [])];
     const alreadyMerged = entries.filter(({ dot }) => appliedSequences.appliedSequenceOf(dot.store) >= dot.sequence);
     if (alreadyMerged.length === 0) return;
@@ -174,6 +177,7 @@ export class RecordImport implements ImportService {
     const { peers, calls, appliedSequences } = this.#context;
     if (store === this.#context.store.id) return this.#latestLocalSequence(requiredSequence);
     const peer = peers.bestNodeOfStore(storeNameOf(store));
+    // No store has this name, or the store of this name now has another id, because its disk was replaced.
     if (!peer || (peer.storeId !== undefined && peer.storeId !== store)) return undefined;
     const knownSequence = Math.max(
       appliedSequences.appliedSequenceOf(store),
@@ -295,6 +299,7 @@ export class RecordImport implements ImportService {
       others.map((peer) => sendRows(this.#context.calls, peer.node, rows, options)),
     );
     const failed = others.filter((_peer, at) => outcomes[at]?.status === 'rejected').map(({ storeName }) => storeName);
+    // The local merge has already counted these rows as `applied` or `concurrent`.
     if (isHere) return { applied: 0, concurrent: 0, unconfirmed: 0, behind: [...missing, ...failed] };
     const confirmed = outcomes.filter((outcome) => outcome.status === 'fulfilled').map(({ value }) => value);
     if (confirmed.length === 0) return { applied: 0, concurrent: 0, unconfirmed: rows.length, behind: [] };

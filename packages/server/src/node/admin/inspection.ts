@@ -36,7 +36,7 @@ import type { Strong } from '../strong/strong.ts';
 
 type Dependencies = ValueReader & Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'localStore' | 'peers' | 'self'>;
 
-/** Kept short, because an operator needs the other replicas' responses promptly, especially during a network partition. */
+/** How long to wait for a replica. It is short, so that an unreachable one does not delay the others' responses. */
 const WAIT_MS_MAX = 2_000;
 /** A `DescribeResult` has the version vector, whether a write is pending, the number of values, and their previews. */
 const NO_RECORD: DescribeResult = [[], false, 0, []];
@@ -49,6 +49,7 @@ export class Inspection implements InspectionService {
   readonly calls: CallHandlers<typeof DESCRIBE> = { [DESCRIBE]: ([, key]) => this.#describeLocal(key) };
   readonly #context: Dependencies;
   readonly #namespaces: Namespaces;
+  /** Gives a strong key's row as readers see it: see `#describe`. */
   readonly #registers: Strong['visibleRegister'];
 
   constructor(context: Dependencies, namespaces: Namespaces, registers: Strong['visibleRegister']) {
@@ -96,6 +97,7 @@ export class Inspection implements InspectionService {
   ): Promise<DescribeResult> {
     const { calls, clock, peers, self } = this.#context;
     const waitMs = Math.min(WAIT_MS_MAX, timeoutMs);
+    // `false`: the call was not sent.
     const unreachableError = () => new CallFailed(`${self.node} cannot reach it`, false);
     if (store === self.store) return withTimeout(clock, waitMs, this.#describeLocal(key), unreachableError);
     const peer = peers.bestNodeOfStore(store);
@@ -111,6 +113,7 @@ export class Inspection implements InspectionService {
     return this.#describe(key, await this.#context.localStore.readBytes(key), true);
   }
 
+  /** Summarizes a row. `isLocal` is true for a row of this node's store, and false for one fetched from a peer. */
   async #describe(key: RecordKey, row: Uint8Array | undefined, isLocal: boolean): Promise<DescribeResult> {
     const { catalog, valueCompressor } = this.#context;
     const namespace = catalog.byId(namespaceIdOf(key));
@@ -123,6 +126,7 @@ export class Inspection implements InspectionService {
     const values = [];
     // Values are decompressed one at a time, and only a copy of the first bytes is kept, because each may be megabytes in size.
     for (const value of liveValues.slice(0, DESCRIBED_VALUES_MAX)) {
+      // The store that last changed the value. `value.writer` is set only if that is not the store in its dot.
       const writer = value.writer ?? value.dot.store;
       const [decompressedValue] = await valueCompressor.decompress([toSeenValue(this.#context, value, writer)]);
       const { body, contentType, timeMs, expiresAtMs } = decompressedValue as ReturnedValue;
@@ -137,7 +141,8 @@ export class Inspection implements InspectionService {
     }
     return [
       vectorToWire(record.vector),
-      // A write is pending if a strong key's register has accepted a version above its committed one.
+      // A write is pending if a strong key's register has accepted a version above its committed one. When a register
+      // is decoded as a record, its committed version is the highest number in the vector.
       highestAcceptedVersion(row) > Math.max(0, ...record.vector.values()),
       liveValues.length,
       values,
@@ -165,7 +170,7 @@ function highestAcceptedVersion(row: Uint8Array): number {
   if (!isRegisterBytes(row)) return 0;
   const { accepted, committed } = decodeRegister(row);
   const value = (accepted ?? committed)?.value;
-  // If a transaction has placed an intent on the key, `next` is the value that the transaction would write.
+  // An *intent* marks a key that an undecided transaction wants to write. Its `next` is the value to be written.
   const latest = value?.markers?.intent?.next ?? value;
   return latest && !isPlaceholder(latest) ? latest.version : 0;
 }

@@ -26,9 +26,9 @@ import type { NodeContext } from '../store/context.ts';
 // Stores A and B write a key concurrently, and B wins. A's value stays in the record, *hidden* behind the winner, until
 // a later write moves it to the record's stored ledger. Clients see both hidden and stored values as ledger entries.
 //
-// If A and B only set the field `size` of an object, to 1 and 2, A's losing value is a *version* of that object: the
-// whole object with `size` 1. A version is computed on each read, and may share its dot with another value. In that
-// case it gets a dot of its own when it moves to the stored ledger.
+// Suppose instead that A sets only the field `size` of an object to 1, and B sets it to 2. A's losing value is then a
+// *version* of that object: the whole object with `size` 1. A version is computed on each read, and may share its dot
+// with another value. Such a version gets a new dot (`needsNewDot`) when it moves to the stored ledger.
 
 type Dependencies = ValueReader & Pick<NodeContext, 'clock'>;
 
@@ -77,6 +77,8 @@ export class Ledger implements LedgerService {
     const entries = allEntries.filter(
       (entry) => entry === allEntries.find((other) => isSameValue(entry.sibling, other.sibling)),
     );
+    // The last argument is the store whose region the client is shown: for a version of an object, the store that
+    // last changed it, and otherwise the store in the dot.
     const storedValues = entries.map(({ sibling }) =>
       toSeenValue(this.#context, sibling, (sibling.version && sibling.writer) ?? sibling.dot.store),
     );
@@ -104,6 +106,7 @@ export class Ledger implements LedgerService {
     ]);
     const { body, contentType, expiresAtMs } = decompressedValue as ReturnedValue;
     const value = { body, contentType, ttlSeconds: this.#secondsLeft(expiresAtMs) };
+    // Without a context (`undefined`), the put replaces all values that the replica has.
     return this.#keyValues.put(namespaceName, key, value, undefined, {
       ...options,
       session: this.#tokens.signSession(token),
@@ -126,7 +129,8 @@ export class Ledger implements LedgerService {
     const storedEntries = record.ledger
       .filter(({ sibling, keepUntilMs }) => keepUntilMs > wallMs && isLive(sibling, wallMs))
       .map(({ sibling, hiddenAtMs }) => ({ id: dotText(sibling.dot), sibling: sibling as WholeValue, hiddenAtMs }));
-    // The winner's time, or the time of the latest write if the record has partial updates (`changes`).
+    // When the hidden values lost: at the time of the winner, which is the first sibling. If the record has partial
+    // updates (`changes`), the time of its latest write is used instead.
     const hiddenAtMs = record.changes ? latestWriteTimeMs(record) : keyView.parts.siblings[0]?.timeMs;
     const hiddenEntries = hiddenValues(keyView).map((sibling) => ({
       id: hiddenValueId(keyView, sibling),
@@ -155,11 +159,11 @@ export class Ledger implements LedgerService {
 
 /**
  * The id of a hidden value: its dot, or `dot~timestamp` for a version that may share its dot with another value.
- * A writer normally has one losing version, but nested conflicts can give it extra ones, whose ids get suffixes:
+ * A writer normally has one losing version, its *main* one. Nested conflicts can give it more, whose ids get suffixes:
  * - `~within` if the conflict is inside a nested object that has itself lost a conflict;
  * - `~1`, `~2` and so on for the number of enclosing fields in which the same writer has also lost.
- * If the losing writer is the put that stored the object (`PUT_PARTY`), the id of its main version has that put's dot
- * (`version.baseDot`).
+ * `version.loser` says whose losing fields a version shows: a store's, or those of the put that stored the object
+ * (`PUT_PARTY`). The id of the put's main version uses the put's own dot, `version.baseDot`.
  */
 function hiddenValueId(key: KeyView, value: WholeValue): string {
   const { dot, version, timeMs } = value;
@@ -172,8 +176,8 @@ function hiddenValueId(key: KeyView, value: WholeValue): string {
 }
 
 /**
- * Finds a value that was moved to the ledger, by the timestamp in its old id. Returns `undefined` if
- * this replica lacks that write, or if different values have that timestamp.
+ * Finds a value that was moved to the stored ledger, by the timestamp in its old id, `store:sequence~timestamp`.
+ * Returns `undefined` if the record's `vector` does not cover the old dot, or if different values have that timestamp.
  */
 function findMovedEntry(id: string, entries: readonly Entry[], vector = EMPTY_VECTOR): Entry | undefined {
   const [, store, sequence, timeMs] = /^(.+):(\d+)~(\d+)$/.exec(id) ?? [];

@@ -36,8 +36,11 @@ import type { PortableRecord, PortableSibling } from '../service/replication.ts'
 // Converts records to and from their *portable* form: the JSON in which `/replicate/` exports and imports them.
 
 /**
- * The `kind` that identifies each internal sibling type in the JSON form: one store's share of a counter, a value that
- * was written over a counter, and a new TTL for other siblings.
+ * Older releases stored some state as *internal siblings*, marked by a special content type. This maps each such type
+ * to its `kind` in the JSON form:
+ * - `SUBTOTAL`: one store's share of a counter;
+ * - `OVERWRITE`: a wrapper around a value or tombstone that was written over a counter;
+ * - `LIFETIME`: a new TTL for other siblings.
  */
 const KINDS: ReadonlyMap<string, NonNullable<PortableSibling['kind']>> = new Map([
   [SUBTOTAL, 'part'],
@@ -75,7 +78,7 @@ export function toPortableRecord(
 /** The values with partial updates applied, including expired values, plus the tombstones. */
 function siblingsForReaders(record: VersionedRecord, decompress: Decompress): readonly Sibling[] {
   const tombstones = record.siblings.map(unwrapOverwrite).filter(({ body }) => body === null);
-  // At time 0, no value has expired yet.
+  // At time 0, no value has expired yet. `isLww: false` lists all concurrent values, not only the last writer's.
   const values = shownValues(record, { nowMs: 0, isLww: false, decompress });
   return [...values, ...tombstones.map((tombstone) => ({ ...tombstone, expiresAtMs: null }))];
 }
@@ -156,9 +159,11 @@ function parseStoredRecord(bytes: Uint8Array, vector: VersionVector): VersionedR
     const record = decodeRecord(bytes);
     if (record.changes) checkChanges(record.changes, vector);
     const siblings = [...record.siblings, ...record.ledger.map(({ sibling }) => sibling)];
+    // The CRDT entries are stored in encoded blocks, called `pages`.
     const timestampedEntries = [...siblings, ...decodePageChanges(record.changes?.pages ?? [])];
     for (const entry of timestampedEntries) {
       checkTime(entry.timeMs, VALUE_TIME_MS_MAX);
+      // Called only to validate the writer's session token, which is a version vector.
       if ('session' in entry) parseVector(Object.fromEntries(entry.session));
     }
     if (
@@ -180,9 +185,9 @@ function matchesContentType({ body, contentType }: Sibling): boolean {
 }
 
 /**
- * The latest timestamp that an imported value may have: the year 6429. The limit leaves room for later
- * writes to get higher timestamps. Also, under last-writer-wins, values that lose against the highest
- * possible timestamp would leave the ledger immediately.
+ * The latest write time that an imported value may have: the year 6429. It is below `TIME_MS_MAX`, the limit of all
+ * other times, so that later writes can still get higher timestamps. Also, under last-writer-wins, values that lose
+ * against the highest possible timestamp would leave the ledger immediately.
  */
 const VALUE_TIME_MS_MAX = 2 ** 47;
 

@@ -37,7 +37,7 @@ type Dependencies = Clocks & Pick<NodeContext, 'catalog' | 'placement' | 'seal' 
 /** A namespace that was prepared for a restore is removed if the restore does not complete within this time. */
 const RESTORE_MS_MAX = 7 * 24 * 3_600_000;
 
-/** The error codes of a read for which no responding replica has the session's writes. */
+/** A read at level `session` fails with one of these if no responding replica has the writes in its session token. */
 const REPLICA_BEHIND_CODES: readonly string[] = ['SESSION_NOT_COVERED', 'REPLICA_UNAVAILABLE'];
 
 interface Collaborators {
@@ -47,7 +47,11 @@ interface Collaborators {
   readonly strong: StrongKeyValues;
 }
 
-/** A key with its unexpired values, in the order in which they are written. */
+/**
+ * A key with its unexpired values, in the order in which they are written. It inherits two optional fields:
+ * - `includes`: for an eventual key, the version vector of the partial updates that are already applied to its values;
+ * - `past`: for a strong key, its history, such as the idempotency keys of its `requests`.
+ */
 interface UnexpiredRecord extends Omit<RestoredRecord, 'values'> {
   readonly first: RestoredValue;
   readonly others: readonly RestoredValue[];
@@ -89,12 +93,13 @@ export class Restore implements RestoreService {
     const definition = await this.#collaborators.definitions.change(name, options, (found) => {
       const previousDefinition = found ?? (name === DEFAULT_NAMESPACE ? DEFAULT_DEFINITION : undefined);
       const changed = withRestoreTarget(previousDefinition, settings, inBackup, nowMs, RESTORE_MS_MAX);
-      // A definition's `kept` lists the hidden namespaces of this name, and ends with the one just prepared. Check that
-      // its placement stays valid. Its `generation` distinguishes its id from those of earlier namespaces of this name.
+      // A definition's `kept` (unrelated to the outcome `kept`) lists the hidden namespaces of this name. The last one
+      // is the namespace just prepared.
       const { placement } = changed.kept?.at(-1) ?? changed;
       ensureWillHaveReplicas(placement, this.#context);
       return changed;
     });
+    // The `generation` gives the prepared namespace another id than earlier namespaces of this name.
     return namespaceIdFor(name, definition.kept?.at(-1)?.generation ?? 0);
   }
 
@@ -121,14 +126,14 @@ export class Restore implements RestoreService {
       const [first, ...others] = keepsOnlyWinner ? alive.slice(0, 1) : alive.toReversed();
       return first ? { ...record, first, others } : [];
     });
-    // Only a live namespace is addressed by its name.
+    // True for a live namespace, because only that is addressed by its name. `#restoreEventualKeys` has the reason.
     const writesValuesTogether = into === namespace.name;
     const outcomes =
       namespace.mode === 'strong'
         ? await this.#restoreStrongKeys(namespace, records, unexpired, restoreOptions, options)
         : await this.#restoreEventualKeys(namespace, unexpired, restoreOptions, writesValuesTogether, options);
     const count = (wanted: Outcome): number => outcomes.filter((outcome) => outcome === wanted).length;
-    // `past` is a strong key's history, such as its idempotency keys. A record with only that is not counted as a key.
+    // A record that has only a strong key's history (`past`), and no value, must not be reported as `expired`.
     const keys = records.filter(({ values, past }) => values.length > 0 || !past).length;
     const counts = { written: count('written'), kept: count('kept'), expired: keys - unexpired.length };
     return outcomes.includes('postponed') ? { ...counts, postponed: count('postponed') } : counts;
@@ -136,10 +141,10 @@ export class Restore implements RestoreService {
 
   /**
    * Restores keys into an eventual namespace, and returns the outcome per key. A key may have several concurrent
-   * values. The first is written by a put, or by a create if existing keys are to be kept. The others are written
-   * with an empty context, so that they replace nothing and become siblings.
-   * If clients can see the keys, all values of a key must be a single write: a later restore cannot distinguish a partially
-   * restored key from a key whose owner has resolved the conflict. In a prepared namespace, the values are written one by one.
+   * values. The first is written by a put with `replace`, and otherwise by a create, which keeps an existing key.
+   * - In a live namespace (`writesValuesTogether`), the other values are part of that write. A later restore could not
+   *   distinguish a partially restored key from a key whose conflict a client has resolved.
+   * - In a prepared namespace, they follow one by one, with an empty context, so that they become siblings.
    */
   async #restoreEventualKeys(
     namespace: Namespace,
@@ -170,7 +175,7 @@ export class Restore implements RestoreService {
     const mayBePartlyWritten = repeated && this.#isLive(namespace);
     const addOthers = async (record: UnexpiredRecord, at: number): Promise<void> => {
       const isWritten = outcomes[at] === 'written';
-      // Continue if this call wrote only the key's first value, or if it kept a key that may be partly written.
+      // Values are missing in two cases: this call wrote only the first, or it kept a key that may be partly written.
       if (isWritten ? writesValuesTogether : !(mayBePartlyWritten && outcomes[at] === 'kept')) return;
       for (const value of isWritten ? record.others : await this.#unwrittenValues(namespace, record, options)) {
         const stored = await this.#context.valueCompressor.compress(value);
@@ -262,6 +267,7 @@ export class Restore implements RestoreService {
     return wasInterrupted ? others.slice(values.length - 1) : [];
   }
 
+  /** Without a `context`, a put replaces all values that the replica has. With `EMPTY_CONTEXT`, it replaces none. */
   #buildWrite(
     key: RecordKey,
     { expiresAtMs }: RestoredValue,
@@ -309,6 +315,8 @@ export class Restore implements RestoreService {
   ): Promise<void> {
     const write = { key: recordKey(namespace.id, key), mutation: DELETE, context: undefined, session: EMPTY_VECTOR };
     // The delete carries `past` into the register. `sawNoValue` makes it fail if the key has a value.
+    // A strong write recognizes a retry by `sentMutation`: the mutation as a client sent it, before compression.
+    // `deferredRejection` would be the error of a failed earlier check, such as the quota. A restore has none.
     const originalRequest = { sentMutation: DELETE, sawNoValue: true, deferredRejection: undefined, past };
     try {
       await this.#collaborators.strong.write(

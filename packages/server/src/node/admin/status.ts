@@ -67,6 +67,7 @@ type Dependencies = ProblemSources &
 
 /** How long a `/ring` request waits to look up a namespace that this node does not know yet. */
 const RING_TIMEOUT_MS = 5_000;
+/** How long a `/regions` request waits for each peer's statistics. */
 const STATUS_TIMEOUT_MS = 1_500;
 /** How long a health check waits for the store's statistics. It is less than the one or two seconds that orchestrators allow a probe. */
 const METRICS_TIMEOUT_MS = 800;
@@ -148,6 +149,7 @@ export class Status implements StatusService {
     const lagMs = this.#sources.sender.lagMs(peer.node);
     if (lagMs !== undefined) return Math.round(lagMs);
     if (peer.storeId === undefined) return null;
+    // The sequence up to which the peer's store has merged this store's writes, by the best report among its nodes.
     const claim = Math.max(...peers.nodesOf(peer.storeName).map(({ claims }) => sequenceIn(claims, store.id)));
     return Math.round(this.#sources.sender.lagOfClaimMs(claim as Sequence));
   }
@@ -156,6 +158,7 @@ export class Status implements StatusService {
     return this.#context.status.isReady;
   }
 
+  /** Like `isReady`, but also false while the store has yet to copy its data from the other replicas. */
   isReadyWithData(): boolean {
     return this.#context.status.isReadyWithData;
   }
@@ -184,6 +187,7 @@ export class Status implements StatusService {
     const metrics = await this.storeMetrics();
     const peers = this.peersHealth();
     const { state, isStoreWorking } = this.#context.status;
+    // `cacheProblem` says why the store's cache, if it has one, is not in use.
     const isHealthy =
       metrics && state === 'serving' && !this.#context.cacheProblem?.() && peers.every(({ reachable }) => reachable);
     return {
@@ -218,11 +222,15 @@ export class Status implements StatusService {
       jobs: this.#sources.jobs(),
       problems: listNodeProblems(this.#context),
       warnings: listSetupWarnings(this.#context),
+      // No access control. In a cluster that has it, the permission check replaces this with the actual mode.
       access: 'open',
     };
   }
 
-  /** The keys and bytes of each namespace in this node's store, largest first. */
+  /**
+   * The keys and bytes of each namespace in this node's store, largest first. They are summed over *chunks*: key ranges
+   * that a background scan measures. Both are `null` until the scan of the namespace is complete.
+   */
   namespaces(): readonly NamespaceUsage[] {
     const { catalog, storeChunks } = this.#context;
     const usage = catalog.all().map(({ id, name }) => {
@@ -232,13 +240,16 @@ export class Status implements StatusService {
     return usage.sort((one, other) => (other.bytes ?? 0) - (one.bytes ?? 0));
   }
 
+  /** For each of these namespaces that has been scanned: its number of keys, and how many have a TTL (`expiring`). */
   usage(names: readonly string[]): StoreUsage {
     const { catalog, storeChunks } = this.#context;
     const namespaces = names.flatMap((name) => {
       const namespace = catalog.get(name);
+      // The list of the namespace's chunks, with their totals.
       const list = namespace && storeChunks.chunksOf(namespace.id)?.list;
       return list?.isScanned ? [{ name, keys: list.keys, expiring: list.expiring }] : [];
     });
+    // With access control, the permission check replaces `mayMonitor` with whether the client may see node-wide stats.
     return { namespaces, mayMonitor: true };
   }
 
@@ -305,6 +316,7 @@ export class Status implements StatusService {
     const peer = peers.get(node.name);
     const isSelf = node.name === self.node;
     const reachable = isSelf || (peer !== undefined && peers.isLive(peer));
+    // A link is *troubled* if it is saturated (for `fullForSeconds` so far), or relayed by a third node (`via`).
     const troubled = isSelf ? troubledLinks(this.#context) : (reachable && peer?.troubledLinks) || [];
     // If the call to a serving node fails, its link is probably saturated. Its last known stats are then more accurate
     // than reporting "no store". `'late'` means that the call failed and no earlier stats are known.
@@ -333,6 +345,7 @@ export class Status implements StatusService {
           ? [`it did not respond to ${self.node} in time: a link may be saturated`]
           : problems,
       warnings: isSelf ? listSetupWarnings(this.#context) : (reachable && peer?.warnings) || [],
+      // The stores that the node cannot reach. `null` if it has sent no report.
       unreachable: isSelf ? peers.unreachableStores() : (peer?.layout?.unreachable ?? null),
       troubledLinks: troubled.map(([to, fullForSeconds, via]) => ({ to, fullForSeconds, via })),
     };
@@ -343,6 +356,7 @@ export class Status implements StatusService {
     if (node.name !== self.node) {
       // Do not query a node that has reported that its store is unresponsive.
       if (peers.get(node.name)?.isServing === false) return undefined;
+      // `'status'` is the request id. The `EXTRA` fields ask for the optional parts of the result: see `#onStatus`.
       const [keys, bytes, , load, storage] = await calls.call(
         node.name,
         'status',
@@ -380,7 +394,7 @@ export class Status implements StatusService {
   async #onStatus({ wantsLoad, wantsStorage }: RequestedStats): Promise<ValueOf<typeof storageStatusResult>> {
     const { store } = this.#context;
     const metrics = await store.metrics();
-    // Recount the keys only for a status report. An import also makes this call, but needs only the sequence.
+    // Recount the keys only for a status report, which sets `wantsLoad`. An import calls only to get the sequence.
     if (wantsLoad) await this.#keyCount.refresh(metrics);
     const { keys, bytes, load, storage } = this.#ownStats(metrics);
     const status = [keys, bytes, store.sequence] as const;

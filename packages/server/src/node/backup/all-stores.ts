@@ -18,6 +18,7 @@ type OnCall = (call: BackupCall) => readonly BackupResult[];
 export class AllStores {
   readonly #context: Dependencies;
   readonly #schedules: readonly BackupSchedule[];
+  /** Handles the call on this node. Like a peer, it returns one result per target. */
   readonly #callSelf: OnCall;
 
   constructor(context: Dependencies, schedules: readonly BackupSchedule[], callSelf: OnCall) {
@@ -31,6 +32,7 @@ export class AllStores {
   }
 
   async status(options: RequestOptions): Promise<BackupStatus> {
+    // Without a target and an encryption key, the call starts no backup.
     const status = await this.#callAllNodes([BACKUP, null, null], options);
     // Query again if a store lacks a cut (a snapshot that is consistent across stores): it may have
     // responded just before the last store reported its part of the cut.
@@ -50,6 +52,7 @@ export class AllStores {
       results: readonly BackupResult[],
     ): void => {
       for (const [state, target, startedAtMs, completeAtMs, records, bytes, thousandths, problem] of results) {
+        // The progress of the store's copy, from 0 to 1.
         const share = thousandths / 1_000;
         stores.push({ store, region, node, state, target, startedAtMs, completeAtMs, records, bytes, share, problem });
       }
@@ -64,6 +67,7 @@ export class AllStores {
       }),
     );
     const respondingStores = new Set(stores.map(({ store }) => store));
+    // `missing` are the stores that did not respond. `uncovered` are the namespaces that no scheduled backup includes.
     const missing = peers.otherStores().flatMap(([store]) => (respondingStores.has(store) ? [] : [store]));
     const uncovered = namespacesWithoutSchedule(this.#context, this.#schedules);
     const targets = [...new Set(stores.flatMap(({ target }) => target ?? []))].map((one) =>
@@ -73,9 +77,10 @@ export class AllStores {
   }
 
   /**
-   * The status of a target over all stores. A backup is as old as its oldest store copy. Retired or
-   * unresponsive stores are ignored if the other stores cover all keys. Otherwise there is no restore point, and
-   * `lacking` lists the namespaces of which too few replicas have been copied.
+   * The status of a target over all stores. Its restore point is the oldest of the stores' own (`completeAtMs`).
+   * Retired or unresponsive stores are ignored if the other stores *cover* all keys: one replica of each eventual key,
+   * and a majority of each strong key's. If there is no restore point, `lacking` lists the namespaces that the stores
+   * with a finished copy do not cover.
    */
   #targetStatus(target: string, all: readonly StoreBackup[]): TargetBackup {
     const { catalog, peers } = this.#context;
@@ -83,6 +88,7 @@ export class AllStores {
     const stores = new Set(all.flatMap(({ node, store }) => (retired.has(node) ? [] : store)));
     const completeAtMsOf = (store: string) =>
       all.find((one) => one.store === store && one.target === target)?.completeAtMs;
+    // A target with a region receives only the namespaces that have replicas in that region.
     const region = this.#schedules.find(({ name }) => name === target)?.region;
     const namespaces = catalog.all().filter(({ placement }) => targetCoversPlacement(region, placement));
     // 0 or `false` means that there is no restore point: a store has no finished copy, or too few stores responded.

@@ -9,7 +9,10 @@ import { filterStrongNamespaces } from './enough-stores.ts';
 
 /** A problem message lists at most this many namespaces. */
 const NAMES_MAX = 5;
-/** A *cut* is a snapshot that is consistent across stores. A restore needs one to keep transactions atomic. */
+/**
+ * The reason given when a target's last *cut* is too old. A cut is a snapshot that is consistent across stores. A
+ * restore needs one to keep transactions atomic. It is *usable* once enough stores have uploaded their parts.
+ */
 const LATE_CUT = 'the target has no recent snapshot of transactions from enough stores';
 
 const formatNames = (names: readonly string[]): string =>
@@ -19,6 +22,7 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'self'>;
 
 /** The backup state that the checks read. */
 interface BackupState {
+  /** One per target in the cluster file. A target with a `region` gets only the namespaces with replicas there. */
   readonly schedules: readonly BackupSchedule[];
   /** The latest *copy* (backup run) of this store to each *target* (directory or bucket), by the target's name. */
   readonly copies: ReadonlyMap<string, CopyRun>;
@@ -30,6 +34,7 @@ interface BackupState {
   isTaskAssignedHere(): boolean;
   /** The time of the latest restore point, or `null` if there is none. */
   restorableAtMs(copy: CopyRun | undefined): number | null;
+  /** Problems with pruning and combining the target's old files. */
   maintenanceProblems(target: string): readonly string[];
 }
 
@@ -61,8 +66,9 @@ export class BackupChecks {
   }
 
   /**
-   * Describes for operators why scheduled backups are incomplete, and to which backups a second machine, such as a
-   * clone, writes as this store. In these messages, "it" is this node.
+   * Messages for operators, in which "it" is this node. They report two kinds of problem:
+   * - A second machine, such as a clone, has written to a target as this store. A copy's `writerWatch` detects that.
+   * - A scheduled backup is incomplete.
    */
   problems(): readonly string[] {
     if (!this.#state.isTaskAssignedHere()) return [];
@@ -72,7 +78,7 @@ export class BackupChecks {
     ];
   }
 
-  /** Risks in backups that are working. They fail no health check. */
+  /** Warns of working backups whose credentials do not allow the check for a second machine. Fails no health check. */
   warnings(): readonly string[] {
     if (!this.#state.isTaskAssignedHere()) return [];
     return [...this.#state.copies.values()].flatMap(
@@ -125,7 +131,8 @@ export class BackupChecks {
     const copy = this.#state.copies.get(schedule.name);
     const ageOf = (atMs?: number | null) => (atMs ? this.#context.clusterClock.wallMs() - atMs : undefined);
     const restorableAtMs = this.#state.restorableAtMs(copy);
-    // The restore point differs from the end of the latest copy only if that copy still lacks a usable cut.
+    // `completeAtMs` is the time up to which the target has all of this store's writes. The restore point differs from
+    // it only while the latest copy lacks a usable cut.
     const isCutLate =
       restorableAtMs !== copy?.completeAtMs &&
       this.#state.dueCuts.isRestorePointTooOld(schedule, ageOf(restorableAtMs));

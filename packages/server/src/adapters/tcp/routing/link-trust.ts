@@ -16,7 +16,7 @@ const MEMORY_TICKS = 360;
 const BLAME_TICKS = 4;
 /** This many outages count as a pattern, even if none could be blamed on the link with certainty. */
 const PATTERN_OUTAGES = 3;
-/** Probing stops after this many ticks of an outage, because the peer may be down for days. */
+/** `isOutageLikely` stops asking for probes after this many ticks of an outage: the peer may be down for days. */
 const WATCHED_OUTAGE_TICKS = 20;
 
 /**
@@ -27,11 +27,11 @@ const WATCHED_OUTAGE_TICKS = 20;
 type TrustState =
   /** No recent outage was blamed on the link. */
   | 'clean'
-  /** The link was blamed for an isolated outage. Traffic returns as soon as its probe is stable. */
+  /** The link was blamed for an isolated outage. Traffic returns once it has worked for `STABLE_TICKS.min`. */
   | 'probation'
   /** The link has failed repeatedly, and is used only if the relay fails too. */
   | 'avoided'
-  /** The link has worked long enough since it was blamed. Another failure lengthens the wait. */
+  /** The link has worked long enough since it was blamed. If it is blamed again, the next wait is longer. */
   | 'recovered';
 
 /**
@@ -51,7 +51,7 @@ export class LinkTrust {
   /** The value of `#outages` when the link was first blamed. Infinite if it has not been. */
   #outagesAtFirstBlame = Number.POSITIVE_INFINITY;
   #longestGoodTicks = 0;
-  /** Ticks since an outage last started or a relay last outperformed the link. */
+  /** Ticks since an outage last started, the link was last blamed, or a relay last worked while the link did not. */
   #ticksSinceTrouble = 0;
 
   /** Whether the link has failed repeatedly and has not worked for long enough since. */
@@ -81,14 +81,15 @@ export class LinkTrust {
     if (this.#badTicks++ === 0) this.#onOutage();
     if (!relayWorks) return;
     this.#ticksSinceTrouble = 0;
+    // A link that has been blamed before and keeps failing is blamed at the first tick in which a relay works.
     const isKnownToFlap = this.#state !== 'clean' && this.#outages >= PATTERN_OUTAGES;
     if (++this.#relayedTicks === (isKnownToFlap ? 1 : BLAME_TICKS)) this.blameDirectLink();
   }
 
   /**
-   * Records that a relay outperformed the link, and sets how long the link must work before it is trusted again. After
-   * an isolated outage that is 4 ticks. After repeated outages it is at least 16, and it is multiplied by 4, up to 240,
-   * each time the link is blamed again after it had recovered.
+   * Records that a relay worked while the link did not, and sets how long the link must work to be trusted again.
+   * After an isolated outage, the wait is 4 ticks. After repeated outages it is at least 16. Each time a recovered link
+   * is blamed again, the wait is multiplied by 4: 16, 64, then the maximum of 240.
    */
   blameDirectLink(): void {
     const { min, factor, max } = STABLE_TICKS;

@@ -9,7 +9,7 @@ import type { RouteProbe } from './route-probe.ts';
 // after it has failed repeatedly. A peer has a *main* connection for urgent messages, and one for *bulk* data.
 // Time is counted in ticks, two per second.
 
-/** After this many ticks without a response, the route is probed. */
+/** A connection is *stuck*, or stalled, after this many ticks without a response. Its route is then probed. */
 const STUCK_TICKS = 2;
 /** Probing continues for this many ticks after its last trigger. Two connection failures within that time also trigger it. */
 const PROBING_TICKS = 20;
@@ -39,7 +39,7 @@ export class RouteChoice {
   /** The outage history of the direct link. */
   readonly #directLinkTrust = new LinkTrust();
   #ticks = 0;
-  /** The open connections to the peer. `undefined` while it is disconnected. */
+  /** The open connections to the peer on any route, not only on the direct link. `undefined` while disconnected. */
   #link: PeerLink | undefined;
   /** The current route or, while the peer is disconnected, the last one. */
   #via: Via;
@@ -47,13 +47,14 @@ export class RouteChoice {
   #bulkStuckTicks = 0;
   #probeUntilTick = 0;
   #disconnectedAtTick = Number.NEGATIVE_INFINITY;
+  /** Selects the relay to probe, round-robin. It advances when that relay's probe fails. */
   #relaysTried = 0;
   /** For how many ticks the probed relay has delivered while the current route has not. */
   #relayLeadTicks = 0;
   /**
-   * How often the current route's probe has failed. `all` is the probe's count at the previous tick, so a higher count
-   * means a new failure. `whileReceiving` counts only the failures during which the main connection still worked, and
-   * is reset when the probe is stable.
+   * How often the current route's probe has failed.
+   * - `all`: the probe's `failures` at the previous tick, kept to detect a new failure.
+   * - `whileReceiving`: only the failures during which the main connection still worked. A stable probe resets it.
    */
   readonly #probeFailures = { all: 0, whileReceiving: 0 };
 
@@ -79,7 +80,8 @@ export class RouteChoice {
     const shouldProbe = isSuspect || this.#ticks < this.#probeUntilTick;
     const relays = shouldProbe ? this.#dependencies.relays().filter((relay) => relay !== this.#via) : [];
     const relay = relays[this.#relaysTried % relays.length];
-    // Probe the direct link, the current route and one other relay. While relayed, always probe the direct link.
+    // With `shouldProbe`, probe the direct link (`undefined`), the current route and one other relay. Otherwise probe
+    // only the direct link, and only while traffic is relayed.
     this.#runProbes(shouldProbe ? [undefined, this.#via, relay] : link?.via ? [undefined] : []);
     const currentProbe = this.#probes.get(this.#via);
     const isCurrentRouteFine = !currentProbe || isStable(currentProbe);
@@ -130,7 +132,7 @@ export class RouteChoice {
     );
   }
 
-  /** Starts probing if the connection was lost twice within `PROBING_TICKS`, and ends it if the route has changed. */
+  /** Starts probing if the connection was lost twice within `PROBING_TICKS`. Stops probing if the route has changed. */
   #onLinkChange(link: PeerLink | undefined): void {
     const previousLink = this.#link;
     this.#link = link;
@@ -170,7 +172,7 @@ export class RouteChoice {
 
   /** Whether the probed relay has delivered for `LEAD_TICKS` in which the current route has not. */
   #isRelayAhead(relayProbe: RouteProbe | undefined, currentProbe: RouteProbe | undefined): boolean {
-    if (relayProbe?.failures) this.#relaysTried += 1;
+    if (relayProbe?.failures) this.#relaysTried += 1; // The next tick probes the next relay.
     if (!relayProbe?.goodTicks) this.#relayLeadTicks = 0;
     else if (currentProbe?.goodTicks === 0 || (currentProbe?.isAwaitingEcho && !relayProbe.isAwaitingEcho))
       this.#relayLeadTicks += 1;

@@ -20,20 +20,24 @@ const RELAY_AFTER_TICKS = 7;
  */
 const PONG_TIMEOUT_TICKS = 10;
 /**
- * The delay after an attempt on each kind of route. It is short between relays, because a relay that cannot help
- * reports that immediately, and the next relay may succeed.
+ * The pause after a direct attempt, after an attempt through one relay, and after each relay has been tried once. It is
+ * short between relays, because a relay that cannot help reports that immediately, and the next relay may succeed.
  */
 const PAUSE_TICKS = { direct: 4, relay: 1, afterAllRelays: 6 };
 
 export interface RouteFailoverDependencies {
   readonly clock: Clock;
   readonly limits: TcpLimits;
+  /** One per peer. A `Dialer` holds the peer's addresses and the state of the attempts to connect to it. */
   dialers(): Iterable<Dialer>;
   /** The open connections to `node`, if it is up. Their `main` connection carries urgent messages and pings. */
   linkTo(node: NodeName): PeerLink | undefined;
   /** The nodes that may relay a connection to `node`, best first. */
   relaysTo(node: NodeName): readonly NodeName[];
-  /** Opens a new main connection to replace the current one, unless `isNeeded` returns false by then. Calls `onEnd` in either case. */
+  /**
+   * Opens a new main connection through the relay `via`, or directly if that is `undefined`. It replaces the current
+   * one, unless `isNeeded` returns false by then. Calls `onEnd` in either case.
+   */
   connect(dialer: Dialer, via: NodeName | undefined, isNeeded: () => boolean, onEnd: () => void): void;
   /** Opens a connection that only tests a route. On failure, `onEnd` is called without a connection. */
   connectProbe(node: NodeName, via: NodeName | undefined, onEnd: (connection?: PeerConnection) => void): void;
@@ -53,7 +57,9 @@ interface FailoverState {
   pongs: number | undefined;
   /** The number of ticks since the peer's last pong in which it sent other data. */
   ticksWithoutPong: number;
+  /** Whether the peer was connected through a relay at the previous tick. */
   wasRelayed: boolean;
+  /** Selects the next relay, round-robin. */
   relaysTried: number;
   readonly direct: RetryState;
   readonly relayed: RetryState;
@@ -62,8 +68,8 @@ interface FailoverState {
 }
 
 /**
- * Finds another route to a peer that this node is responsible for dialing (its dialer is not *passive*). A route is
- * direct, or `via` a third node that relays the connection:
+ * Finds another route to a peer whose connection has failed. Of two nodes, only the one with the smaller name does
+ * this: the other's dialer is *passive*. A route is direct, or `via` a third node that relays the connection.
  * - If the connection is silent in either direction, redials while the old connection is still open. A
  * firewall may have dropped its state.
  * - If that does not help, or there is no connection, asks a third node to relay one.
@@ -97,6 +103,7 @@ export class RouteFailover {
     this.#states.get(dialer)?.choice?.stop();
   }
 
+  /** Whether data is arriving from the peer, but the probes of its current route fail repeatedly. */
   isFailing(dialer: Dialer): boolean {
     return this.#states.get(dialer)?.choice?.isFailing ?? false;
   }
