@@ -5,7 +5,8 @@ import type { Peers } from './peers.ts';
 /**
  * Tracks the peers that reject this node's connections, and infers whether this node is at fault. Two
  * incompatible nodes reject each other, so a single rejection does not show which of them is wrong. A peer that
- * is merely silent never counts, because a region that is cut off must keep serving.
+ * is merely silent is no evidence against this node, because a region that is cut off must keep serving.
+ * Only *persistent* rejections are evidence: this node is not in the peer's layout, or their settings are incompatible.
  */
 export class Rejections {
   readonly #peers: Peers;
@@ -32,7 +33,7 @@ export class Rejections {
    * as a *stranger*, a node that is not in their layout, that is enough. If they reject its settings, one of these must
    * also be true:
    * - The rejecting peers are a majority of all nodes.
-   * - No peer has accepted this node since it started and read its settings.
+   * - No peer has completed a handshake since this node started (`hasAnyHello`), so none has accepted its settings.
    */
   get isRejected(): boolean {
     const all = [...this.#peers.all()];
@@ -54,7 +55,6 @@ export class Rejections {
   }
 }
 
-/** Whether the cause is that this node is not in the peer's layout, or that their settings are incompatible. */
 function isPersistent(rejection: ConnectionRejection | undefined): rejection is ConnectionRejection {
   return rejection !== undefined && (rejection.isNotInPeerLayout || rejection.isSettingsMismatch === true);
 }

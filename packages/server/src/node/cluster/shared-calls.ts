@@ -1,4 +1,4 @@
-// Batches the single-key reads and writes that go to the same peer into one RPC.
+// Batches the single-key reads and writes that go to the same peer into one RPC, a *shared call*.
 
 import type { RecordKey } from '@meridian/core/base/ids';
 import { PendingBatch } from '@meridian/core/base/pending-batch';
@@ -34,15 +34,16 @@ interface Requester {
 
 /** A kind of call that has one form for a single operation, and another for a batch. */
 interface Sharable<Operation, Result> {
-  /** The call for a single operation, and the shape of its result. */
+  /** The call for a single operation, with its optional fields (`Extras`). `result` validates the response. */
   readonly singleCall: (operation: Operation) => readonly [Call, Extras];
   readonly result: Shape<Result>;
-  /** The call for a batch, and the shape of its results. `null` stands for an operation that was not executed. */
+  /** The call for a batch. `results` validates the response, in which `null` marks an unexecuted operation. */
   readonly batchCall: (operations: readonly Operation[]) => Call;
   readonly results: Shape<readonly (Result | null)[]>;
 }
 
 const READS: Sharable<RecordKey, ReadResult> = {
+  // `null`: the read has no session token.
   singleCall: (key) => [[READ, key, null], []],
   result: readResult,
   batchCall: (keys) => [READ_MANY, keys],
@@ -127,6 +128,7 @@ class SharedCalls<Operation, Result> {
     }
     const pendingCount = this.#pendingCounts.get(peer) ?? 0;
     if (pendingCount >= CALLS_PENDING_MAX) {
+      // `false`: the call was not sent, so the peer has certainly not executed it.
       const failure = new CallFailed(
         `too many calls are queued for the node ${peer.node}; check its load and the network`,
         false,

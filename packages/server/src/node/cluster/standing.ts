@@ -12,6 +12,7 @@ const MEDIAN_FACTOR = 3;
 
 /** The grade of the link to a peer. It is the worse of the grades measured at its two ends, so both ends agree on it. */
 export function linkGradeOf({ link, reportedGrades, isUp }: Peer): Grade {
+  // In a peer's report, `link` grades only its link to this node. `links` is its own `OwnHealth.links`.
   return worseGrade(link.grading.grade, isUp ? reportedGrades.link : WELL);
 }
 
@@ -21,10 +22,14 @@ export function linkGradeOf({ link, reportedGrades, isUp }: Peer): Grade {
  */
 export class OwnHealth {
   readonly disk = new GradeTracker(LATE_COMMIT_MS);
+  /** Grades the CPU. `LATE_MS` is the delay that suggests a lost packet or a CPU-starved process. */
   readonly processor = new GradeTracker(LATE_MS);
   /** Whether the latest commits were late. Probe writes then check whether that continues. */
   isCommitLate = false;
-  /** The grade of most of this node's links, or of its CPU, whose delays affect all links. */
+  /**
+   * The grade of most of this node's links, or the grade of its CPU if that is worse, since CPU delays affect all
+   * links. If this is not `WELL`, the node *blames itself* for its bad links.
+   */
   links: Grade = WELL;
   /**
    * Whether this node has a bad link to a peer in its region, and that peer does not blame itself. A replica at
@@ -32,8 +37,8 @@ export class OwnHealth {
    */
   hasBadLinkInRegion = false;
   /**
-   * The peers at the other end of this node's bad links, unless this node attributes the problem to
-   * itself. They get no read leases, because this node's writes would have to wait for those lease holders.
+   * The peers at the other end of this node's bad links, unless this node blames itself. They get no read leases,
+   * because this node's writes would have to wait for those lease holders.
    */
   slowLinks: readonly NodeName[] = [];
   /** Until when other nodes may believe that this node responds slowly. Infinite while it actually does. */
@@ -64,8 +69,8 @@ export class OwnHealth {
       const shares = regions.map((all) => all.filter((peer) => linkGradeOf(peer) >= grade).length / all.length);
       return 2 * shares.reduce((sum, share) => sum + share, 0) > regions.length;
     };
-    // This node's links recover one by one. It stays marked as the cause until the last has recovered, or
-    // it would blame that link's peer and disagree with all other nodes.
+    // This node's links recover one by one. It keeps blaming itself until the last has recovered. Otherwise it would
+    // blame that link's peer, and disagree with all other nodes. Links to peers that blame themselves are ignored.
     const isRecovering =
       this.links !== WELL && peers.some((peer) => linkGradeOf(peer) !== WELL && peer.reportedGrades.links === WELL);
     if (areMostLinksAtLeast(VERY_SLOW)) this.links = VERY_SLOW;

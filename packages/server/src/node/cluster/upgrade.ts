@@ -30,7 +30,7 @@ interface StoredVersions {
   readonly madeBy: number;
   /** The protocol version that a program must support to open the store. */
   readonly needed: number;
-  /** The protocol version that all stores of the cluster require of a program, as far as this node knows. */
+  /** The `needed` that all stores have reached, as far as this node knows. Features up to it are *enabled*. */
   readonly neededByAll: number;
 }
 
@@ -53,9 +53,10 @@ export interface UpgradeDependencies {
  * 3. The other nodes see that in this node's pings, and do the same.
  * 4. Once all stores require the new version, no rollback is possible, and the new features are enabled.
  *
- * A cluster whose stores were all created by this version does this without an operator.
- * The features of `PROTOCOL_VERSION_MIN` are always on. So a store from an older release is made to require that
- * version before the node serves, and `VersionGate` keeps out the nodes whose stores do not.
+ * A cluster whose stores were all created by this version takes these steps without an operator.
+ * The features of `PROTOCOL_VERSION_MIN`, the protocol version of release 0.6.0, are always on. So a store from an
+ * older release is made to require that version before the node serves, and a wrapper of the transport
+ * (`version-gate.ts`) keeps out the nodes whose stores do not.
  * A new disk learns from any other node that the features are enabled, so it does not depend on stores that are down.
  * Retired stores are not waited for: the other nodes reject them if they return with the previous release.
  */
@@ -64,7 +65,7 @@ export class Upgrade implements UpgradeService {
   /** The newest protocol version that this program supports. */
   readonly #newestVersion: number;
   /**
-   * Caches the parsed metadata entry together with its text. The text is compared on each use, because
+   * Caches the parsed metadata entry (`noted`) together with its text. The text is compared on each use, because
    * another node of a shared store may change it.
    */
   #cachedEntry: { readonly text: string | undefined; readonly noted: StoredVersions };
@@ -124,6 +125,7 @@ export class Upgrade implements UpgradeService {
    * them, and could not roll back to their release once it has started serving.
    */
   async #rejectOldCluster(): Promise<void> {
+    // Each node that responds reports the range of protocol versions that it still accepts, from `oldest` on.
     const reported = await this.#dependencies.transport.askVersions();
     const outdatedPeers = this.#otherNodes().filter(
       ({ node }) => (reported.get(node)?.oldest ?? Infinity) < PROTOCOL_VERSION_MIN,
@@ -205,7 +207,10 @@ export class Upgrade implements UpgradeService {
     else this.onTick();
   }
 
-  /** Called every `PING_MS`. Raises this store's required version to the version that the other stores require. */
+  /**
+   * Called every `PING_MS`. Enables a version's features once all stores require it. Before that, makes this store
+   * require a version if any other store does, or if no store was created by an older program.
+   */
   onTick(): void {
     if (this.isEnabled(this.#newestVersion)) return;
     const others = this.#otherNodes();

@@ -16,6 +16,7 @@ const UNFINISHED_UPGRADE: ConnectionRejection = {
 
 /** A node of 0.6.0 that is connected, but not admitted. */
 interface UnadmittedPeer {
+  /** The peer's handshake message, which is delivered once the peer is admitted. */
   hello?: Message;
   isRejected?: true;
 }
@@ -25,8 +26,8 @@ interface UnadmittedPeer {
  * to 0.5.0, or forward records to a node of that release, which cannot read what this release writes. Also, a single
  * ping from this node would make it finish that upgrade without an operator's decision.
  * The handshake does not distinguish such a node from a node of a new cluster. Its pings do, and it sends
- * a ping immediately. So a node of 0.6.0 counts as connected only after a ping that shows that it is
- * ready. Until then, nothing is sent to it, and only its hello is kept.
+ * a ping immediately. So a node of 0.6.0 is *admitted* (reported as connected) only after a ping shows that it has
+ * no unfinished upgrade. Until then, nothing is sent to it, and only its hello is kept.
  */
 export class VersionGate extends WrappedTransport {
   readonly #log: Log;
@@ -52,6 +53,7 @@ export class VersionGate extends WrappedTransport {
         else if (waiting.isRejected) handler.onRejected?.(node, undefined);
       },
       onRejected: (node, rejection) => handler.onRejected?.(node, rejection),
+      // A grade rates a node as a relay, and 0 is the best.
       gradeOf: (node) => handler.gradeOf?.(node) ?? 0,
       onPartialMessage: (from) => {
         if (!this.#waiting.has(from)) handler.onPartialMessage?.(from);
@@ -66,7 +68,7 @@ export class VersionGate extends WrappedTransport {
   }
 
   #admitOrReject(node: NodeName, waiting: UnadmittedPeer, ping: Message, handler: TransportHandler): void {
-    // The peer is ready if 0.6.0 created its store (`madeBy`), or if its store already requires 0.6.0 (`needed`).
+    // The peer is admitted if 0.6.0 created its store (`madeBy`), or if its store already requires 0.6.0 (`needed`).
     const [, madeBy = 0, needed = 0] = readExtraField(ping, EXTRA.versions, announcedVersions) ?? [];
     if (Math.max(madeBy, needed) >= PROTOCOL_VERSION_MIN) {
       this.#waiting.delete(node);

@@ -30,8 +30,9 @@ const SLEEP_MS_MIN = 500;
 
 /**
  * Write permits let the receiver of a forwarded write know that its sender is still waiting
- * (docs/internals/placement.md). One instance serves both directions of one connection. All times are on the
- * receiver's monotonic clock, which the sender knows from pings. A delay only makes a write look older.
+ * (docs/internals/placement.md). One instance serves both directions of one connection. The times in permits and
+ * renewals are on the receiver's monotonic clock, which the sender estimates from pings. If a ping is delayed, the
+ * estimate is too low, which is safe: it only makes a write look older.
  *
  * The sender (`Calls`) promises to wait for `PEER_TIMEOUT_MS` (two seconds) after sending a write, and after each ping
  * to which it responds, unless the write times out first. So if the receiver pings at 10 s and gets a pong, the permit
@@ -46,8 +47,9 @@ export class WritePermits {
   #samplesMs: readonly number[] = [];
   /** The best estimate of how far the peer's clock is ahead: the highest sample. */
   #aheadMs: number | undefined;
-  /** The id of the latest call that this node has abandoned, and of the latest that the peer has abandoned. */
+  /** This node has abandoned its calls to the peer up to this id. */
   #givenUpHere = 0;
+  /** The peer has abandoned its calls to this node up to this id. */
   #givenUpThere = 0;
   /** When this node sent the last ping to which the peer has responded. */
   #renewedAtMs = 0;
@@ -58,7 +60,7 @@ export class WritePermits {
     this.#openedAtMs = clock.monotonicMs();
   }
 
-  /** Returns the fields for the pong. */
+  /** Returns the renewal for the pong: the ping's own timestamp, and the id of the latest abandoned call. */
   onPing(ping: Ping): Extras {
     const peerClockMs = readExtraField(ping, EXTRA.monotonic, announcedMonotonic);
     if (peerClockMs === undefined) return [];
@@ -88,7 +90,10 @@ export class WritePermits {
     return [sentAtMs && Math.max(0, Math.floor(sentAtMs)), Math.max(0, Math.floor(validForMs))];
   }
 
-  /** The permit of a write that has just arrived. A read-only transaction carries no permit, so its time counts from now. */
+  /**
+   * The permit of a write that has just arrived. A read-only transaction is sent without a permit. It gets one that
+   * lasts for the request's timeout from now, and needs no renewal.
+   */
   permitOfRequest(request: Request): WritePermit {
     const [, id, , timeoutMs] = request;
     const sent = readExtraField(request, EXTRA.permit, sentPermit);
@@ -105,7 +110,7 @@ export class WritePermits {
         const renewedUntilMs = sent ? Math.max(sentAtMs, this.#renewedAtMs) + USABLE_FRACTION * PEER_TIMEOUT_MS : endMs;
         const atMs = this.#clock.monotonicMs();
         const leftMs = Math.min(endMs, renewedUntilMs) - atMs;
-        // After a suspension, only a write that follows the response to a new ping is known to be fresh.
+        // If this machine was suspended after the last renewal before the write arrived, the write's age is unknown.
         if (sent && this.#sleeps.sleptSinceMs(renewedAtMs, atMs) >= SLEEP_MS_MIN) isOver = true;
         isOver ||= leftMs <= 0 || this.#isClosed || id <= this.#givenUpThere;
         return isOver ? 0 : leftMs;

@@ -31,10 +31,12 @@ const KEYS = rpc.REGISTER_FIELD.keys;
 /**
  * Whether a call must be rejected if its caller follows an incompatible layout. Calls that distribute
  * the layout itself are always served, because they must reach nodes that follow a different layout.
- * So are calls about status, inspections, backups and subscribers.
+ * So are calls about status, backups and subscribers, inspections of a key (`DESCRIBE`), fetches of stored rows
+ * (`FETCH`), and queries for a shared database's latest transaction (`LATEST`).
  */
 function dependsOnLayout(call: rpc.Call): boolean {
   if (call[KIND] === rpc.MERGE) {
+    // The layout is stored under keys of the catalog, so a `MERGE` of only such rows may be distributing it.
     const rows = call[rpc.MERGE_FIELD.rows];
     return rows.length === 0 || !rows.every(([key]) => isInCatalog(key));
   }
@@ -81,6 +83,7 @@ export class PeerCalls {
     const epoch = readExtraField(request, EXTRA.epoch, requestEpoch) ?? 0;
     if (epoch !== this.#context.catalog.layout.epoch && dependsOnLayout(call))
       return this.#onOtherEpoch(from, request, epoch, permit);
+    // `hasDifferentPlacement`: the two nodes' cluster files would put keys on different stores.
     if (epoch === 0 && this.#context.peers.get(from)?.hasDifferentPlacement && dependsOnLayout(call))
       return Promise.reject(
         new MeridianError(
@@ -102,6 +105,7 @@ export class PeerCalls {
     const { clock, peers, sleeps } = this.#context;
     const [peer, ms] = [peers.get(from), Math.min(request[REQUEST_FIELD.timeoutMs], PEER_TIMEOUT_MS)];
     if (!peer) return false;
+    // `mayHaveWaitedUnread` detects a pause of this process, and `sleptSinceMs` a suspension of the whole machine.
     const lastContactMs = Math.max(peer.ackedPingSentAtMs, peer.connectedAtMs);
     return peers.mayHaveWaitedUnread(peer, ms) || sleeps.sleptSinceMs(lastContactMs, clock.monotonicMs()) >= ms;
   }
@@ -186,6 +190,7 @@ export class PeerCalls {
     // Serve the reads of a retired store that is being bootstrapped again. It knows that it was retired,
     // and trusts the other replicas over its own data.
     if (!peer?.isBootstrapped || !peers.isRetired(peer)) return false;
+    // The responses to all these calls can contain values. `REGISTER` is a batch of Paxos messages.
     if (call[KIND] === rpc.REGISTER || call[KIND] === rpc.READ_MANY) return !call[KEYS].every(isInCatalog);
     if (call[KIND] === rpc.SCAN_BACK || call[KIND] === rpc.READ_STEP || call[KIND] === rpc.WATCH) return true;
     return (

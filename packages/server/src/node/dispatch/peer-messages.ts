@@ -19,8 +19,9 @@ interface Collaborators {
   readonly heartbeat: Pick<Heartbeat, 'onUp' | 'onDown'>;
   /** Compares a peer's layout with this node's, and exchanges the newer one. */
   readonly layoutNews: LayoutManager['propagation'];
-  /** Tells replicas which values Paxos has chosen. */
+  /** Tells replicas which values Paxos has chosen. A peer that reconnects or resubscribes may have missed notices. */
   readonly notices: Strong['notices'];
+  /** Sends this store's replication streams. `onLeft` discards the stream of a node that has left the layout. */
   readonly sender: Replication['sender'];
 }
 
@@ -47,6 +48,7 @@ export class PeerMessages implements TransportHandler {
   }
 
   #onConnected(node: NodeName, protocol: number): void {
+    // `peers.onMessage` records a sign of life, and returns `undefined` for a node outside the layout.
     const peer = this.#context.peers.onMessage(node);
     if (!peer) {
       this.#strangers.set(node, protocol);
@@ -86,6 +88,7 @@ export class PeerMessages implements TransportHandler {
     if (peer) this.#context.rejections.record(peer, rejection);
   }
 
+  /** Rates a node's health, so that the transport can choose a relay. Lower is better. */
   gradeOf(node: NodeName): number {
     const peer = this.#context.peers.get(node);
     return peer ? this.#context.peers.gradeOf(peer) : UNAVAILABLE;
@@ -131,7 +134,8 @@ export class PeerMessages implements TransportHandler {
     }
     if (peer.isFenced && !isHeartbeat(message[KIND])) return;
     if (isReply(message[KIND])) peers.recordReply(peer);
-    // With `FOLLOW`, a peer subscribes to this store's replication stream.
+    // With `FOLLOW`, a peer subscribes to this store's replication stream. A peer `hasDifferentPlacement` if its
+    // cluster file and this node's would put keys on different stores.
     if (message[KIND] === wire.FOLLOW) {
       this.#collaborators.notices.onPeerReconnected();
       if (!this.#mayFollow(from, message) || peer.hasDifferentPlacement) return;
@@ -148,5 +152,6 @@ function isHeartbeat(kind: wire.MessageKind): boolean {
 
 /** Whether a peer sends this kind of message only as a reply, which proves that it receives this node's messages. */
 function isReply(kind: wire.MessageKind): boolean {
+  // `APPLIED` acknowledges a replication batch.
   return kind === wire.PONG || kind === wire.RESPONSE || kind === wire.APPLIED;
 }

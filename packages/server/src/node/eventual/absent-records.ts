@@ -40,8 +40,8 @@ export interface Absence {
  * was restored from a snapshot, still has these records, and would resurrect deleted values.
  *
  * For example, this store has write 7 of store A. A fully bootstrapped peer has merged A's writes up to 9, yet has no
- * record of the key. So the peer once had the value, and has deleted it. Callers conclude that only if this store may
- * have missed the tombstone. Otherwise the peer has lost the row (`repair/missing-rows.ts`).
+ * record of the key. So the peer once had the value, and has either deleted it or lost the row. Callers assume a
+ * delete only if this store may have missed the tombstone. `repair/missing-rows.ts` handles lost rows.
  */
 export class AbsentRecords {
   readonly #context: Dependencies;
@@ -61,6 +61,7 @@ export class AbsentRecords {
     // A store is *counted* (in quorums) if it is bootstrapped and known to have lost no writes.
     const wasCounted = this.#context.status.countsTowardQuorum;
     const claims = appliedSequences.claimsIncludingOwn();
+    // A key that this store gains in a layout change may be missing although the claims cover its writes.
     const mustBeHere = keys.map((key) => catalog.isHeldHere(key) && !catalog.mayLackAfterLayoutChange(key));
     const localRows = await localStore.readAllBytes(keys);
     const areAbsent = keys.map((_key, at) => mustBeHere[at] === true && holdsNothing(localRows[at]));
@@ -128,6 +129,7 @@ export class AbsentRecords {
     if (keys.length === 0 || claims.size === 0) return new Set();
     const { localStore, storeChunks } = this.#context;
     const removed = await localStore.update(keys, (view) => this.#planRemoval(view, keys, claims));
+    // The digests and key counts of the affected key ranges (*chunks*) must be recomputed.
     storeChunks.onRemoved(removed);
     return removed;
   }
@@ -145,6 +147,7 @@ export class AbsentRecords {
       const bytes = view.record(at);
       if (bytes === undefined || isRegisterBytes(bytes)) return [];
       const record = decodeRecord(bytes);
+      // Drops the writes that `claims` cover. Returns `undefined` if nothing is left, and `record` itself if unchanged.
       const remainder = withoutCollectedByPeer(record, claims);
       if (remainder === record) return [];
       // Backups and watchers may still need to read a deleted or expired record, so it is left to regular garbage collection.

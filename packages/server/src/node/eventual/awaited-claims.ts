@@ -35,6 +35,7 @@ interface Waiter {
   readonly write: UnconfirmedWrite;
   /** The layout's phase number when the wait began. */
   readonly epoch: number;
+  /** The peers whose claims have reached the write so far. */
   readonly confirmed: Peer[];
   cancelTimer: CancelTimer;
   /** Resolves the wait. `undefined` once it has been called. */
@@ -69,7 +70,7 @@ export class AwaitedClaims {
       return undefined;
     const peers = liveReplicaPeers(this.#context, write.key).filter((peer) => this.#canConfirm(peer, write));
     const farthestNeededPeer = peers[write.needed - 1];
-    // The *hedge delay* is how long to wait for a peer before trying another way.
+    // `peers` lists the nearest first. The *hedge delay* is how long to wait for a peer before falling back to an RPC.
     if (!farthestNeededPeer || write.leftMs < (1 + TRIES_LEFT_MIN) * hedgeDelayFor(farthestNeededPeer))
       return undefined;
     return new Promise((end) => {
@@ -96,11 +97,12 @@ export class AwaitedClaims {
 
   #canConfirm(peer: Peer, write: UnconfirmedWrite): boolean {
     const { replicas, sequence } = write;
-    // Prefer an RPC, which overtakes the stream data that is queued for the link.
+    // For a small record, prefer an RPC, which overtakes the replication data (`FLOW.stream`) queued for the link.
     if (write.bytes <= LARGE_BYTES && this.#context.links.queuedBytes(peer.node, FLOW.stream) > 0) return false;
     const { epoch } = this.#context.catalog.layout;
     if (!peer.isBootstrapped || peer.layoutProgress.epoch !== epoch) return false;
-    // Until the first online change, each node places keys by its own cluster file.
+    // Until the first online layout change (epoch 0), each node places keys by its own cluster file. The files must
+    // then match, which their fingerprints show.
     if (epoch === 0 && peer.layout?.fileFingerprint !== this.#context.layoutFingerprint) return false;
     return replicas.some(({ store }) => store === peer.storeName) && this.#streams.carries(peer, sequence);
   }

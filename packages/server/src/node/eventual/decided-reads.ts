@@ -54,6 +54,7 @@ export class DeciderReads {
     const needsDecider =
       reservation !== undefined || (hasChoiceOfDecider(this.#context, key) && !countsAllRegions(level));
     if (!needsDecider) return this.#reads.read(key, token, request);
+    // `undefined`: a single-key read has no `ByteCounter`.
     const deciderOutcomes = this.#readAtDecider([key], { ...request, level: 'eventual' }, undefined);
     if (level !== 'eventual') return this.#mergeWithReadAtLevel(deciderOutcomes, key, token, request);
     return deciderOutcomes instanceof Promise
@@ -102,6 +103,7 @@ export class DeciderReads {
       calls.call(peer.node, requestId, timeoutMs, [READ_STEP, [], reservation], readStepResult).catch(() => undefined);
   }
 
+  /** Serves a peer's `READ_STEP`. Returns this store's id, the staleness (`null` if unknown), and the records. */
   async onCall(
     from: NodeName,
     [, keys, reservation]: ReadStepCall,
@@ -120,11 +122,12 @@ export class DeciderReads {
       reservationName: reservation ?? undefined,
     } as const;
     if (reservation !== null && keys.length > 0 && peers.nodesSharingOwnStore().some(({ node }) => node === from)) {
-      // The caller shares this store, and reads the database itself.
+      // The caller shares this store, and reads the database itself. So it gets the reservation, but no records.
       await this.#reservations.takeOnThisNode(reservation, keys, request);
       return [localStore.storeId, null, []];
     }
     try {
+      // `true` is `isForPeer`. `checkStepBytesLimit` throws `NotAtomic` once too many bytes have been read.
       const found = await this.#readHere(keys, request, keys.length === 1 ? undefined : checkStepBytesLimit, true);
       const records = found.map(({ record }) => (record ? encodeRecord(record) : null));
       return [localStore.storeId, found[0]?.stalenessMs ?? null, records];
@@ -179,6 +182,7 @@ export class DeciderReads {
     const hops = [finishedHop(this.#context, peer, startedAtMs)];
     const stalenessMs =
       peerStalenessMs === null ? null : peerStalenessMs + Math.ceil(clock.monotonicMs() - startedAtMs);
+    // How the read was served: one replica was asked and responded, in one round of messages.
     const served = { node: peer.node, region: peer.region, store, asked: 1, answered: 1, hops, rounds: 1, stalenessMs };
     return records.map((bytes) => ({ ...served, record: bytes ? decodeRowAsRecord(bytes) : undefined }));
   }

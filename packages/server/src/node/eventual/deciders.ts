@@ -70,10 +70,11 @@ export function routeToDecider(context: DeciderContext, keys: readonly RecordKey
       .filter(({ store }) => replicaLists.every((replicas) => replicas.some((replica) => replica.store === store)))
       .map(({ store }) => ({ store, distance })),
   );
-  // A *grade* rates a store's health, and higher is worse. `UNAVAILABLE` is the worst: the store is unavailable.
+  // A *grade* rates a store's health, and higher is worse. The two worst are `VERY_SLOW` and then `UNAVAILABLE`.
   const ownGrade = context.status.isStoreReachable && !isDatabaseStalled(context) ? peers.ownHealth.grade : UNAVAILABLE;
-  // Unavailable stores come last, and the others by their region's distance. Within a region, fit stores come first,
-  // best grade first.
+  // A peer's store is left out if no live node of it reaches its database. For the only holder, a live node is enough.
+  // Unavailable stores come last. The others, even if `VERY_SLOW`, are sorted by their region's distance. Within a
+  // region, *unfit* stores come last, such as those that are bootstrapping or retired. Ties go to the best grade.
   const ranked = holders
     .filter(({ store }) => store === self.store || peers.isStoreServing(store, holders.length === 1))
     .map(({ store, distance }) => {
@@ -95,8 +96,8 @@ export function routeToDecider(context: DeciderContext, keys: readonly RecordKey
 }
 
 /**
- * Whether this node's store is fit to decide keys. An unresponsive database is not considered here, because
- * `routeToDecider` includes that in the store's grade (its health rating).
+ * Whether this node's store is fit to decide keys: it is bootstrapped, is not stalled, and its last write succeeded.
+ * An unresponsive database is not considered here, because `routeToDecider` includes that in the store's grade.
  */
 function isFitHere({ bootstrap, status }: DeciderContext): boolean {
   return bootstrap.isBootstrapped() && status.isStoreFitToCoordinate;

@@ -14,7 +14,10 @@ type Dependencies = Pick<NodeContext, 'appliedSequences' | 'clock' | 'peers' | '
  * wait, the database would never catch up with a busy client.
  */
 const WAIT_MS = 1_000;
-/** If replication keeps lagging, the node stops waiting after this time, and writes to its own database again. */
+/**
+ * The limit for all those waits together. This long after the first write began to wait, the node forgets the diverted
+ * writes that are still missing, and writes to its own database again.
+ */
 const DIVERT_MS_MAX = 10_000;
 const POLL_MS = 10;
 
@@ -45,6 +48,7 @@ export class DivertedWrites {
     if (isDatabaseStalled(this.#context)) this.#givesUpAtMs = undefined;
     const isLate = this.#givesUpAtMs !== undefined && clock.monotonicMs() > this.#givesUpAtMs;
     for (const [store, lastSequence] of this.#last) {
+      // A write can arrive only while the store that took it is serving, and still has the same id (the same disk).
       const isReached =
         peers.isStoreServing(storeNameOf(store)) && peers.bestNodeOfStore(storeNameOf(store))?.storeId === store;
       if (isLate || !isReached || appliedSequences.appliedSequenceOf(store) >= lastSequence) this.#last.delete(store);
@@ -59,8 +63,8 @@ export class DivertedWrites {
   }
 
   /**
-   * Records a diverted write. Does nothing if this node has an embedded store, because it then diverts only writes at
-   * the levels quorum and strong.
+   * Records a diverted write. Does nothing if this node has an embedded store instead of a database (`store.shared`),
+   * because it then diverts only writes at the levels quorum and strong.
    */
   record({ served: { store }, sequence }: WriteOutcome): void {
     if (!this.#context.store.shared) return;
@@ -68,7 +72,10 @@ export class DivertedWrites {
     if (sequence > (this.#last.get(store) ?? 0)) this.#last.set(store, sequence);
   }
 
-  /** Waits briefly for the diverted writes, once the database is back. Waiters continue in arrival order. Never rejects. */
+  /**
+   * Waits for the diverted writes once the database is back, for at most `WAIT_MS` or half of the time left. Waiters
+   * continue in arrival order. Never rejects, so the writes may still be missing afterwards.
+   */
   wait(deadline: Deadline): Promise<void> {
     this.#givesUpAtMs ??= this.#context.clock.monotonicMs() + DIVERT_MS_MAX;
     this.#runningPoll ??= this.#poll().finally(() => {
@@ -87,7 +94,8 @@ export class DivertedWrites {
   }
 
   /**
-   * Waits for the writes that have been diverted so far. Later writes are ignored, because a slow database may never catch up with them.
+   * Unlike `wait`, waits up to the deadline, and only for the writes that have been diverted so far. Later writes are
+   * ignored, because a slow database may never catch up with them.
    * @throws STORE_UNAVAILABLE at the deadline
    */
   async untilArrived(deadline: Deadline): Promise<void> {

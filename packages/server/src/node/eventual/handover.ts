@@ -40,7 +40,7 @@ interface AnnouncedUpdate {
 
 /** The timeout for a neighbour that is unlikely to be deciding, and may never respond: it has a stalled disk, no database or bad links. */
 const SHORT_FETCH_TIMEOUT_MS = 50;
-/** The minimum delay before a create or an edit is announced again. */
+/** The minimum delay before a create or an edit (a partial update) is announced again. */
 const REANNOUNCE_MS = 5;
 
 /**
@@ -72,7 +72,7 @@ export class Handover {
   /**
    * Runs `commitWrite`, which commits a write for which `isNeeded` holds.
    * @throws CONDITION_FAILED if the write's keys must be read again. A write that has read no key gets
-   * SHUTTING_DOWN or REPLICA_UNAVAILABLE instead.
+   * SHUTTING_DOWN or RATE_LIMITED instead.
    */
   async commit<Result>(
     accesses: readonly KeyAccess[],
@@ -105,6 +105,7 @@ export class Handover {
     return await committing.finally(() => this.#committing.delete(committing));
   }
 
+  /** This store's position by name, from 1. It gives each neighbour a different delay before it announces again. */
   #rankAmongNeighbours(keys: readonly RecordKey[]): number {
     return 1 + this.#neighboursOf(keys).filter(({ storeName }) => storeName < this.#context.self.store).length;
   }
@@ -122,9 +123,9 @@ export class Handover {
   }
 
   /**
-   * Records that a peer is deciding keys. If this store is the first choice as their decider, the peer becomes a
-   * *rival*, which makes this store announce its own updates for a while. Without that condition, two stores would make
-   * each other announce forever.
+   * Records that a peer is deciding keys, so that it is not left out of announcements even if it is slow. If this store
+   * is the first choice as their decider, the peer also becomes a *rival*, which makes this store announce its own
+   * updates for a while. If any store could have rivals, two stores would make each other announce forever.
    */
   #recordRival(from: NodeName, keys: readonly RecordKey[]): void {
     const { clock, peers, self } = this.#context;
@@ -146,6 +147,8 @@ export class Handover {
   async #announce(keys: readonly RecordKey[], request: RunningRequest): Promise<boolean> {
     const { calls, clock } = this.#context;
     let haveAllResponded = true;
+    // An announcement is a `FETCH` of the keys' rows, marked `isDeciding`. If `isAwaited` is false, the neighbour gets
+    // the short timeout, and the update proceeds even without its response.
     const ask = ({ node }: Peer, isAwaited: boolean): Promise<WireRows> => {
       const timeoutMs = Math.ceil(
         Math.min(isAwaited ? NEIGHBOUR_FETCH_TIMEOUT_MS : SHORT_FETCH_TIMEOUT_MS, request.deadline.leftMs / 4),
@@ -184,7 +187,7 @@ export class Handover {
       const bytes = records[at];
       const record = bytes && isReadable(bytes) ? decodeRowAsRecord(bytes) : undefined;
       // `update` marks a read-modify-write. Otherwise the client has asked, with `rejectsOverlap`, that its write be
-      // rejected if there are writes that it has not seen.
+      // rejected if there are puts or deletes that it has not seen. With `'region'`, field updates also reject it.
       const hasUnseenWriteFrom = (store: StoreId): boolean =>
         peers.bestNodeOfStore(storeNameOf(store))?.region === self.region &&
         (update
@@ -202,8 +205,8 @@ function dependsOnRead({ update, rejectsOverlap }: KeyAccess): boolean {
 }
 
 /**
- * Whether this is an edit such as `INCR`. Its effect merges with any other edit, but its result is
- * correct only if it has seen the earlier edits.
+ * Whether this is an edit such as `INCR` whose request asks to be ordered with updates, as Redis commands do. Its
+ * effect merges with any other edit, but its result is correct only if it has seen the earlier edits.
  */
 export function isOrderedEdit(mutation: KeyAccess['mutation'], { isOrderedWithUpdates }: RunningRequest): boolean {
   return isOrderedWithUpdates === true && mutation?.kind === 'edit';

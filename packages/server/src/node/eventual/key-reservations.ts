@@ -20,7 +20,7 @@ interface Reservation {
 
 /** A reservation expires this long after its last read, because its node may have failed. */
 const RESERVATION_MS = 1_000;
-/** A request that starts more than this long after its reservation began has to queue again. */
+/** Reads can extend a reservation, but a read that starts more than this long after it was granted must queue again. */
 const RESERVATION_MS_MAX = 2_000;
 
 /**
@@ -65,6 +65,7 @@ export class KeyReservations {
 
   /** Requests a reservation from another node of this store. With no keys, ends the reservation. */
   #reserveAtNode(node: NodeName, name: string, keys: readonly RecordKey[], timeoutMs: number): Promise<unknown> {
+    // A `READ_STEP` from a node of the same store reads nothing, and only reserves. `'turn'` serves as the request id.
     return this.#context.calls
       .call(node, 'turn', timeoutMs, [READ_STEP, keys, name], readStepResult)
       .catch(() => undefined);
@@ -87,6 +88,7 @@ export class KeyReservations {
       return Promise.resolve();
     }
     // Take an exclusive lock on the keys, and hold it until `end` calls `unlock`. Resolve as soon as it is granted.
+    // The locks' `namespace` is empty, because a `RecordKey` already includes its namespace.
     return new Promise((resolve, reject) => {
       const untilEnded = () =>
         new Promise<void>((unlock) => {
@@ -128,6 +130,7 @@ export class KeyReservations {
         if (!results.some((result) => result instanceof Error)) this.end(reservation);
         return results;
       });
+    // A shared lock waits for reservations, but not for other writes.
     const keys = writes.map(({ key }) => key);
     return this.#locks.withLocks({ namespace: '', isExclusive: false, timeoutMs: deadline.leftMs }, keys, async () => {
       if (deadline.isOver) throw tooManyWaiting();

@@ -21,6 +21,7 @@ export function mayHaveMissedWrites(context: Dependencies, key: RecordKey): bool
   const { catalog, status } = context;
   const namespace = catalog.byId(namespaceIdOf(key));
   if (namespace === 'dropped' || namespace?.mode !== 'eventual' || !catalog.isReplicaHere(key)) return false;
+  // False if the store is stalled or its last write failed, so that it could not merge fetched writes promptly.
   if (!status.isStoreFitToCoordinate) return false;
   return sourcesOfMissedWrites(context, catalog.replicas(key)).stores.length > 0;
 }

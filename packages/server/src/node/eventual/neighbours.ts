@@ -22,6 +22,9 @@ type Dependencies = DeciderContext & Pick<NodeContext, 'calls' | 'clock' | 'life
  * from its neighbours before it decides.
  */
 
+// Two limits on a peer's silence are used here. After `CATALOG_STALE_AFTER_MS` (1 s), this node no longer assumes that
+// it has the peer's latest changes, of the catalog or of any key. After `PEER_TIMEOUT_MS` (2 s), the peer is down.
+
 /** A neighbour that takes longer is about to count as down, and the decider continues without it. */
 export const NEIGHBOUR_FETCH_TIMEOUT_MS = CATALOG_STALE_AFTER_MS / 2;
 
@@ -40,6 +43,8 @@ export function mayLagNeighbours(context: Dependencies, key: RecordKey): boolean
   if (sleeps.sleptSinceMs(nowMs - CATALOG_STALE_AFTER_MS - PEER_TIMEOUT_MS, nowMs) > 0) return true;
   // This store must have kept up with each neighbour for `PEER_TIMEOUT_MS`, with no sign that the neighbour decides in
   // its place. Other nodes may keep sending updates to the neighbour until they have noticed that this node is back.
+  // This store has every write that the neighbour had made by `caughtUpAsOfMs`, and has kept up without a break since
+  // `caughtUpSinceMs`. A *rival* is a neighbour that was seen deciding in this store's place.
   const isCaughtUpWith = ({ caughtUpAsOfMs, caughtUpSinceMs = nowMs, lastSeenAsRivalAtMs }: Peer): boolean =>
     caughtUpAsOfMs !== undefined &&
     nowMs - caughtUpAsOfMs < CATALOG_STALE_AFTER_MS &&
@@ -59,6 +64,7 @@ export function withoutSlowNeighbours(
 ): readonly Peer[] {
   const { catalog, clock, peers } = context;
   const nowMs = clock.monotonicMs();
+  // `reportedGrades.links` is the neighbour's own rating of its links, and `WELL` means healthy.
   const isSlowAndIdle = ({ reportedGrades, lastSeenDecidingAtMs }: Peer): boolean =>
     reportedGrades.links !== WELL && nowMs - lastSeenDecidingAtMs > PEER_TIMEOUT_MS;
   const remainingNeighbours = neighbours.filter(({ storeName }) => !peers.nodesOf(storeName).every(isSlowAndIdle));
@@ -89,6 +95,7 @@ export function untilNeighboursConnect(
   const { clock, lifecycle, peers, self } = context;
   const leftMs = (lifecycle.startedAtMs ?? 0) + CATALOG_STALE_AFTER_MS - clock.monotonicMs();
   if (leftMs <= 0) return undefined;
+  // `true`: a live node is enough, even if it cannot reach its database.
   const isConnected = ({ store }: Replica): boolean => store === self.store || peers.isStoreServing(store, true);
   const areConnected = (): boolean =>
     keys.every((key) => replicasInDeciderOrder(context, key, self.region).every(isConnected));

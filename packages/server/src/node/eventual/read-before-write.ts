@@ -109,12 +109,15 @@ export class ReadBeforeWrite {
       withSharedStoreTimeout(this.#context, request.deadline.leftMs, work);
     if (await inTime(localStore.read(key))) return undefined;
     const id = namespaceIdOf(key);
+    // The summary changes whenever this store garbage-collects records of the namespace.
     const removedBefore = localStore.removalSummaryOf(id);
+    // `token: null`: the replica need not have the writes of any session.
     const found = await readFromBootstrappedReplica(this.#context, { key, token: null, request });
     if (!found?.record) return found;
     const row = { key, bytes: encodeRecord(found.record) };
     // The key may have been deleted and garbage-collected while the response was in flight. Only a new read can determine that.
     if (localStore.removalSummaryOf(id) !== removedBefore) return this.#fetchLostRow(key, request);
+    // `true` marks a lost row, which is stored in full even if this store's claims say that it was merged before.
     await inTime(localStore.merge([row], true));
     return found;
   }
@@ -150,6 +153,7 @@ export class ReadBeforeWrite {
       this.#context.localStore.read(key),
     );
     const localVector = localRecord?.vector ?? EMPTY_VECTOR;
+    // `contextVector` covers all that the client has seen. `descends(a, b)` means that `a` includes every write of `b`.
     const contextVector = coveringVector(context);
     const lacksValues = isLastWriterWins
       ? !descends(localVector, contextVector)
@@ -201,6 +205,7 @@ function mustReadMajority({ mutation }: KeyAccess, { level }: RunningRequest): b
   return level === 'strong' || (level === 'quorum' && mutation?.kind !== 'put');
 }
 
+/** Whether the write is at level strong, and depends on whether the key has a value, as a create or a delete does. */
 function isDecidedByMajority({ mutation }: KeyAccess, { level }: RunningRequest): boolean {
   return level === 'strong' && mutation !== undefined && dependsOnPresence(mutation);
 }

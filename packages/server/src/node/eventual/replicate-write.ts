@@ -76,6 +76,7 @@ export interface ConfirmingReplicas {
 /**
  * Chooses the replicas that must confirm a write, before it is stored: a majority of `replicas`. If these are the replicas of one
  * region and too few of them are up and responsive, replicas in other regions stand in for the missing ones.
+ * `isEverywhere` means that `replicas` are those of all regions, as for `StoredWrite.isGlobalQuorum`.
  * @throws QUORUM_UNAVAILABLE
  */
 export function chooseConfirmingReplicas(
@@ -125,8 +126,8 @@ export async function replicateStoredWrite(
       (await awaitStreams(claims, write, replicas, quorum)) ??
       (await replicateByRpc(context, write, { replicas, quorum }));
   }
-  // If a layout change has meanwhile given the key other replicas (the old ones are no longer "in force"), replicate to
-  // the new quorum too, because a later read may query only the new replicas.
+  // If a layout change has meanwhile given the key other replicas, replicate to the new quorum too, because a later
+  // read may query only the new replicas.
   for (
     let asked = replicas, needed = quorum;
     write.isGlobalQuorum && !catalog.isQuorumStillValid(write.key, asked, needed);
@@ -200,6 +201,8 @@ async function replicateOnce(
 ): Promise<ServedBy> {
   const { self, status } = context;
   const round = served.rounds + 1;
+  // This store's copy counts toward a global quorum only if it `mayVote`: it is bootstrapped, is not fenced, and has
+  // verified that it lost no writes.
   const { write, hops } = await replicateWrite(context, {
     key,
     bytes: stored.bytes as Uint8Array,
@@ -297,6 +300,7 @@ async function mergeAt(
       failure = error;
     }
   }
+  // Without a `failure`, there was no node to try. `false` tells the caller that nothing was sent.
   throw (
     failure ??
     new CallFailed(
