@@ -37,7 +37,7 @@ export const METADATA_SPANS: readonly TableSpan[] = [
   { first: KEY_PREFIX.metadataEntry, last: `${KEY_PREFIX.position}\xff` },
 ];
 
-/** Whether an SSTable with this key range may hold any of the store's metadata. */
+/** Whether an SSTable with this key range may hold any of the store's metadata. True if the range is unknown. */
 export function mayHoldMetadata(table = ALL_KEYS): boolean {
   return METADATA_SPANS.some((span) => spansOverlap(span, table));
 }
@@ -77,6 +77,7 @@ export const decodeKeyNumber = (text: string, at: number): number =>
 /** The store's main metadata. Each flush writes it last. */
 export interface Head {
   readonly id: StoreId;
+  /** The store's latest sequence number as of the flush. */
   readonly sequence: Sequence;
   /** The number of the last entry of the write-ahead log that has been flushed to LevelDB. */
   readonly logNumber: number;
@@ -86,7 +87,8 @@ export interface Head {
   readonly logBytes: number;
   /**
    * Under releases up to 0.5.0, a bug in LevelDB's snapshots could resurrect old rows. This flag lets startup skip the
-   * check for such rows: the store was repaired, or only ever written through `LevelHandle`, which avoids the bug.
+   * check for such rows: the store was repaired, or only ever written by later releases, which avoid the bug (see
+   * `LevelHandle`, their wrapper around LevelDB).
    * Those releases drop the flag with their first flush, so the store is checked again after a rollback.
    */
   readonly isSound?: true;
@@ -113,8 +115,8 @@ export interface MigrationOrigin {
 }
 
 /*
- * A row is stored as an 8-byte sequence, then the record. A row with a checksum has `CHECKSUM_MARK` in its first
- * byte, which is 0 in any sequence, and ends with an XXH32 of its key and bytes. Unlike a block checksum, the
+ * A row is stored as an 8-byte sequence, then the record. The first byte of a sequence is always 0. A row with a
+ * checksum has `CHECKSUM_MARK` there instead, and ends with an XXH32 of its key and bytes. Unlike a block checksum, the
  * row checksum is not recomputed when a compaction copies a corrupt row.
  */
 const CHECKSUM_MARK = 0xff;
@@ -149,7 +151,8 @@ export function decodeRowIfIntact(key: RecordKey, value: Buffer): StoredRow | un
   if (end < SEQUENCE_BYTES) return undefined;
   if (hasChecksum(value) ? value.readUInt32LE(end) !== checksumOf(key, value, end) : value[0] !== 0) return undefined;
   const sequence = ((value[1] as number) * 2 ** 48 + value.readUIntBE(2, 6)) as Sequence;
-  // All other records are plain `Uint8Array`s. The first `Buffer` among them would make V8 recompile every decoder into slower code.
+  // The record is a plain `Uint8Array`, like the records from all other sources. A single `Buffer` among them would
+  // make V8 recompile every decoder into slower code.
   return {
     key,
     sequence,

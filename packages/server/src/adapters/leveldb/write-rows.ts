@@ -10,11 +10,11 @@ import type { Memtable, MemtableRow } from './memtable/pending-rows.ts';
 import type { Head } from './stored-form.ts';
 
 const BATCH = { rows: 16_384, bytes: 4 * 1024 * 1024 };
-/** A flush yields to the event loop after encoding this many rows, which takes about 1 ms. */
+/** A flush *pauses* (yields to the event loop) after encoding at least this many rows, which takes about 1 ms. */
 const ROWS_PER_PAUSE = 128;
 /**
  * A flush must end before the next one is due, so it encodes `times` rows per newly committed row: if 100 rows were
- * committed since its last pause, it encodes 300 before the next. It still yields after `rowsMax` rows.
+ * committed since its last pause, it encodes 300 before the next. This rule asks for at most `rowsMax` rows.
  */
 const FLUSH_PACE = { times: 3, rowsMax: 4_096 };
 
@@ -61,8 +61,8 @@ export class RowWriter {
   }
 
   /**
-   * Adds a row to the batch, and writes the batch if it is full. Returns whether the batch was written,
-   * synchronously if no waiting is needed.
+   * Adds a row to the batch, and writes the batch if it is full. Returns `false` if the caller can continue at once.
+   * Otherwise it returns a promise to wait for, which says whether the batch was written.
    * @throws NoRoomForRows, or the error of LevelDB
    */
   add(row: MemtableRow): false | Promise<boolean> {
@@ -76,6 +76,7 @@ export class RowWriter {
     const waiting = this.#rowsWaiting();
     const rowsToKeepPace = Math.min(FLUSH_PACE.rowsMax, FLUSH_PACE.times * (waiting - this.#rowsWaitingAtLastPause));
     this.#rowsWaitingAtLastPause = waiting;
+    // A large backlog also spaces out the pauses: at least one row is encoded per 64 waiting rows.
     this.#rowsUntilPause = Math.max(ROWS_PER_PAUSE, waiting >>> 6, rowsToKeepPace);
     return isFull;
   }
@@ -129,8 +130,9 @@ export async function writeRows(
 
 /**
  * Prepares a row for a flush that may be a retry. Looks up the row that LevelDB currently holds for the key, and
- * returns `row` marked as replacing that row, so that the old row's index entries are deleted. One index is ordered by
- * sequence number (0 means that there is no old row), the other by the time at which a row is deleted or expires.
+ * returns `row` marked as replacing that old row, so that the old row's two index entries are deleted:
+ * - `replacedSequence` locates its entry in the index by sequence. 0 means that there is no old row.
+ * - `replacedRowDeadFromMs` locates its entry, if any, in the index of deleted and expiring rows by time.
  */
 function replacingStoredRow(database: Database, row: MemtableRow): MemtableRow {
   const storedRow = database.read(row.key);

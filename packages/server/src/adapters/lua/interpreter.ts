@@ -40,6 +40,7 @@ const STARTUP_ENVIRONMENT: RunEnvironment = {
  */
 export class Interpreter {
   #environment = STARTUP_ENVIRONMENT;
+  /** The RESP version in which the script gets the replies to its commands. It changes that with `redis.setresp`. */
   #protocol: 2 | 3 = 2;
   #logMessages: string[] = [];
   readonly #host: LuaHost = {
@@ -80,6 +81,7 @@ export class Interpreter {
     const snapshot = this.#snapshotsByScript.get(sha);
     this.#lua.restore(snapshot ?? this.#initialSnapshot);
     if (snapshot) return undefined;
+    // `__compile` and `__run` are defined in `PRELUDE`. The two lists become Lua's `KEYS` and `ARGV`.
     const message = this.#lua.evaluate('return __compile(ARGV[1])', [], [source], NO_INSTRUCTION_LIMIT);
     if (typeof message === 'string') return message;
     if (source.length > CACHED_SOURCE_BYTES_MAX) return undefined;
@@ -94,7 +96,8 @@ export class Interpreter {
       args,
       this.#environment.instructionsMax,
     );
-    // `__run` returns a finished RESP reply, `[text]` for a string result, or `[message, line]` for an error.
+    // `__run` returns a finished reply in the client's RESP version (`protocol`), `[text]` for a string result, or
+    // `[message, line]` for an error.
     // Line '0' means that the error occurred in a tail call.
     if (typeof result === 'string') return result;
     const [text = '', line] = result;

@@ -2,8 +2,8 @@ import type { ScriptHost, ScriptRunResult } from '../../ports/scripts.ts';
 import type { ScriptRun } from './runs.ts';
 import { Thread } from './thread.ts';
 
-// Runs the Lua scripts that are too long for the shared thread, each on a dedicated thread. A script's *owner* is the
-// client that sent it.
+// Short Lua scripts share one worker thread (`short-runs.ts`). This file runs the scripts that are too long for it,
+// each on a dedicated thread. A script's *owner* is the client that sent it. A *slot* is the right to use a thread.
 
 /** The usual limit of threads in use. Each thread takes about 15 MB, and up to 64 MiB more for its script. */
 export const LONG_THREADS_MAX = 4;
@@ -45,9 +45,8 @@ export class LongRuns {
   }
 
   /**
-   * Waits until the owner may use a thread. Gives up with `false` after twice the time limit of a script. The scripts
-   * that were running when the wait began have ended by then, so a longer wait means that other scripts were queued
-   * ahead.
+   * Waits until the owner may use a thread. Gives up with `false` after twice `msMax`, the time limit of a script. That
+   * outlasts all scripts that are running now, so the wait times out only if other scripts are queued ahead.
    */
   #acquireSlot({ owner, namespace, msMax }: ScriptHost): Promise<boolean> {
     return new Promise((resolve) => {
@@ -84,8 +83,9 @@ export class LongRuns {
     try {
       await thread.ready;
       timeout = setTimeout(() => void this.#terminate(thread), host.msMax);
-      // Each message from the thread is a list of one outcome, `[calls, end]`. Either `calls` has the script's next
-      // Redis command, or `end` says how the script ended. There is no message if the thread was terminated.
+      // Each message from the thread is a list of one outcome, `[calls, end]`. Either `calls[0]` is the script's next
+      // Redis command, with the RESP version for its reply, or `end` says how the script ended. There is no message if
+      // the thread was terminated.
       let outcome = (await thread.sendAndWait(['long', run]))?.[0];
       for (let call = outcome?.[0][0]; call; call = outcome?.[0][0]) {
         const [words, protocol] = call;

@@ -82,6 +82,7 @@ export class LuaModule {
   readonly #exports: Exports;
   /** The top of the library's own, unused stack. The heap starts at this address. */
   readonly #libraryStackTop: number;
+  /** The top of the replacement stack, which is one allocation of `STACK_BYTES` within the heap. */
   readonly #stackTop: number;
   /** The address of the variable in which the C allocator keeps the end of its heap (the program break). */
   readonly #breakAddress: number;
@@ -147,6 +148,7 @@ export class LuaModule {
     const exports = this.#exports;
     const [words, bytes] = this.#writeWords([...keys, ...args]);
     const [result, source] = [exports.alloc(8), this.#write(code)];
+    // The zeros set no limit on the sizes of the reply and the arguments.
     exports.set_limits(instructionsMax, 0, 0);
     exports.eval_with_args(result, source, code.length, words, bytes, keys.length);
     const reply = this.memory.readUInt32LE(result);
@@ -165,7 +167,10 @@ export class LuaModule {
     );
   }
 
-  /** Reads a count, and then that many length-prefixed strings. `gap` bytes are skipped in front of each length. */
+  /**
+   * Reads a count, and then that many length-prefixed strings. `gap` bytes are skipped in front of each length: 1 in a
+   * reply, where each string has a tag, and 0 in the words of a command.
+   */
   #readTexts(start: number, gap: number): string[] {
     const texts: string[] = [];
     for (let textsLeft = this.memory.readUInt32LE(start), at = start + 4; textsLeft > 0; textsLeft--) {
@@ -184,6 +189,7 @@ export class LuaModule {
     return this.memory.toString('latin1', at, at + length);
   }
 
+  /** Writes a count, and then the length-prefixed strings, to a new allocation. Returns its address and size. */
   #writeWords(words: readonly string[]): readonly [address: number, bytes: number] {
     const bytes = words.reduce((sum, word) => sum + 4 + word.length, 4);
     const address = this.#exports.alloc(bytes);
@@ -252,6 +258,7 @@ export class LuaModule {
     } catch (thrown) {
       if (thrown !== LONG_JUMP) throw thrown;
       exports._emscripten_stack_restore(stack);
+      // Tells the calling C code that a `longjmp` has happened.
       exports.setThrew(1, 0);
     }
   }

@@ -8,11 +8,13 @@ import { estimateTotalBytes, SHORT_BYTES_MAX, SHORT_COMMANDS_MAX, SHORT_INSTRUCT
  * The entry point of a worker thread that runs Lua scripts. Only the main thread can execute a script's Redis commands.
  * A *short run* never waits for them: it continues with predicted replies, and the main thread reruns the script if a
  * prediction was wrong. A *long run* has the thread to itself, and blocks for each reply. See docs/decisions/lua.md.
+ * A run is *abandoned* if it stops without a result. After an abandoned short run, the main thread runs the script
+ * again: with the real replies so far, or as a long run.
  */
 
 export interface ThreadData {
   readonly port: MessagePort;
-  /** Shared memory that holds the position in the batch of the short run in progress, counted from 1. It holds 0 between runs. */
+  /** Shared memory. It holds n during the nth run in a batch of short runs, and 0 between runs. */
   readonly running: Int32Array;
   /** Shared memory that the main thread sets to 1 once it has posted the reply to a command on `port`. */
   readonly replied: Int32Array;
@@ -53,6 +55,7 @@ class Runner {
     const call = (words: readonly string[], protocol: 2 | 3): string => {
       bytes += estimateTotalBytes(words);
       if (bytes > SHORT_BYTES_MAX || calls.length === SHORT_COMMANDS_MAX) abandon();
+      // `words` are the command's name and arguments. The prediction is '' if there is no good one.
       const predictedReply = predictedReplyFor(words);
       calls.push([words, protocol, predictedReply]);
       return predictedReply || abandon();
@@ -83,6 +86,7 @@ class Runner {
 
   /** Runs the script from its start, and replays the replies that are already known. Only later commands go to the `call` callback. */
   #run(run: ScriptRun, environment: RunEnvironment): ScriptOutcome[1] {
+    // The real replies to the commands that earlier runs of this script have issued.
     const [replies] = run;
     let commandsIssued = 0;
     const call: RunEnvironment['call'] = (words, protocol) =>

@@ -4,10 +4,11 @@ import { Thread } from './thread.ts';
 
 // A *short run* executes a Lua script speculatively: it uses predicted replies to its Redis commands instead of waiting
 // for them, so many clients can share one thread. A run's *owner* is the client that sent the script.
+// The outcome `NEEDS_DEDICATED_THREAD` tells the caller to run the script on a thread of its own instead.
 
 /**
- * The interval of the watchdog. A run that is in progress at two checks in a row counts as stuck in a C function, such as pattern matching,
- * where Lua's instruction limit does not apply.
+ * The interval of the watchdog. A run that is in progress at two checks in a row counts as stuck in a C function, such
+ * as pattern matching, where Lua's instruction limit does not apply. The thread is then terminated.
  */
 const WATCHDOG_INTERVAL_MS = 50;
 /**
@@ -82,6 +83,7 @@ export class ShortRuns {
     try {
       const outcomes = (await thread.sendAndWait(['short', ...batch.map(({ run }) => run)])) ?? [];
       for (const [at, outcome] of outcomes.entries()) batch[at]?.resolve(outcome);
+      // The thread returns early if the batch has used up its time slice, and returns nothing if it was terminated.
       // A speculative run has no side effects, so the runs without an outcome can safely be retried.
       if (outcomes.length < batch.length)
         this.#requeue(batch.slice(outcomes.length), batch[outcomes.length - 1]?.owner);

@@ -13,8 +13,8 @@ const CITUS_VERSION_CELL = 5;
 
 /**
  * Whether the server has loaded Citus. `safeguards` is the result of `SAFEGUARDS`, the statement that reads the
- * server's durability settings and Citus version. Citus must be loaded at server startup, so this holds for the whole
- * session.
+ * server's durability settings and Citus version. Citus must be loaded at server startup, so the answer cannot change
+ * during a session.
  */
 export function isCitus(safeguards: StatementResult | undefined): boolean {
   return Boolean(safeguards?.rows[0]?.[CITUS_VERSION_CELL]);
@@ -53,8 +53,8 @@ const ROLE_ADVICE =
   'As a superuser, connect to this database and run: ALTER DATABASE <database> OWNER TO <role>';
 
 /**
- * Adds the usual cause to the error if a migration has failed on Citus because of its role. Checking
- * for Citus rolls back the client's transaction.
+ * Adds `ROLE_ADVICE` to the failure of a schema migration, if the server runs Citus and the database role is missing or
+ * lacks a privilege. Checking for Citus rolls back the client's transaction.
  */
 export async function withCitusRoleAdvice(client: Client, failure: PostgresFailure): Promise<PostgresFailure> {
   if (failure.code !== INSUFFICIENT_PRIVILEGE && !/role ".*" does not exist/.test(failure.message)) return failure;

@@ -36,9 +36,8 @@ import { CONTENT, findTransaction, hasTransaction, queryStoreContent } from './s
 import { Timelines } from './timelines.ts';
 
 /**
- * How many transactions `confirmLossOrReconnect` remembers as missing. Each node of the store checks that the database
- * has the latest transaction that the node knows. So a failover that loses commits adds at most one transaction per
- * node.
+ * How many transactions `confirmLossOrReconnect` remembers as missing. The server is checked only for the latest
+ * transaction that each node of the store knows. So a failover that loses commits adds at most one per node.
  */
 const MISSING_TRANSACTIONS_MAX = 256;
 /** The interval between checks for a promoted host. Each check opens a connection to every other host. */
@@ -66,12 +65,14 @@ export interface ConnectionsOptions {
  */
 export class Connections {
   readonly settings: PostgresSettings;
+  /** Tracks the newest known timeline, and the latest transaction that this node knows. */
   readonly timelines: Timelines;
   readonly #clock: Clock;
   readonly #counters: PostgresCounters;
   readonly #log: ConnectionsOptions['log'];
   readonly #addresses: readonly Address[];
   readonly #openClients = new Set<Client>();
+  /** The temporary connections of `#probe`. They are not in `#openClients`. */
   readonly #probes = new Set<Client>();
   readonly #pooledConnections = new WeakMap<Client, Connection>();
   /** The transactions that a server was found to lack. See `confirmLossOrReconnect`. */
@@ -101,7 +102,8 @@ export class Connections {
     this.#log = log;
     this.#addresses = addressesOf(settings);
     this.#address = this.#addresses[0] as Address;
-    // The callback runs if the nodes abandon a promoted server, and return to the previous primary, `server`.
+    // If a promoted server disappears before any node has used it, the nodes return to the previous primary. The
+    // callback then runs, with that primary as `server`.
     this.timelines = new Timelines(clock, (server) => {
       log?.warn(
         { event: 'postgres.failover_reverted', timeline: server.number },
@@ -148,6 +150,7 @@ export class Connections {
     const nowMs = this.#clock.monotonicMs();
     if (!this.#server || nowMs - this.#promotionCheckedAtMs < PROMOTION_CHECK_EVERY_MS) return;
     this.#promotionCheckedAtMs = nowMs;
+    // `false`: a routine check, not a search for the primary. The probe rejects unless the host is a usable primary.
     for (const address of this.#addresses.filter((one) => one !== this.#address))
       this.#probe(address, false).then(
         (other) => this.#onOtherPrimary(other),
@@ -159,7 +162,7 @@ export class Connections {
    * Handles a second host that is a primary too. `latestTransactionPresence` says whether that host has the latest
    * transaction that this node knows. If the host was promoted and has the transaction, the connections switch to it.
    * If the transaction is missing there, only a warning is recorded. The host remains a candidate in case the current
-   * primary fails.
+   * primary fails. A host that does not hold the store at all (`CONTENT.none`) is ignored.
    */
   #onOtherPrimary({ address, identity, content, latestTransactionPresence = 'present' }: Primary): void {
     this.#otherPrimaryWarnings.delete(address);
@@ -219,12 +222,13 @@ export class Connections {
       return result;
     } catch (error) {
       const failure = this.onFailure(client, error);
+      // `true` closes the connection instead of returning it to the pool.
       client.release(true);
       throw failure;
     }
   }
 
-  /** Call this if a statement fails. */
+  /** Call this if a statement fails. Depending on the error, it also drops all connections. */
   onFailure(client: Client, error: unknown): PostgresFailure {
     const failure = toPostgresFailure(error);
     // A rejected statement or a full disk does not suggest that the primary has changed.
@@ -314,8 +318,10 @@ export class Connections {
   /** Sets up a new connection and checks its server. If that is a new primary, all other connections are dropped. */
   async #setUpAndCheckServer(client: Client, settings: PostgresSettings): Promise<Connection> {
     const localSettings = await setUpSession(client, settings);
+    // `true`: this connection needs the primary.
     const server = await this.#identifyOrReject(client, true);
-    // The pool opens connections for queued reads by itself, without a search.
+    // Fail if the connection was dropped meanwhile, or if a search of the hosts must come first. The latter happens
+    // because the pool opens connections for queued reads by itself.
     if (!this.#openClients.has(client) || (this.#needsSearch && this.#addressState === 'unknown'))
       throw new PostgresFailure(
         'lost',
@@ -337,7 +343,8 @@ export class Connections {
   }
 
   /**
-   * Reads a server's identity. `isSeekingPrimary` is false if this is only the routine check of another host.
+   * Reads a server's identity, which is `undefined` if the engine has no timelines. `isSeekingPrimary` is false if this
+   * is only the routine check of another host.
    * @throws PostgresFailure if this primary must not be used. Its kind, `lost`, means that the session is unusable.
    */
   async #identifyOrReject(client: Client, isSeekingPrimary: boolean): Promise<ServerIdentity | undefined> {
@@ -375,6 +382,7 @@ export class Connections {
   ): Promise<Rejection | undefined> {
     const { newest, latestTransaction } = this.timelines;
     if (!this.#isFormerPrimary(server, newest)) return undefined;
+    // If the promoted server stays unreachable, the nodes may return to this one, provided that it lacks no commit.
     if (isSeekingPrimary && latestTransaction)
       this.timelines.onFormerPrimary(server, await hasTransaction(client, this.settings.schema, latestTransaction));
     return formerPrimaryRejection(server, newest);
@@ -382,9 +390,9 @@ export class Connections {
 
   /**
    * Whether `server` is a former primary, because its timeline is older than `newerTimeline`.
-   * Exception: with a single configured address, a server that started after the promotion is accepted. An operator
-   * must have pointed the address to it, for example after a restore. With several hosts, a late start proves nothing,
-   * because the former primary may just have rebooted.
+   * Exception: with a single configured address, a server that started after the promotion was first seen (`seenAtMs`)
+   * is accepted. An operator must have pointed the address to it, for example after a restore. With several hosts, a
+   * late start proves nothing, because the former primary may just have rebooted.
    */
   #isFormerPrimary(server: ServerIdentity | undefined, newerTimeline: Timeline | undefined): boolean {
     if (!server || !newerTimeline || !isNewerTimeline(newerTimeline, server)) return false;

@@ -1,8 +1,8 @@
 // Lists a PostgreSQL store's dead (deleted or expired) rows for garbage collection, using the index table `dead_rows`.
 // An *entry* of that table has a key, the sequence of its row, and the time from which the row is dead (`deadFromMs`).
 // To save work, a write need not update the entry. If a key that expires at 10:00 is renewed until 11:00, its entry is
-// *stale*: it still says 10:00. The entry is corrected once it is *due*, after 10:00. A `DeadRowCursor` is a page
-// cursor.
+// *stale*: it still says 10:00. The entry is corrected once it is *due*, after 10:00.
+// Entries are listed in pages, by `deadFromMs` and then by sequence. A page cursor holds these two numbers.
 
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import { collectableFromMs } from '@meridian/core/replication/stored-record';
@@ -25,7 +25,11 @@ const CLOCK_JUMP_MS = 60_000;
 /** The limits for one step of the background scan. */
 const STEP_LIMITS = { rowsMax: 1_000, bytesMax: 1024 * 1024 };
 
-/** The indexed sequence and `deadFromMs` come from the `dead_rows` entry. `sequence` and `record` come from the key's current row. */
+/**
+ * One result row of the `page` statement. `indexedSequence` and `deadFromMs` come from the entry. `sequence` and
+ * `record` come from the key's current row, and are null if there is none. The entry is stale if the two sequences
+ * differ. `entriesBeforeByteLimit` is how many entries the page would have had without its byte limit.
+ */
 type PageCells = readonly [
   key: Buffer,
   indexedSequence: Sequence,
@@ -52,8 +56,8 @@ export function buildDeadIndexUpdates(
     const from = collectableFromMs(record);
     if (from === undefined) continue;
     keys.push(keyBytes(key));
-    // Release 0.2.0 deletes stale entries instead of correcting them. It ignores negative numbers, so the entry of a
-    // value with a TTL, which may become stale, is hidden from that release by subtracting a large offset.
+    // The entry of a value with a TTL may become stale, and release 0.2.0 would delete it instead of correcting it.
+    // That release ignores negative numbers, so subtracting a large offset hides the entry from it.
     const hidingOffset = from === 0 ? 0 : TTL_ENTRY_OFFSET;
     times.push(from - hidingOffset);
     sequences.push(sequence - hidingOffset);
@@ -66,7 +70,7 @@ export function buildDeadIndexUpdates(
 
 /**
  * Tracks dead rows in a separate table, not in a column of the records, because an index on that column could only be
- * built while blocking all writes. Earlier releases do not write to the table. Once they are locked out, a slow
+ * built while blocking all writes. Releases that predate the table do not write to it. Once they are locked out, a slow
  * background scan of all records backfills it (see `0003_dead_rows` in `migrations.ts`).
  */
 export class DeadRowIndex {
@@ -82,6 +86,7 @@ export class DeadRowIndex {
     this.#statements = statements;
   }
 
+  /** Returns a page of the rows that are dead at `atMs`. An `atMs` of 0 leaves out all rows with a TTL. */
   async page(atMs: number, cursor: DeadRowCursor | undefined, limits: PageLimits): Promise<DeadRowPage> {
     if (cursor === undefined) this.#backfill.start();
     // Correct all due entries first. The entry of a value whose TTL was renewed still has the old expiry time, which
@@ -145,7 +150,8 @@ export class DeadRowIndex {
   }
 
   /**
-   * One step of the backfill scan. Several nodes may run it concurrently: they continue from the same position, and add the same entries.
+   * One step of the backfill scan. Returns whether more steps are needed. Several nodes may run it concurrently: they
+   * continue from the same position, and add the same entries.
    */
   async #backfillStep(): Promise<boolean> {
     // These statements read, advance and delete the scan's stored position. No position means that no scan is needed.

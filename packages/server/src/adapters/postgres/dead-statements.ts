@@ -7,8 +7,9 @@ import { decodeBytea } from './rows.ts';
 import { namedStatement } from './statement.ts';
 
 /**
- * A scan position below all keys. If a cluster is rolled back to release 0.2.0, its nodes find this position, scan all
- * records, and add entries for the rows whose entries they cannot see. Nodes of this release ignore it.
+ * A backfill position below all keys. Release 0.2.0 cannot see the entries of rows with a TTL (see `TTL_ENTRY_OFFSET`).
+ * After a rollback to that release, this position makes its nodes scan all records, and add entries that they can see.
+ * Nodes of this release ignore the position.
  */
 const LEGACY_SCAN_POSITION = '\\x00';
 
@@ -22,7 +23,7 @@ export type DeadIndexStatements = Readonly<ReturnType<typeof deadIndexStatements
 
 /**
  * There are two kinds of entry:
- * - A deleted row's entry has the row's time and sequence as they are.
+ * - The entry of a deleted row that can be removed at once has the time 0, and the row's sequence.
  * - A TTL entry is updated lazily. If a TTL is renewed from 10:00 to 11:00, it says 10:00 until it is due, and is
  *   corrected then. Updating it with each renewal would cost the database half as much as the write itself.
  * Release 0.2.0 may share the table. It updates entries with each write, and deletes a stale due entry instead of
@@ -34,8 +35,8 @@ export function deadIndexStatementsFor(schema: string) {
   const given = 'SELECT * FROM unnest($1::bytea[], $2::bigint[], $3::bigint[]) AS given (key, dead_from, sequence)';
   const update = 'ON CONFLICT (key) DO UPDATE SET dead_from = excluded.dead_from, sequence = excluded.sequence';
   return {
-    // Writes the entries of new rows, but keeps an existing TTL entry whose time is not later than the new one.
-    // An entry that is due within a minute is always updated, because `DeadRowIndex` may be correcting it.
+    // Writes the entries of new rows, but keeps an existing TTL entry whose time is not later than the new one. It does
+    // update an entry that is due within a minute, because `DeadRowIndex` (`dead-rows.ts`) may be correcting that.
     // `OFFSET 0` forces a lookup per key: a join plan, made while the table was small, could scan the whole table.
     // Without `WITH`, Citus fails on `now()`. The alias `noted` is the existing entry.
     put: namedStatement(
@@ -45,7 +46,8 @@ export function deadIndexStatementsFor(schema: string) {
         BETWEEN (SELECT 1000 * extract(epoch FROM now() + interval '1 minute')::bigint - ${TTL_ENTRY_OFFSET}) AND given.dead_from OFFSET 0))
         ${insert} SELECT * FROM wanted ${update}`,
     ),
-    // Sets the backfill's position to `LEGACY_SCAN_POSITION`, unless one is in progress. The table has at most one row.
+    // Sets the backfill's position to `LEGACY_SCAN_POSITION`, unless a backfill is in progress. `dead_walk` has at most
+    // one row, whose key `one` is always 1.
     requestLegacyScan: namedStatement(
       'dead_ask_older',
       `INSERT INTO "${schema}".dead_walk (one, place) VALUES (1, '${LEGACY_SCAN_POSITION}') ON CONFLICT (one) DO NOTHING`,
@@ -79,7 +81,7 @@ export function deadIndexStatementsFor(schema: string) {
 /**
  * Selects a page of due entries, each with its key's current row. The column `noted` is the entry's sequence. If the
  * row has a different sequence, or is missing, the entry is stale. `found` counts the entries before the byte limit is
- * applied, and `place` is the row number.
+ * applied. Here, `place` is an entry's number within the page.
  * $1: the time; $2, $3: time and sequence of the previous entry; $4: row limit; $5: byte limit.
  */
 function pageSql(schema: string): string {
@@ -100,7 +102,7 @@ function entriesSql(schema: string, offset: number): string {
     ORDER BY entry.dead_from, entry.sequence LIMIT $4)`;
 }
 
-/** The sequence in an entry of either kind. */
+/** The sequence in an entry of either kind. The bit mask undoes the subtraction of `TTL_ENTRY_OFFSET`, if any. */
 function entrySequenceSql(entry: string): string {
   return `(${entry}.sequence & ${TTL_ENTRY_OFFSET - 1})`;
 }

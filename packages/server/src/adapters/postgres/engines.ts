@@ -48,13 +48,14 @@ export async function detectDistributedEngine(client: ClientBase): Promise<Distr
 
 /**
  * Checks that the engine really provides `READ COMMITTED`. With one snapshot for a whole transaction, a node
- * does not see what was committed while it waited for the store's lock. It could then assume that a commit
- * whose response was lost had been rolled back, and apply its writes twice.
+ * does not see what was committed while it waited for the row lock that serializes the store's writes. It could then
+ * assume that a commit whose response was lost had been rolled back, and apply that commit's writes twice.
  * @throws PostgresFailure
  */
 export async function ensureReadCommitted(client: ClientBase): Promise<void> {
   const engine = await detectDistributedEngine(client);
   if (!engine) return;
+  // `BEGIN` asks for READ COMMITTED. The driver returns one result per statement, so the SELECT's is at index 1.
   const results: unknown = await client.query(`${BEGIN.text}; SELECT ${engine.isolationLevelSql} AS found; ROLLBACK`);
   const found = (results as QueryResult<{ found: string }>[])[1]?.rows[0]?.found;
   if (found === 'read committed') return;

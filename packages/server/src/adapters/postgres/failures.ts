@@ -63,13 +63,17 @@ function classifySqlState(code: string): FailureKind {
 /** Serialization failure, deadlock, lock timeout, cancelled statement. */
 const ROLLED_BACK_CODES: ReadonlySet<string> = new Set(['40001', '40P01', '55P03', '57014']);
 
+/** Whether it is a lock timeout (55P03), or a cancelled statement (57014), as after a statement timeout. */
 export function isTimeout({ code }: PostgresFailure): boolean {
   return code === '55P03' || code === '57014';
 }
 
 /**
- * Read-only server (a former primary, or an operator's choice), transaction that has ended or does not exist, prepared
- * statement that is gone or whose tables changed, unknown outcome.
+ * - 25006: the server is read-only, as a former primary or by an operator's choice
+ * - 25P01 to 25P04: the transaction does not exist, has failed, or has timed out
+ * - 26000: a prepared statement is gone
+ * - 0A000: "feature not supported", which is also reported if the tables of a prepared statement have changed
+ * - 40003: the statement's outcome is unknown
  */
 const SESSION_LOST_CODES: ReadonlySet<string> = new Set([
   '25006',
@@ -82,13 +86,19 @@ const SESSION_LOST_CODES: ReadonlySet<string> = new Set([
   '40003',
 ]);
 
-/** Connection errors, lack of resources, operator intervention, system errors, internal errors. */
+/**
+ * A *class* is the first two characters of an SQLSTATE. In order: connection errors, lack of resources, operator
+ * intervention, system errors, internal errors.
+ */
 const SESSION_LOST_CLASSES: ReadonlySet<string> = new Set(['08', '53', '57', '58', 'XX']);
 
 /** Error classes whose messages are withheld: messages about invalid data and violated constraints quote values. */
 const REDACTED_CLASSES: ReadonlySet<string> = new Set(['21', '22', '23']);
 
-/** When a store is opened, these errors are reported immediately: waiting does not change credentials, databases or privileges. */
+/**
+ * When a store is opened, these errors are reported immediately, because waiting does not help: wrong credentials (28),
+ * an unknown database (3D), and a missing privilege or an invalid statement (42).
+ */
 const PERMANENT_CLASSES: ReadonlySet<string> = new Set(['28', '3D', '42']);
 
 export function isPermanent({ kind, code = '' }: PostgresFailure): boolean {

@@ -89,9 +89,10 @@ async function findOrCreate(
     const storedName = (await session.run(bind(statements.readName)))[0]?.rows[0]?.[0] as StoreName | undefined;
     if (storedName !== storeName)
       throw otherStoreError(connections.settings, storedName ?? ('' as StoreName), storeName);
-    // The store's state is in the row of its latest transaction. A new store has none, so create the first one.
-    // `row.cachedMetadata` holds the metadata entries that were last read, none so far. Its `tag` identifies their
-    // version.
+    // Each write transaction leaves a row with the store's state after it: id, sequence, replication positions and
+    // metadata entries. Read the latest such row. A new store has none, so create the first one.
+    // `readState` takes what the caller already knows, which is nothing here: the `tag` (version) of its cached
+    // metadata entries, and the number of the latest transaction that it has seen, 0.
     const row = new StateRowParser();
     const read = async () =>
       (await session.run(bind(statements.readState, row.cachedMetadata.tag, 0)))[0] as StatementResult;
@@ -100,6 +101,7 @@ async function findOrCreate(
       await session.run(bind(statements.createTransaction, id));
       result = await read();
     }
+    // The last argument is again the latest transaction seen: a placeholder, with the number 0 and no name.
     const { state } = row.parse(result, row.cachedMetadata, { id, version: 0, transaction: '' });
     return { state, isNew: state.id === id };
   } finally {

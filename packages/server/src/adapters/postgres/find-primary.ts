@@ -10,10 +10,11 @@ const OTHER_HOSTS_WAIT_MS = 1_000;
 /** The result of probing a host that reports being a primary. */
 export interface Primary {
   readonly address: Address;
+  /** The host's installation (`system`) and timeline. `undefined` if the engine has no timelines, or hides them. */
   readonly identity: ServerIdentity | undefined;
   /** Whether the host has no store, an empty store, or a store with data. A higher value is preferred. */
   readonly content: Content;
-  /** Whether the host has the latest transaction known to this process, if there is such a transaction. */
+  /** Whether the host has the latest transaction known to this process. `undefined` if the process knows none yet. */
   readonly latestTransactionPresence: TransactionPresence | undefined;
   /** Whether the host commits without waiting for a standby. If not, it may respond but be unable to commit. */
   readonly commitsWithoutStandby: boolean;
@@ -49,6 +50,13 @@ export async function findPrimary(
   return primaries.reduce((best, one) => (isBetter(one, best, system) ? one : best)).address;
 }
 
+/**
+ * Whether `one` is preferred to `other`. In order:
+ * 1. A host with the store beats a host without it.
+ * 2. Within one installation, the newer timeline wins, except as in `mustKeepOlder`.
+ * 3. A store with data beats an empty store.
+ * 4. The installation in use so far, `system`, wins.
+ */
 function isBetter(one: Primary, other: Primary, system: string | undefined): boolean {
   if ((one.content === CONTENT.none) !== (other.content === CONTENT.none)) return other.content === CONTENT.none;
   if (one.identity && one.identity.system === other.identity?.system)

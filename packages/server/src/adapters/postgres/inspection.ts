@@ -44,7 +44,7 @@ const SETUP = namedStatement(
 
 /** Checks the server's setup repeatedly, because operators and Patroni change it while nodes run. */
 export class ServerSetupMonitor {
-  /** In each warning's text, "its" refers to the store. */
+  /** Each text is shown after the node's name, so "its" refers to the node. */
   warnings: readonly DatabaseWarning[] = [];
   /** Whether the schema is on a Citus worker. */
   isDistributed = false;

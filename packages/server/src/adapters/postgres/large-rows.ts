@@ -13,12 +13,15 @@ export const LARGE_RECORD_BYTES = 16 * 1024;
 export const LARGE_ROWS_BYTES_MAX = 32 * 1024 * 1024;
 /** Keeps a single record from evicting all others. */
 const RECORD_BYTES_MAX = LARGE_ROWS_BYTES_MAX / 4;
-/** An upper estimate for the objects and the transaction name of one copy. */
+/** An upper estimate of the memory that one copy takes beyond its key and record. */
 const OVERHEAD_BYTES = 1024;
 
 interface CachedCopy {
   readonly row: StoredRow;
-  /** The latest transaction after which the database is known to have had this row. */
+  /**
+   * The latest transaction after which the database is known to have had this row. It is identified by the store's
+   * `id`, its number (`version`), and its unique name (`transaction`).
+   */
   readonly witness: TransactionRef;
 }
 
@@ -44,7 +47,8 @@ export interface CachedRowLookup {
 /**
  * Cached copies of the large rows that this node has read or written. Every read still queries the database.
  * Say a row with sequence 40 was cached when transaction 7 was the latest. Transaction 7 is the copy's *witness*. The
- * database omits the record from its result if the row still has sequence 40, and its history still has the witness.
+ * database omits the record from its result if the row still has sequence 40, and the witness is still in the
+ * database's table of recent transactions.
  * The sequence alone is not enough: after a failover that lost commits, sequence 40 may be reused for another record.
  * The witness is then missing, so the record is sent. A copy thus needs no invalidation: a stale one only takes memory.
  */
@@ -52,7 +56,10 @@ export class LargeRowCache {
   /** Least recently used first. */
   readonly #copies = new Map<RecordKey, CachedCopy>();
   #bytes = 0;
-  /** Counts the calls of `clear`, so that a statement in flight does not bring an erased row back. */
+  /**
+   * Counts the calls of `clear`, which is used when deleted data must be erased. A statement that began before such a
+   * call must not put its rows back into the cache.
+   */
   #clearCount = 0;
 
   lookUp(keys: readonly RecordKey[]): CachedRowLookup {

@@ -32,8 +32,9 @@ export function disablePreparedStatements(client: ClientBase): void {
 
 /**
  * Sends several statements with a single `Sync` after the last. The server runs them in order, stops at the first failure, and
- * returns all results together. The driver's own queries each send a `Sync`, request column types that are already known here,
- * and capture a stack trace. That would cost a seventh of the CPU time of a transaction with 32 rows, and a fifth with 4 rows.
+ * returns all results together. The driver calls `submit` and the `handle...` methods.
+ * The driver's own queries each send a `Sync`, request column types that are already known here, and capture a stack
+ * trace. That would cost a seventh of the CPU time of a transaction with 32 rows, and a fifth with 4 rows.
  * Between two `Sync` messages no server timeout applies: if the client stops sending there, its locks stay held. So
  * large statements must come first, and what follows them must fit into one network packet.
  */
@@ -70,6 +71,7 @@ export class StatementPipeline extends Query {
   };
 
   handleDataRow({ fields }: { readonly fields: readonly (string | null)[] }): void {
+    // The row belongs to the first statement without a result. `columns` has a parser per column, or none for text.
     const { columns = [] } = (this.#statements[this.#results.length] as BoundStatement).statement;
     try {
       this.#rows.push(fields.map((field, at) => (field === null ? null : (columns[at]?.(field) ?? field))));
@@ -98,9 +100,11 @@ function send(
   { statement: { name, text }, values }: BoundStatement,
   preparedNames: ReadonlySet<string> | undefined,
 ): void {
+  // The name '' is PostgreSQL's unnamed statement, which the next one replaces. Each `true` means "more messages
+  // follow": the driver's types require it, but the driver ignores it.
   if (!preparedNames) connection.parse({ name: '', text, types: [] }, true);
   else if (!preparedNames.has(name)) {
-    // Closed first: if the statement failed earlier, the server may still have it under this name.
+    // Close the statement ('S') first: if it failed earlier, the server may still have it under this name.
     connection.close({ type: 'S', name }, true);
     connection.parse({ name, text, types: [] }, true);
   }

@@ -86,7 +86,7 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
   const inspection = new ServerSetupMonitor(reads, settings.schema, clock);
   // `Presence` registers this node in the database, so that nodes of other clusters can see that the store is in use.
   const presence = user && new Presence({ connections, reads, clock }, user);
-  // Unless the store's metadata already names this node's cluster, fail if another cluster is using the store.
+  // Unless the store's metadata entries (`notes`) already name this node's cluster, fail if another cluster uses it.
   if (!user?.isOwnClusterRecorded(opening.state.notes)) await presence?.rejectOtherClusters().catch(abort);
   await presence?.renewIfDue();
   await inspection.runIfDue();
@@ -116,9 +116,12 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
       return connections.timeline;
     },
     followTimeline: (timeline) => connections.followTimeline(timeline),
+    // Set if the promoted server is gone, so that the nodes could return to the previous primary.
     get unusedTimeline() {
       return connections.timelines.unusedTimeline;
     },
+    // The next three are messages for operators: why a server that responds is not used, that another host is a primary
+    // too, and what is unsafe in the server's setup.
     get rejection() {
       return connections.rejectionMessage ?? reads.missingStateMessage;
     },

@@ -33,7 +33,7 @@ const ASYNC_COMMIT = namedStatement('without_wait', "SELECT set_config('synchron
 export interface DatabaseUser {
   readonly cluster: string;
   readonly node: string;
-  /** Identifies the node's configuration, apart from the cluster name. */
+  /** A hash of the cluster's secret and the node's peer address. It stays the same if the cluster is renamed. */
   readonly fingerprint: string;
   /** The fingerprints of all nodes of this store in the node's cluster file. */
   readonly clusterFingerprints: readonly string[];
@@ -82,8 +82,8 @@ export class Presence {
   }
 
   /**
-   * Checks that no other cluster uses this database. Rows also remain after a crash, and in copies of the
-   * database. Possible leftovers are deleted, to see whether a running node restores them.
+   * Checks that no other cluster uses this database. Another cluster's presence row (an *entry*) may be a leftover,
+   * from a crash or in a copy of the database. So it is deleted, to see whether a running node restores it.
    * @throws StoreOpenError IN_USE if a node of another cluster runs on this database
    */
   async rejectOtherClusters(): Promise<void> {
@@ -144,8 +144,8 @@ export class Presence {
 
   /**
    * Whether the row may belong to a node that is running but idle. An idle node would not restore a deleted row, so
-   * deleting it proves nothing. Rows of the nodes in this node's cluster file never count as idle, so that a cluster
-   * can be renamed after a crash.
+   * deleting it proves nothing. A row with the fingerprint of a node in this node's cluster file is from this cluster
+   * under its former name. It never counts as idle, so that a cluster can be renamed after a crash.
    */
   #mayBeIdle({ fingerprint, database, atMs }: PresenceRow): boolean {
     if (database !== this.#databaseIdentity || this.#user.clusterFingerprints.includes(fingerprint)) return false;

@@ -3,6 +3,8 @@
 import { LevelByteReader } from './byte-reader.ts';
 
 // https://github.com/google/snappy/blob/main/format_description.txt
+// The input is a series of elements. Each starts with a tag byte, whose low two bits give its kind: literal bytes, or a
+// copy of earlier output. The distance back takes 11 bits in a `nearCopy`, 16 in a `copy`, and 32 in kind 3.
 const ELEMENT = { literal: 0, nearCopy: 1, copy: 2 } as const;
 /** In Snappy, the tag of a short literal holds its length. From this value on, the tag says how many following bytes hold the length. */
 const LONG_LITERAL = 60;
@@ -17,6 +19,7 @@ export function uncompress(input: Buffer, allocate = (bytes: number): Buffer => 
   const header = new LevelByteReader(input);
   const output = allocate(header.varint());
   const [inputEnd, outputEnd] = [input.length, output.length];
+  // In the calls on these views, `true` means little-endian.
   const inputWords = new DataView(input.buffer, input.byteOffset, inputEnd);
   const outputWords = new DataView(output.buffer, output.byteOffset, outputEnd);
   for (let from = header.at, at = 0; from < inputEnd; ) {

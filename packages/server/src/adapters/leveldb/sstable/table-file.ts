@@ -15,7 +15,7 @@ export const FOOTER_BYTES = 48;
 const MAGIC = 0xdb47_7524_8b80_fb57n;
 /** Each block is followed by a trailer: one byte that says whether it is compressed, and the checksum. */
 export const TRAILER_BYTES = 5;
-/** LevelDB appends a suffix to each key: one byte that says whether it is a deletion, and seven with its own sequence number. */
+/** LevelDB appends a suffix to each key: one byte that is 0 for a deletion, and seven with a sequence number. */
 export const KEY_SUFFIX_BYTES = 8;
 /** Blocks are read and verified in chunks of this size. One chunk takes about 0.3 ms of event loop time. */
 export const READ_CHUNK_BYTES = 256 * 1024;
@@ -37,6 +37,7 @@ export function spanContains({ first, last }: TableSpan, key: string): boolean {
   return first <= key && key <= last;
 }
 
+/** A block's offset in the file, and its length without the trailer. */
 export interface BlockHandle {
   readonly at: number;
   readonly bytes: number;
@@ -110,7 +111,8 @@ function parseIndexBlock(index: Buffer): readonly TableBlock[] {
 }
 
 /**
- * Reads the locations of the filter and index blocks from the footer. The footer has no checksum, so parsing may fail or return garbage.
+ * Reads the locations of two blocks from the footer: `index`, and `filters`, LevelDB's metaindex block, whose entries
+ * point to the Bloom filters. The footer has no checksum, so parsing may fail or return garbage.
  */
 export function parseFooter(
   footer: Buffer,
@@ -162,6 +164,7 @@ export async function readTableSpan(file: FileHandle, { blocks }: TableIndex): P
   return { first: '', last };
 }
 
+/** Decodes a data block. Here and below, a `stored` block has the form of `ReadBlock.intactBytes`. */
 export function decodeBlockEntries(stored: Buffer): readonly TableEntry[] {
   return decodeBlockPairs(stored).map(([key, value]) => {
     const at = key.length - KEY_SUFFIX_BYTES;
@@ -172,6 +175,7 @@ export function decodeBlockEntries(stored: Buffer): readonly TableEntry[] {
 
 /** The uncompressed entries of a block, without the restart offsets and their count at its end. */
 function uncompressEntries(stored: Buffer): Buffer {
+  // The last byte is 0 if the block is not compressed.
   const bytes = stored.subarray(0, -1);
   const block = stored.at(-1) === 0 ? bytes : uncompress(bytes);
   return block.subarray(0, -4 * (1 + block.readUInt32LE(block.length - 4)));

@@ -3,7 +3,10 @@
 import { KeySearch, type SortedKeyList } from './key-search.ts';
 import type { TableReader } from './table-reader.ts';
 
-/** A sorted run: SSTables that do not overlap, in key order: one level of LevelDB, or a single table. */
+/**
+ * A *run* is a list of SSTables that do not overlap, in key order. It is one level of LevelDB, or a single table.
+ * For the binary search (`keyAt`, `isBelow`), each table is represented by its last key.
+ */
 export class TableRun implements SortedKeyList {
   readonly tables: readonly TableReader[];
   #search: KeySearch | undefined;
@@ -44,8 +47,8 @@ type BlockPosition = readonly [table: number, block: number];
 
 /**
  * Yields the blocks of a run that must be verified after LevelDB has scanned the keys from `first` to `last`. They
- * include one extra block in the scan's direction. LevelDB has read that block's nearest key, and if that key is
- * corrupt, the scan's result may be wrong.
+ * include one extra block in the scan's direction, because LevelDB reads one key beyond the range to find its end. If
+ * that key is corrupt, the scan may have ended too early.
  */
 export function* blocksToVerifyAfterScan(
   run: TableRun,

@@ -7,14 +7,14 @@ const CACHED_READ_MS_MAX = 0.05;
 const COPIED_BYTES_PER_MS = 1_000_000;
 /** The fraction of its time that the event loop may spend waiting for the disk. It is well below the 1% that would show in a p99. */
 const WAITING_SHARE = 1 / 500;
-/** Unused budget accumulates for this long, so that a rare short wait changes nothing. */
+/** The unused share of up to this much past time is *saved*, so that a rare short wait does not exhaust the budget. */
 const ACCUMULATE_MS_MAX = 1_000;
 /**
- * Each read that hits the page cache earns `ms` of wait budget, up to `msMax` in total. A round trip through the thread
- * pool would cost the event loop several times `ms`, so a few cold pages must not send all cached reads to the pool.
+ * Each read that hits the page cache *earns* `ms` of extra budget, up to `msMax` in total. As a fetch, that read would
+ * cost the event loop several times `ms`. So a few disk waits must not send all the cached reads to the pool.
  */
 const EARNED = { ms: 0.01, msMax: 25 };
-/** Querying the system's disk read counter takes time, so only one fetch in this many is sampled. */
+/** Only one fetch in this many is checked for disk access, because querying the disk read counter takes time. */
 const FETCHES_PER_SAMPLE = 16;
 /** One slow read exhausts the budget for at most this long, because its cause may have been a paused process. */
 const SPENT_MS_MAX = 20_000;
@@ -26,10 +26,15 @@ const SERIES = { length: 4, gap: 16 };
  * saved or earned, a disk wait of 1 ms sends the reads of the next 500 ms to the thread pool.
  */
 export class WaitBudget {
+  /** Queries the *disk read counter*: the operating system's count of this process's reads that reached a disk. */
   readonly #countDeviceReads: () => number;
+  /** The counter's value at the last check. */
   #deviceReads: number;
+  /** The fast reads since the last slow one. */
   #fastReads = 0;
+  /** The slow reads in the current series. */
   #slowReads = 0;
+  /** The budget is spent until this time. A time in the past means that budget has been saved since then. */
   #spentUntilMs = Number.NEGATIVE_INFINITY;
   #earnedMs = 0;
   #fetches = 0;
@@ -52,7 +57,8 @@ export class WaitBudget {
       this.#earn(1, nowMs);
       if (++this.#fastReads % SERIES.gap > 0) return;
       this.#slowReads = 0;
-      // Refresh the baseline of the disk read counter. Compactions increase it too, so an old one would prove nothing.
+      // Refresh the baseline of the disk read counter. Compactions increase the counter too, so a rise since an old
+      // baseline would prove nothing.
       this.#deviceReads = this.#countDeviceReads();
       return;
     }
@@ -72,8 +78,8 @@ export class WaitBudget {
   }
 
   /**
-   * Call it when the thread pool takes over a read, and call the returned function when the read has
-   * ended. A fetch that did not touch the disk earns budget like a fast read.
+   * Call it when a fetch starts. If it returns a function, call that when the fetch has ended. A sampled fetch that did
+   * not touch the disk earns the budget of `FETCHES_PER_SAMPLE` fast reads.
    */
   onFetch(): ((nowMs: number) => void) | undefined {
     if (!this.#doesCounterWork || ++this.#fetches % FETCHES_PER_SAMPLE > 0) return undefined;
