@@ -24,14 +24,16 @@ import type { Statements } from './statements.ts';
 
 /** The table "turns" has one row per recent write transaction. Its newest row holds the store's state. */
 const NO_STATE_MESSAGE = `the table "turns" of its database is empty, so the store's transaction history is lost: restore that table, or restart all nodes of this store, which then keep its records and bootstrap`;
-/** Upper limits of a page: the server measures every row in the page, and this process briefly holds its bytes twice. */
+/** Upper limits of a page: the server computes the size of each row, and this process briefly holds the page twice. */
 const PAGE_ROWS_MAX = 16_384;
 const PAGE_BYTES_MAX = 32 * 1024 * 1024;
 
 /**
- * The first four cells of each row from a `rowsWithState` statement: the store's id, the number and unique name of its
- * latest transaction, and the name that the database has for the transaction number that the caller passed. The key,
- * sequence and record follow, and are null if no key matched.
+ * The first four cells of each row from a `rowsWithState` statement. The key, sequence and record follow, and are null
+ * if no key matched.
+ * Each write transaction has a number (`version`) and a unique name (`transaction`). The first three cells are the
+ * store's id and its latest transaction. If the caller has seen transaction 7, `nameAtSeenVersion` is the name of the
+ * database's transaction 7. Another name than the caller knows means that commits were lost.
  */
 type ViewCells = [id: StoreId, version: number, transaction: string, nameAtSeenVersion: string | null];
 
@@ -110,7 +112,10 @@ export class PostgresReads {
     };
   }
 
-  /** Reads a page of a key range. Cell 3 of each row is the number of rows found, up to the row limit plus one. */
+  /**
+   * Reads a page of a key range. Cell 3 of each row is the number of rows found before the page was cut to its limits.
+   * If the page has that many rows, it reaches the end of the range (`isComplete`).
+   */
   async scan(from: RecordKey, to: RecordKey, limits: ScanLimits): Promise<RowPage> {
     const { scan, scanBack } = this.#options.statements;
     const result = await this.run(
@@ -120,14 +125,15 @@ export class PostgresReads {
       keyBytes(to),
     );
     const rows = result.map(parseStoredRow);
-    // Evicts cached records that differ from these rows.
+    // A cached copy that differs from the database's row would hide a corrupted row from its repair.
     this.#options.largeRows.evictIfDifferent(rows);
     return { rows, isComplete: rows.length === Number(result[0]?.[3] ?? 0) };
   }
 
   /**
    * Reads a page of the rows written after the sequence `after`, in write order. Cell 0 is the store's sequence, cells
-   * 1 to 3 are the row (null if there is none), and cell 4 is the number of rows found.
+   * 1 to 3 are the row (null if there is none), and cell 4 is the number of rows found, as in `scan`.
+   * The page covers the writes up to the sequence `upTo`.
    */
   async changes(after: Sequence, limits: PageLimits): Promise<ChangesPage> {
     const result = await this.run(this.#options.statements.changes, after, ...pageLimitParameters(limits));
@@ -140,7 +146,7 @@ export class PostgresReads {
   }
 
   async #readState(seen: TransactionRef): Promise<StateReadResult> {
-    // The server sends the metadata entries only if their tag differs from the cached one.
+    // The metadata entries have a `tag` that changes with them. The server omits them if the cached tag is current.
     const { cachedMetadata } = this.#stateRow;
     const rows = await this.run(this.#options.statements.readState, cachedMetadata.tag, seen.version);
     this.#hasState = rows.length > 0;
@@ -178,11 +184,15 @@ export async function queryRows(
     pipeline.callback = (error, all) => (error ? reject(error as Error) : resolve(all ?? []));
     client.query(pipeline);
   });
+  // `localSettings` also reports whether the server is a standby, because a pooler can switch servers at any time.
   if (localSettings) rejectStandby(results[0] as StatementResult);
   return (results.at(-1) as StatementResult).rows;
 }
 
-/** The parameters of a page query: the row limit, the byte limit, and the row limit plus one, which reveals whether more rows follow. */
+/**
+ * The parameters of a page query: the row limit, the byte limit, and the row limit plus one, which reveals whether more
+ * rows follow.
+ */
 export function pageLimitParameters({ rowsMax, bytesMax }: PageLimits): [number, number, number] {
   const rows = Math.max(1, Math.floor(Math.min(rowsMax, PAGE_ROWS_MAX)));
   return [rows, Math.floor(Math.min(bytesMax, PAGE_BYTES_MAX)), rows + 1];

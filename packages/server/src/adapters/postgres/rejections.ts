@@ -1,6 +1,7 @@
 // After a failover, several servers in the database URL may each claim to be the primary. This file has checks for a
 // server that must not be used, and the messages that tell the operator why. In the messages for `meridian status`,
 // "it" and "its" refer to the node.
+// A server's `number` is its PostgreSQL timeline, which starts at 1 and grows with each promotion of a standby.
 
 import type { ClientBase } from 'pg';
 import type { Timeline } from '../../ports/store.ts';
@@ -18,8 +19,10 @@ export interface Rejection {
 
 const RESTART_ADVICE =
   'remove it from the URL or rebuild it as a standby, stop all nodes of this store, and start them again';
+/** Returns a row if commits wait for a synchronous standby. */
 const NEEDS_STANDBY = `SELECT 1 WHERE current_setting('synchronous_standby_names') <> ''
   AND current_setting('synchronous_commit') <> 'local'`;
+/** Returns a row if commits wait for a standby, but none is connected. */
 const CANNOT_COMMIT = `${NEEDS_STANDBY} AND NOT EXISTS (SELECT FROM pg_catalog.pg_stat_replication)`;
 
 /** Whether the server commits without waiting for a synchronous standby. */
@@ -44,10 +47,10 @@ export function formerPrimaryRejection(server: ServerIdentity, newest: Timeline 
 }
 
 /**
- * Checks whether a promoted server must be rejected. A promoted server that lacks writes is normally used anyway,
- * as after a failover to a lagging standby. It is rejected in two cases:
- * - The nodes have already abandoned it, and returned to the previous primary. The writes made since must be kept.
- * - It cannot commit, because it has no synchronous standby. Using it would only cause stale reads.
+ * Checks whether a promoted server must be rejected. Say standby B was promoted, but lacks writes of the previous
+ * primary A. B is normally used anyway, as after a failover to a lagging standby. It is rejected in two cases:
+ * - B was unreachable, so the nodes returned to A. The writes that they have made on A since then must be kept.
+ * - B cannot commit, because it has no synchronous standby. Using it would only cause stale reads.
  */
 export async function checkForMistakenPromotion(
   client: ClientBase,
@@ -55,13 +58,14 @@ export async function checkForMistakenPromotion(
   server: ServerIdentity,
   timelines: Timelines,
 ): Promise<Rejection | undefined> {
-  // The first commit since the nodes returned to the previous primary, if they have. The server they left lacks it.
+  // The first commit since the nodes returned to A, if they have returned. B lacks it.
   const firstCommitSinceReturn = timelines.commitRequiredOn(server);
   if (firstCommitSinceReturn && !(await hasTransaction(client, schema, firstCommitSinceReturn)))
     return missingWritesRejection(RESTART_ADVICE);
-  // `number` is the PostgreSQL timeline. A server on timeline 1 was never promoted.
+  // A server on timeline 1 was never promoted.
   if (server.number === 1 || !(await client.query(CANNOT_COMMIT).catch(ignoreUnsupported))?.rows.length)
     return undefined;
+  // `expectedTransactions` are commits that this node has seen. A server without one of them lacks writes.
   for (const transaction of timelines.expectedTransactions)
     if (!(await hasTransaction(client, schema, transaction)))
       return missingWritesRejection('connect a synchronous standby to the promoted server');

@@ -1,6 +1,7 @@
 // Applies Meridian's session settings. A direct connection gets them once. A pooler may give each
 // transaction a different session, which other programs use too. Behind a pooler, the settings
-// therefore apply only within each transaction, and no statement stays prepared.
+// therefore apply only within each transaction (they are *local*), and no statement stays prepared.
+// An *engine* is PostgreSQL or a compatible database, such as CockroachDB.
 
 import type { ClientBase, QueryResult } from 'pg';
 import { PostgresFailure, standbyFailure, toPostgresFailure } from './failures.ts';
@@ -16,8 +17,10 @@ const IS_STANDBY = 'pg_catalog.pg_is_in_recovery()';
 const LZ4: Setting = ['default_toast_compression', 'lz4'];
 
 /**
- * Applies the settings that every session needs. Behind a pooler it changes nothing, and returns the statement that must apply
- * them in each transaction. An engine that does not support a setting is used without it (docs/operations/postgres.md).
+ * Applies the settings that every session needs. Behind a pooler it changes nothing, and returns the statement that
+ * must apply them in each transaction. That statement's first cell says whether the server is a standby, or is always
+ * false if the engine cannot tell.
+ * An engine that does not support a setting is used without it (docs/operations/postgres.md).
  * @throws PostgresFailure if the connection is lost, or the server is a standby
  */
 export async function setUpSession(
@@ -49,7 +52,8 @@ export async function setUpSession(
 }
 
 /**
- * Throws if the result of the statement from `setUpSession` shows a standby, because a pooler can switch servers at any time.
+ * Throws if the result's first cell, the value of `IS_STANDBY`, is true. Behind a pooler, call it with the result of
+ * the statement from `setUpSession`, because a pooler can switch servers at any time.
  * @throws PostgresFailure
  */
 export function rejectStandby({ rows }: Pick<StatementResult, 'rows'>): void {
@@ -72,7 +76,10 @@ export async function rejectReadOnly(client: ClientBase): Promise<void> {
     throw new PostgresFailure('lost', 'the server is read-only, but the store needs a writable primary');
 }
 
-/** A pooler sends a fake process id when a connection opens, because the connection's server session changes. */
+/**
+ * Compares the server's process id with the one that was announced when the connection opened (`processID`). A pooler
+ * announces a fake id, because no single server process belongs to the connection.
+ */
 async function isBehindPooler(client: ClientBase, { statementTimeoutMs }: PostgresSettings): Promise<boolean> {
   // The timeout of the database role may be too short even for this.
   const text = `SET LOCAL statement_timeout = ${statementTimeoutMs}; SELECT pg_catalog.pg_backend_pid() AS pid`;
@@ -90,6 +97,7 @@ function lz4IfAvailable(isLocal: boolean): string {
     WHERE name = '${name}' AND source = 'default' AND '${value}' = ANY(enumvals)`;
 }
 
+/** The SQL argument `true` limits the setting to the current transaction. */
 function localSettingSql([name, value]: Setting): string {
   return `pg_catalog.set_config('${name}', '${value}', true)`;
 }
@@ -103,7 +111,7 @@ function sessionSettings({ statementTimeoutMs }: PostgresSettings): readonly Set
     // A role may have these timeouts to end forgotten sessions and transactions. Meridian ends its own.
     ['idle_session_timeout', 0],
     ['transaction_timeout', 0],
-    // All statements name their schema, so nobody can replace the engine's functions with their own.
+    // Keeps a function in another schema from shadowing a built-in one. All statements name the schema of their tables.
     ['search_path', 'pg_catalog'],
     ['bytea_output', 'hex'],
     // Every statement here can use an index. Without these settings, a plan made while the tables were small would scan whole

@@ -20,6 +20,7 @@ export class Session {
   #isDisconnected = false;
   #hasReceivedWarning = false;
   #beginStatements: readonly BoundStatement[] = [bind(BEGIN)];
+  /** The values of `hasExternalStorage` and `durabilitySettings`. */
   #storesElsewhere = false;
   #safeguards: StatementResult | undefined;
 
@@ -45,7 +46,8 @@ export class Session {
     try {
       const [safeguards, externalStorageResult] = await Promise.all([
         // `SAFEGUARDS` turns on synchronous commits for one transaction, and returns the server's durability settings.
-        // Outside a transaction these statements change nothing, so this only tests whether the engine supports them.
+        // Outside a transaction it changes nothing. It runs here to show whether the engine (PostgreSQL or a compatible
+        // database) supports it.
         session.#runIfSupported(SAFEGUARDS),
         session.#runIfSupported(DETECT_EXTERNAL_STORAGE),
         ensureReadCommitted(client),
@@ -92,14 +94,16 @@ export class Session {
   }
 
   /**
-   * Runs the statements in order, and stops at the first failure. Large statements must come first: once the first has
-   * arrived, no server timeout applies, so a client that froze while sending the rest would keep its locks.
+   * Runs the statements in order, and stops at the first failure. A large statement must come first: the server's
+   * timeouts do not apply between the statements of one call, so a client that froze while sending a large later
+   * statement would keep its locks.
    * @throws PostgresFailure
    */
   run(...statements: readonly BoundStatement[]): Promise<readonly StatementResult[]> {
     return new Promise((resolve, reject) => {
       const pipeline = new StatementPipeline(...statements);
       pipeline.callback = (error, results) => {
+        // `onFailure` classifies the error, and drops all connections if the server seems to be unreachable.
         if (error) reject(this.#connections.onFailure(this.#client, error));
         else resolve(results ?? []);
       };

@@ -75,12 +75,13 @@ export const DDL_TIMEOUT_MS = 120_000;
 export const RESPONSE_GRACE_MS = 1_000;
 /** How long to wait for the server when a connection is closed. */
 export const CLOSE_TIMEOUT_MS = 2_000;
+/** How long a connection may be quiet before TCP keepalive probes start. */
 export const KEEP_ALIVE_MS = 10_000;
 /** A connection that has been unused for this long is closed. */
 export const POOL_IDLE_MS = 60_000;
 /** A transaction or a read is retried for at most this long after its first attempt. */
 export const RETRY_MS = 5_000;
-/** The same limit for attempts to open the store. */
+/** Opening the store is retried for at most this long. */
 export const OPEN_MS = 10_000;
 /** The initial and the maximum backoff between attempts. */
 export const PAUSE_MS_MIN = 10;

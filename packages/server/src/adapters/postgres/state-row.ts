@@ -9,7 +9,7 @@ import type { StatementResult } from './pipeline.ts';
 
 /** The metadata entries from an earlier read. */
 export interface KnownMetadata {
-  /** A random tag that changes with the metadata entries. A counter could repeat in a database that was restored from a backup. */
+  /** Changes with the metadata entries. It is random, because a counter could repeat after a restore from a backup. */
   readonly tag: string;
   /** The metadata entries, by name. */
   readonly notes: ReadonlyMap<string, string>;
@@ -24,6 +24,7 @@ export const STORE_MISSING_MESSAGE =
   'the database does not contain the store any more: check whether its tables were emptied, or the database URL leads elsewhere';
 const NO_METADATA: ReadonlyMap<string, string> = new Map();
 
+/** The cells of the state row. `StateRowParser.parse` names them. */
 type StateCells = [StoreId, Sequence, number, string, string | null, string, string, string | null];
 
 /**
@@ -43,7 +44,7 @@ export class StateRowParser {
   /**
    * `seen` is the latest transaction known to the caller. The state's `hasKnownTransaction` says whether the database
    * still has it.
-   * @throws PostgresFailure if the row is gone
+   * @throws PostgresFailure if the row is gone. Its kind, `refused`, means that a retry would fail too.
    */
   parse({ rows }: StatementResult, known: KnownMetadata, seen: TransactionRef): ParsedStateRow {
     const cells = rows[0] as StateCells | undefined;
@@ -71,10 +72,10 @@ export class StateRowParser {
 
 /**
  * Whether the database still has `seen`, a transaction that this node observed earlier. If not, it has lost commits.
- * Each transaction has a version number and a unique name. Say the node saw version 7, named "a". Commits were lost if
- * the database's latest transaction (`found`) is version 6, or if its version 7 is now named "b".
- * `nameAtSeenVersion` is the database's name for `seen.version`, or null if it has no row for that version.
- * Versions under different store ids are not compared.
+ * Each transaction has a number (`version`) and a unique name (`transaction`). Say the node saw version 7, named "a".
+ * Commits were lost if the database's latest transaction (`found`) is version 6, or if its version 7 is now named "b".
+ * `nameAtSeenVersion` is the database's name for version 7, or null if it has no such row. Old rows are deleted, so
+ * null alone is no sign of a loss. Versions under different store ids (`id`) are not compared.
  */
 export function includesTransaction(
   seen: TransactionRef,
@@ -91,7 +92,8 @@ export function encodeMetadataEntries(notes: ReadonlyMap<string, string>): strin
 
 /**
  * The stored form of a replication position: how far this store has received the writes of the store `origin`.
- * The fields are those of `StreamPosition`. `isFilled` is the stored name for "bootstrapped".
+ * The stream from `origin` resumes after the sequence `cursor`. All its writes up to `applied` have been merged here.
+ * `isFilled` means that the bootstrap from `origin` is complete.
  */
 type PositionEntry = [origin: StoreId, cursor: Sequence, applied: Sequence, isFilled: boolean];
 

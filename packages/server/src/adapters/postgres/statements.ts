@@ -4,6 +4,7 @@
 // - `turns`: one row per recent write transaction, with its number (`version`), its unique name (`writer`), and the
 //   store's state after it. The newest row is the current state.
 // - `notes`: the store's metadata entries, under the tag that `turns.notes_tag` refers to.
+// The optional third argument of `namedStatement` lists a parser per result column. Further columns stay text.
 
 import { deadIndexStatementsFor } from './dead-statements.ts';
 import { asText, decodeBytea } from './rows.ts';
@@ -15,13 +16,13 @@ import { namedStatement, type Statement } from './statement.ts';
  */
 export const BEGIN: Statement = { name: 'begin', text: 'BEGIN ISOLATION LEVEL READ COMMITTED' };
 /**
- * Follows `BEGIN` in every write transaction, because both settings can change during a session, and a
- * connection pooler may have given the session to another client:
- * - `synchronous_commit`: with `off`, a crash would lose acknowledged writes. Other values choose which standbys must have
- * a commit. They are left unchanged, because with all of them the server waits for its own disk.
- * - `client_min_messages`: a cancelled wait for standbys is reported only as a warning.
- * The statement also returns whether the server itself protects its commits from crashes and
- * corruption. No session can change that. The last cell says whether Citus is loaded.
+ * Sets two settings for one transaction. It follows `BEGIN` in every write transaction, because they can change during
+ * a session, and a connection pooler may have given the session to another client:
+ * - `synchronous_commit`: `off` becomes `on`, or a crash would lose acknowledged writes. Other values are kept: they
+ *   choose which standbys must have a commit, and with each of them the server waits for its own disk.
+ * - `client_min_messages`: a cancelled wait for standbys is reported only as a warning, which this node must receive.
+ * The statement also returns three server settings that protect commits from crashes and corruption, and that no
+ * session can change. The last cell says whether Citus, the sharding extension, is loaded.
  */
 export const SAFEGUARDS: Statement = {
   name: 'safeguards',
@@ -64,8 +65,9 @@ export function statementsFor(schema: string) {
         FROM "${schema}".turns ORDER BY version DESC LIMIT 1`,
       [asText, Number, Number],
     ),
-    // The `UnlessCached` variants omit the records that the node has cached. The `WithState` variants also read the
-    // store's state.
+    // These read the rows of the keys in $1. The `UnlessCached` variants omit the records that the node has cached,
+    // which it describes from parameter $2 or $3 on. The `WithState` variants also read the store's id and latest
+    // transaction, and take $2 as `readState` does.
     rows: rowsStatement('rows', schema, 'record'),
     rowsUnlessCached: rowsStatement('rows_unless_kept', schema, recordUnlessCached(schema, 2)),
     rowsWithState: viewStatement('view', schema, 'records.record'),
@@ -131,7 +133,8 @@ function viewStatement(name: string, schema: string, record: string): Statement 
  * even read the record. Say the node cached a row with sequence 40 when transaction 7 was the latest: that transaction
  * is the copy's *witness*. The copy is current if the row still has sequence 40, and `turns` still has that
  * transaction 7. The sequence alone proves nothing, because a database that has lost commits reuses sequences.
- * The three parameters from number `first` on list the copies' sequences, and their witnesses' versions and names.
+ * Three SQL parameters, numbered from `first`, have one element per copy: its sequence, its witness's version, and its
+ * witness's store id and name, joined by a space.
  */
 function recordUnlessCached(schema: string, first: number): string {
   return `CASE WHEN records.sequence = ANY(ARRAY(
@@ -160,7 +163,10 @@ function scanSql(schema: string, order: 'key' | 'key DESC'): string {
   return `${pageSql(rows, order)} ORDER BY ${order}`;
 }
 
-/** $1: after; $2, $3 and $4: as above. A single statement sees one snapshot, so the store's sequence matches the rows. */
+/**
+ * Selects the store's sequence, and a page of the rows written after the sequence $1. $2 to $4 are as in `scanSql`.
+ * A single statement sees one snapshot, so the store's sequence matches the rows.
+ */
 function changesSql(schema: string): string {
   const rows = `SELECT key, sequence, record FROM "${schema}".records WHERE sequence > $1 ORDER BY sequence LIMIT $4`;
   return `SELECT head.sequence, page.key, page.sequence, page.record, page.found

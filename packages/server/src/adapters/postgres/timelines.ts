@@ -9,22 +9,23 @@ export const ABANDON_AFTER_MS = 10_000;
  * Tracks a database's newest PostgreSQL timeline, and whether this process could return to the previous one.
  * Say server A is the primary on timeline 1. Standby B is promoted, which starts timeline 2, and then disappears.
  * If A still responds and has every known transaction, the nodes can *return* to A, and B is *abandoned*.
+ * Timeline 2 is then *unused*: this process knows of no commit that exists only on B.
  */
 export class Timelines {
   newest: Timeline | undefined;
   /**
-   * Set when the newest timeline could be abandoned: its primary is gone, and the previous primary has
-   * `latestTransaction`.
+   * Set when the newest timeline is unused: its primary is gone, and the previous primary has `latestTransaction`.
+   * Calling its `abandon` returns to the previous primary, but is allowed only if no node has used the timeline.
    */
   unusedTimeline: UnusedTimeline | undefined;
   /** The latest transaction known to this process. */
   latestTransaction: TransactionRef | undefined;
-  /** The last transaction that a server was found to lack. */
+  /** The last committed transaction that a server was found to lack, as after a failover to a lagging standby. */
   lastMissingTransaction: TransactionRef | undefined;
   readonly #clock: Clock;
   readonly #onReturn: (server: ServerIdentity) => void;
   #previousTimeline: Timeline | undefined;
-  /** When this process first learned of any timeline. */
+  /** When this process first connected to the database, and so learned of its first timeline. */
   #connectedAtMs: number | undefined;
   /** When this process learned of the newest timeline. */
   #learnedAtMs = 0;
@@ -39,8 +40,8 @@ export class Timelines {
   }
 
   /**
-   * The transactions that a server must have, or else it has lost commits. A store takes a new id after losing commits,
-   * so `lastMissingTransaction` counts only while its store id (`id`) is the current one.
+   * The transactions that a server must have, or else it has lost commits. `lastMissingTransaction` is among them until
+   * the store accepts that loss by taking a new id. A transaction's `id` is the store's id when it was committed.
    */
   get expectedTransactions(): readonly TransactionRef[] {
     const { latestTransaction, lastMissingTransaction } = this;
@@ -74,8 +75,8 @@ export class Timelines {
   }
 
   /**
-   * A former primary has responded while this process needed a connection. `hasLatest`: that server has
-   * `latestTransaction`.
+   * A former primary has responded while this process needed a connection. Only the primary of the previous timeline
+   * can be returned to, so others are ignored. `hasLatest`: that server has `latestTransaction`.
    */
   onFormerPrimary(server: ServerIdentity, hasLatest: boolean): void {
     if (!this.newest || !isSameTimeline(server, this.#previousTimeline)) return;

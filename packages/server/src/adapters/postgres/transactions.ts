@@ -57,7 +57,7 @@ const MAY_BE_FORMER_PRIMARY = new PostgresFailure(
 /** The commit was sent, but its outcome is not known. */
 class UnknownOutcome extends Error {
   override readonly name = 'UnknownOutcome';
-  /** The store's state if the transaction has committed. */
+  /** The store's state (id, sequence, replication positions and metadata entries) if the transaction has committed. */
   readonly after: SharedState;
   readonly failure: PostgresFailure;
 
@@ -86,9 +86,11 @@ export class PostgresTransactions {
   readonly #options: TransactionsOptions;
   /** The prefix of each transaction's name. */
   readonly #processId: string;
+  /** Counts the commit attempts, and so gives each transaction's name a unique suffix. */
   #attempts = 0;
   readonly #stateRow = new StateRowParser();
   #session: Session | undefined;
+  /** The session of the previous attempt at a transaction. If `#session` differs, the connection is new. */
   #lastSession: Session | undefined;
   #previousRun: Promise<unknown> = Promise.resolve();
   #lastUsedAtMs = 0;
@@ -154,7 +156,9 @@ export class PostgresTransactions {
         () => this.#attempt(rowsToRead, decideAndRemember, latest),
         () => counters.retries++,
       );
+      // After a failover, servers are checked for this transaction.
       connections.timelines.recordLatestTransaction(stateAfter);
+      // Updates the cache of large rows.
       if (changes) recalled.onCommit(stateAfter, changes);
       return stateAfter;
     } catch (error) {
@@ -207,13 +211,14 @@ export class PostgresTransactions {
     }
   }
 
+  /** Locks the store, and reads its state and the rows. `found` is that state with the tag of its metadata entries. */
   async #begin(
     session: Session,
     { keys, recalled: { cacheParameters, fillInCachedRecords } }: RowsToRead,
     seen: TransactionRef,
   ): Promise<SharedTransaction & { readonly found: ParsedStateRow }> {
     const { statements } = this.#options;
-    // The server sends the metadata entries only if their tag differs from the cached one.
+    // The metadata entries have a `tag` that changes with them. The server omits them if the cached tag is current.
     const { cachedMetadata } = this.#stateRow;
     const readState = bind(statements.readState, cachedMetadata.tag, seen.version);
     // With `cacheParameters`, the server omits the records that this node has cached, and `fillInCachedRecords` fills
@@ -227,8 +232,8 @@ export class PostgresTransactions {
         session.run(...readRows, readState),
       ]),
     );
-    // The second result has the server's durability settings, such as `fsync`. They do not matter if the engine stores
-    // its data outside the server.
+    // If the engine reports `durabilitySettings`, such as `fsync`, `beginResults[1]` has their current values. `check`
+    // warns of unsafe ones. They do not matter if the engine stores its data outside the server.
     if (beginResults && session.durabilitySettings && !session.hasExternalStorage)
       this.#options.crashSafety.check(beginResults[1] as StatementResult);
     const [stateResult, rowsResult] = results?.toReversed() ?? [];
@@ -240,15 +245,16 @@ export class PostgresTransactions {
   /** Begins a transaction, and waits for the store's lock. */
   async #lock(session: Session): Promise<readonly StatementResult[]> {
     const { pinCitusShard, lock } = this.#options.statements;
+    // On Citus, the sharding extension, `pinCitusShard` must run before the lock, to keep the locked row's shard from
+    // moving to another worker. `durabilitySettings` are the server's settings as of the opening of the session.
     const isPinned = isCitus(session.durabilitySettings);
     const beginResults = await session.run(
       ...session.beginStatements,
       ...(isPinned ? [bind(pinCitusShard)] : []),
       bind(lock),
     );
-    // On Citus, the sharding extension, `pinCitusShard` must run before the lock, to keep the locked row's shard from
-    // moving to another worker. Behind a pooler, a connection outlives a restart of the server, so Citus may have been
-    // loaded since this session was opened. Failing here retries with a new session.
+    // Behind a pooler, a connection outlives a restart of the server, so Citus may have been loaded since this session
+    // was opened. `beginResults[1]`, the current settings, shows that. Failing here retries with a new session.
     if (session.durabilitySettings && !isPinned && isCitus(beginResults[1]))
       throw new PostgresFailure(
         'lost',
@@ -294,9 +300,9 @@ export class PostgresTransactions {
 
   /**
    * Determines whether a transaction was committed. Each commit records its number (`version`) and unique name in the
-   * database, so this takes the store's lock and looks for that name. The transaction held the lock, so it has ended by
-   * then. If its connection broke undetected, the server ends it after `IDLE_IN_TRANSACTION_MS`.
-   * @throws StoreFailedError with `isDoubtful` if the database does not respond in time
+   * database, so this takes the store's lock and looks for that name. The transaction held the same lock, so it has
+   * ended once the lookup gets the lock. If its connection broke undetected, the server's idle timeout ends it.
+   * @throws StoreFailedError with `isDoubtful` (the write may have been applied) if the lookup does not succeed in time
    */
   async #lookUpOutcome({ after, failure }: UnknownOutcome): Promise<boolean> {
     try {
@@ -335,6 +341,7 @@ export class PostgresTransactions {
       if (!isCommitted) await session.run(bind(ROLLBACK));
       else if ((await session.commit()) === 'warned') throw NOT_ON_STANDBYS;
       const { state } = this.#stateRow.parse(stateResult as StatementResult, cachedMetadata, after);
+      // The outcome is certain if this version has a row, or was never reached. Otherwise its row was deleted as old.
       if (name !== undefined || state.version < version) return isCommitted;
     } catch (error) {
       await this.#rollBack(session, error);

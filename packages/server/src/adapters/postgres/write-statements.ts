@@ -1,5 +1,6 @@
 // Builds the SQL statements with which `PostgresTransactions` writes one transaction: its records, its metadata
-// entries, and the store's new state.
+// entries, and the store's new state. The state is a new row in the *transaction history*, with the transaction's
+// number (`version`) and unique name (`transaction`).
 
 import type { Random } from '../../ports/random.ts';
 import type { StoredRow } from '../../ports/store.ts';
@@ -13,7 +14,10 @@ import { encodeMetadataEntries, encodePositions, type ParsedStateRow } from './s
 import type { Statements } from './statements.ts';
 
 const METADATA_TAG_LENGTH = 12;
-/** Old transactions are deleted in groups, with both ends of the range specified, so that the server does not scan below the range. */
+/**
+ * Every 64th transaction deletes 64 old rows of the history. The statement has a lower bound too, so that the server
+ * does not scan the rows that were deleted earlier.
+ */
 const TRANSACTIONS_PER_DELETE = 64;
 /** CockroachDB rejects a message of more than 16 MiB. Half of that leaves room for the keys. */
 const PUT_BYTES_MAX = 8 * 1024 * 1024;
@@ -42,17 +46,19 @@ export function buildWriteStatements(
   const { rows, removed } = changes;
   const { id, version, transaction, sequence, positions, notes } = after;
   const groups: BoundStatement[][] = [];
+  // `deadIndex` lists the deleted and expiring ("dead") rows for garbage collection. It changes with the records.
   if (removed.length > 0) {
     const keys = byteaArray(removed.map(({ key }) => keyBytes(key)));
     groups.push([bind(statements.remove, keys)], [bind(statements.deadIndex.remove, keys)]);
   }
+  // The metadata entries are stored together under a random tag, to which the state refers. A change gets a new tag.
   let { metadataTag } = before;
   if (notes !== before.state.notes) {
     metadataTag = random.id(METADATA_TAG_LENGTH);
     const saveMetadata = bind(statements.saveMetadata, metadataTag, encodeMetadataEntries(notes));
     groups.push([saveMetadata, bind(statements.deleteMetadata, before.metadataTag)]);
   }
-  // Maintains the index of deleted and expiring ("dead") rows, which garbage collection reads.
+  // `put` selects the statement for rows that this transaction writes, as opposed to rows that were only read.
   const deadIndexUpdates = buildDeadIndexUpdates(statements.deadIndex, 'put', rows);
   if (deadIndexUpdates.length > 0) groups.push([...deadIndexUpdates]);
   const puts = splitIntoChunks(rows).map((chunk) => [bindPutRecords(statements, chunk)]);

@@ -18,13 +18,17 @@ export interface KnownStateOptions {
  * has lost commits: it was restored from a backup, or it failed over to a lagging standby.
  * The store is then *regressed*, and accepts no writes until one of its nodes *renews* it by giving it a new id.
  * The new id is needed because the database will reuse the sequence numbers of the lost commits.
+ *
+ * A state's `positions` say, per store id, up to which sequence (`applied`) that store's writes were merged. A renewal
+ * adds an entry for the old id, so `positions.has(id)` is true for the former ids of this store.
  */
 export class KnownState {
-  /** Why the last state was rejected, if it was. */
+  /** A message for operators, set if the last check found an empty database, or another cluster's store. */
   rejectionMessage: string | undefined;
   readonly #options: KnownStateOptions;
   readonly #listeners: ((seen: Sequence) => void)[] = [];
   #state: SharedState;
+  /** The value of `latestTransaction`. It can be newer than `#state`, because not every read returns a whole state. */
   #seenTransaction: TransactionRef;
   #epoch = 0;
   /** The store's sequence, and its latest transaction, just before the lost commits were detected. */
@@ -100,7 +104,7 @@ export class KnownState {
 
   /**
    * Adopts a state read from the database, unless it is older than the known state: responses may arrive out of order.
-   * A state under one of the store's former ids is older too. The replication `positions` list those ids.
+   * A state under one of the store's former ids is older too.
    */
   update(fetchedState: SharedState): void {
     const known = this.#state;
@@ -118,7 +122,7 @@ export class KnownState {
     this.#epoch += 1;
   }
 
-  /** Records a transaction as seen. The database must still have that transaction. */
+  /** Makes `ref` the latest transaction, unless it is older. From then on, a database without it has lost commits. */
   recordTransaction(ref: TransactionRef): void {
     if (ref.id !== this.#seenTransaction.id || ref.version > this.#seenTransaction.version)
       this.#seenTransaction = toTransactionRef(ref);
@@ -168,6 +172,7 @@ function toTransactionRef({ id, version, transaction }: TransactionRef): Transac
 
 /** Returns the reason why a state with a different id cannot belong to the known store, if there is such a reason. */
 function findRejectionReason(fetchedState: SharedState, known: SharedState): string | undefined {
+  // `notes` are the metadata entries. `NO_SEQUENCE` is the sequence of a store that has never been written to.
   const [theirs, ours] = [fetchedState, known].map(({ notes }) => notes.get(CLUSTER_ID_METADATA));
   if (theirs && ours && theirs !== ours)
     return `the database belongs to the cluster with the id ${theirs}, not ${ours}: point its address back to this cluster's database`;

@@ -12,6 +12,7 @@ const BUFFERED_MAX = 256;
  */
 export class OrderedCommits {
   readonly #deliver: (commit: StoreCommit) => void;
+  /** Called when a commit arrives out of order, so that the owner can read the missing commits from the index. */
   readonly #onGap: () => void;
   readonly #bufferedCommits = new Map<Sequence, StoreCommit>();
   #deliveredTo: Sequence;
@@ -44,8 +45,8 @@ export class OrderedCommits {
   }
 
   /**
-   * Adds a page of the write-order index that was read from `deliveredTo` on.
-   * Returns false if commits were delivered meanwhile.
+   * Adds a page of the write-order index that was read from `deliveredTo` on, as if it were one commit.
+   * Ignores the page and returns false if `deliveredTo` has changed during that read.
    */
   addPage(page: StoreCommit): boolean {
     if (page.from !== this.#deliveredTo) return false;

@@ -22,15 +22,18 @@ const FIRST_KEYS_MAX = 1;
 export interface ReadBatchesOptions {
   readonly database: Pick<SharedDatabase, 'get'>;
   readonly clock: Pick<Clock, 'soon'>;
-  /** The latest transaction known to this node when a statement is sent. */
+  /** The latest transaction known to this node. Each statement checks that the database still has it. */
   readonly latestTransaction: () => TransactionRef;
-  /** Whether these rows are as recent as what this node has already seen of the store. */
+  /**
+   * Whether these rows include everything that this node has seen. False if the database has lost commits, or if the
+   * result's store id (`id`) is not the one that this node knows.
+   */
   readonly isRecent: (result: SharedRows) => boolean;
 }
 
 /**
  * Batches a shared store's key reads of one event loop tick into one SQL statement, or into several if recently read
- * records were large. A statement is always sent after the reads that it serves have started.
+ * records were large. A read never joins a statement that was already sent, which could miss a recent write.
  */
 export class ReadBatches {
   readonly #options: ReadBatchesOptions;
@@ -89,8 +92,8 @@ export class ReadBatches {
   }
 
   /**
-   * A failed statement may have been too large, so later statements are limited to a quarter of its
-   * size. If it had under a quarter of the key limit, size was not the cause, and the limit stays.
+   * A failed statement may have been too large, so later statements get at most a quarter as many keys. If the failed
+   * statement had fewer keys than a quarter of the key limit, size was not the cause, and the limit stays.
    */
   #shrinkKeyLimit(keys: number): void {
     if (keys * 4 >= this.#keysMax) this.#keysMax = Math.min(this.#keysMax, Math.ceil(keys / 4));

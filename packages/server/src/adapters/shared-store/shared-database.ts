@@ -10,11 +10,14 @@ export const EMPTY_DATABASE_MESSAGE =
 /** A store's id, sequence, replication positions and metadata entries, and the transaction that wrote them. */
 export interface SharedState extends StoreState, TransactionRef {}
 
-/** Part of each read's result. The caller passes the latest transaction that it has seen, to detect lost commits. */
+/**
+ * Part of each read's result. The caller passes the latest transaction that it has seen (`seen`), to detect commits
+ * that were lost in a restore, or in a failover to a lagging standby.
+ */
 interface Found {
   /**
    * False if the database has lost commits: it has the same store id, but not the transaction that the
-   * caller has seen. A transaction that is too old to be retained counts as present.
+   * caller has seen. The database records only recent transactions, and an older one is assumed to be present.
    */
   readonly hasKnownTransaction: boolean;
 }
@@ -23,13 +26,14 @@ interface Found {
 export interface StateReadResult extends SharedState, Found {}
 
 /**
- * What a transaction sees once it has locked the store. Everything read here is committed, and does not change until it ends.
+ * What a transaction sees once it has locked the store: the state, and the rows through `read(key)`. All of it is
+ * committed, and does not change until the transaction ends.
  */
 export interface SharedTransaction extends RowSource {
   readonly state: StateReadResult;
 }
 
-/** Rows, and the state of the store that they belong to. */
+/** Rows, with the store's id and latest transaction at the time of the read. */
 export interface SharedRows extends TransactionRef, Found {
   /** Does not contain keys without a row. */
   readonly rows: ReadonlyMap<RecordKey, StoredRow>;
@@ -43,7 +47,8 @@ export type TransactionDecision = (transaction: SharedTransaction) => CommitChan
 
 /**
  * Returns the latest transaction known to the caller. Called for each attempt. `isReconnected` is true for
- * the first attempt on a connection, so that the caller can ask other nodes first.
+ * the first attempt on a connection. The caller can then ask the store's other nodes for their latest transactions,
+ * because the new connection may lead to a server that has lost them.
  */
 export type GetLatestTransaction = (isReconnected: boolean) => TransactionRef | Promise<TransactionRef>;
 
@@ -51,6 +56,8 @@ export type GetLatestTransaction = (isReconnected: boolean) => TransactionRef | 
  * The database behind a store that several nodes share. Only one write transaction runs at a time, across all
  * nodes: it holds the store's lock from before it reads until it is durable. So sequences follow commit
  * order, and a reader that sees one sequence also sees all lower sequences.
+ * The members picked from `SharedStoreAccess` track failovers (each starts a new *timeline*), and carry messages for
+ * operators.
  */
 export interface SharedDatabase
   extends Pick<Store, 'scan' | 'changes' | 'deadRows' | 'requireVersion' | 'metrics'>,

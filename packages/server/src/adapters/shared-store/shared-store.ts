@@ -49,10 +49,11 @@ export interface SharedStoreOptions {
 export class SharedStore implements Store {
   readonly isNew: boolean;
   /**
-   * Tracks the store's state and the other nodes' commits by polling the database. Polling stops while the store is
-   * idle (`isIdle`). A call made through `shared.runAndMarkUsed` counts as use, and fails if the store is closed.
-   * `shared.knownState` is this node's latest knowledge of the store. `shared.readAndCheckForLoss` runs a read, and
-   * fails if the database has lost commits that this node has seen.
+   * Tracks the store's state (`knownState`) and the other nodes' commits by polling the database. Polling stops while
+   * the store is unused (`isIdle`). Database requests go through these of its methods:
+   * - `runIfOpen` fails if the store is closed.
+   * - `runAndMarkUsed` does the same, and keeps the store from going idle.
+   * - `readAndCheckForLoss` fails if the database has lost commits that this node has seen, as after a restore.
    */
   readonly shared: SharedView;
   readonly #database: SharedDatabase;
@@ -109,6 +110,7 @@ export class SharedStore implements Store {
     return (await this.shared.runAndMarkUsed(() => this.#reads.readTogether(keys))).map((row) => row?.record);
   }
 
+  /** Always queries the database, so the record's age is 0. */
   async getRecent(key: RecordKey): Promise<RecentRecord> {
     return { record: (await this.getRow(key))?.record, ageMs: 0 };
   }
@@ -142,12 +144,12 @@ export class SharedStore implements Store {
   /** Pages through the rows that are deleted or expired at `atMs`. An idle store reports none, to avoid a query. */
   async deadRows(atMs: number, after: DeadRowCursor | undefined, limits: PageLimits): Promise<DeadRowPage> {
     if (this.shared.isIdle()) return { rows: [], next: undefined };
-    // This is polled continuously, so it does not count as use that keeps the store from going idle.
+    // Garbage collection calls this continuously, so the call itself must not keep the store from going idle.
     const page = await this.shared.runIfOpen(() =>
       this.shared.readAndCheckForLoss(() => this.#database.deadRows(atMs, after, limits)),
     );
-    // The store must not go idle while dead rows await garbage collection. Any page with rows sets `hasDeadRows`. It is
-    // cleared only by an empty first page for `atMs` 0, which lists the deleted rows and no expired ones.
+    // `hasDeadRows` keeps the store from going idle while rows await garbage collection. Any page with rows sets it.
+    // It is cleared when no deleted row is left: at time 0 nothing has expired, so `atMs` 0 lists only deleted rows.
     const isFirstPageOfDeleted = atMs === 0 && after === undefined;
     this.shared.hasDeadRows = page.rows.length > 0 || (this.shared.hasDeadRows && !isFirstPageOfDeleted);
     return page;
@@ -163,6 +165,7 @@ export class SharedStore implements Store {
     return this.#transactions.amend(clearPositions);
   }
 
+  /** `notes` is the stored name for the metadata entries. */
   metadataEntry(name: string): string | undefined {
     return this.shared.knownState.state.notes.get(name);
   }

@@ -29,7 +29,7 @@ const POLL_MS = 500;
 const IDLE_AFTER_MS = 60_000;
 /** After this time, an idle store resumes polling for a while, partly to remove expired rows. */
 export const IDLE_MS_MAX = 3_600_000;
-/** The store's other nodes report its sequence with each ping. The store goes idle only with a report this recent. */
+/** Other nodes report the store's sequence in their pings. The store goes idle only with a report this recent. */
 const REPORT_AGE_MS_MAX = 5_000;
 /**
  * How long a missing commit is awaited before it is read from the database. Usually its node just has not reported it
@@ -68,10 +68,16 @@ export class SharedView implements SharedStoreAccess {
   readonly #clock: Clock;
   readonly #onError: (error: unknown) => void;
   readonly #commits: OrderedCommits;
+  /** Get the commits of all nodes, in order. */
   readonly #commitListeners: ((commit: StoreCommit) => void)[] = [];
+  /** Get a notice for each commit of this node, to send to the other nodes. */
   readonly #changeListeners: ((notice: CommitNotice) => void)[] = [];
-  /** The store's state and latest transaction as this node knows them. Detects a loss by comparing the database's. */
+  /**
+   * The store's state and latest transaction as this node knows them. Its `adoptOrDetectLoss` takes a state that was
+   * read from the database, and returns false if that state shows lost commits.
+   */
   readonly knownState: KnownState;
+  /** Tracks the time as of which this node has delivered every commit of the store. */
   readonly #caughtUp: CaughtUpTime;
   /** The transaction that was the database's latest when this node's running transaction got the lock. */
   #precedingTransaction: TransactionRef;
@@ -116,6 +122,10 @@ export class SharedView implements SharedStoreAccess {
     this.#poll();
   }
 
+  /**
+   * The transaction to report to other nodes. While the store is regressed, this is the lost transaction, so that they
+   * detect the loss too. Otherwise it equals `knownState.latestTransaction`.
+   */
   get latestTransaction(): TransactionRef {
     return this.knownState.transactionToReport;
   }
@@ -133,6 +143,7 @@ export class SharedView implements SharedStoreAccess {
     this.#database.clearRowCache?.();
   }
 
+  /** Set if a standby was promoted and then vanished, while the previous primary has every known transaction. */
   get unusedTimeline(): UnusedTimeline | undefined {
     return this.#database.unusedTimeline;
   }
@@ -146,6 +157,7 @@ export class SharedView implements SharedStoreAccess {
     return this.#database.rejection ?? this.knownState.rejectionMessage;
   }
 
+  /** A message for operators, if another server is a primary too, with a different history of the store. */
   get otherPrimary(): string | undefined {
     return this.#database.otherPrimary;
   }
@@ -230,10 +242,12 @@ export class SharedView implements SharedStoreAccess {
     if (!changes) return;
     const { before, rows } = changes;
     const { id: store, sequence: upTo } = changes.after;
+    // `listsAllRows`: no key has changed that is missing from `rows`.
     if (upTo > before.sequence) this.#commits.add({ from: before.sequence, upTo, rows, listsAllRows: true });
     // Whether anything but rows has changed: the store's id, its replication positions or its metadata entries.
     const changesState =
       before.id !== store || before.positions !== changes.after.positions || before.notes !== changes.after.notes;
+    // A transaction has a number (`version`) and a unique name. `before` is the name of its predecessor.
     const transaction = {
       version: stateAfter.version,
       name: stateAfter.transaction,
@@ -246,7 +260,7 @@ export class SharedView implements SharedStoreAccess {
 
   /**
    * Called after a reconnect. Asks the store's other nodes for their latest transactions, and checks that the database
-   * has each of them. This node's own is checked too: a later transaction does not prove that an earlier one still
+   * has each of them. This node's latest is checked too: a later transaction does not prove that an earlier one still
    * exists. Reports under another store id are ignored, because the database shows the current id.
    */
   async checkForLossWithOtherNodes(): Promise<void> {
@@ -278,6 +292,7 @@ export class SharedView implements SharedStoreAccess {
     }
   }
 
+  /** `#caughtUp` stops waiting for a reported sequence, which may now never be reached, and delivery restarts. */
   #onLostCommits(): void {
     this.#caughtUp.dropAwaitedReport();
     this.#commits.reset();

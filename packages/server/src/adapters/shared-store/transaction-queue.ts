@@ -1,6 +1,7 @@
 // Group commit for a shared store: batches queued updates into database transactions.
 // An *update* reads and changes records through its `decide` function. An *amendment* changes only the store's own
 // state: its id, its metadata entries, or its replication positions (how far it has merged each other store's writes).
+// A queued update or amendment is a *request*. Transactions are numbered by `version`.
 
 import type { RecordKey } from '@meridian/core/base/ids';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
@@ -10,6 +11,7 @@ import { type BatchedUpdate, COMMIT_KEYS_MAX, CommitBatch, type CommitChanges } 
 import { LOST_TRANSACTIONS_MESSAGE } from './read-batches.ts';
 import type { SharedDatabase, SharedState, SharedTransaction, StateReadResult } from './shared-database.ts';
 
+/** Running a request fills in its outcome: `result` (the error if `hasFailed`), and whether it `onlyRemoves` rows. */
 interface Request extends BatchedUpdate {
   /** Whether the request goes to the front of the queue, and runs even while the queue is paused. */
   readonly hasPriority: boolean;
@@ -24,7 +26,10 @@ export interface TransactionQueueOptions {
   readonly latestTransaction: () => TransactionRef;
   /** Resolves once `latestTransaction` includes the transactions known to the other nodes. Never rejects. */
   readonly checkForLossWithOtherNodes: () => Promise<void>;
-  /** Checks the state that a transaction has found. Returns whether records may be written. */
+  /**
+   * Checks the state that a transaction has found. Returns whether records may be written: false once the database has
+   * lost commits, as in a restore, until an amendment gives the store a new id.
+   */
   readonly checkLockedState: (state: StateReadResult) => boolean;
   /** Called when a transaction is durable, before its updates resolve. `changes` is `undefined` if it wrote nothing. */
   readonly onTransactionDurable: (state: SharedState, changes: CommitChanges | undefined) => void;
@@ -43,8 +48,9 @@ const GATHER_MS = 1;
 const HALVE_BATCH_FROM_WRITERS = 40;
 const NO_KEYS: readonly RecordKey[] = [];
 /**
- * The queue limit, counted in requests plus their keys: 64 full transactions, or 32,768 single-key updates. A
- * node accepts fewer writes than that, and rejects further writes with a clearer error.
+ * The queue limit, counted in requests plus their keys. A transaction is full at `COMMIT_KEYS_MAX` (1,024), or 512
+ * single-key updates, so the queue holds 32,768 of those. The node's own limit on writes is lower, and gives clients a
+ * clearer error.
  */
 const QUEUE_SIZE_MAX = 64 * COMMIT_KEYS_MAX;
 /** Transactions take milliseconds. A transaction that fails after this time was retried or hung, so the database is unavailable. */
@@ -101,11 +107,13 @@ export class DatabaseTransactionQueue implements UpdateQueue {
     return this.#enqueue(keys, decide, undefined);
   }
 
+  /** A backup that falls behind pauses the queue. Requests then wait, except those of `updateFirst`. */
   setPaused(isPaused: boolean): void {
     this.#isPaused = isPaused && !this.#isClosed;
     this.#schedule();
   }
 
+  /** Queues an update without keys, with `hasPriority` set to `true`. */
   updateFirst(decide: Decide<void>): Promise<void> {
     return this.#enqueue(NO_KEYS, decide, undefined, true);
   }
@@ -126,6 +134,7 @@ export class DatabaseTransactionQueue implements UpdateQueue {
     return new Promise((resolve) => this.#whenIdle.push(resolve));
   }
 
+  /** An update has only `decide`, and an amendment has only `amend`. */
   #enqueue<Result>(
     keys: readonly RecordKey[],
     decide: Decide<Result> | undefined,
@@ -239,7 +248,7 @@ export class DatabaseTransactionQueue implements UpdateQueue {
 
   /**
    * A slow failure means that the database is unavailable, so all queued updates are rejected too, unwritten. If they
-   * stayed queued, each transaction would fail only 512 of them after five seconds of retries, while thousands more
+   * stayed queued, each transaction would fail at most 512 of them after five seconds of retries, while thousands more
    * arrive, and clients would time out before they got an error.
    * After an immediate failure, the queued updates are still attempted, unless the queue is closing.
    */
@@ -326,7 +335,10 @@ export class DatabaseTransactionQueue implements UpdateQueue {
   }
 }
 
-/** Whether this node has seen a transaction that `found` lacks. While `found` is locked, no node can add a transaction. */
+/**
+ * Whether the database, whose latest transaction is `found`, lacks `seen`. `found` was read under the store's lock, so
+ * no node should have committed after it. `id` is the store's id, and `transaction` is a transaction's unique name.
+ */
 function lacksKnownTransaction(found: TransactionRef, seen: TransactionRef): boolean {
   if (found.id !== seen.id) return false;
   return found.version < seen.version || (found.version === seen.version && found.transaction !== seen.transaction);

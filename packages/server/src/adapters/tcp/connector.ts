@@ -51,9 +51,10 @@ export function dial(
 }
 
 /**
- * Opens a node's additional connections to a peer, besides the regular connection: for bulk data, to replace a silent
- * connection, and through a relay. A failure here is not reported to operators, because the regular attempts find the
- * same cause. Once a connection is authenticated, the transport owns it like any other.
+ * Opens a node's additional connections to a peer: for bulk data, to test a route, to replace a connection on which
+ * nothing arrives any more, and through a relay. The regular, direct connection is dialed and retried in outbound.ts.
+ * A failure here is not reported to operators, because those retries find the same cause. Once a connection is
+ * authenticated, the transport owns it like any other.
  */
 export class Connector {
   readonly #dependencies: ConnectionDependencies;
@@ -89,6 +90,7 @@ export class Connector {
     for (const connection of this.#unauthenticated) connection.close('this node is stopping');
   }
 
+  /** The second parameter is the node to shake hands with: the relay, or the peer, for which `attempt` is passed. */
   #connect(attempt: DialAttempt, { address, usesTls }: DialTarget, intent: DialIntent, relaySocket?: Socket): void {
     if (this.#isStopped) return;
     const transportOwner = this.#dependencies.owner;
@@ -107,6 +109,7 @@ export class Connector {
         this.#unauthenticated.delete(connection);
         this.#connect(attempt, attempt, attempt.intent, socket);
       },
+      // The handshake has shown that both sides can use TLS, but this connection does not.
       onTlsNeeded: (connection) => {
         this.#unauthenticated.delete(connection);
         connection.close('the connection is being replaced by a TLS connection');

@@ -29,7 +29,7 @@ export class Dialer {
   connection: PeerConnection | undefined;
   /** When the latest connection was authenticated. `undefined` if its handshake has not succeeded. */
   authenticatedAtMs: number | undefined;
-  /** Whether the peer has offered TLS. It must offer TLS again after each connection, because it may have restarted. */
+  /** Whether the peer has offered TLS. Holds for the next attempt only, because the peer may restart without TLS. */
   offersTls = false;
   /** Why the peer rejected this node when it was last reachable. */
   rejectionReason: string | undefined;
@@ -64,7 +64,10 @@ export class Dialer {
   }
 }
 
-/** Rejections that persist until an operator reconfigures one of the two nodes. */
+/**
+ * Rejections that persist until an operator reconfigures one of the two nodes: no common protocol version, different
+ * cluster names, different secrets, or a second node with the same name.
+ */
 const CONFIGURATION_REJECTIONS: ReadonlySet<PeerFault> = new Set(['version', 'cluster', 'secret', 'second-node']);
 
 /**
@@ -73,7 +76,7 @@ const CONFIGURATION_REJECTIONS: ReadonlySet<PeerFault> = new Set(['version', 'cl
  * match.
  */
 export function toConnectionRejection(rejection: PeerFault, reason: string): ConnectionRejection {
-  // A proxy without a server behind it also makes TLS fail, so a TLS failure counts only if the peer reports it.
+  // A proxy without a server behind it also makes TLS fail, so a TLS failure is a mismatch only if the peer reports it.
   const isSettingsMismatch =
     CONFIGURATION_REJECTIONS.has(rejection) || (rejection === 'tls' && reason.startsWith(PEER_REJECTED_PREFIX));
   return { reason, isNotInPeerLayout: rejection === 'unknown-node', isSettingsMismatch };

@@ -14,9 +14,9 @@ export type BlockHandler = (bytes: Uint8Array, block: BlockHeader) => boolean;
  * assembled in a buffer of its size. Nothing else is buffered, so a peer can occupy at most one frame's memory.
  */
 export class FrameReader {
-  /** Can be raised between frames. */
+  /** The largest frame that is accepted. Can be raised between frames. */
   bytesMax: number;
-  /** If unset, a block counts as an oversized frame. */
+  /** If unset, a block's flag is read as part of the length, so the block is reported as an oversized frame. */
   onBlock: BlockHandler | undefined;
   readonly #onFrame: FrameHandler;
   readonly #header = new Uint8Array(FRAME_HEADER_BYTES);
@@ -31,7 +31,10 @@ export class FrameReader {
     this.#onFrame = take;
   }
 
-  /** @returns the length of a frame that is larger than `bytesMax`. Nothing after it can be read. */
+  /**
+   * Passes on each frame that this chunk from the socket completes.
+   * @returns `undefined`, or the length field of a frame or block that is too large. Nothing after it can be read.
+   */
   read(chunk: Uint8Array): number | undefined {
     let at = 0;
     while (at < chunk.length) {
@@ -47,6 +50,7 @@ export class FrameReader {
         if (size > (this.#block ? BLOCK_BYTES_MAX : this.bytesMax)) return length;
         if (at + size <= chunk.length) {
           at += size;
+          // `isOwned` is false, because the chunk also holds other bytes. It is true for an assembled frame, below.
           if (!this.#deliver(chunk, at - size, at, false)) return undefined;
           continue;
         }

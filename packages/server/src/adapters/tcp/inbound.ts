@@ -19,6 +19,7 @@ import type { TransportContext } from './transport-context.ts';
  */
 export class Inbound {
   readonly #context: TransportContext;
+  /** Whether this node has dialed the connection. Such connections pass through `admit` too. */
   readonly #isOutbound: (connection: PeerConnection) => boolean;
   /** Incoming connections that are not authenticated yet, oldest first. */
   readonly #unauthenticated = new Set<PeerConnection>();
@@ -38,6 +39,7 @@ export class Inbound {
   async listen(): Promise<void> {
     const { tls } = this.#context;
     const accept = (socket: Socket): void => this.#accept(socket);
+    // If TLS is configured, `tls.port` detects whether a client starts with TLS, and calls `onSecure` or `onPlain`.
     const server = createServer(SOCKET_OPTIONS, (socket) => (tls ? tls.port.accept(socket) : accept(socket)));
     this.#server = server;
     tls?.port.start({ onSecure: accept, onPlain: accept });
@@ -72,6 +74,7 @@ export class Inbound {
     if (this.#context.isStopping()) connection.flushAndClose('this node is stopping');
     const { unauthenticatedMax } = this.#context.limits;
     if (this.#unauthenticated.size <= unauthenticatedMax) return;
+    // Closes the oldest connection of the remote address that has the most. `crowded` is the reason in the metrics.
     oldestOfBusiestAddress(this.#unauthenticated)?.close(
       `more than ${unauthenticatedMax} connections are waiting to authenticate`,
       'crowded',
@@ -88,11 +91,11 @@ export class Inbound {
     const link = this.#context.liveLinks.get(peer);
     const existingMain = link?.main;
     const isSameProcess = purpose !== undefined && purpose.dialerProcessId === existingMain?.purpose?.dialerProcessId;
+    // `relayOrDestination` names the node that relays the connection or, in a request to relay, the destination.
     const isRouteAllowed = (): boolean =>
       !purpose?.relayOrDestination || this.#context.relayPolicy.mayRelay(purpose.relayOrDestination as NodeName, peer);
-    // `relayOrDestination` names the node that relays the connection or, in a request to relay, the destination.
-    // A main connection is unwanted if a later attempt has already connected. A bulk connection must belong to the
-    // current main connection.
+    // A main connection is unwanted if a later attempt has already connected (`supersedes`). A probe must come from the
+    // same process as the main connection, if there is one. A bulk connection must belong to the main connection.
     const isWanted = {
       main: () => !link?.supersedes(connection) && isRouteAllowed(),
       probe: () => (!existingMain || isSameProcess) && isRouteAllowed(),
@@ -104,6 +107,7 @@ export class Inbound {
     else
       existingMain.checkLiveness((isAlive) => {
         if (connection.isClosed) return;
+        // The `false` (no TLS) has no effect: a rejection uses only the protocol version of the handshake info.
         if (isAlive) decide(duplicateNameRejection(this.#context.newHandshakeInfo(false), peer, existingMain.remote));
         else {
           existingMain.close('the peer has connected again');

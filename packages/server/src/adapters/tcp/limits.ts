@@ -27,7 +27,8 @@ export interface TcpLimits {
    */
   readonly redialAfterSilenceMs: number;
   /**
-   * How many connections this node forwards for other nodes whose direct link is down. Each pair of nodes needs two.
+   * How many connections this node forwards for other nodes whose direct link is down. Each pair of nodes needs two:
+   * one for urgent messages, and one for bulk data.
    */
   readonly relayedMax: number;
   /**

@@ -17,6 +17,7 @@ const SLACK_BYTES = 4 * 1024;
 const packr = new Packr({ useRecords: false });
 const viewUnpacker = new Unpackr({ useRecords: false });
 const copyUnpacker = new Unpackr({ useRecords: false, copyBuffers: true });
+/** The byte range that `unpackMessage` decodes. It is reused, to save an allocation per message. */
 const span = { start: 0, end: 0 };
 
 const scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
@@ -36,6 +37,7 @@ export function packSmall(message: Message): Uint8Array {
 export function packLarge(message: Message, bytesAtMost: number): Uint8Array {
   packr.useBuffer(Buffer.allocUnsafeSlow(bytesAtMost + FRAME_HEADER_BYTES + SLACK_BYTES));
   try {
+    // msgpackr takes the number of bytes to leave free at the start in the low bits of this flag.
     const frame = packr.pack(message, RESERVE_START_SPACE | FRAME_HEADER_BYTES) as Buffer;
     frame.writeUInt32BE(frame.length - FRAME_HEADER_BYTES, 0);
     return frame;
@@ -62,6 +64,7 @@ export function unpackMessage(bytes: Uint8Array, from: number, to: number, isOwn
   return checkMessage(value);
 }
 
+/** Converts single messages, without a frame header. The bytes hold only one message, so `isOwned` is `true`. */
 export const messageCodec: MessageCodec = {
   pack: (message) => packLarge(message, messageBytesAtMost(message)).subarray(FRAME_HEADER_BYTES),
   unpack: (bytes) => unpackMessage(bytes, 0, bytes.length, true),

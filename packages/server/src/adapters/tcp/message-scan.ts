@@ -1,8 +1,8 @@
 // Validates the structure of untrusted msgpack input before it is decoded.
 
-/** Messages are at most five lists deep: a record in a row in a list in a result in a response. */
+/** Well above the five levels of lists in real messages: a record in a row in a list in a result in a response. */
 const DEPTH_MAX = 16;
-/** More than three times what 100,000 rows of two fields need. */
+/** The most values in one message, lists included. A message with 100,000 rows of two fields has about 300,000. */
 const VALUES_MAX = 1_000_000;
 /** How many values each enclosing list still expects. All calls of `isPlainMessage` share this stack. */
 const enclosingValuesLeft = new Uint32Array(DEPTH_MAX);
@@ -29,10 +29,12 @@ export function isPlainMessage(bytes: Uint8Array, from: number, to: number): boo
     const token = bytes[at++] as number;
     /** The length of the list that this token starts, or -1 if it starts no list. */
     let count = -1;
+    // A small integer, contained in the token. At depth 0, only a list is allowed.
     if (token < 0x80 || token >= 0xe0) {
       if (depth === 0) return false;
       continue;
     }
+    // A short string (from 0xa0) or a short list (from 0x90), whose length is contained in the token.
     if (token >= 0xa0 && token < 0xc0) at += token - 0xa0;
     else if (token >= 0x90 && token < 0xa0) count = token - 0x90;
     else {

@@ -6,16 +6,16 @@ import type { AdapterMetric, LabeledMetric } from '../../ports/adapter-metric.ts
 /** Why a connection was rejected or closed, if the peer is at fault. */
 const REJECTIONS = [
   'garbage', // Bytes that are not a valid handshake or message.
-  'oversized',
-  'version',
-  'cluster',
-  'secret',
-  'unknown-node',
-  'wrong-node',
+  'oversized', // A frame exceeded the size limit.
+  'version', // The nodes share no protocol version.
+  'cluster', // The cluster names differ.
+  'secret', // The cluster secrets differ.
+  'unknown-node', // The connecting node is not in the other node's layout.
+  'wrong-node', // The address leads to another node than expected.
   'wrong-direction', // Of two nodes, only the one with the smaller name may connect.
   'second-node', // Another node with the same name is connected.
-  'tls',
-  'timeout',
+  'tls', // The TLS handshake failed, or only one side uses TLS.
+  'timeout', // The connection was not authenticated in time.
   'crowded', // Too many connections were waiting to authenticate.
   'stalled', // The peer stopped reading.
   'silent', // The peer stopped sending.
@@ -27,6 +27,7 @@ export type PeerFault = (typeof REJECTIONS)[number];
 export interface LinkMetrics {
   /** Before compression. */
   bytesWritten: number;
+  /** How many of `bytesWritten` compression has saved. */
   bytesSaved: number;
 }
 
@@ -56,6 +57,7 @@ export function emptyLinkMetrics(): LinkMetrics {
 
 type CounterName = Exclude<keyof TcpMetrics, 'rejected' | 'links'>;
 
+/** Each value is exported under two names: as a counter, and as a gauge, which older dashboards and alerts use. */
 const COUNTERS: Readonly<Record<CounterName, readonly [gauge: string, counter: string, help: string]>> = {
   framesIn: ['peer_frames_in', 'peer_received_frames_total', 'Messages received from other nodes'],
   framesOut: ['peer_frames_out', 'peer_sent_frames_total', 'Messages sent to other nodes'],

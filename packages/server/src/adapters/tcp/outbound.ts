@@ -13,6 +13,7 @@ import type { TransportContext } from './transport-context.ts';
 
 const PROCESS_ID_CHARS = 16;
 
+/** Reports why the handshake with a peer fails. `undefined` clears the previous report. */
 type OnRejected = (peer: NodeName, rejection: ConnectionRejection | undefined) => void;
 
 /**
@@ -26,7 +27,9 @@ export class Outbound {
   readonly #context: TransportContext;
   readonly #onRejected: OnRejected;
   readonly #dialers = new Map<NodeName, Dialer>();
+  /** Opens bulk connections, probes, and replacements for a main connection. */
   readonly #connector: Connector;
+  /** Decides when to test a route, or to replace a main connection that has stopped working. */
   readonly #failover: RouteFailover;
   /** A random id of this process. It lets a peer tell a reconnect from a second node with the same name. */
   readonly #processId: string;
@@ -98,7 +101,7 @@ export class Outbound {
     dialer.loggedReasons.clear();
   }
 
-  /** Adds the bulk connection, if this node has dialled the main connection. */
+  /** The peer's main connection is open. If this node has dialed it, adds the bulk connection to the peer's `link`. */
   onUp(peer: NodeName, link: PeerLink): void {
     const { purpose } = link.main;
     if (purpose?.dialerProcessId === this.#processId) this.#connectBulk(peer, link, purpose);
@@ -114,6 +117,7 @@ export class Outbound {
     this.#scheduleRetry(dialer);
   }
 
+  /** The peer's main connection has closed. Only a passive dialer starts here: `onClosed` has scheduled the others. */
   onDown(peer: NodeName): void {
     const dialer = this.#dialers.get(peer);
     if (dialer?.isPassive) this.#startDialing(dialer);
@@ -205,7 +209,7 @@ export class Outbound {
   }
 
   /**
-   * What the handshake says about a new main connection. `relayOrDestination` is its relay, or empty if it is direct.
+   * What the handshake says about a new main connection. `via` is its relay, or `undefined` if it is direct.
    */
   #nextMainPurpose(via: NodeName | undefined): ConnectionPurpose {
     return {
@@ -222,7 +226,10 @@ export class Outbound {
     return address && { address, usesTls: this.#context.liveLinks.get(node)?.main.isSecure ?? false };
   }
 
-  /** Opens a new main connection, and abandons its handshake if `isNeeded` returns false before authentication. */
+  /**
+   * Opens a new main connection, and abandons its handshake if `isNeeded` returns false before authentication. Calls
+   * `onEnd` on success and on failure.
+   */
   #connectReplacement(dialer: Dialer, via: NodeName | undefined, isNeeded: () => boolean, onEnd: () => void): void {
     this.#connector.connect({
       ...(this.dialTargetFor(dialer.node) as DialTarget),
@@ -232,6 +239,7 @@ export class Outbound {
       onAuthenticated: (connection, version) => {
         onEnd();
         this.#context.openConnections.add(connection);
+        // The peer may have left the layout, or a later attempt may have connected first (`supersedes`).
         if (
           this.#dialers.get(dialer.node) !== dialer ||
           this.#context.liveLinks.get(dialer.node)?.supersedes(connection)

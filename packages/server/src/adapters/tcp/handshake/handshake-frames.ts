@@ -19,14 +19,14 @@ const REJECTION = 3;
  * on the wire, so add new numbers and never change existing ones.
  */
 export const REJECTION_CODES = {
-  version: 1,
-  cluster: 2,
-  secret: 3,
-  'unknown-node': 4,
-  'wrong-node': 5,
-  'wrong-direction': 6,
-  tls: 7,
-  'second-node': 8,
+  version: 1, // The nodes share no protocol version.
+  cluster: 2, // The cluster names differ.
+  secret: 3, // The proof is wrong.
+  'unknown-node': 4, // The dialer is not in the listener's layout.
+  'wrong-node': 5, // The dialer wants another node than the listener.
+  'wrong-direction': 6, // Of two nodes, only the one with the smaller name may connect.
+  tls: 7, // The listener requires TLS, but the connection does not use it.
+  'second-node': 8, // Another node with the dialer's name is connected.
 } as const;
 export type RejectionReason = keyof typeof REJECTION_CODES;
 
@@ -70,6 +70,7 @@ export type HandshakeFrame =
   /** A hello from a node that shares no protocol version with this node. Only its version can be read. */
   | { readonly kind: 'foreign-hello'; readonly version: number }
   | { readonly kind: 'proof'; readonly proof: Uint8Array; readonly purpose?: ConnectionPurpose }
+  /** A rejection. `version` is the sender's newest protocol version, and `code` is one of `REJECTION_CODES`. */
   | { readonly kind: 'refusal'; readonly version: number; readonly code: number };
 
 /**
@@ -85,8 +86,8 @@ function startFrame(kind: number): ByteWriter {
 
 /**
  * A hello has the sender's oldest protocol version as a field, and its newest appended to the nonce, as in
- * `<nonce>~012`. Every release reads this format. The proofs cover both versions, so a man in the middle cannot force a
- * downgrade to an older version.
+ * `<nonce>~012`. Releases that expect only a nonce there can still read the hello. The proofs cover both versions, so a
+ * man in the middle cannot force a downgrade to an older version.
  */
 export function encodeHello({ versions, cluster, from, to, nonce, offersTls }: Hello): Uint8Array {
   const writer = startFrame(HELLO);
@@ -100,7 +101,7 @@ export function encodeHello({ versions, cluster, from, to, nonce, offersTls }: H
   return writer.take();
 }
 
-/** Throws unless a hello can carry this name. The settings are validated earlier, but not by every caller. */
+/** Throws unless a hello can carry this cluster or node name. Not every caller has validated its settings. */
 export function checkName(name: string): void {
   if (!/^[\x20-\x7e]{1,255}$/.test(name))
     throw new RangeError('the names of clusters and nodes must have 1 to 255 printable ASCII characters');

@@ -33,7 +33,10 @@ export interface LocalHandshakeInfo {
   readonly otherKeys?: readonly Uint8Array[] | undefined;
   /** A new nonce for each handshake. */
   readonly nonce: string;
-  /** `used` if this connection has TLS. Otherwise the TLS mode from the node's settings. */
+  /**
+   * `used` if this connection has TLS. Otherwise the node's TLS mode: `accept` uses TLS with each peer that supports
+   * it, and `require` rejects the peers that do not.
+   */
   readonly tls: 'used' | 'off' | 'accept' | 'require';
   isKnownPeer(node: string): boolean;
   /**
@@ -55,7 +58,10 @@ export type HandshakeStep =
     }
   /** Both sides accept TLS, but this connection does not use it. */
   | { readonly kind: 'needs-tls' }
-  /** The connection is rejected. `reply` gives the other side the reason, if the reason may be disclosed. */
+  /**
+   * The connection is rejected. `reason` is a code for the metrics, and `text` is for the log. `reply` gives the other
+   * side the reason, if the reason may be disclosed.
+   */
   | { readonly kind: 'failed'; readonly reason: PeerFault; readonly text: string; readonly reply?: Uint8Array };
 
 /** Consumes the peer's frames, one after another, until a step is `proved` or `failed`. */
@@ -115,6 +121,7 @@ export function dialerHandshake(self: LocalHandshakeInfo, to: NodeName, intent?:
         if (frame.offersTls && self.tls === 'accept') return { kind: 'needs-tls' };
         listenerHello = Uint8Array.from(bytes);
         version = newestCommonVersion(self, frame);
+        // A failed step needs a reason code. None fits an unwanted connection, so `version` stands in.
         if (intent?.isStillWanted?.() === false) return failed('version', 'this node no longer needs the connection');
         purpose = intent?.purpose;
         return {
@@ -131,6 +138,7 @@ export function dialerHandshake(self: LocalHandshakeInfo, to: NodeName, intent?:
 }
 
 export function listenerHandshake(self: LocalHandshakeInfo): Handshake {
+  // The dialer's hello: `opening` is its bytes, which the proofs cover, and `hello` is its decoded form.
   let opening: Uint8Array | undefined;
   let hello: Hello | undefined;
   let listenerHello: Uint8Array | undefined;
@@ -176,7 +184,10 @@ function findDialerKey(
   return [key, ...otherKeys].find((one) => timingSafeEqual(proof, computeProof(one, 'dialer', ...signedParts)));
 }
 
-/** Checks the node names only after the proof, so that a client without the secret cannot learn which nodes exist. */
+/**
+ * Accepts or rejects a dialer whose proof is valid. The node names are checked only now, so that a client without the
+ * secret cannot learn which nodes exist. `proof` builds the listener's own proof.
+ */
 function admit(
   self: LocalHandshakeInfo,
   hello: Hello,
@@ -198,7 +209,7 @@ function admit(
   const peer = hello.from as NodeName;
   if (isDialer(peer, self.node) || purpose?.kind === 'relay')
     return { kind: 'proved', peer, version: newestCommonVersion(self, hello), purpose, reply: proof() };
-  // This node is A, and B has dialed although A is the one that connects. B does that only while it is disconnected,
+  // Say this node is A, and B has dialed, although A has the smaller name. B does that only while it is disconnected,
   // to learn whether A would accept it. So if A already has a connection to a B, two nodes are named B.
   const existingAddress = self.establishedPeerAddress?.(peer);
   if (existingAddress !== undefined) return duplicateNameRejection(self, peer, existingAddress);
@@ -236,6 +247,7 @@ export function versionQueryHandshake(
     handleFrame: (bytes) => {
       const frame = decodeHandshakeFrame(bytes, self.versions);
       if (frame?.kind === 'hello' && frame.cluster === self.cluster) onVersions(frame.versions);
+      // A `refusal` frame is the peer's rejection. It has only the peer's newest version.
       if (frame?.kind === 'refusal' && frame.code === REJECTION_CODES.version)
         onVersions({ oldest: frame.version, newest: frame.version });
       return failed('version', 'the connection was opened only to ask for protocol versions');
@@ -328,7 +340,7 @@ function supportedVersionsText({ versions: { oldest, newest } }: LocalHandshakeI
   return oldest === newest ? `${newest}` : `${oldest} to ${newest}`;
 }
 
-/** Shortens a name from an unverified peer for the log. `shortText` allows only printable ASCII. */
+/** Shortens a name from an unverified peer for the log. Decoding the hello has ensured that it is printable ASCII. */
 function quoted(name: string): string {
   return JSON.stringify(name.length > 64 ? `${name.slice(0, 64)}...` : name);
 }
