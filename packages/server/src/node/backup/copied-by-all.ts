@@ -10,8 +10,9 @@ import type { Renewal } from './renewal.ts';
 
 const NO_LIMIT = Number.MAX_SAFE_INTEGER as Sequence;
 /**
- * Tombstones are kept until every scheduled backup has copied them, but a failing backup delays their removal for at most this
- * long. The time counts from the last file or complete copy that its target received, or else from the node's start.
+ * Tombstones are kept until every scheduled backup has copied them, but a failing backup delays their removal for at
+ * most this long. The time counts from the backup's last uploaded file (`uploadedAtMs`) or last finished run
+ * (`completeAtMs`), or else from the node's start.
  */
 const HOLD_MS_MAX = 3_600_000;
 /** An interrupted manual backup retains tombstones for this long, even across a restart, so that it can be resumed. */
@@ -37,14 +38,15 @@ export function sequenceCopiedByAllBackups(
   for (const { state, progress } of copies.values())
     if (state === 'running' && progress.upTo < upTo) upTo = progress.upTo;
   for (const { name } of schedules) {
-    // After a restart, the node does not know what the target holds until it has started a copy. So it
-    // assumes that nothing was copied, which blocks the removal of all tombstones.
+    // The target has the store's rows up to the sequence `progress.upTo`. After a restart, that is unknown until a copy
+    // has started. So the node assumes 0 (`NO_SEQUENCE`), which blocks the removal of all tombstones.
     const { completeAtMs, uploadedAtMs = 0, progress } = copies.get(name) ?? {};
     const copiedUpTo = Math.min(progress?.upTo ?? NO_SEQUENCE, renewals.get(name)?.progress.upTo ?? NO_LIMIT);
     const isWorking = nowMs - Math.max(completeAtMs ?? startedAtMs, uploadedAtMs) < HOLD_MS_MAX;
     if (isWorking && copiedUpTo < upTo) upTo = copiedUpTo as Sequence;
   }
-  // `beganAt` is the store's sequence when the interrupted copy started, and `atMs` is the time of its last file.
+  // For each target whose backup is unfinished, this has the last file, which was read at `atMs`. `beganAt` is the
+  // store's sequence when the target's full backup started.
   for (const { target, atMs, beganAt } of unfinishedChainEnds(store)) {
     const isManual = !schedules.some(({ name }) => name === target);
     if (isManual && Math.abs(nowMs - atMs) < RESUME_MS_MAX && beganAt < upTo) upTo = beganAt;

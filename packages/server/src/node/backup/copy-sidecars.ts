@@ -59,8 +59,9 @@ export function findForkedChains(store: StoreId, { sidecars }: BackupListing): r
 }
 
 /**
- * Flags the store `id` as *incomplete*: it has lost rows. Every store adds this sidecar to its own chain. Recording the
- * loss in the next segment would not be enough: a restore to a time before the loss was detected does not read it.
+ * Flags the store `id` as *incomplete*: it has lost rows. If store A has lost rows, every store adds a sidecar with A's
+ * id to its own chain. A flag in the next segment would not be enough, because a restore to a time before the loss was
+ * detected does not read that segment.
  */
 export const incompleteSidecarName = (chain: ChainId, id: StoreId): string =>
   `${chainDirectoryOf(chain)}incomplete.${id}`;
@@ -97,10 +98,10 @@ export async function readChainSettings(
   return orUndefined(() => Object(JSON.parse(Buffer.from(bytes ?? []).toString()))) ?? {};
 }
 
-/** The names of the objects that no restore point since `fromMs` needs, in the order in which to remove them. */
+/** The names of the objects that are not needed to restore any time since `fromMs`, in the order of their removal. */
 export function namesToPrune(listing: BackupListing, fromMs: number): readonly string[] {
   const [{ segments, packed, sidecars }, incompleteStoreIds] = [listing, [...findIncompleteStores(listing)]];
-  // `packed` segments are duplicates of segments that have been combined into an archive.
+  // Old segments are combined into tar files. `packed` lists separate files whose range such a tar file covers.
   const obsolete = obsoleteSegments([...segments, ...packed], fromMs);
   const chains = new Map(obsolete.map((segment) => [chainDirectoryOf(segment), segment]));
   const theirSidecars = [...chains.values()].flatMap((chain) => [

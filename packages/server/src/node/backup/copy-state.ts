@@ -43,8 +43,9 @@ export interface CopyRun {
   readonly storedCuts: StoredCuts;
   /** Detects another machine, such as a clone, that writes to the target as this store. */
   readonly writerWatch: WriterWatch;
-  /** The names of the objects in the target's current chain that each flag a store as having lost rows. */
+  /** The names of the *sidecars* (small marker objects) in the current chain that say that a store has lost rows. */
   incompleteSidecars: readonly string[];
+  /** The target has the store's rows up to the sequence `upTo`. `share` is the fraction that is copied, from 0 to 1. */
   progress: CopyProgress;
   /** The target has every write that the store had at this time. `null` until a copy has finished. */
   completeAtMs: number | null;
@@ -71,6 +72,7 @@ export function createCopyRun(
   previous: CopyRun | undefined,
   random: Random,
 ): CopyRun {
+  // A copy for a cut adds to the previous copy's totals. Any other copy starts counting at 0.
   const { records = 0, bytes = 0 } = (isForCut && previous?.progress) || {};
   return {
     place,
@@ -96,7 +98,11 @@ export function createCopyRun(
   };
 }
 
-/** The status that a node reports for a copy. `isAwaited` means that a request or a cut for the target is still in progress. */
+/**
+ * The status that a node reports for a copy. `restorableAtMs` is the latest time to which the store's keys can be
+ * restored. It equals `copy.completeAtMs`, except that with transactions it lags until a cut has been uploaded.
+ * `isAwaited` means that a backup request for the target, or the cut for such a request, is still in progress.
+ */
 export function toBackupResult(
   copy: CopyRun,
   restorableAtMs: number | null,
@@ -106,8 +112,8 @@ export function toBackupResult(
   const { place, progress, completeAtMs, requestedAtMs } = copy;
   // The requested backup has no usable cut yet, so the restore point is still older than the request.
   const lacksCut = restorableAtMs !== completeAtMs && (restorableAtMs ?? 0) < requestedAtMs;
-  // A fulfilled request counts as `done` even while a later copy runs. Otherwise, with a slow target, all stores would
-  // hardly ever report `done` at the same time.
+  // A fulfilled request is reported as `done` even while a later copy runs. Otherwise, with a slow target, there would
+  // hardly ever be a moment at which all stores report `done`.
   const isFulfilled = !lacksCut && !copy.problem && nowMs - requestedAtMs < REPORT_DONE_FOR_MS;
   // A finished copy without a cut counts as running while the stores are still telling each other about their uploads.
   const hasEnded = copy.state === 'done' ? !(lacksCut && copy.storedCuts.isNotifying) : isFulfilled;
@@ -117,7 +123,7 @@ export function toBackupResult(
     const thousandths = Math.floor(1_000 * Math.min(1, share));
     return [state, place.target, copy.startedAtMs, restorableAtMs, records, bytes, thousandths, copy.problem];
   }
-  // The store is read for a cut before the copy that uploads it starts.
+  // A cut's rows are read (at `lastSegment.atMs`) before the copy that uploads them starts. Report the earlier time.
   const startedAtMs = Math.min(copy.startedAtMs, copy.lastSegment?.atMs ?? copy.startedAtMs);
   return [state, place.target, startedAtMs, restorableAtMs, records, bytes, 1_000, lacksCut ? NO_CUT_PROBLEM : null];
 }

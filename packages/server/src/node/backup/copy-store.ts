@@ -1,6 +1,8 @@
 // Copies this node's store to a backup *target* (a directory or bucket), as *segments* (files of rows). The segments
 // form a *chain*: one full backup, followed by incremental ones. Each week, a *renewal* starts a new chain while the
 // old one continues. A *cut* is a snapshot that is consistent across stores.
+// A full backup normally scans the store in key order (its segments have `isByKey`). Changes are read in the order of
+// their sequence numbers. A segment has `isEnd` if it has caught up with the store.
 
 import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
 import { backupFormatToWrite, chainDirectoryOf, segmentName } from '@meridian/core/protocol/backup-names';
@@ -53,7 +55,7 @@ export interface CopyOptions extends ChainSearch, ReadOptions, Pick<PaceOptions,
 }
 
 /**
- * The chain to which segments are appended, and the position from which the store is read. `copy` is its number.
+ * The chain to which segments are appended, and where to start reading the store. `copy` is the chain's number.
  * `epoch` and `beganAt` are the layout's version and the store's sequence when the chain began.
  */
 interface ChainStart extends Pick<OwnSegment, 'store' | 'copy' | 'epoch' | 'beganAt'> {
@@ -127,9 +129,11 @@ async function prepareToRead({ lostKeys, store }: Dependencies): Promise<void> {
     throw new Error(
       'this store cannot be backed up, because corrupt store files held keys that have not been recovered; see "meridian status"',
     );
+  // If several nodes share the store, catch up with what the others have committed.
   await store.shared?.refresh();
 }
 
+/** Returns a function that reads the next segment. `isFirst` makes the summary list the recently removed registers. */
 function createSegmentReader(
   context: Dependencies,
   from: ReadStart,
@@ -150,23 +154,27 @@ async function chooseStart(context: Dependencies, target: BackupTarget, options:
     lastSegment && target.has(segmentName(lastSegment)),
     writerWatch?.check(target),
   ]);
+  // A *rival* is another machine, such as a clone, that writes to the target as this store.
   const isContinuation =
     lastSegment && lastExists && !writerWatch?.wasUsedByRival(lastSegment) && canBeContinued(lastSegment, context);
+  // `latest` ends the store's newest chain. `usable` ends the chain that may be continued, if there is one.
   const { latest, usable } = isContinuation
     ? { latest: lastSegment, usable: lastSegment }
     : await findChainToContinue(context, target, options);
   const resumeFrom = usable && (await resumePositionAfter(store, usable));
   if (resumeFrom) return { ...usable, before: usable, from: resumeFrom };
   // A new chain is numbered by its start time. If a clock was wrong, the number is raised above the previous chain's.
-  // It is also raised above the time at which the store last removed values without a tombstone, because such a
-  // removal makes all earlier chains unusable.
+  // It is also raised above the time of the last *untraced* removal, which drops values without a tombstone, because
+  // such a removal makes all earlier chains unusable.
   let copy = Math.max(clusterClock.wallMs(), 1 + (latest?.copy ?? 0), 1 + readUntracedRemovalAtMs(store));
   while (writerWatch?.wasUsedByRival({ store: store.id, copy })) copy += 1;
   const newCopy = { store: store.id, copy, epoch: catalog.layout.epoch, beganAt: store.sequence };
   await writeChainSettings(target, newCopy, options);
   // If the target's latest segment is unknown to this disk, the store's history has *forked*, as after a rollback to a
-  // snapshot. That is recorded in the target for restores. There are two exceptions: during an upgrade, release 0.6.0
-  // may have written the segment, and during a renewal, the old chain keeps growing.
+  // snapshot. That is recorded in the target for restores. There are two exceptions:
+  // - Until the cluster has enabled the protocol version `NULL_FIELDS_SINCE`, release 0.6.0 may have written the
+  //   segment. That release does not record its segments on the disk.
+  // - During a renewal (`replacedChainNumber` is set), the old chain keeps growing.
   const mayBeFork = latest && context.upgrade.isEnabled(NULL_FIELDS_SINCE) && options.replacedChainNumber === undefined;
   if (mayBeFork && isAheadOfDisk(store, options.targetName, latest))
     await target.write(forkSidecarName(newCopy), Buffer.from(`${segmentName(latest)}\n`));
@@ -191,6 +199,7 @@ async function addSegments(
   const { target } = backup;
   const { progress, bytesPerSecond, ensureMayContinue, cutBuffer } = options;
   const start = { store: id, copy, upTo: before?.upTo ?? NO_SEQUENCE };
+  // `!before?.isEnd` is `isFirst`: only a segment that had caught up is sure to have ended with a summary.
   const segments = cutBuffer.segments(start, createSegmentReader(context, from, pace, options, !before?.isEnd), pace);
   progress.upTo = before && !before.isByKey ? before.upTo : NO_SEQUENCE;
   // One segment is uploaded while the next is read.
@@ -203,12 +212,14 @@ async function addSegments(
     // interrupted scan in key order can resume.
     const after = recentSegments.at(-1)?.upTo ?? NO_SEQUENCE;
     // A segment is normally named by the range of sequences that it covers. Segments read in key order have no such
-    // range, so they are numbered 1, 2, 3 and so on. These numbers stay within the sequence `beganAt`, because each
-    // numbered segment has a row that no later segment repeats, and each row has consumed a sequence.
+    // range, so their `upTo` is a serial number: 1, 2, 3 and so on. It never exceeds `beganAt`: a store at sequence 900
+    // has at most 900 rows, and each numbered segment has at least one row that no later segment repeats.
     const range =
       upTo === undefined ? ({ upTo: (after + 1) as Sequence, isByKey: true, landmarks } as const) : { upTo };
     const name: OwnSegment = { store: id, copy, epoch, beganAt, after, ...range, atMs, isEnd, ...(cut && { cut }) };
     const { rows, bytes } = segment;
+    // After a crash, the chain may end with the last uploaded segment, the one being uploaded, or this one. The store
+    // records all three, so that it can continue after any of them.
     recentSegments = [...recentSegments.slice(-2), name];
     const format = backupFormatToWrite((since) => context.upgrade.isEnabled(since));
     const [encodedBytes] = await Promise.all([
@@ -221,8 +232,8 @@ async function addSegments(
       throw new Error(
         "the backup was interrupted, because the store's id changed while it ran; the next backup will be a full one",
       );
-    // Abandon the chain if the store has removed tombstones that it lacks. Most removals wait for a running backup.
-    // The exceptions are removals that started earlier, and those made by anti-entropy repair.
+    // Abandon the chain if the store has removed tombstones that the chain lacks. Most removals wait for a running
+    // backup. The exceptions are removals that started earlier, and those made by anti-entropy repair.
     if (hasRemovedUncopiedTombstones({ copy, beganAt, upTo: after }, context)) return undefined;
     // Also abandon it if another machine, such as a clone, has written to it.
     if (options.writerWatch?.wasUsedByRival(name)) return undefined;

@@ -24,7 +24,7 @@ const RENEWAL_LEAD_MS = 12 * 3_600_000;
 const QUIET_MS_MAX = 3_600_000;
 
 export interface ChainSearch extends ChainSettings {
-  /** If set, only a chain with a higher number than this is continued. */
+  /** Set for a *renewal*, the weekly full backup that replaces this chain. Only a later chain is then continued. */
   readonly replacedChainNumber?: number;
   /** Knows which chains to avoid, because another machine, such as a clone, has written to them. */
   readonly writerWatch?: WriterWatch;
@@ -35,7 +35,7 @@ export interface ChainSearch extends ChainSettings {
 export interface FoundChain {
   /** The last segment of the store's latest chain. */
   readonly latest: SegmentName | undefined;
-  /** The segment after which the store may continue the chain. */
+  /** The last segment of the chain to continue, which may be older than the latest. `undefined` if there is none. */
   readonly usable: OwnSegment | undefined;
 }
 
@@ -101,8 +101,8 @@ async function findContinuableEnd(
 ): Promise<OwnSegment | undefined> {
   const last = matchOwnSegment(context.store, lastSegmentOf(chain));
   const nowMs = context.clusterClock.wallMs();
-  // Judge the age by the segments' times. The chain's number is too high if a clock was ahead when this chain, or any
-  // earlier one, was started.
+  // Judge the age by the segments' times, not by the chain's number. That number is later than the real start time if a
+  // clock was ahead when this chain, or any earlier one, was started.
   const isOld = chain.some((segment) => nowMs - firstMsOf(segment) > COPY_AGAIN_MS);
   if (!last || isOld || !isIntact(chain, listing)) return undefined;
   const settings = await readChainSettings(target, last, listing);
@@ -121,16 +121,17 @@ export function canBeContinued(last: OwnSegment, context: Dependencies): boolean
   const { store, clusterClock, catalog } = context;
   if (last.store !== store.id || last.upTo > store.sequence) return false;
   if (clusterClock.wallMs() - last.copy > COPY_AGAIN_MS) return false;
-  // `epoch` is the layout's version. A layout change moves keys between stores, so a new chain starts after it.
+  // `epoch` is the layout's version. A layout change moves keys between stores, so it requires a new chain. The old
+  // chain continues until the change has ended.
   const { isChanging, epoch } = catalog.layout;
   return (epoch === last.epoch || isChanging) && !hasRemovedUncopiedTombstones(last, context);
 }
 
 /**
  * Whether the store has removed tombstones that a chain needs and lacks. A restore from that chain would resurrect the
- * deleted keys. A chain needs no tombstones from before it started, because it never had the deleted values.
- * `upTo` is the sequence that the chain has reached, and `beganAt` the store's sequence when it started. An *untraced*
- * removal drops values without a tombstone, so it invalidates every chain that started earlier.
+ * deleted keys. The chain has the tombstones up to the sequence `upTo`. It needs none up to `beganAt`, the store's
+ * sequence when the chain started, because it never had the deleted values.
+ * An *untraced* removal drops values without a tombstone, so it invalidates every chain that started earlier.
  */
 export function hasRemovedUncopiedTombstones(
   { upTo, copy, beganAt }: Pick<OwnSegment, 'upTo' | 'copy' | 'beganAt'>,

@@ -22,8 +22,9 @@ const COPY_CALL_MS = 1_500;
 const RELEASE_CALL_MS = 1_000;
 
 /**
- * A response to `prepare` has a text field, `remark`. It is this value if the store is unprepared only because its part
- * of an earlier cut has not been uploaded yet.
+ * A response to `prepare` has a text field, `remark`. It is this value if the store is unprepared only because it has
+ * not yet uploaded its rows of an earlier cut. A prepared store puts the id of its last cut there, or `null` if the
+ * store has changed since or was in no cut.
  */
 export const BUSY_REMARK = 'busy';
 
@@ -31,9 +32,9 @@ export const BUSY_REMARK = 'busy';
 export type CallStep = (node: NodeName, step: CutStep, timeoutMs: number) => Promise<CutResult | undefined>;
 
 /**
- * Makes one cut, and returns the nodes whose stores are in it. Each step starts only when the previous step has ended on all
- * nodes. Suppose that store A were released while B is still being read. A could then resolve a transaction, and B's
- * backup could show that transaction without the commit markers from which a restore learns its outcome.
+ * Makes one cut, and returns the nodes whose stores are in it. Each step starts only when the previous step has ended
+ * on all nodes. Suppose that store A were released while B is still being read. A could then resolve a transaction, and
+ * B's backup could show that transaction without its *commit markers*, which tell a restore that it has committed.
  * `areEnough` says whether the stores of the given nodes hold a majority of the replicas of every strong key.
  */
 export async function leadCut(
@@ -72,13 +73,14 @@ async function prepare(
   repeatsLeft: number,
 ): Promise<{ readonly ready: readonly NodeName[]; readonly lastCuts: ReadonlySet<string | null> }> {
   const beganAtMs = nowMs();
+  // `HOLD_CALL_MS` serves only as a margin for the round trip here.
   const responses = await Promise.all(nodes.map((node) => call(node, 'prepare', PREPARE_MS + HOLD_CALL_MS)));
   const ready = nodes.filter((_node, at) => isDone(responses[at]));
   const prepareAgain = (askedNodes: readonly NodeName[]) =>
     prepare(askedNodes, call, nowMs, areEnough, repeatsLeft - 1);
   const busy = nodes.filter((_node, at) => responses[at]?.[cutResult.field.remark] === BUSY_REMARK);
-  // A cut of too few stores would keep those stores busy while the others get ready, so the two groups
-  // might never be ready at the same time.
+  // If the ready stores are too few, wait for the busy ones. After a cut of their own, the ready stores would be busy
+  // just when the others become ready, and the two groups might alternate forever.
   if (busy.length > 0 && !areEnough(ready))
     return repeatsLeft > 0 ? prepareAgain([...ready, ...busy]) : { ready: [], lastCuts: new Set() };
   if (repeatsLeft > 0 && nowMs() - beganAtMs > SLOW_PREPARE_MS) return prepareAgain(ready);

@@ -10,14 +10,16 @@ import {
 } from '@meridian/core/protocol/backup-names';
 import type { BackupObject, BackupTarget } from '../../ports/backup-target.ts';
 
+/** A segment, or a pack if `pack` is set. `pack.segments` is the number of segments in the pack. */
 export interface Segment extends SegmentName {
   readonly object: BackupObject;
   /** The segment's bytes, if they were extracted from a pack. In that case no object with its name needs to exist. */
   readonly stored?: Uint8Array;
   /**
-   * Set on a pack and its segments: the separate files that lie within the pack's range of sequences and times. Most
-   * were packed and have not been removed yet. But suppose that nodes A and B of a shared store wrote concurrently, and
-   * A's files were packed. B's files then lie in that range but are not in the pack, and B's later segments need them.
+   * Set on a pack, and on the segments extracted from it: the separate files that lie within the pack's range of
+   * sequences and times. Most are in the pack too, and have not been removed yet. But suppose that nodes A and B of a
+   * shared store wrote concurrently, and A's files were packed. B's files then lie in that range but are not in the
+   * pack, and B's later segments need them.
    */
   readonly originals?: readonly Segment[];
 }
@@ -26,15 +28,15 @@ export interface Segment extends SegmentName {
 export interface BackupListing {
   /** The segments and packs in name order, excluding those in `packed`. */
   readonly segments: readonly Segment[];
-  /** Objects that a pack also contains, but that have not been removed yet. */
+  /** The `originals` of all packs. Their names suggest that a pack contains them, but that has not been verified. */
   readonly packed: readonly Segment[];
   /** The names of all other objects, such as a chain's settings. */
   readonly sidecars: ReadonlySet<string>;
 }
 
 /**
- * Lists the objects whose names start with `prefix`. A node may pack segments concurrently, so that the listing contains neither
- * the segments nor their pack. If there is a gap, the results of a second listing are therefore added.
+ * Lists the objects whose names start with `prefix`. If a node packs segments during the listing, the listing may miss
+ * both the segments and their pack. So if a chain has a gap, the results of a second listing are added.
  * @throws BackupTargetError
  */
 export async function listBackup(target: BackupTarget, prefix = 'stores/'): Promise<BackupListing> {

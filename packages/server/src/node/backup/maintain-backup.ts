@@ -37,8 +37,8 @@ export async function maintainBackup(
   const nowMs = context.clusterClock.wallMs();
   // A store's id is `<name>.<random>`, so this prefix also matches its former disks.
   const listing = await listBackup(target, `stores/${context.self.store}.`);
-  // Prune only once a majority of the cluster's clocks is known: if this node's clock is far ahead, all objects look
-  // old.
+  // `nowMs` is the median of the nodes' clocks, but only once a majority of them is known. Do not prune before that: if
+  // this node's own clock is far ahead, all objects look expired.
   const pruned = new Set(context.clusterClock.knowsMajorityOfClocks ? namesToPrune(listing, nowMs - keepMs) : []);
   const isKept = ({ object }: Segment): boolean => !pruned.has(object.name);
   let removalError: unknown;
@@ -56,10 +56,12 @@ export async function maintainBackup(
         removeAll(target, log.namesToPrune(listing.segments.filter(isKept), nowMs - keepMs), ensureMayContinue),
       )
       .catch(ignoreAccessDenied);
-  // An interrupted earlier pass may have left objects that are already in a pack (its `originals`).
+  // A pack's `originals` are the separate files in its range, such as those that an interrupted pass has not removed.
+  // Remove those that the pack really contains.
   for (const pack of listing.segments)
     if (pack.originals && !removalError && isKept(pack)) await remove(namesOf(await redundantOriginals(target, pack)));
-  // A *run* is a series of consecutive backup files (segments) that become one pack.
+  // A *run* is a series of consecutive backup files (segments) that become one pack. `writePack` returns true once it
+  // has written and verified the pack.
   for (const run of runsToPack(listing.segments.filter(isKept), nowMs, periods).toReversed()) {
     ensureMayContinue();
     if (await writePack(target, run)) await remove(namesOf(run));

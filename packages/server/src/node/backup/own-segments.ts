@@ -34,8 +34,8 @@ export interface ChainResumeState {
 export type OwnSegment = SegmentName & ChainResumeState;
 
 /**
- * `copy` is the chain's number. The segment ends at the sequence `upTo`, was read at `atMs`, and `isEnd` if it reached
- * the store's last row.
+ * `copy` is the chain's number. The segment ends at the sequence `upTo`, and was read at `atMs`. `isEnd` says whether
+ * it reached the store's last row.
  */
 interface RecordedSegment extends ChainResumeState, Pick<SegmentName, 'copy' | 'upTo' | 'atMs' | 'isEnd'> {
   readonly target: string;
@@ -56,8 +56,9 @@ export function matchOwnSegment(store: MetadataReader, segment: SegmentName): Ow
 }
 
 /**
- * Whether this segment is unknown to this disk, and no older than any that the disk has recorded for the target. An
- * older unknown segment proves nothing, because it may merely have been evicted from the metadata.
+ * Whether the target has a segment that this disk should know but does not, as after a rollback of the disk. That is
+ * so if the disk has recorded neither this segment, nor a newer one for the target. An older unknown segment proves
+ * nothing, because it may merely have been evicted from the metadata.
  */
 export function isAheadOfDisk(store: MetadataReader, target: string, segment: SegmentName): boolean {
   return (
@@ -66,7 +67,7 @@ export function isAheadOfDisk(store: MetadataReader, target: string, segment: Se
   );
 }
 
-/** The last segment for each target whose chain has not reached its end. */
+/** The last recorded segment of each target whose backup is still running or was interrupted, and so lacks `isEnd`. */
 export function unfinishedChainEnds(store: MetadataReader): readonly RecordedSegment[] {
   return [...new Map(readRecordedSegments(store).map((one) => [one.target, one])).values()].filter(
     ({ isEnd }) => !isEnd,
@@ -74,9 +75,9 @@ export function unfinishedChainEnds(store: MetadataReader): readonly RecordedSeg
 }
 
 /**
- * Records segments in the store's metadata. Call it before the upload, so that a crash after the upload
- * loses nothing. `segments` are all those with which the chain could then end. A store that accepts no
- * writes needs its backup most, so a failure of the store is ignored.
+ * Records segments in the store's metadata. Call it before an upload, so that the chain can be continued after a crash.
+ * Pass every segment that could be the target's last after such a crash: the last uploaded one, and those not yet
+ * uploaded. A store that accepts no writes needs its backup most, so a failure of the store is ignored.
  */
 export async function recordSegments(store: Store, target: string, segments: readonly OwnSegment[]): Promise<void> {
   const added = segments.map(

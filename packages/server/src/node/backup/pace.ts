@@ -28,7 +28,7 @@ const DEBT_PER_PAGE_WRITTEN = 3;
  * paused. Debt beyond `max` is not counted.
  */
 const DEBT = { min: -1, throttling: 4, max: 32 };
-/** A commit waits for a copy for at most this long, so that the store never counts as stalled. */
+/** A commit waits for a copy for at most this long, so that the wait is never mistaken for a stalled disk. */
 const COMMIT_PAUSE_MS_MAX = 1_000;
 /**
  * The backup target counts as the bottleneck if a finished segment waits for the previous upload both longer than
@@ -42,11 +42,16 @@ const [TARGET_WAIT_MS, TARGET_WAIT_FACTOR] = [400, 2];
 const GROWTH_MAX = 8;
 
 export interface PaceOptions {
+  /** The size of a normal page, which is also the unit of the debt. */
   readonly page: PageLimits;
-  /** Once only changes are left to read, the copy keeps pausing in favor of clients for at most this long. */
+  /**
+   * A copy first scans all keys, if it is a full backup, and then reads the rows that have changed. After this long in
+   * the second phase, it no longer pauses in favor of clients.
+   */
   readonly hurryAfterMs: number;
   /** Whether the copy has priority over all writes, because a cut (a snapshot across stores) is waiting for it. */
   readonly isUrgent: boolean;
+  /** Whether uploads to the *target* (the backup's directory or bucket) are failing. Commits then do not wait. */
   readonly isTargetFailing: boolean;
 }
 
@@ -109,7 +114,7 @@ export class CommitThrottle {
  * only once it reaches the last write. The copy therefore has to be faster than the writers:
  * 1. While it is faster, it reads small pages, and leaves half of the time to clients.
  * 2. Otherwise it reads full pages without a pause.
- * 3. If that is not enough, commits wait for the copy. Larger pages would not help, because a page takes several
+ * 3. If that is not enough, commits wait for the copy. More rows per page would not help, because a page takes several
  * event loop iterations per few hundred rows, and each iteration can commit a thousand rows.
  * Commits wait only for this node's own work. They never wait for the target, nor for a copy whose bottleneck is the target.
  */
@@ -119,6 +124,7 @@ export class CopyPace {
   readonly #options: PaceOptions;
   /** The number of pages that the copy should have read by now, but has not. */
   #debt: number;
+  /** Whether uploading is the bottleneck, rather than reading. Such a copy never pauses commits. */
   #isLimitedByTarget: boolean;
   /** The node's count of client operations, and when that count was last seen to change. */
   #operationCount = 0;

@@ -12,8 +12,9 @@ import type { ReadSegment } from './read-segment.ts';
 const BUFFER_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
- * How far the store has been read: up to the sequence `upTo`, for the chain of segments with the number `copy`. Not all
- * of that may have been uploaded yet. `cut` is the id of the cut that ends there, if any.
+ * How far the store has been read: up to the sequence `upTo`. Not all of that may have been uploaded yet. `cut` is the
+ * id of the cut that ends there, if any. The field `copy` is not the running backup, but the number of the *chain* that
+ * it extends: a full backup and its incremental ones.
  */
 export type ChainReadPosition = Pick<SegmentName, 'store' | 'copy' | 'upTo' | 'cut'>;
 
@@ -26,6 +27,7 @@ export type OnReadToEnd = () => Promise<string | undefined>;
 interface BufferedCut {
   /** The read position at which the cut's segments begin. */
   readonly after: ChainReadPosition;
+  /** When the cut began to read the store. */
   readonly sinceMs: number;
   /** `undefined` if the store could not be read to its end. */
   readonly segments: Promise<readonly ReadSegment[] | undefined>;
@@ -40,7 +42,7 @@ export class CutBuffer {
   #position: ChainReadPosition | undefined;
   #bufferedCut: BufferedCut | undefined;
 
-  /** The read position. `undefined` until a copy has reached the end of the store. */
+  /** Where a cut would start reading. `undefined` until a copy has first reached the end of the store. */
   get position(): ChainReadPosition | undefined {
     return this.#position;
   }
@@ -74,7 +76,11 @@ export class CutBuffer {
     await segments;
   }
 
-  /** Yields the segments of a copy that continues from `start`: those from `readNext`, until a cut has read the rest. */
+  /**
+   * Yields the segments to upload for a copy that continues from `start`, until one reaches the end of the store
+   * (`isEnd`). They come from `readNext`, or from the buffer once a cut has read the rest of the store. `pace`
+   * throttles client writes while the copy is behind, and is ended when nothing is left to read.
+   */
   async *segments(
     start: ChainReadPosition,
     readNext: () => Promise<ReadSegment>,
@@ -91,6 +97,7 @@ export class CutBuffer {
       this.#bufferedCut = undefined;
       const last = cutSegments?.at(-1) ?? justRead;
       if (!last) continue;
+      // `upTo` is `undefined` during a full backup's scan in key order, from which a cut cannot continue.
       if (last.upTo !== undefined && (last.isEnd || this.#position))
         this.#position = { store: start.store, copy: start.copy, upTo: last.upTo, ...(last.cut && { cut: last.cut }) };
       if (last.isEnd) pace.end();

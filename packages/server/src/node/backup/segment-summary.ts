@@ -11,9 +11,12 @@ import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
 import type { Hashes } from '../../ports/hash.ts';
 
-/** What a store records about the tombstones that were removed from one namespace. */
+/** What a store records about the tombstones that were removed from one namespace: its deleted records or registers. */
 export interface NamespaceRemovals {
-  /** A version vector of the writes in the removed records, capped at the store's claims when the read began. */
+  /**
+   * A version vector of the writes in the removed records. It is capped at `StoreSummary.claims`: with a removed write
+   * (A, 90) and a claim of 80 for store A, it has (A, 80).
+   */
   readonly seen: readonly (readonly [StoreId, Sequence])[];
   /**
    * Whether that cap left `seen` unchanged. It may be false if a delete arrived while the store was being read.
@@ -22,7 +25,7 @@ export interface NamespaceRemovals {
   readonly coversDeletes?: boolean;
   /** An upper bound on the Paxos rounds of the removed registers. */
   readonly round: number;
-  /** Whether this disk has removed any tombstones itself. A new disk inherits these values from its peers. */
+  /** Whether this disk has removed any tombstones itself. A new disk inherits `seen` and `round` from its peers. */
   readonly isOwn: boolean;
   /**
    * The most recently removed registers: `keys` has the `shortKeyHash` of every removed register whose round was above
@@ -38,18 +41,18 @@ export const shortKeyHash = (hashes: Hashes, key: RecordKey): number => Number(B
 export interface StoreSummary {
   readonly isBootstrapped: boolean;
   /**
-   * The disk's id and sequence when its node started. If another store had seen more before that time,
-   * the disk was rolled back to a snapshot.
+   * The store's id and sequence when its node started, at `atMs`. If another store had merged a higher sequence of this
+   * store before that time, this store's disk was rolled back to a snapshot.
    */
   readonly start: { readonly id: StoreId; readonly sequence: Sequence; readonly atMs: number };
-  /** For each store id, the sequence up to which this store had merged that store's writes. */
+  /** For each store id, the sequence up to which this store had merged that store's writes when the read began. */
   readonly claims: Readonly<Record<string, Sequence>>;
   /** By namespace id. */
   readonly removed: Readonly<Record<string, NamespaceRemovals>>;
   /**
-   * The known events in which stores lost data. `mark` is an upper bound on the namespaces' base versions (from which
-   * their keys' version numbers start) when the loss was detected. Rollbacks are omitted, because the writes that they
-   * undid must stay undone.
+   * The known events in which `stores` lost data of `namespaces`. `mark` is derived from the time of detection, so a
+   * later loss has a higher mark (see `Loss`). Losses caused by rolling disks back to a snapshot are omitted, because
+   * the writes that a rollback undid must stay undone.
    */
   readonly losses: readonly Pick<Loss, 'stores' | 'namespaces' | 'mark'>[];
 }
@@ -59,6 +62,7 @@ export interface StoreSummary {
  * releases can read such a segment, and ignore that row.
  */
 export const SUMMARY_KEY = definitionKey('_summary');
+/** A record needs a write id. This one is a placeholder, and names no real store. */
 const SUMMARY_DOT = { store: 'backup.summary' as StoreId, sequence: 1 as Sequence };
 
 export function encodeSummary(summary: StoreSummary): Uint8Array {

@@ -1,7 +1,8 @@
 // Cuts: points at which the backups of all stores end together, so that transactions are restored atomically.
-// A store's *copy* is its backup in one target. A leader node makes a cut by sending these steps to the nodes:
+// A store's *copy* is its backup in one *target* (a directory or bucket). A leader makes a cut by sending these steps
+// to the nodes:
 // 1. `prepare`: each copy catches up with its store.
-// 2. `hold`: each store briefly blocks the writes that resolve transactions.
+// 2. `hold`: each store blocks the writes that resolve transactions. A hold expires after `HOLD_MS_MAX`.
 // 3. `copy`: each store reads its remaining rows into memory. These are its *part* of the cut.
 // 4. `release`, or `abandon` for a store that is left out of the cut: the hold ends.
 // Afterwards, each node tells the others with the step `stored` that it has uploaded its part.
@@ -39,7 +40,8 @@ const WRITES_IN_HOLD_MAX = 500;
 
 /**
  * Whether this store can join a cut. `copying`: its copy has not yet reached the end of the store. `busy`: its part of
- * an earlier cut has not been uploaded yet. `ready`: the copy has the store's writes up to the sequence `upTo`.
+ * an earlier cut has not been uploaded yet. `unable`: waiting would not help, for example because the node is stopping.
+ * `ready`: the copy has read the store up to the sequence `upTo`. `cut` is the id of the cut that ends there, if any.
  */
 export type CutReadiness =
   { readonly state: 'copying' | 'busy' | 'unable' } | ({ readonly state: 'ready' } & ChainReadPosition);
@@ -110,7 +112,7 @@ export class BackupSnapshots {
     return (this.#hasSeenTransactions || hasEverHadBackupHold(store)) && peers.otherStores().length > 0;
   }
 
-  /** Whether a requested backup to this target is still waiting for its cut. */
+  /** Whether a manually requested backup to this target is still waiting for its cut. */
   isAwaited(target: string): boolean {
     return this.#requestedCuts.has(target);
   }
@@ -123,6 +125,7 @@ export class BackupSnapshots {
     const lead = async (): Promise<void> => {
       for (let attemptsLeft = isRequested ? ATTEMPTS_MAX : 1; attemptsLeft > 0; attemptsLeft--) {
         const [leader = this.#context.self.node] = this.#liveNodes();
+        // The last field is the cut's id. It is empty, because the leader chooses it.
         const response = await this.#call(leader, [CUT, isRequested ? 'lead-now' : 'lead', target, ''], LEAD_CALL_MS);
         if (response?.[cutResult.field.isDone]) return;
       }
@@ -134,8 +137,9 @@ export class BackupSnapshots {
   }
 
   /**
-   * Performs one step of a cut. `lead-now` asks for a new cut, while `lead` accepts a recent one. The result says
-   * whether the step succeeded, with an optional remark.
+   * Performs one step of a cut, or a request to lead one: `lead-now` asks for a new cut, while `lead` accepts a recent
+   * one. The result is `[isDone, remark]`. For these two requests, `isDone` says whether the cut includes the caller's
+   * store. For a step, it says whether the step succeeded.
    * @throws StoreFullError, StoreFailedError
    */
   async onCall(from: NodeName, [, step, target, id]: CutCall): Promise<CutResult> {
@@ -179,7 +183,7 @@ export class BackupSnapshots {
     return [true, (readiness.upTo === store.sequence && readiness.cut) || null];
   }
 
-  /** Reads this store for a cut. Returns whether it has read its last page within `HOLD_MS_MAX`. */
+  /** The `copy` step. Returns whether the store was read to its end within `HOLD_MS_MAX`. */
   async #copy(target: string, id: string): Promise<boolean> {
     const part: Participation = { id, wasRead: Promise.withResolvers(), holdLasted: Promise.withResolvers() };
     const onRead: OnReadToEnd = async () => {
@@ -192,7 +196,10 @@ export class BackupSnapshots {
     return (await this.#resultWithin(HOLD_MS_MAX, part.wasRead.promise)) ?? false;
   }
 
-  /** A peer reports that it has uploaded its part of a cut. Responds whether this store has uploaded its part too. */
+  /**
+   * A peer reports that it has uploaded its part of a cut. Responds whether this store has uploaded its part too.
+   * `STORED_ACK` tells the peer that this release knows the `stored` step.
+   */
   #onStored(from: NodeName, target: string, id: string): CutResult {
     const { peers } = this.#context;
     const [peer, stored] = [peers.get(from), this.#copies.storedCuts(target)];
@@ -262,6 +269,7 @@ export class BackupSnapshots {
   #call(node: NodeName, call: CutCall, timeoutMs: number): Promise<CutResult | undefined> {
     const { self, calls } = this.#context;
     if (node === self.node) return this.#resultWithin(timeoutMs, this.onCall(node, call));
+    // `'cut'` is the request id that appears in the logs.
     return calls.call(node, 'cut', timeoutMs, call, cutResult).catch(() => undefined);
   }
 

@@ -10,7 +10,8 @@ import { listBackup } from './listing.ts';
 type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'lifecycle'>;
 
 // A *cut* is a backup snapshot that is consistent across stores (see `snapshots.ts`). Each store uploads its own *part*
-// of a cut, and then reports that to the other stores, in a `CUT` call with the step `stored`.
+// of a cut to the *target* (a directory or bucket), and then reports that to the other stores, in a `CUT` call with the
+// step `stored`.
 
 /** The text in the response to the `stored` step. Release 0.7.0 does not know that step, and responds without text. */
 export const STORED_ACK = 'noted';
@@ -19,6 +20,7 @@ export const STORED_ACK = 'noted';
  * the cut with the given id. With the prefix, the id matches no cut.
  */
 const ID_PREFIX = '+';
+/** How many recent cuts are remembered. */
 const CUTS_MAX = 16;
 const CALL_MS = 1_000;
 /** How many times the target is searched for the part of a store whose node runs release 0.7.0, and the interval between searches. */
@@ -31,11 +33,12 @@ interface StoredCut {
   readonly stores: Set<StoreName>;
   /** When this store was read for the cut. If it was not read, the cut's start time, taken from its id. */
   atMs: number;
+  /** Whether `stores` hold a majority of the replicas of every strong key, so that a restore can use the cut. */
   isUsable: boolean;
 }
 
 /**
- * Tracks which of the recent cuts in one target a restore can use. For each key of this store's strong namespaces, a
+ * Tracks which of the recent cuts in one target a restore can use. For each key of every strong namespace, a
  * majority of the replicas must have uploaded their parts. Making a cut is not enough, because its parts are uploaded
  * afterwards. So each store notifies the others once its part is uploaded.
  */
@@ -46,6 +49,7 @@ export class StoredCuts {
   /** The id of the last cut of which this store has uploaded its part. */
   #lastUploadedCutId: string | undefined;
   #runningNotifications = 0;
+  /** The time of the latest usable cut, or a later time if no newer cut is needed (see `restorableAtMs`). */
   #usableAtMs: number | null = null;
 
   constructor(context: Dependencies, targetName: string) {
@@ -60,6 +64,7 @@ export class StoredCuts {
   /**
    * The latest time up to which this store's keys can be restored, or `null` if none is known. The target has all of
    * the store's writes up to `completeAtMs`, and `last` is its newest backup file. Call this whenever either changes.
+   * `needsCut` is false if the cluster has had no transactions, or has only one store.
    */
   restorableAtMs(completeAtMs: number | null, last: SegmentName | undefined, needsCut: boolean): number | null {
     // A store that has not changed since a usable cut needs no later cut.
@@ -114,6 +119,7 @@ export class StoredCuts {
     // Nodes of release 0.7.0 do not report their parts, so their directories in the target are searched instead.
     const oldReleaseDirectories = new Map<StoreName, string>();
     const ask = async ({ node, storeName, storeId }: (typeof live)[number]): Promise<void> => {
+      // `'cut'` is the request id that appears in the logs.
       const [peerHasUploaded, text] = await calls.call(
         node,
         'cut',

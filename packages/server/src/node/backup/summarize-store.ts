@@ -16,8 +16,8 @@ type Dependencies = Pick<
 
 /**
  * Call this before a backup reads its first page, and call the returned function after the last page. A full backup and
- * the incremental backups that follow it each write a summary. Only the first (`isFirst`) lists the recently removed
- * registers, because these backups contain the tombstones of all later removals.
+ * the incremental backups that follow it each write a summary. Only the first summary (`isFirst`) lists the recently
+ * removed registers. A register that is removed later needs no entry, because the backup has copied its tombstone.
  */
 export type Summarize = (isFirst: boolean) => () => StoreSummary;
 
@@ -31,14 +31,16 @@ export function createSummarizer(context: Dependencies): Summarize {
     return () => {
       const removed: Record<string, NamespaceRemovals> = {};
       for (const namespace of catalog.retainedNamespaces()) {
-        // `seen` covers the writes of the removed records. `upTo` is the highest local sequence that was removed, or 0.
+        // `seen` is a version vector of the writes in the removed records, which may be inherited from peers. `upTo` is
+        // the highest sequence of a tombstone that this disk has removed itself, or 0.
         const { seen = EMPTY_VECTOR, upTo = 0 } = localStore.removalSummaryOf(namespace.id) ?? {};
         // An upper bound on the Paxos rounds of the removed registers, or 0 if none was removed.
         const { round } = readNamespaceFloor(store, namespace.id);
         if (seen.size === 0 && round === 0) continue;
         const latest = isFirst ? latestRemovals(context, namespace.id) : undefined;
         removed[namespace.id] = {
-          // `meet` is the minimum per store, and `descends(a, b)` says that `a` covers all writes of `b`.
+          // `meet` takes the minimum per store, which caps `seen` at the claims. `descends` says whether the claims
+          // already covered all of `seen`, so that the cap changed nothing.
           seen: [...meet(seen, claims)],
           coversDeletes: descends(claims, seen),
           round,
@@ -48,7 +50,8 @@ export function createSummarizer(context: Dependencies): Summarize {
       }
       return {
         isBootstrapped: wasBootstrapped && bootstrap.isBootstrapped(),
-        // The clock may have been adjusted since the start. The earlier of the two times is safe.
+        // The node's start time is known in two ways: from the wall clock at the start, and as the current time minus
+        // the uptime. They differ if the clock was adjusted since. The earlier one is safe.
         start: {
           id,
           sequence,

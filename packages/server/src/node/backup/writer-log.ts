@@ -6,8 +6,9 @@ import { type BackupTarget, BackupTargetError } from '../../ports/backup-target.
  * A cloned disk can make two machines back up as one store, with identical ids and metadata. The *writer log* in the
  * backup target reveals that.
  *
- * Each process adds an entry before it first writes to a *copy* (a store's chain of backup files, called *segments*).
- * The entry's parent is the last entry that its disk has recorded. Suppose that a disk records entry A, and is then
+ * A *writer* is a process that backs up a store. It adds an entry before it first writes to a *copy* (a store's chain
+ * of backup files, called *segments*), and records the entry's id on its disk.
+ * The entry's parent is the previous entry recorded on that disk. Suppose that a disk records entry A, and is then
  * cloned. The original adds B and the clone adds C, both with parent A. The log now has two branches, like PostgreSQL's
  * timelines.
  *
@@ -32,7 +33,7 @@ export interface WriterEntry {
   /** Set if this entry reports a conflict with the entry that has this id. */
   readonly rival: string | undefined;
   readonly atMs: number;
-  /** The position from which the writer continues. */
+  /** Where the writer's copy ended when the entry was added. The writer's next segment follows that position. */
   readonly continuesFrom: CopyEnd;
 }
 
@@ -41,7 +42,10 @@ export type Conflict = readonly [WriterEntry, WriterEntry];
 
 interface Exclusion {
   readonly name: string;
-  /** The highest number wins, so a mistake can be corrected without permission to delete objects. */
+  /**
+   * Of several exclusions for one conflict, the one with the highest number applies. So a mistake can be corrected
+   * without permission to delete objects.
+   */
   readonly number: number;
   readonly ids: readonly [excluded: string, kept: string];
 }
@@ -146,7 +150,7 @@ export class WriterLog {
     return [...conflicts.values()];
   }
 
-  /** The first entries of the branches that lead to these two entries. */
+  /** Where the ancestries of these two entries diverge: the first entry of each branch, in the arguments' order. */
   #forkOf(id: string, otherId: string): Conflict | undefined {
     const [ancestry, other] = [this.ancestryOf(id), this.ancestryOf(otherId)];
     const one = [...ancestry].findLast((entry) => !other.has(entry));
@@ -162,8 +166,8 @@ export class WriterLog {
   }
 
   /**
-   * The names of the objects to create in order to exclude `writer`. Each report of a conflict gets its own
-   * exclusion, because older reports are pruned first.
+   * The names of the objects to create in order to exclude the branch whose `writerName` is `writer`. Each report of a
+   * conflict gets its own exclusion, because an exclusion is pruned with its report, and a later report may remain.
    */
   exclusionObjectNames(writer: string): readonly string[] {
     const number = 1 + (this.#exclusions.at(-1)?.number ?? 0);
@@ -176,8 +180,9 @@ export class WriterLog {
   }
 
   /**
-   * The positions at which two writers began to share a copy. For example, B is appending to copy 1 when its clone C
-   * continues copy 1 from sequence 40. The position is then (copy 1, 40). With `isMixed`, B has gone beyond 40 too.
+   * The positions from which a second writer continued a copy that was still in use. For example, B is appending to
+   * copy 1 when its clone C continues copy 1 from sequence 40. The *contested* position is then (copy 1, 40). `isMixed`
+   * says that B had also gone beyond 40, so that the segments after 40 may come from either writer.
    */
   contestedPositions(): readonly (CopyEnd & { readonly isMixed: boolean })[] {
     return this.entries.flatMap(({ rival, continuesFrom }) => {
@@ -190,7 +195,7 @@ export class WriterLog {
 
   /**
    * The object names of the entries that can be pruned, and of their exclusions. Pruning stops at the first entry that
-   * is dated `fromMs` or later, or whose copy is still kept, because a gap would split a branch.
+   * is dated `fromMs` or later, or whose copy still has a segment in `kept`, because a gap would split a branch.
    */
   namesToPrune(kept: readonly SegmentName[], fromMs: number): readonly string[] {
     const copies = new Set(kept.map(copyKey));

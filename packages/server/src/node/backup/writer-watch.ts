@@ -49,15 +49,18 @@ export class WriterWatch {
   #firstCheck: { readonly ms: number; readonly store: StoreId } | undefined;
   /** The ids of the log entries that have already been evaluated, or that this process has written. */
   #seen: ReadonlySet<string> = new Set();
-  /** The copies for which this process has added an entry, most recently used last. */
+  /** The current end of each copy for which this process has added a log entry, most recently used last. */
   #ends: readonly CopyEnd[] = [];
   /** The copies that a rival has used, and that this store therefore does not continue. */
   #avoided: ReadonlySet<string> = new Set();
-  /** The writers that conflict with this writer, and are not excluded. */
+  /** The names of the rivals that no operator has excluded yet. */
   #rivals: readonly string[] = [];
   /** The operation on the log that the target's credentials do not permit, if any. */
   #deniedOperation: 'list' | 'write' | undefined;
-  /** A retry uses the same id, so that failures do not evict the useful ids from the metadata entry. */
+  /**
+   * The id of a log entry whose upload has not succeeded yet. A retry reuses it, so that repeated failures do not evict
+   * the ids of uploaded entries from `WRITERS_ENTRY`.
+   */
   #pendingId: string | undefined;
   #lastStep: Promise<unknown> = Promise.resolve();
   #recheck: Promise<void> | undefined;
@@ -98,8 +101,8 @@ export class WriterWatch {
   /** Checks the most recently used target. Errors are left for the next backup to report. */
   recheck(): Promise<void> | undefined {
     const onEnd = (error: unknown): void => {
-      // Stop reporting rivals if the target is reachable but unusable. It may have been deleted, and then no operator
-      // could exclude them.
+      // Stop reporting rivals if the target is reachable but unusable. The target may have been deleted, and an
+      // operator could then never clear the problem, because an exclusion is stored in the target.
       if (error instanceof BackupTargetError && error.problem !== 'UNREACHABLE') this.#rivals = [];
       this.#recheck = undefined;
     };
@@ -147,8 +150,8 @@ export class WriterWatch {
     // A new entry may come from another node of this store, which records it in the store's metadata before writing it
     // to the target. Reload the metadata, so that such an entry is not taken for a rival's.
     if (log.entries.some(({ id }) => !this.#seen.has(id))) await store.shared?.refresh();
-    // The first check accepts all existing entries. So does the first check after a shared store has taken a new id,
-    // because its database has lost commits, perhaps including the ids of its own entries.
+    // The first check treats no existing entry as a rival's. Neither does the first check after a shared store has
+    // taken a new id. That happens when its database has lost commits, which may have held the ids of its own entries.
     if (!this.#firstCheck || (store.shared && this.#firstCheck.store !== store.id)) {
       this.#firstCheck = { ms: startedMs, store: store.id };
       this.#seen = new Set(log.entries.map(({ id }) => id));
@@ -156,8 +159,8 @@ export class WriterWatch {
     const rivals = this.#newRivalEntriesIn(log, this.#firstCheck.ms);
     this.#avoided = new Set([...this.#avoided, ...rivals.map(({ continuesFrom }) => copyKey(continuesFrom))]);
     const noCopy = { store: store.id, copy: 0, upTo: NO_SEQUENCE, atMs: 0 };
-    // Report each rival in a new log entry. An entry's `continuesFrom` is the position from which its writer continues
-    // a copy.
+    // Report each rival in a new log entry. Every entry states how far its writer has got in a copy (`continuesFrom`).
+    // The report states this process's end of the copy that the rival used, or else of its latest copy, or else zeros.
     for (const { id, continuesFrom } of rivals)
       if (!(await this.#addLogEntry(target, this.#endOf(continuesFrom) ?? this.#ends.at(-1) ?? noCopy, id))) return;
     const updatedLog = rivals.length > 0 ? await WriterLog.read(target, self.store) : log;
@@ -168,8 +171,9 @@ export class WriterWatch {
   }
 
   /**
-   * The entries of other disks that have appeared since the last check, except their conflict reports. An entry dated before the
-   * first check is a late upload by a former process. If that process is still running, it reports the conflict itself.
+   * The entries of other disks that have appeared since the last check, except those that report a conflict (`rival` is
+   * set). An entry dated before the first check (`sinceMs`) is ignored as a late upload by a former process. If that
+   * process is still running, it reports the conflict itself.
    */
   #newRivalEntriesIn(log: WriterLog, sinceMs: number): readonly WriterEntry[] {
     const { clock, clusterClock } = this.#context;
@@ -191,6 +195,7 @@ export class WriterWatch {
       .map(rivalBranchOf)
       .flatMap((first) => log.branchOf(first))
       .map(({ continuesFrom }) => continuesFrom);
+    // Also avoid each *contested* copy: one that a second writer continued while the first was still using it.
     this.#avoided = new Set([...rivalCopies, ...log.contestedPositions()].map(copyKey));
     const previous = this.problem;
     const unresolved = conflicts.filter((conflict) => {
@@ -215,8 +220,9 @@ export class WriterWatch {
   }
 
   /**
-   * Adds an entry to the log. Returns false if the store accepts no writes, or the target denies the
-   * write. The backup matters more, so it continues without the entry.
+   * Adds an entry to the log. With `rival`, it reports a conflict with the entry that has this id. Returns false if the
+   * store accepts no writes, or the target denies the write. The backup matters more, so it continues without the
+   * entry.
    */
   async #addLogEntry(target: BackupTarget, continuesFrom: CopyEnd, rival?: string): Promise<boolean> {
     const { store, clusterClock } = this.#context;

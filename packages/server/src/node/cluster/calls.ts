@@ -78,6 +78,7 @@ interface Pending {
   readonly sentAtMs: number;
   readonly timeout: number | SlidingTimeout;
   readonly hasPermit: boolean;
+  /** The request's transmission. Its `cancel()` returns true only if the peer cannot have received the request. */
   transfer: Transfer | undefined;
   /** Whether the request was in transit when the current timeout started. */
   wasInTransit: boolean;
@@ -105,6 +106,7 @@ const RESPONSES_RESENT: ReadonlySet<CallKind> = new Set([
   LATEST,
   TRANSACT,
 ]);
+/** A `Failure` is an error code, a message, and the error's details as JSON. */
 const NO_ROOM: Failure = [
   'REPLICA_UNAVAILABLE',
   'Another node could not send its response, because it is too large for the link between the nodes at the moment. Request less data, or try again later.',
@@ -151,8 +153,9 @@ export class Calls {
 
   /**
    * `firstId` is random, so that late responses to calls from before a restart match no new call. `epoch`
-   * returns the number of the layout's current phase, or 0 if the layout was never changed online. Each
-   * call carries the epoch, because the peer may be in another phase.
+   * returns a counter that rises with each phase of a layout change, or 0 if the layout was never changed online. Each
+   * call carries the epoch, because the peer may be in another phase. `sleeps` detects suspensions of the machine,
+   * which end permits.
    */
   constructor(
     links: Links,
@@ -180,7 +183,9 @@ export class Calls {
   }
 
   /**
-   * Sends a call to a peer, and resolves with the peer's result. A numeric `timeout` is a fixed limit in ms for the whole call.
+   * Sends a call to a peer, and resolves with the peer's result, validated against the schema `result`. `requestId`
+   * names the client's request in the logs, and is not the call's id. A numeric `timeout` is a fixed limit in ms for
+   * the whole call. `extras` are optional fields to append to the message.
    * @throws CallFailed if no response arrived; MeridianError if the peer responded with an error
    */
   async call<Result>(
@@ -192,6 +197,7 @@ export class Calls {
     extras: Extras = [],
     forwarding?: Forwarding,
   ): Promise<Result> {
+    // Both failures in this method happen before anything is sent, so they pass `false` for `wasSent`.
     const pendingCount = this.#pendingCounts.get(to) ?? 0;
     if (pendingCount >= CALLS_PENDING_MAX)
       throw new CallFailed(`too many calls are queued for the node ${to}; check its load and the network`, false);
@@ -288,7 +294,7 @@ export class Calls {
       const wasSent = !transfer?.cancel();
       const fail = (): void => this.#settle(id)?.reject(new CallFailed(reason, wasSent));
       // Fail a forwarded write only once its permit has expired. Until then the peer may still apply the write, unaware
-      // that the connection is gone.
+      // that the connection is gone. A permit expires within `PEER_TIMEOUT_MS` unless ping responses renew it.
       if (hasPermit && wasSent) this.#clock.timer(PEER_TIMEOUT_MS, fail);
       else fail();
     }
@@ -333,8 +339,9 @@ export class Calls {
 
   onRequest(from: NodeName, request: Request): void {
     const [, id, , timeoutMs, call] = request;
-    // Ignore a duplicate of a forwarded write. Executing it again would overwrite whatever was written in between. The same
-    // applies to Paxos: the rejection of a proposal must prove that the replica has not accepted it before.
+    // Ignore a duplicate of a forwarded write. Executing it again would overwrite whatever was written in between. Also
+    // ignore a duplicate Paxos call (`REGISTER`): a replica that has accepted a proposal might reject the duplicate,
+    // and the proposer takes a rejection as proof that the replica never accepted it.
     if ((isForwardedWrite(call) || call[KIND] === REGISTER) && this.#isDuplicate(from, id)) return;
     const untilMs = this.#clock.monotonicMs() + timeoutMs;
     const traffic = trafficCategoryOfCall(call);

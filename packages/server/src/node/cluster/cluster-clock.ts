@@ -14,12 +14,14 @@ const ERROR_MS_MAX = 1_000;
 export class ClusterClock implements WallClock {
   readonly #clock: Clock;
   readonly #peers: Peers;
-  /** Peers whose clock offset is only an estimate, because it comes from a ping that may have been delayed. */
+  /** Peers whose clock offset is *rough*: it may be too low, for example because it comes from a delayed ping. */
   readonly #rough = new Set<Peer>();
+  /** The number of peers whose clock offset is known. */
   #knownCount = 0;
   /**
-   * The two middle clocks among the peers, as offsets from this node's monotonic clock. They determine the median of all
-   * nodes' clocks: this node's own clock if it is between the two, and otherwise the nearer of the two.
+   * The lowest and the highest value that the median can have, as offsets from this node's monotonic clock. They are
+   * the two middle clocks among the peers. If the peers' clocks show 10:00 and 10:02, the median is this node's own
+   * clock if that lies between them, and otherwise the nearer of the two.
    */
   #lowestAheadMs = Number.NEGATIVE_INFINITY;
   #highestAheadMs = Number.POSITIVE_INFINITY;
@@ -57,9 +59,10 @@ export class ClusterClock implements WallClock {
   }
 
   /**
-   * Marks all estimates as rough after the machine was suspended. They are behind by the length of the suspension, so
-   * any later time in a ping is better. Until a ping arrives, the cluster's time is behind too. Following the local
-   * clock instead would let a single clock that is set ahead expire all values.
+   * Marks all offsets as rough after the machine was suspended. The monotonic clock stood still, so the peers' clocks
+   * now seem behind by the length of the suspension, and any later time in a ping is better. Until a ping arrives, the
+   * cluster's time is behind too. Following the local clock instead would let a single clock that is set ahead expire
+   * all values.
    */
   onWake(): void {
     for (const peer of this.#peers.all()) this.#rough.add(peer);
@@ -68,7 +71,7 @@ export class ClusterClock implements WallClock {
   /** Updates the estimate of a peer's clock. `wallMs` is the time at which the peer sent the ping, by its own clock. */
   onPing(peer: Peer, wallMs: number): void {
     const nowMs = this.#clock.monotonicMs();
-    // Estimate the ping's travel time from the shortest round trip, because the average is inflated by
+    // Estimate the ping's travel time from the shortest round trip (`nearestRttMs`), because the average is inflated by
     // responses that waited while this process was paused.
     const { nearestRttMs = 0 } = peer;
     // The ping may have been delayed, in this process or on a blocked link. So trust its time only if the

@@ -17,7 +17,7 @@ const BUFFERED_MAX = 256;
 interface Unadmitted {
   /** The buffered messages, which are delivered if the peer is admitted. */
   readonly bufferedMessages: Message[];
-  /** Whether the node has been notified that the connection is up, and may send on it. */
+  /** Whether this node has been notified that the connection is up, and may send on it. */
   isUp: boolean;
 }
 
@@ -35,11 +35,12 @@ interface EarlyReport {
  */
 export class ClusterGate extends WrappedTransport {
   /**
-   * A report is kept when its connection ends. This node sends no pings before it has started, so peers keep closing
-   * and reopening their connections to it.
+   * The latest report of each peer, until `start` clears them. A report outlives its connection: this node sends no
+   * pings before it has started, so peers keep closing and reopening their connections to it.
    */
   readonly earlyReports = new Map<NodeName, EarlyReport>();
   #membership!: Membership;
+  /** Receives this node's messages and connection events. `undefined` until the node has called `start`. */
   #handler: TransportHandler | undefined;
   #listening: Promise<void> | undefined;
   /** The protocol version of each connection. */
@@ -66,6 +67,7 @@ export class ClusterGate extends WrappedTransport {
         if (this.#handler) this.#handler.onRejected?.(node, rejection);
         else this.#membership.onRejected(node, rejection);
       },
+      // A grade rates a peer as a relay. 0 is the best, and applies to all peers until the node has started.
       gradeOf: (node) => this.#handler?.gradeOf?.(node) ?? 0,
       onPartialMessage: (from) => {
         if (!this.#unadmitted.has(from)) this.#handler?.onPartialMessage?.(from);
@@ -85,6 +87,7 @@ export class ClusterGate extends WrappedTransport {
   /** Requests the origin again from peers whose ORIGIN message may have been lost. */
   onTick(): void {
     this.#applyVerdicts();
+    // `true` asks the peer to reply with its own origin. All other callers pass `false`.
     for (const node of this.#unadmitted.keys()) this.#sendOrigin(node, true);
   }
 
@@ -102,12 +105,15 @@ export class ClusterGate extends WrappedTransport {
   }
 
   #onUp(node: NodeName, version: number): void {
+    // If the cluster's name in this store differs from the cluster file's, send only the origin until the verdict.
     const isUp = this.#handler !== undefined && !this.#membership.hasNameMismatch;
     this.#versions.set(node, version);
     this.#unadmitted.set(node, { bufferedMessages: [], isUp });
     this.#sendOrigin(node, false);
     if (!isUp) return;
     this.#handler?.onUp(node, version);
+    // A peer with a protocol older than `CLUSTER_ID_SINCE` sends no ORIGIN. Assume an origin for it, with the name in
+    // the cluster file and no store ids.
     if (version < CLUSTER_ID_SINCE) this.#onOrigin(node, this.#membership.originOfOlderRelease([]));
   }
 
@@ -133,7 +139,8 @@ export class ClusterGate extends WrappedTransport {
         reachesStore: message[PING_FIELD.isServing],
       });
     if (this.#supportsOrigin(from) || (message[KIND] !== HELLO && message[KIND] !== PING)) return;
-    // A hello has these fields at the same positions as a ping.
+    // The peer is too old to send an ORIGIN, so take the store ids that it knows from its hello (the handshake) or
+    // ping. Both messages have these fields at the same positions.
     const [storeId, claims] = [message[PING_FIELD.storeId], message[PING_FIELD.claims]];
     this.#onOrigin(from, this.#membership.originOfOlderRelease([storeId, ...claims.map(([id]) => id)]));
   }

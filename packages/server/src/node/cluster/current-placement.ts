@@ -7,6 +7,7 @@ import type { Layout, LayoutNode, LayoutRegion, LayoutStore, Placement } from '@
 import type { Hash64, Partition } from '@meridian/core/cluster/placement/partition';
 import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
 
+/** An empty hash ring. It spares the work of computing the rings for a table that is never asked for replicas. */
 const NO_RING = { stores: [], tokens: [] } as const;
 
 /**
@@ -28,13 +29,17 @@ export class CurrentPlacement extends PlacementTable {
   #tables = new Map<string, PlacementTable>();
 
   constructor(clusterFileTable: PlacementTable, hash: Hash64) {
+    // The base class needs no rings, because the overrides below delegate to other tables.
     super(clusterFileTable.layout, hash, () => NO_RING);
     this.#hash = hash;
     this.#byName = clusterFileTable;
     this.#stableTable = clusterFileTable;
   }
 
-  /** Adopts an agreed layout. `before` and `after` are the regions of the old and the new layout. */
+  /**
+   * Adopts an agreed layout. `before` and `after` are the regions of the old and the new layout. `phase` is `stable` if
+   * no change is in progress. With `isCancelled`, a change is being rolled back, and `after` is the original layout.
+   */
   adoptLayout({ before, after, phase, isCancelled }: RunningLayout): void {
     const tables = [before, after].map((regions) => [JSON.stringify(regions), regions] as const);
     this.#tables = new Map(
@@ -93,6 +98,7 @@ export class CurrentPlacement extends PlacementTable {
     return this.#byName.allStores();
   }
 
+  /** Unlike `regionOfStore`, this also knows removed stores, whose past writes still belong to their region. */
   override regionOfWriter(store: StoreName): RegionName | undefined {
     return this.#byName.regionOfWriter(store);
   }

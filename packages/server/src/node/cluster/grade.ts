@@ -15,7 +15,7 @@ export const UNAVAILABLE = 3;
 const VERY_SLOW_MS = 300;
 /**
  * A *strike* is a tick (one ping interval) in which a component was slow. A component is downgraded once it has
- * `STRIKES` strikes within `WINDOW_TICKS` ticks. After that, one strike fewer is enough to keep it downgraded.
+ * `STRIKES` strikes within `WINDOW_TICKS` ticks. While it is downgraded, `STRIKES - 1` are enough to prolong that.
  */
 const STRIKES = 4;
 const WINDOW_TICKS = 24;
@@ -30,7 +30,7 @@ export function worseGrade(one: Grade, other: Grade): Grade {
   return one > other ? one : other;
 }
 
-/** Reads a grade that a peer has sent. */
+/** Reads a grade that a peer has sent. Anything worse than `VERY_SLOW` is read as `VERY_SLOW`. */
 export function parseReportedGrade(reportedGrade: number): Grade {
   return Math.min(reportedGrade, VERY_SLOW) as Grade;
 }
@@ -62,6 +62,7 @@ export class GradeTracker {
   /** `delayMs` is the component's excess latency since the last tick. Two `outages` downgrade it immediately. */
   onTick(delayMs: number, outages = 0): void {
     this.#tick += 1;
+    // Without an outage, a slow tick is one strike.
     const strikes = Math.min(outages * OUTAGE_STRIKES, STRIKES) || 1;
     if (outages > 0 || delayMs >= this.#slowMs) this.#slow.strike(this.#tick, strikes);
     if (outages > 0 || delayMs >= VERY_SLOW_MS) this.#verySlow.strike(this.#tick, strikes);
@@ -85,8 +86,9 @@ class StrikeCounter {
     if (strikes.length < (isRaised ? STRIKES - 1 : STRIKES)) return;
     if (!isRaised) this.#sinceTick = tick;
     this.lastedTicks = tick - this.#sinceTick;
-    // A flapping component that has a strike every 4 ticks must stay healthy for 12 ticks before it is trusted again.
-    // Except after an outage, the longest gap is ignored, because one stray strike does not indicate flapping.
+    // The downgrade lasts three times the gap between strikes: a flapping component with a strike every 4 ticks must
+    // stay healthy for 12 ticks. The second longest gap is used, because one stray strike does not indicate flapping.
+    // If this strike is an outage, the longest gap is used.
     const gaps = strikes.map((at, index) => at - (strikes[index - 1] ?? at)).sort((one, other) => other - one);
     const gap = gaps[count >= OUTAGE_STRIKES ? 0 : 1] ?? 0;
     this.untilTick = Math.max(this.untilTick, tick + Math.max(STABLE_TICKS, 3 * gap));

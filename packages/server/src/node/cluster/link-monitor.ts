@@ -20,7 +20,9 @@ export class LinkMonitor {
   #roundTripsMs: number[] = [];
   /** The largest delay of a ping response since the last tick, beyond the baseline if the peer is in another region. */
   #lateMs = 0;
+  /** Whether the link was working at the last tick. Only then can the next tick find an outage. */
   #wasWorking = false;
+  /** Whether a connection was opened since the last tick. */
   #isNewConnection = false;
   /** The node that relays the link, or `null` if the link is direct. */
   #via: NodeName | null = null;
@@ -62,7 +64,12 @@ export class LinkMonitor {
     this.#lateMs = Math.max(this.#lateMs, ms - (this.#isOtherRegion ? this.shortestRttMs : 0));
   }
 
+  /**
+   * `isWorking`: the peer is connected and responds. `isBulkStuck`: pings get through, but large transfers make no
+   * progress.
+   */
   onTick(isWorking: boolean, isBulkStuck: boolean): void {
+    // An outage: the link was working, and is now down or has had to reconnect between the two ticks.
     const isOutage = this.#wasWorking && (!isWorking || this.#isNewConnection);
     this.grading.onTick(isBulkStuck ? Number.POSITIVE_INFINITY : this.#lateMs, isOutage ? 1 : 0);
     [this.#wasWorking, this.#isNewConnection, this.#lateMs] = [isWorking, false, 0];

@@ -23,8 +23,15 @@ import type { Rejections } from './rejections.ts';
 //
 // To decide which side has the wrong store, a node counts the votes of its *witnesses*, normally the nodes of the other
 // stores. A *blank* store has never joined a cluster, and adopts the identity of its peers.
+//
+// If the cluster's name in the store differs from the name in the cluster file, either the store is the wrong one, or
+// the operator is renaming the cluster. The store is then *unconfirmed* until a witness agrees with it, or an operator
+// starts the node alone. It takes the new name once all witnesses' stores belong to the same cluster.
 
-/** How long the report that another cluster has used the database persists after the last sign of that use, so that monitoring sees it. */
+/**
+ * If a node of another cluster uses this node's database, that is reported as a problem. The report lasts this long
+ * after the last sign of such use, so that monitoring sees it.
+ */
 const FOREIGN_USE_MS = 300_000;
 /**
  * The metadata entry with the name of the store's cluster. Stores of release 0.2.0 lack it, and
@@ -38,7 +45,9 @@ interface Dependencies {
   readonly nameInFile: string;
   readonly store: Store;
   readonly peers: Peers;
+  /** Records why peers reject this node's connections. */
   readonly rejections: Rejections;
+  /** What the nodes have agreed on: the `latest` layout and the `clusterId`. Each is `undefined` until it is known. */
   readonly layout: KnownLayout;
   readonly isNeverBootstrapped: () => boolean;
   /**
@@ -70,10 +79,12 @@ export class Membership {
   /** Whether a witness has agreed with this store's identity since the node started. */
   #hasWitnessAgreed = false;
   #isSaving = false;
+  /** Whether the shared store has had the cluster file's name at some time since this node started. */
   #wasNameStored = false;
   /** The report that another cluster has used this node's database. */
   #sharedDatabaseProblem: string | undefined;
   #sharedDatabaseAtMs = 0;
+  /** The identity at the last `update`, as JSON, to detect a change. */
   #announcedIdentity = '';
   #onConfirmed: () => Promise<void> = () => Promise.resolve();
 
@@ -137,6 +148,7 @@ export class Membership {
     return {
       ...this.#identity,
       isBlank: this.#isBlank,
+      // The keys of `positions` are the ids of the stores from which this store has replicated.
       storeIds: [store.id, ...store.positions.keys()].slice(0, ORIGIN_IDS_MAX),
     };
   }
@@ -149,8 +161,9 @@ export class Membership {
   /** Records and evaluates the origin that a peer has sent. */
   recordPeerOrigin(node: NodeName, origin: StoreOrigin): void {
     const { store, peers } = this.#dependencies;
-    // A peer that should share this store reports another store id. That peer waits to learn whether this node still
-    // reaches its database. Query the database now, because an idle node would not notice that the database is gone.
+    // The first of `storeIds` is the peer's own. If a peer that should share this store has another id, it is on
+    // another database, and waits to learn whether this node still reaches the original one. Query the database now,
+    // because an idle node would not notice that the database is gone.
     if (origin.storeIds[0] !== store.id && peers.nodesSharingOwnStore().some((peer) => peer.node === node))
       store.shared?.refresh().catch(() => undefined);
     this.#origins.set(node, origin);
@@ -189,7 +202,8 @@ export class Membership {
     const { blanksConfirmRename, layout, nameInFile } = this.#dependencies;
     if (this.id === null && layout.clusterId) this.#identity = { ...this.#identity, id: layout.clusterId };
     const mayRename = blanksConfirmRename || !this.isUnconfirmed;
-    // A majority would not be enough: two wrong disks out of three would adopt this cluster's name.
+    // The rename needs all stores. If a majority were enough, two staging disks in a production cluster of three would
+    // agree with each other, and take the production name from the cluster file.
     if (this.hasNameMismatch && mayRename && this.isUnanimous)
       this.#identity = withClusterName(this.#identity, nameInFile);
     const text = JSON.stringify([this.#isBlank, this.id, this.#identity.name, this.#identity.formerNames]);
@@ -268,8 +282,9 @@ export class Membership {
   }
 
   /**
-   * Sets `isOutvoted`. One foreign store is enough while no witness has agreed with this store, or while its cluster
-   * name differs from the file's. Otherwise the foreign stores must outnumber this store and those that agree with it.
+   * Sets `isOutvoted`. One foreign store is enough while no witness has agreed with this store, or while this store's
+   * cluster name differs from the file's. Otherwise the foreign stores must outnumber the agreeing stores plus this
+   * one.
    */
   #countVotes(): void {
     this.isOutvoted = false;
@@ -295,6 +310,7 @@ export class Membership {
    */
   #witnesses(): readonly Peer[] {
     const { peers, layout } = this.#dependencies;
+    // A retired store that has not returned has no vote.
     const others = peers.otherStores().flatMap(([name, nodes]) => (layout.isRetiredAndAway(name) ? [] : nodes));
     return others.length > 0 ? others : peers.nodesSharingOwnStore();
   }
@@ -306,7 +322,8 @@ export class Membership {
     const metadata = new Map<string, string>();
     if (id !== null && store.metadataEntry(CLUSTER_ID_METADATA) === undefined) metadata.set(CLUSTER_ID_METADATA, id);
     if (formerNames.some((former) => !stored.includes(former))) metadata.set(FORMER_NAMES_ENTRY, formerNames.join(' '));
-    // Another node of a shared store may have renamed the cluster, which this node must not undo.
+    // If this node's `name` is already stored as a former name, another node of a shared store has renamed the cluster.
+    // This node must not undo that.
     const isOutdated = this.hasNameMismatch && stored.includes(name) && !metadata.has(FORMER_NAMES_ENTRY);
     if (store.metadataEntry(CLUSTER_ENTRY) !== name && !isOutdated) metadata.set(CLUSTER_ENTRY, name);
     if (metadata.size === 0 || this.#isSaving) return;

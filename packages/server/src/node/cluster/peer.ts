@@ -26,17 +26,18 @@ export class Peer {
   readonly node: NodeName;
   readonly region: RegionName;
   readonly storeName: StoreName;
+  /** The address of the peer's HTTP API. */
   readonly http: string;
   isUp = false;
   readonly link: LinkMonitor;
   reportedGrades: ReportedGrades = ALL_HEALTHY;
   /** Whether the peer reports a slow link within its region. */
   hasBadLinkInRegion = false;
-  /** The nodes to which the peer reports slow links (`OwnHealth.slowLinks`). */
+  /** The nodes at the other end of the links that the peer reports as slow. */
   slowLinks: readonly NodeName[] = [];
   /**
-   * The monotonic time of the last sign that the peer's store may be deciding keys. One sign is that it announced a
-   * read-modify-write to this node. The other is that it reported healthy links, because it may then decide silently.
+   * The monotonic time of the last sign that the peer's store may be deciding any keys. Either the peer announced a
+   * read-modify-write to this node, or it reported healthy links, with which it may decide keys without announcing it.
    */
   lastSeenDecidingAtMs = Number.NEGATIVE_INFINITY;
   /** The node state in the peer's last ping, such as `serving` or `stalled`. */
@@ -48,8 +49,9 @@ export class Peer {
   troubledLinks: AnnouncedLinks = [];
   /** The reason why the peer rejects connections from this node, if it does. */
   rejection: ConnectionRejection | undefined;
+  /** When the peer's last message arrived, on the monotonic clock. */
   lastMessageAtMs = Number.NEGATIVE_INFINITY;
-  /** When the peer's last message arrived, on a clock that does not advance while this process is paused (see `Peers`). */
+  /** The same moment, on a clock that does not advance while this process is paused. `Peers` measures silence by it. */
   receivedAtMs = Number.NEGATIVE_INFINITY;
   /** When the peer last proved that it receives this node's messages, on the same clock as `receivedAtMs`. `undefined` before it connected. */
   lastReplyAtMs: number | undefined;
@@ -58,15 +60,19 @@ export class Peer {
   /** The shortest recent round trip. It measures the network distance, without delays from load at either end. */
   nearestRttMs: number | undefined;
   storeId: StoreId | undefined;
+  /** The number of the latest write of the peer's store, as last reported. `NO_SEQUENCE` is 0. */
   sequence: Sequence = NO_SEQUENCE;
   isBootstrapped = false;
   /** The id of the peer's store, if the peer reports that the store was retired and is back with a disk that has never been bootstrapped. */
   neverBootstrappedStoreId: StoreId | undefined;
   /** Whether the peer's last ping reported that its store is being bootstrapped onto an empty disk, or after corruption. */
   lacksFormerData = false;
-  /** What the peer's last ping reported about a rollback of its store (`Bootstrap.rollback`). */
+  /** Set while the peer's store is being bootstrapped because its disk may have been rolled back to a snapshot. */
   rollback: AnnouncedRollback | undefined;
-  /** The number of times that the peer has reported that its store is being bootstrapped. */
+  /**
+   * How often the peer has reported that its store is being bootstrapped. A node that copies from the peer compares
+   * this count before and after, to detect a bootstrap in between.
+   */
   bootstrappingReports = 0;
   /** Whether the peer can reach its own store. A node may be up, but cut off from its database or waiting for a stalled disk. */
   isServing = true;
@@ -85,8 +91,8 @@ export class Peer {
   /** The claims of the peer's store: how far it has merged the writes of each other store. */
   claims: VersionVector = EMPTY_VECTOR;
   /**
-   * The peer's store promises not to extend the TTL of values that had expired by this time. 0 means no promise
-   * (`ExpiryPromise.pastMs`). This field, `sequence` and `claims` always come from the same message of the peer.
+   * The peer's store promises not to extend the TTL of values that had expired by this time. 0 means no promise.
+   * This field, `sequence` and `claims` always come from the same message of the peer.
    */
   expiryPromiseMs = 0;
   /**
@@ -99,11 +105,20 @@ export class Peer {
    * clock. The report's arrival time would be too optimistic, because messages may be delayed.
    */
   reportedAtMs = Number.NEGATIVE_INFINITY;
-  /** The monotonic time as of which this store is known to have every write of the peer's store. `undefined` if none is known. */
+  /**
+   * This store has every write that the peer's store had made by this monotonic time. It advances with each report of
+   * the peer whose writes this store has all merged. `undefined` if no such time is known.
+   */
   caughtUpAsOfMs: number | undefined;
-  /** The monotonic time since which this store has been caught up with the peer's store without interruption. */
+  /**
+   * When `caughtUpAsOfMs` began to advance without a long gap. If this store has kept up with the peer from 10 s until
+   * now, at 60 s, this is 10 s, while `caughtUpAsOfMs` is almost 60 s.
+   */
   caughtUpSinceMs?: number | undefined;
-  /** The monotonic time of the last sign that the peer's store decides keys in place of this store (`node/eventual/handover.ts`). */
+  /**
+   * The monotonic time of the last sign that the peer's store is a *rival*: it decides keys that this store would
+   * normally decide (`node/eventual/handover.ts`). `lastSeenDecidingAtMs`, in contrast, is about any keys.
+   */
   lastSeenAsRivalAtMs = Number.NEGATIVE_INFINITY;
   /** The monotonic time at which the peer last connected. */
   connectedAtMs = Number.NEGATIVE_INFINITY;
@@ -114,11 +129,11 @@ export class Peer {
    * stream may still lack the value.
    */
   registersCaughtUpAsOfMs: number | undefined;
-  /** Whether the peer has recently had a value chosen whose notice it could not send, or whose notice was lost. */
+  /** Whether, as of the peer's last ping, it could not send a recent notice, or a recent notice was lost on the way. */
   hasUndeliveredNotices = false;
   /**
-   * Whether this node may have missed one of the peer's notices, and the peer has not since reported
-   * that it replicates all chosen values.
+   * Set by `hasUndeliveredNotices` and by a new connection, but lasts longer: until replication is known to have made
+   * up for the missed notices. It is not cleared while the peer reports `unstreamed.registers`.
    */
   mayLackNotices = false;
   /** Counts the notices of chosen values between the two nodes. Each connection has its own count. */
@@ -159,10 +174,10 @@ export interface ReportedGrades {
   /** How long a commit takes on the peer's store. */
   readonly commitMs: number;
   readonly disk: Grade;
-  /** The grade of the peer's links in general, whereas `link` rates only its link to this node. */
+  /** The grade of most of the peer's links, or of its CPU. `link` rates only the peer's link to this node. */
   readonly links: Grade;
   readonly link: Grade;
-  /** Whether the link's problem has persisted for a while. */
+  /** Whether the problem that `link` shows has lasted long enough to be reported to operators. */
   readonly isLasting: boolean;
 }
 
