@@ -10,15 +10,15 @@ type Dependencies = Pick<NodeContext, 'appliedSequences' | 'catalog' | 'peers'>;
 const ALL_WRITES = Number.MAX_SAFE_INTEGER as Sequence;
 
 /**
- * What `ClaimReports` needs to know about anti-entropy comparisons. They matter because the last writes of a lost disk spread only through
- * comparisons, not through replication streams.
+ * What `ClaimReports` needs to know about anti-entropy comparisons. When a store loses its disk, that disk's
+ * replication streams end. Its last writes may have reached only some replicas, and spread only through comparisons.
  */
 interface Comparisons {
   /** The claims that `store` had just before it was last compared with this store. */
   comparedAt(store: StoreName): VersionVector | undefined;
   /**
-   * The stores with which an anti-entropy comparison is scheduled but not done yet. Such a store may hold writes that this store lacks,
-   * even if this store's claims are as high as that store's.
+   * The stores with which an anti-entropy comparison is scheduled but not done yet. Such a store may hold writes that
+   * this store lacks, even if this store's claims are as high as that store's.
    */
   pendingStores(): readonly StoreName[];
 }
@@ -27,15 +27,17 @@ interface Comparisons {
  * Tells the garbage collector which writes each other store has merged (its claims), which determines when a tombstone
  * may be removed. Each ping of a store is a *report* of its claims.
  * Example: B reports that it has merged a delete, and C's writes up to 40. One of C's writes may be concurrent with the
- * delete. So removal relies on the report (it is *counted*) only once this store also has C's writes up to 40.
+ * delete. So the report is *usable* for removal only once this store also has C's writes up to 40.
  * If C is down, its last writes may never arrive here. They cannot affect a key that C does not hold, so for those keys
- * the report is counted without them.
+ * the report is usable without them.
  */
 export class ClaimReports {
   readonly #context: Dependencies;
   readonly #comparisons: Comparisons;
   readonly #reports = new Map<StoreName, PeerClaimReports>();
-  /** A vector that treats all writes of the stores that are down as merged. */
+  /**
+   * Maps each store that is down to `ALL_WRITES`. Joined with this store's claims, it makes their writes look merged.
+   */
   #down = EMPTY_VECTOR;
   /** Like `#reports`, but ignoring the writes of the stores that are down. Valid for keys with no replica there. */
   readonly #reportsIgnoringDown = new Map<StoreName, PeerClaimReports>();
@@ -93,9 +95,10 @@ export class ClaimReports {
     awaitsComparison: boolean,
   ): PeerClaimReports {
     const report = lastClaimReport(peer);
-    // Discard the progress reports of a store that is being bootstrapped, because it may still receive records that the other
+    // Discard the reports of a store that is being bootstrapped, because it may still receive records that the other
     // stores have removed.
     if (!report || !peer.isBootstrapped) return NO_REPORTS;
+    // The writes that this store has: those in its own claims, and those that the peer had at their last comparison.
     const merged = join(ownClaims, this.#comparisons.comparedAt(peer.storeName) ?? EMPTY_VECTOR);
     // The peer promises never to extend the TTL of a value that had expired by `pastMs`. But the peer may hold a lost
     // disk's write that already extended a TTL, and only a comparison would bring that write here. So while a
@@ -105,9 +108,8 @@ export class ClaimReports {
   }
 
   /**
-   * The writes that `store` has merged, according to its latest report that tombstone removal may rely
-   * on. A report qualifies once this store has merged the same writes. `undefined` if no report qualifies
-   * yet. If the question is about a specific key, pass its `replicas`.
+   * The latest usable report of `store`, or `undefined` if it has none yet. If the question is about a specific key,
+   * pass its `replicas`: if none of them is down, the report need not wait for the writes of the stores that are.
    */
   latestUsableReport(store: StoreName, replicas?: readonly Replica[]): ClaimReport | undefined {
     const ignoringDown = replicas && this.#reportsIgnoringDown.get(store)?.usable;

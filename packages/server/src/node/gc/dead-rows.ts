@@ -25,15 +25,15 @@ export interface WaitingRow extends StoredRow {
   /** The replicas that have not yet reported all writes of the row, or not yet given an expiry promise for it. */
   readonly blockingStores: readonly StoreName[];
   /**
-   * Whether the row depends on a lost disk's write that this store may have missed. That is the case if
-   * the row's version vector exceeds this store's claim for that disk.
+   * Whether removal waits for writes of a lost disk (a store id that is no longer in use) that this store may have
+   * missed. Example: the row has that disk's write 50, but this store's claim for the disk is only 40.
    */
   readonly needsLostDiskWrite?: boolean;
 }
 
 /**
- * Divides deleted and expired rows into those that may be removed and those that must wait. It skips Paxos registers, which
- * `RegisterGc` handles, and rows of dropped namespaces, which are purged separately.
+ * Divides deleted and expired rows into those that may be removed and those that must wait. It skips Paxos registers,
+ * which `RegisterGc` handles, and rows of dropped namespaces, which are purged separately.
  */
 export function classifyDeadRows(
   { catalog, store, appliedSequences, self, peers }: Dependencies,
@@ -52,10 +52,11 @@ export function classifyDeadRows(
     const namespace = catalog.byId(namespaceIdOf(row.key));
     if (isRegisterBytes(row.record) || !namespace || namespace === 'dropped') continue;
     const vector = decodeVector(row.record);
-    // 0 for a deleted row, which needs no expiry promise.
+    // When the row expired. 0 for a deleted row, which needs no expiry promise.
     const expiryMs = collectableFromMs(row.record) ?? Number.POSITIVE_INFINITY;
-    // A store that is down delays removal only of the keys that it holds, so `reports` needs the key's replicas. Pass
-    // all of them, even a retired one: if it was retired a moment ago, `reports` may still treat it as down.
+    // Retired replicas do not block removal, so `replicasRequiredForGc` omits them. `replicas` includes them. It lets
+    // `reports` check whether a store that is down holds the key, and `reports` may still treat a store that was
+    // retired a moment ago as down.
     const replicas = catalog.replicas(row.key);
     const blockingStores = catalog
       .replicasRequiredForGc(row.key)

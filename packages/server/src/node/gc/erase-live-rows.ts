@@ -22,7 +22,7 @@ const KEYS_NAMED_MAX = 100;
 
 /**
  * Blanks the replaced fields of all keys, and reports the keys that still store data that no read
- * returns. `startSequence` is the sequence at which the erasure started.
+ * returns. `startSequence` is the store's sequence when the erasure started. Registers written later are not reported.
  */
 export async function eraseHiddenDataInLiveRows(context: Dependencies, startSequence: Sequence): Promise<UnerasedData> {
   const { catalog, clock, lifecycle, store } = context;
@@ -51,8 +51,10 @@ async function erasePage(
   const viewOptions = { nowMs: clusterClock.wallMs(), isLww: conflict === 'lww', decompress: synchronous.decompress };
   const readersViewOf = (bytes: Uint8Array) => new KeyView(decodeRecord(bytes), viewOptions);
   const hasHiddenData = ({ record, sequence }: StoredRow): boolean => {
+    // A corrupt row cannot be decoded, so it may contain anything.
     if (!isReadable(record)) return true;
     if (isRegisterBytes(record)) return sequence <= startSequence && hasTwoValues(record);
+    // Check only live records. `collectableFromMs` is when a record expires: 0 if deleted, `undefined` if never.
     return (
       (collectableFromMs(record) ?? Number.POSITIVE_INFINITY) > viewOptions.nowMs &&
       mayHaveHiddenData(readersViewOf(record))
@@ -83,6 +85,8 @@ async function erasePage(
  */
 function hasTwoValues(bytes: Uint8Array): boolean {
   const { accepted, committed } = decodeRegister(bytes);
+  // `committed` is the last value known to be chosen. The next value is either `accepted`, or a transaction's
+  // provisional write inside it (`intent.next`).
   const isReplaced = accepted?.value?.version !== committed?.value?.version || accepted?.value?.markers?.intent?.next;
   return Boolean(committed?.value?.body && isReplaced);
 }

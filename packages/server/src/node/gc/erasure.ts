@@ -41,7 +41,7 @@ const PAGE = { rowsMax: 256, bytesMax: 4 * 1024 * 1024 };
 const POLL_INTERVAL_MS = 1_000;
 /**
  * An erasure stops waiting if no row has been removed for this long. That is more than the longest
- * interval between garbage collection passes.
+ * interval between garbage collection passes. The wait for replication has the same limit.
  */
 const NO_PROGRESS_MS = 70_000;
 /** The same timeout while some rows wait for a store that is down. That is one normal interval between passes. */
@@ -57,13 +57,14 @@ const MARKER_WAIT_MS = 30_000;
  * - `remove` waits until garbage collection has removed the rows of those keys. The usual rules apply, except for the
  *   retention period that lets watchers see deletions.
  * - `erase` does the same, then blanks the old values of updated fields in live keys, and rewrites the store's files.
- * An erasure is complete only when every node has done it: until then, a ledger that was dropped here can be merged
- * back in from another replica.
+ * Both steps drop the ledgers of deleted and expired keys. An erasure is complete only when every node has done it:
+ * until then, such a ledger can be merged back in from another replica.
  */
 export class Erasure implements ErasureService {
   readonly job: Job;
   readonly #context: Dependencies;
   readonly #collaborators: Collaborators;
+  /** `keysLeft` counts the rows that still await removal. `unerased` reports the old data that `erase` had to leave. */
   #state: Pick<ErasureStatus, 'phase' | 'keysLeft' | 'problem' | 'unerased'> = {
     phase: 'none',
     keysLeft: 0,
@@ -88,6 +89,7 @@ export class Erasure implements ErasureService {
 
   status(): ErasureStatus {
     const waitingFor = this.#state.keysLeft === 0 ? [] : this.#collaborators.collector.metrics().waitingFor;
+    // Only a store with files of its own, such as LevelDB, can rewrite them (`eraseRemoved`).
     const hasOwnFiles = this.#context.store.eraseRemoved !== undefined;
     return {
       ...this.#state,
@@ -202,8 +204,8 @@ export class Erasure implements ErasureService {
       await this.#forEachDeadPage(atMs, async (rows) => {
         // The catalog holds no client data, and keeps its rows.
         const clientRows = rows.filter(({ key }) => !isInCatalog(key));
-        // Count the rows from before this wait, and all expired rows. `collectableFromMs` is the expiry time, or 0 if
-        // deleted.
+        // Count every row except the tombstones that were written after `startSequence`. `collectableFromMs` is 0 for
+        // a tombstone, and the expiry time for an expired row.
         keysLeft += clientRows.filter(
           ({ sequence, record }) => sequence <= startSequence || collectableFromMs(record) !== 0,
         ).length;
@@ -238,7 +240,8 @@ export class Erasure implements ErasureService {
   }
 
   /**
-   * Drops the ledgers of keys without a value. Such a key would otherwise stay for as long as its ledger has values that lost a conflict.
+   * Drops the ledgers of keys without a value. Such a key would otherwise stay for as long as its ledger has values
+   * that lost a conflict.
    */
   async #dropLedgers(rows: readonly StoredRow[], atMs: number): Promise<void> {
     const keys = rows.filter(({ record }) => withoutLedger(record, atMs)).map(({ key }) => key);

@@ -8,10 +8,11 @@ import { encodeExpiryPromiseEntry, readExpiryPromise } from '../store/metadata/e
 type Dependencies = Pick<NodeContext, 'clock' | 'clusterClock' | 'log' | 'peers' | 'status' | 'store'>;
 
 /**
- * Maintains this store's expiry promise: a time T such that the store will never extend the TTL of a value that had expired by T
- * (`replication/expiry-promise.ts`). Pings carry T to the other stores, which need it before they remove an expired record.
- * Raising T costs a disk write. So T is raised only when this store has expired records to remove, or when
- * another store has announced a higher T for the same reason. An idle cluster writes nothing.
+ * Maintains this store's expiry promise: a time T such that the store will never extend the TTL of a value that had
+ * expired by T (`replication/expiry-promise.ts`). Pings carry T to the other stores, which need it before they remove
+ * an expired record.
+ * The code calls T `pastMs`. Raising T costs a disk write. So T is raised only when this store has expired records to
+ * remove, or when another store has announced a higher T for the same reason. An idle cluster writes nothing.
  */
 export class ExpiryPromises {
   readonly job: Job;
@@ -26,14 +27,18 @@ export class ExpiryPromises {
     });
   }
 
-  /** This store's expiry promise, as saved on disk: the store will never extend the TTL of a value that had expired by this time. */
+  /**
+   * This store's expiry promise, as saved on disk: the store will never extend the TTL of a value that had expired by
+   * this time.
+   */
   get promisedPastMs(): number {
     return readExpiryPromise(this.#context.store).pastMs;
   }
 
   /**
-   * The current upper limit for this store's expiry promise. It is `EXPIRED_KEPT_MS` in the past, so that even a node with a
-   * slower clock has stopped returning the values that the promise covers. It is 0 while the cluster time is unknown.
+   * The current upper limit for this store's expiry promise. It is `EXPIRED_KEPT_MS` in the past, so that even a node
+   * with a slower clock has stopped returning the values that the promise covers. It is 0 while the cluster time is
+   * unknown.
    */
   get expiryCutoffMs(): number {
     const { clusterClock } = this.#context;
@@ -51,6 +56,7 @@ export class ExpiryPromises {
 
   #isDue(): boolean {
     const { clusterClock, status } = this.#context;
+    // Wait until the cluster time is known, and peers may rely on this store to be complete (`mayVote`).
     if (!clusterClock.knowsMajorityOfClocks || !status.mayVote) return false;
     return this.#isPromiseInFuture || this.#targetPastMs > this.promisedPastMs;
   }
@@ -84,6 +90,7 @@ export class ExpiryPromises {
     return this.raiseTo(this.#highestPeerPromiseMs());
   }
 
+  /** The old, higher promise stays in force for the writes that this store has merged so far (`view.claims`). */
   #lowerTo(pastMs: number): Promise<void> {
     return this.#updatePromise((currentPromise, view) =>
       pastMs < currentPromise.pastMs ? lowerExpiryPromise(currentPromise, pastMs, view.claims) : undefined,
@@ -96,7 +103,10 @@ export class ExpiryPromises {
     return highestMs;
   }
 
-  /** Updates the expiry promise on disk in one transaction. `change` returns the new promise, or `undefined` to leave it as it is. */
+  /**
+   * Updates the expiry promise on disk in one transaction. `change` returns the new promise, or `undefined` to leave it
+   * as it is.
+   */
   #updatePromise(
     change: (currentPromise: ExpiryPromise, view: UpdateView) => ExpiryPromise | undefined,
   ): Promise<void> {
@@ -105,6 +115,7 @@ export class ExpiryPromises {
       return {
         writes: [],
         metadataEntries: newPromise ? encodeExpiryPromiseEntry(newPromise) : new Map(),
+        // Lets this update succeed on a full disk, because removals that free space are waiting for it.
         leadsToRemoval: true,
         result: undefined,
       };

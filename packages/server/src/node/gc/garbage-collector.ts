@@ -40,7 +40,10 @@ type Dependencies = ClusterView &
  */
 const REMOVE_EVERY_MS_MAX = 50_000;
 const PASS_SHARE = 0.1;
-/** Passes skip pages in which no row can be removed yet. After this time such pages are scanned again, in case a row arrived there late. */
+/**
+ * Passes skip pages in which no row can be removed yet. After this time such pages are scanned again, in case a row
+ * arrived there late.
+ */
 const RESCAN_AFTER_MS = 600_000;
 const PAGE = { rowsMax: 256, bytesMax: 4 * 1024 * 1024 };
 /**
@@ -51,13 +54,13 @@ const PAGE = { rowsMax: 256, bytesMax: 4 * 1024 * 1024 };
 const ROWS_WHEN_BEHIND = { min: 1_024, max: 2 * WRITES_PENDING_MAX };
 /** The maximum number of rows removed per store update. */
 const REMOVAL_BATCH_ROWS = 1_024;
-/** A pass counts as behind once it has run for this long. */
+/** A pass has fallen behind if it is still finding rows to remove after this long. */
 const BEHIND_MS = 2_000;
 /** The number of rows to which a page is enlarged if it contains Paxos registers. See `#readPage`. */
 const REGISTERS_AT_ONCE = 4_096;
 /**
- * The estimated CPU time per row, which determines the pause after a page. Most of a page's elapsed time is spent waiting for
- * requests and for other stores. Counting that time too would slow the pass down as the backlog grows.
+ * The estimated CPU time per row, which determines the pause after a page. Most of a page's elapsed time is spent
+ * waiting for requests and for other stores. Counting that time too would slow the pass down as the backlog grows.
  */
 const WORK_MS = { record: 0.01, register: 0.1 };
 /** The name of the task of removing records. If several nodes share the store, `LinkOwner` picks one to do it. */
@@ -66,8 +69,9 @@ const REMOVAL_TASK = 'removal';
 /** The counters of one garbage collection pass. */
 interface Pass {
   readonly startedAtMs: number;
+  /** The rows that cannot be removed yet, for the metrics. */
   readonly waiting: WaitingRowCounts;
-  /** The number of rows that were removed, or will be removable within seconds (`onTheirWay`, for registers). */
+  /** The number of rows that were removed, plus the registers that will be removable within seconds (`onTheirWay`). */
   usefulRows: number;
   /** The number of rows that were read but not removed, and that the next pass must read again. */
   rowsToReread: number;
@@ -76,14 +80,20 @@ interface Pass {
 }
 
 interface Collaborators {
+  /** Slows the creation of strong keys while their removal cannot keep up. */
   readonly throttle: WriteThrottle;
+  /** Which writes each other store has merged. */
   readonly reports: ClaimReports;
   readonly promises: ExpiryPromises;
+  /** Remembers the recently removed keys, for the change feed. */
   readonly removedKeys: RemovedKeys;
   readonly retention: RowRetention;
   readonly registerGc: RegisterGc;
   readonly linkOwner: LinkOwner;
-  /** The highest sequence that may be removed. Later rows have not been copied to a backup yet, and the backup needs their tombstones. */
+  /**
+   * The highest sequence that may be removed. Later rows have not been copied to a backup yet, and the backup needs
+   * their tombstones.
+   */
   readonly mayRemoveUpTo: () => Sequence;
   readonly everyMs: number;
 }
@@ -96,7 +106,8 @@ interface Collaborators {
  * - An expired record also needs every replica's promise not to extend its TTL (`replication/expiry-promise.ts`).
  * - A row is retained for its namespace's `keepDeletedSeconds` (`RowRetention`).
  * - Nothing is removed while this store is being bootstrapped or the layout is changing.
- * Later passes skip rows with a long wait ahead: for their retention period, for a backup, or for a store that is down (`WaitingPages`).
+ * Later passes skip rows with a long wait ahead: for their retention period, for a backup, or for a store that is down
+ * (`WaitingPages`).
  */
 export class GarbageCollector {
   readonly job: Job;
@@ -158,8 +169,10 @@ export class GarbageCollector {
 
   #mayRemove(): boolean {
     const { status, catalog } = this.#context;
-    // Remove nothing while the layout changes: a store that is copying its new keys may not have read their tombstones yet.
+    // Remove nothing while the layout changes: a store that is copying its new keys may not have read their tombstones
+    // yet.
     if (this.job.isStopped || catalog.layout.isChanging) return false;
+    // `mayVote` means that the store can be relied on to be complete: it is bootstrapped, verified and not fenced.
     return status.mayVote;
   }
 
@@ -167,6 +180,8 @@ export class GarbageCollector {
     const isAssignedHere = this.#collaborators.linkOwner.isTaskAssignedHere(REMOVAL_TASK);
     if (isAssignedHere && this.#mayRemove()) {
       this.#collaborators.retention.sampleSequence();
+      // `store.deadRows` lists deleted rows before expired ones. So scan the deleted rows (time 0) from the beginning
+      // (`undefined`), and continue with the expired rows from there.
       const lastDeletedPageStart = await this.#scanSection(this.#skippedDeletedPages, 0, undefined, pass);
       // Rows that had expired by `expiryCutoffMs` may be removed. It is 0 while the cluster time is unknown.
       const { expiryCutoffMs } = this.#collaborators.promises;
@@ -185,7 +200,8 @@ export class GarbageCollector {
   }
 
   /**
-   * Whether `store` is another store that is down and not retired. Removal must wait for such a store, which cannot report any progress.
+   * Whether `store` is another store that is down and not retired. Removal must wait for such a store, which cannot
+   * report any progress.
    */
   #isDown(store: StoreName): boolean {
     const { peers, catalog, self } = this.#context;
@@ -229,8 +245,8 @@ export class GarbageCollector {
   }
 
   /**
-   * Removes the eligible rows of a page, and counts the rest. If `mayBeDue` is returned, later passes
-   * can skip the page until that function returns true.
+   * Removes the eligible rows of a page, and counts the rest. If the rest all have a long wait ahead, also returns
+   * `mayBeDue` (the caller's `needsRescan`). Later passes skip the page until that function returns true.
    */
   async #removePage(
     rows: readonly StoredRow[],
@@ -243,8 +259,8 @@ export class GarbageCollector {
     const byAge = Map.groupBy(rows, (row) => retention.isRetained(row));
     const [retained, old] = [byAge.get(true) ?? [], byAge.get(false) ?? []];
     const backedUp = old.filter(({ sequence }) => sequence <= upTo);
-    // An expired row may be removed only after every replica, this store included, has promised not to extend its TTL. The other
-    // replicas raise their promises to match, and a later pass removes the rows that are waiting for them.
+    // An expired row may be removed only after every replica, this store included, has promised not to extend its TTL.
+    // The other replicas raise their promises to match, and a later pass removes the rows that are waiting for them.
     // This store's promise so far covers the rows that had expired by `promisedPastMs`.
     const { promisedPastMs } = promises;
     if (backedUp.some(({ record }) => !isRegisterBytes(record) && (collectableFromMs(record) ?? 0) > promisedPastMs))
@@ -277,6 +293,8 @@ export class GarbageCollector {
 
   /**
    * Returns a test of whether a skipped page must be scanned again, because what its rows waited for may have happened.
+   * The test is also true once the catalog has changed (`catalog.fingerprint`), and after `RESCAN_AFTER_MS` or
+   * `retained.slackMs`, whichever is longer. The latter is how long the rows may outstay their retention period.
    * This is a separate method, so that the returned closure does not keep the page's rows in memory.
    */
   #createRescanTest(
@@ -317,7 +335,10 @@ export class GarbageCollector {
     return { rows, next };
   }
 
-  /** Removes the eligible rows. Returns the rows that must wait, and in `isDone` whether every attempted removal succeeded. */
+  /**
+   * Removes the eligible rows. Returns the rows that must wait, and in `isDone` whether every attempted removal
+   * succeeded.
+   */
   async #removeEligible(
     rows: readonly StoredRow[],
     atMs: number,
@@ -328,6 +349,7 @@ export class GarbageCollector {
     this.#removedCount += registerOutcome.removed;
     pass.failedRemovals += registerOutcome.failed;
     const classified = classifyDeadRows(this.#context, this.#collaborators.reports, rows);
+    // For expired rows that have waited too long, ask the other replicas directly whether removal is safe.
     const confirmed = await findRemovableOverdueRows(
       this.#context,
       this.#collaborators.reports,
@@ -344,11 +366,15 @@ export class GarbageCollector {
     return { left, isDone: (await Promise.all(removals)).every(Boolean) };
   }
 
-  /** Removes records in one transaction. Returns false if some were kept, for example because they had changed meanwhile. */
+  /**
+   * Removes records in one transaction. Returns false if some were kept, for example because they had changed
+   * meanwhile.
+   */
   async #removeRecords(removable: readonly RemovableRow[], atMs: number): Promise<boolean> {
     const keys = removable.map(({ key }) => key);
     const removed = await this.#context.store.update(keys, (view) => this.#decideRemovals(view, removable, atMs));
     this.#removedCount += removed.length;
+    // `storeChunks` keeps the digests and sizes of key ranges, for anti-entropy and quotas.
     this.#context.storeChunks.onRemoved(removed.map(({ key }) => key));
     this.#collaborators.removedKeys.add(
       removed.map(({ key, sequence, vector }) => ({
@@ -360,7 +386,10 @@ export class GarbageCollector {
     return removed.length === removable.length;
   }
 
-  /** Decides inside the transaction which records to delete. It checks each again, because it may have changed since the scan read it. */
+  /**
+   * Decides inside the transaction which records to delete. It checks each again, because it may have changed since the
+   * scan read it.
+   */
   #decideRemovals(
     view: UpdateView,
     rows: readonly RemovableRow[],

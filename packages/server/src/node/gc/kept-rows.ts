@@ -23,8 +23,8 @@ const STORED_EVERY_MS = 60_000;
 const PRECISION = 1 / 8;
 
 /**
- * The fields that determine how long a row is retained. An expired register is first replaced by a
- * tombstone, which has its own retention period.
+ * The fields that determine how long a row is retained. A register's expiry time plays no part: an expired register is
+ * first replaced by a tombstone, and the retention period applies to that tombstone.
  */
 interface Age {
   readonly id: NamespaceId;
@@ -33,16 +33,17 @@ interface Age {
   readonly expiredAtMs: number;
 }
 
-/** The remaining retention of a set of rows. */
+/** Tells the garbage collector when to look at a set of retained rows again. */
 export interface RemainingRetention {
   /** How much longer than their retention period the rows may stay. */
   readonly slackMs: number;
+  /** Whether the retention period of at least one of the rows has ended. */
   isOver(): boolean;
 }
 
 /**
- * Retains deleted and expired rows for their namespace's `keepDeletedSeconds`, so that disconnected watchers can still see
- * the deletions. The period starts when the row reaches this store, which can be long after the delete.
+ * Retains deleted and expired rows for their namespace's `keepDeletedSeconds`, so that disconnected watchers can still
+ * see the deletions. The period starts when the row reaches this store, which can be long after the delete.
  * A row has a sequence, but no arrival time. So this class periodically *samples* the store's sequence with the time,
  * and estimates a row's age from those samples.
  */
@@ -70,6 +71,7 @@ export class RowRetention {
     ).filter(([atMs, sequence]) => atMs <= nowMs && sequence <= store.sequence);
     if (validSamples.at(-1)?.[SEQUENCE] !== store.sequence) validSamples.push([nowMs, store.sequence]);
     this.#samples = thinOutSamples(validSamples, nowMs);
+    // Persist the samples if that is due. `retainedNamespaces` are all whose data is stored, even if they are dropped.
     const isDue = clock.monotonicMs() - this.#storedAtMs >= STORED_EVERY_MS;
     if (!isDue || catalog.retainedNamespaces().every((namespace) => this.#keepMs(namespace) <= STORED_EVERY_MS)) return;
     this.#storedAtMs = clock.monotonicMs();
@@ -86,8 +88,8 @@ export class RowRetention {
   }
 
   /**
-   * Returns the wait until the first of these rows may be removed. It checks only the first row of each namespace, so
-   * `rows` must be in the order of `Store.deadRows`.
+   * Tracks when the first of these rows may be removed. It checks only the first row of each namespace, so `rows` must
+   * be oldest first, as `Store.deadRows` returns them.
    */
   remainingRetention(rows: readonly StoredRow[]): RemainingRetention {
     const byNamespace = Map.groupBy(rows, ({ key }) => namespaceIdOf(key));

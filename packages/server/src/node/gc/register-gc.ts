@@ -41,7 +41,9 @@ const READ_TIMEOUT_MS = 5_000;
  * lower limit would not keep up with writes.
  */
 const EXPIRY_CONCURRENCY = 1_024;
-/** How many registers are removed in one batch. It is small enough that client requests do not wait long behind a batch. */
+/**
+ * How many registers are removed in one batch. It is small enough that client requests do not wait long behind a batch.
+ */
 const REMOVAL_BATCH_SIZE = 256;
 /**
  * While large requests are arriving, a row that holds only a Paxos promise is retained for this long.
@@ -71,18 +73,27 @@ class SequenceAgeTracker {
 interface Tombstone {
   readonly row: StoredRow;
   readonly state: RegisterState;
-  /** The ballot with which the tombstone was chosen. `undefined` if the row holds only Paxos promises and never accepted a value. */
+  /**
+   * The ballot with which the tombstone was chosen. `undefined` if the row holds only Paxos promises and never accepted
+   * a value.
+   */
   readonly ballot: Ballot | undefined;
 }
 
-/** Tombstones of one namespace that have the same replicas, so that the replicas can be asked about removing all of them at once. */
+/**
+ * Tombstones of one namespace that have the same replicas, so that the replicas can be asked about removing all of them
+ * at once.
+ */
 interface TombstoneGroup {
   readonly id: NamespaceId;
   readonly stores: readonly StoreName[];
   readonly tombstones: Tombstone[];
 }
 
-/** The tombstones that all replicas have agreed to remove, each with the highest round that any of the replicas had promised. */
+/**
+ * The tombstones that all replicas have agreed to remove, each with the highest round that any of the replicas had
+ * promised.
+ */
 type AgreedRemovals = ReadonlyMap<Tombstone, number>;
 
 interface Outcome {
@@ -94,17 +105,19 @@ interface Outcome {
 interface Collaborators {
   readonly throttle: WriteThrottle;
   readonly proposer: Strong['proposer'];
+  /** Remembers in memory which values Paxos has chosen, until their rows record it. */
   readonly chosenFlags: Strong['chosenFlags'];
   readonly removalProtocol: TombstoneRemovalProtocol;
+  /** Remembers the recently removed keys, for the change feed. */
   readonly removedKeys: RemovedKeys;
   /** The minimum time for which a tombstone is retained. */
   readonly keptMs: number;
 }
 
 /**
- * Garbage-collects this store's registers (the Paxos state of keys in strong namespaces) that no longer hold a live value. A tombstone is
- * removed only after all replicas of its key have agreed; `consensus/paxos/removal.ts` has the rules. An expired value is first
- * replaced by a tombstone, through consensus.
+ * Garbage-collects this store's registers (the Paxos state of keys in strong namespaces) that no longer hold a live
+ * value. A tombstone is removed only after all replicas of its key have agreed; `consensus/paxos/removal.ts` has the
+ * rules. An expired value is first replaced by a tombstone, through consensus.
  * Removing a row would erase its Paxos promise. So each removal raises the namespace's *floor*: the ballot that this
  * store treats as promised for every key without a row.
  */
@@ -122,8 +135,10 @@ export class RegisterGc {
 
   /**
    * Removes the eligible `rows`, and returns the rest. Each row must be a register without a live value.
-   * `onTheirWay` counts the rows that will be removable within seconds: new tombstones, including those just created from expired values.
-   * `failed` counts the rows for which the request to the replicas did not succeed.
+   * `onTheirWay` counts the rows that will be removable within seconds: new tombstones, including those just created
+   * from expired values.
+   * `failed` counts the expired values that could not be replaced, and the tombstones that were due but stayed although
+   * none of their replicas is down.
    */
   async removeEligible(
     rows: readonly StoredRow[],
@@ -142,11 +157,14 @@ export class RegisterGc {
     let recentTombstones = 0;
     for (const row of rows) {
       const namespace = this.#context.catalog.byId(namespaceIdOf(row.key));
-      // Skip the catalog's definitions, which are never removed, and rows of dropped namespaces, which are purged separately.
+      // Skip the catalog's definitions, which are never removed, and rows of dropped namespaces, which are purged
+      // separately.
       if (!namespace || namespace === 'dropped' || namespace.mode !== 'strong') continue;
       // `addChosen` adds what this node knows only in memory: which of the key's values Paxos has chosen.
       const state = this.#context.localStore.addChosen(row.key, decodeRegister(row.record));
+      // Set only if the latest accepted value is a delete that is known to be chosen, and has no transaction markers.
       const tombstone = removableProposal(state);
+      // None of these rows is live, so a value that still has a body has expired.
       if (state.accepted?.value?.body) expired.push(row.key);
       if (tombstone && row.sequence > this.#pastRetention.upTo) recentTombstones += 1;
       const isTooRecent =
@@ -156,6 +174,7 @@ export class RegisterGc {
       else addToGroup(groups, this.#storesOf(row.key), { row, state, ballot: tombstone?.ballot });
     }
     const reachableGroups = [...groups.values()].filter(({ stores }) => this.#downStoresOf(stores).length === 0);
+    // Tell the throttle how much work is due. It slows the creation of keys while removal cannot keep up.
     this.#collaborators.throttle.onPage([
       ...expired,
       ...reachableGroups.flatMap(({ tombstones }) => tombstones.map(({ row }) => row.key)),
@@ -183,8 +202,8 @@ export class RegisterGc {
   }
 
   /**
-   * Turns expired values into tombstones. A strong read of an expired key does that as a side effect, so this reads each key. To avoid
-   * duplicate work, a key is read only by its first live replica.
+   * Turns expired values into tombstones. A strong read of an expired key does that as a side effect, so this reads
+   * each key. To avoid duplicate work, a key is read only by its first live replica.
    */
   async #replaceExpiredValues(
     keys: readonly RecordKey[],
@@ -257,7 +276,8 @@ export class RegisterGc {
     );
     storeChunks.onRemoved(removed.map(({ row }) => row.key));
     // Clear the in-memory flag that marks the tombstone as chosen by Paxos. With the row gone, the flag
-    // would suggest that this store had missed a chosen value.
+    // would suggest that this store had missed a chosen value. `onRow` clears it if the ballot is passed as both the
+    // row's accepted and its chosen ballot.
     for (const { row, ballot } of removed) this.#collaborators.chosenFlags.onRow(row.key, ballot, ballot);
     this.#collaborators.removedKeys.add(
       removed.flatMap(({ row, state }) => {
@@ -269,7 +289,8 @@ export class RegisterGc {
   }
 
   /**
-   * Decides inside the transaction which rows to delete. It checks each row again, because a row may have changed since the scan read it.
+   * Decides inside the transaction which rows to delete. It checks each row again, because a row may have changed since
+   * the scan read it.
    */
   #decideRemovals(
     view: UpdateView,
@@ -294,18 +315,21 @@ export class RegisterGc {
       floors.push(floorAfterRemoval(state, agreed.get(tombstone) ?? 0));
       return true;
     });
-    // Remember which keys were removed, and at which Paxos round.
+    // Remember which keys were removed, and at which Paxos round. Backups include this list, so that a restore can tell
+    // a removed key from one that this store never received.
     const rounds = removed.flatMap(({ row, ballot }) => (ballot ? [[row.key, ballot.round] as const] : []));
     localStore.removedRegisters.add(view, id, rounds);
     const rows = removed.map(({ row }) => ({
       ...row,
       vector: EMPTY_VECTOR,
-      // Set if the row on disk still has a value, and this node knew only in memory that the key was deleted.
+      // Set if watchers were never shown the deletion: the row on disk still had the old value, and this node knew only
+      // in memory that the key was deleted.
       unshownAtMs: decodeRegister(row.record).committed?.value?.body ? this.#context.clusterClock.wallMs() : undefined,
     }));
     return {
       writes: removed.map(({ row }) => ({ key: row.key, record: null })),
       // Metadata entries: the summary of removed keys, the raised floor, and the namespace's count of removals.
+      // Snapshot reads use that count to rule out that a key was created and removed while they ran.
       metadataEntries: new Map([
         ...localStore.removedSummaries.entriesAfterRemoval(view, summarizeRemovedRows(rows)),
         ...entriesToRaiseFloor(view, id, highestFloor(floors)),

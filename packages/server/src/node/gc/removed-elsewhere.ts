@@ -2,6 +2,7 @@
 // Every store keeps two summaries of its removed keys, per namespace. The *floor* is an upper bound on
 // the ballots and versions of the removed Paxos registers. The other summary is one version vector that
 // covers all removed records. This store adopts both from its peers.
+// Calls to peers carry the request id 'fill', an older word for bootstrap.
 // It then removes any local registers that its peers have already removed. Such a register may be left over from
 // before the bootstrap, or come from a peer that was being bootstrapped at the same time.
 
@@ -107,7 +108,8 @@ export async function adoptPeerRemovalSummaries(
       `This store must ask the other stores which keys were deleted, but cannot reach ${unreachable.join(', ')}. Check those stores and the network.`,
       { stores: unreachable },
     );
-  // Ask only peers that have writes, because no other peer can have removed anything. So a new cluster sends no messages here.
+  // Ask only peers that have writes, because no other peer can have removed anything. So a new cluster sends no
+  // messages here.
   const reachablePeers = others.flatMap((name) => findNodeToQuery(context, name) ?? []);
   const nodesToAsk = reachablePeers.filter(({ sequence }) => sequence > 0).map(({ node }) => node);
   if (nodesToAsk.length === 0) return;
@@ -122,6 +124,7 @@ export async function adoptPeerRemovalSummaries(
       const peerSummaries = responses.flatMap(([, removed]) => removed.slice(at, at + 1));
       const floors = peerSummaries.map(([[round, version]]) => ({ round, version }));
       for (const [name, text] of entriesToRaiseFloor(view, id, highestFloor(floors))) metadata.set(name, text);
+      // The floor now covers other stores' removals, so this store's list of removed registers is no longer complete.
       localStore.removedRegisters.forget(id);
       // A key's first write starts from the vector of removed records, and so supersedes every write in that vector.
       // Example: the peers report store A's writes up to 90, but this store has merged them only up to 70. Adopting 90
@@ -130,6 +133,7 @@ export async function adoptPeerRemovalSummaries(
         peerSummaries.map(([, seen, scope]) => ({ seen: vectorFromWire(seen), scope: decodeScope(scope) })),
       );
       const seen = meet(all.seen, view.claims);
+      // `upTo` is the highest sequence of a row that this store has removed, and it removes none here.
       if (seen.size > 0) removedByNamespace.set(id, { upTo: NO_SEQUENCE, seen, scope: all.scope });
     });
     for (const [name, text] of localStore.removedSummaries.entriesAfterRemoval(view, removedByNamespace))
@@ -140,10 +144,11 @@ export async function adoptPeerRemovalSummaries(
 
 /**
  * The node to query for the contents of store `name`, or `undefined` if there is none.
- * During a bootstrap, that may be the node of a retired store that is rejoining. Waiting for its readmission could
- * deadlock, because the majority that readmits it may need this store. But the retired store may hold deleted values.
- * So it is used only if a bootstrapped peer can identify those, or if this store and all live peers have lost their
- * former data.
+ * While this store is bootstrapping, it may query a retired store that is running again but not yet readmitted.
+ * Waiting for the readmission could deadlock, because that takes a majority, which may need this store.
+ * But the retired store may still hold values that were deleted while it was away. So it is queried only if:
+ * - some live peer is bootstrapped, and can therefore tell which values were deleted, or
+ * - this store and all live peers have lost their former data.
  */
 function findNodeToQuery(context: Dependencies, name: StoreName): Peer | undefined {
   const { peers, bootstrap } = context;
@@ -157,9 +162,11 @@ function findNodeToQuery(context: Dependencies, name: StoreName): Peer | undefin
 
 async function removeStaleRegisters(context: Dependencies, id: NamespaceId): Promise<void> {
   const { store, lostKeys } = context;
-  // Skip a namespace that has no replica on another store, because then no other store can have removed any of its keys.
+  // Skip a namespace that has no replica on another store, because then no other store can have removed any of its
+  // keys.
   if (lostKeys.isUnrecoverable(recordKey(id, ''), endOfNamespace(id))) return;
   for await (const page of scanNamespacePages(store, id, PAGE)) {
+    // True for a tombstone too. A register without an accepted value holds only a Paxos promise.
     const hasValue = ({ record }: StoredRow) => decodeBallots(record).accepted !== undefined;
     // A store that is recopying its data (a refill) has missed no delete, so it keeps the values that it already had.
     const isCurrent = (row: StoredRow) => row.sequence <= (context.bootstrap.refillStartSequence ?? 0) && hasValue(row);
@@ -168,9 +175,9 @@ async function removeStaleRegisters(context: Dependencies, id: NamespaceId): Pro
       context,
       registers.filter(hasValue).map(({ key }) => key),
     );
-    // Also remove registers that hold only a Paxos promise and no value. That promise may be too low: the peers may have used higher
-    // ballots for the key, and then removed it. Once the row is gone, the key falls under the namespace's floor, which covers those
-    // ballots.
+    // Also remove registers that hold only a Paxos promise and no value. That promise may be too low: the peers may
+    // have used higher ballots for the key, and then removed it. Once the row is gone, the key falls under the
+    // namespace's floor, which covers those ballots.
     const removable = registers.filter(
       (row) => !hasValue(row) || isRemovedByPeers(context, row.key, absentFrom.get(row.key)),
     );
@@ -200,7 +207,8 @@ function mayHaveMissedRemoval(
 /**
  * Keeps only the registers that the stores in `absentFrom` can have removed. Example: a register has ballot 9, and a
  * store that lacks it has floor 5. That store has removed nothing above ballot 5, so it has merely missed the register.
- * This store's own floor is of no use here: it also covers the promises that this store made while it was disconnected.
+ * So each store in `absentFrom` is asked for its floor. This store's floor cannot stand in for theirs, because it also
+ * covers the promises that this store made while it was disconnected.
  */
 async function filterBelowPeerFloors(
   { calls, peers }: Dependencies,
@@ -221,7 +229,7 @@ async function filterBelowPeerFloors(
 
 /**
  * Removes registers that were most likely deleted. That can no longer be proven, so a data loss is
- * recorded first if any of them has a value.
+ * recorded first, unless all of them are tombstones. The loss names the replicas that did not confirm a key's absence.
  */
 async function removeAndRecordLoss(
   context: Dependencies,
@@ -241,18 +249,20 @@ async function removeRegisters(context: Dependencies, id: NamespaceId, removable
   const { bootstrap, store, localStore, storeChunks, clusterClock } = context;
   const keys = removable.map(({ key }) => key);
   await store.update(keys, (view) => {
-    // Another node of a shared store may have finished the bootstrap. The store has accepted values since, which its peers may still lack.
+    // Another node of a shared store may have finished the bootstrap. The store has accepted values since, which its
+    // peers may still lack.
     if (bootstrap.isBootstrapped()) return { writes: [], result: undefined };
     const unchanged = removable.filter(({ record }, at) => {
       const currentBytes = view.record(at);
       return currentBytes !== undefined && sameBytes(currentBytes, record);
     });
-    // This disk may have made the Paxos promises in these rows, so it must keep them after the rows are gone. Raise the floor to cover
-    // them. The floor is the ballot that counts as promised for every key without a row.
+    // This disk may have made the Paxos promises in these rows, so it must keep them after the rows are gone. Raise the
+    // floor to cover them. The floor is the ballot that counts as promised for every key without a row.
     const floor = highestFloor(unchanged.map(({ record }) => floorNeededToRemove(decodeRegister(record))));
     const writes = unchanged.map(({ key }) => ({ key, record: null }));
     localStore.removedRegisters.forget(id);
-    // No tombstones tell the backup of these removals. So add the metadata entry that makes the next backup a full one.
+    // These removals are *untraced*: no tombstones tell the backup of them. So add the metadata entry that makes the
+    // next backup a full one.
     const fullBackupRequest = writes.length > 0 ? [untracedRemovalEntry(clusterClock.wallMs())] : [];
     return {
       writes,
@@ -264,8 +274,8 @@ async function removeRegisters(context: Dependencies, id: NamespaceId, removable
 }
 
 /**
- * Asks the other replicas that are fully bootstrapped whether they hold `keys`. The result has the keys that none of them holds, each with
- * the stores that confirmed its absence.
+ * Asks the other replicas that are fully bootstrapped whether they hold `keys`. The result has the keys that none of
+ * them holds, each with the stores that confirmed its absence.
  */
 async function askWhichStoresLackKeys(
   context: Dependencies,
@@ -298,7 +308,7 @@ async function askWhichStoresLackKeys(
  * `absentFrom` lists the replicas that confirmed that they do not have it.
  * True if every possible quorum includes one of those replicas. Example: of the replicas A, B and C, both A and B lack
  * the key. Any majority that chose its value included A or B, so that store had the register and has removed it.
- * This holds even if this store's lost disk was in the quorum that chose the value.
+ * This holds even if that majority included a former disk of this store, which has since been lost.
  * @throws REPLICA_UNAVAILABLE if the result depends on an unreachable replica
  */
 function isRemovedByPeers(

@@ -18,6 +18,7 @@ import type { Strong } from '../strong/strong.ts';
 type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'localStore' | 'peers' | 'self' | 'status' | 'store'>;
 
 const TIMEOUT_MS = 5_000;
+/** The request options for sending tombstones to a replica that rejected their removal. */
 const OPTIONS = { requestId: 'removal', level: 'eventual', timeoutMs: TIMEOUT_MS } as const;
 /** The maximum number of tombstones per call. The responding store reads them all in one transaction. */
 const KEYS_MAX = 512;
@@ -27,7 +28,10 @@ export interface TombstoneToRemove extends Proposal {
   readonly key: RecordKey;
 }
 
-/** If the replicas agree to a removal, a round that covers all their promises for the key. Otherwise `undefined`. */
+/**
+ * If the replicas agree to a removal, a Paxos round (a ballot's number) that is at least as high as any that they have
+ * promised for the key. Otherwise `undefined`.
+ */
 type Agreement = number | undefined;
 
 /**
@@ -45,7 +49,10 @@ export class TombstoneRemovalProtocol {
     this.#knownStores = knownStores;
   }
 
-  /** Pairs each store name with the store's current id, which identifies its disk. Returns `undefined` if any id is unknown. */
+  /**
+   * Pairs each store name with the store's current id, which identifies its disk. Returns `undefined` if any id is
+   * unknown.
+   */
   membersOf(stores: readonly StoreName[]): Members | undefined {
     const members = stores.flatMap((name): Member[] => {
       const id = this.#knownStores.idOf(name);
@@ -56,7 +63,8 @@ export class TombstoneRemovalProtocol {
 
   /**
    * Asks the other replicas in `members` whether the tombstones may be removed. Returns one `Agreement` per
-   * tombstone, which is `undefined` unless all of them agree. A missing response counts as a rejection.
+   * tombstone, which is `undefined` unless all replicas agree. A missing response counts as a rejection. A replica that
+   * agrees raises its floor to at least `floor`.
    * A replica may reject a removal because it holds the same tombstone under an earlier Paxos ballot. Neither
    * replication nor anti-entropy would repair that, so the rejecting replica is sent this store's copy.
    */
@@ -95,7 +103,8 @@ export class TombstoneRemovalProtocol {
       if (id !== storeId || agreed.length !== batch.length) return batch.map(() => undefined);
       const rejected = batch.filter((_tombstone, at) => !agreed[at]);
       const rows = rejected.map(({ key, ballot, value }) => buildChosenValueRow(key, ballot, value));
-      // A failure can be ignored: the replica will reject the removal again in the next pass, and the tombstones are then resent.
+      // A failure can be ignored: the replica will reject the removal again in the next pass, and the tombstones are
+      // then resent.
       await sendRows(calls, node, rows, OPTIONS).catch(() => undefined);
       return agreed.map((agrees) => (agrees ? promisedRound : undefined));
     };
@@ -129,14 +138,17 @@ export class TombstoneRemovalProtocol {
           if (!catalog.isHeldHere(key) || !this.#includesAllReplicas(ids, key)) return false;
           if (!this.#agrees(key, view.record(at), { round: tombstoneRound, proposer })) return false;
           namespaces.add(namespaceIdOf(key));
+          // Backups include this list, so that a restore can tell a removed key from one that never arrived.
           localStore.removedRegisters.add(view, namespaceIdOf(key), [[key, tombstoneRound]]);
           const bytes = view.record(at);
           const state = bytes && decodeRegister(bytes);
           promisedRound = Math.max(promisedRound, promisedRoundOf(state, readFloorForKey(view, key)));
+          // The floor protects only keys without a row. A row that holds just a lower promise must be raised too.
           const stateWithRaisedPromise = raisePromiseToFloor(state, floor);
           if (stateWithRaisedPromise) writes.push({ key, record: encodeRegister(stateWithRaisedPromise) });
           return true;
         });
+        // Snapshot reads use the count of removals to rule out that a key was created and removed while they ran.
         const metadata = new Map(
           [...namespaces].flatMap((namespace) => [
             ...entriesToRaiseFloor(view, namespace, floor),
@@ -164,8 +176,10 @@ export class TombstoneRemovalProtocol {
 
   #agrees(key: RecordKey, bytes: Uint8Array | undefined, tombstone: Ballot): boolean {
     if (bytes === undefined) return true;
-    // Reject the removal if the local row is corrupt. The row will be repaired from the other replicas, so they must keep their copies.
+    // Reject the removal if the local row is corrupt. The row will be repaired from the other replicas, so they must
+    // keep their copies.
     if (!isRegisterBytes(bytes) || !isReadable(bytes)) return false;
+    // `addChosen` marks the row's value as chosen, if this node knows that only in memory so far.
     return agreesToRemove(this.#context.localStore.addChosen(key, decodeRegister(bytes)), tombstone);
   }
 }

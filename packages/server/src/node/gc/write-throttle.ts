@@ -6,9 +6,9 @@ import type { Deadline } from '../runtime/deadline.ts';
 import { sleep } from '../runtime/timing.ts';
 import { type KeyEffect, ThrottlePeriod } from './throttle-period.ts';
 
-/** Garbage collection counts as behind once it has worked on registers for this long without a pause. */
+/** Garbage collection is *behind*, and throttling starts, once it has worked on registers this long without a pause. */
 const BEHIND_MS = 10_000;
-/** A namespace with fewer rows than this in a page is not the cause of the backlog. */
+/** Garbage collection scans rows in pages. A namespace with fewer due rows in a page is not causing the backlog. */
 const ROWS_MIN = 256;
 /**
  * Writers may create one new key per this many collected rows. A deleted or expired key is processed
@@ -23,10 +23,12 @@ const POLL_MS = 50;
 const REPORT_EXPIRY_MS = 2_000;
 
 /**
- * Throttles the creation of keys in strong namespaces whose keys are deleted or expire faster than they are garbage-collected.
- * Removing a register takes more work than writing it, so a fair share of the CPU is not enough. While garbage collection is
- * behind, writers get an allowance of new keys in proportion to its progress. Heartbeats propagate that allowance, because
- * writers may use a node that removes nothing. `ThrottlePeriod` decides which keys count.
+ * Throttles the creation of keys in strong namespaces whose keys are deleted or expire faster than they are
+ * garbage-collected.
+ * Removing a register takes more work than writing it, so a fair share of the CPU is not enough. While garbage
+ * collection is behind, writers get an allowance of new keys in proportion to its progress. Heartbeats propagate that
+ * allowance, because writers may use a node that removes nothing. Only short-lived keys use up the allowance, as
+ * `ThrottlePeriod` decides.
  */
 export class WriteThrottle {
   readonly #clock: Clock;
@@ -40,6 +42,7 @@ export class WriteThrottle {
   /** The allowance of new keys accrued since the last report. */
   #keysToReport = 0;
   readonly #peersBehind = new Map<NodeName, { readonly namespaces: readonly NamespaceId[]; readonly atMs: number }>();
+  /** For each throttled namespace, the state of its current period of throttling. */
   readonly #periods = new Map<NamespaceId, ThrottlePeriod>();
   #updatedAtMs = 0;
 
@@ -49,7 +52,7 @@ export class WriteThrottle {
 
   /**
    * Called before garbage collection processes a page, with the keys of the page's registers that are
-   * due. Rows that are only waiting do not throttle writers.
+   * *due*: they can be processed now. Rows that must wait, such as for a store that is down, do not throttle writers.
    */
   onPage(dueKeys: readonly RecordKey[]): void {
     this.#advanceToNow();
@@ -66,7 +69,7 @@ export class WriteThrottle {
     if (this.#peersBehind.size === 0) this.#allowance = 0;
   }
 
-  /** Returns the report for the next heartbeat, if garbage collection is behind on this node. */
+  /** If this node is behind, returns the report for its next heartbeat: the namespaces, and the new allowance. */
   report(): AnnouncedThrottle | undefined {
     this.#advanceToNow();
     if (!this.#isBehind) return undefined;
@@ -75,7 +78,10 @@ export class WriteThrottle {
     return [[...this.#backloggedNamespaces], keys];
   }
 
-  /** Handles the report of a peer that is behind. If this node is keeping up, its writers get the average allowance of all such peers. */
+  /**
+   * Handles the report of a peer that is behind. If this node is keeping up, its writers get the average allowance of
+   * all such peers.
+   */
   onReport(node: NodeName, [namespaces, keys]: AnnouncedThrottle): void {
     this.#peersBehind.set(node, { namespaces, atMs: this.#clock.monotonicMs() });
     if (!this.#isBehind) this.#allowance += keys / this.#peersBehind.size;
@@ -89,7 +95,8 @@ export class WriteThrottle {
 
   /**
    * Returns the indexes of the operations in a commit that must take a key from the allowance (`acquireAllowance`), in
-   * a namespace for which `isThrottling` is true.
+   * a namespace for which `isThrottling` is true. `effects` has one entry per operation: the TTL of the key that it may
+   * create, `'delete'`, or `undefined` for neither.
    */
   indexesToThrottle(id: NamespaceId, effects: readonly KeyEffect[]): readonly number[] {
     const nowMs = this.#clock.monotonicMs();

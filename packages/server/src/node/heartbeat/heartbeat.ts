@@ -32,8 +32,8 @@ interface Collaborators extends HelloCollaborators {
 }
 
 /**
- * Exchanges hello messages (the first message on a new connection) and periodic pings with every peer. They carry a node's
- * store id and replication progress, prove that the node is alive, and measure round-trip times.
+ * Exchanges hello messages (the first message on a new connection) and periodic pings with every peer. They carry a
+ * node's store id and replication progress, prove that the node is alive, and measure round-trip times.
  */
 export class Heartbeat {
   readonly messages: MessageHandlers<typeof HELLO | typeof PING | typeof PONG> = {
@@ -41,6 +41,7 @@ export class Heartbeat {
     [PING]: (ping, peer) => {
       const { replication, catalogMonitor } = this.#collaborators;
       this.#onPing(peer, ping);
+      // The peer's claim on this store's writes also acknowledges them, in case the real acknowledgement was lost.
       replication.sender.onClaim(peer.node, ping[PING_FIELD.storeId], sequenceIn(peer.claims, this.#context.store.id));
       catalogMonitor.onPing(peer, ping[PING_FIELD.catalogHash]);
     },
@@ -53,7 +54,9 @@ export class Heartbeat {
   readonly #claims = new ClaimExchange();
   /** Set when this node starts to shut down. Its pings then ask peers to send their requests to other nodes. */
   #isLeaving = false;
-  /** For each peer, the wall time in the ping that announced this node's shutdown. It identifies the pong to wait for. */
+  /**
+   * For each peer, the wall time in the ping that announced this node's shutdown. It identifies the pong to wait for.
+   */
   readonly #shutdownPings = new Map<Peer, number>();
 
   constructor(context: Dependencies, collaborators: Collaborators) {
@@ -66,6 +69,7 @@ export class Heartbeat {
   onUp(peer: Peer, protocol: number): void {
     this.#context.peers.recordConnection(peer, protocol);
     this.#claims.onUp(peer);
+    // Make the next pings report the quota usage of all namespaces, which the peer may not know.
     this.#context.quotas.reportAllAgain();
     this.#context.log.info({ event: 'peer.connected', peer: peer.node, peerRegion: peer.region }, 'peer connected');
     this.sendHello(peer);
@@ -84,8 +88,8 @@ export class Heartbeat {
 
   /**
    * Whether this node may send hellos and pings to the peer. A peer on the same database uses them to verify that the
-   * database has lost no writes. So this node must have verified that itself first. Otherwise, after a rollback, it
-   * would report the rolled-back state, and the peer would take that as confirmation.
+   * database has lost no writes. So this node must first pass that check itself (`mayReplicate`). Otherwise, after a
+   * rollback, it would report the rolled-back state, and the peer would take that as confirmation.
    */
   #maySendTo(peer: Peer): boolean {
     return this.#context.status.mayReplicate || !this.#context.peers.sharesStore(peer);
@@ -104,14 +108,15 @@ export class Heartbeat {
       claims,
     ]);
     // Ping immediately, without waiting for the next tick. Only a ping carries this node's clock, which
-    // the peer may need for its first write. This ping also lists the data losses that an operator has accepted, so
-    // that a peer that missed such a decision learns of it before it assigns versions to new writes.
+    // the peer may need for its first write. Pings normally list only the data losses that no operator has accepted
+    // yet. This one lists all (`known`), so that a peer that missed an acceptance learns of it before it assigns
+    // versions to new writes.
     this.#ping(peer, this.#buildCommonFields(this.#context.losses.known));
   }
 
   /**
-   * Announces the shutdown, so that peers send their requests to other nodes, as they do when this node's database is down. Otherwise a
-   * peer that forwards a write just before this node stops would not learn whether it was applied.
+   * Announces the shutdown, so that peers send their requests to other nodes, as they do when this node's database is
+   * down. Otherwise a peer that forwards a write just before this node stops would not learn whether it was applied.
    */
   announceShutdown(): void {
     this.#isLeaving = true;
@@ -130,8 +135,11 @@ export class Heartbeat {
 
   onTick(): void {
     const { peers, calls, self } = this.#context;
+    // Two tasks for a shared database: tell its adapter which sequence the store's other nodes have reached, and return
+    // to the former primary if no node has used a promoted standby.
     reportOthersProgress(this.#context);
     abandonUnusedTimeline(this.#context);
+    // Reports on quotas, alerts and the garbage collection throttle. `toRegion` adds the clients' rate limit usage.
     const { toAll, toRegion } = collectReports(this.#context, this.#collaborators.throttle);
     const state = this.#buildCommonFields(this.#context.losses.lossesToSend());
     for (const peer of peers.all()) {
@@ -144,7 +152,8 @@ export class Heartbeat {
   /** Sends a ping, and returns its wall time, which identifies the matching pong. */
   #ping(peer: Peer, state = this.#buildCommonFields(), reports: Extras = []): number {
     const { store, bootstrap, clock, catalog } = this.#context;
-    // Send this node's own clock, not the cluster's. The peers compute the cluster's clock as the median of these times.
+    // Send this node's own clock, not the cluster's. The peers compute the cluster's clock as the median of these
+    // times.
     const wallMs = Math.floor(clock.wallMs());
     this.#unanswered.add(peer.node, wallMs);
     const { number, since, all, changes } = this.#claims.updateFor(peer);
@@ -165,6 +174,7 @@ export class Heartbeat {
         // How many notices of chosen Paxos values this node has sent on this connection.
         ...(peer.notices.sent === 0 ? [] : [[EXTRA.notices, peer.notices.sent] as const]),
         ...state,
+        // The health grades, which say how slow this node's components are.
         ...gradeFieldsForPing(this.#context, peer),
         ...reports,
       ]),
@@ -177,6 +187,7 @@ export class Heartbeat {
     this.#claims.snapshot(this.#context.appliedSequences.claims());
     const state = buildOwnStateFields(this.#context, this.#collaborators.layout, losses, this.#isLeaving);
     if (!this.#context.catalog.hasRegionOfSeveralStores) return state;
+    // The sequence up to which all other stores have acknowledged this store's writes.
     return [...state, [EXTRA.deliveredUpTo, this.#collaborators.replication.sender.deliveredTo()]];
   }
 
@@ -184,8 +195,10 @@ export class Heartbeat {
     const { peers, appliedSequences, clusterClock } = this.#context;
     const { identity } = this.#collaborators.replication;
     const [, wallMs, storeId, sequence, isBootstrapped] = ping;
+    // `undefined` if the ping has only changes to claims that this node has not received.
     const claims = this.#claims.onPing(peer, ping);
-    // Pings and pongs also renew the *permits* that tell a forwarded write's receiver that its sender still waits.
+    // Pings and pongs also renew *permits*. A permit tells the receiver of a forwarded write that the sender is still
+    // waiting for the result.
     const permitRenewal = this.#context.calls.permitsOf(peer.node)?.onPing(ping) ?? [];
     this.#context.links.send(
       peer.node,
@@ -221,9 +234,12 @@ export class Heartbeat {
     identity.checkForLostWrites(peer);
     if (peers.sharesStore(peer)) reportOthersProgress(this.#context);
     peers.updateCaughtUpTimes(peer, appliedSequences.appliedSequenceOf);
+    // Wake the requests whose session token can now be served, and check whether this store has caught up after an
+    // outage.
     appliedSequences.onProgress();
     this.#context.catchUp.onProgress();
-    // The check for a rollback waits to hear from the peers. `false` means that this is not the very first hello.
+    // The check for a rollback waits to hear from the peers, so let it see whether it has heard enough. `false` means
+    // that its timeout does not restart, as it may at the first hello from any peer.
     if (isFirstPing) identity.onFirstHello(false);
   }
 

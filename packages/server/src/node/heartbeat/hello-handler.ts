@@ -45,7 +45,8 @@ export class HelloHandler {
       // The peer's disk was lost, or is older than the state that its peers last saw.
       if (formerId !== undefined) this.#collaborators.repair.pendingComparisons.onStoreReplaced(peer, formerId);
     }
-    // The check for a rollback waits until enough peers have been heard from.
+    // The check for a rollback of this store waits to hear from the peers, so let it see whether it has heard enough.
+    // The first hello from any peer may restart its timeout, because the network may have been down until now.
     identity.onFirstHello(isFirstHelloOfAnyPeer);
   }
 
@@ -68,6 +69,7 @@ export class HelloHandler {
 
   /** If the peer's store has a new id, returns the former id under which this store replicated from it. */
   #formerIdOf(peer: Peer): StoreId | undefined {
+    // How far this store has replicated from each other store, by store id.
     const { positions } = this.#context.store;
     if (peer.storeId === undefined || positions.has(peer.storeId)) return undefined;
     return [...positions.keys()].find((id) => storeNameOf(id) === peer.storeName);

@@ -30,7 +30,10 @@ export type StateSources = ProblemSources &
     | 'upgrade'
   >;
 
-/** The extra ping fields that describe the sending node. They are the same for every peer. Most are omitted while the node is healthy. */
+/**
+ * The extra ping fields that describe the sending node. They are the same for every peer. Most are omitted while the
+ * node is healthy.
+ */
 export function buildOwnStateFields(
   context: StateSources,
   rebalancing: Pick<LayoutManager, 'copiedHere'>,
@@ -38,15 +41,19 @@ export function buildOwnStateFields(
   isLeaving: boolean,
 ): Extras {
   const { upgrade, peers, layoutFingerprint, catalog, store, self, bootstrap, status } = context;
+  // This store was retired, and now runs on a new disk. That disk was in no quorum, so no store need wait to read it.
   const isBackWithNewDisk = catalog.layout.isRetiredAndAway(self.store) && bootstrap.isNeverBootstrapped;
+  // `layoutFingerprint` is a hash of how this node's cluster file places keys.
   const layout: AnnouncedLayout = [layoutFingerprint, peers.unreachableStores()];
   const { state } = status;
   const problems = listNodeProblems(context)
     .slice(0, PROBLEMS_MAX)
     .map((problem) => problem.slice(0, PROBLEM_LENGTH_MAX));
   const warnings = listSetupWarnings(context);
-  // Whether other stores may lack records or registers that this store's replication stream does not carry.
+  // Two flags: whether other stores may lack records, or registers, that this store's replication stream does not
+  // carry.
   const { records, registers } = context.unstreamedDifferences();
+  // The links that are saturated, or relayed through a third node.
   const badLinks = troubledLinks(context);
   const { rollback } = bootstrap;
   const commonFields: Extras = [
@@ -66,6 +73,7 @@ export function buildOwnStateFields(
     ...(records || registers ? [[EXTRA.unstreamed, [records, registers]] as const] : []),
     // The node is shutting down, although its store could still take work.
     ...(isLeaving && status.acceptsPeerWork ? [[EXTRA.isLeaving, true] as const] : []),
+    // The store is being bootstrapped onto an empty disk, or after corruption.
     ...(isBootstrappingWithoutData(context) ? [[EXTRA.lacksFormerData, true] as const] : []),
     ...(store.shared ? [[EXTRA.isStoreShared, true] as const] : []),
     // Identifies the history of a shared database, which changes when a standby is promoted.
@@ -78,9 +86,11 @@ export function buildOwnStateFields(
   ];
   // The epoch is the version of the agreed layout. It is 0 until a layout has been agreed.
   if (catalog.layout.epoch === 0) return commonFields;
+  // Each phase of a layout change is an epoch. `isDone` says whether this store has finished its work for that phase.
   const { epoch, isDone } = layoutProgress(store, catalog.layout.epoch);
   const withLayoutProgress: Extras = [...commonFields, [EXTRA.epoch, [epoch, isDone]]];
   if (!catalog.layout.isChanging) return withLayoutProgress;
+  // How much data this store has received in the running layout change.
   const { keys, bytes } = rebalancing.copiedHere();
   return [...withLayoutProgress, [EXTRA.copiedSize, [keys, bytes]]];
 }

@@ -30,10 +30,12 @@ export function ensureAtomicLimits(
       `In a strong namespace, one atomic operation may use at most ${TRANSACTION_KEYS_MAX} keys, whose names have at most ${TRANSACTION_NAME_BYTES_MAX} bytes together. Nothing was done.`,
     );
   }
+  // A caller that cannot split its work sets `isLargeStep` to get the higher limit.
   const keysMax = isLargeStep ? LARGE_STEP_KEYS_MAX : STEP_KEYS_MAX;
   if (keys.length > keysMax)
     throw new NotAtomic('size', `One atomic operation may use at most ${keysMax} keys. Nothing was done.`);
   const { catalog } = context;
+  // If this store alone holds the whole namespace in this region, any keys can be used together.
   if (catalog.isSoleRegionalReplicaOf(namespace)) return;
   const recordKeys = keys.map((key) => recordKey(namespace.id, key));
   // In an eventual namespace, one store must apply the whole operation. So all keys need the same *decider*: the
@@ -50,8 +52,8 @@ export function ensureAtomicLimits(
 }
 
 /**
- * Returns a callback that receives the number of bytes that an atomic operation has read so far, and forwards it
- * to the caller's `onDecompress`. The callback throws NotAtomic above `STEP_BYTES_MAX`.
+ * Returns a callback that receives the number of bytes that an atomic operation has read so far, and throws NotAtomic
+ * if that is too many. Otherwise it passes the number to `onDecompress`, the caller's own check of a read's size.
  */
 export function createReadBytesGuard({ onDecompress }: RequestOptions): (bytes: number) => void {
   return (bytes) => {

@@ -37,7 +37,7 @@ export interface QueuedUpdate {
   readonly deadline: Deadline;
   readonly resolve: (result: unknown) => void;
   readonly reject: (error: unknown) => void;
-  /** Whether the update needs its own commit. */
+  /** Whether the update must run alone: its options rule out a batch, or it may have caused a batch to fail. */
   needsOwnCommit: boolean;
 }
 
@@ -62,11 +62,14 @@ type UpdateOutcome = { readonly result: unknown; readonly writes: readonly Write
  * until the last one has finished, and a reservation on a hot key lasts only one second.
  */
 const DECIDING_MS_MAX = 250;
-/** No further update starts once the batch has written this many bytes, because each update copies and parses the whole value. */
+/**
+ * No further update starts once the batch has written this many bytes, because each update copies and parses the whole
+ * value.
+ */
 const WRITTEN_BYTES_MAX = 1024 * 1024;
 /**
- * A value that expires before its commit starts makes the attempt fail. So a value that expires within
- * this time is kept out of longer batches.
+ * A value that expires before its commit starts makes the attempt fail. So an update that writes a value with less than
+ * this time to live must be the first in its batch, and the batch ends after it.
  */
 const SHORT_LIFE_MS = 50;
 
@@ -110,12 +113,13 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
   };
 
   /**
-   * The keys that the commit must include. Each costs a transaction intent, so the keys of deferred updates are
-   * omitted. A batch with no updates left returns all keys, because it must still release its reservation on them.
+   * The keys that the commit must include. Each costs a provisional write (a transaction intent), so the keys of
+   * deferred updates are omitted. A batch with no updates left returns all keys, because it must still release its
+   * reservation on them.
    */
   readonly usedKeys = (): readonly string[] => (this.#updates.length > 0 ? keysOf(this.#updates) : this.readKeys);
 
-  /** The time and memory of each read are charged to the first update. */
+  /** The first update's caller schedules each read of the batch, and so is charged for its time and memory. */
   readonly schedule: NonNullable<Updater<unknown>['schedule']> = (read) => {
     const schedule = this.#updates[0]?.updater.schedule;
     return schedule ? schedule(read) : read();
@@ -126,6 +130,7 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
     _namespace: Namespace,
     isOptimistic = false,
   ): Promise<KeysUpdaterDecision<undefined>> => {
+    // `#lastOutcomes` is set if this is a retry.
     if (this.#lastOutcomes) this.#rejectOverdue();
     const read: ReadResults = new Map(this.readKeys.map((key, at) => [key, readResults[at] as KeyReadResult]));
     const deciding = new Deadline(this.#dependencies.context.clock, DECIDING_MS_MAX);
@@ -140,6 +145,7 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
       if (!isFirst && (deciding.isOver || writtenBytes > WRITTEN_BYTES_MAX)) break;
       if ([...lastWrites.keys()].some((key) => this.#expiresSoon(found.get(key) as KeyReadResult))) break;
       const outcome = await this.#run(update, found, isFirst, isOptimistic);
+      // The update will not decide on an optimistic read. If it is the first, throwing brings a linearizable read.
       if ('error' in outcome && outcome.error instanceof OptimisticReadDeclined) {
         if (isFirst) throw outcome.error;
         break;
@@ -163,7 +169,10 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
     return { result: undefined, writes: [...lastWrites.values()] };
   };
 
-  /** Responds to the callers, once the last attempt is committed or a linearizable read has confirmed the values that it read. */
+  /**
+   * Responds to the callers, once the last attempt is committed or a linearizable read has confirmed the values that it
+   * read.
+   */
   succeed(): void {
     for (const [at, { resolve, reject }] of this.#updates.entries()) {
       const outcome = this.#lastOutcomes?.[at] as UpdateOutcome;
@@ -179,7 +188,8 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
 
   /**
    * Handles a failed attempt:
-   * - If one update may have caused the error, all are deferred, and each then gets its own commit.
+   * - If one update may have caused the error, all are deferred, and each then gets its own commit. An example is a
+   *   commit that was rejected for what it would write (`isContentRejection`).
    * - Otherwise, if the commit failed, the updates that had writes fail. They must not run again, because the commit
    *   may still take effect. If the read failed, the first update fails.
    * All other updates are deferred, because the values that they saw may never have been the keys' real values.
@@ -197,8 +207,8 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
   }
 
   /**
-   * Whether the read failed, perhaps because of a key that only some of the updates need. Overload does not
-   * count, because separate commits would add to it.
+   * Whether the read failed, perhaps because of a key that only some of the updates need. False if the cause
+   * was overload, because separate commits would add to it.
    */
   #mayBeDueToOneKey(error: unknown): boolean {
     const isOverload = error instanceof MeridianError && error.code === 'RATE_LIMITED';
@@ -210,9 +220,9 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
   }
 
   /**
-   * Runs one update on the values in `found`. The updater checks its own caller's permissions. For all but the first
-   * update, the values count as an optimistic read. A slow script declines such a read, so it aborts early instead of
-   * delaying the commit of the updates before it.
+   * Runs one update on the values in `found`. The updater checks its own caller's permissions. Every update but the
+   * first is told that the values come from an optimistic read. A Lua script then has a shorter time limit, so a slow
+   * one throws `OptimisticReadDeclined` instead of delaying the commit of the updates before it.
    */
   async #run(
     update: QueuedUpdate,
@@ -223,6 +233,7 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
     const { namespace, readKeys, updater, options } = update;
     const readResults = readKeys.map((key) => found.get(key) as KeyReadResult);
     try {
+      // A later update reads nothing itself, but still waits until its caller would let it read.
       if (!isFirst) await updater.schedule?.(() => readResults[0] as KeyReadResult);
       const decided = await updater.decide(readResults, namespace, isOptimistic || !isFirst);
       const writes = decided.writes.flatMap((write) => this.#asPutOrDelete(write, found));

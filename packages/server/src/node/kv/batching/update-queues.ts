@@ -24,14 +24,15 @@ export interface Contention {
   /** Whether even the first attempt requests a reservation. */
   readonly expectsConflict: boolean;
   /**
-   * Called after a conflict. If it returns true, the Conflict is thrown, and the queue retries the
-   * update together with the waiting updates.
+   * Called after a conflict. If it returns true, `run` throws the Conflict instead of retrying, and the queue retries
+   * the update together with the waiting updates.
    */
   readonly requeueAfterConflict: () => boolean;
 }
 
 interface Collaborators extends Omit<BatchDependencies, 'context'> {
   readonly locks: KeyLocks;
+  /** Knows which keys are contended ("hot"). */
   readonly hotKeys: Strong['hotKeys'];
   /** Reads, decides and commits, retrying until no other write intervenes. The keys stay locked throughout. */
   readonly run: <Result>(update: ReadingUpdate<Result>, contention: Contention) => Promise<Result>;
@@ -42,7 +43,7 @@ const BATCH_UPDATES_MAX = 256;
 
 interface Queue {
   readonly updates: QueuedUpdate[];
-  /** The queue's lookup names: one per key that all its updates lock. */
+  /** The names under which `#queues` lists this queue: one per key that all its updates lock. See `queueNamesOf`. */
   names: readonly string[];
 }
 
@@ -65,7 +66,7 @@ export class UpdateQueues {
     this.#collaborators = collaborators;
   }
 
-  /** @throws RATE_LIMITED if the update has waited for its keys longer than its timeout, and any error of `Updates.run` */
+  /** @throws RATE_LIMITED if the update has waited for its keys longer than its timeout, and any error of `run` */
   add<Result>(
     namespace: Namespace,
     { read: readKeys, locked: lockedKeys }: { readonly read: readonly string[]; readonly locked: readonly string[] },
@@ -93,7 +94,10 @@ export class UpdateQueues {
     queue.updates.push(update);
   }
 
-  /** The locks are released after each commit, so that a steady stream of updates does not starve other writes to the keys. */
+  /**
+   * The locks are released after each commit, so that a steady stream of updates does not starve other writes to the
+   * keys.
+   */
   async #drain(queue: Queue): Promise<void> {
     const { updates } = queue;
     for (const name of queue.names) this.#queues.set(name, queue);
@@ -152,13 +156,13 @@ export class UpdateQueues {
 }
 
 /**
- * Returns one queue name per key that the update locks. Updates get the same names only if they leave the
- * same keys unlocked, because a batch takes the locks and reservations of all its updates. Single-key
- * updates have separate queues, because their commit needs no transaction.
+ * Returns one queue name per key that the update locks: a prefix and the key. The prefix keeps apart:
+ * - updates that leave different keys unlocked, because a batch takes the locks and reservations of all its updates;
+ * - single-key and multi-key updates, because a single-key commit needs no transaction.
  */
 function queueNamesOf({ namespace, readKeys, lockedKeys, options }: QueuedUpdate): readonly string[] {
   const unlocked = readKeys.filter((key) => !lockedKeys.includes(key));
-  // The keys that are exempt from locks and reservations.
+  // The keys that are exempt from locks and reservations. `readOnlyKeys` are those that the client may not change.
   const exempt = [unlocked, options.readOnlyKeys ?? []].map((keys) => keys.toSorted());
   const prefix = namespace.id + JSON.stringify([readKeys.length === 1, exempt]);
   return lockedKeys.map((key) => prefix + key);
@@ -201,8 +205,8 @@ function canShareCommit(first: QueuedUpdate, other: QueuedUpdate): boolean {
 }
 
 /**
- * A batch has one read and one write. So no update in it may have an option that changes what the read
- * or the write returns, stores or checks.
+ * Whether an update with these options may join a batch. A batch has one read and one write. So no update in it may
+ * have an option that changes what the read or the write returns, stores or checks. The function lists those options.
  */
 function mayShare(options: RequestOptions): boolean {
   const { session, conditions, writeId, reservationName: reservation, rejectsOverlap, acceptsCompressed } = options;

@@ -34,18 +34,22 @@ export type Proofs = readonly (ProvenValue | undefined)[];
 
 export interface ListedItem {
   readonly context: string;
+  /** The key's version number. Only keys of strong namespaces have one. */
   readonly version?: number | undefined;
   readonly values: readonly ReturnedValue[];
   /** The writes that a client has seen by reading this item. They are added to its session token. */
   readonly seenWrites: SessionToken;
-  /** The size of the record's changes (CRDT entries). Applying them takes far longer than returning a plain value of that size. */
+  /**
+   * The size of the record's changes (CRDT entries). Applying them takes far longer than returning a plain value of
+   * that size.
+   */
   readonly changeBytes: number;
 }
 
 /**
- * How many keys a strong listing reads concurrently, when the replicas' pages do not establish their current values. The
- * messages are batched, so this many reads take about one round trip. The number is small enough that several listings
- * together stay below `CALLS_PENDING_MAX`, the limit on pending calls to one peer.
+ * How many keys a strong listing reads concurrently, when the replicas' pages do not establish their current values.
+ * The messages are batched, so this many reads take about one round trip. The number is small enough that several
+ * listings together stay below `CALLS_PENDING_MAX`, the limit on pending calls to one peer.
  */
 export const CONCURRENT_READS = 256;
 
@@ -113,8 +117,8 @@ export class ListItemBuilder {
   }
 
   /**
-   * Yields the items of a listing from a majority. `proofs` has the values that the replicas' pages have
-   * already established. Every other key is read separately.
+   * Yields the items of a listing at level `strong` or `quorum`. `proofs` has the values that the replicas' rows have
+   * already proven. Every other key is read separately.
    * @throws the error of the first key that cannot be read
    */
   async *buildFromProofsOrReads(
@@ -146,6 +150,7 @@ export class ListItemBuilder {
     onDecompress?: (bytes: number) => void,
   ): Promise<readonly ListItem[]> {
     const all = items.flatMap(({ values }) => values);
+    // `plainBytes`, the uncompressed size, is set only on a value that is still compressed.
     if (all.every(({ plainBytes }) => plainBytes === undefined)) return items;
     const decompressedValues = await this.#context.valueCompressor.decompress(all, onDecompress);
     let next = 0;
@@ -161,13 +166,15 @@ export class ListItemBuilder {
     record: VersionedRecord,
   ): ListedItem {
     const viewOptions = viewOptionsOf(this.#context, namespace, record);
-    // Keep a strong key's vector out of the session token: it holds the key's version number, whereas a token holds sequences of stores.
+    // Keep a strong key's vector out of the session token: it holds the key's version number, whereas a token holds
+    // sequences of stores.
     // The token gains only the writes that the value's writer had seen.
     const recordForSession = namespace.mode === 'strong' ? { ...record, vector: EMPTY_VECTOR } : record;
     return {
-      // A context can contain the totals of counter fields, and the second argument says whether to include them. A
-      // listing without bodies needs no read permission, so it must not reveal them. The exception is a listing without
-      // conflicts: it is internal, and its contexts never leave the node.
+      // The second argument of `contextOfWholeRecord` says whether the context includes the totals of counter fields.
+      // A listing without the values' bodies needs no read permission, so it must not reveal those totals. The
+      // exception is a listing of only each key's winning value (`withConflicts` is false): it is internal, and its
+      // contexts never leave the node.
       context: this.#tokens.signContext(key, contextOfWholeRecord(record, withBodies || !withConflicts)),
       version: namespace.mode === 'strong' ? versionOf(record) : undefined,
       values: withConflicts
@@ -219,8 +226,9 @@ export class ListItemBuilder {
 }
 
 /**
- * Combines the replicas' copies of a key. In an eventual namespace the records are merged. In a strong namespace the copy with the highest
- * chosen version wins. If no copy has a value that is known to be chosen, the result has no values.
+ * Combines the replicas' copies of a key. In an eventual namespace the records are merged. In a strong namespace the
+ * copy with the highest chosen version wins. If no copy has a value that is known to be chosen, the result has no
+ * values.
  */
 function mergeRows(rows: Iterable<Uint8Array>): VersionedRecord {
   let record: VersionedRecord | undefined;
@@ -235,6 +243,9 @@ function mergeRows(rows: Iterable<Uint8Array>): VersionedRecord {
   return record ?? EMPTY_RECORD;
 }
 
+/**
+ * A strong key's version number. When a register is decoded as a record, that number becomes the sequence of its dot.
+ */
 function versionOf(record: VersionedRecord): number {
   return record.siblings[0]?.dot.sequence ?? 0;
 }

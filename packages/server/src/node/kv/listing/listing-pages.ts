@@ -35,7 +35,9 @@ export interface ListingPageRequest extends PageRange, ListedKeys {
   readonly hops: Hop[];
   /** The stores that have failed during this listing. Reading a page adds to the set. */
   readonly failedStores: Set<StoreName>;
-  /** The stores that were queried only because a lagging store named them as having writes that it missed. */
+  /**
+   * The stores that were queried only because of a *referral*: a lagging store named them as having writes it missed.
+   */
   readonly referredStores: ReferredStores;
   /** The 1-based number of this round of messages within the listing. */
   readonly round: number;
@@ -45,7 +47,10 @@ export interface ListingPageRequest extends PageRange, ListedKeys {
 export interface MergedPages {
   /** For each key, in order, the row that each store holds. */
   readonly rows: readonly (readonly [RecordKey, ReadonlyMap<StoreName, Uint8Array>])[];
-  /** Where the next page starts: all stores have sent their rows up to this position. `undefined` if the pages cover the whole range. */
+  /**
+   * Where the next page starts. An *edge* is a position between keys, and all stores have sent their rows up to this
+   * one. `undefined` if the pages cover the whole range.
+   */
   readonly nextEdge: RecordKey | undefined;
   readonly respondedStores: readonly StoreName[];
   /** How many rounds of messages to other nodes it took to fetch the pages. */
@@ -108,7 +113,7 @@ export class ListingPages {
     }
     const { rows, seen } = this.#dropDeadKeys(byKey);
     if (pages.size > 1) rows.sort(([a], [b]) => compare(a, b));
-    // Only the first pages count toward staleness: referred pages can only make the merged page fresher.
+    // Compute the staleness from `firstPages` alone: referred pages can only make the merged page fresher.
     const knownStalenessesMs = [...firstPages.values()]
       .map(({ stalenessMs }) => stalenessMs)
       .filter((behindMs) => behindMs !== null);
@@ -125,7 +130,8 @@ export class ListingPages {
 
   #readReferredPages(pages: ReadonlyMap<StoreName, ListingPage>, request: ListingPageRequest, round: number) {
     const { options, referredStores } = request;
-    // The first pages already cover the session token.
+    // `pages` already have the writes in the session token, so the referred stores get an empty token. They must send
+    // their tombstones, which may hide older values in `pages`.
     const referredRequest = { ...request, round, token: EMPTY_VECTOR, mayOmitDeleted: false };
     return fetchReferredPages(this.#context, pages, referredStores, options.deadline, (peer, deadline) =>
       this.#scanPeer(peer, referredRequest, deadline.leftMs),
@@ -133,8 +139,9 @@ export class ListingPages {
   }
 
   /**
-   * Drops the keys that are deleted or expired in every store that has them. A range may have far more of those than live keys, and
-   * building and signing an item for each would take several times as long.
+   * Drops the keys that are deleted or expired in every store that has them. A range may have far more of those than
+   * live keys, and building and signing an item for each would take several times as long. Returns the remaining
+   * `rows`, and in `seen` the writes of the dropped keys, for `omittedWrites`.
    */
   #dropDeadKeys(byKey: ReadonlyMap<RecordKey, ReadonlyMap<StoreName, Uint8Array>>) {
     const wallMs = this.#context.clusterClock.wallMs();
@@ -207,8 +214,8 @@ export class ListingPages {
   }
 
   /**
-   * How long a listing waits for a page from this node's own store. The wait is cut short if the store is a shared database and other
-   * stores can serve the listing instead.
+   * How long a listing waits for a page from this node's own store. The wait is cut short if the store is a shared
+   * database and other stores can serve the listing instead.
    */
   #localTimeoutMs(request: ListingPageRequest): number {
     const { options, failedStores } = request;
@@ -231,6 +238,7 @@ export class ListingPages {
     // require contact with a peer, but a key's only replica must be able to respond without any peer.
     const countsInQuorum = () => this.#context.bootstrap.isBootstrapped();
     const kind = mayOmitDeleted ? 'without deleted' : 'all';
+    // At level `quorum`, the third argument makes the scan wait until this store has verified that it lost no writes.
     const read = (rows: PageKind) =>
       this.#local.scan(request, sessionToCover, level === 'quorum', countsInQuorum, deadline, rows);
     return level === 'quorum' ? read(kind) : this.#local.withReferrals(request, kind, read);
@@ -246,6 +254,8 @@ export class ListingPages {
     const { requestId, deadline } = options;
     const askedAtMs = clock.monotonicMs();
     const sessionToCover = options.level === 'session' ? vectorToWire(token) : null;
+    // The last field of `SCAN` asks for hashes instead of rows, which a listing never wants. So for `SCAN`,
+    // `mayOmitDeleted` travels in an extra field.
     const call: Call = isReverse
       ? [SCAN_BACK, from, to, rowsMax, bytesMax, sessionToCover, mayOmitDeleted]
       : [SCAN, from, to, rowsMax, bytesMax, sessionToCover, false];
@@ -255,6 +265,9 @@ export class ListingPages {
     ];
     try {
       const response = await calls.call(peer.node, requestId, timeoutMs, call, referringListedResult, extras);
+      // `isComplete`: the page reaches the end of the range. `behindMs`: its staleness at the peer. `scannedUpTo`:
+      // where the scan stopped, which may be past the last row if deleted keys were omitted. `seen`: those keys'
+      // writes.
       const [, rows, isComplete, countsTowardQuorum, behindMs, [scannedUpTo, seen] = [null, []], referrals = []] =
         response;
       const last = rows.at(-1)?.[ROW_FIELD.key];
@@ -274,6 +287,10 @@ export class ListingPages {
   }
 }
 
+/**
+ * Whether the key is deleted or expired in all these rows. A register must hold a tombstone that is known to be chosen.
+ * For a record, `collectableFromMs` is the expiry time: 0 if deleted, `undefined` if it never expires.
+ */
 function isDead(rowsByReplica: ReadonlyMap<StoreName, Uint8Array>, wallMs: number): boolean {
   for (const bytes of rowsByReplica.values())
     if (isRegisterBytes(bytes) ? !mayOmitFromListing(bytes) : (collectableFromMs(bytes) ?? Infinity) > wallMs)
