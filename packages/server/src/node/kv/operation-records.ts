@@ -19,7 +19,7 @@ export interface EndedOperation {
   readonly level: Level;
   /** `ok`, or the error code from `errorCodeOf`. */
   readonly outcome: string;
-  /** Lists the other nodes that the operation waited for. Read only if the operation was slow, or is traced. */
+  /** The result's metadata. Its `hops`, the calls to other nodes, are used only if the operation was slow or traced. */
   readonly head?: { readonly receipt: Pick<Receipt, 'hops'> } | undefined;
   /** How many keys had this outcome. The default is 1. */
   readonly count?: number | undefined;
@@ -85,8 +85,8 @@ export class OperationRecorder {
   }
 
   /**
-   * Records a commit. It counts as one operation if it is a transaction, part of a multi-key read-modify-write,
-   * or an atomic multi-key operation (`step`) that failed. In any other commit, each key counts separately.
+   * Records a commit. It is recorded as one operation if it is a transaction, the read or the write of a multi-key
+   * read-modify-write, or a step that failed. In any other commit, each key is recorded as an operation.
    */
   recordCommit(
     request: RunningRequest,
@@ -101,6 +101,7 @@ export class OperationRecorder {
     const level = catalog.get(namespace)?.mode === 'strong' ? 'strong' : request.level;
     // `forUpdate` marks the read of a read-modify-write, and `checks` marks its write.
     if (kind === 'transaction' || (kind === 'step' && (checks || commit.forUpdate || failure))) {
+      // An action that is a string ('get' or 'check') writes nothing.
       if (!failure && operations.some(({ action }) => typeof action !== 'string')) metrics.writesAcknowledged += 1;
       this.record(request, {
         operation: 'transaction',
@@ -130,7 +131,7 @@ function outcomeOf(result: Outcome<unknown>): string {
   return result instanceof Error ? errorCodeOf(result) : 'ok';
 }
 
-/** The name of an operation in metrics and logs. */
+/** The name of an operation in metrics and logs. An *edit* is a partial update, such as an increment. */
 function nameOf({ action }: KeyOperation): string {
   if (typeof action === 'string') return 'get';
   if (action.kind !== 'edit') return action.kind;

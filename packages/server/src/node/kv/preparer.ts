@@ -29,7 +29,8 @@ interface CommitScope {
 
 /**
  * Validates the operations of a commit against their namespace, and converts them to the form in which replicas store
- * them. The commit of a read-modify-write has `checks`: what it read of each key, which must still be unchanged.
+ * them. The commit of a read-modify-write (an *update*) has `checks`: what it read of each key, which must still be
+ * unchanged. In a commit of kind `each`, the operations succeed or fail independently. The other kinds are *atomic*.
  */
 export class CommitPreparer {
   readonly #context: Dependencies;
@@ -80,7 +81,7 @@ export class CommitPreparer {
     const asked =
       found && namespace.mode === 'strong' ? this.#asPutOrDelete(namespace, clientOperation, found) : clientOperation;
     const { action } = asked;
-    // The actions 'get' and 'check' write nothing.
+    // The actions 'get' and 'check' write nothing, so they have neither a mutation nor a rejection.
     if (typeof action === 'string') return this.#buildOperation(scope, asked, found, undefined, undefined);
 
     // With `rejectsOverlap`, the write must fail if the key was written after the client's read.
@@ -91,6 +92,7 @@ export class CommitPreparer {
     // A read-modify-write has kept the expiry time that it read, and that time has since passed. Report a conflict, so
     // that the update runs again and finds the key without a value.
     if (rejection && checks) throw new Conflict();
+    // If this may be a retry, the rejection is kept as `pendingRejection`, and applies only if the write is new.
     if (rejection && !mayBeRetry(request)) throw rejection;
     const mutation = this.#toStoredMutation(namespace, action);
     return mutation instanceof Promise
@@ -106,6 +108,7 @@ export class CommitPreparer {
     rejection: MeridianError | undefined,
   ): PreparedOperation {
     const key = recordKey(namespace.id, uncompressed.key);
+    // An update uses the context of its own read, from that result's metadata (`head`). Other writes use the client's.
     const context = found ? found.head.unsignedContext : this.#tokens.decodeContext(key, uncompressed.context);
     const update = found && {
       hadValue: found.values.length > 0,
@@ -123,7 +126,10 @@ export class CommitPreparer {
     };
   }
 
-  /** A strong key cannot change between its read and its write, so the whole effect of an update on it collapses into one put or delete. */
+  /**
+   * Collapses an update's action and its edits (partial updates) into one put or delete. That is safe for a strong key,
+   * because the commit fails if the key has changed since the read.
+   */
   #asPutOrDelete(namespace: Namespace, operation: CommitOperation, { values }: KeyReadResult): CommitOperation {
     const { key, action, edits = [] } = operation;
     if (typeof action === 'string' || action.kind === 'create') return operation;

@@ -23,7 +23,10 @@ type Dependencies = ValueReader & Pick<NodeContext, 'clock' | 'quotas'>;
 /** A value that a client wants to write. */
 export interface PlannedWrite {
   readonly key: RecordKey;
-  /** The size of the value, or of all values in an imported record. For an edit, it is the most that the edit can add. */
+  /**
+   * The size of the value. If an import writes a whole record, the size of all its siblings. For a partial update, the
+   * most that it can add.
+   */
   readonly valueBytes: number;
   /** The edits, if the write is a partial update instead of a whole value. */
   readonly edits?: readonly Edit[] | undefined;
@@ -45,6 +48,7 @@ type StoredValue = Pick<Sibling, 'body' | 'contentType' | 'expiresAtMs'>;
 export class QuotaCheck {
   readonly #context: Dependencies;
   readonly #reads: RecordReads;
+  /** Reads a strong key from the nearest replica, without consensus. The value may be stale. */
   readonly #relaxedReads: Strong['relaxedReads'];
 
   constructor(context: Dependencies, reads: RecordReads, relaxedReads: Strong['relaxedReads']) {
@@ -76,8 +80,8 @@ export class QuotaCheck {
   }
 
   /**
-   * Like `checkWrites`, for operations that take effect together. With `writesIdempotencyRecord` they also need
-   * space for an idempotency record, unless they only delete.
+   * Like `checkWrites`, for operations that take effect together. Operations that only delete always fit.
+   * `writesIdempotencyRecord` adds the space for the hidden key by which a transaction's retry is recognized.
    */
   async checkOperations(
     namespace: Namespace,
@@ -114,7 +118,7 @@ export class QuotaCheck {
       compress: (value: TypedBytes) => value,
     };
     const edited = applyEditsInOrder(liveValues[0] as PlainValue, write.edits, wallMs, decompressOnlyCodec);
-    // An edit that will be rejected anyway needs no space.
+    // A string is the reason why an edit will be rejected. That needs no space, nor does an edit that leaves no value.
     return typeof edited === 'string' || !edited.value
       ? 0
       : Math.max(0, uncompressedSizeOf(edited.value) - replacedBytes);
@@ -134,7 +138,9 @@ export class QuotaCheck {
     const { record } = await this.#reads.read(key, NO_TOKEN, request);
     if (!record) return [];
     const viewOptions = viewOptionsOf(this.#context, namespace, record);
+    // A partial update is measured against the winning value, which comes first.
     if (edits) return shownValues(record, viewOptions).slice(0, 1);
+    // `isLww: false` turns off last writer wins, so that the view includes all concurrent values.
     const values = new KeyView(record, { ...viewOptions, isLww: false }).values;
     return values.filter(({ dot }) => !context || hasSeen(context, dot)).map((value) => winningVersionOf(value));
   }

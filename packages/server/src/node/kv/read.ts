@@ -42,7 +42,7 @@ export interface ReadCollaborators {
 }
 
 /**
- * Runs every read of one key, and every snapshot read of several keys, in stages:
+ * Runs every read of one key, and every snapshot read of several eventual keys, in stages:
  * 1. **Resolve** the namespace. In a strong namespace, `kv/strong-key-values.ts` runs the next two stages.
  * 2. **Fetch** the key's record from as many replicas as the level requires (`eventual/record-reads.ts`).
  * 3. **Build** the result: the record's live values with its partial updates (CRDT entries) applied, and the tokens
@@ -76,7 +76,7 @@ export class Reads {
 
   /**
    * Reads a snapshot of keys of an eventual namespace at their decider (the replica that orders their
-   * atomic operations). `reads` is the number of reads to record in the metrics.
+   * read-modify-writes and other atomic operations). `reads` is the number of reads to record in the metrics.
    * @throws NotAtomic if the keys' total size is too large
    */
   readSnapshot(
@@ -98,6 +98,7 @@ export class Reads {
       const token = this.#collaborators.tokens.decodeSession(request.session);
       const build = (outcome: ReadOutcome, at: number): KeyReadResult | Promise<KeyReadResult> =>
         this.#decompress(this.#buildResult(namespace, keys[at] as RecordKey, token, outcome, request), request);
+      // `scheduleDecode` lets the caller run slow work in its own time slice, to share the CPU among clients.
       const buildInTimeSlice = (outcome: ReadOutcome, at: number) =>
         request.scheduleDecode?.(() => build(outcome, at)) ?? build(outcome, at);
       const toReadResult = (outcome: ReadOutcome, at: number): KeyReadResult | Promise<KeyReadResult> =>
@@ -112,8 +113,8 @@ export class Reads {
   }
 
   /**
-   * Runs the stages Build and Decompress for a record that an atomic write has read. The record's size has already been
-   * counted against that operation's limit.
+   * Runs the stages Build and Decompress for a `get` within an atomic multi-key write. It checks no size limit, because
+   * that write has already checked the bytes that it read.
    */
   decodeValues(
     namespace: Namespace,
@@ -129,6 +130,7 @@ export class Reads {
     return inTimeSlice && mayTakeLong(record) ? inTimeSlice(build) : build();
   }
 
+  /** Runs `read`, and records it in the metrics: as `count` reads if it succeeds, and as one if it fails. */
   #withMetrics<Result extends KeyReadResult | readonly KeyReadResult[]>(
     name: string,
     count: number,
@@ -164,6 +166,7 @@ export class Reads {
         ? this.#collaborators.strong.read(namespace, key, token, request)
         : this.#fetchAndBuildResult(namespace, key, token, request);
     if (!(result instanceof Promise)) return this.#decompress(result, request);
+    // `countsAllRegions` is true for levels `quorum` and `strong`, which wait for other regions.
     if (request.onSmallRead && countsAllRegions(effectiveReadLevel(namespace, request)))
       void this.#notifyIfSmall(key, request.onSmallRead);
     return result.then((resolved) => {
@@ -192,8 +195,8 @@ export class Reads {
     request: RunningRequest,
   ): KeyReadResult | Promise<KeyReadResult> {
     const { recordReads, decidedReads } = this.#collaborators;
-    // A read that is ordered with read-modify-writes, or asks for a reservation (`reservationName`), goes to the key's
-    // decider: the replica that orders the key's atomic operations.
+    // `decidedReads` reads at the key's decider. A read goes there if it must be ordered with read-modify-writes, or
+    // asks for a reservation (`reservationName`). A read with a staleness bound never does.
     const fetched =
       request.maxStalenessMs === undefined
         ? (request.isOrderedWithUpdates || request.reservationName !== undefined ? decidedReads : recordReads).read(
@@ -259,6 +262,7 @@ function resultWith(
   return values instanceof Promise ? values.then((resolved) => ({ head, values: resolved })) : { head, values };
 }
 
+/** `plainBytes`, the uncompressed size, is set only while a value is compressed. */
 function isCompressed({ plainBytes }: ReturnedValue): boolean {
   return plainBytes !== undefined;
 }

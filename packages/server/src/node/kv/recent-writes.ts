@@ -10,7 +10,10 @@ import type { CommitResult } from './commit.ts';
 
 /** The node caches at least this many of its most recent writes, and at most about twice as many. */
 export const RECENT_WRITES_MIN = 8_192;
-/** The approximate memory use of one result. A result with a longer text counts as several. */
+/**
+ * The approximate memory use of one result. Each further `RESULT_BYTES` of a result's text, such as an error's stack,
+ * counts as one more write toward `RECENT_WRITES_MIN`.
+ */
 const RESULT_BYTES = 1_024;
 
 /** Holds a cached result. It is `undefined` if the write has not run, or its result was not worth caching. */
@@ -36,7 +39,7 @@ interface Part extends ResultHolder {
 
 type Commit = (operations: readonly KeyMutation[]) => Promise<CommitResult>;
 
-/** One client's entries, keyed by sequence. A further entry with that sequence is keyed by "<sequence> <its hash>". */
+/** One client's entries, keyed by sequence. If a sequence is taken, the key is "<sequence> <identityHash>". */
 type Entries = Map<number | string, Entry>;
 /** The entries added during one period, keyed by client. The cache evicts a whole generation at a time. */
 type Generation = Map<string, Entries>;
@@ -46,7 +49,8 @@ type Generation = Map<string, Entries>;
  * that a runtime or proxy sends to the same node gets the original result, or waits for it. This works
  * in all namespaces and for batches, but does not survive a restart.
  * A *write id* has the client's id, a sequence number and a nonce. It may also have a *ticket*, which lets the client
- * deliberately *retry* the write. A retry is deduplicated by the strong key's register, not by this cache.
+ * deliberately *retry* a write of a strong key whose outcome is unknown. Such a retry (`isRetry`) is deduplicated by
+ * the key's register, not by this cache. Resending a write that was rejected is not a retry in this sense.
  * A batch may be executed in several calls under one write id. Each of those calls has the option `batchOffset`.
  */
 export class RecentWrites {
@@ -106,7 +110,10 @@ export class RecentWrites {
     return entry.result;
   }
 
-  /** @throws ReusedWriteId */
+  /**
+   * Finds the write's entry. `check` is its `identityHash`.
+   * @throws ReusedWriteId if the entry is for a request with other content
+   */
   #find({ client, sequence, fingerprint }: WriteId, check: number): Entry | undefined {
     this.#rotateIfDue();
     const entry =
@@ -137,10 +144,15 @@ export class RecentWrites {
     // The entry itself was already counted as the batch's first write.
     this.#newerCount += uncommittedWrites.length - (parts.length === 0 ? 1 : 0);
     for (const position of part.positions) parts[position] = part;
+    // `false`: registers do not record the writes of a batch, so their successes must be cached too.
     part.result = commit(uncommittedWrites).then((result) => this.#onResult(part, result, false));
     return uncommittedWrites.length === operations.length ? part.result : outcomesFromParts(parts, operations);
   }
 
+  /**
+   * Starts a new generation when the newer one is full, or is `WRITE_AGE_MS_MAX` old (the age beyond which a register
+   * no longer applies a write). After twice that time without a rotation, both generations are dropped.
+   */
   #rotateIfDue(): void {
     const nowMs = this.#clock.monotonicMs();
     const ageMs = nowMs - this.#newerSinceMs;
@@ -159,6 +171,7 @@ export class RecentWrites {
       holder.result = undefined;
     for (const outcome of outcomes) {
       // Reading an error's stack also frees memory: until then, it keeps the request's closures and value alive.
+      // `counter` is the result of an increment, as text.
       const text = outcome instanceof Error ? outcome.stack : outcome.counter;
       this.#newerCount += Math.floor((text?.length ?? 0) / RESULT_BYTES);
     }
@@ -167,7 +180,7 @@ export class RecentWrites {
 }
 
 /**
- * Finds the entry for a sequence and hash. Different writes share a sequence if their processes were
+ * Finds an entry by sequence and `identityHash` (`check`). Different writes share a sequence if their processes were
  * started from the same memory snapshot, or if a request was copied for another key.
  */
 function findEntry(entries: Entries | undefined, sequence: number, check: number): Entry | undefined {
@@ -207,7 +220,10 @@ async function outcomesFromParts(
   return { outcomes: await Promise.all(outcomes) };
 }
 
-/** Whether the outcome is a retryable error. Such a write had no effect, and its client resends it under the same id. */
+/**
+ * Whether the write had no effect, and its client will resend it under the same id. That holds for an error about the
+ * write id (an outdated ticket), and for one that advises sending the request again, now ('retry') or 'later'.
+ */
 function isRetryable(outcome: unknown): boolean {
   if (!(outcome instanceof MeridianError)) return false;
   return outcome.figures.parameter === WRITE_ID_PARAMETER || ['retry', 'later'].includes(ERRORS[outcome.code].retry);

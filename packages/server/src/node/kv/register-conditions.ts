@@ -20,15 +20,18 @@ import type { WriteConditions } from '../service/request.ts';
 /** The maximum number of entity tags in one `If-Match` header. */
 const TAGS_MAX = 64;
 const IDEMPOTENCY_KEY_BYTES_MAX = 256;
-/** The length of the hash of a request's content, in characters. Each has 6 bits, which makes 72 bits. */
+/**
+ * A request id is a hash of the idempotency key (`IDEMPOTENCY_KEY_LENGTH` characters), followed by a hash of the
+ * request's content. This is the length of the second hash: 12 characters, or 72 bits in base 64.
+ */
 const FINGERPRINT_LENGTH = REQUEST_ID_LENGTH_MAX - IDEMPOTENCY_KEY_LENGTH;
 /** The length, in characters, of the MAC at the end of a string that `Seal.seal` returns. */
 const MAC_LENGTH = 22;
 const utf8 = new TextEncoder();
 
 /**
- * The entity tag (`ETag`) of a register's version, without quotes. Versions start at 1 again when a namespace is dropped and recreated.
- * So the tag also includes the namespace's generation, which differs after each recreation.
+ * The entity tag (`ETag`) of a register's version, without quotes. Versions start at 1 again when a namespace is
+ * dropped and recreated. So the tag also includes the namespace's generation: the part of its id after the name.
  */
 export function formatRegisterEtag({ id, name }: Namespace, version: number): string {
   return `v${version}.${id.slice(name.length + 1)}`;
@@ -61,6 +64,7 @@ export function buildCondition(
     );
   // An empty list of `versions` is a condition that no version meets. Version 0 means that the client saw no version.
   if (seen === SAW_NO_VALUE) return ifMatch === undefined ? { kind: 'absent' } : { kind: 'versions', versions: [] };
+  // A strong key's context is a vector with one entry, from the value's writer to its version, plus perhaps the marker.
   const version = seen && Math.max(0, ...seen.values());
   // `orRemoved`: the condition also holds if the key's tombstone has been garbage-collected since the client's read.
   const orIfRemoved = seen?.has(ABSENT_MARKER_ID) ? { orRemoved: true } : undefined;
@@ -127,9 +131,9 @@ interface Hashing {
 /**
  * Computes the ids by which a register recognizes retries of a request. `idempotencyId` is the id to store.
  * An earlier attempt may have been stored in the older format (`computeLegacyRequestId`), which depends on the
- * namespace's id and the cluster's secret. So `otherIds` has one such id per combination of a current or former
- * namespace id and a secret. `seal` computes MACs with the current secret, and `seal.others` with the cluster's other
- * secrets.
+ * namespace's id and the cluster's secret. Both can change, so `otherIds` has one such id per combination: the
+ * namespace's id or one of its `formerIds`, with the current secret (`seal`) or, during a rotation, another one
+ * (`seal.others`).
  * @throws INVALID_PARAMETER
  */
 export function computeRequestIds(
@@ -158,6 +162,7 @@ export function computeRequestIds(
 function computeStableId(hashes: Hashes, idempotencyKey: string, content: WriteContent): string {
   const digits = (text: string, length: number): string =>
     hashes.text(text).toString(36).padStart(length, '0').slice(-length);
+  // One hash has too few digits, so the key is hashed twice, with different prefixes.
   const keyText = ['a', 'b'].map((half) => digits(half + idempotencyKey, IDEMPOTENCY_KEY_LENGTH / 2)).join('');
   return keyText + digits(serializeRequest(hashes, content), FINGERPRINT_LENGTH);
 }
@@ -252,6 +257,10 @@ function serializeRequest(hashes: Hashes, { mutation, condition }: WriteContent)
   return JSON.stringify([...commonParts, hashes.bytes(value.body).toString(16), value.contentType, ttlToHash(value)]);
 }
 
+/**
+ * The parts of an edit (a partial update) that go into the request's hash. An edit that release 0.3.0 supported
+ * (`isLegacyEdit`) is hashed as that release hashed it, because registers may still store such ids.
+ */
 function editPartsToHash(hashes: Hashes, edit: Edit): readonly (number | string | null | undefined)[] {
   const ttl = edit.ttlMs === null ? 'for ever' : edit.ttlMs;
   if (edit.kind === 'touch') return [ttl];
@@ -259,6 +268,7 @@ function editPartsToHash(hashes: Hashes, edit: Edit): readonly (number | string 
     return [isLegacyEdit(edit) ? Number(edit.by) : String(edit.by), edit.min, edit.max, ttl];
   if (edit.kind === 'increment-fields') return [hashes.bytes(edit.steps).toString(16), ttl];
   const patch = hashes.bytes(edit.patch).toString(16);
+  // `removeWith` is the string that removes a field in this patch, in place of `null`.
   const marker = edit.removeWith === undefined ? [] : [edit.removeWith];
   return isLegacyEdit(edit) ? [patch] : [patch, ttl, Number(edit.create === true), ...marker];
 }

@@ -28,6 +28,7 @@ export interface SeenByClient {
    * although the context stays the same.
    */
   readonly etagSuffix?: string;
+  /** The version of a strong key. */
   readonly version?: number;
   /** Lets the client retry its later writes to this namespace on any node. Only strong namespaces issue one. */
   readonly ticket?: Ticket | undefined;
@@ -66,8 +67,8 @@ export class SeenByRead implements SeenByClient {
 
   get etagSuffix(): string {
     const { record } = this.#outcome;
-    // The suffix is the number of live values, if that differs from the number stored. A record with CRDT entries
-    // (`changes`) counts as storing one.
+    // The suffix is the number of live values, if that differs from the number stored. For example, it is ".1" once one
+    // of two siblings has expired. A record with CRDT entries (`changes`) is taken to store one value.
     return record && this.#liveValueCount !== (record.changes ? 1 : record.siblings.length)
       ? `.${this.#liveValueCount}`
       : '';
@@ -87,8 +88,8 @@ export class SeenByWrite implements SeenByClient {
     this.key = key;
     this.context = outcome.context;
     this.stalenessMs = stalenessMs;
-    // If nothing was written, as when a create found a value, the client has in effect read the existing record. So its session token must
-    // cover that record.
+    // `NO_SEQUENCE` means that nothing was written, as when a create found a value. The client has then in effect read
+    // the existing record, so its session token must cover the writes in that record (`outcome.seen`).
     this.#session = outcome.sequence === NO_SEQUENCE ? join(session, outcome.seen) : session;
     this.#store = outcome.served.store;
     this.#sequence = outcome.sequence;
@@ -180,6 +181,7 @@ class LazyHead implements ResultHead {
 
   get session(): string {
     const { token, context } = this.#seen;
+    // The cached session token is the key's vector, signed. It fits only a session that has seen nothing else.
     return this.#cachedReadTokens && token === context.vector
       ? this.#cachedReadTokens.session
       : this.#tokens.signSession(token);

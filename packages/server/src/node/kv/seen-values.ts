@@ -1,4 +1,5 @@
-// Converts stored records into the values that clients see.
+// Converts stored records into the values that clients see. A *collection* is a Redis hash or set. A *plain* record has
+// only whole values and tombstones, and no CRDT entries.
 
 import { type RecordKey, type StoreId, storeNameOf } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
@@ -40,7 +41,10 @@ export function viewOptionsOf(
   };
 }
 
-/** The live values of a record as clients see them, winner first. In a conflict, each value has its own context. */
+/**
+ * The live values of a record as clients see them, winner first. If there are several, each has its own context, with
+ * which a client can replace just that value. `conflicts` lists the fields in which concurrent writes disagree.
+ */
 export function toSeenValues(
   reader: ValueReader,
   tokens: Tokens,
@@ -70,7 +74,7 @@ export function toSeenValues(
 
 /**
  * The winning value of a record, for a reader that accesses a hash or set entry by entry.
- * `onDecompress` receives the size of the record's stored values before they are parsed.
+ * `onDecompress` receives the uncompressed size of the stored collections before they are parsed, and may throw.
  */
 export function winnerWithFields(
   reader: ValueReader,
@@ -91,7 +95,8 @@ export function winnerWithFields(
   const type = collectionTypeOf(originalContentType(winner));
   const object = type && key.objectOf(winner);
   if (!type || !object) return [toSeenValue(reader, winningVersionOf(winner), winner.writer)];
-  // A string instead of an object names the reason why the value cannot be read as fields.
+  // If `object` is a string, it names the reason why the value cannot be read as fields. `winner.sources` are the
+  // stored values from which the object was built.
   const fields = typeof object === 'string' ? object : new CollectionFields(object, winner.sources);
   return [
     {

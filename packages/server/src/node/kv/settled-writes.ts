@@ -9,8 +9,8 @@ import type { NodeContext } from '../store/context.ts';
 type Dependencies = Pick<NodeContext, 'appliedSequences' | 'catalog' | 'clock' | 'peers' | 'store' | 'upgrade'>;
 
 /**
- * The cache of a shared store can return a replaced record for two seconds (`COMMIT_LAG_MS_MAX`). This is that time
- * plus a margin.
+ * The cache of a shared store (one database used by several nodes) can return a replaced record for two seconds
+ * (`COMMIT_LAG_MS_MAX` in `adapters/cache/cached-store.ts`). This is that time plus a margin.
  */
 const CACHED_MS = 3_000;
 
@@ -24,7 +24,8 @@ const NO_SAMPLE: Sample = { atMs: Number.NEGATIVE_INFINITY, claims: EMPTY_VECTOR
 
 /**
  * Tracks which writes are *settled*: they are on the disk of every store that should have them, and no cache can return anything
- * older. No reader has to wait for such a write, so a value need not record that its writer had seen it.
+ * older. A value is stored with its writer's session token, so that its readers go on to see what the writer had seen.
+ * Every reader sees a settled write anyway, so the stored token can omit it.
  */
 export class SettledWrites {
   readonly #context: Dependencies;
@@ -42,15 +43,16 @@ export class SettledWrites {
 
   /**
    * The part of a writer's session token that must be stored with its value: the writes that are not settled yet.
-   * The whole token is stored if no region has several stores, because tokens are then short. That helps a node that
-   * restarts during a network partition: it can serve the value before any peer has confirmed that the node's disk was
-   * not rolled back.
+   * One marker replaces the settled writes. A node that restarts cannot vouch for that marker until a peer has
+   * confirmed that its disk was not rolled back, which a network partition prevents. So the whole token is stored if no
+   * region has several stores, because tokens are then short anyway. It is also stored until all nodes know the marker.
    */
   sessionToStore(session: SessionToken): SessionToken {
     const { catalog, clock, upgrade } = this.#context;
     if (session.size === 0 || !catalog.hasRegionOfSeveralStores || !upgrade.isEnabled(SETTLED_SESSIONS_SINCE))
       return session;
     const nowMs = clock.monotonicMs();
+    // Peers report their progress in pings, so refreshing more often would gain little.
     if (nowMs - this.#checkedAtMs >= PING_MS) this.#refresh(nowMs);
     return withoutSettled(session, this.#settled);
   }
@@ -67,8 +69,8 @@ export class SettledWrites {
   }
 
   /**
-   * The writes that are on every disk. Each store reports this for its own writes. The claims give the
-   * same information later, but also cover stores that are down or were replaced.
+   * The writes that are on every disk, from two sources. Each store reports how far all others have acknowledged its
+   * writes (`deliveredTo`). The lowest claims lag behind that, but also cover writers that are down or were replaced.
    */
   #writesOnAllDisks(): VersionVector {
     const { peers, store } = this.#context;
@@ -79,8 +81,8 @@ export class SettledWrites {
   }
 
   /**
-   * The lowest claims across all stores. A store that is down counts with its last report. So does a
-   * retired store, which may still serve reads.
+   * For each writing store, the lowest claim that any store has about it. For a store that is down, the claims that it
+   * last reported are used. The same goes for a retired store, which may still serve reads.
    */
   #lowestClaims(): VersionVector {
     const { appliedSequences, peers } = this.#context;
@@ -95,7 +97,7 @@ export class SettledWrites {
   }
 }
 
-/** The highest claim about `id` that a node of one store has reported. */
+/** The highest claim about `id` among the `nodes` of one store. A store's claim about itself is its latest sequence. */
 function highestReportedClaim(nodes: readonly Peer[], id: StoreId): Sequence {
   let highest = 0;
   for (const { storeId, sequence, claims } of nodes)

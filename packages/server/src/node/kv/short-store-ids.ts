@@ -13,8 +13,8 @@ const DIGITS = 8;
 const REFRESH_MS = 1_000;
 
 /**
- * Keeps the session tokens of large clusters short, by replacing store ids with their hashes. Only ids that
- * every node has reported are shortened, so any node that receives the token can decode it.
+ * Keeps the session tokens of large clusters short, by replacing store ids with their hashes. An id is shortened only
+ * if every peer knows it, as its own store's id or from its claims. So any node that receives the token can decode it.
  */
 export class ShortStoreIds {
   readonly #context: Dependencies;
@@ -47,6 +47,7 @@ export class ShortStoreIds {
   #refresh(): void {
     const { clock, hashes, peers, store } = this.#context;
     const allPeers = [...peers.all()];
+    // All ids that this node knows. The keys of `store.positions` are the stores from which this store has replicated.
     const ids = new Set([
       store.id,
       ...store.positions.keys(),

@@ -19,7 +19,7 @@ import type { ShortStoreIds } from './short-store-ids.ts';
 // Encodes, signs and verifies the tokens that clients get with each result and send back in later requests.
 
 const writer = new ByteWriter();
-/** A session token is cached under this many characters from the end of its signature. */
+/** A session token's cache key is its last characters, which are part of its signature. This is their number. */
 const SESSION_CACHE_KEY_LENGTH = 8;
 /** An ETag uses this many characters from the end of the key's context token, where the signature is. */
 const ETAG_LENGTH = 20;
@@ -30,9 +30,10 @@ const MISSES_PER_INSERT = 8;
 // - `incarnation`: which lifetime of the key, between its creation and its deletion, the client read;
 // - `extraDot`: the dot of one write that the client has seen beyond the vector, usually its own;
 // - `totals`: for a counter, each store's subtotal as the client saw it;
-// - `inherited`: further writes that the writers of the values had seen;
-// - `versionDigest` and `valueSelector`: which of several conflicting values the client replaces. The selector is that
-//   value's digest, or `SELECT_BY_DOT` if `extraDot` identifies the value;
+// - `inherited`: writes that the client has seen only indirectly, because the writers of the values had seen them;
+// - `versionDigest`: a value whose fields conflict is shown in several versions. This is the one the client replaces;
+// - `valueSelector`: which of several conflicting values the client replaces. It is that value's digest, or
+//   `SELECT_BY_DOT` if `extraDot` identifies the value. `NO_DIGEST` is written if there is no selector;
 // - `fieldTotals`: like `totals`, for each field that is a counter.
 // The last three are called the *field context* below. Parts have no tags, and the decoder knows them by position.
 // The rarer parts, in parentheses here, are present only after their marker. The encoding ends after the last part
@@ -42,8 +43,8 @@ const MISSES_PER_INSERT = 8;
 //   (WITH_VERSION versionDigest)  valueSelector  fieldTotals
 
 /**
- * Written instead of `SELECT_BY_DOT` if `fieldTotals` is undefined. That distinguishes it from an empty `fieldTotals`,
- * which means that the client saw more counter fields than a context can hold.
+ * The selector that is written instead of `SELECT_BY_DOT` if `fieldTotals` is undefined. Without it, that would decode
+ * as an empty `fieldTotals`, which means that the client saw more counter fields than a context can hold.
  */
 const BY_DOT_WITHOUT_FIELD_TOTALS = 2;
 /** Marks that `Context.versionDigest` follows, and then `valueSelector`. */
@@ -99,6 +100,7 @@ export class Tokens implements SessionService {
    * incarnation is never cached.
    */
   cachedReadTokens(key: RecordKey, context: Context): SignedReadTokens | undefined {
+    // A read's context that carries more always has a `totals` property. `in` detects it without running its getter.
     if ('totals' in context) return undefined;
     const { vector } = context;
     const known = this.#readTokenCache.get(key);
@@ -194,7 +196,8 @@ export class Tokens implements SessionService {
     }
     const decodedToken = this.#verifyAndDecode('session', text, readVector);
     const token = decodedToken && (this.#shortIds?.restore(decodedToken) ?? decodedToken);
-    // During a secret rotation, skip the cache: the response must carry a token that is signed with the new secret.
+    // `seal.others` is set during a secret rotation. Skip the cache then: this token may be signed with the old secret,
+    // and the response must carry one that is signed with the new secret.
     if (token && !this.#seal.others) this.#cacheSession({ text, token });
     if (token) return token;
     const tokenTexts = text.split(',');
@@ -231,7 +234,7 @@ export class Tokens implements SessionService {
   }
 }
 
-/** The ETag of a record, given its context before and after it is signed. */
+/** The ETag of a record: the last write per store in its `context`, followed by the end of the `signed` context. */
 export function etagOf(context: Context, signed: string): string {
   return formatWritesForTag(context) + signed.slice(-ETAG_LENGTH);
 }
@@ -288,6 +291,7 @@ function readFieldContext({ vector, extraDot, totals }: Context, nextNumber: num
   };
 }
 
+/** Writes the `valueSelector`, here called `shownAs`, and then `fieldTotals`. Each `path` is a field path's digest. */
 function writeFieldContext(fieldTotals: Context['fieldTotals'], shownAs = NO_DIGEST): void {
   writer.varint(shownAs === SELECT_BY_DOT && !fieldTotals ? BY_DOT_WITHOUT_FIELD_TOTALS : shownAs);
   for (const [path, totals] of fieldTotals ?? []) {

@@ -1,6 +1,7 @@
 // A client attaches a *write id* to each write, so that a strong key's register can recognize a retry. Registers
 // remember writes only for a while, and forget them if the namespace is replaced or loses data. So nodes issue
-// *tickets*, which clients send back in write ids: the cluster time, and an *epoch* that changes on such events.
+// *tickets*, which clients send back in write ids. A ticket has the cluster time, and an *epoch*: a string that changes
+// whenever the namespace is replaced or loses data.
 // This file issues tickets, and rejects writes whose ticket is outdated (docs/internals/retries.md).
 
 import { MeridianError } from '@meridian/core/base/errors';
@@ -13,7 +14,10 @@ import type { NodeContext } from '../store/context.ts';
 
 type Dependencies = Pick<NodeContext, 'clusterClock' | 'upgrade'>;
 
-/** Half of the maximum age of a write. The other half is left for executing the write. */
+/**
+ * A register applies a write only until `WRITE_AGE_MS_MAX` after its first attempt. A ticket may use up half of that
+ * time. The other half is left for executing the write.
+ */
 const TICKET_AGE_MS_MAX = WRITE_AGE_MS_MAX / 2;
 /** How far in the future a ticket may be. Node clocks agree within about a second, and a client's clock drifts. */
 const TICKET_AHEAD_MS_MAX = 5_000;
@@ -21,7 +25,8 @@ const TICKET_AHEAD_MS_MAX = 5_000;
 /** Issues a ticket. Returns `undefined` if some node would not recognize a retry in this namespace. */
 export function issueTicket({ clusterClock, upgrade }: Dependencies, namespace: Namespace): Ticket | undefined {
   if (namespace.mode !== 'strong' || !upgrade.isEnabled(RETRYABLE_WRITES_SINCE)) return undefined;
-  // The end of the id changes if the namespace is replaced, and `versionBase` after a restore or an accepted data loss.
+  // The end of the id changes if the namespace is replaced. `versionBase`, the lower bound on new versions of its keys,
+  // is raised by a restore, and when an operator accepts a data loss.
   const { id, versionBase = 0 } = namespace;
   return { timeMs: clusterClock.wallMs(), epoch: `${id.slice(id.lastIndexOf('.') + 1)}_${versionBase}` };
 }
@@ -42,7 +47,10 @@ export function outdatedWriteIdError(): MeridianError {
   return new MeridianError('INVALID_PARAMETER', detail, { parameter: WRITE_ID_PARAMETER });
 }
 
-/** The data that the key's register stores to recognize this write, if any. */
+/**
+ * The data that the key's register stores to recognize this write. There is none for a write of a batch (which has a
+ * `batchOffset`), or for a write with an idempotency key, which is recognized by that key.
+ */
 export function buildClientWrite(
   { clusterClock, hashes, upgrade }: Dependencies & Pick<NodeContext, 'hashes'>,
   { writeId, batchOffset, conditions }: RequestOptions,
@@ -51,7 +59,8 @@ export function buildClientWrite(
   if (!upgrade.isEnabled(RETRYABLE_WRITES_SINCE)) return undefined;
   const { client, lane, sequence, nonce, ticket, isRetry } = writeId;
   return {
-    // A hash of the client and its write slot (`lane`). 49 bits fit in a varint of seven bytes.
+    // A client's concurrent writes to one key each use a different slot (`lane`). The register stores a hash of the
+    // client and the slot. 49 bits fit in a varint of seven bytes.
     lane: Number(BigInt.asUintN(49, hashes.text(`${lane} ${client}`))),
     sequence,
     nonce,

@@ -59,8 +59,8 @@ type PreparedWrite = PreparedOperation & KeyWrite;
 type PreparedWrites = readonly Outcome<PreparedWrite>[];
 
 /**
- * Runs every client write as a commit: a single request, the writes of a batch, an atomic multi-key
- * step, or a transaction. A commit's keys go through these stages together:
+ * Runs every client write as a commit, of one of three kinds: `each` (a single write, or the independent writes of a
+ * batch), `step` (an atomic multi-key operation) or `transaction`. A commit's keys go through these stages together:
  * 1. **Resolve** the namespace, with its current settings.
  * 2. **Prepare** each operation: check that the namespace allows it and has quota for it, compress its
  * value, and determine its TTL (`kv/preparer.ts`).
@@ -94,9 +94,10 @@ export class Writes {
     const request = startRequest(clock, hasOtherLevel ? { ...options, level: 'eventual' } : options);
     let committed: CommitResult;
     try {
+      // After an interruption, such as a suspended process, the node first rereads the namespace definitions.
       if (!catalogMonitor.isFresh(request.deadline.startedAtMs)) await catalogMonitor.untilFresh(request.deadline);
       const namespace = catalog.get(name) ?? (await namespaces.find(name, request));
-      // A ticket limits for how long the client may retry this write. Reject the write if its ticket is outdated.
+      // A ticket is issued by a node, and limits for how long the client may retry this write (`kv/write-ids.ts`).
       if (request.writeId?.ticket) checkTicket(this.#context, namespace, request.writeId.ticket);
       if (!upgrade.isEnabled(NULL_FIELDS_SINCE) && commit.operations.some(needsNullFields))
         await upgrade.ensureEnabled(NULL_FIELDS_SINCE, 'The merge option "removeWith" can only be used', request);
@@ -144,6 +145,8 @@ export class Writes {
   ): CommitResult['outcomes'] | Promise<CommitResult['outcomes']> {
     return mapMaybeAsync<Outcome<PreparedWrite>, Outcome<KeyOperationResult>>(prepared, (write) => {
       if (write instanceof Error) return write;
+      // `uncompressed` is the operation before its value was compressed. A pending rejection, such as a full quota, is
+      // thrown only if the write turns out not to be a retry of an applied write.
       const { uncompressed, pendingRejection: rejection } = write;
       const originalRequest = {
         sentMutation: uncompressed.action as Mutation<PutValue>,
@@ -203,6 +206,7 @@ export class Writes {
   ): KeyOperationResult {
     const { served, sequence } = outcome;
     const { level, deadline } = request;
+    // Note the write for the client's connection, so that a pub/sub message that it publishes next cannot overtake it.
     recordWrite(request, served.store, sequence);
     // Below level `quorum`, the result reflects one replica, which may be stale. The staleness is known only if the
     // write involved no other node (0 rounds of messages), and is otherwise `null`.
@@ -229,7 +233,10 @@ export class Writes {
   }
 }
 
-/** In a merge with `removeWith`, that marker removes a field, so `null` is an ordinary value. Older nodes lack this. */
+/**
+ * In a merge patch, `null` normally removes a field. The option `removeWith` names a string that does so instead, which
+ * lets a field hold `null`. Nodes before protocol version `NULL_FIELDS_SINCE` do not support that.
+ */
 function needsNullFields({ action }: CommitOperation): boolean {
   if (typeof action === 'string' || action.kind !== 'edit') return false;
   return action.edit.kind === 'merge' && action.edit.removeWith !== undefined;

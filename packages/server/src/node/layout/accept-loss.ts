@@ -26,12 +26,14 @@ type Dependencies = Pick<
  * losses known to this node. The affected keys are then served again, with raised versions: if versions 8 and 9 of a
  * key were lost, its next write must not get version 8 again.
  *
- * In two cases it assumes that all stores were rolled back, and raises the versions of all strong namespaces:
- * - No loss is open, or an open loss is a rollback. Disks that were all rolled back together cannot detect that.
+ * In these cases it assumes that all stores were rolled back to a snapshot, and raises the versions of all strong
+ * namespaces:
+ * - No loss is open. Disks that were all rolled back together cannot detect that, so they report no loss.
+ * - An open loss is a rollback, which may have affected more stores than it names.
  * - This node runs on a fenced disk. Returning to that disk discards the writes to the disk that replaced it.
  *
- * When this resolves, all connected nodes know of the acceptance. If it fails partway, the remaining losses are still
- * reported as problems.
+ * When this resolves, all connected nodes know of the acceptance. If it fails partway, the remaining losses stay open,
+ * and are still reported.
  * @throws QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN, LAYOUT_CONFLICT
  */
 export async function acceptLoss(
@@ -46,10 +48,10 @@ export async function acceptLoss(
   const assumedRollbacks =
     unaccepted.length === 0 || unaccepted.some(({ isRollback }) => isRollback) ? [describeRollbackOfAll(context)] : [];
   const lossesToAccept = [...unaccepted, ...assumedRollbacks];
-  // `shutOut` lists the disks to fence.
+  // Record each open loss again (`learn`), now with the ids of the disks to fence (`shutOut`).
   await losses.learn(unaccepted.map((loss) => ({ ...loss, shutOut: replacedIds(context, loss.stores) })));
-  // A loss's `mark` is a version number. The loss counts as accepted in a namespace once the namespace's definition
-  // requires all new versions to be above the mark.
+  // A loss's `mark` is a version number, derived from the time of its detection. The loss counts as accepted in a
+  // namespace once the namespace's definition requires all new versions to be above the mark.
   const mark = Math.max(...lossesToAccept.map((loss) => loss.mark));
   try {
     await Promise.all(
@@ -59,7 +61,8 @@ export async function acceptLoss(
         ),
       ),
     );
-    // A loss of the catalog, which stores the cluster's definitions, is recorded as accepted in the agreed layout.
+    // The cluster's definitions are stored in `CATALOG_NAMESPACE`. Its loss is accepted in the agreed layout instead:
+    // `lossesAcceptedBelow` covers all losses with a lower mark.
     if (lossesToAccept.some(({ namespaces }) => namespaces.includes(CATALOG_NAMESPACE))) {
       const agreed = await agreement.ensureAgreedLayout(options);
       await agreement.change(options, (current = agreed) => ({
@@ -111,6 +114,7 @@ function describeRollbackOfAll({ bootstrap, catalog, losses, peers, store }: Dep
     );
   const stores = [storeNameOf(store.id), ...peers.otherStores().map(([name]) => name)];
   const strongNamespaces = catalog.retainedNamespaces().filter(({ mode }) => mode === 'strong');
+  // `retainedNamespaces` includes dropped namespaces that can still be restored. `true` marks the loss as a rollback.
   return losses.buildLoss(stores, [CATALOG_NAMESPACE, ...strongNamespaces.map(({ id }) => id)], true);
 }
 

@@ -27,6 +27,7 @@ const LAYOUT_KEY = definitionKey(LAYOUT_DEFINITION_NAME);
  * uses the store.
  */
 export async function leaveFormerCluster(store: Store, node: NodeName, file: Layout): Promise<void> {
+  // The name of the cluster to which the store last belonged. `file` is the layout in the cluster file.
   const formerName = store.metadataEntry(CLUSTER_ENTRY);
   if (formerName === file.cluster) return;
   // `running.after` has the regions of the stored layout, or of its target if a layout change was in progress.
@@ -37,17 +38,19 @@ export async function leaveFormerCluster(store: Store, node: NodeName, file: Lay
   // fenced. A fenced disk may have the last copy of some keys. A new store id lets it serve them, and the new cluster
   // name keeps it out of its former cluster.
   const isStandalone = fileNodes.length === 1 && (storedNodes.some(({ name }) => name !== node) || isFenced(store));
-  // If the store has not recorded its cluster's name, it may be a real member whose cluster file is out of
-  // date. So it counts as a copy only if two more conditions hold: the stored layout does not list this node at
-  // its current address, and the store's data file is not the one on which it last ran (`mayBeOlderDiskCopy`).
+  // If the store has not recorded its cluster's name, it may be a real member whose cluster file is out of date. It is
+  // then treated as a copy only if two more conditions hold: the stored layout does not list this node at its current
+  // address (`peer`), and the store's data file is not the one on which it last ran (`mayBeOlderDiskCopy`).
   const isNotAtStoredAddress = storedNodes.every(({ name, peer }) => name !== node || peer !== fileNodes[0]?.peer);
   if (!isStandalone || (formerName === undefined && !(isNotAtStoredAddress && mayBeOlderDiskCopy(store)))) {
-    // The store stays in its cluster. Record the cluster's name only if none is recorded: only `Membership` may replace
-    // it, once the peers have confirmed the rename. `Membership` also retries if this write fails.
+    // The store stays in its cluster, so record the name if there is none. A different name means that the cluster is
+    // being renamed. `cluster/membership.ts` replaces it once the peers have confirmed that, and also retries if this
+    // write fails.
     if (formerName === undefined) await store.setMetadataEntry(CLUSTER_ENTRY, file.cluster).catch(() => undefined);
     return;
   }
-  // Take a new id first. Under the old id, this write would reuse a sequence that the original store may have given to another write.
+  // Take a new id first. Under the old id, the write below would reuse a sequence number that the original store may
+  // have given to another write. `view.record(0)` is the stored row of `LAYOUT_KEY`.
   await store.renewId();
   await store.update([LAYOUT_KEY], (view) => ({
     writes: storedNodes.length > 0 ? writesToReplaceLayout(file, view.record(0)) : [],

@@ -9,7 +9,7 @@ import { remainingSpanFrom } from './direction.ts';
 import type { ListingPageRequest } from './listing-pages.ts';
 import type { ReferredStores } from './referred-pages.ts';
 
-/** The state of one listing request, which is updated as its pages are read. */
+/** The state of one listing request. It is updated after each *page*: a run of rows that is read from the stores. */
 export interface ListingProgress {
   readonly namespace: Namespace;
   readonly span: KeySpan;
@@ -23,7 +23,10 @@ export interface ListingProgress {
   /** Whether to list only the keys that have a conflict. */
   readonly isOnlyConflicts: boolean;
   readonly options: RunningRequest;
-  /** Whether the listing is served at level `strong`. `options.level` is then `quorum`. */
+  /**
+   * Whether the listing is served at level `strong`. `options.level` is then `quorum`, because the pages are read from
+   * a majority at both levels.
+   */
   readonly isStrong: boolean;
   /** The client's session token. */
   readonly token: SessionToken;
@@ -32,7 +35,7 @@ export interface ListingProgress {
   readonly hops: Hop[];
   /** The stores that have failed during this listing. */
   readonly failedStores: Set<StoreName>;
-  /** The stores that were queried only because a lagging store named them as having the writes that it has missed. */
+  /** A store that has missed writes names the stores that have them. These were queried for that reason alone. */
   readonly referredStores: ReferredStores;
   /** The stores that have returned a page. */
   readonly respondedStores: Set<StoreName>;
@@ -43,6 +46,7 @@ export interface ListingProgress {
   mayOmitDeleted: boolean;
   /** The position at which the next page starts. */
   edge: RecordKey;
+  /** Whether the whole of `span` has been read. */
   isComplete: boolean;
   /** The size of the values in `items`. */
   bytes: number;

@@ -78,17 +78,17 @@ type Dependencies = Clocks &
   >;
 
 /**
- * The factor by which the pages of one listing grow, up to `ROWS_MAX` rows. They grow because in a range with many deleted keys, each page
- * yields only a few items.
+ * The factor by which the pages of one listing grow, up to `ROWS_MAX` rows. They grow because in a range with many
+ * deleted keys, each page yields only a few items.
  */
 const ROWS_GROWTH = 4;
 /**
  * The work done between two yields to the event loop. Applying this many bytes of CRDT entries (changes) to their
- * objects takes a few milliseconds. Each item itself counts as `ITEM_BYTES`.
+ * objects takes a few milliseconds. Each item also adds a fixed `ITEM_BYTES` toward this limit.
  */
 const CHANGE_BYTES_PER_SLICE = 64 * 1024;
 const ITEM_BYTES = 2048;
-/** How many keys a listing from a majority checks between two yields. */
+/** How many keys a listing from a majority processes between two yields. For *proofs*, see `Listing`. */
 const PROOFS_PER_SLICE = CHANGE_BYTES_PER_SLICE / ITEM_BYTES;
 const ROWS_MAX = 4_096;
 /**
@@ -100,6 +100,7 @@ const EMBEDDED_ROWS_MAX = 256;
 interface Collaborators {
   readonly namespaces: Namespaces;
   readonly keyValues: KeyValues;
+  /** Adds to a strong key's stored row what this node knows only in memory, such as that its value was chosen. */
   readonly view: Strong['visibleRegister'];
   readonly tokens: Tokens;
   readonly operations: OperationRecorder;
@@ -107,8 +108,9 @@ interface Collaborators {
 
 /**
  * Lists the keys of a namespace: reads pages from several stores and merges them in key order. An *edge* is the
- * position between two keys at which the listing continues. In a listing from a majority, a key has a *proof* if the
- * replicas' pages already establish its current value. A key without a proof needs a separate read.
+ * position between two keys at which the listing continues. Levels `quorum` and `strong` list *from a majority* of each
+ * key's replicas. There, a key has a *proof* if the replicas' pages already establish its current value. A key without
+ * a proof needs a separate read.
  */
 export class Listing implements ListingService {
   readonly #context: Dependencies;
@@ -147,6 +149,7 @@ export class Listing implements ListingService {
     const isBounded = namespace.mode === 'strong' && clientOptions.maxStalenessMs !== undefined;
     const level = isBounded ? 'strong' : effectiveReadLevel(namespace, clientOptions);
     const isStrong = level === 'strong';
+    // After a majority of replicas has lost its data, such a listing fails until an operator accepts the loss.
     if (namespace.mode === 'strong' && (isStrong || level === 'quorum'))
       this.#context.losses.rejectIfNamespaceLost(namespace.id);
     const options = startRequest(this.#context.clock, { ...clientOptions, level: isStrong ? 'quorum' : level });
@@ -161,6 +164,7 @@ export class Listing implements ListingService {
       });
       ensureMayRead(this.#context);
       const { items, isComplete, edge, resultToken } = progress;
+      // `seal` signs the cursor. The receipt tells the client how the request was served.
       const cursor = isComplete ? {} : { cursor: this.#context.seal.seal(cursorScope, utf8BytesOf(plainKeyOf(edge))) };
       const receipt = {
         ...this.#receiptOf(progress, new Set([...stores, ...progress.referredStores.keys()]).size),
@@ -187,16 +191,16 @@ export class Listing implements ListingService {
     }
   }
 
-  /** Lists one page of a range, and deletes its keys. Only an item of a strong namespace has a `version`. */
+  /** Lists a range up to its `limit`, and deletes the listed keys. */
   async deletePage(namespace: string, range: KeyRange, options: RequestOptions): Promise<DeletedPage> {
     const page = await this.list(namespace, { ...range, withBodies: false, withConflicts: false }, options);
-    // In a strong namespace, a delete with a context is rejected if the key has changed, so a hot counter would
-    // never be deleted. Without a context, the delete is simply ordered after that change.
+    // Only strong keys have a `version`. They are deleted without the listed context: with it, the delete is rejected
+    // if the key has changed since the listing, so a hot counter would never be deleted.
     const deleteListed = ({ key, context, version }: (typeof page.items)[number]) =>
       this.#keyValues
         .delete(namespace, key, version === undefined ? context : undefined, options)
         .catch((error: unknown) => {
-          // The delete of an object with many hot counters can be rejected too. Repeat it without the context.
+          // An eventual key's delete can be rejected too, if it has many hot counters. Repeat it without the context.
           if (!(error instanceof MeridianError && error.code === 'CONDITION_FAILED')) throw error;
           return this.#keyValues.delete(namespace, key, undefined, options);
         });
@@ -289,8 +293,8 @@ export class Listing implements ListingService {
         stores = stores.filter((store) => !pages.failedStores.includes(store));
         await this.#addPages(progress, pages);
         if (progress.isOnlyConflicts) {
-          // Conflicts may be rare, so limit how much one request searches. Deleted keys are not among the rows, but
-          // they were read too.
+          // Conflicts may be rare, so limit how much one request searches. Count at least `rowsMax` per page, because
+          // the stores also scanned the deleted keys that `pages.rows` omits.
           searched.rows += Math.max(rowsMax, pages.rows.length);
           searched.bytes += bytesIn(pages);
           if (searched.rows >= SEARCHED_ROWS_MAX || searched.bytes >= SEARCHED_BYTES_MAX) return;
@@ -380,6 +384,7 @@ export class Listing implements ListingService {
    * hashes instead of their contents.
    */
   async handleScanCall(request: Request, call: ScanCall, deadline: Deadline) {
+    // `undefined` if the request lacks this optional field. The response then has no coverage (`#buildPeerResponse`).
     const isWithoutDeleted = readExtraField(request, EXTRA.listing, leavesOutDeleted);
     const [, from, to, rowsMax, bytesMax, sessionToCover, isFingerprints] = call;
     const kind = isFingerprints ? 'for comparison' : isWithoutDeleted ? 'without deleted' : 'all';
@@ -401,7 +406,7 @@ export class Listing implements ListingService {
       isWithoutDeleted ? 'without deleted' : 'all',
       deadline,
     );
-    return this.#buildPeerResponse(page, page.rows, true);
+    return this.#buildPeerResponse(page, page.rows, /* withCoverage */ true);
   }
 
   #readPageForPeer(

@@ -62,8 +62,8 @@ export interface ListingPage {
   /** How far the rows may lag behind the latest writes. `null` if that is unknown. */
   readonly stalenessMs: number | null;
   /**
-   * The stores whose pages must be merged with this page, because this page's store has not yet received
-   * writes that its region accepted without it.
+   * Set if this page's store was down, and still lacks writes that its region accepted meanwhile. Names the stores that
+   * have those writes. Their pages must be merged with this page.
    */
   readonly referrals?: readonly StoreName[];
 }
@@ -85,6 +85,7 @@ const CALL_ROWS_MAX = 10_000;
 /** Reads pages of this node's store, for listings of this node and of its peers. */
 export class LocalPages {
   readonly #context: Dependencies;
+  /** Adds to a strong key's stored row what this node knows only in memory, such as that Paxos has chosen its value. */
   readonly #view: Strong['visibleRegister'];
 
   constructor(context: Dependencies, view: Strong['visibleRegister']) {
@@ -154,12 +155,11 @@ export class LocalPages {
     const isVisible = (key: RecordKey) =>
       kind === 'for comparison' ||
       (!isIdempotencyRecordKey(key) && (catalog.layout.epoch === 0 || catalog.isReplicaHere(key)));
-    // For a strong key, `#view` adds what this node knows only in memory, such as that Paxos has chosen its value.
     const toListedRow = ({ key, record }: StoredRow) => [key, this.#view.visibleBytes(key, record)] as const;
     if (kind !== 'without deleted') {
       const { rows, isComplete } = await store.scan(range.from, range.to, range);
       const last = rows.at(-1);
-      // A listing jumps over transactions' idempotency records. Anti-entropy must read them too.
+      // Transactions store their idempotency records as hidden keys. A listing skips them, but anti-entropy needs them.
       const positionAfter = kind === 'all' ? edgeSkippingIdempotency : edgeAfterKey;
       const until = isComplete || !last ? undefined : positionAfter(last.key, range.isReverse ?? false);
       return {
@@ -173,6 +173,7 @@ export class LocalPages {
     const isLeftOut: MayLeaveOut = (key, record) => {
       if (!isVisible(key)) return true;
       const isRegister = isRegisterBytes(record);
+      // An eventual key is dead from the time at which it is deleted or expired, and so may be garbage-collected.
       const isDead = isRegister ? this.#view.isDeleted(key, record) : (collectableFromMs(record) ?? Infinity) <= wallMs;
       if (isDead) (isRegister ? mergeRegisterSessionInto : addRecordToSession)(omittedWrites, record);
       return isDead;
@@ -197,6 +198,8 @@ export class LocalPages {
     const { catalog, placement, self } = this.#context;
     const namespace = catalog.byId(namespaceIdOf(span.from));
     if (namespace === 'dropped') return () => false;
+    // In an eventual namespace whose keys are not moving between stores, only a key's replicas write it. Otherwise any
+    // store in a region that holds the namespace may write it.
     if (namespace && isWrittenByReplicasOnly(this.#context, namespace)) {
       const writers = new Set(storesSharingReplicasWith(catalog.replicaListsIn(namespace, span), self.store));
       return (name) => writers.has(name);
@@ -209,8 +212,8 @@ export class LocalPages {
   }
 
   /**
-   * Reads the page that a peer requests. For a listing of a strong namespace, first waits until this store has verified that it
-   * lost no writes. Only listings from a majority need that, but the peer's call does not specify the kind of listing.
+   * Reads the page that a peer requests. For a listing of a strong namespace, first waits until this store has verified
+   * that it lost no writes. Only listings from a majority need that wait, but the call does not say the peer's level.
    */
   scanForPeer(
     range: PageRange,

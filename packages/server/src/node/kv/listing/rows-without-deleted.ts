@@ -37,6 +37,7 @@ export async function scanRowsExcept(
   let scanned = 0;
   let remainingSpan = span;
   for (;;) {
+    // Scans grow with the number of rows scanned so far, so that a long run of tombstones takes few scans.
     const scanRowsMax = Math.min(ROWS_PER_SCAN_MAX, Math.max(rowsMax, scanned));
     const page = await store.scan(
       remainingSpan.from,
@@ -53,6 +54,7 @@ export async function scanRowsExcept(
       const isLast = page.isComplete && row === page.rows.at(-1);
       return { rows, nextEdge: isLast ? undefined : edgeAfterKey(row.key, isReverse) };
     }
+    // `leftOutUpTo` is the last key that the store examined, if it omitted that key from `page.rows`.
     const lastScannedKey = page.leftOutUpTo ?? page.rows.at(-1)?.key;
     if (page.isComplete || lastScannedKey === undefined) return { rows, nextEdge: undefined };
     scanned += scanRowsMax;
@@ -64,8 +66,8 @@ export async function scanRowsExcept(
 }
 
 /**
- * The position at which a listing continues after this key. Skips the idempotency records of
- * transactions, of which there can be millions.
+ * The position at which a listing continues after this key. Transactions store their idempotency records as hidden keys
+ * in one contiguous range. There can be millions, so from one such key the listing jumps past all of them.
  */
 export function edgeSkippingIdempotency(key: RecordKey, isReverse: boolean): RecordKey {
   return isIdempotencyRecordKey(key) ? keyPastIdempotencyRecords(key, isReverse) : edgeAfterKey(key, isReverse);
