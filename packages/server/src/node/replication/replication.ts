@@ -40,7 +40,9 @@ type Dependencies = Pick<
 interface Collaborators {
   readonly random: Random;
   readonly limits: StreamLimits | undefined;
+  /** Blocks writes until this store is known not to have lost any, or has taken a new id. */
   readonly gate: WriteGate;
+  /** The current id of each store, kept on disk so that Paxos can ignore the votes of lost disks. */
   readonly knownStores: Strong['knownStores'];
   /** Called when this store's id must be sent to a peer again. */
   readonly sendHello: (peer: Peer) => void;
@@ -70,6 +72,8 @@ export function buildReplication(context: Dependencies, collaborators: Collabora
   });
   const sender = new StreamSender(context, {
     limits,
+    // A peer has seen this store's writes up to the sequence `seen`, and this disk may lack some of them.
+    // `isSurelyBehind` says that the loss is already proven.
     onOwnWriteMissing: (seen, isSurelyBehind) => identity.takeNewIdIfBehind(seen, isSurelyBehind),
     saveStoreId: (id) => knownStores.recordStoreId(id),
     onClaim: (...claim) => awaitedClaims.onClaim(...claim),
@@ -97,7 +101,9 @@ export function buildReplication(context: Dependencies, collaborators: Collabora
       [FOLLOW]: (message, peer) => sender.onFollow(peer.node, peer.storeName, message),
       [UNFOLLOW]: (message, peer) => sender.onUnfollow(peer.node, message),
       [REPLICATION_BATCH]: (message, peer) => receiver.onChanges(peer.node, message),
+      // A follower acknowledges that batches are on its disk.
       [APPLIED]: (message, peer) => sender.onApplied(peer.node, message),
+      // Not part of a stream: another node that shares this store's database reports one of its commits.
       [COMMITTED]: (message, peer) => {
         if (peers.sharesStore(peer)) onCommitted(context, message);
       },

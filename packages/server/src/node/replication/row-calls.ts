@@ -18,23 +18,26 @@ type Dependencies = Pick<
   'appliedSequences' | 'calls' | 'catalog' | 'clock' | 'hashes' | 'links' | 'localStore' | 'peers' | 'store'
 >;
 
-/** Handles the calls by which peers push and fetch single rows outside the streams, and request the latest commit of a shared store. */
+/**
+ * Handles the calls by which peers push (`MERGE`) and fetch (`FETCH`) single rows outside the replication streams, and
+ * request the latest commit of a shared store (`LATEST`).
+ */
 export function createRowCallHandlers(
   context: Dependencies,
   sender: Pick<StreamSender, 'onFetched'>,
   handover: Pick<Handover, 'onAnnounced'>,
 ): CallHandlers<typeof MERGE | typeof FETCH | typeof LATEST> {
   return {
-    // Instead of rows, the peer may send the keys of large records that have changed. Those are then fetched as deltas.
-    // The `null` says that no replication stream is waiting for them.
+    // Instead of rows, the peer may send the keys of large records that have changed. This node then fetches the
+    // differences from its own records (*deltas*). The `null` says that no replication stream is waiting for them.
     [MERGE]: ([, rows], from, request) => {
       const changed = readExtraField(request, EXTRA.changedKeys, changedKeys);
       if (!changed) return merge(context, rows);
       return fetchDifferences(context, from, changed, null).then((fetched) => merge(context, fetched));
     },
-    // With `isDeciding`, the peer announces that it is about to commit an atomic update of these keys. This node
-    // handles the announcement before it reads them, so that two replicas cannot both commit an update from the same
-    // value.
+    // With `isDeciding`, the peer announces that it is about to commit an atomic update of these keys. Before the
+    // keys are read, `handover` awaits this node's started commits and aborts its competing updates. Otherwise two
+    // replicas could both commit an update from the same value.
     [FETCH]: ([, keys], from, request) =>
       readExtraField(request, EXTRA.isDeciding, flag)
         ? handover.onAnnounced(from, keys).then(() => read(context, sender, from, request, keys))
@@ -73,6 +76,8 @@ async function read(
   // If the caller has sent checksums of the records that it already holds, respond with deltas against those.
   const callerChecksums = readExtraField(request, EXTRA.heldRows, heldRows);
   if (!callerChecksums) return rows;
+  // The second argument is the number of the caller's stream that waits for these rows, or `null`. That stream's later
+  // deltas are computed against them.
   sender.onFetched(from, callerChecksums[heldRows.field.stream], rows);
   return buildDeltaResponse(context, keys, callerChecksums, rows);
 }

@@ -8,11 +8,11 @@ import type { NodeContext } from '../store/context.ts';
 type Dependencies = Pick<NodeContext, 'calls' | 'links'>;
 
 /**
- * How much one namespace may send ahead to one follower (a node that replicates from this store) per tick. A namespace
- * that writes more is causing the backlog, or contributing to it, so the rest of its writes wait for the stream.
+ * How much one namespace may send ahead to one follower (a node that replicates from this store) per tick (500 ms).
+ * A namespace that writes more is adding to the backlog, so the rest of its writes wait for the replication stream.
  */
 const NAMESPACE_BYTES_MAX = 8 * 1024;
-/** All namespaces together may send this share of the link's bandwidth-delay product. */
+/** Per tick, all namespaces together may send this share of the link's bandwidth-delay product (its *window*). */
 const WINDOW_SHARE_MAX = 0.5;
 
 /**
@@ -52,6 +52,7 @@ export class SendAhead {
       spent.bytes += bytes;
       unsentCount -= namespaceRows.length;
       const entries = namespaceRows.map(({ key, record }) => [key, record] as const);
+      // 'ahead' is the request id for the logs. The call times out after as long as a stalled stream does.
       calls.call(node, 'ahead', { timeoutMs: STREAM_STALL_MS }, [MERGE, entries], mergeResult).catch(() => undefined);
     }
     return unsentCount === 0;

@@ -35,7 +35,8 @@ import { RowShortener, type ShortenDependencies } from './shorten-rows.ts';
 
 // A *follower* is a node that replicates from this store. The store's *index of changes* lists its rows by the sequence
 // of their last write, and a follower's *cursor* is its position in that index. A batch is *whole* (`isWhole`) if it
-// reaches the end of the index. Only a whole batch advances the follower's claim.
+// reaches the end of the index. Only a whole batch advances the follower's claim, which messages call `applied`.
+// `NO_SEQUENCE` is 0, the position before the first write.
 
 type Dependencies = Pick<NodeContext, 'calls' | 'clock' | 'log' | 'placement' | 'self' | 'status'> &
   ShortenDependencies;
@@ -61,7 +62,7 @@ const PACE_MS_MAX = 50;
 /** With more followers than this, the rows of a commit are first grouped by replica, so that each follower sees only its own rows. */
 const FEW_FOLLOWERS = 2;
 
-/** A follower that lags by more than this has a backlog, even if it was sent everything. */
+/** A follower that lags by more than this has a backlog, even if it was sent everything. See `#hasBacklog`. */
 const BACKLOG_MS = 500;
 
 interface SentBatch {
@@ -69,6 +70,7 @@ interface SentBatch {
   readonly upTo: Sequence;
   readonly isWhole: boolean;
   readonly bytes: number;
+  /** The link's handle for the batch, which says whether it is still on its way, and can cancel it. */
   readonly transfer: Transfer;
 }
 
@@ -79,6 +81,7 @@ interface Follower {
   readonly storeId: StoreId;
   /** The number that the follower gave to its request for this stream. Every batch carries it. */
   readonly stream: number;
+  /** The pacing interval for this follower. */
   readonly paceMs: number;
   /** The sequence up to which this store's index of changes has been read for the follower. */
   readTo: Sequence;
@@ -105,7 +108,10 @@ interface Follower {
    * count, because none of them has to be sent to the follower.
    */
   wantedFrom: Sequence;
-  /** A write from before this node started that the follower lacked, and its monotonic time. `CommitTimes` does not cover such writes. */
+  /**
+   * For measuring lag after a restart, because `CommitTimes` knows only the times of commits since startup. While its
+   * claim is below `upTo`, the follower lacks an older write, which was made at the monotonic time `atMs`.
+   */
   writeFromBeforeStart: { readonly upTo: Sequence; readonly atMs: number } | undefined;
   /** Batches that were sent and not acknowledged, in order. */
   readonly inFlight: SentBatch[];
@@ -115,7 +121,7 @@ interface Follower {
    * *bases*. The follower may have to wait for those bases, or fetch the rows.
    */
   largeDeltasTo: Sequence;
-  /** The end of the latest batch with a large row, whether sent whole or as a delta. */
+  /** The end of the latest batch with a large row, whether sent in full or as a delta. */
   largeRowsTo: Sequence;
   /** Sends small writes past a large row that holds up the stream. */
   readonly overtaker: Overtaker;
@@ -132,7 +138,11 @@ interface Follower {
 
 interface Collaborators {
   readonly limits: StreamLimits;
-  /** Called if a follower has seen writes of this store that the disk may lack, as after a rollback to a snapshot. */
+  /**
+   * Called if a follower has seen writes of this store that the disk may lack, as after a rollback to a snapshot.
+   * `isSurelyBehind` is `true` if the loss is proven, and `false` if this node may just not know the latest commits of
+   * its shared store yet.
+   */
   readonly onOwnWriteMissing: (seenByFollower: Sequence, isSurelyBehind: boolean) => void;
   /** Records on this store's disk the id of a peer that is about to be bootstrapped from this store. */
   readonly saveStoreId: (id: StoreId) => Promise<void>;
@@ -162,6 +172,7 @@ export class StreamSender {
   readonly #commitTimes: CommitTimes;
   readonly #sendAhead: SendAhead;
   readonly #shortener: RowShortener;
+  /** The store's sequence when this process started. */
   readonly #startSequence: Sequence;
   #isStopped = false;
   #rowsSent = 0;
@@ -470,7 +481,10 @@ export class StreamSender {
     }
   }
 
-  /** The rows of a commit that may contain a write of this store, grouped by the stores that hold them. */
+  /**
+   * The rows of a commit that may contain a write of this store, grouped by the stores that hold them. `mustSend` is
+   * asked about a follower that has claimed nothing (`NO_SEQUENCE`) and is not bootstrapping (`false`).
+   */
   #ownRowsByStore({ rows }: StoreCommit): ReadonlyMap<StoreName, readonly StoredRow[]> {
     const { catalog, store } = this.#context;
     const byStore = new Map<StoreName, StoredRow[]>();
@@ -484,6 +498,7 @@ export class StreamSender {
     return byStore;
   }
 
+  /** Whether the follower's stream is delayed, and new small writes should be sent ahead of it (`SendAhead`). */
   #hasBacklog(follower: Follower): boolean {
     const { node, claim, largeDeltasTo } = follower;
     const { links } = this.#context;
@@ -495,15 +510,19 @@ export class StreamSender {
   #maySendAhead({ isBootstrap }: Follower): boolean {
     const { catalog, status } = this.#context;
     // Rows may bypass a backlogged stream (`SendAhead`, `Overtaker`), but not during a bootstrap or a layout change.
-    // Only the streams can then determine which rows a store may accept.
+    // Only the streams can then determine which rows a store may accept. `mayVote` is not about Paxos here: it says
+    // that this store is bootstrapped and verified, so that others may rely on its data.
     return !isBootstrap && !catalog.layout.isChanging && status.mayVote;
   }
 
-  /** The cursor of a follower in another region, while a large row is in flight to it. */
+  /**
+   * If a large row is in flight to a follower in another region, returns the follower's acknowledged cursor, for the
+   * `Overtaker`. Otherwise returns `undefined`.
+   */
   #heldUpAt(follower: Follower): Sequence | undefined {
     const cursor = follower.inFlight[0]?.from;
     if (cursor === undefined || cursor >= follower.largeRowsTo) return undefined;
-    // Only links to other regions are measured.
+    // A measured window means that the follower is in another region, because only such links are measured.
     return this.#context.links.measuredWindowBytes(follower.node) > 0 && this.#maySendAhead(follower)
       ? cursor
       : undefined;
@@ -664,6 +683,10 @@ export class StreamSender {
     }
   }
 
+  /**
+   * Whether the follower needs the row: its store holds the key, and the row has a write of this store above its claim.
+   * A bootstrapping follower needs every row of its keys.
+   */
   #isWantedBy(follower: Follower, row: StoredRow): boolean {
     const { claim } = follower;
     const isNew = isRegisterBytes(row.record)
@@ -740,6 +763,7 @@ export class StreamSender {
   }
 }
 
+/** `StreamSender.deliveredTo` for one follower. */
 function deliveredTo(follower: Follower | undefined): Sequence {
   if (!follower || follower.isBootstrap) return NO_SEQUENCE;
   return follower.isWhole && follower.claim >= follower.wantedTo ? follower.readTo : follower.claim;

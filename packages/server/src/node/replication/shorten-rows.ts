@@ -21,10 +21,11 @@ interface Stream extends StreamId {
  * Saves bandwidth between regions. This store (the *origin*) replicates rows in batches to another store (the
  * *follower*). To *shorten* a batch is to replace its large rows with deltas, each against a *base*: bytes that the
  * follower should have or can get within its region. The base is chosen as follows:
- * - A changed record is based on its key's last record in this stream, or on the record that it replaced.
- * - A register is based on its own value, which consensus has already delivered to the follower.
- * - Any other row is based on itself if a neighbour of the follower (another store in its region) receives it in
- *   full, or already has it. The follower fetches the row from there, so it is sent to each region only once.
+ * - For a changed record: the key's last record that this stream sent, or the record that the write replaced here.
+ * - For a register: the value in it, which consensus has already delivered to the follower.
+ * - For any other row: the same row at a neighbour of the follower (another store in its region), if that neighbour
+ *   receives it in full or already has it. The follower fetches it from there, so it is sent to each region only once.
+ * In the first two cases the follower itself has the base, and the delta is called *direct*.
  * `expand-rows.ts` is the receiving end.
  */
 export class RowShortener {
@@ -52,6 +53,7 @@ export class RowShortener {
         return entry;
       }
       const directDelta = stream.isBootstrap ? undefined : this.#deltaAgainstFollowersBase(stream, key, row);
+      // Keep the row as the base of the key's next delta, unless it is small and has no direct delta.
       if (!stream.isBootstrap && (directDelta || row.length >= SMALL_BYTES))
         this.#sent.keepIfNewer(stream, key, {
           row,
@@ -74,7 +76,7 @@ export class RowShortener {
       this.#sent.keep(stream, key, { row, sequence: decodeLastWriteSequence(row, this.#context.store.id) });
   }
 
-  /** Clears the delta cache, because a record that is kept as a base must not keep its own base in memory. */
+  /** Clears `#deltas`. Otherwise each row in `#sent` would keep in memory the `earlier` row of its cached delta. */
   onTick(): void {
     this.#deltas = new WeakMap();
   }
@@ -85,7 +87,8 @@ export class RowShortener {
     const { localStore, clusterClock } = this.#context;
     const sent = this.#sent.get(stream, key);
     const replaced = localStore.replacedRows.baseOf(row);
-    // `isOnlyAtOrigin` means that the record was sent in full, so the follower has not cached it as a base.
+    // `isOnlyAtOrigin` means that `sent` was not sent as a direct delta, so the follower has not cached it as a base.
+    // Then, as without `sent`, prefer `replaced`: the record that this write replaced in this store, if it is known.
     if (!sent || sent.isOnlyAtOrigin) {
       if (replaced || !sent) return this.#deltaAgainst(replaced, row);
       // The follower has this base only in its store, which may have garbage-collected it if it is deleted or expired.

@@ -1,5 +1,5 @@
 // Orders a key's replicas by health grade and distance, to choose where a request is sent. A *grade* rates how well
-// a node, its disk and its links perform. A higher grade is worse: WELL, SLOW, VERY_SLOW, AWAY.
+// a node, its disk and its links perform. A higher grade is worse: WELL, SLOW, VERY_SLOW, UNAVAILABLE.
 
 import type { RecordKey } from '@meridian/core/base/ids';
 import { sortFew } from '@meridian/core/base/sort-few';
@@ -20,18 +20,23 @@ export function compareByGradeAndDistance(one: Choice, other: Choice, tolerated:
 }
 
 /**
- * The worst health grade that a request tolerates before it goes to another region. Leaving has a cost, because the
- * other region may lack the latest writes of an eventual key:
- * - A request that asks a majority is not affected, so it leaves as soon as its region is slow.
- * - An increment in another region could return the same number twice. So a request that must be ordered with the
- *   key's read-modify-writes, which one node runs in sequence, stays in its region as long as possible.
+ * The worst health grade that a request tolerates before it goes to another region, which may lack the latest writes
+ * of an eventual key:
+ * - WELL at the levels `quorum` and `strong`. The request asks a majority, so it misses nothing in another region.
+ * - VERY_SLOW if the request must be ordered with the key's read-modify-writes (`isOrderedWithUpdates`), or must fail
+ *   if another write came after the client's read (`rejectsOverlap`). Both need the latest writes: an increment in
+ *   another region could return the same number twice.
+ * - SLOW for all other requests.
  */
 export function worstToleratedGrade({ level, isOrderedWithUpdates, rejectsOverlap }: RequestOptions): Grade {
   if (isOrderedWithUpdates || rejectsOverlap) return VERY_SLOW;
   return level === 'quorum' || level === 'strong' ? WELL : SLOW;
 }
 
-/** The replicas of a key, best first. A node whose own links are bad gains nothing by leaving its region. */
+/**
+ * The replicas of a key, best first. If this node's own links are bad, another region would be no faster, so
+ * `tolerated` is raised to VERY_SLOW.
+ */
 export function replicasByHealthAndDistance(
   { catalog, peers, self }: Pick<NodeContext, 'catalog' | 'peers' | 'self'>,
   key: RecordKey,

@@ -30,9 +30,9 @@ export interface ReadOutcome extends ServedBy {
   readonly record: VersionedRecord | undefined;
   /**
    * The responding replica's claims from before the read. Set only if that replica is bootstrapped and has no record
-   * of the key. A store that is still bootstrapping uses them to find out which of its values are deleted. For example,
-   * its value is write 70 of store A. The replica had merged A's writes up to 90, yet has no record, so the value was
-   * deleted.
+   * of the key. While this store is bootstrapping, it uses the claims to find out which of its own values are deleted.
+   * Say that this store holds write 70 of store A. If the replica had merged A's writes up to 90, yet has no record,
+   * then that value was deleted.
    */
   readonly claimsBeforeRead?: VersionVector | undefined;
   /** An upper bound on how stale the result is. `null` if unknown. */
@@ -50,10 +50,11 @@ export interface WriteOutcome {
   /** The counter's value after an increment, as a decimal string. */
   readonly counter?: string | undefined;
   /**
-   * The writes to add to the client's session token if nothing was written, as when a create found a
-   * value. These are the writes in the existing record. Empty if the write was made.
+   * If nothing was written, as when a create found a value: the earlier writes in the key's record, which the client's
+   * session token must now cover. Otherwise empty.
    */
   readonly seen: SessionToken;
+  /** The timestamp of the key's latest write. */
   readonly timeMs: number;
   readonly expiresAtMs: number | null;
   /** Whether the key had a live value before. */

@@ -34,7 +34,10 @@ export function finishedHop(context: Dependencies, peer: Peer, startedAtMs: numb
   return { node: peer.node, region: peer.region, round: 1, atMs: 0, ms };
 }
 
-/** Reads a key from another node's store. A read with a session token may have to wait there, so it is not batched into a shared call. */
+/**
+ * Reads a key from another node's store. `sharedCalls` batches the reads of several requests into one call. A read with
+ * a session token may have to wait at the peer, so it gets a call of its own.
+ */
 export function readFromPeer(
   { calls, sharedCalls }: Dependencies,
   peer: Peer,
@@ -52,7 +55,10 @@ export function readFromPeer(
   );
 }
 
-/** How long a peer may take to respond before other peers are asked too. */
+/**
+ * How long a peer may take to respond before other peers are asked too. `HEDGE_MS` is a fixed slack, and also stands in
+ * for a round-trip time that has not been measured yet.
+ */
 export function hedgeDelayFor({ rttMs = HEDGE_MS }: Peer): number {
   return 1.5 * rttMs + HEDGE_MS;
 }

@@ -50,8 +50,8 @@ export async function readFromBootstrappedReplica(
   context: Dependencies,
   read: ReplicaRead,
 ): Promise<ReadOutcome | undefined> {
-  // Check before the wait whether a corrupt file may have held this key. The key may be recovered during
-  // the wait, but the caller's local read would still have missed it.
+  // Without a response, the caller uses what it has read from this store. That is wrong if a corrupt file held the key.
+  // Check now, because a repair during the wait would clear `mayBeLost`, although the local read had missed the key.
   const mayBeLostToCorruption = context.lostKeys.mayBeLost(read.key);
   const withoutResponse = () => (mayBeLostToCorruption ? Promise.reject(lostToCorruptionError()) : undefined);
   const bootstrapped = liveReplicaPeers(context, read.key).filter(({ isBootstrapped }) => isBootstrapped);
@@ -122,8 +122,8 @@ export function hedgedReadAttempt(context: Dependencies, peer: Peer, read: Repli
 
 async function readAt(context: Dependencies, peer: Peer, { key, token, request }: ReplicaRead): Promise<ReadOutcome> {
   const startedAtMs = context.clock.monotonicMs();
-  // A store that may have missed deletes keeps the peer's last reported claims and store id, for `claimsBeforeRead`
-  // below.
+  // While this store bootstraps, it may hold values whose deletes it has missed. To detect those below, note the claims
+  // and the store id that the peer last reported, before the read is sent.
   const claimsBeforeRead = context.bootstrap.mayHaveMissedDeletes ? lastClaimReport(peer) : undefined;
   const [bytes, store, countsInQuorums, stalenessMs] = await readFromPeer(context, peer, key, token, request);
   const hop = finishedHop(context, peer, startedAtMs);

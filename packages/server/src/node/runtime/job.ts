@@ -1,4 +1,6 @@
 // Runs a node's background jobs: scheduling, backoff after failures, and status reporting.
+// A job works either in *passes*, each of which does the work that is due, or on separate *items*, which can run
+// concurrently.
 
 import { backoffMs } from '@meridian/core/base/backoff';
 import { MeridianError } from '@meridian/core/base/errors';
@@ -16,7 +18,10 @@ const RETRY_MS = { min: 250, max: 4_000 };
 const BEHIND_MS = 300_000;
 /** The `behindAfterMs` of a job that processes a whole store in one pass. */
 export const FULL_SCAN_BEHIND_AFTER_MS = 6 * 3_600_000;
-/** The cluster rejects work whenever nodes join or leave, so rejections are logged as warnings only after this many in a row. */
+/**
+ * A *rejection* is a failure with a `MeridianError`, such as a missing quorum. Rejections are normal while nodes join
+ * or leave, so they are logged as warnings only once the job has failed this many times in a row.
+ */
 const REJECTIONS_TO_WARN = 4;
 
 /**
@@ -30,7 +35,10 @@ export interface PassResult {
   readonly problem?: string | undefined;
   /** The pause before the next pass, instead of the default pause. */
   readonly pauseMs?: number;
-  /** Lengthens the pause after a long pass, up to `pauseMsMax`. With a `share` of 0.1, a 2 s pass pauses for 20 s. */
+  /**
+   * Lengthens the pause after a long pass, so that the job runs for only about `share` of the time. With 0.1, a 2 s
+   * pass is followed by a 20 s pause. No pause exceeds `pauseMsMax`.
+   */
   readonly pace?: { readonly share: number; readonly pauseMsMax: number };
 }
 
@@ -59,7 +67,7 @@ export interface JobDefinition {
   readonly retryMs?: { readonly min: number; readonly max: number };
   /** How long work may stay unfinished before the job counts as behind. */
   readonly behindAfterMs?: number;
-  /** Lets the component report earlier that the job is behind. */
+  /** While this returns `true`, the job counts as behind, even before `behindAfterMs` has passed. */
   readonly isLate?: () => boolean;
   /** Set if the work may fail indefinitely on a healthy node. The job then never counts as behind. */
   readonly isOptional?: boolean;
@@ -234,8 +242,8 @@ export class Job {
     const ageMs = (atMs = nowMs): number => Math.round(nowMs - atMs);
     const isUnfinished = this.#unfinishedSinceMs !== undefined;
     const lagMs = ageMs(this.#unfinishedSinceMs);
-    // A retry that has been running for a long time is probably making progress, so consecutive failures
-    // count only up to the last failure.
+    // A retry that has been running for a long time is probably making progress, so the time spent failing is measured
+    // up to the last failure, and not up to now.
     const failedForMs = this.#failureStreak && this.#lastError ? this.#lastError.atMs - this.#failureStreak.sinceMs : 0;
     return {
       name,

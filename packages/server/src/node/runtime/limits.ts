@@ -8,9 +8,9 @@ export const PING_MS = 500;
 /** A peer that was silent for this long counts as disconnected: four pings, well above the longest round trip between regions. */
 export const PEER_TIMEOUT_MS = 2_000;
 /**
- * After a peer was silent for this long, this node assumes that its catalog may be stale. A peer stops sending changed
- * namespace definitions to a node from which it has received nothing for `PEER_TIMEOUT_MS`. This limit is shorter,
- * because the peer may detect the broken link before this node does, by up to a ping interval and a long round trip.
+ * After a peer was silent for this long, this node assumes that its own catalog may be stale. A peer stops sending
+ * changed namespace definitions to a node from which it has received nothing for `PEER_TIMEOUT_MS`. This limit is
+ * shorter, because the peer may detect the broken link first, by up to a ping interval and a long round trip.
  */
 export const CATALOG_STALE_AFTER_MS = 1_000;
 /**
@@ -42,8 +42,8 @@ export interface StreamLimits {
   readonly batchRowsMax: number;
   readonly batchBytesMax: number;
   /**
-   * How many bytes may have been sent to one receiver without being on its disk yet. On a link that carries more than
-   * half of this per round trip, the window is twice what the link carries, up to `windowBytesMax`.
+   * The *window*: how many bytes may have been sent to one receiver without being on its disk yet. It is at least
+   * `windowBytes`. On a fast link it grows to twice the bandwidth-delay product, up to `windowBytesMax`.
    */
   readonly windowBytes: number;
   readonly windowBytesMax: number;
@@ -58,12 +58,12 @@ export const STREAM_LIMITS: StreamLimits = {
 
 /** Limits for reservations on hot keys of strong namespaces. */
 export const RESERVATION_LIMITS = {
-  /** The time that a reservation allows between its read and its write. It grows up to `msMax` for a slow caller. */
+  /** The time that a client initially gets between its read and its write. For a slow client it grows up to `msMax`. */
   firstMs: 1_000,
   msMax: 10_000,
   /**
-   * The maximum number of requests that wait for reservations on one node, and of waiters per lock.
-   * Further requests are served in no particular order.
+   * The maximum length of a node's queue for reservations, and of the queue of clients that wait to create one key (to
+   * take it as a lock). Further requests are served in no particular order.
    */
   waitingMax: 2_000,
 };
@@ -146,7 +146,7 @@ export const DROP_RETENTION_MS = 24 * 3_600_000;
 export const TOKENS_MAX = 1_000;
 export const ROLES_MAX = 200;
 
-/** How many clients each rate limit tracks, in at most 20 MiB. Beyond that, the counts of the earliest clients are reset. */
+/** How many clients each rate limit tracks, in at most 20 MiB. Beyond that, it forgets the earliest clients' usage. */
 export const COUNTED_CLIENTS_MAX = 100_000;
 /** How many clients' usage one ping reports to the other nodes of the region. The rest wait for the next ping. */
 export const REPORTED_CLIENTS_MAX = 1_000;
@@ -198,7 +198,7 @@ export interface CacheLimits {
    * two.
    */
   readonly ballotsMax: number;
-  /** The cached outcomes of transaction attempts. The cache has an older and a newer half, each of this size. */
+  /** The cached outcomes (*statuses*) of transaction attempts. The cache has two generations, each of this size. */
   readonly statusesMax: number;
   /** The keys that a quorum read has confirmed, so that they can be read locally under a lease. Each takes about 200 bytes plus the key. */
   readonly confirmedKeysMax: number;
@@ -206,7 +206,7 @@ export interface CacheLimits {
   readonly streamBaseBytesMax: number;
   /** The verified session tokens that are cached. This exceeds the number of busy clients of a node. */
   readonly sessionsMax: number;
-  /** The keys for which the signed tokens of reads are cached. */
+  /** The frequently read keys whose signed tokens, such as the context, are cached so that a read need not sign. */
   readonly signedReadsMax: number;
 }
 
@@ -249,6 +249,7 @@ export const WATCH_LIMITS: WatchLimits = {
   partialExpiriesMax: 50_000,
 };
 
+/** The limits for publish and subscribe. */
 export const CHANNEL_LIMITS = {
   /** The maximum length of a channel name or pattern. Keys have the same limit. */
   nameBytesMax: 1024,
@@ -261,8 +262,8 @@ export const CHANNEL_LIMITS = {
   /** The maximum number of channels that one node counts or lists per request. They are sent in one message. */
   countedMax: 10_000,
   /**
-   * Messages are passed to a link only while fewer than this many bytes of them are queued there,
-   * because they cannot be dropped from that queue.
+   * The limit on the bytes of published messages in a link's send queue, from which they can no longer be dropped.
+   * Further messages wait outside that queue, within the two limits below.
    */
   linkBytesMax: 1024 * 1024,
   /** The maximum bytes of messages that wait for a busy link, or for the check of a subscriber's token. Further messages are dropped. */

@@ -1,8 +1,8 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import type { Clock } from '../../ports/clock.ts';
 
-// Limits how much work of one kind runs concurrently. The limit is called the *window*. It counts client requests, and
-// *clean-ups*: the background work that remains after a transaction has responded.
+// Limits how much work of one kind runs concurrently. The limit is called the *window*. Both client requests and
+// *clean-ups* take up room in it. A clean-up is the background work that remains after a transaction has responded.
 
 /**
  * A window's size is measured in slots. One slot is about the cost of a two-key transaction. `first` is the initial
@@ -17,8 +17,8 @@ const LATE_MS = 40;
 /** Each check multiplies the window's size by one of these factors, depending on whether its timer fired late. */
 const FACTOR = { late: 0.75, inTime: 1.03 };
 /**
- * While a window is full, further requests are rejected if either rule applies: at least `waiting` requests are queued,
- * and the oldest has waited for `ms`.
+ * While a window is full, further requests are rejected if either of these two rules applies. A rule applies if at
+ * least `waiting` requests are queued, and the oldest of them has waited for `ms`.
  */
 const OVERLOAD = [
   { waiting: 128, ms: 1_000 },
@@ -42,7 +42,7 @@ export interface LoadShedding {
  * therefore does not lower the limit.
  */
 export class LoadWindow {
-  /** Called when a full window has room again for a reason other than the end of a request. */
+  /** Called when a full window has room again because it has grown or a clean-up has ended. `onEnd` never calls it. */
   onRoom: () => void = () => {};
   readonly #clock: Clock;
   readonly #shedding: LoadShedding;
@@ -56,7 +56,7 @@ export class LoadWindow {
     this.#shedding = shedding;
   }
 
-  /** Counts a request that was not admitted in time, and returns its error. */
+  /** Returns the error for a request that was not admitted in time, and adds it to `rejectedCount`. */
   rejectRequest(detail: string): MeridianError {
     this.#shedding.rejectedCount += 1;
     return new MeridianError('RATE_LIMITED', detail, { limit: 'nodeLoad' });

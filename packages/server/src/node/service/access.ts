@@ -47,8 +47,8 @@ export interface AccessService {
 }
 
 /**
- * The permission that each call requires. `filterResult` computes what the client gets, and `auditAction` names the
- * audit log entry.
+ * The permission that each call requires. `grants` requires none: `filterResult` replaces its result with the client's
+ * own permissions. The argument of `requiresAccessAdmin`, like `auditAction`, names the call in the audit log.
  */
 export const ACCESS_PERMISSIONS: PermissionRules<AccessService> = {
   grants: { filterResult: (guard) => guard.grants },

@@ -12,8 +12,8 @@ import type { RequestOptions } from './request.ts';
 /** The target (storage location) to which a backup is written. */
 export interface BackupRequest extends BackupDestination {
   /**
-   * Declares that this cluster replaces the cluster of the same name that has used this backup location.
-   * This cluster's backups then count as the latest there.
+   * Set if another cluster of the same name has written backups to this target, and this cluster replaces it.
+   * This cluster's backups then count as the latest in the target.
    */
   readonly takeOver?: boolean | undefined;
 }
@@ -33,8 +33,8 @@ export interface RestoreService {
   /**
    * Creates a hidden namespace to restore a backup into, and returns its id for `write`.
    * `DropService.replace` later swaps it with the live namespace of the same name.
-   * The new namespace's key versions, and its generation (which counts the namespaces that have had this name), are
-   * higher than those of the namespace in the backup.
+   * `inBackup` describes the namespace in the backup. The new namespace gets higher key versions than that one, and a
+   * higher generation (a number that grows each time the name is used for a new namespace).
    * @throws INVALID_NAMESPACE
    */
   prepare(
@@ -83,7 +83,10 @@ export interface RestoredRecord {
    * retries.
    */
   readonly past?: RestoredMetadata | undefined;
-  /** For an eventual key with partial updates (such as increments): the writes already applied to its values. */
+  /**
+   * For an eventual key with partial updates (such as increments): the writes whose effect `values` already include,
+   * as the highest sequence per store.
+   */
   readonly includes?: VersionVector | undefined;
 }
 
@@ -101,8 +104,8 @@ export interface RestoreCounts {
   /** How many keys were skipped because all their values have expired. */
   readonly expired: number;
   /**
-   * How many keys were skipped because their values include partial updates (see `RestoredRecord.includes`) that have
-   * not arrived from another store yet. Absent if there are none.
+   * How many keys were skipped because their values include partial updates (see `RestoredRecord.includes`) that the
+   * key's live replica has not yet received from another store. Absent if there are none.
    */
   readonly postponed?: number;
 }
@@ -147,9 +150,10 @@ export interface StoreBackup {
   /** The progress of the backup, from 0 to 1. */
   readonly share: number;
   /**
-   * Why the backup failed, as a message for the operator. A retry in state `running` keeps the message until the target accepts a
-   * write. A backup in state `done` has a message if too few stores took part in its snapshot for a
-   * consistent restore point.
+   * A message for the operator, depending on `state`:
+   * - `failed`: why the backup failed.
+   * - `running`: why the previous attempt failed, until the target accepts a write.
+   * - `done`: set if too few stores took part in the backup's snapshot for a consistent restore point.
    */
   readonly problem: string | null;
 }

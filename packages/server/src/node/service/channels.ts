@@ -8,7 +8,8 @@ import type { Reidentify } from './watch.ts';
 
 /**
  * Publish and subscribe. Messages are never stored. Each is delivered at most once to every live node in the regions of its namespace, and
- * messages that were published at the same node keep their order. Names are *binary text*, with one character for each byte.
+ * messages that were published at the same node keep their order.
+ * The names of channels and patterns can be any bytes, and are passed as strings with one character per byte.
  */
 export interface ChannelService {
   /**
@@ -24,7 +25,7 @@ export interface ChannelService {
    */
   reach(namespace: string, channel: Channel, options: RequestOptions): number;
   /**
-   * `sink` must not have this subscription already.
+   * Subscribes a connection (`sink`) to a channel or pattern (`topic`), to which it must not be subscribed already.
    * @throws the same as `publish`, NOT_BUILT (unsupported) outside the namespace's regions, and RATE_LIMITED if there
    * are too many subscriptions
    */
@@ -42,8 +43,8 @@ export interface ChannelService {
 }
 
 /**
- * A `shard` channel is one of Redis's `SPUBLISH`. Its name is separate from ordinary channels, and no pattern matches
- * it.
+ * A channel's kind is `shard` if it is used with Redis's `SPUBLISH` and `SSUBSCRIBE`. A shard channel is distinct from
+ * the ordinary channel of the same name, and no pattern matches it.
  */
 export interface Channel {
   readonly kind: 'channel' | 'shard';
@@ -55,7 +56,7 @@ export interface Pattern {
   readonly name: string;
   /** The literal prefix that all matching channel names share. */
   readonly prefix: string;
-  /** Patterns with the same name must match the same channels, because their subscribers share one of these functions. */
+  /** Must depend only on `name`, because the node keeps one `matches` function for all subscribers of that name. */
   readonly matches: (channel: string) => boolean;
 }
 

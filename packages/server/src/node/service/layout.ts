@@ -20,14 +20,15 @@ export interface LayoutService {
    */
   retire(store: string, options: RequestOptions): Promise<LayoutResult>;
   /**
-   * After a majority of some keys' replicas have lost their data, confirms that acknowledged writes may be gone.
-   * If this node knows of no such data loss, it assumes that all disks were rolled back to a snapshot together, which
-   * no node can detect. It then raises the key versions of all strong namespaces, so that no version is used twice.
+   * The operator's confirmation that acknowledged writes may be gone. There are two cases:
+   * - This node knows that a majority of some keys' replicas have lost their data. That loss is accepted.
+   * - It knows of no such loss. It then assumes that all disks were rolled back to a snapshot together, which no node
+   *   can detect, and raises the key versions of all strong namespaces, so that no version is used twice.
    * @throws QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN
    */
   acceptLoss(options: RequestOptions): Promise<AcceptedLoss>;
   /**
-   * Lets this node serve although it has not reached any peer: with an empty store, or after the cluster was renamed.
+   * A node waits to reach a peer if its store is empty, or the cluster was renamed. This lets it serve without one.
    * @throws LAYOUT_CONFLICT if something else keeps the node from serving, such as peers that reject it
    */
   startAlone(options: RequestOptions): Promise<StartAloneResult>;
@@ -88,6 +89,7 @@ export interface AcceptedLoss {
 /** The layout that the nodes agreed on. */
 export interface LayoutResult {
   readonly version: number;
+  /** The phase of the running layout change, or `stable` if there is none. */
   readonly phase: LayoutPhase;
   readonly regions: readonly (PlacedRegion & { readonly nodes: readonly LayoutNode[] })[];
   readonly retired: readonly {
@@ -126,7 +128,7 @@ export interface LayoutChangeStatus {
   readonly isPaused: boolean;
   /** Whether the change was cancelled, so that the cluster is returning to its previous layout. */
   readonly isCancelled: boolean;
-  /** Why the cluster itself cancelled the last change. */
+  /** Why the last change was cancelled, if the cluster did that automatically. */
   readonly reason?: string;
   /** The number of the layout change's current phase, out of `steps` phases. 0 if no change is in progress. */
   readonly step: number;

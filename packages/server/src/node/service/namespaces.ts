@@ -34,9 +34,10 @@ export interface NamespaceService {
     options: RequestOptions,
   ): Promise<{ namespace: Namespace; isNew: boolean }>;
   /**
-   * Asks whether a multi-key Redis command that cannot run atomically may run in several steps instead, and counts the
-   * command if so. `obstacle` is the error that says why it cannot run atomically.
-   * @throws `obstacle`, with a mention of the setting, if the namespace has `atomicOnly` set; also the same as `find`
+   * Asks whether a multi-key Redis command that cannot run atomically may run in several steps instead. If so, the
+   * command is added to the counts that `nonAtomic` returns. `obstacle` is the error that says why it cannot be atomic.
+   * @throws `obstacle` if the namespace's setting `atomicOnly` forbids this, with that setting named in its message;
+   * also the same as `find`
    */
   permitNonAtomic(
     name: string,
@@ -55,6 +56,10 @@ export interface NonAtomicCount {
   readonly count: number;
 }
 
+/**
+ * The permission that each call requires. Here and below, the argument of `requiresNamespaceAdmin` names the call in
+ * the audit log. `onlyVisibleNamespaces` requires nothing, but omits the namespaces that the client may not see.
+ */
 export const NAMESPACE_PERMISSIONS: PermissionRules<NamespaceService> = {
   all: onlyVisibleNamespaces,
   find: { check: (guard, caller, name: string) => guard.checkAnyPermissionIn(name, caller) },
@@ -73,7 +78,7 @@ export interface DropService {
   drop(name: string, options: RequestOptions): Promise<DroppedNamespace | undefined>;
   /** Deletes a namespace's data immediately, so that it cannot be restored. */
   purge(name: string, options: RequestOptions): Promise<void>;
-  /** Restores the dropped namespace with this `id`, or the one that was dropped last if no `id` is given. */
+  /** Restores a dropped namespace. If several had this name, `id` selects one. The default is the last one dropped. */
   restore(name: string, id: string | undefined, options: RequestOptions): Promise<Namespace>;
   /** Like `restore`, but replaces the live namespace of that name, if there is one. The replaced namespace can itself be restored later. */
   replace(name: string, id: string | undefined, options: RequestOptions): Promise<Namespace>;

@@ -56,7 +56,9 @@ export interface RequiredOnAnyKey {
 
 /** Checks the permissions of one client. */
 export interface Guard {
+  /** `enforce` rejects a request that lacks a permission. `log` allows the request, and logs it. */
   readonly mode: AccessMode;
+  /** Whether the client has the cluster-wide `monitor` permission. */
   readonly mayMonitor: boolean;
   /** The client's permissions. */
   readonly grants: readonly Grant[];
@@ -95,13 +97,17 @@ export const requiresOnKey = (...verbs: readonly Verb[]): PermissionRule => ({
 export const requiresKeyRead: PermissionRule = {
   ...requiresOnKey('read'),
   // `given` holds the call's arguments: the namespace first, then the key, and the request options last.
+  // `caller` is that same options object.
   guardArguments: (guard, caller, ...given: unknown[]) =>
     (caller as RequestOptions).reservationName === undefined || guard.mayChange(given[0] as string, given[1] as string)
       ? given
       : given.with(-1, { ...caller, reservationName: undefined }),
 };
 
-/** Returns the options of a call on these keys, adding those that the client may not change as `readOnlyKeys`. */
+/**
+ * Returns a call's options (`caller`), with `readOnlyKeys` set to those `keys` that the client may not change. The
+ * request takes no lock or reservation on such keys, so it cannot block their writers.
+ */
 export function withReadOnlyKeys(
   guard: Guard,
   caller: Caller,
@@ -134,8 +140,8 @@ export const requiresOnCluster = (
 });
 
 /**
- * The rule for managing tokens and roles. It is enforced even in access mode `log`: otherwise anybody could create a token that still
- * works once access control is enforced.
+ * The rule for managing tokens and roles. It passes `true` for `strict`, so it is enforced even in access mode `log`.
+ * Otherwise anybody could create a token that still works once access control is enforced.
  */
 export const requiresAccessAdmin = (auditAction?: string): PermissionRule => ({
   check: (guard, caller) => guard.check({ verb: 'admin' }, caller, true),

@@ -48,7 +48,10 @@ export const REFILL_PERMISSIONS: PermissionRules<RefillService> = {
 };
 
 export interface ChangeService {
-  /** The change feed: the records that changed in this store after the sequence `since`. @throws CHANGES_FORGOTTEN */
+  /**
+   * The change feed: the records that changed in this store after the sequence `since`.
+   * @throws CHANGES_FORGOTTEN if `since` is so old that the feed would miss keys that were garbage-collected
+   */
   after(since: number, limit: number, namespace: string | undefined, caller: Caller): Promise<ChangesResult>;
 }
 
@@ -56,13 +59,16 @@ export const CHANGE_PERMISSIONS: PermissionRules<ChangeService> = {
   after: requiresOnCluster('admin'),
 };
 
-/** A record in the JSON form of `/replicate/`. */
+/** A record as JSON, in the form that the change feed returns and an import accepts (the HTTP routes `/replicate/`). */
 export interface PortableRecord {
   readonly namespace: string;
   readonly key: string;
   readonly vector: Readonly<Record<string, number>>;
   readonly siblings: readonly PortableSibling[];
-  /** The values that lost against a concurrent write under last-writer-wins. */
+  /**
+   * The values that lost against a concurrent write under last-writer-wins. Each lost at `hiddenAtMs`, and stays in the
+   * ledger until `keepUntilMs`.
+   */
   readonly ledger?:
     | readonly (PortableSibling & { readonly hiddenAtMs: number; readonly keepUntilMs: number })[]
     | undefined;
@@ -81,7 +87,12 @@ export interface PortableSibling {
   /** The value in base64, or `null` for a tombstone. */
   readonly body: string | null;
   readonly contentType: string;
-  /** Absent for a plain value. If it is set, `body` is in an internal format: for example, one store's subtotal of a counter. */
+  /**
+   * Absent for a plain value. If it is set, `body` is in an internal format:
+   * - `part`: one store's subtotal of a counter;
+   * - `overwrite`: a value or tombstone that was written over a counter, with the subtotals that its writer had seen;
+   * - `lifetime`: a new expiry time for other siblings.
+   */
   readonly kind?: 'part' | 'overwrite' | 'lifetime' | undefined;
   readonly expiresAtMs: number | null;
   /** The writer's session token: for each store, the highest sequence that the writer had seen. */

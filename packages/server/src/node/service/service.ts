@@ -24,25 +24,32 @@ import type { WatchService } from './watch.ts';
 export interface Service {
   /** Reads and writes of single keys. They throw REPLICA_UNAVAILABLE while this node's store is not part of the cluster's layout. */
   readonly keyValues: KeyValueService;
+  /** Atomic multi-key operations, in both eventual and strong namespaces. */
   readonly severalKeys: SeveralKeysService;
   readonly transactions: TransactionService;
   readonly listing: ListingService;
   readonly watches: WatchService;
   readonly channels: ChannelService;
+  /** Merges session tokens. API tokens are managed by `access`. */
   readonly tokens: SessionService;
   readonly namespaces: NamespaceService;
+  /** Drops namespaces, and restores dropped ones. */
   readonly drops: DropService;
   readonly ledger: LedgerService;
   readonly recordImport: ImportService;
+  /** Runs anti-entropy repair on request. */
   readonly storeComparison: ComparisonService;
+  /** Makes a store that has lost rows copy its keys from the other replicas again. */
   readonly refills: RefillService;
   readonly changeFeed: ChangeService;
   readonly status: StatusService;
   readonly inspection: InspectionService;
   readonly slowRequests: SlowRequestService;
+  /** Reports the hottest keys. */
   readonly demand: DemandService;
   readonly upgrade: UpgradeService;
   readonly layout: LayoutService;
+  /** Physically removes the data of deleted and expired keys from the disk. */
   readonly erasure: ErasureService;
   readonly backups: BackupService;
   readonly backupRestore: RestoreService;
@@ -63,7 +70,7 @@ export interface Service {
    * @throws FORBIDDEN, UNAUTHENTICATED
    */
   checkAhead(permission: RequiredPermission | RequiredOnAnyKey, caller: Caller): void;
-  /** Whether the client may write or delete a key. Only then may a front end make other clients wait for this client on that key. */
+  /** Whether the client may write or delete a key. A client that may not must never block others on that key. */
   mayChange(namespace: string, key: string): boolean;
 }
 
