@@ -152,7 +152,7 @@ it('leads from a moment amid the first backup to the end of that backup, not onl
   const copies = backups.map(([store, hours]): Copy => [store, hours, [], {}]);
   const { rows, findNamespace, checkNamespace } = await read(copies, STRONG, { atMs: hour(1) });
   await expect(checkNamespace(await findNamespace('shop')).finally(() => rows.close())).rejects.toMatchObject({
-    leads: { laterMs: expect.arrayContaining([hour(2), hour(9)]) },
+    candidatePoints: { laterMs: expect.arrayContaining([hour(2), hour(9)]) },
   });
 });
 
