@@ -67,6 +67,7 @@ export class Channels implements ChannelService {
     return { subscriptions, published: this.#publishedCount, delivered, dropped: dropped + this.#relay.droppedCount };
   }
 
+  /** Publishes in the namespace `name`. Returns how many subscriptions at this node get the message. */
   publish(name: string, channel: Channel, body: Uint8Array, options: RequestOptions): number | Promise<number> {
     checkName(channel);
     return this.#withNamespace(name, options, (namespace) => {
@@ -158,7 +159,7 @@ export class Channels implements ChannelService {
 
   /**
    * Rejects a subscription in a region without replicas of the namespace, because the namespace's
-   * messages, like its keys, are not sent there.
+   * messages, like its keys, are not sent there. `NOT_BUILT` is the error code of an unsupported feature.
    */
   #checkRegion(namespace: Namespace): void {
     const { self, placement } = this.#context;
@@ -204,6 +205,7 @@ export class Channels implements ChannelService {
     this.#subscriptions.disconnectInvalidSubscribers(({ id, name }) => {
       ensureMayRead(this.#context);
       const namespace = catalog.get(name);
+      // If the namespace is among the dropped ones that are `restorable`, the error says how to restore it.
       if (namespace?.id !== id) throw namespaceNotFound(name, catalog.restorable());
       this.#checkRegion(namespace);
     });

@@ -12,6 +12,7 @@ export interface ReceivedBatch {
   readonly deliver: () => void;
 }
 
+/** The waiting batches from one node. At its `untilMs`, a batch is delivered even if writes are still missing. */
 interface Queue {
   readonly arrivals: (ReceivedBatch & { readonly untilMs: number })[];
   bytes: number;
@@ -42,7 +43,7 @@ export class Inbox {
     queue.arrivals.push({ ...arrival, untilMs: this.#clock.monotonicMs() + CHANNEL_LIMITS.waitingMsMax });
     queue.bytes += arrival.bytes;
     if (!existingQueue) void this.#drain(from, queue);
-    // Wake up `#drain`, which stops waiting for writes once the queue is full.
+    // `onProgress` makes `waitUntilCovered` in `#drain` test its condition again, which a full queue satisfies.
     else if (isFull(queue)) this.#appliedSequences.onProgress();
   }
 
@@ -61,7 +62,8 @@ export class Inbox {
   }
 
   #hasWritesOf({ precedingWrites }: ReceivedBatch): boolean {
-    // The check is the same as for a listing with a session token. `() => true` exempts no store's writes from it.
+    // `isListingCovered`, written for key listings, checks that this store has all these writes, except those that are
+    // lost for good. `() => true` applies the check to the writes of every store.
     return this.#appliedSequences.isListingCovered(precedingWrites, () => true);
   }
 }

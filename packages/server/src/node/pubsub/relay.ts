@@ -13,6 +13,7 @@ import { appendToRun, canAppendToRun, type MessageRun, RUN_BYTES } from './run.t
 
 /** The interval at which a busy link is polled. */
 const RETRY_MS = 5;
+/** The length of a batch's `origin`, which is the `#processId` of its sender. */
 const ORIGIN_LENGTH = 12;
 
 /** A *run* is a sequence of consecutive messages on one channel. `sinceMs` is when its first message was queued. */
@@ -28,6 +29,7 @@ interface Outbox {
   bytes: number;
 }
 
+/** All messages that are queued for one node. */
 interface Queue {
   /** In round-robin order. No outbox is empty. */
   readonly outboxes: Map<NamespaceId, Outbox>;
@@ -37,7 +39,8 @@ interface Queue {
 /**
  * Sends published messages to other nodes, in batches. While a link is busy, they are queued here.
  * Messages that wait too long are dropped, and none is ever resent.
- * Namespaces are served round-robin. A full queue drops messages only of namespaces that already use their fair share of it.
+ * Namespaces are served round-robin. A full queue drops messages only of namespaces that already use their fair share
+ * of it: its capacity divided by the number of namespaces in it.
  */
 export class Relay {
   /** The number of dropped messages. A message is counted once for each node that it could not be sent to. */
@@ -88,6 +91,10 @@ export class Relay {
     return queue;
   }
 
+  /**
+   * Sends batches until the link holds `linkBytesMax` of pub/sub traffic (`FLOW.channels`). Of the remaining messages,
+   * drops those that have waited too long, and retries the others later.
+   */
   #drain(to: NodeName, queue: Queue): void {
     while (queue.outboxes.size > 0 && this.#links.queuedBytes(to, FLOW.channels) < CHANNEL_LIMITS.linkBytesMax)
       this.#sendBatch(to, nextBatch(queue));
@@ -128,7 +135,7 @@ export class Relay {
 /** Dequeues the next batch. A namespace that has more messages than fit into the batch moves to the end of the queue. */
 function nextBatch(queue: Queue): readonly QueuedRun[] {
   const batch: QueuedRun[] = [];
-  // The batch is full once the queue has shrunk to this size.
+  // A batch has the same size limit as a run, `RUN_BYTES`. So it is full once the queue has shrunk to this size.
   const restBytes = queue.bytes - RUN_BYTES;
   for (const [namespace, outbox] of queue.outboxes) {
     batch.push(...takeWhile(queue, namespace, () => queue.bytes > restBytes));

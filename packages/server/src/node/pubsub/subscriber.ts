@@ -4,7 +4,7 @@ import { type ChannelSink, type Delivery, permissionsToSubscribe, type Topic } f
 import type { RequestOptions } from '../service/request.ts';
 import type { PermissionCheck } from '../service/watch.ts';
 
-/** All subscribers of one topic in one namespace. */
+/** All subscribers of one *topic* (a channel, or a pattern of channel names) in one namespace. */
 export interface TopicGroup {
   readonly namespace: string;
   readonly topic: Topic;
@@ -27,7 +27,10 @@ export class Subscriber {
   readonly groups = new Set<TopicGroup>();
   readonly #options: RequestOptions;
   readonly #dependencies: SubscriberDependencies;
-  /** The client's identity at the last permission check. If the identity changes, all groups are checked again. */
+  /**
+   * The client's identity at the last permission check. `sink.reidentify` authenticates the client again, and returns
+   * the same object while its permissions are unchanged. With a different object, all groups are checked again.
+   */
   #lastCheckedIdentity: PermissionCheck | undefined;
   /** The groups that were joined since the last check. They may have been authorized with an earlier token, so they are checked again. */
   readonly #uncheckedGroups = new Set<TopicGroup>();
@@ -87,6 +90,7 @@ export class Subscriber {
     for (const [group, delivery] of deliveries) this.#send(group, delivery);
   }
 
+  /** Throws, from `checkAhead`, if the client lacks a permission that one of its subscriptions needs. */
   #check(client: PermissionCheck): void {
     const isSameIdentity = client === this.#lastCheckedIdentity;
     if (isSameIdentity && this.#uncheckedGroups.size === 0) return;

@@ -10,14 +10,15 @@ import { Subscriber, type TopicGroup } from './subscriber.ts';
 import { Topics } from './topics.ts';
 
 /**
- * Once this many deliveries are pending, they are flushed before another run (consecutive messages on one channel) is
- * started. The work is then charged to the time slice of the client that publishes.
+ * A *run* is a sequence of consecutive messages on one channel, and a *delivery* passes one run to one subscription.
+ * Once this many deliveries are pending, they are flushed before another run is started. The flush then happens inside
+ * the publisher's request, and uses up that client's time slice.
  */
 const PENDING_DELIVERIES_MAX = 1_024;
 
 /**
- * A run that awaits delivery. `audience` has one group of subscribers per matching topic, and `receivers` counts them
- * all.
+ * A run that awaits delivery. `audience` has one group of subscribers per matching topic, and `receivers` is the total
+ * number of their members.
  */
 interface PendingRun extends MessageRun {
   readonly audience: readonly TopicGroup[];
@@ -25,8 +26,8 @@ interface PendingRun extends MessageRun {
 }
 
 /**
- * The pub/sub subscriptions at this node. Messages are batched until the end of the tick, so that each subscriber is
- * called once per run of messages, and not once per message. Pending messages are flushed before a subscription is
+ * The pub/sub subscriptions at this node. Messages are batched until the end of the event loop's tick, so that each
+ * subscriber is called once per run, and not once per message. Pending messages are flushed before a subscription is
  * added or closed, so a message reaches the clients that were subscribed when it arrived.
  * A *topic* is a channel or a pattern, and a *group* is the set of subscribers of one topic.
  */
@@ -89,8 +90,8 @@ export class Subscriptions {
     const largestNamespace = [...this.#topics.values()].reduce((one, other) =>
       other.subscriptionCount > one.subscriptionCount ? other : one,
     );
-    // Evict only from a namespace that has at least two more subscriptions. Otherwise two would keep evicting each
-    // other.
+    // Evict only if the largest namespace has at least two more subscriptions than `namespace`. Otherwise the two
+    // namespaces would keep evicting each other's subscribers.
     if (largestNamespace.subscriptionCount <= (this.#topics.get(namespace)?.subscriptionCount ?? 0) + 1)
       throw limitError;
     const evictedSubscriber = largestNamespace.largestSubscriber;

@@ -14,12 +14,13 @@ import { LimitLog } from './limit-log.ts';
 
 /**
  * Usage is measured in time: at a limit of 100 requests per second, one request uses 10 ms. A ping reports a client's
- * usage to the peers only once it reaches this amount, a twentieth of what the client may use between two pings.
+ * usage to the peers only once the usage reaches this amount. Pings are `PING_MS` apart, so that is a twentieth of what
+ * the client may use between two pings.
  */
 const REPORTED_MS_MIN = PING_MS / 20;
 /**
- * Each tick examines this many token buckets, and removes those of idle clients. Fewer new clients than this can arrive between two ticks,
- * so the removal keeps up.
+ * Each tick examines this many token buckets, and removes the full ones, whose clients are idle. Fewer new clients than
+ * this can arrive between two ticks, so the removal keeps up.
  */
 const CHECKED_AT_TICK = 10_000;
 type LimitName = LimitReached['limit'];
@@ -28,6 +29,8 @@ type LimitName = LimitReached['limit'];
  * Enforces the rate limits of the cluster file, per address and per credential. A limit applies to a whole region: each node allows the
  * full rate, and subtracts the usage that the region's other nodes report in their pings. So in the long run a client gets the same rate
  * whether it uses one node or all.
+ * The limit per credential is named `perToken`. Each limit keeps a token bucket per client, for at most
+ * `COUNTED_CLIENTS_MAX` clients.
  */
 export class RequestLimiter implements service.RequestLimits {
   readonly #limits: RateLimits;
@@ -45,14 +48,15 @@ export class RequestLimiter implements service.RequestLimits {
   }
 
   /**
-   * Charges `count` requests, and returns the limit if they exceed it. `alreadyCharged` of them were charged earlier: a
-   * batch is charged as one request before its size is known.
+   * Charges `count` requests to an address. Returns `undefined` if they are allowed, or else the exceeded limit.
+   * `alreadyCharged` of the requests were charged earlier: a batch is charged as one request before its size is known.
    */
   chargeAddress(address: string, count: number, alreadyCharged?: number): LimitReached | undefined {
     const { perAddress } = this.#limits;
     return perAddress && this.#count('perAddress', perAddress, addressBlock(address), count, alreadyCharged);
   }
 
+  /** Like `chargeAddress`, for the limit per credential. The client's roles may give it another rate. */
   chargeClient({ name, roles }: ClientIdentity, count: number, alreadyCharged?: number): LimitReached | undefined {
     const rate = rateForRoles(this.#limits, roles);
     return rate && this.#count('perToken', rate, name, count, alreadyCharged);

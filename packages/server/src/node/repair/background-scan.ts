@@ -8,13 +8,13 @@ import type { NodeContext } from '../store/context.ts';
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'log' | 'storeChunks'>;
 
 /**
- * The interval of the background scan that updates digests and sizes. Each run takes about `SCAN_FOR_MS`, so the scan uses about 2% of one
- * core and leaves the rest to requests.
+ * The scan works in short *passes*, at this interval. Each pass takes about `SCAN_FOR_MS`, so the scan uses about 2% of
+ * one core and leaves the rest to requests.
  */
 const SCAN_EVERY_MS = 500;
 const SCAN_FOR_MS = 10;
 /**
- * A run always finishes the chunk (range of keys) that it has started, so it can take several times `SCAN_FOR_MS`. The
+ * A pass always finishes the chunk (range of keys) that it has started, so it can take several times `SCAN_FOR_MS`. The
  * next pause then grows in proportion, up to this factor. The deferred work cannot pile up, because a chunk needs only
  * one scan however often it has changed.
  */
@@ -25,19 +25,20 @@ const FIRST_SCAN_FOR_MS = 90;
 const SAVE_EVERY_MS = 30_000;
 const SAVE_WAIT_MS = 500;
 /**
- * The shortest time between the starts of two rounds of the background scan over the whole store. It matters only for a small store,
- * because a large one needs longer than this for a round.
+ * A *round* visits the whole store, in as many passes as that takes. This is the shortest time between the starts of
+ * two rounds. It matters only for a small store, because a large one needs longer than this for a round.
  */
 const ROUND_EVERY_MS = 5_000;
 /**
- * The maximum number of chunks (ranges of adjacent keys) that one run checks for changes. The limit is
+ * The maximum number of chunks (ranges of adjacent keys) that one pass checks for changes. The limit is
  * high because most chunks are up to date, and need no scan.
  */
 const CHECKED_CHUNKS_MAX = 10_000;
 
 /**
- * Keeps the store's digests and sizes up to date in the background. It cycles through the chunks, which
- * are ranges of adjacent keys, and scans the records of each chunk that has changed.
+ * Keeps the store's anti-entropy digests and its sizes (key and byte counts) up to date in the background. It cycles
+ * through the chunks, and scans the records of each chunk that has changed (`isStale`) or in which a value may have
+ * expired (`expiresAtMs`).
  * It also detects records that are corrupt on disk, because a scan decodes them. For that, even an
  * unchanged chunk is scanned again after `SCRUB_EVERY_MS`.
  */
@@ -74,6 +75,7 @@ export class BackgroundScan {
     return { pace: { share: budgetMs / SCAN_EVERY_MS, pauseMsMax: OVERRUN_MAX * SCAN_EVERY_MS } };
   }
 
+  /** Whether `FIRST_SCAN_FOR_MS` applies: some of the current namespace's chunks (`list`) have never been scanned. */
   get #isFirstScan(): boolean {
     const { catalog, storeChunks } = this.#context;
     const [first] = this.#remainingNamespaces;

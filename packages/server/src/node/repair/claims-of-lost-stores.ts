@@ -15,8 +15,8 @@ type Dependencies = Pick<
 /** What this store knows of another store at the start of an anti-entropy comparison with it. */
 interface BeforeComparison extends ClaimReport {
   /**
-   * The ids whose disks had already been replaced when the comparison started. The peer can receive no more writes from
-   * those disks. So the comparison gives this store every write of theirs that the peer will ever have.
+   * The store ids whose disks had already been replaced when the comparison started. Those disks send nothing more. So
+   * the comparison gives this store every write from those disks that the peer will ever have.
    */
   readonly replacedDisks: ReadonlySet<StoreId>;
 }
@@ -39,7 +39,8 @@ interface CompletedComparison extends BeforeComparison {
  * A store id is *lost* in any of three cases, which differ in how far a claim may be raised (`#adoptableClaims`):
  * - *Replaced*: the store has since taken another id. The old id's disk is gone for good.
  * - *Departed*: the store has left the layout.
- * - *Retired*: an operator has declared the store gone. It may still come back with its disk.
+ * - *Retired*: an operator has declared the store gone. It may still come back with its disk, and is lost only until
+ *   then (`isRetiredAndAway`).
  */
 export class ClaimsOfLostStores {
   readonly #context: Dependencies;
@@ -94,6 +95,7 @@ export class ClaimsOfLostStores {
     const name = storeNameOf(id);
     if (name === self.store) return id !== store.id;
     if (catalog.layout.isRetiredAndAway(name)) return true;
+    // True if all nodes of the store report another id (replaced), or if the store has no nodes (departed).
     return peers.nodesOf(name).every(({ storeId }) => storeId !== undefined && storeId !== id);
   }
 
@@ -172,10 +174,10 @@ export class ClaimsOfLostStores {
     const claimsAboutReplaced = [...highestClaims].filter(([id]) =>
       compared.every((other) => other.replacedDisks.has(id)),
     );
-    // The cautious rule, `inheritedClaims`: for each key held here, take the highest claim among its replicas, and then
-    // the lowest of those values. If one key's replicas have reached at most 90, and another key's 100, the claim
-    // becomes 90. A store that seems lost may come back with writes that no other store has. With a higher claim, this
-    // store would drop those writes as already seen.
+    // Every lost id gets at least the result of the cautious rule, `inheritedClaims`. For each key held here, that rule
+    // finds the highest claim among the key's replicas, and it takes the lowest result. If one key's replicas have
+    // reached at most 90, and another key's 100, the claim becomes 90. A store that seems lost may come back with
+    // writes that no other store has. With a higher claim, this store would drop those writes as already seen.
     const placements = placementsOf(catalog.retainedNamespaces());
     const holders = [...compared, { store: self.store, claims: appliedSequences.claimsIncludingOwn() }];
     const inherited = inheritedClaims(self.store, holders, placements, placement);

@@ -50,7 +50,8 @@ const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
 /**
  * Before a comparison, a store in a shared database rereads some key ranges (a *spot check*), because other programs
  * may have deleted rows. Ranges that were read within this time are skipped. Otherwise the store would reread a small
- * namespace for each of the many peers that it is compared with every hour.
+ * namespace for each of the many peers that it is compared with every hour. `compareRegions`, which runs on demand,
+ * passes 0 instead, and so skips no range for being recently read.
  */
 const SPOT_CHECK_AGE_MS = 1_800_000;
 
@@ -158,7 +159,8 @@ export class StoreComparison implements ComparisonService {
       { ...options, spotCheckAgeMs: SPOT_CHECK_AGE_MS },
       mayRecheck,
     );
-    // After a conclusive comparison, this store has caught up on any deletes that it had missed and the peer had seen.
+    // A *witness* is a store that may have garbage-collected tombstones which this store never saw. A conclusive
+    // comparison has applied those deletes here, so the peer stops being a witness.
     if (wasBootstrapped && counts.inconclusive === 0) await missedDeletes.removeWitness(store, missedDeletesBefore);
   }
 
@@ -181,7 +183,7 @@ export class StoreComparison implements ComparisonService {
    */
   async syncRegistersWith(peer: Peer, id: NamespaceId, options: RequestOptions): Promise<boolean> {
     const counts = emptyCounts();
-    await this.#compareNamespace({ peer, counts, options }, id, true);
+    await this.#compareNamespace({ peer, counts, options }, id, /* mayRecheck */ true);
     return counts.unacceptedProposals === 0;
   }
 
@@ -209,7 +211,8 @@ export class StoreComparison implements ComparisonService {
 
   /**
    * Filters out the namespaces in which the peer and this store share no partition. `#compareNamespace` would skip them
-   * too, but its check is slow enough to block the node if there are many.
+   * too, but its check is slow enough to block the node if there are many. All stores share `CATALOG_NAMESPACE`, the
+   * internal namespace that holds the catalog.
    */
   #filterSharedNamespaces(ids: readonly NamespaceId[], { storeName }: Peer): readonly NamespaceId[] {
     const { catalog, self } = this.#context;
@@ -243,7 +246,7 @@ export class StoreComparison implements ComparisonService {
     // The range excludes the key `after` and includes `upTo`.
     const to = range.upTo === endOfNamespace(namespaceIdOf(range.after)) ? range.upTo : smallestKeyAfter(range.upTo);
     for (let from: RecordKey | undefined = smallestKeyAfter(range.after); from !== undefined; ) {
-      // Ask the peer for a page of keys with their fingerprints.
+      // Ask the peer for a page of keys, with no session token (`null`) and fingerprints instead of records (`true`).
       const call = [SCAN, from, to, PAGE.rowsMax, PAGE.bytesMax, null, true] as const;
       const [, theirRows, theirsComplete] = await calls.call(run.peer.node, requestId, { timeoutMs }, call, scanResult);
       const localRows = await store.scan(from, to, PAGE).catch(rethrowAsMeridianError);
@@ -260,7 +263,7 @@ export class StoreComparison implements ComparisonService {
     }
   }
 
-  /** Counts the partitions of the namespace that both stores hold. */
+  /** Counts the partitions of the namespace that both stores hold, and adds them to `comparedPartitions`. */
   #countSharedPartitions({ peer, counts }: Run, id: NamespaceId): number {
     const { catalog, self } = this.#context;
     const namespace = catalog.byId(id);
@@ -332,7 +335,7 @@ export class StoreComparison implements ComparisonService {
         hasAcceptedLess(localRegisters[at], bytes),
       ).length;
     }
-    // A store that is being bootstrapped gets all rows from the streams.
+    // Send nothing to a peer that is bootstrapping, because its replication streams bring it all rows.
     const found = peer.isBootstrapped ? await localStore.readAllBytes(toSend) : [];
     const rows = toSend.flatMap((key, at) =>
       found[at] && differsFromPeer(found[at], fetched.get(key)) ? { key, bytes: found[at] } : [],
@@ -352,7 +355,8 @@ const CONCURRENT_PEERS = 8;
 /**
  * Prevents deleted keys from being resurrected when a store that already had data is bootstrapped again. Its old data may include
  * records that the peers have garbage-collected since. An anti-entropy comparison with each live, fully bootstrapped peer removes
- * them here too. It covers only the eventual namespaces. The remaining peers are compared as soon as possible.
+ * them here too. It covers only the eventual namespaces. The remaining peers are recorded as witnesses (see
+ * `compareWith`), so that they are compared as soon as possible.
  */
 export async function compareInBootstrap(
   context: Dependencies & Pick<NodeContext, 'appliedSequences' | 'bootstrap'>,

@@ -32,6 +32,7 @@ export class CorruptRecords {
   readonly #foundAtMs = new Map<RecordKey, number>();
   #lastUnrepairedAtMs = 0;
 
+  /** `reportForMs` is how long the metrics still show the corruption after its repair. */
   constructor(context: Dependencies, reportForMs: number) {
     this.#context = context;
     this.job = new Job(context, {
@@ -59,7 +60,7 @@ export class CorruptRecords {
     );
   }
 
-  /** Resets the metric of recent corruption once all records have been repaired for `reportForMs`. */
+  /** Resets the metric of recent corruption once no record has awaited repair for `reportForMs`. */
   #resetMetricIfRepaired(reportForMs: number): void {
     const { clock, metrics } = this.#context;
     if (this.#foundAtMs.size > 0) this.#lastUnrepairedAtMs = clock.monotonicMs();
@@ -80,6 +81,7 @@ export class CorruptRecords {
     return { isUnfinished: this.#foundAtMs.size > 0 };
   }
 
+  /** Returns whether the key needs no further repair. */
   async #replace(key: RecordKey): Promise<boolean> {
     const { store, clock, metrics, clusterClock } = this.#context;
     const rows = await this.#fetch(key);
@@ -100,6 +102,7 @@ export class CorruptRecords {
    */
   async #fetch(key: RecordKey): Promise<readonly RowToMerge[] | undefined> {
     const { catalog, self, peers, calls } = this.#context;
+    // `replicasRequiredForGc` returns all replicas that are not retired.
     const others = catalog.replicasRequiredForGc(key).filter(({ store }) => store !== self.store);
     const rows: RowToMerge[] = [];
     for (const { store } of others) {
@@ -138,6 +141,7 @@ function decideReplacement(
   const rules: MergeRules = {
     wallMs,
     // These rules make the merge keep everything in `rows`, as in a bootstrap, and drop nothing as already deleted.
+    // The two hooks do nothing: `addChosen` marks no Paxos value as chosen, and `isArriving` reports no layout change.
     isBootstrap: true,
     ignoresRemovalFloor: true,
     addChosen: (_key, state) => state,

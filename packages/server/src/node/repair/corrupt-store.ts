@@ -11,8 +11,8 @@ type Dependencies = Pick<
  * Recovers a store whose files are corrupt. The store stops serving, and the node restarts with whatever data could be salvaged.
  * The salvaged store gets a new id and has no claims, so it bootstraps again from its peers. It counts in no quorum
  * until it has recovered what it lost. The peers in turn receive any salvaged writes that they lack.
- * The recovery's stage is kept on disk: `salvaged`, then `filling` during the bootstrap, and `filled` once that is
- * complete.
+ * The recovery's stage is kept on disk, and read through `lostKeys.salvage`: `salvaged`, then `filling` during the
+ * bootstrap, and `filled` once that is complete.
  */
 export class CorruptStore {
   readonly job: Job;
@@ -21,7 +21,10 @@ export class CorruptStore {
   #isReported = false;
   #lastUnrepairedAtMs = 0;
 
-  /** `restart` restarts the node with a salvaged store. See `NodeOptions.onStoreCorrupt`. */
+  /**
+   * `restart` restarts the node with a salvaged store. See `NodeOptions.onStoreCorrupt`. `reportForMs` is how long the
+   * metrics still show the corruption after its repair.
+   */
   constructor(context: Dependencies, restart: () => void, reportForMs: number) {
     this.#context = context;
     this.#restart = restart;
@@ -49,6 +52,7 @@ export class CorruptStore {
     await this.#recordSalvage({ ...salvage, stage: 'filling' });
   }
 
+  /** Whether the recovery is unfinished, or keys that were lost with the files are still missing (`hasAny`). */
   get #isUnrepaired(): boolean {
     const { bootstrap, lostKeys } = this.#context;
     const stage = lostKeys.salvage?.stage;

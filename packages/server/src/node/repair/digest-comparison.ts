@@ -1,5 +1,6 @@
 // The first step of anti-entropy: compares digests of key ranges with a peer, to find the ranges in which the two stores differ.
 // A range excludes the key `after`, and includes the key `upTo`.
+// `store.shared` is set if several nodes use one database. Its `refresh` catches up with the other nodes' writes.
 
 import { compareKeys, type NodeName, namespaceIdOf, type StoreName } from '@meridian/core/base/ids';
 import { DIGESTS, type DigestsCall, type DigestsResult, digestsResult } from '@meridian/core/protocol/calls';
@@ -23,8 +24,9 @@ import { rethrowAsMeridianError } from '../store/store-errors.ts';
 type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'hashes' | 'placement' | 'storeChunks'>;
 
 /**
- * How many chunks (ranges of adjacent keys) each digest covers in the first step of an anti-entropy comparison. Stores with equal data then
- * exchange only 150 bytes for a million keys. Where such a digest differs, the second step compares the digests of single chunks.
+ * How many chunks (ranges of adjacent keys) a coarse digest covers. Coarse digests are compared first, so stores with
+ * equal data exchange only 150 bytes for a million keys. Where they differ, `compare` runs again with 1 chunk per
+ * digest.
  */
 const CHUNKS_PER_DIGEST = 256;
 /**
@@ -97,6 +99,7 @@ async function* compare(
   firstExtras: Extras = [],
 ): AsyncGenerator<ComparedKeyRange> {
   const { store, storeChunks } = context;
+  // The number of keys per digest. `chunkKeys` is the average number of keys in a chunk.
   const keys = chunksPerDigest * storeChunks.chunkKeys;
   const pair = storePairWith(context, peer.storeName);
   for (let rangeStart = after; rangeStart !== upTo; ) {
@@ -172,7 +175,7 @@ function storePairWith(context: Dependencies, other: StoreName): StorePair {
 }
 
 /**
- * Returns the chunks (runs of adjacent keys) that cover a key range, with their digests brought up to
+ * Returns the chunks that cover a key range, with their digests brought up to
  * date. If that takes longer than `timeLimitMs`, stops early, at the next chunk whose last key belongs on
  * both stores. The returned `upTo` is the end of the covered range.
  */

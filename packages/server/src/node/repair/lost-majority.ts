@@ -33,7 +33,8 @@ const FRESH_PINGS_MS_MAX = 10_000;
  */
 export async function recordLostMajority(context: Dependencies): Promise<void> {
   const { peers, losses, bootstrap } = context;
-  // The store is empty, and once had data. The stores of a new cluster are empty too, but have lost nothing.
+  // The store is empty, and once had data: either this disk completed a bootstrap before it became corrupt, or the
+  // store had an earlier disk. The stores of a new cluster are empty too, but have lost nothing.
   const isEmptyAfterLoss =
     isBootstrappingWithoutData(context) &&
     (!bootstrap.isNeverBootstrapped || hadAnotherDisk(context) || (await haveVotedBefore(context)));
@@ -42,13 +43,15 @@ export async function recordLostMajority(context: Dependencies): Promise<void> {
     const peerWithoutReport = [...peers.all()].find((peer) => peers.isLive(peer) && peer.layout === undefined);
     if (peerWithoutReport) throw reportsMissingError();
     const stores = emptyStores(context);
-    // A corrupt store already knows which of its keys without another replica it has lost: see `LostKeys`.
+    // Keys with a single replica are included only if the disk is new (`isNeverBootstrapped`). After corruption,
+    // `LostKeys` already tracks which of those keys are lost.
     const namespaces = namespacesWhere(
       context,
       (replicas) => (replicas.length > 1 || bootstrap.isNeverBootstrapped) && areMajorityOf(stores, replicas),
     );
     if (namespaces.length > 0) await losses.recordDetectedLoss(stores, namespaces);
   }
+  // `bootstrap.rollback` is set if this store is bootstrapping because its disk was, or may have been, rolled back.
   if (isEmptyAfterLoss || bootstrap.rollback) await recordRolledBackMajority(context, isEmptyAfterLoss);
   // `refillStartSequence` is set only during a refill.
   if (isBootstrappingWithoutData(context) || bootstrap.refillStartSequence !== undefined)
@@ -67,7 +70,8 @@ async function recordLastCopyLost(context: Dependencies): Promise<void> {
   const everIncomplete = incompleteStores.ids().map(storeNameOf);
   const lacksRows = ({ storeId, storeName, isBootstrapped }: Peer): boolean =>
     incompleteStores.has(storeId) || (!isBootstrapped && everIncomplete.includes(storeName));
-  // A refill copies rows from an incomplete peer too, because two stores rarely lose the same rows.
+  // In a refill, only this store is treated as incomplete. An incomplete peer probably has the rows that are missing
+  // here, because two stores rarely lose the same rows.
   const incomplete = isRefill
     ? [self.store]
     : otherStores(context)
@@ -89,7 +93,7 @@ async function recordLastCopyLost(context: Dependencies): Promise<void> {
   if (lost.length > 0) await losses.recordDetectedLoss([...new Set(suspects)], lost);
 }
 
-/** Records a loss for the keys whose majority is lost only if the rolled-back (older) disks are counted too. */
+/** Records a loss for the keys whose empty replicas are no majority alone, but are with the rolled-back ones. */
 async function recordRolledBackMajority(context: Dependencies, isEmptyAfterLoss: boolean): Promise<void> {
   const { peers, losses, self } = context;
   const highestSeenSequences = highestClaimsInCluster(context);
@@ -104,8 +108,8 @@ async function recordRolledBackMajority(context: Dependencies, isEmptyAfterLoss:
         ...suspects.map((peer) => peer.storeName),
       ]),
     ];
-    // If a key's only replica was rolled back, that counts as a loss only in a strong namespace, whose versions serve
-    // as fencing tokens and would go backwards.
+    // If a key's only replica was rolled back, that is a loss only in a strong namespace. There the key's version would
+    // go backwards, and clients use versions as fencing tokens.
     const isLost = (replicas: readonly Replica[], isStrong: boolean): boolean =>
       (replicas.length > 1 || isStrong) && areMajorityOf(stores, replicas) && !areMajorityOf(empty, replicas);
     return { stores, namespaces: stores.length > empty.length ? namespacesWhere(context, isLost) : [] };
@@ -126,10 +130,12 @@ function otherStores({ peers }: Dependencies): readonly Peer[] {
   return peers.otherStores().flatMap(([name]) => peers.bestNodeOfStore(name) ?? []);
 }
 
+/** The other stores that are empty. A peer reports that as `lacksFormerData`. */
 function emptyPeers(context: Dependencies): readonly Peer[] {
   return otherStores(context).filter((peer) => peer.lacksFormerData && !peer.isBootstrapped);
 }
 
+/** The empty peers, and this store, which is listed whether or not it is empty. */
 function emptyStores(context: Dependencies): readonly StoreName[] {
   return [context.self.store, ...emptyPeers(context).map(({ storeName }) => storeName)];
 }
@@ -188,5 +194,6 @@ function namespacesWhere(
     isLost(catalog.replicasOfPartition(namespace, partition), namespace.mode === 'strong'),
   );
   const ids = lost.map(({ id }) => id);
+  // The catalog's own namespace is checked through one of its keys, that of the layout, with `isStrong` false.
   return isLost(catalog.replicas(definitionKey(LAYOUT_DEFINITION_NAME)), false) ? [CATALOG_NAMESPACE, ...ids] : ids;
 }

@@ -89,15 +89,17 @@ export class MissingRows {
    */
   async #removeDeleted({ storeName }: Peer, { keys, claims }: Absence): Promise<ReadonlySet<RecordKey>> {
     const { bootstrap, catalog, localStore, missedDeletes } = this.#context;
+    // In any bootstrap except a refill, every delete may have been missed. `remove` takes a value as deleted if the
+    // given claims cover its write.
     if (bootstrap.mayHaveMissedDeletes) return this.#absentRecords.remove(keys, claims);
     const localRecords = await localStore.readAllBytes(keys);
-    // Even a current store may have no tombstone for two kinds of rows, so these are removed in any case: leftovers of
-    // an earlier layout, and values that the peer may have removed as expired.
+    // Two kinds of rows are *exempt* from the rule that a current store keeps its value, because no tombstone need have
+    // reached it: leftovers of an earlier layout, and values that the peer may have removed as expired.
     const isExempt = (key: RecordKey, at: number): boolean =>
       !catalog.isHeldHere(key) || this.#mayHaveExpired(localRecords[at]);
     const removedExemptKeys = await this.#absentRecords.remove(keys.filter(isExempt), claims);
-    // `missedDeletes.possiblyDeletedWrites` covers the writes whose deletion this store may have missed. `meet` takes
-    // the minimum.
+    // Any other value is removed only if both vectors cover its write (`meet` is their minimum): the peer has merged
+    // the write, and this store may have missed its deletion (`possiblyDeletedWrites`).
     const removedOutdatedKeys = await this.#absentRecords.remove(
       keys,
       meet(claims, missedDeletes.possiblyDeletedWrites(storeName)),
@@ -153,7 +155,7 @@ export class MissingRows {
     );
   }
 
-  /** The live values whose delete this store could not have missed. */
+  /** The keys in `merged` that the peer must have lost: they are live here, and this store has missed no delete. */
   #keysLostByPeer(merged: ReadonlyMap<RecordKey, Uint8Array>, peer: Peer): readonly RecordKey[] {
     const { catalog, missedDeletes, status } = this.#context;
     // A store that does not count in quorums, as during a bootstrap, cannot judge its peers.
@@ -184,8 +186,8 @@ export class MissingRows {
   /**
    * Reports the peer as incomplete if it has really lost rows.
    * This store may have missed a delete without knowing it. If it was retired, it lacks the peer's latest writes. If it
-   * was rolled back, it lacks some of its own. So it first waits until it has all writes of both stores that the peer
-   * has claimed (`ofBoth`).
+   * was rolled back, it lacks some writes that it made itself. So it first waits until its claims about the peer and
+   * about itself have reached the peer's claims (`ofBoth`).
    */
   async #reportIfLost(peer: Peer, absence: Absence, { timeoutMs }: RequestOptions): Promise<void> {
     const { appliedSequences, incompleteStores, log, self, store } = this.#context;

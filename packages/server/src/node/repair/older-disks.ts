@@ -5,8 +5,9 @@ import { join, sequenceIn, type VersionVector } from '@meridian/core/record/caus
 import { lastClaimReport, type Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../store/context.ts';
 
-// Detects stores that have come back with an older (rolled-back) disk. A disk counts as older only if some node has seen a write
-// of its store that the disk lacks. Stores send only durable writes, so neither a crash nor a move can make a disk appear older.
+// Detects stores that have come back with an older (rolled-back) disk. A disk counts as older only if some node has
+// seen a write of its store that the disk lacks. Stores send only durable writes, so a disk does not appear older just
+// because its node crashed or its files were moved.
 
 type Dependencies = Pick<NodeContext, 'appliedSequences' | 'bootstrap' | 'losses' | 'peers' | 'store'>;
 
@@ -47,14 +48,15 @@ export function findRolledBackStores(
 }
 
 /**
- * Whether a peer lacks some of its own writes, and has not detected that. This is certain only if its last ping is
- * newer than `highestSeen`.
+ * Whether a peer lacks some of its own writes, and has not detected that. This is certain only if its last ping was
+ * sent after `highestSeen` was computed. An earlier ping may simply predate those writes.
  */
 export function seemsRolledBack(peer: Peer, highestSeen: VersionVector): boolean {
   const report = lastClaimReport(peer);
   return peer.isBootstrapped && report !== undefined && lacksOwnWrites(report.id, report.claims, highestSeen);
 }
 
+/** Whether, under any id of the store `ownId`, the cluster has seen more writes than its disk has (`presentWrites`). */
 function lacksOwnWrites(ownId: StoreId, presentWrites: VersionVector, highestSeen: VersionVector): boolean {
   return [...highestSeen].some(
     ([id, sequence]) => storeNameOf(id) === storeNameOf(ownId) && sequence > sequenceIn(presentWrites, id),

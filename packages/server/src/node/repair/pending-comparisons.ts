@@ -35,7 +35,7 @@ const COMPARE_TIMEOUT_MS_MAX = 80_000;
 
 /** Summarizes which writes a live store has received from a store that is down. */
 interface WritesFromDownStore {
-  /** The names of the two stores. */
+  /** `<live store> <down store>`. It is the key of `#lastStates` and `#comparedStates`. */
   readonly pair: string;
   /** A string that changes whenever the down store sends a message, or the live store receives more of its writes. */
   readonly state: string;
@@ -64,8 +64,9 @@ export class PendingComparisons {
   readonly #pendingInMemory = new Set<StoreName>();
   /**
    * The peers that need a second anti-entropy comparison after a disk was replaced. All stores run their first
-   * comparisons at the same time, and these can leave new differences. Say A is compared with B, and then with C, which
-   * drops from a record a tombstone that it has already garbage-collected. B's record still has that tombstone.
+   * comparisons at the same time, and these can leave new differences. Say A is compared with B, and then with C. C has
+   * garbage-collected one of a record's tombstones, so the merge with C drops it from A's record too. B's record still
+   * has that tombstone, and now differs from A's.
    */
   readonly #needSecondComparison = new Set<StoreName>();
   readonly #timeoutsMs = new Map<StoreName, number>();
@@ -170,6 +171,7 @@ export class PendingComparisons {
       ...this.#lostClaims.storesToCompare(),
       ...this.#retirements.storesToCompare(),
     ];
+    // Only the periodic comparisons are not urgent, and may pause to let writes in flight arrive (`mayRecheck`).
     const urgent = new Set([...this.pendingStores(), ...dueAgain, ...dueForLostStores]);
     const due = new Set([...urgent, ...this.#regularComparisons.storesToCompare()]);
     const reachable = [...due].filter((name) => peers.isStoreLive(name));
@@ -196,8 +198,8 @@ export class PendingComparisons {
   }
 
   /**
-   * Describes which writes the peer `other` has received from each store that is down. Such a store is listed only once things have been
-   * quiet for `DOWN_STORE_QUIET_MS`: it has sent no message, and `other` has received no more of its writes.
+   * Describes which writes the peer `other` has received from each store that is down. Such a store is listed only
+   * after `DOWN_STORE_QUIET_MS` in which it has sent no message, and `other` has received no more of its writes.
    */
   #writesFromDownStores(other: StoreName): readonly WritesFromDownStore[] {
     const { peers, clock } = this.#context;
@@ -258,7 +260,8 @@ export class PendingComparisons {
 
   /**
    * Removes `other` from the stored list of pending comparisons. It stays listed if any comparison was scheduled while the
-   * finished one ran, because the finished one may have started too early to satisfy the new request.
+   * finished one ran, because the finished one may have started too early to satisfy the new request. `addedBefore` is
+   * the `scheduleCount` at the start of the finished comparison.
    */
   #clearPending(other: StoreName, addedBefore: number): Promise<void> {
     return updatePendingComparisons(this.#context.store, ({ pending, scheduleCount }) => {

@@ -51,7 +51,8 @@ export class Refills implements RefillService {
     }
     if (!peers.isLive(peer)) throw conflict(`The store ${store} cannot be reached. Start its node first.`);
     const { storeId: idBefore, isBootstrapped } = peer;
-    // A refill gives the store a new id. Nodes of 0.9.0 and earlier ignore the request, and respond with the old id.
+    // `true` tells the peer to start its refill, which gives its store a new id. Nodes of 0.9.0 and earlier ignore the
+    // request, and respond with the old id.
     if ((await this.#sendRefillCall(peer, true, options)) === idBefore && isBootstrapped)
       throw conflict(
         `${peer.node} has not begun a refill (copying its data again from the other stores). If it runs 0.9.0 or earlier, upgrade it first.`,
@@ -73,10 +74,10 @@ export class Refills implements RefillService {
     const halfTimeout = { ...options, timeoutMs: Math.ceil(options.timeoutMs / 2) };
     this.#ensurePossible();
     const others = [...peers.all()].filter((peer) => peers.isLive(peer) && peer.isServing && !peers.sharesStore(peer));
+    // With `false`, the call only asks for permission. It throws if that peer cannot vote, or is starting a refill too.
     await Promise.all(others.map((peer) => this.#sendRefillCall(peer, false, halfTimeout)));
-    // Record the current id as incomplete, because the operator may know of lost rows that anti-entropy has not found
-    // yet.
-    // That also tells a later restore not to trust the backups that were made under this id.
+    // Record the current id as *incomplete* (known to have lost rows), because the operator may know of lost rows that
+    // anti-entropy has not found yet. That also tells a later restore not to trust the backups made under this id.
     await incompleteStores.add([id]).catch(rethrowAsMeridianError);
     if (store.id === id) this.#identity.takeNewIdForRefill();
     if (!(await pollUntil(clock, halfTimeout.timeoutMs, () => store.id !== id)))

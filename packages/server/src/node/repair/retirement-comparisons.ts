@@ -9,12 +9,13 @@ import {
 
 type Dependencies = Pick<NodeContext, 'appliedSequences' | 'bootstrap' | 'catalog' | 'peers' | 'store'>;
 
-/** What must still hold at the end of a comparison for it to count. */
+/** The state when a comparison began. `onCompared` ignores the comparison if `id` or `bootstrapCount` has changed. */
 interface ComparisonStart {
   /** The layout version of the latest retirement. */
   readonly version: number;
   /** This store's id. */
   readonly id: StoreId;
+  /** How many bootstraps this process had started. */
   readonly bootstrapCount: number;
 }
 
@@ -39,8 +40,9 @@ export class RetirementComparisons {
    */
   hasAllSurvivingWrites(id: StoreId, isRelevantStore: (store: StoreName) => boolean): boolean {
     const { bootstrap, catalog } = this.#context;
-    // An id that the retirement does not list may be the store's new id, after a return that this node has not learned of yet.
-    // `since` is the layout version of a retirement.
+    // *Absent* and *away* both describe a retired store that has not returned. Its entry lists its `ids`, and the
+    // layout version that retired it (`since`). An id that is not listed may be the store's new id, after a return that
+    // this node has not learned of yet.
     const retired = catalog.layout.absentRetiredStores().find(({ ids }) => ids.includes(id));
     if (!retired || !catalog.layout.isRetiredAndAway(storeNameOf(id)) || !bootstrap.isBootstrapped()) return false;
     return !this.#storesNotComparedSince(retired.since).some(isRelevantStore);
@@ -68,7 +70,8 @@ export class RetirementComparisons {
 
   /**
    * Records on disk that the comparison with `other` is done, unless this store has taken a new id or begun a bootstrap
-   * since it started. Retries if the metadata entry was changed concurrently.
+   * since the comparison began. Retries if the metadata entry was changed concurrently, as by another node that shares
+   * the store. Then wakes the requests with a session token that were waiting (`onProgress`).
    */
   async onCompared(other: StoreName, comparisonStart: ComparisonStart | undefined): Promise<void> {
     const { appliedSequences, bootstrap, store } = this.#context;

@@ -48,8 +48,11 @@ const FETCH_MAX = { keys: 1_000, bytes: 1024 * 1024 };
 
 /** The stream that the batches belong to. */
 export interface SourceStream extends StreamId {
+  /** The origin's id. */
   readonly storeId: StoreId;
+  /** Whether the stream is still copying all of the origin's records, and not only the origin's own writes. */
   readonly isBootstrap: boolean;
+  /** False once the stream has been stopped or requested again. */
   isCurrent(): boolean;
 }
 
@@ -136,6 +139,7 @@ export class RowExpander {
   ): Promise<{ rows: readonly Row[]; neighbours: readonly Peer[] }> {
     const { localStore, links, catalog } = this.#context;
     // The base of a strong key's row is its value, which may still be on its way here in a large Paxos accept request.
+    // `isArriving` tells only that the link is delaying some request from the origin's node.
     const isAcceptArriving = links.isArriving(source.node, FLOW.requests);
     const localRows = await localStore.readAllBytes(unresolved.map(({ key }) => key));
     for (const [at, row] of unresolved.entries()) {
@@ -180,7 +184,8 @@ export class RowExpander {
   #expandFromStreamBase(source: SourceStream, row: Row, localRow: Uint8Array | undefined): void {
     const { key, sequence } = row;
     const last = this.#streamBases.get(source, key);
-    // A record that was fetched already includes the writes of the rows that were in flight meanwhile.
+    // The cached record may be as new as this row, or newer, if it was fetched from the origin while this row was in
+    // flight. It then includes this row's writes, and can take its place.
     if (last && last.sequence >= sequence) row.wholeRow = last.row;
     this.#tryRowsAsBase(row, last?.row, row.previousRow?.wholeRow, localRow);
     if (row.wholeRow) this.#streamBases.keepIfNewer(source, key, { row: row.wholeRow, sequence });
@@ -197,12 +202,13 @@ export class RowExpander {
     for (const row of rows) row.wholeRow = fetched.get(row.key);
   }
 
-  /** Tries each candidate as the delta's base, and sets `row.wholeRow` if one matches. */
+  /** Like `#tryBase`, for stored rows. A record is a base as it is, and a register contributes its accepted value. */
   #tryRowsAsBase(row: Row, ...candidates: readonly (Uint8Array | undefined)[]): void {
     for (const candidate of candidates)
       if (candidate && isUnresolved(row)) this.#tryBase(row, extractDeltaBase(candidate));
   }
 
+  /** Applies the row's delta to `base`, and sets `row.wholeRow` if the result has the delta's hash. */
   #tryBase(row: Row, base: Uint8Array | undefined): void {
     if (base && isUnresolved(row))
       row.wholeRow = applyDelta(base, row.receivedBytes, this.#context.hashes.bytes, MESSAGE_BYTES_MAX);
@@ -214,7 +220,10 @@ export class RowExpander {
     return gateway === undefined || gateway === self.store ? undefined : peers.bestNodeOfStore(gateway);
   }
 
-  /** Whether the origin's stream to the neighbour may still deliver the row there. */
+  /**
+   * Whether the origin's stream to the neighbour may still deliver the row there: the neighbour reaches the origin, and
+   * its claim is below the row's batch. A row of a bootstrap is not on its way to a neighbour that is bootstrapped.
+   */
   #mayStillReceive(neighbour: Peer, { storeId, isBootstrap }: SourceStream, { upTo }: Row): boolean {
     const isTrusted = (this.#distrustedUntilMs.get(neighbour) ?? 0) <= this.#context.clock.monotonicMs();
     const isCutOff = neighbour.layout?.unreachable.includes(storeNameOf(storeId));
@@ -227,6 +236,7 @@ export class RowExpander {
   }
 
   async #fetch(node: NodeName, rows: readonly Row[]): Promise<ReadonlyMap<RecordKey, Uint8Array>> {
+    // Allow the time after which a silent stream counts as stalled, plus a round trip.
     const timeout = { timeoutMs: STREAM_STALL_MS + (this.#context.peers.get(node)?.rttMs ?? 0) };
     const calls = [...groupKeysForFetch(rows)].map((keys) =>
       this.#context.calls.call(node, 'stream', timeout, [FETCH, keys], fetchResult),

@@ -51,6 +51,7 @@ async function fetchRecords(
   keys: readonly RecordKey[],
   isFollowed: () => boolean,
 ): Promise<WireRows> {
+  // The first timeout is the time after which a silent stream counts as stalled. 'catalog' labels the call in the logs.
   for (let timeoutMs = STREAM_STALL_MS; ; timeoutMs *= 2) {
     try {
       return await calls.call(node, 'catalog', timeoutMs, [FETCH, keys], fetchResult);

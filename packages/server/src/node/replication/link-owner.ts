@@ -11,8 +11,8 @@ type Dependencies = Pick<NodeContext, 'clock' | 'bootstrap' | 'hashes' | 'peers'
  */
 const STALL_MS = 5_000;
 /**
- * The stall limit while the peer's link to one of these nodes is saturated. A large row is probably in
- * transit, and a second copy would slow it down.
+ * Replaces `STALL_MS` while the peer's link to another node of this store is saturated (*full*). A large row is
+ * probably in transit, and a second copy would slow it down.
  */
 const FULL_LINK_STALL_MS = 30_000;
 /** A peer reports how long its link has been saturated in whole seconds, and only with its next ping. */
@@ -62,6 +62,7 @@ export class LinkOwner {
     return this.#winsRendezvousHash(origin, nodes);
   }
 
+  /** Whether this node, among `nodes`, is the owner of `origin`, which may also be the name of a task. */
   #winsRendezvousHash(origin: string, nodes: readonly NodeName[]): boolean {
     const { self, hashes } = this.#context;
     // Rendezvous hashing: the node with the highest hash of origin and node name wins (Thaler and Ravishankar, A name-based mapping scheme
@@ -81,6 +82,7 @@ export class LinkOwner {
     if (peers.nodesSharingOwnStore().length === 0 || !peer.isUp || !peer.storeId) return false;
     const { cursor, applied } = store.positions.get(peer.storeId) ?? START_POSITION;
     const lastPosition = this.#behindSinceMs.get(origin);
+    // `peer.sequence` is the origin's latest write, as last reported.
     if (applied >= peer.sequence) this.#behindSinceMs.delete(origin);
     else if (lastPosition?.cursor !== cursor || lastPosition.applied !== applied)
       this.#behindSinceMs.set(origin, { cursor, applied, atMs: clock.monotonicMs() });

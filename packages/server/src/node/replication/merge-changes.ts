@@ -27,6 +27,7 @@ interface Stream {
   readonly isBootstrap: boolean;
 }
 
+/** What the merge needs to know about this store, and about the stream. */
 interface Receiver {
   readonly origin: StoreId;
   readonly stream: Stream;
@@ -77,6 +78,7 @@ export function mergeChanges(
   // The position may have advanced in memory only, through batches without rows.
   let position = receiver.deferredClaims.withDeferredClaim(origin, storedPosition) ?? storedPosition;
   const positionBefore = position;
+  // Whether this store still needs all of the origin's records. `stream.isBootstrap` says whether the stream has them.
   const isBootstrap = !positionBefore.isFilled && !receiver.isBootstrapped;
   const rowsToMerge: RowToMerge[] = [];
   const viewIndexes: number[] = [];
@@ -110,8 +112,8 @@ export function mergeChanges(
     'a stream never moves backwards',
   );
   const viewOfMergedRows = viewOfRows(view, viewIndexes);
-  // A merge normally skips a Paxos register that may be older than a tombstone which this store has removed. With
-  // `ignoresRemovalFloor`, it keeps such registers too.
+  // A merge normally skips a Paxos register that may be older than a tombstone which this store has removed. That
+  // threshold is the *removal floor*. While a bootstrap is copying, the merge keeps such registers too.
   const ignoresRemovalFloor = isBootstrap && !isBootstrapEnding;
   const rules = {
     wallMs,
@@ -140,7 +142,7 @@ export function mergeChanges(
 
 /**
  * The positions to commit. When a stream of all records has just been read to its end, this store also has the writes
- * that the origin made under its former ids, so their positions advance too.
+ * that the origin made under its former ids, so the positions of those ids advance too.
  */
 function positionsAfter(
   { origin, stream, missingOfFormerIds }: Receiver,

@@ -10,16 +10,21 @@ import type { NodeContext } from '../store/context.ts';
 
 type Dependencies = Pick<NodeContext, 'calls' | 'clock' | 'store'>;
 
+/** The limits of one read from the store. `LARGE_BYTES` is the size from which a row counts as large. */
 const PAGE_MAX = { rowsMax: 256, bytesMax: LARGE_BYTES };
-/** The limits of one round. A round ends after the page in which it reaches any of them. There is at most one round per tick. */
+/**
+ * A *round* reads pages until it reaches one of these limits, and then sends what it has found. `smallBytes` limits the
+ * total size of the small rows. There is at most one round per tick.
+ */
 const ROUND_MAX = { pages: 64, readBytes: 16 * 1024 * 1024, smallBytes: 4 * LARGE_BYTES };
 
 /**
  * Avoids head-of-line blocking: sends a follower (a node that replicates from this store) the small writes that are
- * queued behind a large row of its stream. `SendAhead` does the same for new commits, but skips those over its budget.
- * This class misses no write: it reads the store's *index of changes* (its rows in write order) separately from the
- * stream. For a large record it sends only the key. The follower then fetches a delta against its own record, if that
- * delta is small.
+ * queued behind a large row of its stream. Another class, `SendAhead`, sends new commits ahead as they are made, but
+ * skips those that exceed its budget. This class also finds the skipped ones, because it reads the store's *index of
+ * changes* (its rows in write order) separately from the stream.
+ * For a large record it sends only the key. The follower then fetches a delta against its own record, if that delta is
+ * small. Paxos registers are left to the stream.
  * The stream still delivers all these writes, so failures here are not retried.
  */
 export class Overtaker {
@@ -61,6 +66,8 @@ export class Overtaker {
   async #sendRound(): Promise<void> {
     const { calls } = this.#context;
     const { small, large } = await this.#readRound();
+    // A MERGE call makes the follower merge the rows. 'ahead' labels it in the logs. Its timeout is the time after
+    // which a silent stream counts as stalled.
     const send = (rows: WireRows, extras?: Extras) =>
       calls.call(this.#node, 'ahead', { timeoutMs: STREAM_STALL_MS }, [MERGE, rows], mergeResult, extras);
     await Promise.allSettled([

@@ -214,7 +214,7 @@ export class StreamReceiver {
     for (const peer of this.#context.peers.all()) if (peer.isUp) this.follow(peer);
   }
 
-  /** The claims about other stores that this store may adopt from the origins that it has read completely. */
+  /** The claims that this store may adopt (*inherit*) from the origins that it has read completely. */
   inheritedClaims(): VersionVector {
     const fullyReadOrigins = [...this.#origins.values()]
       .filter(({ storeId }) => this.#context.store.positions.get(storeId)?.isFilled)
@@ -267,8 +267,8 @@ export class StreamReceiver {
   #readAgainAfterBootstrap(origin: Origin, peer: Peer): void {
     if (this.#context.bootstrap.isBootstrapped() || this.#beingReset.has(origin.storeId)) return;
     if (!peer.isBootstrapped) {
-      // Mark the peer as still bootstrapping, so that it is read again later. The check made when the stream was requested is not enough,
-      // because the peer may have begun a new bootstrap since.
+      // Record that the peer is not bootstrapped (`false`), so that it is read again later. The check made when the
+      // stream was requested is not enough, because the peer may have begun a new bootstrap since.
       const recorded = recordSourceBootstrapState(this.#context.store, origin.storeId, false);
       if (recorded) inBackground(this.#context.log, 'bootstrapping', recorded);
       return;
@@ -303,8 +303,9 @@ export class StreamReceiver {
    * Recovers from a lost batch that no later batch reveals. If a peer has newer writes and has sent none
    * for `STREAM_STALL_MS`, its stream is requested again.
    * A batch that is merely slow must not count as lost, or it would be requested repeatedly, and dropped
-   * each time it arrives. So a stream counts as progressing while its sender reports batches in flight. The
-   * silence is measured only up to the last ping that the sender has acknowledged (`ackedPingSentAtMs`).
+   * each time it arrives. So a stream counts as progressing while its sender reports batches in flight
+   * (`links.isArriving`). The silence is measured not up to now, but up to when this node sent the last ping that the
+   * sender has responded to (`ackedPingSentAtMs`).
    */
   onTick(): void {
     this.#updateOrigins();
@@ -418,7 +419,7 @@ export class StreamReceiver {
    */
   async #expandInbox(origin: Origin): Promise<void> {
     const { node, storeId, stream } = origin;
-    // A stream that started as a bootstrap continues as an ordinary stream.
+    // Once a stream of all records has been read to its end (`isFilled`), it continues as an ordinary stream.
     const isBootstrap = origin.isBootstrap && !this.#context.store.positions.get(storeId)?.isFilled;
     const isCurrent = (): boolean => this.#isFollowed(origin) && origin.stream === stream;
     const receivedBatches = [...origin.inbox];
@@ -461,6 +462,7 @@ export class StreamReceiver {
     }
     origin.lastProgressAtMs = this.#context.clock.monotonicMs();
     this.#rowsMerged += rows;
+    // Acknowledge the batches: how far this stream has been merged, and this store's claim.
     this.#context.links.send(origin.node, [
       APPLIED,
       origin.storeId,
