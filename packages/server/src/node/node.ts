@@ -68,7 +68,8 @@ export class MeridianNode {
       // `closedAccess` is the access control. It is absent if access control is off.
       onAccessChange: (definition) => this.#components.closedAccess?.setApiTokensAndRoles(definition),
     });
-    // Listen before the catalog is read, because another node of this store may commit meanwhile.
+    // Listen for commits before the catalog is read, because another node that shares this store may commit meanwhile.
+    // `storeChunks` keeps the digests and sizes of the store's key ranges.
     context.storeChunks.start();
     store.onCommit(this.#onCommit);
     await catalog.load(store);
@@ -102,6 +103,7 @@ export class MeridianNode {
     // Fail if the cluster file would leave a namespace without replicas.
     layout.rejectStrandingFile();
     // If a shared database turns out to have lost commits, the store takes a new id and bootstraps again.
+    // `true`: the loss is proven, so do that even if the store's sequence has since passed `seen`.
     store.shared?.onRegressed((seen) => identity.takeNewIdIfBehind(seen, true));
     // Notify the other nodes of a shared database of this node's commits.
     shareCommits(context);
@@ -109,8 +111,9 @@ export class MeridianNode {
     identity.start();
     await repair.corruptStore.beginBootstrap();
     await bootstrap.start();
-    // Startup need not wait for this metadata. If the store cannot write it, the store accepts no client writes either,
-    // and a background job tries again.
+    // A new store records its id, to find the writes that it accepts before its first contact with the cluster
+    // (`EarlyWrites`). Startup need not wait for that metadata entry. If the store cannot write it, the store accepts
+    // no client writes either, and a background job tries again.
     inBackground(context.log, 'recording that the store is new', this.#components.earlyWrites.recordWriter());
     inBackground(
       context.log,
@@ -168,6 +171,7 @@ export class MeridianNode {
     this.#components.watches.onCommit(commit);
   };
 
+  /** Bootstraps the store again, since it may have gained keys, and then requests all replication streams again. */
   #onPlacementChange(namespace: Namespace): void {
     const { context, replication } = this.#components;
     if (!context.lifecycle.isStarted) return;
@@ -257,6 +261,7 @@ export class MeridianNode {
       layout: this.layoutProgress,
       namespaces: service.status.namespaces(),
       quotas: context.quotas.usage(),
+      // The read leases that this node holds, per namespace that serves strong reads locally.
       leases: context.catalog
         .all()
         .flatMap(({ id, name, localReads }) =>

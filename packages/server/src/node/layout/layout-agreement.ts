@@ -33,8 +33,8 @@ const DIFFERENCE_UNREPORTED_MS = 10_000;
 const fingerprints = new WeakMap<readonly PlacedRegion[], number>();
 
 /**
- * A 32-bit hash of the way in which these regions place keys. It can be compared with `Dependencies.layoutFingerprint`, the same hash for
- * the layout in this node's cluster file.
+ * A 32-bit hash of the way in which these regions place keys. The same hash of a node's cluster file is called
+ * `fileFingerprint` below. For this node, it is `Dependencies.layoutFingerprint`.
  */
 export function fingerprintOfRegions(regions: readonly PlacedRegion[], hashes: Hashes): number {
   const fingerprint =
@@ -46,7 +46,7 @@ export function fingerprintOfRegions(regions: readonly PlacedRegion[], hashes: H
 /**
  * Maintains the layout that the nodes have agreed on by consensus. Proposes the cluster file's layout as
  * a new version at the first start, and after all nodes were restarted with a changed file. Once the
- * layout has been changed online, cluster files are never proposed again.
+ * layout has been changed *online* (through the API, while the nodes run), cluster files are never proposed again.
  * A file's layout is proposed only if the files of all live nodes have that layout, and those nodes serve a majority
  * of the stores. So nodes with different files never keep overwriting each other's layout.
  */
@@ -56,7 +56,8 @@ export class LayoutAgreement {
   readonly #definitions: DefinitionRegisters<LayoutDefinition>;
   readonly #defaultNamespace: DefaultNamespace;
   /**
-   * Since when this node's cluster file has differed from the agreed layout. `undefined` if it need not be proposed.
+   * Since when this node's cluster file has differed from the agreed layout (`catalog.layout.latest`), or no layout has
+   * been agreed. `undefined` if there is nothing to propose.
    */
   #differsSinceMs: number | undefined;
   #isDifferenceLogged = false;

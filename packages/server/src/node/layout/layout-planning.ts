@@ -34,8 +34,8 @@ const COUNTING_MS_MAX = 5_000;
 /**
  * Computes which data a layout change would move, without changing anything. `regions` is the new layout. If
  * it is omitted, the plan balances the data among the existing stores of each region.
- * @throws INVALID_BODY for an invalid layout; LAYOUT_CONFLICT if the change would lose data, if its new stores fail
- * `findNewStoreProblems`, if another change is in progress, or if the nodes have different layouts
+ * @throws INVALID_BODY for an invalid layout; LAYOUT_CONFLICT if the change would lose data, replace all stores or
+ * add a store that cannot join, if another change is in progress, or if the nodes have different layouts
  */
 export async function planChange(
   context: Dependencies,
@@ -59,7 +59,7 @@ export async function planChange(
   const next = { ...before.layout, regions: requestedRegions ?? (await balancedRegions(context, before, namespaces)) };
   // `deriveTableFor` computes the placement under the next layout.
   const after = await inTimeSlices(clock, before.deriveTableFor(next, hashes.text));
-  // A retired store is one that an operator has declared lost. It is "away" until it comes back.
+  // A retired store is one that an operator has declared lost. `isRetiredAndAway` is false once it has come back.
   const isLost = (store: StoreName) => catalog.layout.isRetiredAndAway(store);
   const change = { before, after, namespaces, measuredStore: self.store, isLost };
   const outcome = await inTimeSlices(clock, planLayout(change));
@@ -109,7 +109,7 @@ async function measureNamespaces(context: Dependencies): Promise<readonly Measur
     // `onlyPartition` is the partition of a namespace that keeps all its keys in one partition.
     const onlyPartition =
       partitionBy === 'namespace' ? context.catalog.partitionIn(namespace, recordKey(id, '')) : undefined;
-    // Keys are "loose" if they are spread over partitions, so that an atomic operation may span several stores.
+    // In such a namespace, an atomic operation on arbitrary keys works only if every store of a region holds all keys.
     const isEventualAcrossPartitions = mode === 'eventual' && onlyPartition === undefined;
     namespaces.push({
       name,
@@ -159,8 +159,8 @@ function snapshotPlacement({ placement, hashes }: Dependencies): PlacementTable 
 }
 
 /**
- * Validates the requested regions, and fills in from the current layout when each store was added or removed
- * (`withStoreHistory`).
+ * Validates the requested regions, and completes them with the current layout's history of added and removed stores
+ * (`withStoreHistory`). A region's `formerStores` are those that were removed from it.
  * @throws INVALID_BODY, LAYOUT_CONFLICT
  */
 function validateAndCompleteRegions(context: Dependencies, regions: readonly PlacedRegion[]): readonly LayoutRegion[] {

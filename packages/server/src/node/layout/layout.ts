@@ -1,7 +1,8 @@
 // The entry file of layout/: the layout that the nodes agree on, retired stores, and rebalancing.
 // Other directories import only this file.
 // A store is *retired* when an operator declares it lost. Rebalancing is an online layout change. It runs in phases,
-// which are numbered by an `epoch`, and each phase starts once all stores have finished their work for the last one.
+// which are numbered by an `epoch`. Each phase starts once all stores have finished their work for the previous phase.
+// `running` describes such a change: the old layout, the new layout and the current phase.
 
 import { LAYOUT_DEFINITION_NAME, type RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
 import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
@@ -34,8 +35,8 @@ import { StorePhaseRunner } from './rebalance/store-steps.ts';
 import { cancelIfStranding } from './rebalance/stranded-check.ts';
 import { ReturnedStore } from './returned-store.ts';
 
-// These two are needed before the subsystem can be built. `buildStrandingGuard` makes Paxos acceptors reject a
-// namespace that a running layout change would leave without replicas.
+// Exported separately, because they are needed before `buildLayout` can run. `buildStrandingGuard` makes Paxos
+// acceptors reject a namespace that a running layout change would leave without replicas.
 export { leaveFormerCluster } from './former-cluster.ts';
 export { buildStrandingGuard } from './stranded-namespaces.ts';
 
@@ -88,7 +89,10 @@ export interface LayoutManager extends ClusterFileChecks {
   copiedHere(): ReturnType<typeof copiedHere>;
   /** Switches the node to a new layout phase. Returns the peers that have left the layout. */
   switchToPhase(running: RunningLayout): readonly Peer[];
-  /** `wiring/background-tasks.ts` describes and orders these tasks. */
+  /**
+   * `news` sends the layout to nodes that are behind. `rebalancing` does this store's work in each phase, and `phases`
+   * advances the cluster to the next phase. `wiring/background-tasks.ts` describes the others, and orders all of them.
+   */
   readonly tasks: Readonly<
     Record<
       'leftoverBytes' | 'agreement' | 'clusterId' | 'storeReturn' | 'news' | 'connections' | 'rebalancing' | 'phases',
@@ -124,11 +128,11 @@ export function buildLayout(context: Dependencies, collaborators: Collaborators)
     // - `copying`: copies the keys that this store gains from their old replicas.
     // - `rewriting`: merges the other stores' earlier writes, and proposes moved strong keys to their new replicas.
     // - `switched` (only the new replicas form quorums now): merges the other stores' earlier writes again. Also waits
-    //   until the new replicas have the Paxos values that this store has accepted and does not know to be chosen.
+    //   until this store's own Paxos proposals for moved keys are finished at the new replicas (`hasHandedOver`).
     // - `cleaning`: deletes the keys that have moved to other stores.
     workByPhase: {
-      // A layout change stays in its first phase until all read leases have expired. They were granted by majorities of the old layout,
-      // which the change replaces.
+      // A read lease lets a node read strong keys locally. The change stays in its first phase until all such leases
+      // have expired, because they were granted by majorities of the old layout.
       announced: (running) =>
         grants.haveLeasesExpiredBefore(running.epoch)
           ? cancelIfStranding(context, agreement, definitions, running)

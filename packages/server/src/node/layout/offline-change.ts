@@ -1,6 +1,8 @@
 // Checks a cluster file that differs from the agreed layout. No plan has validated such a change,
 // because it was made while the nodes were stopped. It may *strand* keys: leave them without any replica that has
 // their data.
+// `placement.layout` is the file's layout, and `catalog.layout.latest` is the agreed one. The checks cover the
+// *retained* namespaces: the live ones, and dropped ones that can still be restored.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { recordKey, type StoreName } from '@meridian/core/base/ids';
@@ -63,9 +65,10 @@ function rejectStrandingFile(context: Dependencies): void {
 }
 
 /**
- * Records a data loss if the file omits all replicas of some keys. The file is not rejected, because those stores may be dead.
- * Call this at the end of a bootstrap. All stores have the file by then, so one node with a wrong file cannot
- * block a namespace. The loss is also durable before this store votes for the new layout.
+ * Records a data loss if the file omits all replicas of some keys. That blocks their namespaces until an operator
+ * accepts the loss. The file is not rejected, because the omitted stores may really be dead.
+ * Call this at the end of the bootstrap that a changed file causes. All stores have the same file by then, so a wrong
+ * file on a single node records no loss. The loss is also durable before this store votes for the new layout.
  */
 async function recordStrandedKeys(context: Dependencies): Promise<void> {
   const { catalog, hashes, log, losses } = context;

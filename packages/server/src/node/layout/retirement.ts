@@ -10,8 +10,8 @@ import type { LayoutAgreement } from './layout-agreement.ts';
 type Dependencies = Pick<NodeContext, 'appliedSequences' | 'catalog' | 'clusterClock' | 'peers' | 'placement' | 'self'>;
 
 /**
- * Advice for error messages: replace the store first. Unlike a retirement, that needs no majority, and
- * reports the loss of keys that had no other replica.
+ * Advice for error messages: replace the lost store with an empty one. Unlike a retirement, a replacement needs no
+ * majority, and reports the loss of keys that had no other replica.
  */
 const REPLACE_FIRST =
   'If its data is lost, start its node with an empty store, and run "meridian layout accept-loss" if "meridian status" then reports a loss. The other stores keep their keys. Afterwards, "meridian layout apply" can remove the store.';
@@ -41,6 +41,7 @@ export async function retireStore(
   rejectLive(context, store);
   rejectOnlyHolder(context, store);
   const changing = agreement.change(options, (currentLayout = agreed) => {
+    // `returnedAs` is set if the store came back after that retirement. It can then be retired again.
     const isAlreadyRetired = currentLayout.retired.some(
       (entry) => entry.store === store && entry.returnedAs === undefined,
     );
@@ -75,7 +76,8 @@ function rejectLive(context: Dependencies, store: StoreName): void {
 }
 
 /**
- * Returns live nodes that can reach the store. The peers' reports count too, because this node may be the only one that is cut off from it.
+ * Returns live nodes that can reach the store. It also checks which stores the peers report as `unreachable`, because
+ * this node may be the only one that is cut off from the store.
  */
 function reachedBy({ self, peers }: Dependencies, store: StoreName): readonly NodeName[] {
   if (store === self.store || peers.isStoreLive(store)) return [self.node];
@@ -91,6 +93,7 @@ function rejectOnlyHolder({ catalog }: Dependencies, store: StoreName): void {
       `The store ${store} has the only replica of keys in ${namespaces.join(', ')}. Start it again. ${REPLACE_FIRST}`,
       { store, namespaces },
     );
+  // `after`: repeat the check for the new replicas, if a layout change is running.
   const namespacesLostAfterChange = namespacesLostWith(catalog, store, 'after');
   if (namespacesLostAfterChange.length > 0)
     throw new MeridianError(
@@ -100,7 +103,7 @@ function rejectOnlyHolder({ catalog }: Dependencies, store: StoreName): void {
     );
 }
 
-/** All ids that the store is known to have had. */
+/** All ids that the store is known to have had: the one in `knownStores`, and those in any node's claims. */
 function knownIdsOf(
   { peers, appliedSequences }: Dependencies,
   knownStores: Strong['knownStores'],

@@ -14,7 +14,7 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'log' | 'store'>;
 
 /**
  * Prevents a store that returns after it was retired (declared lost) from taking a new id twice. This
- * metadata entry holds the layout version of the retirement, and the new id.
+ * metadata entry holds the layout version in which the store was retired (`RetiredStore.since`), and the new id.
  */
 const METADATA_NAME = 'returned-after';
 /** The name of the task that gives a returning store its new id. If several nodes share the store, `LinkOwner` picks one to run it. */
@@ -59,6 +59,7 @@ export class ReturnedStore {
     const { store } = this.#context;
     const retirement = this.#retirement();
     if (retirement && store.metadataEntry(METADATA_NAME) !== metadataValueOf(retirement, store.id)) {
+      // The callback runs once `store.id` is the new id. A later pass then records that id in the layout.
       this.#collaborators.identity.takeNewIdAfterRetirement(() =>
         store.setMetadataEntry(METADATA_NAME, metadataValueOf(retirement, store.id)),
       );

@@ -32,7 +32,10 @@ export function isStranded(id: NamespaceId, definedPlacement: Placement, running
   return !hasReplicas(placement, after) || (!NEW_LAYOUT_ONLY_PHASES.has(phase) && !hasReplicas(movingFrom, before));
 }
 
-/** Returns the check that a Paxos acceptor applies to each value. The check rejects a namespace that the running change would strand. */
+/**
+ * Returns the check that a Paxos acceptor applies to each value. The check returns false, which rejects the value, if
+ * the value defines a namespace that the running change would strand.
+ */
 export function buildStrandingGuard(catalog: Catalog): (key: RecordKey, value: RegisterValue | null) => boolean {
   return (key, value) => {
     const { isChanging, latest } = catalog.layout;
@@ -68,7 +71,10 @@ export function isDefinitionStranded(name: string, definition: Definition, runni
   return kept.some((drop) => strandsDroppedNamespace(namespaceIdFor(name, drop.generation), drop.placement, running));
 }
 
-/** @throws LAYOUT_CONFLICT if a new layout leaves a namespace without replicas. Dropped namespaces count as long as they can be restored */
+/**
+ * Applies `isStrandedNow` to the live namespaces, and to dropped ones that can still be restored.
+ * @throws LAYOUT_CONFLICT if it is true for any of them
+ */
 export function rejectStranded(
   catalog: Catalog,
   isStrandedNow: (namespace: Namespace, isDropped: boolean) => boolean,

@@ -9,7 +9,8 @@ import { FLOW, FLOWS, type Flow } from './traffic.ts';
 // A *flow* is one class of bulk traffic: the replication stream, pub/sub, requests or responses. The *send window*
 // limits the bytes in flight. A *mark* is a probe that the peer echoes, which acknowledges everything that was sent
 // before it.
-// A *tick* is one ping interval.
+// A *tick* is one ping interval. `Traffic` is the category under which metrics count a message's bytes. The lane's own
+// control messages use the category `heartbeat`.
 
 const KIB = 1024;
 /** The maximum number of queued bytes per flow. It is checked before a message is added, so one message can exceed it. */
@@ -55,12 +56,12 @@ interface QueuedMessage {
   readonly number: number;
   readonly flow: Flow;
   readonly traffic: Traffic;
-  /** The size that the message counts as while it is queued. */
+  /** The size that the message adds to its flow's queued bytes, until it is completely sent or cancelled. */
   readonly bytes: number;
   /** The message. Replaced by its encoded bytes once it is fragmented, and by `undefined` once it is sent or cancelled. */
   content: Message | Uint8Array | undefined;
   sentBytes: number;
-  /** The lane's count of sent bytes after this message's last fragment. */
+  /** The lane's total of sent bytes after the latest part of this message was sent. */
   endOffset: number;
 }
 
@@ -74,11 +75,12 @@ export class BulkSender {
   readonly #dependencies: BulkSenderDependencies;
   readonly #window: SendWindow | undefined;
   readonly #beganAtMs: number;
-  /** In round-robin order. No queue is empty. */
+  /** The queues in round-robin order, by an id that combines flow and size class. No queue is empty. */
   readonly #queues = new Map<number, QueuedMessage[]>();
   readonly #queuedBytes = FLOWS.map(() => 0);
-  /** For each flow, `#sentBytes` after its latest fragment: currently, and as of the last tick. */
+  /** For each flow, `#sentBytes` after its latest send. Its data is in flight until `#receivedBytes` gets there. */
   readonly #endsAt = FLOWS.map(() => 0);
+  /** A copy of `#endsAt` from the last tick. */
   #endsAtLastTick = FLOWS.map(() => 0);
   #sentBytes = 0;
   /** `#sentBytes` when the latest mark was sent. */

@@ -27,11 +27,11 @@ import { BulkSender, type Transfer } from './bulk-sender.ts';
 import { FLOW, type Flow, flowOf, trafficCategoryOf } from './traffic.ts';
 
 /**
- * Within a region, calls up to this size use the urgent lane. Their transmission time is negligible
- * there, and the bulk lane costs CPU time.
+ * Within a region, *calls* (requests and their responses) up to this size use the urgent lane. Their transmission time
+ * is negligible there, and the bulk lane costs CPU time.
  */
 const NEAR_URGENT_BYTES_MAX = 64 * 1024;
-/** A link counts as saturated once data has waited for it for this many consecutive ticks. */
+/** A link counts as saturated once bulk data has had to queue on this node for this many consecutive ticks. */
 const SATURATED_TICKS = 6;
 /** Even the slowest link acknowledges some data within this many ticks. */
 const STUCK_TICKS = 4;
@@ -68,11 +68,12 @@ interface BulkLane {
 /**
  * Carries everything that this node sends to its peers, over two priority lanes
  * (docs/internals/links.md). Urgent messages go to the transport immediately. Replication streams,
- * published messages and large calls use the bulk lane, which never saturates the link.
+ * published messages and large calls use the bulk lane, which holds data back so that the link's queues stay short.
  * So an urgent message can overtake a bulk message that was sent before it. Never infer from a ping
  * that earlier bulk data has arrived: use `isArriving` instead.
- * A *flow* is one of these classes of bulk traffic. A *mark* is a probe that the peer echoes, to acknowledge the bulk
- * data before it. A *tick* is one call of `onTick`, every `PING_MS`.
+ * A *flow* is one class of bulk traffic: the replication stream, published messages, requests or responses. A *mark* is
+ * a probe that the peer echoes, to acknowledge the bulk data before it. A *tick* is one call of `onTick`, every
+ * `PING_MS`.
  */
 export class Links {
   readonly #dependencies: LinkDependencies;
@@ -170,7 +171,7 @@ export class Links {
     return this.#bulk.get(node)?.receiver.isArriving(flow) ?? false;
   }
 
-  /** Whether bulk data is in flight to the peer, and none of it is arriving. */
+  /** Whether bulk data is in flight to the peer, and the peer has acknowledged none for `STUCK_TICKS` ticks. */
   isStuck(node: NodeName): boolean {
     return (this.#bulk.get(node)?.sender.stuckTicks ?? 0) >= STUCK_TICKS;
   }
@@ -272,6 +273,7 @@ export class Links {
         this.#bulk.get(from)?.sender.onMarkSeen(message);
         break;
       case BACKLOG:
+        // The peer lists the flows in which it still has data queued or in flight for this node.
         for (const flow of message[BACKLOG_FIELD.flows]) this.#bulk.get(from)?.receiver.onActivity(flow);
         break;
       default:

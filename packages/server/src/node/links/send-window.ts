@@ -13,11 +13,13 @@ const WINDOW_BYTES_MAX = 32 * KIB * KIB;
 const QUEUE_MS = 40;
 /**
  * The minimum length of a round, in samples and in time. A round uses its shortest round trip, and needs several
- * samples so that a busy moment on either node does not distort that.
+ * samples so that a busy moment on either node does not distort that. `urgentSamples` counts marks in the urgent lane,
+ * and is required only if a lossy link seems to have a queue in a router.
  */
 const ROUND = { samples: 4, urgentSamples: 6, ms: 50 };
-/** The minimum and maximum factor by which one round changes the window. */
+/** The range of factors by which one round grows the window. */
 const GROWTH = { min: 1.1, max: 2 };
+/** A round that shrinks the window multiplies it by this factor, or by a smaller one. */
 const SHRINK_FACTOR = 0.9;
 /** A link counts as lossy for this long after the last sign of packet loss. */
 const LOSSY_MS = 15_000;
@@ -60,16 +62,20 @@ export class SendWindow {
   #baseRttMs = Number.POSITIVE_INFINITY;
   /** When the window was last resized. Only marks sent since then show the effect of the current size. */
   #resizedAtMs = 0;
-  /** The samples of this round: the first sample, their count, and the shortest round trip. */
+  /** This round's samples from the bulk lane: the first sample, their count, and the shortest round trip. */
   #firstSample: Sample | undefined;
   #sampleCount = 0;
   #shortestMs = Number.POSITIVE_INFINITY;
+  /** This round's samples from the urgent lane: their count, and the shortest round trip. */
   #urgentSampleCount = 0;
   #shortestUrgentMs = Number.POSITIVE_INFINITY;
   /** The most bytes that were in flight during this round. */
   #peakBytes = 0;
   #lastSample: Sample | undefined;
-  /** The silence before `#lastSample`: the time since it was due, or since the previous sample if that came later. */
+  /**
+   * The silence before `#lastSample` arrived. It starts when that echo was due (`#baseRttMs` after its mark was sent),
+   * or when the previous echo arrived, whichever is later.
+   */
   #pauseMs = 0;
   #lossyUntilMs = 0;
   /** The factor by which `#resizeBySteps` grows the window next. */
@@ -81,7 +87,7 @@ export class SendWindow {
     this.#peakBytes = Math.max(this.#peakBytes, inFlightBytes);
   }
 
-  /** Whether to send a mark in the urgent lane now. If so, it counts as sent. */
+  /** Whether to send a mark in the urgent lane now. If so, this records `nowMs` as the time of sending. */
   takeUrgentMark(nowMs: number): boolean {
     const isNeeded = nowMs < this.#lossyUntilMs || this.#peakBytes >= this.bytes / 2;
     if (!isNeeded || nowMs - this.#urgentMarkAtMs < this.#baseRttMs / URGENT_MARKS) return false;
@@ -98,6 +104,7 @@ export class SendWindow {
     this.#shortestUrgentMs = Math.min(this.#shortestUrgentMs, rttMs);
   }
 
+  /** Records the round trip of a mark in the bulk lane, and resizes the window if that completes a round. */
   onSample(sample: Sample): void {
     const rttMs = sample.arrivedAtMs - sample.sentAtMs;
     this.#baseRttMs = Math.min(this.#baseRttMs, rttMs);
@@ -114,7 +121,8 @@ export class SendWindow {
     // longer route, or cross traffic, so it becomes the new baseline.
     if (Math.min(this.bytes, this.#peakBytes) <= BYTES_MIN)
       this.#baseRttMs = Math.min(this.#shortestMs, this.#shortestUrgentMs);
-    // Data sent in a burst arrives at the rate of the link, even while the window is too small to keep the link busy.
+    // The link's rate is the bytes acknowledged in this round, divided by `spanMs`. Data sent in a burst arrives at
+    // that rate, even while the window is too small to keep the link busy.
     const spanMs = Math.max(1, sample.arrivedAtMs - this.#firstSample.arrivedAtMs);
     // That rate cannot be measured under packet loss, or if bulk marks are slower than urgent ones, which means that
     // TCP is holding bulk data back.

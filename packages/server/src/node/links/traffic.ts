@@ -1,6 +1,6 @@
-// Classifies peer messages by traffic category, for metrics, and by flow in the bulk lane. That is the low-priority
-// part of a connection, for replication data and large messages. Its flows are queued separately, and share the
-// bandwidth.
+// Classifies peer messages in two ways. The *traffic category* is for metrics. The *flow* selects a queue in the bulk
+// lane, the low-priority part of a connection for replication data and large messages. The flows share that lane's
+// bandwidth. In both classifications, `channels` means publish and subscribe.
 
 import * as calls from '@meridian/core/protocol/calls';
 import { KIND } from '@meridian/core/protocol/message-fields';

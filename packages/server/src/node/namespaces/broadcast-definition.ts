@@ -10,8 +10,8 @@ type Dependencies = Pick<NodeContext, 'calls' | 'clock' | 'peers'>;
 
 /**
  * The maximum wait for a node to confirm a new definition. After it the node is treated as unreachable
- * even if it still sends pings, so that one broken disk cannot block all changes. It is longer than
- * `PEER_TIMEOUT_MS`, so a node that really is unreachable has been detected by then.
+ * even if it still sends pings, so that one broken disk cannot block all changes. It is longer than the silence after
+ * which a peer counts as disconnected (`PEER_TIMEOUT_MS`), so a node that really is unreachable is detected by then.
  */
 const CONFIRM_MS_MAX = 3_000;
 /** The timeout of one attempt, in addition to two round trips. */
@@ -35,6 +35,7 @@ export async function broadcastDefinition(
   row: RowToMerge,
   request: RunningRequest,
 ): Promise<void> {
+  // Allow all of the request's remaining time (a share of 1), but at most `CONFIRM_MS_MAX`.
   const deadline = request.deadline.subDeadline(1, CONFIRM_MS_MAX);
   const others = [...context.peers.all()];
   const confirmed = await Promise.all(

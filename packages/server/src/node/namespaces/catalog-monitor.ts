@@ -16,10 +16,11 @@ type Dependencies = Pick<
   'calls' | 'catalog' | 'clock' | 'peers' | 'sleeps' | 'store' | 'waitUntilWritable'
 >;
 
+/** The timeout for rereading the definitions because a peer's hash of them differs. Writes do not wait for that. */
 const READ_TIMEOUT_MS = 5_000;
 /**
- * The timeout for each of the two steps of rereading the namespace definitions: waiting for this node to be ready, and asking a majority.
- * Writes wait for both steps.
+ * The timeout for each step that writes wait for: after an interruption, waiting for this node to be ready and then
+ * asking a majority for the definitions; on a new store, asking one peer for the definition of "default".
  */
 const ASK_MS_MAX = 1_000;
 /**
@@ -39,9 +40,13 @@ const REQUEST_ID = 'catalog';
 export class CatalogMonitor {
   readonly #context: Dependencies;
   readonly #namespaces: Namespaces;
-  /** The peers whose last ping had a different hash of the definitions than this node has. */
+  /**
+   * The peers whose last ping had a different hash (`fingerprint`) of the definitions than this node has. `isChecked`
+   * is set once the definitions have been reread because of that hash.
+   */
   readonly #differing = new Map<NodeName, { readonly fingerprint: number; isChecked: boolean }>();
   #isChecking = false;
+  /** False while the definitions must be reread. `isFresh()` also checks for a suspension and `#firstPingWait`. */
   #isFresh: boolean;
   #rereading: Promise<void> | undefined;
   /** Counts the interruptions (silent peers, process suspensions) during which this node may have missed a definition change. */
@@ -94,7 +99,10 @@ export class CatalogMonitor {
     this.#firstPingWait = undefined;
   }
 
-  /** Whether the process, or its whole machine, was suspended: the last tick is then overdue. */
+  /**
+   * Whether the process, or its whole machine, was suspended: the next tick is overdue by `CATALOG_STALE_AFTER_MS`.
+   * After a silence of that length, peers may have stopped sending changed definitions to this node.
+   */
   #wasSuspended(nowMs: number): boolean {
     return nowMs - this.#tickedAtMs >= PING_MS + CATALOG_STALE_AFTER_MS;
   }

@@ -25,8 +25,8 @@ const SETTLE_OPTIONS: RequestOptions = { requestId: 'default', level: 'strong', 
  * layout and no such definition is an old cluster.
  * - With several stores in a region, the two definitions put a key on different stores. A node then serves no
  * request in `default` until it knows which definition applies.
- * - A node also waits if a region may once have had several stores. Such a cluster may have dropped the built-in
- * namespace in favour of the new one, and would discard whatever is written to the built-in one.
+ * - A node also waits if stores were removed from a region (`formerStores`), which may thus have had several. Such a
+ * cluster may have given `default` a new id when it settled, and would discard writes under the built-in id.
  */
 export class DefaultNamespace {
   readonly job: Job;
@@ -49,16 +49,21 @@ export class DefaultNamespace {
 
   /**
    * The placement for a new namespace that specifies none. It becomes part of the agreed definition, so
-   * nodes of all releases place the keys identically.
+   * nodes of all releases place the keys identically. `all` means one replica per region.
    */
   get placementForNewNamespace(): Placement {
     if (!this.#usesNewDefaults) return 'all';
     const { catalog, placement, upgrade } = this.#context;
     const regions = catalog.layout.latest?.running?.after ?? placement.layout.regions;
     // `knowsNoStoreOlderThan(version)` is true if no known store was created by a release older than that version.
+    // Newer clusters get at most one replica per machine, and older ones at most one per store.
     return defaultPlacement(regions, upgrade.knowsNoStoreOlderThan(ONE_COPY_PER_MACHINE_SINCE) ? 'machine' : 'store');
   }
 
+  /**
+   * Whether the definition has yet to be settled, as far as this node knows. A store from before `NEW_DEFAULTS_SINCE`,
+   * the version that introduced the new definition, shows that the cluster is old and keeps the built-in one.
+   */
   get #isUnsettled(): boolean {
     const { catalog, upgrade } = this.#context;
     return (

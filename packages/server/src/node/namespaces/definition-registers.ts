@@ -16,8 +16,9 @@ import { buildChosenValueRow } from './chosen-rows.ts';
 type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'peers'>;
 
 /**
- * Reads and changes the definitions in the catalog: namespaces, or tokens and roles. Each is a register that is changed by consensus,
- * so concurrent changes apply one after the other, and all nodes see the same definition.
+ * Reads and changes the definitions in the catalog: a namespace, the layout, or the tokens and roles. Each is a
+ * register that is changed by consensus, so concurrent changes apply one after the other, and all nodes see the same
+ * definition.
  */
 export class DefinitionRegisters<Stored extends object = Definition> {
   readonly #context: Dependencies;
@@ -38,6 +39,7 @@ export class DefinitionRegisters<Stored extends object = Definition> {
     return this.#learn(name, value);
   }
 
+  /** Updates the catalog with a chosen value. It takes records, which have no ballot, so any ballot will do. */
   #learn(name: string, value: RegisterValue | null): ChosenDefinition<Stored> {
     const record = proposalAsRecord(value ? { ballot: ZERO_BALLOT, value } : undefined);
     if (record) this.#context.catalog.learn(name, record);
@@ -71,7 +73,7 @@ export class DefinitionRegisters<Stored extends object = Definition> {
     }
   }
 
-  /** Returns false if the register no longer has `version`. */
+  /** A compare-and-set: returns false if the register no longer has `version`. On success, notifies the peers. */
   async #write(name: string, definition: object, version: number, request: RunningRequest): Promise<boolean> {
     const value = { body: encodeDefinition(definition), contentType: 'application/json', ttlMs: null };
     const proposed: ChangeRequest = {

@@ -64,8 +64,8 @@ export class NamespaceDrops implements DropService {
   }
 
   /**
-   * The dropped namespaces that can be restored. Omits the hidden ones that a backup is being restored into
-   * (`isFilling`).
+   * The dropped namespaces that can be restored. A restore from a backup writes into a hidden generation, which `kept`
+   * also lists, with `isFilling` set. Such generations are omitted.
    */
   restorable(): readonly DroppedNamespace[] {
     return this.#context.catalog.restorable().filter(({ isFilling }) => !isFilling);
@@ -118,7 +118,7 @@ export class NamespaceDrops implements DropService {
    * @throws NAMESPACE_NOT_FOUND, NAMESPACE_CONFLICT
    */
   restore(name: string, id: string | undefined, options: RequestOptions): Promise<Namespace> {
-    return this.#restore(name, id, options, false);
+    return this.#restore(name, id, options, /* replacesLiveNamespace */ false);
   }
 
   /**
@@ -126,7 +126,7 @@ export class NamespaceDrops implements DropService {
    * @throws NAMESPACE_NOT_FOUND
    */
   replace(name: string, id: string | undefined, options: RequestOptions): Promise<Namespace> {
-    return this.#restore(name, id, options, true);
+    return this.#restore(name, id, options, /* replacesLiveNamespace */ true);
   }
 
   async #restore(
@@ -145,6 +145,7 @@ export class NamespaceDrops implements DropService {
         throw nameTakenError(name, drop && namespaceIdFor(name, drop.generation), this.#retentionMs > 0);
       if (!existing || !drop) throw notRestorableError(name);
       // Check the placement, because the namespace's regions may have left the cluster since it was dropped.
+      // `withEffectivePlacement` applies any move of the namespace, which only the layout records.
       ensureWillHaveReplicas(
         this.#context.catalog.withEffectivePlacement(namespaceFromDefinition(name, drop)).placement,
         this.#context,
@@ -188,8 +189,8 @@ export class NamespaceDrops implements DropService {
 
 /**
  * Whether a restore request repeats one that has succeeded. With an `id`, it does if the live namespace has this id.
- * Without an `id`, any earlier restore of the name counts. `lastGeneration` shows that there was one: it is unset until
- * a dropped namespace is restored, or a restore from a backup begins.
+ * Without an `id`, the request is taken as a retry if there was any earlier restore of the name. `lastGeneration` shows
+ * that there was one: it is unset until a dropped namespace is restored, or a restore from a backup begins.
  */
 function isRetryOfRestore(name: string, { generation, lastGeneration }: Definition, id: string | undefined): boolean {
   return id === undefined ? lastGeneration !== undefined : id === namespaceIdFor(name, generation);

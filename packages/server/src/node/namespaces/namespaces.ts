@@ -34,7 +34,11 @@ const READS_PER_TURN = 64;
 
 export type MoveNamespace = (namespace: Namespace, placement: Placement, options: RequestOptions) => Promise<void>;
 
-/** Finds, creates and changes namespaces. `NamespaceDrops` drops and restores them. */
+/**
+ * Finds, creates and changes namespaces. `NamespaceDrops` drops and restores them.
+ * Moving a namespace does not change its definition: the layout records the new placement, and
+ * `catalog.withEffectivePlacement` applies it.
+ */
 export class Namespaces implements NamespaceService {
   readonly #context: Dependencies;
   readonly #definitions: DefinitionRegisters;
@@ -88,6 +92,7 @@ export class Namespaces implements NamespaceService {
   /**
    * Called before a command runs as separate operations, because the error `obstacle` keeps it from running atomically.
    * Throws that error if the namespace is `atomicOnly`. Otherwise counts the command, and logs its first occurrence.
+   * The commands are those of the Redis protocol, and `atomicOnly` is a setting of the namespace.
    */
   permitNonAtomic(
     name: string,
@@ -170,6 +175,7 @@ export class Namespaces implements NamespaceService {
     return this.#context.catalog.withEffectivePlacement(namespaceFromDefinition(name, definition));
   }
 
+  /** Creates the namespace, or changes its settings if it exists. */
   async put(
     name: string,
     change: NamespaceChange,
@@ -203,6 +209,7 @@ export class Namespaces implements NamespaceService {
   #newDefinition(dropped: Definition | undefined, settings: NamespaceChange): Definition {
     const definition = withSettings(dropped, {
       ...settings,
+      // A stored definition without `partitionBy` means `key`. A new namespace defaults to `tag` (Redis hash tags).
       partitionBy: settings.partitionBy === 'key' ? undefined : (settings.partitionBy ?? 'tag'),
       placement: settings.placement ?? this.#defaultNamespace.placementForNewNamespace,
     });
@@ -215,8 +222,8 @@ export class Namespaces implements NamespaceService {
    * fencing tokens: if "locks" is dropped and created again, its new versions must be above all its old ones. So the
    * new base must exceed:
    * - the base in `former`, the definition of the dropped namespace;
-   * - the `mark` of each recorded data loss in the catalog, because `former` may have been lost. A mark is an upper
-   *   bound on all version bases at the time of the loss;
+   * - the `mark` of each data loss that hit the stored definitions (`CATALOG_NAMESPACE`), because `former` may be among
+   *   the lost ones. A mark is an upper bound on all version bases at the time of the loss;
    * - `lossesAcceptedBelow`, an upper bound on the marks of the losses that an operator has accepted.
    */
   #withVersionBase(definition: Definition, former: Definition | undefined): Definition {
@@ -242,7 +249,7 @@ export class Namespaces implements NamespaceService {
     if (placement === undefined) return;
     // Read the current placement from a quorum, because another node may have moved the namespace while this node was disconnected.
     await this.#definitions.refresh(name, options);
-    // Moves are recorded in the layout. Its `epoch` is 0 if there has never been one, or any other online change.
+    // Moves are recorded in the layout. Its `epoch` is 0 until the first move or other online layout change.
     if (catalog.layout.epoch > 0) await this.#definitions.refresh(LAYOUT_DEFINITION_NAME, options);
     const namespace = catalog.get(name);
     if (!namespace || isSamePlacement(namespace.placement, placement)) return;
@@ -252,8 +259,8 @@ export class Namespaces implements NamespaceService {
 }
 
 /**
- * Rejects a change of a fixed setting, or a placement that still differs after `#movePlacement`, due to a concurrent
- * request.
+ * Rejects a change of a setting that is fixed at creation, such as the mode. Also rejects a placement that still
+ * differs after `#movePlacement`, which only a concurrent request can cause.
  */
 function rejectConflictingChange(namespace: Namespace, change: NamespaceChange): void {
   const { placement } = change;

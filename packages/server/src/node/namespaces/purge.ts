@@ -18,7 +18,8 @@ export class Purge {
 
   /**
    * `isStillNeeded` returns true for a dropped namespace whose writes this node has yet to copy into the namespace that
-   * replaced it. Its purge is postponed meanwhile.
+   * replaced it. Its purge is postponed meanwhile. That happens if a new store accepted writes to `default` before it
+   * learned that a restore had replaced that namespace (`EarlyWrites`).
    */
   constructor(context: Pick<NodeContext, 'store' | 'clock' | 'log'>, isStillNeeded = (_id: NamespaceId) => false) {
     this.#isStillNeeded = isStillNeeded;

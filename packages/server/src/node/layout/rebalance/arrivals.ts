@@ -53,9 +53,12 @@ const METADATA_NAME = 'layout-arrived';
 
 /** The progress of a copy. After a failed call, the copy resumes from here. */
 interface Progress {
-  /** Identifies the phase and the state of the sources. If it changes, the copy restarts. */
+  /**
+   * Combines the phase number with the id of each *source* (a store that is copied from), and how often that source has
+   * reported that it is bootstrapping. If any of these changes, the copy restarts.
+   */
   readonly sourceStateKey: string;
-  /** The claims of each source (a store that is copied from) when the copy started. */
+  /** The claims of each source when the copy started. */
   readonly claimsAtStart: readonly VersionVector[];
   /** The next key to copy, by source and namespace. */
   readonly cursors: Map<string, RecordKey>;
@@ -86,6 +89,7 @@ export class GainedKeys {
   mayLack(key: RecordKey): boolean {
     const { catalog, bootstrap } = this.#context;
     const running = catalog.layout.latest?.running;
+    // A store that left the cluster, and is added again with its old disk, lacks the keys that it handed off.
     const isRejoining = running !== undefined && mustRejoin(this.#context, running);
     return !bootstrap.isBootstrapped() || isRejoining || (this.#isCopyPending() && this.#isGained(key));
   }
@@ -152,6 +156,7 @@ export class GainedKeys {
         );
       // Adopt the peers' *floors*: summaries of the keys that they have garbage-collected. A floor's version vector
       // is capped at this store's claims, so this must come after `lowerClaimsOfRetired`.
+      // The local `mayLack` says whether this step may skip some unreachable stores: only if none of them is a source.
       const mayLack = (stores: readonly StoreName[]) => !sources.some(({ storeName }) => stores.includes(storeName));
       await adoptPeerRemovalSummaries(this.#context, gained, mayLack);
       if (catalog.layout.epoch !== epoch) return false;
@@ -244,6 +249,7 @@ export class GainedKeys {
     // read from a replica after garbage collection had stopped. With the check, the store would serve a gained key as
     // absent until it had read the key through consensus.
     const skipsTombstoneCheck = !keys.some(isInCatalog);
+    // `areLost` is only for rows that this store once had and has lost.
     await localStore.merge(chosen, /* areLost */ false, skipsTombstoneCheck);
   }
 

@@ -36,6 +36,7 @@ type Row = Pick<StoredRow, 'key' | 'record'>;
  */
 export async function deleteMovedRows(context: Dependencies, leftoverBytes: LeftoverBytes): Promise<void> {
   const { catalog, self } = context;
+  // `running.after` lists the regions of the new layout.
   const staysInCluster = catalog.layout.latest?.running?.after.some(({ stores }) =>
     stores.some(({ name }) => name === self.store),
   );
@@ -43,6 +44,7 @@ export async function deleteMovedRows(context: Dependencies, leftoverBytes: Left
   // erased too, and `leftoverBytes.eraseIfDue` erases them.
   // A store that leaves the cluster always erases its data.
   if (!staysInCluster) await leftoverBytes.markErasureDue();
+  // The retained namespaces are the live ones, and dropped ones that can still be restored.
   await inParallel(catalog.retainedNamespaces(), CONCURRENT_NAMESPACES, ({ id, placement }) =>
     cleanNamespace(context, id, replicasPerRegion({ placement }, self.region) > 0 ? undefined : leftoverBytes),
   );
@@ -83,8 +85,9 @@ async function confirm(context: Dependencies, rows: readonly Row[]): Promise<voi
       'Some keys cannot be moved, because all their destination stores were retired. This store keeps the keys until one of those stores is back.',
     );
   const peersInRegion = peers.filter(({ region }) => region === self.region);
-  // Replicas in this region are always asked whether they have a row. If the row has such a replica, a replica in
-  // another region is not asked when its claims cover the row's version vector. That saves a round trip per page.
+  // Replicas in this region are always asked whether they have a row. A replica in another region is skipped if the row
+  // also has a replica in this region, and the remote replica's claims cover the row's version vector. That saves a
+  // round trip per page.
   const hasReplicaInRegion = ({ key }: Row): boolean =>
     peersInRegion.some(({ storeName }) => catalog.isHeldBy(storeName, key));
   const vectors = rows.map((row) =>

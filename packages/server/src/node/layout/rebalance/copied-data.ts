@@ -10,8 +10,8 @@ import type { NodeContext } from '../../store/context.ts';
 type Dependencies = Pick<NodeContext, 'catalog' | 'peers' | 'self' | 'store' | 'storeChunks'>;
 
 /**
- * The name of the metadata entry that holds the store's progress in a layout change. The value has the epoch
- * (phase number) in which the change started, and the numbers of keys and bytes copied.
+ * The name of the metadata entry that holds the store's progress in a layout change. The value has the id of
+ * the change, and the numbers of keys and bytes copied.
  */
 const COPIED_METADATA_NAME = 'layout-copied';
 
@@ -45,8 +45,8 @@ export function copiedHere(context: Dependencies): DataSize {
 
 /**
  * Records the progress of a new store: how much data it has received since the current layout change
- * added it. Does nothing on other stores. The value on disk is only ever raised, because the store
- * counts its keys again from zero in each phase. Called every `PING_MS`.
+ * added it. Does nothing on other stores. The value on disk is only ever raised, because the sizes in `storeChunks`
+ * (keys and bytes per namespace) are discarded and counted again in each phase. Called once per ping interval.
  */
 export async function recordBootstrapProgress(context: Dependencies): Promise<void> {
   const { store, catalog, storeChunks, self } = context;
@@ -60,9 +60,10 @@ export async function recordBootstrapProgress(context: Dependencies): Promise<vo
   // The sizes per namespace come from a background scan, which lags far behind the incoming data. So also estimate the progress from the
   // store's total number of records.
   const { records } = await store.metrics();
-  // The bytes are estimated from the average record size in the plan of the change.
+  // Leave out the row that holds the layout itself.
   const keys = records - catalog.layout.storedRowCount;
   const { planned = ZERO_SIZE, since } = running;
+  // The bytes are estimated from the average record size in the plan of the change.
   const bytes = planned.keys > 0 ? Math.round((planned.bytes / planned.keys) * keys) : 0;
   liveEstimates.set(store, { since, keys, bytes });
 }

@@ -118,6 +118,7 @@ export class LayoutChanges {
 
   readonly #isNamespaceDropped = (id: NamespaceId): boolean => this.#context.catalog.byId(id) === 'dropped';
 
+  /** Rejects a new change until every store that is not retired is up and has finished the previous change. */
   #ensureReady(): void {
     const waitsFor = this.unfinishedStores();
     if (waitsFor.length === 0) return;
@@ -130,8 +131,8 @@ export class LayoutChanges {
 
   /**
    * Rejects a layout change that would leave a namespace without replicas. The planner has already checked that, but a namespace
-   * may have been created since. Namespaces that are created after this check are caught by `cancelIfStranding`.
-   * A dropped namespace counts as long as it can be restored (`strandsDroppedNamespace`).
+   * may have been created since. If one is created after this check, the change is cancelled (`stranded-check.ts`).
+   * A dropped namespace must keep replicas too, as long as it can be restored (`strandsDroppedNamespace`).
    */
   #ensureReplicas(definition: LayoutDefinition): LayoutDefinition {
     const { running } = definition;
@@ -168,6 +169,7 @@ export class LayoutChanges {
   #rejectCancelThatLosesData({ running }: LayoutDefinition): void {
     const { catalog } = this.#context;
     if (!running || running.phase === 'stable' || running.isCancelled) return;
+    // `undefined`: consider only the stores that are retired already. `before`: look at the replicas of the old layout.
     const names = namespacesLostWith(catalog, undefined, 'before');
     if (names.length === 0) return;
     throw new MeridianError(

@@ -44,6 +44,7 @@ export class LayoutRequests implements LayoutService {
   readonly #context: Dependencies;
   readonly #agreement: LayoutAgreement;
   readonly #changes: LayoutChanges;
+  /** The current id of each store. A retirement records the ids that the store has had. */
   readonly #knownStores: Strong['knownStores'];
   readonly #definitions: DefinitionRegisters;
 
@@ -61,6 +62,7 @@ export class LayoutRequests implements LayoutService {
     this.#definitions = definitions;
   }
 
+  /** Returns the layout that the nodes have agreed on. `differingNodes` lists the nodes whose cluster files differ. */
   async agreed(options: RequestOptions): Promise<LayoutResult> {
     return this.#resultOf(await this.#agreement.ensureAgreedLayout(options));
   }
@@ -105,7 +107,8 @@ export class LayoutRequests implements LayoutService {
 
   /**
    * Starts a change to the requested regions. If they are omitted, it balances the data among the stores of each
-   * region, and does nothing if they are balanced already.
+   * region, and does nothing if the stores are balanced already. `version` is the version of the layout on which the
+   * operator planned the change. The change is rejected if the layout has another version by now.
    */
   async change(
     requestedRegions: readonly RequestedRegion[] | undefined,
@@ -115,6 +118,7 @@ export class LayoutRequests implements LayoutService {
     // Plan the change first, because the planner rejects an impossible change and gives the reason.
     const { moves } = await planChange(this.#context, this.#agreement, requestedRegions, options);
     const { regions: currentRegions } = this.#context.placement.layout;
+    // Complete the request from the current layout: omitted nodes and coordinates, and when each store joined or left.
     const regions = requestedRegions
       ? withStoreHistory(currentRegions, completeRegions(requestedRegions, currentRegions))
       : await balancedLayout(this.#context);

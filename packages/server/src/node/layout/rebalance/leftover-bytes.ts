@@ -15,6 +15,7 @@ const RETRY_MS = { min: 600_000, max: 6 * 3_600_000 };
 /**
  * Physically erases data that has moved out of this region. Deleting a record leaves its bytes in the store's files until a compaction, so
  * this class forces a compaction. A flag on disk makes sure that the erasure happens even if the node restarts.
+ * `store.eraseRemoved` does the erasing. Stores without files of their own lack that method, and nothing is done there.
  */
 export class LeftoverBytes {
   readonly job: Job;
@@ -30,7 +31,7 @@ export class LeftoverBytes {
     this.#context = context;
     this.job = new Job(context, {
       name: 'leftover-bytes',
-      // The phase `cleaning` runs the erasure itself, once it has deleted all records.
+      // The `cleaning` phase of a layout change calls `eraseIfDue` itself, once it has deleted all moved records.
       isDue: () => this.#isErasureDue && context.catalog.layout.latest?.running?.phase !== 'cleaning',
       pass: () => this.#pass(),
       retryMs: RETRY_MS,
@@ -54,6 +55,7 @@ export class LeftoverBytes {
 
   async #pass(): Promise<PassResult> {
     await this.eraseIfDue();
+    // If the flag is still set although nothing new was deleted, the erasure has failed.
     return this.#isErasureDue && !this.#mayHaveNewDeletes
       ? {
           problem:
@@ -74,7 +76,7 @@ export class LeftoverBytes {
   }
 
   /**
-   * Erases the bytes of all records that have been removed so far.
+   * Erases the bytes of all records deleted so far. Unlike `eraseIfDue`, it ignores the flag, and rejects on failure.
    * @throws StoreFailedError
    */
   eraseNow(): Promise<void> {

@@ -31,8 +31,11 @@ interface Collaborators {
 
 /**
  * Does this store's work for each phase of a layout change, and records its progress on disk. A phase is on disk before
- * its work starts, and the work counts as done only if the phase is still the same when it ends.
- * An *epoch* is the number of a phase. `savedRunningLayout` is the latest layout change that this store has on disk.
+ * its work starts, and the work is recorded as done only if the cluster is still in that phase when the work ends.
+ * An *epoch* is the number of a phase. This class compares three of them:
+ * - `catalog.layout.epoch`: the latest that this node knows of, perhaps only in memory.
+ * - `savedRunningLayout.epoch`: that of the latest layout change as saved on this store's disk.
+ * - `readLayoutEpoch(store)`: the latest whose work this store has begun.
  */
 export class StorePhaseRunner {
   readonly job: Job;
@@ -89,6 +92,7 @@ export class StorePhaseRunner {
       return;
     }
     if (epochBefore !== running.epoch) {
+      // Record that a changed cluster file no longer makes this store bootstrap again.
       await bootstrap.recordRunningLayout();
       await recordEpoch(store, running.epoch);
     }

@@ -18,9 +18,9 @@ const OPTIONS = { requestId: 'layout', level: 'strong', timeoutMs: 5_000 } as co
  * Cancels a layout change if it would leave a namespace without replicas. The change was checked
  * before it started, but a namespace may have been created just after that check.
  * For example, a change removes Tokyo just as a client creates a namespace with replicas only in Tokyo.
- * Every store checks the namespace definitions that it has accepted in Paxos, and that misses none. A store that knows
- * of the change rejects a definition like this one (`DurableAcceptor`). So any store that has accepted the definition
- * did so earlier, and finds it here.
+ * Every store checks the namespace definitions that it has accepted in Paxos. No such namespace can slip through: once
+ * a store knows of the change, its Paxos acceptor rejects the definition. So any store that has accepted the definition
+ * did so before it ran this check, and finds the definition here.
  * Returns whether the change may continue.
  * @throws QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN; the caller must then retry
  */
@@ -44,6 +44,7 @@ export async function cancelIfStranding(
   return false;
 }
 
+/** The names of the namespaces that the layout change `running` would *strand*: leave without replicas. */
 async function strandedBy(
   running: RunningLayout,
   store: Store,
