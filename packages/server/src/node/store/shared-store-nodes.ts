@@ -1,6 +1,10 @@
 // Coordinates the nodes that share one store, such as a PostgreSQL database. They send each other their commits. After
 // reconnecting to the database, they compare their latest transactions to detect commits that a failover has lost.
-// That request also carries the sender's PostgreSQL *timeline*, which tells the current primary from a former one.
+// The request for a node's latest transaction also carries the sender's PostgreSQL *timeline*, a number that tells the
+// current primary from a former one.
+//
+// A database transaction is identified by its serial number (`version`) and a unique name (`name` or `transaction`).
+// The number alone is not enough, because a database that has lost commits issues the same numbers again.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { NO_SEQUENCE, type NodeName } from '@meridian/core/base/ids';
@@ -36,6 +40,7 @@ export function shareCommits(context: Dependencies): void {
  * lost commits. Nodes that were never connected are skipped, so that a node can start alone.
  */
 function askForLatest(context: Dependencies): Promise<readonly (TransactionRef | undefined)[]> {
+  // `connectedAtMs` is -Infinity until a peer first connects.
   const everConnected = context.peers
     .nodesSharingOwnStore()
     .filter(({ connectedAtMs }) => Number.isFinite(connectedAtMs));
@@ -118,6 +123,7 @@ export function onCommitted(
 /**
  * Lets the adapter of a shared store confirm that it has missed no commit, even while the database does not respond. Passes the
  * adapter the highest sequence that the store's other nodes have reported, and the time of their oldest report.
+ * Passes nothing if one of those nodes has not reported the store's current id.
  */
 export function reportOthersProgress({ peers, store, clock }: Dependencies): void {
   let highestSequence = NO_SEQUENCE;

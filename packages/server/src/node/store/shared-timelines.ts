@@ -3,6 +3,9 @@
 // A promotion can also be a mistake. Suppose that a standby is promoted to timeline 2 and then disappears, while the
 // old primary still runs on timeline 1. Each node that has acknowledged nothing on timeline 2 reports it as *unused*.
 // If all nodes do so, they return to the old primary.
+//
+// A timeline is identified by its database cluster (`system`) and its `number`. `seenAtMs` is when its primary was
+// first seen, by that server's clock.
 
 import type { NodeName } from '@meridian/core/base/ids';
 import {
@@ -27,6 +30,8 @@ export function timelineFields({ clock, store }: Dependencies): Extras {
   const { timeline, unusedTimeline: unused } = store.shared ?? {};
   const fields: Extras = timeline ? [[EXTRA.timeline, [timeline.system, timeline.number, timeline.seenAtMs]]] : [];
   if (!unused) return fields;
+  // Report when this process first connected to the database, and when it learned of the unused timeline. Both are sent
+  // as ages, because nodes cannot compare their monotonic clocks.
   const nowMs = clock.monotonicMs();
   const agesMs = [unused.connectedAtMs, unused.learnedAtMs].map((atMs) => Math.floor(nowMs - atMs));
   return [...fields, [EXTRA.unusedTimeline, [unused.timeline.system, unused.timeline.number, ...agesMs]]];
@@ -45,8 +50,9 @@ export function followReportedTimeline(context: Dependencies, from: NodeName, me
 }
 
 /**
- * Returns to the previous primary if every node of the store confirms that it has not used the newer one. Every node
- * must have been connected since before the promotion: a restarted node does not know what its previous process used.
+ * Returns to the previous primary if every node of the store reports the newer timeline as unused. Every node's process
+ * must have first connected to the database before the promotion, because a restarted node does not know which
+ * timelines its previous process used.
  */
 export function abandonUnusedTimeline(context: Dependencies): void {
   const { peers, store } = context;
@@ -71,7 +77,7 @@ function decodeUnusedTimeline(message: Message, nowMs: number): Peer['unusedTime
   return { system, number, connectedAtMs: nowMs - connectedAgoMs, learnedAtMs: nowMs - learnedAgoMs };
 }
 
-/** The peer's report, if it is about the timeline that this node has not used either. */
+/** The peer's report of an unused timeline, if this node considers the same timeline unused. */
 function matchingUnusedReport({ store }: Dependencies, { unusedTimeline: peerReport }: Peer): Peer['unusedTimeline'] {
   const unusedHere = store.shared?.unusedTimeline?.timeline;
   return peerReport?.system === unusedHere?.system && peerReport?.number === unusedHere?.number

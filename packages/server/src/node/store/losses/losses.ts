@@ -36,9 +36,11 @@ interface Dependencies {
 export class Losses {
   readonly #dependencies: Dependencies;
   #known: readonly Loss[] = [];
+  /** The text of the metadata entry `LOSSES_ENTRY`, as last read. */
   #entry: string | undefined;
+  /** The result of `unaccepted`, which is cached because every strong request needs it. */
   #open: readonly Loss[] = [];
-  /** The inputs from which `#open` was computed. `#open` is cached because every strong request needs it. */
+  /** What `#open` was computed from. `definitions` is the catalog's fingerprint, which covers the version bases. */
   #openInputs: { readonly known: readonly Loss[]; readonly definitions: number } | undefined;
   #announcement = { known: this.#known, pings: 0 };
 
@@ -57,7 +59,7 @@ export class Losses {
     return this.#known;
   }
 
-  /** The losses that an operator has yet to accept, each with only the namespaces in which it is not accepted. */
+  /** The open losses. Each lists only the namespaces in which it is still open. */
   get unaccepted(): readonly Loss[] {
     const { known } = this;
     if (known.length === 0) return known;
@@ -81,6 +83,7 @@ export class Losses {
   /** The namespace's version base: losses with a lower mark are accepted. Infinite if it is dropped or unknown. */
   #versionBaseOf(id: NamespaceId): number {
     const { catalog } = this.#dependencies;
+    // The internal namespace that holds the cluster's definitions keeps its base in the layout.
     if (id === CATALOG_NAMESPACE) return catalog.layout.latest?.lossesAcceptedBelow ?? 0;
     const namespace = catalog.byId(id);
     return namespace === undefined || namespace === 'dropped' ? Number.POSITIVE_INFINITY : (namespace.versionBase ?? 0);
@@ -88,14 +91,14 @@ export class Losses {
 
   /**
    * Identifies the current placement of keys: by the layout's epoch (a count of the phases of online layout changes),
-   * or else by a hash of the cluster file's layout. If a loss was recorded under another placement, it is unknown which
-   * keys its stores held.
+   * or else by a hash of the cluster file's layout. A loss stores this id as `placedBy`. If the id has changed since,
+   * it is unknown which keys the loss's stores held.
    */
   get #placementId(): number {
     return this.#dependencies.catalog.layout.epoch || this.#dependencies.layoutFingerprint;
   }
 
-  /** Whether this id is fenced, because it belongs to a disk whose loss has been accepted. */
+  /** Whether this id is fenced. A loss that has been accepted lists the ids of its lost disks in `shutOut`. */
   isStoreFenced(id: StoreId | undefined): boolean {
     return id !== undefined && this.known.some(({ shutOut: fenced }) => fenced?.includes(id));
   }
@@ -131,7 +134,10 @@ export class Losses {
     if (loss) throw lossNotAcceptedError(loss);
   }
 
-  /** Records a loss that this node has detected. It is durable when the promise resolves. */
+  /**
+   * Records a loss that this node has detected. It is durable when the promise resolves.
+   * `isRollback` means that the disks of `stores` were rolled back to a snapshot, rather than emptied.
+   */
   recordDetectedLoss(
     stores: readonly StoreName[],
     namespaces: readonly NamespaceId[],

@@ -46,8 +46,8 @@ export function hasEverHadBackupHold(store: Store): boolean {
 }
 
 /**
- * Makes `hasEverHadBackupHold` true, without placing a hold. That records across restarts that this store's backups
- * need cuts.
+ * Makes `hasEverHadBackupHold` true, without placing a hold. Backups need cuts only once transactions have been used,
+ * and this is how the store remembers across restarts that they have.
  * @throws StoreFullError, StoreFailedError
  */
 export function recordBackupHoldsInUse(store: Store): Promise<void> {
@@ -94,8 +94,9 @@ export function applyBackupHolds<Result>(
 }
 
 /**
- * Whether a hold blocks this write: it removes a register (`record` is `null`), or newly accepts a value that may
- * resolve an intent. `readStoredRow` returns the key's row from before the write.
+ * Whether a hold blocks this write. That is so if the write removes a register (`record` is `null`), or newly accepts a
+ * value with a commit marker or a resolved idempotency record (`mayResolveIntent` checks for both).
+ * `readStoredRow` returns the key's row from before the write.
  */
 function isBlockedByHold(
   key: RecordKey,

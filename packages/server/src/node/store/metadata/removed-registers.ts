@@ -6,10 +6,12 @@ import { readNamespaceFloor } from './register-floors.ts';
 const KEYS_MAX = 2_000;
 
 /**
- * Lists the deleted registers that this process most recently garbage-collected, or agreed to remove. If a backup
- * lacks a key, a restore must know whether the store removed the key or never received it. On disk, the store keeps
- * only a *floor* per namespace: the highest Paxos round of any removed register. With a floor of 9, any missing key
- * whose round is 9 or lower may have been removed. With this list, a restore can distinguish the two cases.
+ * Lists, in memory, the deleted registers that this process most recently garbage-collected. All replicas must agree
+ * before a register is removed, and a key is listed as soon as this store has agreed.
+ *
+ * If a backup lacks a key, a restore must know whether the store removed the key or never received it. On disk, the
+ * store keeps only a *floor* per namespace: the highest Paxos round of any removed register. With a floor of 9, any
+ * missing key whose round is 9 or lower may have been removed. With this list, a restore can distinguish the two cases.
  */
 export class RemovedRegisters {
   /** The Paxos round of each removed register's tombstone, oldest removal first. */
@@ -18,8 +20,9 @@ export class RemovedRegisters {
   readonly #unlistedRounds = new Map<NamespaceId, number>();
 
   /**
-   * Adds removed tombstones to the list. Call this in each update that raises the floor by removing rows, even if none
-   * of them is a tombstone. `view` has the floor from before the update.
+   * Adds removed tombstones, as pairs of key and round, to the list. Call this in each store update that raises the
+   * floor by removing rows, even with no `tombstones` because the rows held only Paxos promises. The first call starts
+   * the namespace's list, which is complete above the floor from before the update (read from `view`).
    */
   add(
     view: Pick<UpdateView, 'metadataEntry'>,
@@ -41,7 +44,8 @@ export class RemovedRegisters {
   }
 
   /**
-   * Invalidates a namespace's list. Call this in each update that raises the floor for removals that other stores made.
+   * Invalidates a namespace's list. Call this in each store update that raises the floor to cover removals that other
+   * stores made, because the list lacks those keys.
    */
   forget(id: NamespaceId): void {
     this.#unlistedRounds.delete(id);

@@ -15,7 +15,8 @@ import type { Catalog } from '../catalog/catalog.ts';
 
 /**
  * A summary of the deleted and expired records that a store has garbage-collected from a namespace. Of the inherited
- * fields, `seen` is the join of their version vectors, and `scope` says to which partitions its entries apply.
+ * fields, `seen` is the join of the records' version vectors. The optional `scope` lists, for each store id in `seen`,
+ * the partitions whose removed records had that id. New records in other partitions need no entry for the id.
  */
 export interface RemovalSummary extends RemovedWrites {
   /** The highest sequence of a removed row. */
@@ -23,8 +24,8 @@ export interface RemovalSummary extends RemovedWrites {
   /** The latest time at which a removed row had expired. */
   readonly expiredUpToMs?: number | undefined;
   /**
-   * When the store last removed a register whose deletion was *unshown*: its row still had a value, and the node knew
-   * only in memory that the key was deleted.
+   * When the store last removed a register whose deletion was never shown to watchers: its row still had the old value,
+   * and the node knew only in memory that the key was deleted.
    */
   readonly unshownAtMs?: number | undefined;
 }
@@ -87,7 +88,10 @@ export class RemovedSummaries {
     return vector;
   }
 
-  /** The metadata entries with the updated summaries of removed records. Store them in the transaction that removes the records. */
+  /**
+   * Merges `removed` into the stored summaries, and returns the metadata entries that change. Store them in the
+   * transaction that removes the records. `nowMs` serves only to detect a stored `expiredUpToMs` in the future.
+   */
   entriesAfterRemoval(
     view: Pick<UpdateView, 'metadataEntry'>,
     removed: ReadonlyMap<NamespaceId, RemovalSummary>,
@@ -148,7 +152,7 @@ export function summarizeRemovedRows(
 ): Map<NamespaceId, RemovalSummary> {
   const removed = new Map<NamespaceId, RemovalSummary>();
   for (const [id, namespaceRows] of Map.groupBy(rows, ({ key }) => namespaceIdOf(key))) {
-    // With one store per region, every partition has the same writers.
+    // With one store per region, every partition is written by the same stores, so the summary needs no `scope`.
     const namespace = catalog?.hasRegionOfSeveralStores ? catalog.byId(id) : undefined;
     const writesOf = ({ key, vector }: RemovedRow): RemovedWrites =>
       catalog && namespace && namespace !== 'dropped'

@@ -57,7 +57,10 @@ interface MergedRow {
  * seen write 7 and has no value, and that record would delete the value on the other replicas.
  */
 export interface MissingRecordRules {
-  /** Whether a bootstrap is copying records. A bootstrap stores them in full, and its last step removes those that were deleted. */
+  /**
+   * Whether a bootstrap is running and has not reached its last step. If so, a record that is missing here is stored in
+   * full. The last step removes those that were deleted.
+   */
   isBootstrapCopying(): boolean;
   /** Returns a version vector that covers all writes of the key that the store may have removed. */
   removedWrites(view: MergeView, key: RecordKey): VersionVector | undefined;
@@ -67,8 +70,8 @@ export interface MissingRecordRules {
 export interface MergeRules {
   readonly wallMs: number;
   /**
-   * Whether this store is being bootstrapped. If so, it accepts incoming registers regardless of its own
-   * Paxos promises. Otherwise it rejects proposals below the ballot that it has promised.
+   * Applies only to registers. While this store is being bootstrapped, it accepts incoming registers regardless of its
+   * own Paxos promises. Otherwise it rejects proposals below the ballot that it has promised.
    */
   readonly isBootstrap: boolean;
   /**
@@ -77,6 +80,7 @@ export interface MergeRules {
    * newer, for example because they were read after this store's bootstrap started.
    */
   readonly ignoresRemovalFloor: boolean;
+  /** Marks a register's accepted value as chosen, if this node knows that in memory but the row does not say so yet. */
   readonly addChosen: MarkIfKnownChosen;
   /** Whether a layout change may have left this store without writes of the key. If so, no incoming version is dropped as already seen. */
   readonly isArriving: (key: RecordKey) => boolean;
@@ -153,7 +157,7 @@ export function mergeRows(
     try {
       merge(row, at);
     } catch (error) {
-      // Skip the incoming row if the local record is corrupt. The row is not lost, because `CorruptRecords` will
+      // Skip the incoming row if the local record is corrupt. The row is not lost: `repair/corrupt-records.ts` will
       // replace the local record with the copies of all other replicas, which include this row.
       const storedBytes = view.record(at);
       if (storedBytes === undefined || isReadable(storedBytes)) throw error;
@@ -171,5 +175,6 @@ export function mergeRows(
 function hasSeveralValues(record: VersionedRecord, wallMs: number): boolean {
   if (record.siblings.length < 2) return false;
   const parts = new KeyParts(record);
+  // `false` turns off last writer wins, so that all siblings with a value are returned, not just the latest.
   return parts.values(false).filter((value) => parts.valueExpiryMs(value) > wallMs).length > 1;
 }

@@ -12,11 +12,11 @@ import { AgedMap } from '../../runtime/aged-map.ts';
 import { LARGE_BYTES } from '../../runtime/limits.ts';
 import type { RowToMerge } from './merge-rows.ts';
 
-/** The size limit of the cached values and, separately, of the cached rows. */
+/** The size limit of `RecentValues.#values` and, separately, of `RecentValues.#rows`. */
 const BYTES_MAX = 32 * 1024 * 1024;
 const ROWS_MAX = 16;
 
-/** The encoded value of a proposal. */
+/** The ballot and the encoded value of a Paxos proposal. */
 export interface ValueBytes {
   readonly ballot: Ballot;
   readonly bytes: Uint8Array;
@@ -24,14 +24,14 @@ export interface ValueBytes {
 
 /**
  * Caches register values in memory, so that other nodes can send a delta against such a value instead of a full value.
- * The cache serves nothing else. It may be stale, because a delta has a hash that verifies its base. It holds two kinds
- * of values:
+ * The cache serves nothing else. It may be stale, because a delta has a hash that verifies its base. It holds:
  * - A large value that was transferred over a link, until the store has it. The store may reject it at
  * first, because it has promised a higher ballot, or has garbage-collected registers with higher ballots.
  * - On a shared store, the most recently read or written values, because reading one would cost a database request.
+ * - A few large rows, which unlike the values above can include several versions of one key (`#rows`).
  */
 export class RecentValues {
-  /** The minimum size at which stored values are cached. */
+  /** The value of a row in this store is cached if the row has at least this size. Infinite for an unshared store. */
   readonly #storedValueBytesMin: number;
   readonly #values = new AgedMap<RecordKey, ValueBytes>();
   #bytes = 0;
@@ -59,6 +59,7 @@ export class RecentValues {
     while (rows.length > ROWS_MAX || rows.reduce((sum, row) => sum + row.record.length, 0) > BYTES_MAX) rows.shift();
   }
 
+  /** Called with a proposal that was transferred over a link, and that the store may not have. */
   onReceived(key: RecordKey, proposal: Proposal | undefined): void {
     const value = valueBytesOf(proposal);
     if (value && value.bytes.length >= LARGE_BYTES) this.#cacheValue(key, value);
@@ -105,7 +106,7 @@ export function valueBytesOf(proposal: Proposal | undefined): ValueBytes | undef
 
 const NO_BYTES = new Uint8Array(0);
 
-/** The encoded value of a proposal. */
+/** Like `valueBytesOf`, but returns only the bytes. They are empty if the proposal has no value. */
 export function encodedProposalValue({ value }: Pick<Proposal, 'value'>): Uint8Array {
   return value ? toEncodedValue(value).bytes : NO_BYTES;
 }

@@ -52,8 +52,10 @@ export interface KeyWrite<MutationType = Mutation> {
   /** Additional values that a put or create stores as concurrent with its own value. The last one wins. */
   readonly siblings?: readonly Pick<NewValue, 'body' | 'contentType' | 'expiresAtMs'>[] | undefined;
   /**
-   * Makes the write fail if certain writes arrived since its read. `true`: the puts and deletes of this region.
-   * `region`: also its field updates. `all`: any write that has reached this replica.
+   * Which other writes make this one fail, if they arrived after the read that gave it its `context`:
+   * - `true`: puts and deletes that were made in this region;
+   * - `'region'`: those, and also field updates that were made in this region;
+   * - `'all'`: any write that has reached this replica.
    */
   readonly rejectsOverlap?: RejectedOverlap | undefined;
   /** Limits until when the write may be applied. Set if another node has forwarded the write. */
@@ -100,7 +102,10 @@ export interface StoredKey {
   readonly baseRecord: VersionedRecord | undefined;
 }
 
-/** A field update must decompress and scan the value. That costs about this many times as much as reading it. */
+/**
+ * A field update must decompress and scan the value. That costs about this many times as much as reading it. The cost
+ * is reported as `workBytes`, which counts toward the size limit of a group commit.
+ */
 const FIELD_UPDATE_COST_FACTOR = 8;
 /** An update normally writes within this time after reading its key. */
 const READ_AGE_MS_MAX = 1_000;
@@ -150,11 +155,15 @@ export function computeNextRecord(
     writtenValue = applyEdit(writer, mutation.edit, write, storedRecord, parameters.wallMs);
   else if (mustApplyMutation && mutation) {
     const value = newValue(writtenValueOf(mutation), session, clockMs);
+    // The rejection `overtaken` means that the key has changed since the read. The only other one means that the store
+    // cannot determine which increments the client has seen.
     const rejection = writer.overwrite(context, value, Boolean(rejectsOverlap));
     if (rejection) throw rejection === 'overtaken' ? changedSinceReadError(key) : tooManyCountersError(key);
     if (write.siblings) for (const sibling of write.siblings) writer.overwrite(EMPTY_CONTEXT, { ...sibling, session });
     writtenValue = value;
   }
+  // `touchDeleted`: a touch of a deleted key may still store its TTL, so that concurrent increments that survive the
+  // delete will expire.
   if (update)
     for (const edit of update.edits) writtenValue = applyEdit(writer, edit, write, storedRecord, parameters.wallMs);
   else if (!mustApplyMutation && mutation?.kind === 'edit') writer.touchDeleted(mutation.edit);
@@ -176,6 +185,8 @@ export function computeNextRecord(
     record = deletesUnseen ? undefined : keepUnseenChanges(storedRecord, record, context);
     if (!record) throw needsWholeWriteError(key);
   }
+  // Nothing is written. The `false` below keeps the totals of counter fields out of the context, because the client may
+  // lack permission to read the key.
   if (!record || !mutation || dotsUsed === 0) {
     const result = {
       store,
@@ -218,8 +229,8 @@ export function computeNextRecord(
 }
 
 /**
- * Whether this store has written the key since a read. Writes of other stores do not count. They are
- * concurrent anyway, and waiting for a gap between them could starve the update.
+ * Whether the stored record (`held`) has a write of this store that `read` had not seen. Writes of other stores are
+ * ignored. They are concurrent anyway, and waiting for a gap between them could starve the update.
  */
 export function hasWrittenSince(held: VersionedRecord | undefined, read: Context | undefined, store: StoreId): boolean {
   return held !== undefined && sequenceIn(held.vector, store) > sequenceIn(read?.vector ?? EMPTY_VECTOR, store);
@@ -270,6 +281,7 @@ function addsNoVisibleValues(
   after: VersionedRecord,
   parameters: WriteParameters,
 ): boolean {
+  // Only a record with CRDT entries (`changes`) can have conflicting fields.
   if (!before?.changes) return false;
   const viewOptions = { nowMs: parameters.wallMs, isLww: false, decompress: parameters.compression.decompress };
   return shownValues(after, viewOptions).length <= shownValues(before, viewOptions).length;

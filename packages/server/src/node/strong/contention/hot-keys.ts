@@ -2,7 +2,8 @@
 // the *meeting node*, which orders them so that they stop preempting each other. If only one region uses the key, that
 // node is in that region. If several do, the key is *shared*, and that node is the one nearest to the replicas. Each
 // node reports its *distance* to a namespace's replicas, in milliseconds.
-// A *grade* rates the health of a node's disk and links: `WELL` is the lowest and best, and `UNAVAILABLE` the worst.
+// A *grade* is a number that rates the health of a node's disk and links. Lower is better: `WELL` is the best, `SLOW`
+// the next, and `UNAVAILABLE` the worst.
 
 import { BoundedMap } from '@meridian/core/base/bounded-map';
 import {
@@ -126,6 +127,7 @@ export class HotKeys {
    * Records that a request in this region uses the hot keys among `keys`, and notifies the other nodes.
    * Suppose that a transaction uses x, which is shared, and y, which is not. The whole transaction runs at x's meeting
    * node, so y becomes shared for as long as x is. All the hot keys stay shared for at least `sharedMsMin`.
+   * Does nothing until the cluster runs the protocol version that has these notices (`USED_KEYS_SINCE`).
    */
   onUsed(keys: readonly RecordKey[], sharedMsMin = 0): void {
     const { catalog, clock, self, upgrade } = this.#context;
@@ -152,8 +154,9 @@ export class HotKeys {
   }
 
   /**
-   * Marks a lock that has waiters as hot. It counts as shared, because its queue would lose its order if
-   * it moved when another region joins.
+   * Called while clients queue to create a key that serves as a lock. Marks the key as hot and being written (`true`).
+   * The key is also made shared, for as long as a request makes its region a user of a key (`REGION_USE_TTL_MS`).
+   * Otherwise its meeting node would move when a second region starts to use it, and the queue would lose its order.
    */
   onLockAwaited(key: RecordKey): void {
     this.markHot(key, true);
@@ -226,6 +229,7 @@ export class HotKeys {
     return this.#isRecent(this.#keys.get(key)?.writtenAtMs);
   }
 
+  /** Whether this time is less than `HOT_MS` ago. */
   #isRecent(atMs: number | undefined): boolean {
     return atMs !== undefined && this.#context.clock.monotonicMs() - atMs < HOT_MS;
   }
@@ -292,7 +296,8 @@ export class HotKeys {
 
   /**
    * Whether to postpone background work on a key, such as finishing a proposal or resolving an intent. A slow node or
-   * disk has a stale view of a hot key, and would interrupt its writers.
+   * disk has a stale view of a hot key, and would interrupt its writers. So an unhealthy node postpones the work if
+   * the meeting node is another node, and reports healthy links.
    */
   shouldDeferBackgroundWork(key: RecordKey): boolean {
     if (this.#context.peers.ownHealth.grade === WELL || !this.isHot(key)) return false;
@@ -323,8 +328,9 @@ export class HotKeys {
 }
 
 /**
- * Ranks a node by distance. Nodes in the only region that uses a key rank before all others. Among
- * them only a bad link counts, or jitter would keep changing the meeting node. A lower rank is better.
+ * Ranks a node by distance. A lower rank is better. A node in the only region that uses the key (`isPreferred`) gets
+ * the rank -1, ahead of all others, unless it has a bad link. Smaller differences between such nodes are ignored, or
+ * jitter would keep changing the meeting node.
  */
 function distanceRank(distanceMs: number, isPreferred: boolean): number {
   return isPreferred ? Math.floor(distanceMs / BAD_STEP_MS) - 1 : Math.floor(distanceMs / DISTANCE_STEP_MS);

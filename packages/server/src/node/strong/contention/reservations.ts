@@ -36,7 +36,10 @@ interface Caller {
    * written, so the oldest caller eventually wins.
    */
   readonly queuePosition: number;
-  /** For how long in total the caller may hold reservations before it attempts a write. */
+  /**
+   * For how long in total the caller may hold reservations before it attempts a write. This starts at
+   * `RESERVATION_LIMITS.firstMs`, and grows up to `msMax` for a slow caller.
+   */
   reservationMs: number;
   /**
    * How much of `reservationMs` the caller has used since its last write. Once all is used, the caller gets no further
@@ -72,7 +75,10 @@ interface Reservation {
   readonly cancelTimer: CancelTimer;
 }
 
-/** How long a request may wait for reservations, and still have time for its Paxos rounds and the response. */
+/**
+ * How long a request may wait for reservations. It sets aside six Paxos rounds of `roundMs` each, and 250 ms, to finish
+ * and respond before its deadline. But it may always wait for a quarter of its remaining time.
+ */
 export function maxReservationWaitMs({ leftMs }: Deadline, roundMs: number): number {
   return Math.max(leftMs / 4, leftMs - 250 - 6 * roundMs);
 }
@@ -152,7 +158,10 @@ export class Reservations {
     });
   }
 
-  /** Starts a reservation immediately. No other reservation may hold one of the keys. If it expires, `onUnused` can pass it on. */
+  /**
+   * Starts a reservation without queueing. The keys must not be reserved already. `onUnused` is called if the
+   * reservation expires, before any waiter is admitted, so that it can reserve the keys for another caller.
+   */
   grantImmediately(name: string, keys: readonly RecordKey[], reservationMs: number, onUnused?: () => void): void {
     this.#startReservation(name, undefined, keys, reservationMs, onUnused);
   }
@@ -291,8 +300,9 @@ export class Reservations {
   }
 
   /**
-   * Admits the waiters whose keys are free. `values` come from a write that has just finished. Only the waiters that
-   * arrived before that write started (up to number `arrivedBefore`) get them, as they may be stale for later ones.
+   * Admits each waiter whose keys are free, and not needed by a waiter ahead of it (`isFirst`).
+   * `values` come from a write that has just finished. Only the waiters that arrived before that write started (up to
+   * arrival number `arrivedBefore`) get the values, which may be stale for later waiters.
    */
   #admitWaiters(values?: ValuesAfter, arrivedBefore = 0): void {
     this.#queue.advance(({ keys, reservingCaller, arrival, leavesIfOvertaken, end }, isFirst) => {
@@ -316,7 +326,7 @@ export class Reservations {
     const [reservation, caller] = [this.#reservations.get(name), this.#callers.get(name)];
     if (!reservation) return;
     reservation.cancelTimer();
-    // Timers may fire a little early.
+    // Add 1 ms because timers may fire a little early, and an expired reservation must count as fully used.
     if (caller) caller.usedMs += this.#clock.monotonicMs() - reservation.startedAtMs + 1;
     this.#reservations.delete(name);
     for (const key of reservation.keys) this.#reservedKeys.delete(key);

@@ -33,6 +33,7 @@ export function encodeChangeCall(
   // `otherIds` are ids under which older releases may have recorded this request. `past` is set by a restore: the key's
   // version and applied requests in the backup.
   const { idempotencyId, otherIds, mutation, session, condition, past, clientWrite } = proposed;
+  // `undefined`: the write carries no steps of a read-modify-write.
   const { body, contentType, ttlMs, extras: mutationExtras } = mutationToWire(mutation, undefined);
   const [entries, versions] = [vectorToWire(session), versionsToWire(condition)];
   const extras: Extras = [
@@ -68,8 +69,9 @@ export function decodeChangeCall(message: Request, call: ChangeCall): ChangeRequ
 }
 
 /**
- * Encodes the client's numbering of a write, by which a retry of that write is recognized. `lane`
- * identifies one of the client's slots for concurrent writes.
+ * Encodes the id that the client gave a write, by which a retry is recognized. `lane` is one of the client's slots for
+ * concurrent writes, and `sequence` the write's number in that slot. `nonce` tells apart client processes that were
+ * started from one memory snapshot. A *ticket* is a node's permission to retry the write.
  */
 function clientWriteExtra({ lane, sequence, nonce, sentAtMs, hasTicket, isRetry }: ClientWrite): Extras[number] {
   return [EXTRA.clientWrite, [lane, sequence, nonce, sentAtMs, hasTicket, isRetry]];
@@ -82,7 +84,10 @@ function clientWriteIn(message: Request): ClientWrite | undefined {
   return { lane, sequence, nonce, sentAtMs, hasTicket, isRetry };
 }
 
-/** Encodes the response. For a partial update (`isEdit`), it also carries the result of any increment. */
+/**
+ * Encodes the response. For a partial update (`isEdit`), it also carries the result of any increment (`counter`).
+ * If the key's current value caused a rejection, `verdict.seen` is the session token stored with that value.
+ */
 export function encodeVerdict(
   verdict: Verdict,
   { store, rounds, asked, answered: responded }: DecisionCounts,
@@ -113,7 +118,13 @@ export function versionsToWire(condition: Condition): readonly number[] {
 }
 
 /**
- * Decodes the condition of a forwarded write.
+ * Decodes the condition of a forwarded write. By its `kind`, the key must have:
+ * - `always`: anything;
+ * - `present`: a live value;
+ * - `absent`: no live value, and still the version `seen`, if one is given;
+ * - `versions`: a live value with one of these versions;
+ * - `seen`: still the version that the client read.
+ * `absent` and `seen` have at most one version, so a second number is the 0 that stands for `orRemoved`.
  * @throws INTERNAL for a kind of condition that this release does not know
  */
 export function conditionFromWire(kind: string, versions: readonly number[]): Condition {

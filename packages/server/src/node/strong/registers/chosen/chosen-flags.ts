@@ -1,3 +1,7 @@
+// When a Paxos ballot is chosen, its proposer sends the other replicas a *notice*, which names the ballot but does not
+// carry the value. Each node keeps that knowledge in memory as a *flag*, and later writes it to the register's row.
+// A row holds the last proposal that it has `accepted`, and the last one that it marks as chosen (`committed`).
+
 import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
 import { decodeBallots } from '@meridian/core/consensus/codec/register-codec';
@@ -12,9 +16,8 @@ import { Job } from '../../../runtime/job.ts';
 import type { DurableAcceptor } from '../durable-acceptor.ts';
 
 /**
- * How long the knowledge that a ballot is chosen (a *flag*) stays only in memory before it is written to the register's row. The delay
- * saves disk writes: if the register accepts another value meanwhile, the flag is stored with that write. The remaining flags are
- * written in batches.
+ * How long a flag stays only in memory. The delay saves disk writes: if the register accepts another value meanwhile,
+ * the flag is stored with that write. The remaining flags are written in batches.
  */
 const WRITE_DELAY_MS = 5_000;
 const CHECK_INTERVAL_MS = 250;
@@ -51,9 +54,9 @@ export interface ChosenFlag {
 }
 
 /**
- * Keeps in memory which ballots are known to be chosen (a *flag* for each key), and writes the flags to the registers' rows in the
- * background. No request waits for those writes, because reads at level `eventual` consult the flags in memory too. Once a flag is in
- * its row, it survives a restart, and the store that proposed the value replicates the row to replicas that missed it.
+ * Keeps one flag per key, and writes the flags to their rows in the background. No request waits for those writes,
+ * because reads at level `eventual` consult the flags in memory too. Once a flag is in its row, it survives a restart,
+ * and the store that proposed the value replicates the row to replicas that missed it.
  *
  * Invariants: only a chosen ballot is ever flagged, and a key's flag is never replaced by a lower ballot. Losing a flag is safe, and
  * only makes eventual reads staler.
@@ -78,8 +81,8 @@ export class ChosenFlags {
   #writeDelayMs = WRITE_DELAY_MS;
 
   /**
-   * `onChosenByProposer` is called when the store that proposed a ballot reports it as chosen, and returns whether
-   * this store had accepted it.
+   * `onChosenByProposer` is called when the store that proposed a ballot reports it as chosen. It returns whether this
+   * node's own store had accepted that ballot.
    * `onValueMissing` is called when a chosen value must be read from other replicas. That happens if this store never
    * accepted the value, or if its flag was dropped from memory before it was written.
    * `onUnwritten` is called when a flag is ready to be written to its row, so that the callee can write it early.
@@ -255,7 +258,7 @@ export class ChosenFlags {
       this.#flags.take(key);
       return;
     }
-    // The notice arrived before the value.
+    // If the notice arrived before the value, the flag can be written only now that the row has accepted its ballot.
     if (sameBallot(accepted, ballot)) {
       flag.isAcceptedHere = true;
       this.#onUnwritten(key);

@@ -27,7 +27,11 @@ interface Entries {
 
 /**
  * Notifies the other replicas that a ballot is chosen, so that their reads at level `eventual` show its value. Delivery is best effort:
- * if a notice is lost, replication brings the value later.
+ * if a notice is lost, replication brings the value later. A node *flags* a ballot when it records in memory that the
+ * ballot is chosen (`ChosenFlags`).
+ *
+ * Notices go to all *holders* of a key (`holders`, `isHeldHere`): the stores that receive its writes. During a layout
+ * change, these include more stores than the replicas that serve the key (`isReplicaHere`).
  */
 export class ChosenNotices {
   readonly #context: Dependencies;
@@ -46,12 +50,13 @@ export class ChosenNotices {
   }
 
   /**
-   * Records in this node's memory (`ChosenFlags`) that a ballot is chosen, and queues notices for the other replicas.
+   * Flags a ballot as chosen on this node, and queues notices for the other nodes.
    * `isMissingHere` is true if this store has not accepted the ballot.
    */
   announce(key: RecordKey, ballot: Ballot, isMissingHere = false): void {
     const { catalog, peers } = this.#context;
     const isOwnProposal = proposerStoreOf(ballot.proposer) === this.#context.store.id;
+    // The last argument of `add` says whether the proposing store is known to have the value, and so will replicate it.
     if (!isMissingHere || catalog.isReplicaHere(key)) this.#flags.add(key, ballot, isOwnProposal && !isMissingHere);
     // If this store proposed the value but has not accepted it, do not notify the replicas that it is
     // chosen. They would rely on this store to replicate the value, which it cannot do. Without a notice,

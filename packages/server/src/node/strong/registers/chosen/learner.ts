@@ -16,12 +16,13 @@ type Dependencies = Pick<
 /**
  * This node's Paxos learner, which finds out which accepted values are chosen. A proposal passes through three stages:
  * 1. This store has accepted it. `unfinished` tracks it, in case its proposer dies.
- * 2. This node's proposer, or a peer's message (`notices`), reports it as chosen. `flags` records that in memory.
- * 3. The *flag* is written to the key's row. If the row turns out to lack the value, the key returns to `unfinished`.
+ * 2. This node's proposer, or a peer's message (`notices`), reports it as chosen. `flags` keeps that fact, a *flag*, in
+ *    memory.
+ * 3. The flag is written to the key's row. If the row turns out to lack the value, the key returns to `unfinished`.
  */
 export class Learner {
   readonly flags: ChosenFlags;
-  /** Writes the flags of watched namespaces to their rows without delay. */
+  /** Flags normally reach their rows after a few seconds. This writes those of watched namespaces immediately. */
   readonly promptFlags: WatchedFlagWriter;
   readonly notices: ChosenNotices;
   readonly unfinished: UnfinishedProposals;
@@ -36,7 +37,9 @@ export class Learner {
       acceptor,
       clock,
       log,
+      // The proposing store has reported the ballot as chosen, so the proposal is finished.
       (key, ballot) => this.unfinished.forget(key, ballot),
+      // The ballot is chosen, but this store may lack its value (`true`), which must be read from other replicas.
       (key, ballot) => this.unfinished.trackDiscovered(key, ballot, true),
       (key) => this.promptFlags.onUnwrittenFlag(key),
     );

@@ -76,6 +76,9 @@ interface Unsettled {
  * Finishes Paxos proposals whose proposer died, or whose "chosen" notice was lost. A read through consensus finds out whether
  * the value was chosen, or gets it chosen, and then all replicas learn the result. Without this, reads at level `eventual`
  * would return the previous value until a client writes the key or reads it at a stronger level.
+ *
+ * A register's row names up to three ballots: the last one that it has `accepted`, the last one that it marks as chosen
+ * (`committed`), and that of a chosen value that this store may have `missed`.
  */
 export class UnfinishedProposals {
   readonly job: Job;
@@ -142,6 +145,10 @@ export class UnfinishedProposals {
     return this.isTrackingAll && ![...this.#unsettled, ...this.#running].some((entry) => this.#mustHandOver(...entry));
   }
 
+  /**
+   * During a layout change, a store can receive a key's rows (`isHeldHere`) without serving the key (`isReplicaHere`).
+   * Such a store must hand over its own proposals, except those for the cluster's definitions (`isInCatalog`).
+   */
   #mustHandOver(key: RecordKey, { ballot, isMissed }: Unsettled): boolean {
     const { catalog, store } = this.#context;
     const isOwnProposal = !isMissed && proposerStoreOf(ballot.proposer) === store.id;
@@ -169,7 +176,10 @@ export class UnfinishedProposals {
     return isLater(this.#unsettled.get(key)) || isLater(this.#running.get(key));
   }
 
-  /** Tracks a proposal that was discovered some time after it was accepted, or whose attempt has to be repeated. */
+  /**
+   * Tracks a proposal that was discovered some time after it was accepted, or that an attempt has failed to finish.
+   * Callers pass `true` if this store lacks the value (`Unsettled.isMissed`).
+   */
   trackDiscovered(key: RecordKey, ballot: Ballot, isMissed = false): void {
     this.#track(key, ballot, isMissed, false);
   }
@@ -202,6 +212,7 @@ export class UnfinishedProposals {
     for (const { key, record } of rows) {
       if (!isRegisterBytes(record)) continue;
       const { accepted, committed, missed } = decodeBallots(record);
+      // A new proposal is not missed (`false`). It counts as just accepted, unless the key is being finished here.
       if (missed) this.trackDiscovered(key, missed, true);
       else if (accepted && accepted !== committed && !this.#flags.isChosen(key, accepted))
         this.#track(key, accepted, false, !this.#running.has(key));
@@ -229,8 +240,8 @@ export class UnfinishedProposals {
   }
 
   /**
-   * Whether any pending proposal was discovered late, or has been attempted before. New proposals do not
-   * count, because a busy store always has some.
+   * Whether any tracked proposal was discovered late, or an attempt to finish it has failed. Proposals that were just
+   * accepted are ignored, because a busy store always has some.
    */
   #hasOldProposals(): boolean {
     for (const { isJustAccepted } of this.#unsettled.values()) if (!isJustAccepted) return true;
@@ -299,11 +310,13 @@ export class UnfinishedProposals {
     this.#running.set(key, unsettled);
     const deadline = new Deadline(clock, this.#mayBeLarge(key, unsettled) ? TIMEOUT_MS.large : TIMEOUT_MS.small);
     const proposer = this.#finishing.proposer();
+    // `'settle'` is the request id of these operations. The promise resolves with whether the key is finished.
     const finishing = needsHandOver
       ? proposer.handOver(key, 'settle', deadline).then(() => true)
       : proposer.settle(key, ballot, 'settle', deadline).then(({ missed, accepted, committed }) => {
           if (missed) this.trackDiscovered(key, missed, true);
-          // The row may have a later proposal, whose entry was replaced when an attempt for this one failed.
+          // The row may have a later proposal that is no longer tracked: a failed attempt to finish `ballot` tracks
+          // `ballot` again, which overwrites the key's entry in `#unsettled`.
           else if (accepted && accepted !== committed && !this.#unsettled.has(key))
             this.trackDiscovered(key, accepted.ballot);
           return !missed && accepted === committed;

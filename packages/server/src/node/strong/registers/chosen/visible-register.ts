@@ -19,10 +19,12 @@ import { ReturnedValueCache } from './shown-values.ts';
  * those forwarded by nodes without a replica, and to listings. The node returns the latest value that it knows to be chosen, and never
  * an older one than it has returned before.
  *
- * A state's `isHearsay` means that its value was only copied from other replicas after a disk loss, and so is not a
- * Paxos vote. It is cleared once the value is known to be chosen.
+ * A register's state has the last proposal that it has `accepted`, and the last one known to be chosen (`committed`).
+ * `isHearsay` means that `accepted` was only copied from other replicas after a disk loss, and so is not a Paxos vote.
+ * It is cleared once that proposal is known to be chosen.
  */
 export class VisibleRegister {
+  /** The ballots that this node knows to be chosen, but whose rows do not say so yet. */
   readonly #flags: ChosenFlags;
   readonly #returnedValues = new ReturnedValueCache();
 
@@ -62,8 +64,8 @@ export class VisibleRegister {
   }
 
   /**
-   * Whether a listing may skip this row because it holds a chosen tombstone. The tombstone may be marked as chosen in the row, or only in
-   * this node's memory. A *settled* row is one that has the mark itself.
+   * Whether a listing may skip this row because it holds a chosen tombstone. The tombstone may be marked as chosen in
+   * the row, or only in this node's memory.
    * `mayOmitFromListing` (replication/quorums/listing-proof.ts) explains why skipping is safe.
    */
   isDeleted(key: RecordKey, bytes: Uint8Array): boolean {
