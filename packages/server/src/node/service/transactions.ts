@@ -7,8 +7,9 @@ import type { RequestOptions } from './request.ts';
 
 export interface TransactionService {
   /**
-   * Runs operations on several keys of a strong namespace, in order and atomically. All transactions and single requests of the namespace
-   * are strictly serializable. In `options.conditions`, everything but the idempotency key is ignored.
+   * Runs operations on several keys of a strong namespace, in order and atomically. All transactions and single
+   * requests of the namespace are strictly serializable. Of the write conditions in `options.conditions`, only the
+   * *idempotency key* is used: an id that the client chooses, so that a retried transaction is applied only once.
    * @throws TransactionFailed, CONDITION_NEEDS_STRONG_NAMESPACE, IDEMPOTENCY_KEY_REUSED, OUTCOME_UNKNOWN
    */
   run(namespace: string, transaction: RequestedTransaction, options: RequestOptions): Promise<TransactionResult>;
@@ -16,7 +17,10 @@ export interface TransactionService {
 
 export interface RequestedTransaction {
   readonly operations: readonly KeyOperation[];
-  /** A hint that this read is followed by a commit of the same keys under the same idempotency key. It only makes that commit faster. */
+  /**
+   * A hint that this transaction is the read of a read-modify-write: a second transaction with the same idempotency key
+   * will write these keys. The hint only makes the second transaction faster.
+   */
   readonly forUpdate?: boolean | undefined;
 }
 
@@ -54,7 +58,8 @@ export const TRANSACTION_PERMISSIONS: PermissionRules<TransactionService> = {
         for (const verb of requiredVerbs(operation)) guard.check({ verb, namespace, key: operation.key }, caller);
     },
     // A read with `forUpdate` obtains Paxos promises for its commit, which can delay other writers. So the flag is
-    // ignored for a client that has no permission to write or delete.
+    // ignored for a client that has no permission to write or delete. Likewise, `withReadOnlyKeys` lists in the options
+    // the keys that the client may not change, so that the request gets no lock or reservation on them.
     guardArguments: (guard, caller, namespace: string, transaction: RequestedTransaction) => {
       const permittedTransaction = guard.mayChangeIn(namespace) ? transaction : { ...transaction, forUpdate: false };
       const keys = transaction.operations.map(({ key }) => key);

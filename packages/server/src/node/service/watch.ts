@@ -23,8 +23,9 @@ export interface WatchService {
 }
 
 export interface WatchRequest {
+  /** The keys to watch: the key `scope.text`, or with `isPrefix`, all keys that start with that text. */
   readonly scope: WatchScope;
-  /** The position to resume from. `now` skips the initial state. */
+  /** The position to resume from, as given to `WatchSink.send`. The special value `'now'` skips the initial state. */
   readonly cursor?: string | undefined;
   readonly withValues: boolean;
   /** The interval between `progress` events. */
@@ -42,6 +43,7 @@ export interface Watch {
 
 /** Checks a client's permissions. */
 export interface PermissionCheck {
+  /** Throws if the client lacks the permission. The check runs ahead of the work that needs the permission. */
   checkAhead(permission: RequiredPermission, caller: RequestOptions): void;
 }
 
@@ -77,10 +79,11 @@ export interface LongPollOptions {
 }
 
 export interface LongPollResult extends KeyReadResult {
-  /** The replica has not caught up with one of the client's `knownEtags`. The client must not get these values. */
+  /** Set if this result is older than one of the client's `knownEtags`. Its values must not be sent to the client. */
   readonly isBehind?: true;
 }
 
+/** How up to date a watcher is. Sent in the events `ready` and `progress`. */
 export interface Freshness {
   /** The watcher has every write that any region had acknowledged this long ago. `null` if that is unknown. */
   readonly stalenessMs: number | null;
@@ -109,7 +112,7 @@ export type WatchEvent =
   | { readonly type: 'reset'; readonly reason: ResetReason }
   /** The watcher has caught up. */
   | (Freshness & { readonly type: 'ready' })
-  /** The watch has switched to other source stores, so changes may be repeated, including older ones. */
+  /** The watch now reads its changes from other replicas than before, so it may repeat changes, even older ones. */
   | { readonly type: 'moved' }
   | (Freshness & { readonly type: 'progress' });
 

@@ -43,6 +43,7 @@ export interface Self {
   readonly node: NodeName;
   readonly region: RegionName;
   readonly store: StoreName;
+  /** Like the fields above, but with the store's current id instead of its name. */
   whoAmI(): { readonly node: NodeName; readonly region: RegionName; readonly store: StoreId };
 }
 
@@ -68,17 +69,21 @@ export interface NodeMetrics {
   /** Writes that were forwarded to another node. */
   writesForwarded: number;
   conflicts: number;
+  /** Operations that failed with OUTCOME_UNKNOWN. */
   outcomesUnknown: number;
+  /** How often a peer came back with a different store id. */
   storesReplaced: number;
   /** Completed anti-entropy comparisons with another store. */
   comparisons: number;
   /** Records that anti-entropy repair has changed, here or in the other store. */
   recordsRepaired: number;
-  /** Records that were found corrupted on disk. `recordsReplaced` counts those that were then restored from other replicas. */
+  /** Records that were found corrupted on disk. */
   recordsCorrupt: number;
+  /** Corrupted records that were restored from other replicas. */
   recordsReplaced: number;
-  /** Corrupted records and files. Both counts return to 0 an hour after the last repair. */
+  /** Like `recordsCorrupt`, but returns to 0 an hour after the last repair. */
   recordsCorruptRecently: number;
+  /** Store files that were found corrupted. Returns to 0 an hour after the last repair. */
   filesCorrupt: number;
 }
 
@@ -116,10 +121,12 @@ export interface NodeContext {
   /** Tracks whether this store still lacks writes that were made while its node was down or partitioned. */
   readonly catchUp: CatchUp;
   readonly peers: Peers;
+  /** Tracks which cluster this node's store belongs to. */
   readonly membership: Membership;
   /** Tracks whether peers reject this node's connections, and why. */
   readonly rejections: Rejections;
   readonly links: Links;
+  /** RPCs to peers. */
   readonly calls: Calls;
   /** Batches the calls of several requests to the same peer into one call. */
   readonly sharedCalls: ReturnType<typeof createSharedCalls>;
@@ -128,10 +135,11 @@ export interface NodeContext {
   /** The rate limits on clients. `undefined` if none are configured. */
   readonly requestLimits: RequestLimiter | undefined;
   readonly cacheLimits: CacheLimits;
+  /** Whether this node sheds load by rejecting requests, and how many it has rejected. */
   readonly shedding: LoadShedding;
   readonly quotas: NamespaceQuotas;
   readonly clock: Clock;
-  /** For age bounds that must hold even though the monotonic clock stops while the machine sleeps. */
+  /** Measures how long the machine was suspended. The monotonic clock stops then, so age bounds must add that time. */
   readonly sleeps: Sleeps;
   /** For times that several nodes must agree on: when a value was written, and when it expires. */
   readonly clusterClock: ClusterClock;
@@ -148,7 +156,10 @@ export interface NodeContext {
   /** Why the store's cache is not in use, or `undefined` if there is no problem. */
   readonly cacheProblem: (() => string | undefined) | undefined;
   readonly processLoad: (() => ProcessLoad) | undefined;
-  /** Whether stores may differ in a way that no replication stream fixes. For example, an import needs anti-entropy. */
+  /**
+   * Whether stores may differ in a way that no replication stream fixes, with one flag for records and one for
+   * registers. For example, the flag for records is set during an import, or while anti-entropy repair is pending.
+   */
   readonly unstreamedDifferences: () => Unstreamed;
   /** What this node may do, and the reasons for any restriction. Always current, and reading it has no side effects. */
   readonly status: NodeStatus;

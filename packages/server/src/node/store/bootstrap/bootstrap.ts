@@ -24,6 +24,7 @@ import { wasReadWhileBootstrapping } from './sources.ts';
 // - A *refill* is a repeated bootstrap that an operator requests for a store that has lost rows.
 // - A store's *former ids* are those that it had before its disk was replaced, or before it took a new id.
 // - The *running layout* is the one that the cluster has changed online. It overrides the layout in the cluster file.
+// - A *shared* store is one database that several nodes use.
 
 /**
  * The metadata entry with the state of the store's bootstrap. It is absent during a disk's first bootstrap. Later it is
@@ -112,10 +113,11 @@ export class Bootstrap {
   #mustResetPositions = false;
   #isResettingPositions = false;
   /**
-   * Whether a rollback of the disk caused this bootstrap. In memory while `#mustResetPositions` is set, then on disk.
+   * Set if a rollback of the disk caused this bootstrap. Used only while `#mustResetPositions` is set. After that, the
+   * value is read from disk.
    */
   #rollback: RollbackCertainty | undefined;
-  /** See `refillStartSequence`. In memory while `#mustResetPositions` is set, then on disk. */
+  /** The value of `refillStartSequence` while `#mustResetPositions` is set. After that, it is read from disk. */
   #currentUpTo: Sequence | undefined;
   /**
    * How many bootstraps this process has started. An asynchronous step reads this number before and
@@ -230,7 +232,10 @@ export class Bootstrap {
     await this.finishIfComplete();
   }
 
-  /** Starts a new bootstrap of the store from all peers. */
+  /**
+   * Starts a new bootstrap of the store from all peers. `rollback` is set if the cause is a rollback of the disk.
+   * `currentUpTo` is set for a refill, and becomes `refillStartSequence`.
+   */
   async restart(reason: string, rollback?: RollbackCertainty, currentUpTo?: Sequence): Promise<void> {
     this.#currentUpTo = currentUpTo;
     this.#rollback = this.#mustResetPositions ? moreCertainOf(this.#rollback, rollback) : rollback;
@@ -329,7 +334,7 @@ export class Bootstrap {
     return [...peers.all()].some(({ isUp, hasDifferentPlacement }) => isUp && hasDifferentPlacement);
   }
 
-  /** Called every `PING_MS`, and whenever a stream has made progress. */
+  /** Called twice a second, and whenever a stream has made progress. */
   onProgress(): void {
     if (this.isBootstrapped()) return;
     void this.job.runItem(async () => {
@@ -338,7 +343,10 @@ export class Bootstrap {
     });
   }
 
-  /** Finishes the bootstrap if enough stores have been read. */
+  /**
+   * Finishes the bootstrap if enough stores have been read. If a new disk finishes without some stores, `skippedStores`
+   * remembers them, so that their later reports cause no needless second bootstrap.
+   */
   async finishIfComplete(): Promise<void> {
     if (this.isEnding || this.#isResettingPositions) return;
     if (this.#mustResetPositions) return this.#resetPositions(this.startedCount);
@@ -357,9 +365,11 @@ export class Bootstrap {
     const others = this.#dependencies.placement
       .allStores()
       .filter(({ name }) => name !== ownName && this.#dependencies.peers.bestNodeOfStore(name) !== undefined);
+    /** Stores that count as read. */
     const sources = new Set<StoreName>();
     /** Stores that were read before their own bootstrap was complete, so they may not have had all records. */
     const incompleteSources: StoreName[] = [];
+    /** Unread stores that are unreachable. Excludes retired stores that are back with a new disk, and so lack data. */
     const missing: StoreName[] = [];
     for (const { name } of others) {
       const peer = this.#dependencies.peers.bestNodeOfStore(name);
@@ -473,7 +483,8 @@ export class Bootstrap {
    * Peers that do not count against the limit:
    * - A retired peer that has returned with a new disk, and so has no acknowledged write. Waiting for it would
    *   deadlock: it can be read only after a majority has readmitted it, and that majority may need this store.
-   * - During a refill, any retired peer. This store keeps its data, so it still has everything that it voted with.
+   * - During a refill, any retired peer that has not been readmitted (`isRetiredAndAway`). A refill keeps this store's
+   *   data, so this store still has the writes that it acknowledged as part of a quorum.
    */
   mayFinishWithout(stores: readonly StoreName[]): boolean {
     const { catalog, peers, store } = this.#dependencies;
@@ -481,8 +492,8 @@ export class Bootstrap {
     const unread = stores.filter(
       (name) => !peers.isBackWithNewDisk(name) && !(isRefill && catalog.layout.isRetiredAndAway(name)),
     );
-    // A store that is not known to have the changed cluster file may still serve under the old file, and
-    // may have the only replica of some keys.
+    // While the cluster has not agreed on this node's cluster file, an unread store may still serve under the old file,
+    // and may have the only replica of some keys.
     if (unread.some((name) => this.isClusterFileDisputed && !catalog.layout.isRetiredAndAway(name))) return false;
     if (unread.length > 0 && this.#replacesLostDisk)
       return catalog

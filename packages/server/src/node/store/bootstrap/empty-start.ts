@@ -32,8 +32,8 @@ export class EmptyStart {
 
   get isWaiting(): boolean {
     if (this.#isWaitOver || this.#store.metadataEntry(ALONE_ENTRY)) return false;
-    // A peer counts only once its first ping has arrived, which sets `versions`. That ping also makes this node fetch
-    // the definition of the namespace `default`, which it needs before its first write.
+    // A peer is contacted once its first ping has arrived. Until then, `peer.versions` is unset. That ping also makes
+    // this node fetch the definition of the namespace `default`, which it needs before its first write.
     const isContacted = (peer: Peer): boolean => peer.versions !== undefined && this.#peers.isLive(peer);
     const hasData = ({ isBootstrapped, sequence }: Peer): boolean => isBootstrapped || sequence !== NO_SEQUENCE;
     if ([...this.#peers.all()].some((peer) => isContacted(peer) && hasData(peer))) return false;
@@ -44,7 +44,8 @@ export class EmptyStart {
   /** Whether the cluster has data that this store has yet to copy. The first stores of a new cluster have no data to wait for. */
   get isCopyingData(): boolean {
     if (!this.#bootstrap.isNeverBootstrapped) return false;
-    // A peer's records count if its bootstrap is complete, or its ping reports that it has kept its former data.
+    // A peer with records proves that the cluster has data, if its bootstrap is complete or has kept its earlier data.
+    // A ping reports `lacksFormerData` during a bootstrap onto an empty disk, or after corruption.
     const hadData = (peer: Peer): boolean =>
       peer.sequence !== NO_SEQUENCE && (peer.isBootstrapped || (peer.versions !== undefined && !peer.lacksFormerData));
     return Boolean(this.#store.metadataEntry(COPYING_ENTRY)) || [...this.#peers.all()].some(hadData);

@@ -44,8 +44,10 @@ export interface QuorumLayout {
 /**
  * Maps keys to stores, using the namespace definitions and the layout that this node knows. The definitions are
  * themselves stored as keys of an internal namespace, `CATALOG_NAMESPACE`, which every store holds.
- * The *replicas* of a key serve it and form its quorums. Its *holders* are the stores that receive its writes. They are the same
- * stores, except during a layout change, when the holders also include stores that are gaining or losing the key.
+ * The *replicas* of a key serve it and form its quorums. The *holders* of a key receive its writes (they *host* it).
+ * Replicas and holders are the same stores, except during a layout change, when the holders also include stores that
+ * are gaining or losing the key. `catalogReplicas('deciding')` then returns the replicas of the catalog's keys, and
+ * `catalogReplicas('stored')` returns their holders.
  */
 export class Catalog extends KnownDefinitions {
   readonly #placement: PlacementTable;
@@ -80,7 +82,10 @@ export class Catalog extends KnownDefinitions {
     this.hasRegionOfSeveralStores = anyTwoShareRegion(this.#everyStore);
   }
 
-  /** Switches to a new layout or phase, and clears the cached placements. `change` is given while one layout is replacing another. */
+  /**
+   * Switches to a new layout, or to the next phase of a layout change, and clears the cached placements. `change` is
+   * given while one layout is replacing another.
+   */
   switchPlacement(change: ChangingPlacement | undefined): void {
     this.layoutChange = change;
     this.#everyStore = change ? change.catalogReplicas('deciding') : allStoresAsReplicas(this.#placement);
@@ -102,9 +107,9 @@ export class Catalog extends KnownDefinitions {
   }
 
   /**
-   * The layouts in which quorums are formed: the current one, or the old and the new one during a change. Each lists the stores from which
-   * this store may have to bootstrap. If this store is joining the cluster, it skips retired (declared lost) stores,
-   * because it was never in a quorum with them.
+   * The layouts in which quorums are formed: the current one, or the old and the new one during a change. Each lists
+   * the stores from which this store may have to bootstrap. If this store is joining the cluster, it skips stores that
+   * are retired and have not returned (`isRetiredAndAway`), because it was never in a quorum with them.
    */
   quorumLayouts(): readonly QuorumLayout[] {
     const layouts = this.layoutChange?.layouts ?? [this.#placement.layout];
@@ -112,8 +117,8 @@ export class Catalog extends KnownDefinitions {
     return layouts.map(({ regions }, at) => {
       const stores = regions.flatMap((region) => region.stores.map(({ name }) => name));
       const isOldLayout = layouts.length > 1 && at === 0;
-      // `retainedNamespaces` lists the namespaces whose data is kept. `movingFrom` is the previous placement, while
-      // keys are moving.
+      // `retainedNamespaces` lists the live namespaces, and dropped ones that can still be restored. `movingFrom` is a
+      // namespace's previous placement, while its keys are moving.
       const counts = this.retainedNamespaces().map(({ placement, movingFrom = placement }) => {
         const placementInLayout = isOldLayout ? movingFrom : placement;
         return regions.reduce((sum, { name }) => sum + replicaCountIn(placementInLayout, name), 0);
@@ -350,8 +355,8 @@ export class Catalog extends KnownDefinitions {
 
   /**
    * Whether this store may lack writes of the key although its claims cover them. For example, a peer wrote the key at
-   * sequence 70, and then lost the key in a layout change. The peer's replication stream omits that write, but still
-   * raises this store's claim past 70.
+   * sequence 70, and a layout change then moved the key off that peer. The peer's replication stream omits that write,
+   * but still raises this store's claim past 70.
    * True while this store gains the key in a layout change, or is being bootstrapped after one. Every incoming record
    * must then be merged, and a missing record does not prove a deletion.
    * `epoch` is 0 until the first online layout change.

@@ -37,11 +37,12 @@ const LAYOUT_KEY = definitionKey(LAYOUT_DEFINITION_NAME);
 const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
 
 /**
- * What a namespace id refers to. `dropped` means that its data is to be deleted. A dropped namespace that can still be restored is a
- * normal `Namespace` here.
+ * What a namespace id refers to. A dropped namespace remains a normal `Namespace` for as long as it can be restored.
+ * After that it becomes `'dropped'`, which means that its data is to be deleted.
  */
 export type KnownNamespace = Namespace | 'dropped';
 
+/** A definition that Paxos has chosen. Each definition is stored in a register of its own. */
 export interface ChosenDefinition<Stored> {
   readonly definition: Stored | undefined;
   /** The version of the register that stores the definition; 0 if there is no such register. */
@@ -95,7 +96,10 @@ export class KnownDefinitions {
    * has changed it. `get` then returns `undefined` for that namespace.
    */
   isDefaultWithheld = false;
-  /** 1 if this node's store has a row with the definition of `default`, and otherwise 0. */
+  /**
+   * 1 if this node's store has a row with the definition of `default`, and otherwise 0. It is subtracted from the
+   * reported number of records, so that an empty cluster reports zero.
+   */
   defaultDefinitionRowCount = 0;
   #listener: Partial<CatalogListener> = {};
   /** The layout that the nodes agreed on, and the retired stores. */
@@ -118,7 +122,10 @@ export class KnownDefinitions {
       this.#setGenerations(name, { ...entry, retained: entry.defined.map(this.withEffectivePlacement) });
   }
 
-  /** Returns the namespace with its effective placement. An online layout change may override the definition's. */
+  /**
+   * Returns the namespace with its effective placement. If the placement was changed after the namespace was created,
+   * the cluster's current layout (`running`) has the new one, which overrides the one in the namespace's definition.
+   */
   readonly withEffectivePlacement = (namespace: Namespace): Namespace => {
     const running = this.layout.latest?.running;
     return running?.placements
@@ -131,7 +138,7 @@ export class KnownDefinitions {
     this.#names.set(name, entry);
     for (const namespace of entry.retained) this.#byId.set(namespace.id, namespace);
     this.mayHaveQuotas ||= entry.retained.some(({ quotaBytes }) => quotaBytes !== undefined);
-    // A name that has a live namespace lists it first.
+    // `#byName` has the name only if one of its generations is live. That generation comes first in `retained`.
     const [first] = entry.retained;
     if (first && this.#byName.has(name)) this.#byName.set(name, first);
   }
@@ -163,7 +170,7 @@ export class KnownDefinitions {
 
   /** Learns a chosen definition, unless a newer version is known. */
   learn(name: string, record: VersionedRecord): void {
-    // The record holds a register's value, whose dot has the register's version as its sequence.
+    // A register is passed as a record with one value. The sequence in that value's dot is the register's version.
     const version = record.siblings[0]?.dot.sequence ?? 0;
     const knownVersion = this.#chosen.get(name)?.version ?? 0;
     if (version <= knownVersion) return;

@@ -16,6 +16,7 @@ export interface ScanDependencies {
   readonly clock: Clock;
   /** The cluster's current time, which decides whether a value has expired. */
   readonly wallMs: () => number;
+  /** How keys are hashed and rows are added to digests. `chunkKeys` is the average number of keys in a chunk. */
   readonly rules: ScanRules;
 }
 
@@ -28,6 +29,7 @@ export interface ScanDependencies {
  * together with its `after` and whether it is stale.
  */
 export class NamespaceChunks {
+  /** The namespace's chunks, in key order. */
   readonly list: ChunkList;
   readonly #dependencies: ScanDependencies;
   readonly #namespaceEnd: RecordKey;
@@ -120,14 +122,17 @@ export class NamespaceChunks {
     return result;
   }
 
+  /** See `scan`. With a `forMs` of 0, it stops after the first page of rows that completes a chunk. */
   async #scan({ chunk, after }: ChunkWithStatus, forMs: number): Promise<void> {
     const { store, clock, rules } = this.#dependencies;
     const untilMs = clock.monotonicMs() + forMs;
     // Tracks how far the scan has read, so that a chunk stays stale if a key changes after the scan has read it.
+    // `reading.endChunk` returns whether that may have happened. The list reports changed keys to its `activeScan`.
     const reading = new ChunkScanProgress(after);
     this.list.activeScan = reading;
     try {
       let end = chunk.upTo;
+      // The 0 is a placeholder for the scan time, which `finishChunk` sets.
       let scannedChunk = emptyChunk(end, 0);
       let chunkStart = after;
       const finishChunk = (upTo: RecordKey): void => {

@@ -58,9 +58,11 @@ interface TrackedNamespace {
 }
 
 /**
- * Keeps digests, key counts and sizes for this node's whole store, in chunks of adjacent keys. Anti-entropy and quotas use them.
+ * Keeps digests, key counts and sizes for this node's whole store, in *chunks* of adjacent keys. Anti-entropy and
+ * quotas use them. To *scan* a chunk is to compute them from its rows. A namespace's `list` holds its chunks in order.
  * Digests are sums, so a commit adjusts them incrementally for the rows that it replaces. During a flood of writes,
- * and in a shared store, a commit only flags its chunks as stale, and they are rescanned later.
+ * and in a shared store (one database with several nodes), a commit only flags its chunks as stale, and they are
+ * rescanned later.
  */
 export class StoreChunks {
   readonly digests: PeerDigests;
@@ -72,10 +74,11 @@ export class StoreChunks {
   #scannedId: StoreId;
   /** The sizes from before the node started, or before the latest phase of a layout change. They are used until a scan has finished. */
   #former: Map<NamespaceId, SavedSize>;
-  /** Whether a layout change may have moved keys since the start, so that the sizes in `#former` may be wrong. */
+  /** Whether a layout change may have moved keys since the node started, so that `#former` may be wrong. */
   #haveKeysMoved = false;
   /** The chunks saved before the node started, kept until their namespaces are first used. */
   readonly #savedChunks: Map<NamespaceId, SavedNamespace>;
+  /** Limits the CPU time spent on adjusting digests. Once it is used up, commits only flag their chunks as stale. */
   readonly #budget = new AdjustingBudget();
 
   constructor({ store, storeName, catalog, clock, clusterClock, hashes, chunkKeys, onCorrupt }: StoreChunksOptions) {
@@ -135,7 +138,7 @@ export class StoreChunks {
     this.#namespaces.clear();
   }
 
-  /** Discards the chunks of a namespace whose data is purged. They are never scanned again, so stale chunks would stay stale. */
+  /** Discards the chunks of a dropped namespace. Nothing scans them again, so stale ones would stay in `staleCount`. */
   onDrop(id: NamespaceId): void {
     this.#namespaces.delete(id);
   }
@@ -183,6 +186,7 @@ export class StoreChunks {
     return this.#scanDependencies.rules.hashes.text(JSON.stringify([this.chunkKeys, stores])).toString(16);
   }
 
+  /** The wall-clock time minus the monotonic time. Scan times are saved as wall-clock times, to survive a restart. */
   get #wallAheadMs(): number {
     return this.#scanDependencies.wallMs() - this.#scanDependencies.clock.monotonicMs();
   }
@@ -204,8 +208,8 @@ export class StoreChunks {
   }
 
   /**
-   * Flags the least recently scanned chunks as stale, if their scans are at least `ageMs` old. Other programs can
-   * delete rows from a database, which no digest would otherwise reveal before the weekly scan of all records.
+   * In a shared store, flags the least recently scanned chunks as stale, if their scans are at least `ageMs` old. Other
+   * programs can delete rows from the database, which no digest would otherwise reveal before the weekly full scan.
    */
   flagOldestForRescan(id: NamespaceId, ageMs: number): void {
     const list = this.#store.shared && this.chunksOf(id)?.list;

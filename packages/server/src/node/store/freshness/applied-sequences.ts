@@ -62,7 +62,7 @@ export class AppliedSequences {
   readonly #peers: Peers;
   readonly #clock: Clock;
   readonly #waiters = new Set<Waiter>();
-  /** For each store id whose writes may be lost: when a session token first named them. */
+  /** For each store id whose writes may be lost: when a session token first named those writes. */
   readonly #unknown = new Map<StoreId, UnknownWrites>();
 
   constructor(store: Store, catalog: Catalog, peers: Peers, clock: Clock, dependencies: Dependencies) {
@@ -95,15 +95,15 @@ export class AppliedSequences {
     return new Map([...this.claims(), [this.#store.id, this.#store.sequence]]);
   }
 
-  /** Whether this store has every write that the session has seen and that is relevant to this key. */
+  /** Whether this store may serve the key to the session. Only writes of the stores that hold the key are relevant. */
   isCovered(key: RecordKey, token: SessionToken): boolean {
     return token.size === 0 || this.isListingCovered(token, this.#isHolderOf(key));
   }
 
   /**
    * Whether a cached copy of a record is recent enough for the session. `claims` describes the writes that this store
-   * had when the copy was made, including its own. A session that has seen writes that were lost with a disk gets no
-   * cached copy, because other writes of that disk may have survived and arrived since.
+   * had when the copy was made, including the store's own writes. Unlike `isCovered`, this makes no exception for
+   * writes that were lost with a disk, because other writes of that disk may have survived and arrived after the copy.
    */
   isCachedCopyFreshEnough(claims: VersionVector, key: RecordKey, token: SessionToken): boolean {
     const appliedOf = (store: StoreId) =>
@@ -117,8 +117,9 @@ export class AppliedSequences {
   }
 
   /**
-   * Whether this store may serve a listing to the session: it has every write that the session has seen, except those
-   * that are permanently lost. Only writes of the stores for which `isRelevant` is true are considered.
+   * The general form of `isCovered`, for any set of keys, such as a listing. Returns whether this store has every write
+   * that the session has seen, except those that are permanently lost. Only writes of the stores for which `isRelevant`
+   * is true are considered.
    */
   isListingCovered(token: SessionToken, isRelevant: (store: StoreName) => boolean): boolean {
     if (coversSession(this.appliedSequenceOf, token, isRelevant)) return true;
@@ -131,8 +132,8 @@ export class AppliedSequences {
   /**
    * Whether the writes of the store `id` up to `sequence` are permanently lost. Sessions do not wait for such writes,
    * because no replica could ever serve them. For example, a client saw write 90 of a disk that died after replicating
-   * up to 85. Writes also count as lost if they were made in an earlier cluster with the same store names, and only
-   * imported records name them.
+   * up to 85. Writes of an earlier cluster with the same store names count as lost too. Only records that were imported
+   * from that cluster still name them.
    *
    * As proof, every other node that is not retired must report that its store is not `id`, and has not merged the
    * writes of `id` up to `sequence`. Only reports made after a session first named the writes count, because a store

@@ -24,13 +24,14 @@ const NEW_SESSION_ADVICE =
   'To avoid the wait, use a new session or the consistency level "quorum", but reads may then miss these writes.';
 
 /**
- * The deadline until which a peer's call may wait for the session's writes. If a store that is down has those writes, the wait
- * will probably fail. It then ends early, so that the calling node receives the cause instead of a timeout with an unknown
- * outcome.
+ * Returns how long a request that another node has forwarded may wait here for the writes that its session has seen.
+ * If the store that made those writes is down, the wait will probably fail. It then ends early, so that the forwarding
+ * node receives the cause instead of a timeout with an unknown outcome.
  */
 export function sessionWaitDeadline(context: Dependencies, session: WaitingSession, deadline: Deadline): Deadline {
   if (absentWriters(context, session).length === 0) return deadline;
-  // End `RETURN_TRIP_MS` early, but allow at least half of the remaining time.
+  // End `RETURN_TRIP_MS` early, but allow at least half of the remaining time. `subDeadline` takes a fraction of the
+  // remaining time and a limit in ms. With the fraction 1, only the limit applies.
   return deadline.subDeadline(1, Math.max(deadline.leftMs / 2, deadline.leftMs - RETURN_TRIP_MS));
 }
 
@@ -60,7 +61,7 @@ export function sessionNotCovered(context: Dependencies, session: WaitingSession
   });
 }
 
-/** The stores that are down and made writes that the session has seen, but that some live store may still lack. */
+/** The stores that are down, and made a write that the session has seen and that some live store may still lack. */
 function absentWriters(
   { appliedSequences, peers, self }: Dependencies,
   { token, isRelevantStore }: WaitingSession,

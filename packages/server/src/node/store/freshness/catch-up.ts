@@ -31,8 +31,8 @@ interface Backlog {
   readonly from: Sequence;
   readonly to: Sequence;
   /**
-   * That store's claims (replication watermarks) about this region's other stores. Those stores may be
-   * down, and then no stream delivers their writes.
+   * The claims (replication watermarks) that the store `id` had about the other stores of this node's region. They show
+   * which writes to expect from a store that is down, and so sends no stream.
    */
   readonly claims: readonly (readonly [StoreId, Sequence])[];
 }
@@ -40,7 +40,8 @@ interface Backlog {
 /**
  * Tracks whether this store still lacks writes made while its node was down, partitioned, paused or asleep.
  * Until it has them, requests fetch their keys from other replicas (`node/eventual/missed-writes.ts`). That is
- * slower, so the node reports not ready as long as it expects to catch up soon.
+ * slower, so the node reports not ready as long as it expects to catch up soon. `isBehind` turns the fetching on, and
+ * `isCatchingUp` delays readiness. A node that catches up slowly becomes ready while it is still behind.
  */
 export class CatchUp {
   readonly #context: Dependencies;
@@ -82,7 +83,10 @@ export class CatchUp {
     this.#reportsValidFromMs = nowMs;
   }
 
-  /** Whether this node is partitioned from its peers. False for the first node of a new cluster, which has not lost any peer. */
+  /**
+   * Whether this node is partitioned from its peers. False for the first node of a new cluster, which has not lost any
+   * peer: it has never bootstrapped, and has received no *hello* (the first message on a connection).
+   */
   get isCutOff(): boolean {
     const { bootstrap, peers, region } = this.#context;
     const isNew = !peers.hasAnyHello && !bootstrap.isBootstrapped() && bootstrap.isNeverBootstrapped;
@@ -131,6 +135,7 @@ export class CatchUp {
     const backlog = this.#backlogs.get(name);
     const spentMs = clock.monotonicMs() - this.#returnedAtMs;
     const isServing = peers.isStoreServing(name);
+    // The store has not reported its backlog yet. If it is not serving, allow only the short wait for a peer's hello.
     if (!backlog) return spentMs < (isServing ? STREAM_START_MS : STARTUP_HELLO_WAIT_MS);
     // The time allowed grows with the progress: from `STREAM_START_MS` at 0% to `CATCH_UP_MS_MAX` at 100%.
     const { cursor, applied } = this.#positionOf(backlog.id);
@@ -161,6 +166,7 @@ export class CatchUp {
     return isInUse && this.#positionOf(id).applied < sequence;
   }
 
+  /** Whether `name` is another store in this node's region. */
   #isInRegion(name: StoreName): boolean {
     const { peers, region } = this.#context;
     return peers.nodesOf(name).some((peer) => peer.region === region && !peers.sharesStore(peer));

@@ -22,6 +22,7 @@ type Sources = Pick<
   | 'store'
 > & {
   readonly gate: Pick<WriteGate, 'isClosed' | 'isClosedForRefill' | 'isOpenOrOpensOnWrite'>;
+  /** Whether the node has completed its first handshakes with all peers, or has waited for them long enough. */
   readonly hasMetOthers: () => boolean;
 };
 
@@ -50,6 +51,7 @@ export class LiveFacts implements NodeFacts {
     return this.#from.lifecycle.isDraining;
   }
 
+  /** At least one peer has sent its handshake (*hello*) since this node started. */
   get hasMetPeer(): boolean {
     return this.#from.peers.hasAnyHello;
   }
@@ -59,6 +61,7 @@ export class LiveFacts implements NodeFacts {
     return this.#from.membership.mustRejectRequests;
   }
 
+  /** The node has been removed from the layout. */
   get hasLeft(): boolean {
     return this.#from.placement.node(this.#from.self.node) === undefined;
   }
@@ -93,10 +96,12 @@ export class LiveFacts implements NodeFacts {
     return this.#from.emptyStart.isWaiting;
   }
 
+  /** So many peers reject this node's connections that the fault is probably this node's. */
   get isRejected(): boolean {
     return this.#from.rejections.isRejected;
   }
 
+  /** The node is probably on the minority side of a network partition. */
   get isCutOff(): boolean {
     return this.#from.catchUp.isCutOff;
   }
@@ -128,6 +133,7 @@ export class LiveFacts implements NodeFacts {
     return this.#from.clock.monotonicMs() - this.#startedAtMs >= BOOTSTRAP_WAIT_MS_MAX;
   }
 
+  /** The store started empty in a cluster that has data, and is still copying that data. */
   get isCopyingData(): boolean {
     return this.#from.emptyStart.isCopyingData;
   }
@@ -136,8 +142,9 @@ export class LiveFacts implements NodeFacts {
     const { store, localStore, peers } = this.#from;
     if (store.shared?.isResponding === false) return 'unreachable';
     if (!localStore.isStalled) return 'answering';
-    // A cluster's only database is never reported as stalled. No other store could take over, and the test writes that
-    // probe a stalled store would compete with clients for its lock.
+    // `stalled` means that commits take seconds. A cluster's only store is never reported as stalled if it is a shared
+    // database. No other store could take over, and the test writes that probe a stalled store would compete with
+    // clients for the database's lock.
     return store.shared && peers.otherStores().length === 0 ? 'answering' : 'stalled';
   }
 
@@ -161,16 +168,18 @@ export class LiveFacts implements NodeFacts {
     return this.#from.store.corruptFiles !== undefined;
   }
 
+  /** Corrupt files held keys that no other replica can restore. */
   get hasLostKeys(): boolean {
     return this.#from.lostKeys.unrecoverableRanges().length > 0;
   }
 
+  /** The store has lost rows that other replicas still have. */
   get isIncomplete(): boolean {
     return this.#from.incompleteStores.includesThisStore;
   }
 
   /**
-   * Whether another store can serve clients instead of this one. A peer that has lost rows (is *incomplete*) counts
+   * Whether another store can serve clients instead of this one. A peer that is incomplete qualifies
    * only if its name sorts before this store's. So if all stores are incomplete, the first by name stays ready.
    */
   get hasReadyPeerStore(): boolean {

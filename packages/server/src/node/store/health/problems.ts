@@ -28,6 +28,7 @@ export type ProblemSources = Pick<
  */
 export function listNodeProblems(context: ProblemSources): readonly string[] {
   const { status, peers, clusterClock, metrics, adapterProblems } = context;
+  // How far this node's clock is ahead of the cluster's: negative if it is behind, and 0 if the difference is small.
   const aheadMs = clusterClock.localClockSkewMs();
   const cacheProblem = context.cacheProblem?.();
   // A problem text, set if another server of the shared database is also a primary, with a different history.
@@ -55,6 +56,11 @@ export function listNodeProblems(context: ProblemSources): readonly string[] {
   ];
 }
 
+/**
+ * The text for one of this node's states. Two states are special:
+ * - `incomplete`: the store has lost rows. Its text has the placeholder `STORE` for the store's name.
+ * - `no-database`: the shared database is unusable. If it responds but must not be used, `rejection` says why.
+ */
 function describeState(state: AbnormalState, context: ProblemSources): string {
   if (state === 'incomplete') return describeNodeState(state).replace('STORE', storeNameOf(context.store.id));
   const rejection = state === 'no-database' ? context.store.shared?.rejection : undefined;
@@ -67,8 +73,8 @@ function describeState(state: AbnormalState, context: ProblemSources): string {
  */
 function incompletePeers({ incompleteStores, peers }: ProblemSources): readonly string[] {
   if (incompleteStores.ids().length === 0) return [];
-  // A peer reports only one state, so a peer in `majority-lost` (a majority of some keys' replicas lost their data)
-  // may know that it is incomplete too. That peer is skipped, because this store may then lack the rows as well.
+  // A peer reports only one state, so `majority-lost` (a majority of some keys' replicas lost their data) may hide
+  // `incomplete`. Such a peer is not listed, because after that loss this store may lack the rows as well.
   const mayKnowItIsIncomplete = (state: string | undefined): boolean =>
     state === 'incomplete' || state === 'majority-lost';
   return peers.otherStores().flatMap(([name]) => {
@@ -101,7 +107,13 @@ function shortList(names: readonly string[]): string {
   return names.slice(0, NAMES_MAX).join(', ') + more;
 }
 
-/** The names that the text for a state mentions: of clusters, of corrupt files, or of stores that lost their data. */
+/**
+ * The names that the text for a state mentions:
+ * - `other-cluster` (the store belongs to another cluster): the clusters.
+ * - `damaged`: the store's corrupt files.
+ * - `keys-lost` (no other replica has some lost keys): the corrupt files, as recorded by the recovery (`salvage`).
+ * - `majority-lost`: the stores that lost their data, unless an operator has accepted the loss.
+ */
 function namesMentionedBy(
   state: AbnormalState,
   { store, lostKeys, losses, membership }: ProblemSources,

@@ -23,7 +23,8 @@ export function isBootstrappingWithoutData({
 
 /**
  * Asserts that the node may still read, before it responds to a request that has waited. New requests
- * are checked by `access/status-guard.ts`.
+ * are checked by `access/status-guard.ts`. Despite its name, `notInLayout` is the error for any state that forbids
+ * reads.
  * @throws REPLICA_UNAVAILABLE
  */
 export function ensureMayRead({ status }: Pick<NodeContext, 'status'>): void {
@@ -31,9 +32,10 @@ export function ensureMayRead({ status }: Pick<NodeContext, 'status'>): void {
 }
 
 /**
- * Whether a replica would probably respond. Another store needs a live node, and this store must have finished its
- * bootstrap. A shared store's database must be responding too, unless only one replica is `required`. In that case
- * no other replica could substitute, so the request has to wait for that database.
+ * Whether the replica `name` would probably respond to a request that needs `required` replicas.
+ * - Another node's store must have a live node. This node's own store must have finished its bootstrap.
+ * - If the store is a shared database, that database must be responding too. This check is skipped if `required` is 1:
+ *   no other replica could substitute, so the request has to wait for that database.
  */
 export function isReplicaReachable(
   { self, bootstrap, status, peers }: Pick<NodeContext, 'self' | 'bootstrap' | 'status' | 'peers'>,
@@ -59,8 +61,8 @@ export async function untilWritable(
 }
 
 /**
- * Like `untilWritable`, for reads and votes. A full disk is not reported to them as STORE_FULL. It only means that this
- * store cannot count towards their quorum, so they fail with the error from `timeoutError`.
+ * Like `untilWritable`, for reads and Paxos votes. For those, a full disk only means that this store cannot count
+ * towards a quorum, so this throws the error from `timeoutError` instead of STORE_FULL.
  */
 export function untilReadyToVote(
   context: Pick<NodeContext, 'waitUntilWritable'>,

@@ -3,6 +3,7 @@
 // A bad grade is *lasting* once it has persisted long enough to be reported to operators.
 // `peers.ownHealth` holds the grades of this node itself, and `peer.reportedGrades` those that a peer has sent. In
 // both, `links` is one grade for the whole node: that of most of its links, or of its CPU, which delays all links.
+// In contrast, `peer.link` grades only the link to that peer, and `context.links` is the component that sends messages.
 
 import type { NodeName } from '@meridian/core/base/ids';
 import { EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
@@ -31,6 +32,7 @@ export function gradeComponents(
     if (peer.isShuttingDown) peer.link.discardCurrentTick();
     // `via` is the third node through which messages to this peer are relayed, if any.
     if (peer.isUp) peer.link.onRoute(links.healthOf(peer.node).via);
+    // The second argument says that pings get through, but large transfers make no progress.
     peer.link.onTick(isWorking, isWorking && !peers.isPingOverdue(peer) && links.isStuck(peer.node));
   }
   const othersCommitMs = peers
@@ -42,7 +44,7 @@ export function gradeComponents(
     clock.monotonicMs(),
     allPeers.length > 0 ? peers.ownHealth.processor.grade : WELL,
   );
-  // Whether this node has a bad link to a node of its own region that reports no general problem with its links.
+  // Whether this node has a bad link to a peer in its region, although that peer reports its links as healthy overall.
   peers.ownHealth.hasBadLinkInRegion = allPeers.some(
     (peer) =>
       peer.region === context.self.region &&
@@ -59,7 +61,10 @@ export function gradeComponents(
     );
 }
 
-/** The grades to send to this peer in a ping. */
+/**
+ * The grades to send to this peer, as optional fields (`Extras`) of a ping. `EXTRA` has the numbers of the fields.
+ * `slowLinks` names the peers at the other end of this node's bad links.
+ */
 export function gradeFieldsForPing({ localStore, peers: { ownHealth } }: Dependencies, { link }: Peer): Extras {
   const commitMs = Math.round(localStore.commitMonitor.commitMs);
   const isWell = commitMs < REPORTED_COMMIT_MS_MIN && ownHealth.grade === WELL && link.grading.grade === WELL;
@@ -72,8 +77,9 @@ export function gradeFieldsForPing({ localStore, peers: { ownHealth } }: Depende
 }
 
 /**
- * The components of this node that have been slow for a while. A link is omitted if one of its two
- * nodes has that problem on most of its links.
+ * The components of this node that have been slow for a while. In the result, `node` means its CPU or its network as a
+ * whole, and `links` names the peers to which only a single link is slow. A link is omitted if either of its two nodes
+ * is slow on most of its links.
  */
 export function findSlowComponents({ peers }: Pick<Dependencies, 'peers'>): {
   disk: boolean;

@@ -7,7 +7,13 @@ type Dependencies = Pick<NodeContext, 'clock' | 'localStore' | 'log' | 'peers' |
 /** The delay after a failed test write. There is no backoff, so that the store recovers soon, without waiting for a client write. */
 const TRY_AGAIN_MS = 1_500;
 
-/** Detects and logs when this node's store stops accepting writes. Probes a failing or slow store with test writes until it is healthy. */
+/**
+ * Detects and logs when this node's store stops accepting writes. Probes a failing or slow store with test writes until
+ * it is healthy. It uses three flags of the node's `status`:
+ * - `isStoreReachable`: the store responds. Only an external database can fail to.
+ * - `isStoreWritable`: the last write succeeded, however slowly.
+ * - `isStoreWorking`: both of these hold, and the store is not *stalled* (taking seconds per commit).
+ */
 export class WriteProbe {
   readonly job: Job;
   readonly #context: Dependencies;
@@ -26,10 +32,12 @@ export class WriteProbe {
   }
 
   #isDue(): boolean {
-    // Other programs can fill the disk of an idle node. The test write decides, because the store may be able to free space.
+    // Other programs can fill the disk of an idle node. Only a test write shows whether writes then fail, because the
+    // store may be able to free space.
     if (this.#context.store.isShortOfSpace?.()) return true;
     const { peers, status } = this.#context;
-    // An unreachable database is not probed here, because its adapter checks whether it responds again.
+    // An unreachable database is not probed here, because its adapter checks whether it responds again. A disk is also
+    // probed if its latest commits were late, or if its *grade* (a rating of its recent latency) is not `WELL`.
     return (
       status.isStoreReachable &&
       (!status.isStoreWorking || peers.ownHealth.isCommitLate || peers.ownHealth.disk.grade !== WELL)

@@ -135,7 +135,7 @@ export class StoreIdentity {
 
   /**
    * Whether the wait for peers cannot succeed. Nodes that share a database send each other a hello only once they are
-   * verified. If they start together, and no other store is left to verify them, each would wait for the other.
+   * verified. If they start together, and every other store is retired, each node would wait for the other.
    */
   get #isWaitFutile(): boolean {
     const { peers, catalog, clock } = this.#context;
@@ -153,6 +153,7 @@ export class StoreIdentity {
     return peers.count === 0 || peers.hasHelloAndPingFromAll || hasTimedOut;
   }
 
+  /** How long to wait for hellos. The wait is longer if the store's files may be an older copy. */
   get #helloTimeoutMs(): number {
     return this.#mayBeCopy ? ROLLBACK_HELLO_WAIT_MS : STARTUP_HELLO_WAIT_MS;
   }
@@ -161,8 +162,8 @@ export class StoreIdentity {
     const { peers, clock } = this.#context;
     if (this.#isStopped) return;
     this.#waitingSinceMs = clock.monotonicMs();
-    // Peers send Paxos messages as soon as they reconnect, and those count as writes. So during this wait, do not let a blocked write make
-    // the store take a new id.
+    // Peers send Paxos messages as soon as they reconnect, and those wait at the gate like writes. So during this wait,
+    // do not let a blocked write make the store take a new id.
     this.#gate.cancelOpenOnFirstWrite();
     this.#cancelTimer();
     this.#cancelTimer = clock.timer(this.#helloTimeoutMs, () => {
@@ -171,13 +172,17 @@ export class StoreIdentity {
     });
   }
 
-  /** Called on the first hello from a peer. `isFirst` is true if no other peer has sent a hello before. */
+  /** Called on a peer's hello, and on its first ping. `isFirst` is true only for the very first hello of any peer. */
   onFirstHello(isFirst: boolean): void {
     // Restart the wait at the first hello: the network may have been down until now, and the other peers need time to connect too.
     if (isFirst && this.#needsAllStoresReports && this.#gate.isClosed && !this.#isNewIdPending) this.#waitForPeers();
     if (this.hasMetOthers) this.#stopWaiting();
   }
 
+  /**
+   * Decides whether the store keeps its id. If it needs reports from all stores and some are missing, it waits up to
+   * `ROLLBACK_HELLO_WAIT_MS` in total, the longer of the two hello timeouts, and then takes a new id.
+   */
   #stopWaiting(): void {
     const { peers, clock } = this.#context;
     // If a new id is pending, there is nothing to decide: a failed attempt to store it has already scheduled its retry.
@@ -223,8 +228,8 @@ export class StoreIdentity {
       this.#openGate();
       return;
     }
-    // Collect the peers' reports before querying the database. Another node may write after the query, and a report of that write would
-    // make it look lost.
+    // `seen` is the highest sequence of this store that any peer has reported. Compute it before querying the database.
+    // Another node may write after the query, and a report of that write would make the write look lost.
     const seen = Math.max(
       ...[...peers.all()].map((peer) => sequenceIn(lastClaimReport(peer)?.claims ?? EMPTY_VECTOR, store.id)),
     );
@@ -252,8 +257,8 @@ export class StoreIdentity {
   }
 
   /**
-   * Keeps the store's startup sequence on disk until the check for lost writes is over, and then deletes it. The next start
-   * needs it if this run ends before the check. Every tick calls this again, in case the write failed.
+   * Keeps `#ownWritesIntactUpTo` on disk, as the *start sequence*, until the store is verified, and then deletes it.
+   * The next start needs it if this run ends unverified. Every tick calls this again, in case the write failed.
    */
   #recordHeldAtStart(): void {
     const { store, log } = this.#context;
@@ -365,8 +370,8 @@ export class StoreIdentity {
   }
 
   /**
-   * Takes a new id and bootstraps the store again, because a peer has seen writes, up to `seenByPeer`, that it has
-   * lost.
+   * Takes a new id and bootstraps the store again, because the store has lost writes that a peer has seen, up to
+   * `seenByPeer`. The loss is proven, so a retry passes `true` for `isSurelyBehind`.
    */
   #renewAfterLostWrites(seenByPeer: Sequence): void {
     const warning = 'peers have seen writes from it that it no longer has';
@@ -455,7 +460,8 @@ export class StoreIdentity {
 
   /**
    * Blocks writes, stores a new id, and unblocks them. With a `bootstrapReason`, the store is also bootstrapped again.
-   * `retry` is called later if the id cannot be stored.
+   * `retry` is called later if the id cannot be stored, with `wasFull` set if the disk was full. `warning` is the
+   * reason to log. The argument of `gate.close` says whether this is a refill.
    */
   #renew(
     warning: string,
