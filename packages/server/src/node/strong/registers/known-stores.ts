@@ -88,7 +88,7 @@ export class KnownStores {
   /**
    * Whether this process is certain to use the latest id of every peer store. Another node that shares this database may
    * have saved a newer id. So a saved id that differs from the id in use makes this `false`, unless the saved id is known
-   * to be older. It is older if the peer reports having merged writes made under that id.
+   * to be older. It is older if the peer reports having merged writes made under that id (its `claims`).
    */
   get areIdsCurrent(): boolean {
     return this.#peers.otherStores().every(([name]) => {

@@ -1,7 +1,8 @@
 // Avoids sending large values in Paxos messages when the receiver already has them. A proposer *shortens* a batch of
-// messages (*questions*) in two ways. It sends an accept as a delta against the key's previous value, the *base*. And
-// with a prepare or a query it sends the hash of the value that it has, so that the replica can omit that value from
-// its reply. `known` lists these deltas and hashes as [index of the question, is a delta, bytes].
+// messages (*questions*) with the help of each key's *base*: the latest value of the key that the proposer has.
+// - An accept is sent as a delta against the base.
+// - A prepare or a query (a read) carries the base's hash, so that the replica can omit that value from its reply.
+// `known` lists these deltas and hashes as [index of the question, is a delta, bytes].
 
 import { sameBytes } from '@meridian/core/base/bytes';
 import type { RecordKey } from '@meridian/core/base/ids';
@@ -40,8 +41,8 @@ export function shortenBatch(
     const isAccept = question.kind === 'accept';
     if (isAccept && encodedProposalValue(question).length < links.limits.deltaBytesMin) return;
     const base = latestValueWithoutWaiting(context, keys[index] as RecordKey);
-    // An accept with the base's own ballot is a read's write-back of the base to replicas that seem to lack it. If they
-    // do, they cannot apply the delta, and resending costs a round trip. Only a large value is worth that risk.
+    // If an accept has the base's ballot, a read is writing the base back to replicas that seem to lack it. A replica
+    // that really lacks it cannot apply the delta, and resending costs a round trip. Only a large value is worth that.
     if (!base || (isAccept && sameBallot(base.ballot, question.ballot) && base.bytes.length < LARGE_BYTES)) return;
     const deltaOrHash = isAccept
       ? computeDelta(base.bytes, encodeQuestions([question]), hashes.bytes)
@@ -55,7 +56,10 @@ export function shortenBatch(
   return shortBatch;
 }
 
-/** The latest value of a key that this node can get without waiting for a disk. Small values are ignored. */
+/**
+ * The latest value of a key that this node can get without waiting for a disk: from its cache of recent values or from
+ * its row, whichever has the higher ballot. Small values are ignored.
+ */
 export function latestValueWithoutWaiting(
   { links, localStore }: Omit<Dependencies, 'hashes'>,
   key: RecordKey,
@@ -71,7 +75,7 @@ export function latestValueWithoutWaiting(
   }
 }
 
-/** Restores the value that a replica has omitted from its reply. */
+/** Puts `base` back into a reply from which the replica has omitted it. Returns `undefined` if that is impossible. */
 export function restoreOmittedValue(
   reply: PaxosReply | undefined,
   base: Uint8Array | undefined,

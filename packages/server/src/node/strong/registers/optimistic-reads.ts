@@ -46,8 +46,8 @@ const KEYS_AT_ONCE = 16;
 
 /**
  * Serves *optimistic reads*: a read that a later commit will validate gets the nearest chosen value, without
- * contacting a majority. That value may be stale. A stale value costs a round trip and a run of the caller's
- * function, so no optimistic read is made if there is a sign that it would be stale.
+ * contacting a majority. That value may be stale. The commit then fails, which wastes a round trip, and the caller must
+ * compute its write again. So no optimistic read is made if there is a sign that it would be stale.
  */
 export class OptimisticReads {
   readonly #context: Dependencies;
@@ -83,11 +83,15 @@ export class OptimisticReads {
     return optimisticReads;
   }
 
-  /** An optimistic read from this node's own store, which must be a replica of the key. */
+  /**
+   * An optimistic read from this node's own store, which must be a replica of the key. `hasReservation` says that the
+   * caller holds the key's reservation, and so may read even a hot key.
+   */
   async tryReadLocally(key: RecordKey, hasReservation = false): Promise<OptimisticRead | undefined> {
     if ((!hasReservation && this.#isContended(key)) || !this.#isSteadilyConnected(key) || this.#isMajorityNear(key))
       return undefined;
     const [chosen, accepted = null] = await this.#collaborators.localRequests.latestValues(key);
+    // `chosen` is `undefined` if the store did not respond in time, and `null` if it has no chosen value.
     if (chosen === undefined || isWriteInProgress(chosen, accepted)) return undefined;
     // Only a majority can decide that a value has expired.
     if (!isAbsent(chosen) && !isLive(chosen, this.#context.clusterClock.wallMs())) return undefined;
@@ -105,8 +109,9 @@ export class OptimisticReads {
   }
 
   /**
-   * Forwards the read to a replica. A replica that declines an optimistic read does a linearizable read
-   * instead, which takes at least one round unless it has a lease.
+   * Forwards the read to a replica, as a CONSULT call. A replica that declines an optimistic read does a linearizable
+   * read instead. Its response shows this only by a number of Paxos rounds above 0. So a linearizable read that needed
+   * no round, as under a read lease, is reported as optimistic too.
    */
   async #readAtReplica(key: RecordKey, request: RunningRequest): Promise<OptimisticRead> {
     const requestWithShortDeadline = { ...request, deadline: request.deadline.subDeadline(FORWARDED_SHARE) };
@@ -138,9 +143,9 @@ export class OptimisticReads {
   }
 
   /**
-   * Whether this store is ready, and has been connected to a majority long enough to receive what it had missed. The
-   * store's staleness bound would be the wrong measure, because it rises under continuous writes, even though the store
-   * is promptly notified of each chosen value.
+   * Whether this store is ready, and has been connected to a majority long enough to receive what it had missed.
+   * The bound on the store's lag that `max-staleness` reads use would be the wrong measure. It rises under continuous
+   * writes, even though the store is promptly notified of each chosen value.
    */
   #isSteadilyConnected(key: RecordKey): boolean {
     const { catalog, clock, status } = this.#context;
@@ -149,7 +154,10 @@ export class OptimisticReads {
     return this.#hasMajority(key, ({ isUp, connectedAtMs }) => isUp && nowMs - connectedAtMs >= STEADY_CONNECTION_MS);
   }
 
-  /** The node's own region counts as near regardless of the measured round trip, so that load does not change what callers see. */
+  /**
+   * Whether a majority is so near that a linearizable read is cheap. The node's own region counts as near regardless of
+   * the measured round trip, so that load does not change what callers see.
+   */
   #isMajorityNear(key: RecordKey): boolean {
     return this.#hasMajority(
       key,
@@ -170,8 +178,8 @@ export class OptimisticReads {
 }
 
 /**
- * Whether a write or a transaction is in progress. A proposal that only cleans up after a finished transaction keeps
- * the version, and so does not count.
+ * Whether a write is accepted but not known to be chosen, or a transaction has left an intent (a provisional write).
+ * A proposal that only cleans up after a finished transaction keeps the version, and so is not taken for a write.
  */
 function isWriteInProgress(chosen: RegisterValue | null, accepted: RegisterValue | null): boolean {
   return chosen?.version !== accepted?.version || (chosen?.markers?.intent ?? accepted?.markers?.intent) !== undefined;

@@ -60,14 +60,20 @@ type Dependencies = ClusterView &
  * long for that read, because the round is only a hint that avoids a rejected ballot.
  */
 export const HINT_READ_MS_MAX = 100;
-/** Each change in a shared proposal may have to scan the whole value. This limits the bytes that they scan in total. */
+/**
+ * Queued changes of one key may share a proposal, and each may have to scan the whole value. This limits the bytes that
+ * they scan in total.
+ */
 const EDITED_BYTES_MAX = 1024 * 1024;
 
 interface Collaborators {
   readonly acceptor: DurableAcceptor;
   readonly knownStores: KnownStores;
+  /** Tells the other replicas which ballots are chosen. */
   readonly notices: ChosenNotices;
+  /** A *read lease* lets a replica read locally, so writes wait for it. This ends an unresponsive holder's lease. */
   readonly leaseEnds: LeaseRevoker;
+  /** The keys that this store may read locally under its own read leases. */
   readonly confirmed: ConfirmedKeys;
   readonly random: Random;
   /** Called when a change of this node has lost against another proposer. */
@@ -84,6 +90,7 @@ export interface RegisterOutcome {
   readonly hops: readonly Hop[];
   /** The replies and the ballot on which a quorum read's result rests. */
   readonly readEvidence?: ReadEvidence | undefined;
+  /** Set if the read was served locally, under read leases. */
   readonly isByLease?: true;
 }
 
@@ -104,6 +111,10 @@ export interface RegisterChangeOutcome extends RegisterOutcome {
  *    operation is first repeated with the new replicas.
  */
 export class Proposer {
+  /**
+   * These three serve transactions. `statusCache` has their known outcomes, `intentProposer` proposes their provisional
+   * writes (*intents*), and `decisions` commits or aborts a transaction whose intent is in the way.
+   */
   readonly statusCache: StatusCache;
   readonly intentProposer: IntentProposer;
   readonly decisions: AttemptDecider;
@@ -116,7 +127,10 @@ export class Proposer {
   readonly #identity: ProposerIdentity;
   readonly #distances: Distances;
   readonly #replicas = new WeakMap<readonly Replica[], ReplicaSet>();
-  /** Like `#replicas`, for namespaces with `localReads: home`, whose proposals name the previous value's writer. */
+  /**
+   * Like `#replicas`, for namespaces with `localReads: home`. There, a read lease covers only the values written in its
+   * holder's region, so proposals name the store that wrote the previous value (its *home*).
+   */
   readonly #replicasWithHomes = new WeakMap<readonly Replica[], ReplicaSet>();
   readonly #winners = new RivalWrites();
   readonly #runContext: RunContext;
@@ -142,7 +156,7 @@ export class Proposer {
       usesBackupHolds: () => hasEverHadBackupHold(context.store),
       onAcceptedByAll: (key, ballot) => {
         // Replication skips a row that all replicas are reported to have. So do not report this while a layout change is adding replicas
-        // of the key, because the new replicas still need the row.
+        // of the key, because the new replicas still need the row. `holders` includes those new replicas.
         const { catalog } = context;
         if (!catalog.layout.isChanging || haveSameStores(catalog.holders(key), catalog.replicas(key)))
           notices.onAcceptedByAll(key, ballot);
@@ -211,6 +225,7 @@ export class Proposer {
     await Promise.all(
       unrepliedMembers.map(async ({ name, id }) => {
         const [reply] = (await this.#askReplicas.ask(name, batch)) ?? [];
+        // `held` is the successful reply to a query.
         if (reply?.kind === 'held') replies = addReply(replies, id, reply);
       }),
     );
@@ -219,6 +234,7 @@ export class Proposer {
 
   #read(call: OperationCall): Promise<RunOutcome> {
     const replicas = this.#replicasOf(call.key);
+    // Fail if a majority of the key's replicas may have lost their data, until an operator accepts that loss.
     this.#context.losses.rejectIfLost(call.key);
     replicas.ensureReachable('Nothing was read.');
     return this.#run(replicas, call, startRead(replicas.proposerConfig, replicas.newAttempt(0)));
@@ -244,8 +260,10 @@ export class Proposer {
    */
   #announceAndConfirm({ key }: OperationCall, leases: readonly Lease[], outcome: RunOutcome): RunOutcome {
     const { done, chosenBallotMissingHere } = outcome;
+    // The chosen ballot is in `chosenBallotMissingHere` instead of `done.chosen` if this store may lack its value.
     const chosen = done.chosen ?? chosenBallotMissingHere;
     if (!chosen) return outcome;
+    // The *witnesses* are the replicas that accepted the write. Only the leases that they granted confirm the key.
     if (done.accepts && leases.length > 0)
       this.#confirmed.confirm(key, { ballot: chosen, leases }, witnessesOfWrite(done.accepts));
     // Even if this store's reply lacked the value, check its row again before announcing the value as missing here.
@@ -258,7 +276,10 @@ export class Proposer {
     return outcome;
   }
 
-  /** Whether a layout change has moved this key away from this store, which then accepts none of its own proposals. */
+  /**
+   * Whether a layout change has moved this key away from this store, so that this node's proposals go only to other
+   * stores. The keys that hold the catalog (`isInCatalog`) are on every store.
+   */
   #hasMovedAway(key: RecordKey): boolean {
     const { catalog } = this.#context;
     return catalog.layout.isChanging && !isInCatalog(key) && !catalog.isReplicaHere(key);
@@ -314,6 +335,8 @@ export class Proposer {
    */
   onChosenElsewhere(key: RecordKey, ballot: Ballot, rttMs: number): void {
     this.#cache.dropBelow(key, ballot);
+    // Record when the rival finished, half a round trip ago. A change of this node that loses to it can then tell
+    // whether the two competed, or the change merely started from a stale value.
     if (this.#queues.isBusy(key)) this.#winners.onChosen(key, ballot, this.#context.clock.monotonicMs() - rttMs / 2);
   }
 
@@ -354,13 +377,15 @@ export class Proposer {
     const isKeyAbsent = result.kind === 'read' && isAbsent(result.value) && !hasMarkers(result.value);
     const { accepted, committed } = await this.#acceptor.readState(key);
     // Propose nothing for an absent key. Its rows may have been removed, and the replicas would create them again to
-    // store their promises. A new tombstone would also restart the removal at all replicas.
+    // store their promises. A new tombstone would also restart the removal at all replicas. Just clear the row's note
+    // that this store may have missed `unfinishedBallot`.
     if (isKeyAbsent && !accepted) return this.#acceptor.clearMissedMarker(key, unfinishedBallot);
     const ballot = chosen ?? unfinishedBallot;
     const isOwnProposal = proposerStoreOf(ballot.proposer) === this.#context.store.id;
     // No new proposal is needed in two cases:
     // - This store proposed the value, and its row has that value or a later one as chosen. Replication sends the row.
     // - Another store proposed it, the read had no chosen ballot to announce, and the row has accepted a later ballot.
+    // `committed` is the row's last proposal known to be chosen.
     const order = accepted ? compareBallots(accepted.ballot, ballot) : -1;
     if (isOwnProposal ? accepted === committed && order >= 0 : !chosen && order > 0) return;
     await this.#queues.run(key, deadline, () => this.#proposeAgain({ key, requestId, deadline }));
@@ -375,7 +400,7 @@ export class Proposer {
     const { key, deadline } = call;
     const bytes = bytesOf(request);
     // A change of a cluster definition, such as a namespace, never shares a proposal, because its caller needs exactly
-    // the value that it produced. Nor does a restored value (`request.past`).
+    // the value that it produced. Nor does a value that is restored from a backup, which has `request.past` set.
     const mayShare = this.#queues.isBusy(key) && bytes < LARGE_BYTES && !request.past && !isInCatalog(key);
     const work = () => (mayShare ? this.#changeInBatch(call, request) : this.#change(call, [request]).then(firstOf));
     return this.#queues.run(key, deadline, work, { bytes, change: mayShare ? request : undefined });
@@ -422,6 +447,7 @@ export class Proposer {
     // that round from the local store is cheaper than having a ballot rejected.
     const promisedRound = isAboveFloor ? 0 : await this.#promisedRound(key, deadline);
     const cached = isAboveFloor || (entry && isKeyKnownNotRemoved(entry, promisedRound)) ? entry : undefined;
+    // `ROUNDS_AHEAD` is a margin, because a busy rival may use higher rounds before this node's messages arrive.
     const aboveRound = Math.max(promisedRound === 0 ? 0 : promisedRound + ROUNDS_AHEAD, floor.round);
     // An *offer* asks the remote replicas to promise and accept in one step. A large value is not offered: it takes
     // several round trips to transfer, and a separate prepare phase ensures that the transfer is not wasted.
@@ -451,7 +477,10 @@ export class Proposer {
     }));
   }
 
-  /** Adds the number that new versions in the key's namespace must exceed, if there is one. */
+  /**
+   * Gives the requests the namespace's *version base*, unless it is 0. New versions must exceed it, so that none is
+   * reused after a restore or a data loss.
+   */
   #withVersionBase(key: RecordKey, requests: readonly ChangeRequest[]): readonly ChangeRequest[] {
     const base = this.#context.catalog.versionBaseOf(key);
     if (base === 0) return requests;

@@ -1,6 +1,7 @@
 // An *attempt* is one try to commit a transaction. It stores an *intent* (a provisional write) on each of its keys, and
 // has committed once all are chosen. Otherwise it is *dropped*. *Resolving* turns an intent into the key's value, and
-// leaves a commit marker for a while. Both intents and commit markers are called *markers*.
+// leaves a commit marker for a while. Both intents and commit markers are called *markers*. An attempt is *cleaned up*
+// once all its markers are gone.
 // Numbered rules are those of docs/internals/transactions.md.
 
 import { namespaceIdOf, plainKeyOf, type RecordKey, recordKey } from '@meridian/core/base/ids';
@@ -61,6 +62,7 @@ type Dependencies = Pick<
 export interface PeekResult {
   /** The last value that the replica knows to be chosen. */
   readonly value: RegisterValue | null;
+  /** The number of the highest Paxos ballot that the replica has promised. */
   readonly promisedRound: number;
   /**
    * For a key without a value: a stamp that changes whenever the replica agrees to garbage-collect a row of the
@@ -109,22 +111,23 @@ export class IntentReads {
   }
 
   /**
-   * Returns the value that a client sees, given that a read has just found `first` in the register (rule 6). The result may still have
-   * markers, which the caller must ignore.
+   * Returns the value that a client sees, given that a read has just found `first` in the register. If `first` has an
+   * intent, the attempt's other keys show whether it has committed (rule 6). The result may still have markers, which
+   * the caller must ignore.
    */
   async resolveVisibleValue(first: RegisterValue | null, call: OperationCall): Promise<RegisterValue | null> {
     const intent = first?.markers?.intent;
     if (!first || !intent) return first;
     // `intent.next` is the value if the attempt commits. It is `undefined` if the attempt only reads this key.
     const hasCommitted = intent.next !== undefined && (await this.#hasCommitted(intent.attempt, call));
-    // If another key lacks its marker, the attempt may also have committed and been cleaned up since the first read.
-    // So read this key again.
+    // `hasCommitted` is false if another key lacks its marker. Either the attempt has not committed, or it has
+    // committed and been cleaned up since `first` was read. Reading this key again gives the right value in both cases.
     const stored = !intent.next || hasCommitted ? first : await this.readStoredValue(call);
     const value = hasCommitted ? applyCommittedIntent(first) : stored;
     const remainingIntent = stored?.markers?.intent;
     if (!remainingIntent || !this.#hasExpired(value)) return value;
     // An expiry takes effect only once its tombstone is chosen, and no change may bypass an undecided
-    // intent. So decide the attempt first.
+    // intent. So first get the attempt committed or dropped.
     await this.#collaborators.decisions.decide(remainingIntent.attempt, call);
     return this.resolveVisibleValue(await this.#collaborators.intentProposer.reproposeCurrentValue(call), call);
   }
@@ -155,14 +158,17 @@ export class IntentReads {
     const { key, requestId, deadline } = call;
     if (this.#context.catalog.isReplicaHere(key))
       return (await this.#collaborators.reads.read(key, requestId, deadline)).value;
-    return (await this.#askReplica(call, true)).value;
+    return (await this.#askReplica(call, /* isLinearizable */ true)).value;
   }
 
-  /** Asks only the nearest replica, so the result may be stale. Returns `undefined` if no replica responds by the deadline. */
+  /**
+   * Asks only the nearest replica, so the result may be stale. Returns `undefined` if no replica responds by the
+   * deadline. `withRemovals` requests a `removalStamp`.
+   */
   peek(call: OperationCall, withRemovals: boolean): Promise<PeekResult | undefined> {
     const peeking = this.#context.catalog.isReplicaHere(call.key)
       ? withSharedStoreTimeout(this.#context, call.deadline.leftMs, this.#peekHere(call.key, withRemovals))
-      : this.#askReplica(call, false);
+      : this.#askReplica(call, /* isLinearizable */ false);
     return peeking.catch(() => undefined);
   }
 
@@ -170,7 +176,8 @@ export class IntentReads {
     const state = await this.#collaborators.acceptor.readState(key);
     const value = state.committed?.value ?? null;
     const floor = readFloorForKey(this.#context.store, key);
-    // For a key without a value, the highest round of the namespace's removed rows (the floor) counts as promised.
+    // The *floor* is the highest ballot number among the namespace's garbage-collected rows. If this key has accepted
+    // nothing, it may have been one of them, so the replica treats the floor as promised.
     const promisedRound = state.accepted ? state.promised.round : Math.max(state.promised.round, floor.round);
     const removalStamp = withRemovals && isAbsent(value) ? await this.#computeRemovalStamp(key) : null;
     return { value, promisedRound, removalStamp, accepted: state.accepted?.value ?? null };
@@ -182,6 +189,7 @@ export class IntentReads {
   async #computeRemovalStamp(key: RecordKey): Promise<string | null> {
     const { store, localStore, catalog } = this.#context;
     const id = namespaceIdOf(key);
+    // Other nodes that share this store's database may have raised the count, so accept no cached metadata (age 0).
     await store.shared?.refreshMetadata(0);
     if (removalCountOf(store, id) === undefined)
       await localStore.update([key], (view) => ({
@@ -216,13 +224,14 @@ export class IntentReads {
     const call = { key, requestId: request[REQUEST_FIELD.requestId], deadline };
     const { value, promisedRound, removalStamp, accepted } = isLinearizable
       ? { value: await this.readStoredValue(call), promisedRound: 0, removalStamp: null, accepted: null }
-      : await this.#peekHere(key, true);
+      : await this.#peekHere(key, /* withRemovals */ true);
     const result = [encodeRegisterValue(value), promisedRound, removalStamp] as const;
     // Add outcomes only on request, because a node running 0.9.0 would reject a longer result.
     const outcomes = readExtraField(request, EXTRA.wantsOutcomes, flag) ? this.#outcomesIn([accepted, value]) : [];
     return outcomes.length > 0 ? [...result, outcomes] : result;
   }
 
+  /** Of the attempts with markers in `values`, lists those known to have committed, as [id, whether it is resolved]. */
   #outcomesIn(values: readonly (RegisterValue | null)[]): ReportedOutcomes {
     const { statusCache } = this.#collaborators;
     const ids = values.flatMap((value) => {

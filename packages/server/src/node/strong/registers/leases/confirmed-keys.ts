@@ -21,6 +21,7 @@ const NO_LEASES: readonly Lease[] = [];
  * proposers wait for this store before a value in the leases' scope is replaced.
  */
 export interface Confirmation {
+  /** `undefined` if the key had no value when it was confirmed. */
   readonly ballot: Ballot | undefined;
   readonly leases: readonly Lease[];
 }

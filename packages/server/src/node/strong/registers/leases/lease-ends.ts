@@ -33,6 +33,7 @@ interface CallsForLease {
 export class LeaseRevoker {
   readonly #context: Dependencies;
   readonly #grants: Grantor;
+  /** Keyed by lease: its grantor, its holder (`reader`) and its namespace. */
   readonly #calls = new Map<string, CallsForLease>();
 
   constructor(context: Dependencies, grants: Grantor) {
@@ -62,6 +63,10 @@ export class LeaseRevoker {
     return hasExpired;
   }
 
+  /**
+   * The grantor responds with its store id once the lease has expired. An id other than `grantor.id` confirms
+   * nothing, because it may come from a replacement disk, which does not know of the lease.
+   */
   async #callGrantor(key: RecordKey, { grantor, reader }: BlockingLease, requestId: string): Promise<boolean> {
     const { self, peers, calls } = this.#context;
     const call: EndLeaseCall = [END_LEASE, reader, namespaceIdOf(key)];
@@ -73,6 +78,7 @@ export class LeaseRevoker {
       throw error;
     }
     const node = peers.bestNodeOfStore(grantor.name)?.node;
+    // The grantor may first wait for a whole lease duration (`LEASE_GRANTOR_MS`), so the timeout is twice that.
     const response =
       node && calls.call(node, requestId, 2 * LEASE_GRANTOR_MS, call, endLeaseResult).catch(() => undefined);
     return (await response) === grantor.id;

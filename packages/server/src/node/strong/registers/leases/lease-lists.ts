@@ -12,9 +12,12 @@ import type { Clock } from '../../../../ports/clock.ts';
 import type { Random } from '../../../../ports/random.ts';
 import type { Grantor } from './grantor.ts';
 
-/** This length gives 60 random bits. An id is only compared with the latest id between the same two nodes. */
+/**
+ * The length of the id of a list of leases, or of a response to one (see `LeaseLists`). Its 60 random bits suffice,
+ * because an id is only compared with the latest id between the same two nodes.
+ */
 export const RENEWAL_ID_LENGTH = 12;
-/** A list outlasts a short outage of its reader, so that the reader's first call afterwards gets leases immediately. */
+/** How long an unused list is kept. After a short outage, its sender's first call then gets leases immediately. */
 const LIST_KEPT_MS = 60_000;
 
 export interface LeaseResponse {
@@ -32,7 +35,8 @@ interface ReceivedList {
 }
 
 /**
- * A *reader* regularly renews its read leases, one per namespace, with each store that grants them (a *grantor*).
+ * A read lease lets a store (the *reader*) serve strong reads locally. A reader regularly renews its leases, one per
+ * namespace, with each store that grants them (a *grantor*).
  * This is the grantor's side of those renewals: the list of leases that each node last requested, and the last
  * response to it. A renewal refers to both by their ids. This only shortens the messages: the
  * `Grantor` still decides on each lease of the list, at each renewal.
@@ -51,8 +55,11 @@ export class LeaseLists {
   }
 
   /**
-   * Returns the response's id and the lease numbers, or `null` if they equal the response that the reader already has.
-   * An id of `null` means that the list is unknown here, so the reader must send it again.
+   * Renews the leases of the list `listId`. The call carries the `list` itself only until the reader has a response to
+   * it, and `responseId` names the response that the reader has. Returns one of:
+   * - `[id, numbers]`: a response that the reader does not have yet.
+   * - `null`: the lease numbers are still those of `responseId`.
+   * - `[null, []]`: the list is unknown here, so the reader must send it again.
    */
   async onRenew(from: NodeName, [, listId, responseId, list]: RenewLeasesCall): Promise<RenewLeasesResult> {
     if (list && this.#kept.get(from)?.id !== listId)

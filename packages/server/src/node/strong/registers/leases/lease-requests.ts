@@ -23,9 +23,13 @@ interface SentList {
 }
 
 /**
- * Requests and renews this store's read leases, one per namespace, at the nodes that grant them (*grantors*). A grantor
- * responds with a number that identifies each lease. While nothing changes, a renewal carries only the ids of the list
- * and of the last response, and its result is just "unchanged". `LeaseLists` is the grantor's side.
+ * Requests and renews this store's read leases, which let it serve strong reads locally. It sends a *list* of the
+ * wanted leases, one per namespace, to each node that grants them (a *grantor*). A grantor responds with a number that
+ * identifies each lease. While nothing changes, a renewal carries only the ids of the list and of the last response,
+ * and its result is just `null`, for "unchanged". `LeaseLists` is the grantor's side.
+ *
+ * Calls are named 'lease' in the logs. They time out after `LEASE_HOLDER_MS`, which is how long a lease lasts from its
+ * request, so a later response would be useless.
  */
 export class LeaseRequests {
   readonly #context: Pick<NodeContext, 'calls'>;
@@ -55,6 +59,7 @@ export class LeaseRequests {
     const result = await this.#context.calls.call(node, 'lease', LEASE_HOLDER_MS, call, renewLeasesResult);
     if (!result) return lastResponse?.numbers ?? [];
     const [id, numbers] = result;
+    // An id of `null` means that the grantor does not know the list, so the next call carries it in full.
     sent.lastResponse = id === null ? undefined : { id, numbers };
     return numbers;
   }

@@ -51,6 +51,8 @@ export class LeasedReads {
     const leases = confirmed.leasesFor(key);
     const confirmation = confirmed.findConfirmation(key, leases);
     const row = confirmation && (await acceptor.readState(key).catch(() => undefined));
+    // The row's value must be known to be chosen, unexpired, and no older than the ballot that was confirmed.
+    // The leases must also cover it, because a lease may be limited to the values that certain stores have written.
     if (row && canServeRead(row, confirmation.ballot, clusterClock.wallMs())) {
       const value = row.accepted?.value ?? null;
       if (confirmed.doLeasesCoverValue(key, confirmation.leases, value)) {

@@ -18,6 +18,7 @@ interface StoredLease {
   readonly scope?: LeaseScope;
   /** A random id of the lease. It stays the same across renewals. */
   readonly number: string;
+  /** Rises with each renewal, which is how the other processes notice one. */
   readonly renewals: number;
   /** Set once a proposer has asked to end the lease. It is then no longer renewed. */
   readonly isEnding: boolean;
@@ -31,12 +32,14 @@ type Leases = readonly StoredLease[];
  * processes share no clock. Instead, each process measures from when it first saw a lease or a renewal.
  * A lease lets its holder (the *reader*) serve strong reads locally, so proposers must be told to wait for the holder.
  * Invariants:
- * 1. Every process knows of a lease before it takes effect. A process may use a cached list for `LEASE_HOLDER_MS`, so a
- * new lease is granted only after it has been in the list for `LEASE_GRANTOR_MS`, which is longer.
+ * 1. Every process knows of a lease before it takes effect. A process may use a cached list for as long as a holder
+ * relies on a lease (`LEASE_HOLDER_MS`). So a new lease is granted only after it has been in the list for the longer
+ * time that a grantor honours a lease (`LEASE_GRANTOR_MS`).
  * 2. Each renewal is a transaction. A lease has expired once it has not been renewed for `LEASE_GRANTOR_MS`.
  */
 export class SharedGrants implements Grantor {
   readonly #context: Dependencies;
+  /** Decides whether this store may grant leases to a node at all. */
   readonly #view: LeaseEligibility;
   readonly #random: Random;
   #cachedEntry: { readonly text: string | undefined; readonly leases: Leases } = { text: undefined, leases: [] };
@@ -73,7 +76,7 @@ export class SharedGrants implements Grantor {
   /**
    * Renews the leases of the store `reader`, and adds its new ones to the list. Returns a lease number per namespace,
    * or `null` where the lease is denied or not in effect yet. An empty result denies all of them.
-   * `view` is the reader's hash of the layout and the store ids.
+   * The call's `view` is the reader's hash of the layout and the store ids, which must equal this store's hash.
    */
   async onLease(from: NodeName, [, reader, , view, namespaces]: LeaseCall, scope: LeaseScope): Promise<LeaseResult> {
     const nowMs = this.#context.clock.monotonicMs();
@@ -114,6 +117,7 @@ export class SharedGrants implements Grantor {
       // Start the renewal's countdown to expiry now; the result is not needed. Otherwise it would start only at the next heartbeat, and a
       // write that waits for the lease to expire would wait longer.
       this.#countdownLeftMs(this.#leasesSeenAtMs, renewalIdOf(lease));
+      // A second countdown, under the lease's number, is the time until a new lease takes effect (invariant 1).
       return isRenewable(lease) && this.#countdownLeftMs(this.#leasesSeenAtMs, lease.number) <= 0 ? lease.number : null;
     });
   }

@@ -33,6 +33,7 @@ export interface QuestionBatch {
   readonly keys: readonly RecordKey[];
   readonly questions: readonly Question[];
   readonly requestId: string;
+  /** Restarts while the call is in transit. Its `isWanted` returns `false` once nobody needs the replies. */
   readonly timeout: SlidingTimeout;
 }
 
@@ -45,7 +46,7 @@ export interface QuestionBatch {
 export class ReplicaCaller {
   readonly #context: Dependencies;
   readonly #acceptor: DurableAcceptor;
-  /** How many Paxos messages to other nodes await a reply, counting one per key. */
+  /** How many Paxos messages to other nodes await a reply, counting one per key. At `CALLS_PENDING_MAX`, calls fail. */
   #pending = 0;
   /** These two fields cache the encoded and the shortened form of a batch, because the same batch goes to several replicas. */
   readonly #encodedBatches = new WeakMap<readonly Question[], Uint8Array>();
@@ -58,7 +59,10 @@ export class ReplicaCaller {
     this.#acceptor = acceptor;
   }
 
-  /** Whether this message may have to wait for the link, and so must not share a batch with others. */
+  /**
+   * Whether this message carries a large value, or may have to wait for one of the same key. It would then delay the
+   * other messages of a batch.
+   */
   mustTravelAlone(key: RecordKey, question: Question): boolean {
     return isLarge(question) || (this.#largeInFlight.size > 0 && this.#largeInFlight.has(key));
   }
@@ -94,8 +98,9 @@ export class ReplicaCaller {
   }
 
   /**
-   * Sends the message only after any large value in flight for the key has arrived. A message that overtook the value would find
-   * the replica without it, and would cause the value to be sent again, or make the replica reject it.
+   * Sends the message only after any large value in flight for the key has arrived. If the message overtook the value,
+   * the value might be sent a second time, because the replica seems to lack it. Or the replica might promise a higher
+   * ballot, and then reject the value when it arrives.
    */
   async #askAfterTransfer(to: StoreName, batch: QuestionBatch): Promise<Replies | undefined> {
     const key = batch.keys[0] as RecordKey;
@@ -144,6 +149,7 @@ export class ReplicaCaller {
     // A reply's *readers* are the holders of read leases, for which the proposer must wait too.
     const replies = [...decodeReplies(bytes, questions)];
     for (const [at, readers] of readersByReply ?? []) replies[at] &&= withReaders(replies[at], readers);
+    // Cache the large values that have arrived, so that later messages can refer to them by a hash or a delta.
     if (bytes.length >= LARGE_BYTES)
       for (const [at, reply] of replies.entries())
         if (reply && 'accepted' in reply) localStore.recentValues.onReceived(keys[at] as RecordKey, reply.accepted);
@@ -155,7 +161,8 @@ export class ReplicaCaller {
     const pick = <Item>(items: readonly Item[]): Item[] => failedDeltas.map((at) => items[at] as Item);
     const fullBatch = { ...batch, keys: pick(keys), questions: pick(questions) };
     const resentReplies = await this.#askPeer(to, fullBatch, undefined).catch((): Replies => []);
-    // An accept with a `base` is an *offer*: no prepare preceded it. If a resent offer is rejected, report no reply.
+    // An *offer* is an accept that no prepare preceded. It is marked by the field `base`, which is unrelated to the
+    // base of a delta. If a resent offer is rejected, report no reply.
     // The proposer would conclude from a rejection that the replica never accepted the offer, but the replica may have
     // accepted the delta that was sent first.
     for (const [index, at] of failedDeltas.entries())

@@ -51,6 +51,7 @@ export class BallotCache {
       this.take(this.#entries.oldestKey as RecordKey);
   }
 
+  /** The chosen proposal that was cached with the key's ballot. The next change builds on its value. */
   proposalOf(key: RecordKey): BallotCacheEntry['proposal'] {
     return this.#entries.get(key)?.entry.proposal;
   }

@@ -25,7 +25,7 @@ interface QueuedChange extends QueuedRequest {
 
 /** What the queue needs to know about the replicas of a key. */
 interface KeyReplicas {
-  /** The shortest time that a round can take. */
+  /** The shortest time that a Paxos round can take. */
   readonly roundMs: number;
   /**
    * Checks that a quorum can be reached. `outcome` is a sentence for the error message, stating that nothing was done.
@@ -53,6 +53,7 @@ const EMPTY_QUEUE: QueuedChange[] = [];
 export class KeyQueues {
   readonly #clock: Clock;
   readonly #replicasOf: (key: RecordKey) => KeyReplicas;
+  /** The changes queued behind each key's running change. A key has an entry only while one of its changes runs. */
   readonly #waiting = new Map<RecordKey, QueuedChange[]>();
   /** The number of running and queued changes, over all keys. */
   #pending = 0;
@@ -74,6 +75,7 @@ export class KeyQueues {
     work: Work<Result>,
     { bytes = 0, change }: WorkOptions = {},
   ): Promise<Result> {
+    // Small writes are exempt from the byte limit, so that large ones cannot crowd them out.
     const exceedsBytesMax = bytes > SMALL_BYTES && this.#pendingBytes + bytes > STRONG_WRITE_BYTES_PENDING_MAX;
     if (this.#pending >= WRITES_PENDING_MAX || exceedsBytesMax) {
       const details = { changesPending: this.#pending, bytesPending: this.#pendingBytes };
@@ -148,6 +150,8 @@ export class KeyQueues {
     return new Promise((resolve, reject) => {
       const deliver = (result: Promise<Result>): void => {
         cancelTimer();
+        // A queued change may have missed its quorum only because it had little time left. `#timeoutError` tells that
+        // from a quorum that is really unreachable.
         result.then(resolve, (error: unknown) => reject(hasFoundNoQuorum(error) ? timeoutError() : error));
       };
       const entry: QueuedChange = {
@@ -157,6 +161,8 @@ export class KeyQueues {
         begin: () => {
           const lastQueued = this.#waiting.get(key)?.at(-1) ?? entry;
           // Do not start a change that has no time left for one Paxos round, because it could only end with an unknown outcome.
+          // Also skip a change that has used most of its time while the newest has far more left (`hasWaitedTooLong`).
+          // After a stall, the queue would otherwise keep serving only changes that are about to time out.
           const isLate = () => deadline.leftMs <= this.#replicasOf(key).roundMs || hasWaitedTooLong(entry, lastQueued);
           const begin = () => (isLate() ? Promise.reject(timeoutError()) : work());
           deliver(this.#runAndStartNext(key, begin, bytes));
