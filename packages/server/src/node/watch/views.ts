@@ -36,7 +36,7 @@ const AVOIDED_MS = 3_000;
  * twice, to another store and back, which causes a reset.
  */
 const STARTING_MS = 3_000;
-/** A peer that has been connected for this long has reported in a ping whether it is still verifying its disk. */
+/** After connecting, a peer needs up to this long to report in a ping whether it is checking its disk for rollback. */
 const RETURNING_MS = 2 * PING_MS;
 /** After a restart, a store normally needs less than this to catch up, and to learn which of its values are chosen. */
 const RESTARTING_MS = 5_000;
@@ -51,8 +51,8 @@ const LAST_PHASES = 3;
  */
 const CALM_MS = 15_000;
 /**
- * After this long without stores coming or going, all watchers read the nearest sources, even at the
- * cost of a reset. A source without a watermark may be lagging.
+ * After this long without stores coming or going, all detours end, even for a watcher that has no watermark and so is
+ * reset. If its source has still provided none, that source may be lagging.
  */
 const DETOURS_MS_MAX = 120_000;
 
@@ -84,7 +84,7 @@ export interface Detours {
   /** Whether no store has come or gone for `CALM_MS`. */
   readonly isMembershipStable: boolean;
   readonly endMs: number;
-  /** A cache of detours, by request. `undefined` if there is no such detour. */
+  /** Caches detours by what was asked for: sources to keep, or stores to avoid. `undefined` if none is possible. */
   readonly byRequest: Map<string, ScopedView | undefined>;
   /** The views by their sources, so that watchers share a feed however they reached a view. */
   readonly views: Map<string, NamespaceView>;
@@ -95,6 +95,7 @@ interface Sourcing {
   readonly namespace: Namespace;
   /** A cache key: all inputs from which this object was computed. */
   readonly inputsKey: string;
+  /** The known ids of the stores that hold the namespace, whether or not they can serve as sources now. */
   readonly ids: readonly StoreId[];
   /** The source of each partition that has one. */
   readonly sourceByPartition: readonly (StoreId | undefined)[];
@@ -106,9 +107,11 @@ interface Sourcing {
    * The single-partition views. Partitions share a view if they have the same source and the same unavailable replicas.
    */
   readonly singlePartitionViews: Map<string, NamespaceView>;
+  /** Those of `ids` that can serve as sources now. */
   readonly usableStores: readonly StoreId[];
-  /** Identifies the processes of the usable stores, which have been the same since `serversSinceMs`. */
+  /** Like `NamespaceView.sourceProcesses`, but for all usable stores. It changes when a store comes or goes. */
   readonly servers: string;
+  /** When `servers` last changed. */
   readonly serversSinceMs: number;
   detours?: Detours;
 }
@@ -208,6 +211,7 @@ export class Views {
     const onlyPartition = this.#onlyPartitionOf(namespace, scope);
     const cacheKey = `${detourName} ${onlyPartition}`;
     if (byRequest.has(cacheKey)) return byRequest.get(cacheKey);
+    // With `undefined` for the previous sources, a store that has just returned is not downgraded for that.
     const healthyIds = usableStores.filter((id) => this.#gradeOf(id, undefined) <= SLOW);
     const assigned = (onlyPartition === undefined ? ALL_PARTITIONS : [onlyPartition]).map(
       chooser(sourcing, healthyIds),
@@ -242,6 +246,7 @@ export class Views {
   /** `undefined` if a watcher of these keys reads all partitions. */
   #onlyPartitionOf(namespace: Namespace, scope: WatchScope): Partition | undefined {
     const { catalog, upgrade } = this.#context;
+    // A *focused* watcher reads only one partition. Older nodes would misread its cursor, so it needs the upgrade.
     const isFocused =
       catalog.hasRegionOfSeveralStores &&
       isSinglePartition(scope, namespace.partitionBy) &&
@@ -268,6 +273,7 @@ export class Views {
   #sourcingOf(name: string): Sourcing {
     const { catalog, placement, status, clock } = this.#context;
     ensureMayRead(this.#context);
+    // `mayVote`: the local store is bootstrapped, verified and not fenced, so watchers may rely on it to be complete.
     if (!status.mayVote && clock.monotonicMs() - this.#startedAtMs < STARTING_MS)
       throw new MeridianError('REPLICA_UNAVAILABLE', 'This node has just started. Try again in a moment.');
     const namespace = catalog.get(name);
@@ -342,8 +348,8 @@ export class Views {
   }
 
   /**
-   * Rates a store as a source, from `WELL` to `VERY_SLOW`. A move is costly, so one missed ping does not worsen the
-   * grade. The node's own store is always graded `WELL`.
+   * Rates a store as a source: `WELL` < `SLOW` < `VERY_SLOW`. A move is costly, so one missed ping does not worsen the
+   * grade. The node's own store is always graded `WELL`. `before` is the previous choice of sources, if any.
    */
   #gradeOf(id: StoreId, before: Sourcing | undefined): Grade {
     const { self, peers, clock } = this.#context;
@@ -383,7 +389,7 @@ export class Views {
     });
   }
 
-  /** Watchers read the replicas from `before` a layout change while these count in quorums, then those `after` it. */
+  /** Which replicas serve requests and form quorums now: those from `before` a layout change, or those `after` it. */
   #servingSide(): 'before' | 'after' {
     return PHASE_RULES[this.#context.catalog.layoutChange?.phase ?? 'stable'].deciding === 'after' ? 'after' : 'before';
   }

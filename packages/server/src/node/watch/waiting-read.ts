@@ -28,7 +28,8 @@ interface WaitedKey {
   readonly read: (client?: PermissionCheck, level?: Level) => KeyReadResult | Promise<KeyReadResult>;
   readonly watch: (sink: WatchSink) => Promise<Watch>;
   /**
-   * Counts the read against the watcher limit, although it has no watcher.
+   * Called if the key cannot be watched, and must be polled. Takes one of the node's watcher slots all the same, until
+   * the result is closed.
    * @throws RATE_LIMITED
    */
   readonly poll: () => Watch;
@@ -55,6 +56,7 @@ export async function readWhenChanged(clock: Clock, waiting: LongPollOptions, ke
     for (let isPolling = false; !isNews(result) && !deadline.isOver && !rereadSignal.hasEnded; ) {
       if (rereadSignal.hasFailed && !isPolling) [watch, isPolling] = [key.poll(), true];
       await rereadSignal.next(Math.min(deadline.leftMs, reads.isBehind ? POLL_MS : PAUSE_MS_MAX));
+      // `reidentify` authenticates the client again, because its token may have expired during the wait.
       if (!rereadSignal.hasEnded) result = await reads.next(await waiting.reidentify());
     }
     return result;
@@ -70,8 +72,9 @@ class MonotonicReads {
   readonly #clock: Clock;
   readonly #key: WaitedKey;
   #newest: KeyReadResult | undefined;
+  /** The ETags that a result must not be older than: at first the client's, and then that of `#newest`. */
   #tags: readonly string[];
-  /** The writes in `#tags` (ETags) were made before this time. */
+  /** The writes that `#tags` identify were made before this time. */
   #tagsAtMs: number;
 
   constructor(clock: Clock, key: WaitedKey, tags: readonly string[]) {
@@ -85,7 +88,7 @@ class MonotonicReads {
     const askedAtMs = this.#clock.monotonicMs();
     const result = await this.#key.read(client);
     const { etag } = result.head;
-    // The result is older than an ETag if it still shows a value that had expired there, or lacks one of its writes.
+    // The result is behind if it still shows a value that an ETag records as expired, or lacks a write of an ETag.
     this.isBehind =
       this.#tags.some((tag) => showsValueExpiredIn(etag, result.values.length, tag)) ||
       (this.#lacksWrite(result) && !(await this.#areWritesGone(result, askedAtMs)));
@@ -111,7 +114,7 @@ class MonotonicReads {
     // stale read, unless the read was at level `strong`, which is never stale.
     if (version !== undefined && version > 0) return receipt.level === 'strong';
     // A majority may lack a write made at level `eventual`, however old the write is. So after a quorum read, a single
-    // replica is read, and its staleness decides.
+    // replica is read (without a second permission check), and its staleness decides.
     const isQuorumRead = version === undefined && (receipt.level === 'quorum' || receipt.level === 'strong');
     const replicaResult = isQuorumRead ? await this.#key.read(undefined, 'eventual') : result;
     const { stalenessMs } = replicaResult.head.receipt;
@@ -122,7 +125,9 @@ class MonotonicReads {
 /** Signals when to reread the key. */
 class RereadSignal implements WatchSink {
   readonly reidentify: LongPollOptions['reidentify'];
+  /** Whether the watch has failed or could not be opened, so that the key is polled instead. */
   hasFailed = false;
+  /** Whether the long poll must end early, because the client has disconnected or the node is stopping. */
   hasEnded = false;
   readonly #clock: Clock;
   #pausesSinceEvent = Number.POSITIVE_INFINITY;

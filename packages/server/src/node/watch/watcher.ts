@@ -1,6 +1,7 @@
 // A watcher reads each key from one replica, its *source*, in *pages* (batches of changed rows). A *view* is one choice
 // of sources. The watcher's *checkpoint* holds its *offset* (read position) in each source, and is sent to the client
-// as a signed *cursor*. Watchers that have caught up share the pages of a *feed*.
+// as a signed *cursor*. Watchers that have caught up share the pages of a *feed*. A watcher that cannot resume is
+// *reset*: it receives the full state again. The invariants cite the numbered rules of docs/internals/watch.md.
 
 import { invariant } from '@meridian/core/base/invariant';
 import { type Checkpoint, isInInitialScan, type ResetReason } from '@meridian/core/replication/watch/checkpoint';
@@ -23,6 +24,7 @@ import type { NamespaceView } from './views.ts';
 
 export interface WatcherDependencies {
   readonly clock: Clock;
+  /** Provides `uptimeMs`, a monotonic clock that keeps running while the machine is suspended. */
   readonly sleeps: Sleeps;
   readonly cursors: Cursors;
   readonly batchBytesMax: number;
@@ -60,16 +62,16 @@ export class Watcher {
   /** The view that the watcher read last. */
   view: NamespaceView | undefined;
   /**
-   * A long poll takes no detours (views of other than the nearest sources): its events trigger reads of
+   * Whether the watcher may read other sources than the nearest. False for a long poll: its events trigger reads of
    * the nearest replica, which may receive a write later than another replica.
    */
   allowsDetours = true;
   /**
-   * Identifies the source processes (`NamespaceView.sourceProcesses`) that know when parts of this watcher's keys, such
-   * as single siblings, expire. A source learns these times only from the rows that it serves.
+   * A *partial expiry* is the expiry of part of a key, such as one sibling. A source learns of these only from the rows
+   * that it serves. This is the `sourceProcesses` of the view whose sources know those of this watcher's keys.
    */
   expiriesKnownTo: string | undefined;
-  /** The running scan from which other source processes learn these times. */
+  /** The running rescan of the watched keys, from which new or restarted sources learn the partial expiries. */
   partialExpiryScan: PartialExpiryScan | undefined;
   readonly #sink: WatchSink;
   readonly #options: RequestOptions;
@@ -115,6 +117,7 @@ export class Watcher {
   #isAllowed(): boolean {
     if (this.#runningPermissionCheck) return false;
     try {
+      // Authenticates the client again, because a watch can outlive its token.
       const client = this.#sink.reidentify();
       if (!(client instanceof Promise)) return this.#check(client);
       this.#runningPermissionCheck = client
@@ -129,6 +132,7 @@ export class Watcher {
     return false;
   }
 
+  /** Throws unless the client may watch these keys. */
   #check(client: PermissionCheck): true {
     if (client !== this.#checked)
       for (const permission of permissionsToWatch(this.namespace, this.request))
@@ -152,7 +156,6 @@ export class Watcher {
       const events: WatchEvent[] = [];
       for (let bytes = 0; at < entries.length && bytes < batchBytesMax; at++) {
         const entry = entries[at] as PageEntry;
-        // `lastPartialExpiryMs` is the last time at which part of a key, such as one sibling, expires.
         invariant(
           entry.lastPartialExpiryMs <= (end.lastPartialExpiryMs ?? 0),
           'rule 4 of watch: a cursor has the last partial expiry of the rows that it covers',

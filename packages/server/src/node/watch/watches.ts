@@ -59,7 +59,9 @@ type Dependencies = ViewDependencies &
 
 interface WatchCollaborators extends StrongStalenessDependencies {
   readonly namespaces: Namespaces;
+  /** Watchers see a strong value once its row is flagged as chosen. `promptFlags` writes those flags without delay. */
   readonly strong: StrongStalenessDependencies['strong'] & Pick<Strong, 'promptFlags' | 'requests'>;
+  /** Used only to release a client's reservation in an eventual namespace. */
   readonly decidedReads: DeciderReads;
   readonly keyValues: KeyValues;
   readonly tokens: Tokens;
@@ -138,6 +140,7 @@ export class Watches implements WatchService {
     return { watchers: this.#watcherLimit.slotsInUse, resets: this.#resets };
   }
 
+  /** Opens a client's watch, with `takesDetours` set (see `#open`). */
   open(namespace: string, watchRequest: WatchRequest, sink: WatchSink, options: RequestOptions): Promise<Watch> {
     return this.#open(namespace, watchRequest, sink, options, true);
   }
@@ -169,7 +172,8 @@ export class Watches implements WatchService {
         "The watch was not moved to this node, because this node cannot reach more replicas than the watcher's current node. Keep the current connection.",
       );
     this.#ensureRunning();
-    // `now`: only future changes. Otherwise the full state is sent, for an unusable `cursor` or for a first `start`.
+    // `now`: send only future changes. The other two are reasons to send the full state: the client's cursor is
+    // unusable (`cursor`), or it has none (`start`).
     const startWithoutCheckpoint = cursor === 'now' ? 'now' : cursor ? 'cursor' : 'start';
     const watcher = new Watcher(
       namespace,
@@ -212,7 +216,7 @@ export class Watches implements WatchService {
     const slot = this.#watcherLimit.addPolling(namespace);
     // `true`: the wait in the queue is over. `false`: the queue cannot be used. `undefined`: the request has ended.
     const hasWaited = await Promise.race([waitInQueue(waiting.waitMs), waiting.ended]).finally(() => slot.close());
-    // The client has disconnected, and must not block the clients queued behind it.
+    // The client has disconnected, and must not block the clients behind it. A wait of 0 gives up its queue position.
     if (hasWaited === undefined) await waitInQueue(0);
     (await waiting.reidentify()).checkAhead({ verb: 'read', namespace, key }, options);
     return this.#readWhenChanged(
@@ -240,6 +244,7 @@ export class Watches implements WatchService {
         client?.checkAhead({ verb: 'read', namespace, key }, options);
         return this.#collaborators.keyValues.get(namespace, key, { ...options, level });
       },
+      // `false`: no detours. Events trigger reads of the nearest replica, so they should come from that replica too.
       watch: (sink) => this.#open(namespace, watchRequest, sink, options, false),
       poll: () => {
         this.#ensureRunning();

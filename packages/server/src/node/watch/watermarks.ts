@@ -15,8 +15,9 @@ type Dependencies = Pick<
 >;
 
 /**
- * The number of reports to keep. `CHOSEN_VALUE_DELAY_MS_MAX` is the time that a node may take to flag a strong value as
- * chosen. If the store lags, a report takes up to twice that time to take effect, and must be kept until then.
+ * The number of reports to keep, at one per `PING_MS`. A report must be kept until it takes effect (see `Watermarks`).
+ * If the store lags, that takes up to twice `CHOSEN_VALUE_DELAY_MS_MAX`, the time that a node may take to flag a strong
+ * value as chosen. The factor 3 leaves a margin.
  */
 const REPORTS_MAX = (3 * CHOSEN_VALUE_DELAY_MS_MAX) / PING_MS;
 
@@ -33,7 +34,7 @@ const NO_REPORT: Report = { atMs: Number.NEGATIVE_INFINITY, sequences: new Map()
 interface ReportHistory {
   /** The recent reports, oldest first. */
   readonly reports: readonly Report[];
-  /** Per store S, the newest report that has taken effect: all of S's writes until then have been merged locally. */
+  /** Per writing store S, the newest report such that all of S's writes up to its `atMs` have been merged locally. */
   readonly effectiveReports: ReadonlyMap<StoreName, Report>;
 }
 
@@ -52,6 +53,7 @@ export class Watermarks {
   #byMode: Record<Namespace['mode'], ReportHistory> = { eventual: EMPTY_HISTORY, strong: EMPTY_HISTORY };
   /** Caches the results of `watermarkFor` until the next tick. */
   readonly #found = new Map<string, VersionVector>();
+  /** The local store's id at the last tick. If the id changes, the reports so far are discarded. */
   #storeId: StoreId | undefined;
 
   constructor(context: Dependencies) {
@@ -74,6 +76,7 @@ export class Watermarks {
   #compute(namespace: Namespace, unrelated: readonly StoreName[]): VersionVector {
     const { catalog, peers, self } = this.#context;
     const { effectiveReports } = this.#byMode[namespace.mode];
+    // A report has taken effect once that is so for all writers, so the writer that is furthest behind decides.
     const oldestFor = (writers: readonly StoreName[]): Report =>
       oldestOf([self.store, ...writers].map((name) => effectiveReports.get(name) ?? NO_REPORT));
     const otherStores = peers
@@ -95,7 +98,8 @@ export class Watermarks {
 
   onTick(): void {
     const { clock, store, status } = this.#context;
-    // Whether this store has rows that its replication stream omits. That is assumed while it may not count in quorums.
+    // Whether this store has rows that its replication stream omits: `records` during an import or while anti-entropy
+    // is due, `registers` while chosen values are flagged late. Both are assumed while the store may not vote.
     const ownUnstreamed = status.mayVote ? this.#context.unstreamedDifferences() : { records: true, registers: true };
     const report = { atMs: clock.monotonicMs(), sequences: this.#reportedSequences() };
     const advanceMode = (mode: Namespace['mode']): ReportHistory =>
@@ -125,6 +129,7 @@ export class Watermarks {
     // longer says so in its pings (`unstreamed.registers`).
     const marginMs = isStrong ? CHOSEN_VALUE_DELAY_MS_MAX : 0;
     const mergedReportOf = (name: StoreName): Report => {
+      // How far the local store lags behind the writes of store `name`, for a namespace placed in all regions.
       const behindMs = namespaceStalenessMs(this.#context, { mode, placement: 'all' }, [name]);
       const freshAtMs = nowMs - (behindMs ?? Number.POSITIVE_INFINITY);
       const report = reports.findLast(({ atMs }) => atMs + marginMs < freshAtMs);

@@ -55,13 +55,13 @@ export function backgroundTasks(components: NodeComponents): readonly Background
     // The disk.
     { start: purgeDropped }, // Resumes purges that a shutdown interrupted.
     purge.job, // Deletes the rows of dropped namespaces.
-    layout.tasks.leftoverBytes, // Erases data that has left the region from the files.
+    layout.tasks.leftoverBytes, // Compacts the store's files, to erase data that has moved out of the region.
 
     // The health of this node and its peers.
     context.sleeps, // Detects that the machine was suspended.
-    { start: () => context.sleeps.listen((ms) => onWake(components, ms)) }, // Notifies the components that must react to that.
+    { start: () => context.sleeps.listen((ms) => onWake(components, ms)) }, // Reacts to such a suspension.
     context.peers, // Detects pauses of this process, so that they are not blamed on peers.
-    context.links, // Keeps the bulk lanes moving.
+    context.links, // Drives flow control in the lanes for bulk data, such as replication, and measures traffic.
     context.catchUp, // Detects that this node is cut off, or has caught up.
     new PauseMonitor(context.clock, context.peers.ownHealth.processor), // Detects CPU starvation.
     { onTick: () => gradeComponents(context) }, // Grades the disk and the links.
@@ -69,13 +69,13 @@ export function backgroundTasks(components: NodeComponents): readonly Background
     components.writeProbe.job, // Sends test writes to a failing or slow store.
     repair.tasks.corruptFiles, // Recovers from corrupt files.
     createWarningLogTask(context), // Reports a risky database configuration.
-    context.splitStore, // Detects that this store's nodes use different databases.
+    context.splitStore, // Detects that nodes which should share this store use different databases.
     components.clockMonitor, // Reports clock skew.
     { onTick: () => upgrade.onTick() }, // Tracks a rolling upgrade.
     ...(requestLimits ? [requestLimits] : []), // Does the accounting for rate limits.
 
     // State that the nodes agree on.
-    components.service.drops.job, // Ends the retention of dropped namespaces.
+    components.service.drops.job, // Ends the period in which a dropped namespace can be restored.
     components.defaultNamespace, // Withholds the namespace `default` until its placement is decided.
     components.defaultNamespace.job, // Defines the namespace `default` of a new cluster.
     layout.tasks.agreement, // Proposes the layout of the cluster file.
@@ -96,8 +96,8 @@ export function backgroundTasks(components: NodeComponents): readonly Background
     bootstrap.job, // Ends the bootstrap once enough stores have been read.
     context.emptyStart, // Records that an empty store has reached its cluster.
     components.earlyWrites.job, // Carries over the writes that a new store acknowledged before it reached its cluster.
-    context.calls, // Discards responses that have been sent.
-    context.appliedSequences, // On shutdown, ends waits for a session's writes.
+    context.calls, // Forgets the responses to peers' calls once they have been sent.
+    context.appliedSequences, // On shutdown, ends the waits of reads for the writes in their session tokens.
 
     // Strong namespaces.
     strong.tasks.chosenFlags, // Persists which values are chosen.
@@ -151,8 +151,10 @@ async function flush({ context, replication, strong, heartbeat }: NodeComponents
   const { clock, calls, links, peers, store } = context;
   const [{ sender }, { chosenFlags }] = [replication, strong];
   const deadline = new Deadline(clock, FLUSH_MS);
+  // A strong value is replicated only once its row is flagged as chosen. Those flags are normally written with a delay.
   chosenFlags.stopDelayingWrites();
-  // Closing the main connection could overtake data that is still in flight in the bulk lane.
+  // Closing the main connection could overtake data that is still in flight in the lane for bulk data. A `FLOW` is one
+  // kind of traffic in that lane, and `channels` is pub/sub.
   const hasUndeliveredData = (node: NodeName): boolean =>
     links.queuedBytes(node) > 0 ||
     links.isSending(node, FLOW.responses) ||

@@ -40,7 +40,8 @@ export function connectComponents(options: NodeOptions, jobs: () => readonly Job
   const placement = new CurrentPlacement(options.placement, options.hashes.text);
   // Holds back writes until the store has verified its identity.
   const gate = new WriteGate();
-  // The callbacks through which the shared context reaches the subsystems that are built below.
+  // The callbacks through which the shared context reaches the subsystems that are built below. `Upcalls` in
+  // `context.ts` describes them.
   const context = buildContext({ ...options, placement }, gate, {
     onCall: (...call) => peerCalls.onCall(...call),
     addChosen: (key, state) => strong.chosenFlags.withChosen(key, state),
@@ -56,8 +57,9 @@ export function connectComponents(options: NodeOptions, jobs: () => readonly Job
     backupProblems: () => backups.checks.problems(),
     backupWarnings: () => backups.checks.warnings(),
     removeAbsent: (heldData, mayLack) => gc.removeAbsent(heldData, mayLack),
-    // Whether replicas may differ in ways that replication streams will not fix. Eventual keys may while anti-entropy
-    // is due or an import is being distributed, and strong keys while this node is late in flagging chosen values.
+    // Whether replicas may differ in ways that replication streams will not fix.
+    // - `records`: anti-entropy is due, or an import is being distributed.
+    // - `registers`: Paxos has chosen a value, but its row was not flagged in time. Streams carry only flagged rows.
     unstreamed: (): Unstreamed => ({
       records: repair.pendingComparisons.hasAny || frontEndApi.unguarded.recordImport.isImporting,
       registers: strong.learner.isOverdue,
@@ -74,8 +76,12 @@ export function connectComponents(options: NodeOptions, jobs: () => readonly Job
     knownStores: strong.knownStores,
     sendHello: (peer) => heartbeat.sendHello(peer),
   });
+  // `linkOwner` divides work among the nodes that share one store. `awaitedClaims` lets a write wait until other
+  // replicas have it. `visibleRegister` gives the value of a strong key that an eventual read sees.
   const { linkOwner, awaitedClaims } = replication;
   const eventual = buildEventual(context, { awaitedClaims, view: strong.visibleRegister });
+  // `absentRecords` removes local records that other stores have deleted and garbage-collected. `deciderReads` reads a
+  // key at the replica that serializes its read-modify-writes in a region.
   const { absentRecords, deciderReads } = eventual;
 
   // State that the nodes agree on.
@@ -100,7 +106,10 @@ export function connectComponents(options: NodeOptions, jobs: () => readonly Job
     options,
   );
   const backups = new Backups(context, linkOwner, options);
+  // Deletes the rows of dropped namespaces, unless `earlyWrites` still needs them. That component carries over the
+  // writes that a new store acknowledged before it reached its cluster.
   const purge = new Purge(context, (id) => earlyWrites.needsRowsOf(id));
+  // Compacts the store's files, to erase the bytes of removed rows.
   const { leftoverBytes } = layout;
   const gc = buildGc(
     context,
@@ -127,6 +136,7 @@ export function connectComponents(options: NodeOptions, jobs: () => readonly Job
   );
   const channels = new Channels(context, namespaces, new Relay(context.links, clock, random));
   const subsystems = { strong, replication, eventual, layout, repair, backups, gc, kv, watches, channels };
+  // The service for the HTTP and Redis front ends. Its `unguarded` form checks neither permissions nor node status.
   const frontEndApi = connectService(context, options, { ...subsystems, definitions, namespaces }, jobs);
   const earlyWrites: EarlyWrites = new EarlyWrites(context, frontEndApi.unguarded.recordImport);
 

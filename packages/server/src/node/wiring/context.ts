@@ -38,8 +38,13 @@ import { MissedDeletes } from '../store/losses/missed-deletes.ts';
 import { ValueCompressor } from '../store/writes/value-compressor.ts';
 import type { NodeOptions } from './node-options.ts';
 
-/** Callbacks through which the context notifies and queries the subsystems that are built after it. */
+/**
+ * Callbacks through which the context notifies and queries the subsystems that are built after it. Of the inherited
+ * ones, `addChosen` flags a register's value as chosen by Paxos, if this node knows that only in memory so far.
+ * `onOwnWriteMissing` reports that a merged record names a write that this store has made, but no longer has.
+ */
 interface Upcalls extends Pick<LocalStoreHooks, 'addChosen' | 'onOwnWriteMissing' | 'onCorrupt'> {
+  /** Handles an RPC from a peer. */
   readonly onCall: PeerCalls['onCall'];
   readonly backupProblems: () => readonly string[];
   readonly backupWarnings: () => readonly string[];
@@ -79,7 +84,8 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
     isInOtherRegion: (name) => placement.node(name)?.region !== region,
   });
   const sleeps = new Sleeps(clock);
-  // `epoch` is the layout's version number.
+  // The first call id is random, so that late responses from before a restart match no new call. Each call carries
+  // `epoch`, the layout's version number.
   const calls = new Calls(links, clock, sleeps, random.uint32() * 2 ** 16, above.onCall, () => catalog.layout.epoch);
   const layoutNodes = placement.layout.regions.flatMap(({ nodes }) => nodes);
   const peers = new Peers(layoutNodes, node, clock, (id) => catalog.layout.isRetired(id));
@@ -90,7 +96,10 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
     region,
     isBootstrapped: () => bootstrap.isBootstrapped(),
   });
+  // A store that was salvaged from corrupt files may have lost keys. This wrapper rejects reads and updates of those
+  // that have no other replica.
   const store = lostKeys.guardedStore();
+  // The stores that are known to have lost rows, as after a partial restore of a database.
   const incompleteStores = new IncompleteStores(store);
   const clusterClock = new ClusterClock(clock, peers);
   const fingerprint = layoutFingerprint(placement.layout);
@@ -131,7 +140,9 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
         'a write failed an internal consistency check and stored nothing; please report this as a bug',
       ),
   });
+  // Claims that are not on disk yet.
   const { deferredClaims } = localStore;
+  // Tracks the peers that reject this node's connections.
   const rejections = new Rejections(peers);
   const self: Self = { node, region, store: storeName, whoAmI: () => ({ node, region, store: store.id }) };
   const components: Omit<NodeContext, 'status'> = {
@@ -152,7 +163,8 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
       deferredClaims,
       hasAllOfLostStores: () => bootstrap.isBootstrapped() && above.pendingComparisons().every(isRetired),
       hasAllOfRetired: above.hasAllOfRetired,
-      // A store in another region or zone, or a majority, must have confirmed that this disk was not rolled back.
+      // *Settled* writes have reached every store. This store is sure to have them only once a store in another region
+      // or zone, or a majority, has confirmed that this disk was not rolled back.
       hasSettledWrites: () => status.mayVote && hasOutsideWitness({ peers, placement, self }),
     }),
     bootstrap,
@@ -173,8 +185,8 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
       rejections,
       layout: catalog.layout,
       isNeverBootstrapped: () => bootstrap.isNeverBootstrapped,
-      // Whether the store adopts a new cluster name from the cluster file if all other stores are blank (new and
-      // empty).
+      // Whether the store adopts a new cluster name from the cluster file if all other stores are blank (have never
+      // joined a cluster). It does so only without the setting that makes empty nodes wait for their cluster.
       blanksConfirmRename: options.emptyNodesWaitFromMs === undefined,
       clock,
       log,

@@ -34,7 +34,7 @@ export interface StepOptions {
   readonly isReadOnly?: boolean | undefined;
   /** Further keys, which are replaced without being read, and so need no read permission. Their working copies start empty. */
   readonly replaced?: readonly string[] | undefined;
-  /** Keys that are read without being locked. See `KeysToUpdate.unlocked`. */
+  /** Keys that are read without being locked. The step is still retried if one of them changes. */
   readonly unlocked?: readonly string[] | undefined;
   /** Set if the caller retries a rejected step in smaller parts. The metrics then omit the rejection. */
   readonly isTentative?: boolean | undefined;
@@ -82,6 +82,7 @@ async function discoverKeysSerialized(step: AtomicBatch): Promise<Reply> {
   const { frontEnd, budget, name, options, service } = step.space;
   const untilMs = frontEnd.clock.wallMs() + options.timeoutMs;
   const keys = step.read.filter((key) => service.mayChange(name, key)).map((key) => `${name} ${key}`);
+  // `budget.queue` runs the connection's work in time slices, so that it does not block other clients.
   const [outcome] = await frontEnd.keyDiscoverySerializer.run(keys, budget.queue, () =>
     Promise.allSettled([frontEnd.clock.wallMs() < untilMs ? discoverKeys(step) : Promise.reject(QUEUE_TIMEOUT)]),
   );
@@ -140,6 +141,7 @@ export function canFallBackToKeyByKey(thrown: unknown): boolean {
   return thrown instanceof NotAtomic || hasCode(thrown, 'STORE_UNAVAILABLE', 'STORE_FULL');
 }
 
+/** One atomic step, with the state that it keeps across attempts. */
 interface AtomicBatch {
   readonly space: Keyspace;
   /** The keys to read: at first, those that the command names. Each attempt adds the keys that it was missing. */
@@ -167,9 +169,11 @@ async function callNode(step: AtomicBatch, reserve: Reserve): Promise<Outcome> {
   const scheduleDecode = space.budget.queue.call.bind(space.budget.queue);
   const options = {
     ...space.options,
+    // Hashes and sets are returned as separate fields, instead of serialized.
     acceptsFields: true,
     onDecompress: reserve,
     scheduleDecode,
+    // A step that has discovered keys cannot be split, so in an eventual namespace it gets a higher key limit.
     isLargeStep: read.length > step.declaredKeyCount,
     isRetriedInParts: step.options.isTentative,
   };
@@ -187,7 +191,7 @@ async function callNode(step: AtomicBatch, reserve: Reserve): Promise<Outcome> {
 
 /**
  * Runs the commands on working copies of the values that were read. Writes nothing. `reserve` claims memory from the
- * connection's budget, and throws if the attempt must wait for it.
+ * connection's budget, and throws if the attempt must wait for it. `mayBeOutdated` is set after an optimistic read.
  */
 async function runAttempt(
   { space, read, declaredKeyCount, seededRandom, listings, onCopies, options }: AtomicBatch,
@@ -203,7 +207,7 @@ async function runAttempt(
   const nowMs = space.nowMs();
   // An attempt treats unread keys as empty and continues, to discover several at once. But that wrong value can lead
   // the script to keys that it does not really need. So the number of new keys per attempt only doubles (1, 1, 2, 4),
-  // and stops at the key limit.
+  // and stops at each key limit: first that of a strong namespace, and then the higher one of an eventual namespace.
   const keysUntilLimit =
     (read.length < TRANSACTION_KEYS_MAX ? TRANSACTION_KEYS_MAX : LARGE_STEP_KEYS_MAX) - read.length;
   const missingMax = Math.max(1, Math.min(read.length - declaredKeyCount, keysUntilLimit));

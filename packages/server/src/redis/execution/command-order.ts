@@ -43,8 +43,8 @@ export class CommandOrder<Command extends WaitingCommand> {
   /** Set while commands are ordered only per key or hash tag, because they could not run as one atomic step. */
   #byKey: PerKeySerializer | undefined;
   /**
-   * Whether the previous run consisted of local reads, and did not complete synchronously. The next reads are then
-   * batched with the writes that follow them.
+   * Whether the previous run was limited to local reads, and still did not complete synchronously. Keeping reads apart
+   * then gains nothing, so for one run, the reads at the front are batched with the writes that follow them.
    */
   #wasLastReadAsync = false;
 
@@ -55,7 +55,8 @@ export class CommandOrder<Command extends WaitingCommand> {
 
   /**
    * Whether a command must go to `enqueue` instead of `startNow`. If more commands `mayFollow` immediately, a command
-   * that could share a run with them is queued until `startWaitingCommands` is called.
+   * that could share a run with them is queued until `startWaitingCommands` is called. Among local reads, only a `GET`
+   * is queued for that. (`work.plain` is set for a `GET`, an unconditional `SET` and a single-key `DEL`.)
    */
   mustWait(work: CommandWork, mayFollow: boolean): boolean {
     if ((work.keys as readonly string[]).length === 0 || this.#byKey) return false;
@@ -144,7 +145,7 @@ export class CommandOrder<Command extends WaitingCommand> {
     return outcome;
   };
 
-  /** Reads at the front are not batched with later writes, because most reads complete synchronously. */
+  /** Local reads at the front are normally not batched with later writes, because most complete synchronously. */
   #selectNextRun(): readonly CommandWork[] {
     const works: CommandWork[] = [];
     for (const { work, beginsRun } of this.#waitingCommands) {
@@ -190,7 +191,7 @@ export class CommandOrder<Command extends WaitingCommand> {
     else this.#receiver.deliverReply(command, reply);
   }
 
-  /** Skips the work of a disconnected client, which may have resent the command to another node. */
+  /** Skips the work of a disconnected client, which may have resent it to another node. The reply is then `null`. */
   #runUnlessDisconnected(work: CommandWork): EncodedReply {
     return this.#client.budget.isConnectionClosed ? null : runAndEncodeReply(this.#client, work);
   }

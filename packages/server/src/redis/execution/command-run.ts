@@ -89,7 +89,8 @@ function run(client: Client, works: readonly CommandWork[], replies: SingleReply
         replies.push(client.toErrorReply(thrown));
       }
     });
-  // In a strong namespace, it is worth deduplicating keys that are read several times.
+  // A run of only `GET`s reads its keys directly. In a strong namespace, it is worth deduplicating the keys first,
+  // which `toPlainRun` does.
   if (!space.seemsStrong && works.every(({ readOnlyKeyspace }) => readOnlyKeyspace))
     return space.getAll(works.map(onlyKeyOf), addReplies);
   const plain = toPlainRun(works);
@@ -117,7 +118,8 @@ function splitOrFail(
   const wroteNothing =
     thrown instanceof RedisError ||
     (thrown instanceof MeridianError && !hasCode(thrown, 'OUTCOME_UNKNOWN', 'INTERNAL'));
-  // After a split, each shorter run would wait just as long for the missing replicas.
+  // After a split, each shorter run would wait just as long for the missing replicas. So do not split if one such wait
+  // per command would exceed the client's timeout.
   const hasWaitedForReplicas =
     hasCode(thrown, 'QUORUM_UNAVAILABLE', 'REPLICA_UNAVAILABLE', 'STORE_UNAVAILABLE') &&
     client.frontEnd.clock.wallMs() - beganAtMs > client.options.timeoutMs / works.length;
@@ -176,8 +178,8 @@ async function readAndWrite(client: Client, works: readonly CommandWork[], repli
   const replaced = findOverwrittenKeys(works);
   const read = keys.filter((key) => !replaced.has(key));
   const step = async (unlocked: readonly string[]): Promise<void> => {
-    // Other writers could force retries without end in two cases, so the attempts are then limited: some keys are
-    // unlocked, or there is a single key. Unlike a transaction's keys, a single key gets no reservation.
+    // The attempts are limited wherever other writers could force retries without end: if some keys are read without a
+    // lock (`unlocked`), or if there is a single key, which unlike a transaction's keys gets no reservation.
     let attemptsLeft = unlocked.length > 0 || keys.length === 1 ? ATTEMPTS_MAX : Number.POSITIVE_INFINITY;
     // Counts the replies' bytes against the size and memory limits.
     let replySize = new ReplySizeTracker(client);
@@ -197,7 +199,8 @@ async function readAndWrite(client: Client, works: readonly CommandWork[], repli
       isTentative: true,
     }).finally(() => replySize.release());
   };
-  // Read-only keys stay unlocked at first. With a lock on a key that all connections read, their runs would wait for each other's syncs.
+  // Read-only keys stay unlocked at first. With a lock on a key that all connections read, their runs would wait for
+  // each other's disk syncs. If the attempts run out, `step([])` retries with all keys locked.
   const readOnlyKeys = keys.filter((key) => !writtenKeys.has(key));
   await step(readOnlyKeys).catch((thrown: unknown) =>
     thrown === CONTENDED && readOnlyKeys.length > 0 ? step([]) : Promise.reject(thrown),
@@ -228,6 +231,7 @@ async function runWithWrites(
   const hasValue = (key: string): boolean => copies.forKey(key).type !== undefined;
   const keysWithValue = new Set(works.flatMap(keysOf).filter(hasValue));
   // Split before a command that creates or deletes a key which an earlier command has already deleted or created.
+  // `hits` records whether each read found a value, for the hit and miss statistics.
   const [createdOrDeletedKeys, splitPoints, hits] = [new Set<string>(), [] as number[], [] as boolean[]];
   await runEachOnCopies(client, works, copies, replySize, replies, (work) => {
     if (work.readOnlyKeyspace) hits.push(...keysOf(work).map(hasValue));

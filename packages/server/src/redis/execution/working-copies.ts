@@ -33,7 +33,7 @@ export class WorkingCopies {
   readonly missingKeys: string[] = [];
   /** Gives the same numbers in each attempt of the step. */
   readonly random: Uint32Source;
-  /** The cached key listings of earlier attempts. Set if the step has been retried several times. */
+  /** The results of a script's `KEYS` and `SCAN` in earlier attempts. Set once the step was retried several times. */
   listings: KeyListingCache | undefined;
   /** Set if the values come from an optimistic read, and not from a linearizable read. */
   mayBeOutdated = false;
@@ -41,13 +41,13 @@ export class WorkingCopies {
   readonly #onGrowth: (madeBytes: number) => void;
   /** The total size of the strings that commands have built. */
   #builtBytes = 0;
-  /** The working copy that a command requested last, and its `madeBytes` at that time. */
+  /** The working copy that a command requested last. `madeBytes` is its `builtStringBytes` at that time. */
   #lastRequested: { readonly copy: WorkingCopy; readonly madeBytes: number } | undefined;
 
   /**
    * `assumeEmpty` is called for a key that was not read, with the number of such keys so far. If it returns an empty
    * working copy, the attempt continues, and so reveals more missing keys before the retry. Otherwise the attempt ends.
-   * `onGrowth` receives the size of the strings that commands have built, and may abort the attempt by throwing.
+   * `onGrowth` receives `#builtBytes` whenever that has grown, and may abort the attempt by throwing.
    */
   constructor(
     assumeEmpty: (missing: number) => WorkingCopy | undefined,

@@ -32,6 +32,7 @@ interface ChangedText {
   readonly assignedText?: string | undefined;
   /** The sum of the increments since then. */
   readonly incrementSum?: Amount | undefined;
+  /** Whether any of those increments allows fractions, as `INCRBYFLOAT` does. */
   readonly isDecimal?: boolean | undefined;
 }
 
@@ -55,7 +56,7 @@ export class WorkingCopy {
   #wasDeleted = false;
   /** `null` if the key never expires. */
   #expiresAtMs: number | null;
-  /** When the key would expire if no command had set a TTL. */
+  /** When the key would expire if no command had set a TTL: as read, or for a new value by the namespace's default. */
   #defaultExpiresAtMs: number | null;
   /**
    * Whether the client gave a time, as with `EXPIREAT`, and not a TTL. That time is never postponed. If it passes while
@@ -80,7 +81,7 @@ export class WorkingCopy {
     this.#type = read && redisTypeOf(read);
     this.#expiresAtMs = read?.expiresAtMs ?? null;
     this.#defaultExpiresAtMs = this.#expiresAtMs;
-    // `fields` is an object for a valid hash or set that the node has decoded.
+    // For a hash or set, `fields` has the entries, or is a string that says why they cannot be read (`too-large`, say).
     if (typeof read?.fields === 'object') this.#fields = new WorkingFields(read.fields.type, read.fields);
   }
 
@@ -233,12 +234,13 @@ export class WorkingCopy {
     if (this.#isCopied) return { mutation: { kind: 'put', value: this.value() }, edits };
     if (this.#expiresAtMs !== this.#defaultExpiresAtMs) {
       const hasExpired = this.#expiresAtMs !== null && this.#expiresAtMs <= writtenAtMs;
+      // If the new TTL ran out while the commands ran, the key expires 1 ms after the write.
       edits.push(hasExpired ? { kind: 'touch', ttlMs: 1 } : expiryEdit(this.#expiresAtMs, this.nowMs));
     }
     return { mutation: this.#wasDeleted ? deletion : undefined, edits };
   }
 
-  /** The whole value as it was read, with its TTL. The value must exist. */
+  /** `#baseValue`, which must exist, with the key's current TTL. The commands' other changes are not included. */
   value(): PutValue {
     const read = this.#baseValue as ReturnedValue;
     if (this.#type !== 'string') this.fields(this.#type as Collection);

@@ -49,7 +49,8 @@ export async function compareWithLiveCluster(
   try {
     for (const name of new Set([...backedUpByName.keys(), ...(await cluster.namespaceNames())])) {
       const from = backedUpByName.get(name);
-      // A namespace unknown to the backup counts as empty there, because it may be missing by mistake.
+      // A namespace that the backup has never heard of is compared as if it were empty there, because it may be missing
+      // by mistake. One that the backup knows, but that is not in the plan, gets no `id`, and is not compared.
       const id = from?.id ?? ((await plan.rows.hasDefinition(name)) ? undefined : await cluster.namespaceId(name));
       const isSameNamespaceLive = async (): Promise<boolean> =>
         id !== undefined && id === (await cluster.namespaceId(name));
@@ -89,7 +90,8 @@ async function compareNamespace(
     if (++counts[finding] > EXAMPLES_MAX || finding === 'equal' || finding === 'changed') return;
     examples[finding] = [...(examples[finding] ?? []), key];
   };
-  // A namespace with transactions is read from an earlier, transaction-consistent snapshot instead of from `rows`.
+  // `source` is where `rows` takes this namespace from: normally `rows` itself, but for a namespace with transactions
+  // an earlier, transaction-consistent snapshot. Its `storePoints` say where each store's backup ends.
   const source = from ? rows.rowsForNamespace(from.id) : rows;
   const mayBeStrong = from?.definition.mode !== 'eventual';
   const backup = { namespace, mayBeStrong, point: source.storePoints, layoutVersion: (await source.layout())?.version };

@@ -41,8 +41,11 @@ interface BackedUpNamespace {
 }
 
 /**
- * What a store reports about a key since its backup. `forgotten`: the store no longer knows which keys it has removed.
- * `not-copied`: the backup does not include the store's current disk.
+ * What a store reports about a key since its backup.
+ * - `written`: the key's row has changed. That includes a delete whose tombstone still exists.
+ * - `removed`: the key was deleted or has expired, and its row has been garbage-collected.
+ * - `forgotten`: the store no longer knows which keys it has removed.
+ * - `not-copied`: the backup does not include the store's current disk.
  */
 type Report = 'written' | 'removed' | 'unchanged' | 'forgotten' | 'not-copied' | 'no-answer';
 /** Returns one store's report on a key. */
@@ -60,7 +63,7 @@ export async function* classifyDifferences(
   const keys = new Set(differences.map(({ key }) => key));
   const reporters = new Map<string, Reporter>();
   for (const [name, store] of stores) reporters.set(name, await buildReporter(store, keys, backup));
-  // A new cluster stores its first layout only after some seconds, and may be backed up before that.
+  // A new cluster stores its first layout (version 1) only after some seconds, so an earlier backup has no version.
   const isSameLayout = (await cluster.layoutVersion()) === (backup.layoutVersion ?? 1);
   const findingOf = async (difference: Difference): Promise<DifferenceFinding> => {
     const reportsOf = (names: Iterable<string>) =>
@@ -131,7 +134,8 @@ async function buildReporter(
   if (!knowsRemovals && !(await readFrom(0))) return ({ key }) => reportByKey.get(key) ?? 'no-answer';
   const newestMs = Math.max(...point.map(({ atMs }) => atMs));
   return ({ key, kind, writtenMs }) => {
-    // A strong key that was created just before the backup ended may not have been in the change feed yet.
+    // A strong key that was created just before the backup ended may not have been recorded as chosen yet. The backup
+    // is not wrong to lack it, so it is treated as written since.
     if (mayBeStrong && kind === 'missing' && writtenMs > newestMs - CHANGE_FEED_DELAY_MS) return 'written';
     return reportByKey.get(key) ?? (kind === 'extra' && !knowsRemovals ? 'forgotten' : 'unchanged');
   };

@@ -4,6 +4,7 @@
 
 import type { StoreId } from '@meridian/core/base/ids';
 
+/** Below, "the keys" are the affected keys of a `RestoreRisk`, and "these stores" are its `stores`. */
 export type RiskReason =
   /** Only older copies have the keys. The stores with later copies may have deleted them, or never received them. */
   | 'older-copy'
@@ -20,7 +21,8 @@ export type RiskReason =
   /** The keys changed between the last cut and a loss, which may have destroyed the other keys of those transactions. */
   | 'lost-since-cut'
   /**
-   * The namespace has had transactions, and no cut from before a loss covers enough of its stores. The keys are those of the lost writes.
+   * The namespace has had transactions, and no cut from before a loss covers enough of its stores. The affected keys
+   * are those whose writes were lost.
    */
   | 'no-cut-before-loss'
   /**
@@ -44,9 +46,9 @@ export interface RestoreRisk {
   readonly stores: Set<StoreId>;
   /** When the last of these stores was backed up, or 0 if `stores` is empty. */
   copiedAtMs: number;
-  /** The time of the cut that does not have this risk. */
+  /** The time of an earlier cut that does not have this risk, if one is known. */
   cutAtMs?: number;
-  /** Whether the restore omits the writes in question. It must then report that, and need not fail. */
+  /** Set if the restore omits the writes that cause the risk. It must then report the omission, but need not fail. */
   areWritesOmitted?: true;
   /** The number of affected keys, or 0 if the risk concerns the whole namespace. */
   keyCount: number;

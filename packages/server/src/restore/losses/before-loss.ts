@@ -17,7 +17,7 @@ import { flagLostWrites, flagWritesSinceCut } from './mixed-histories.ts';
 /** The stores finish their parts of a cut (a transaction-consistent snapshot across stores) within this time. */
 const CUT_MS_MAX = 60_000;
 
-/** A restore point: one backup per store. */
+/** A restore point. Each `StorePoint` is the backup of one disk (`id`) up to a time (`atMs`). */
 type Point = readonly StorePoint[];
 
 /** Reads other states of one namespace. Each method returns `undefined` if the state would lack keys. The caller closes the rows. */
@@ -32,8 +32,9 @@ export interface StateReader {
 
 /**
  * `rows` are the merged copies at a restore point after a loss, plus the writes recovered from the lost disks. If they
- * may have partial transactions, this switches the namespace to one of the states above, and records the risks (reasons
- * why the result may be wrong). With `allowsPartialTransactions`, it only records the risks.
+ * may have partial transactions, this switches the namespace to one of the three states listed at the top, and records
+ * the risks (reasons why the result may be wrong). With `allowsPartialTransactions`, it only records the risks.
+ * After a switch, `rows.rowsForNamespace(id)` returns the other state, instead of `rows` itself.
  * Returns whether the namespace is restored with the state that survived a loss.
  */
 export async function chooseStateAfterLoss(
@@ -43,6 +44,7 @@ export async function chooseStateAfterLoss(
   allowsPartialTransactions: boolean,
 ): Promise<boolean> {
   const { id } = namespace;
+  // The namespace's latest break. Its `disks` are the last copies of the lost disks.
   const found = rows.historyBreaks.get(id);
   // No break is found once the lost disks' backups have been pruned. The other stores still remember the loss.
   if (!found) return lossesKnownTo(rows.copies).some(({ namespaces }) => namespaces.includes(id));
@@ -60,6 +62,7 @@ export async function chooseStateAfterLoss(
     // The state before this loss may itself follow an earlier loss.
     const usesSurvivingState =
       before.hasTransactions(id) && (await chooseStateAfterLoss(before, namespace, states, allowsPartialTransactions));
+    // The risk `lost-disk` marks keys that only a lost disk's copy has, and that may have been deleted since.
     const differsFromCut = rows.risks.has(id, 'lost-since-cut') || rows.risks.has(id, 'lost-disk');
     // `rows` can stay in use if they equal `before`, and no earlier loss has switched `before` to yet another state.
     if (allowsPartialTransactions || (!differsFromCut && before.rowsForNamespace(id) === before))
@@ -67,7 +70,7 @@ export async function chooseStateAfterLoss(
     else useStateBeforeLoss(rows, before, id, found.disks);
     return usesSurvivingState;
   } finally {
-    // If `rows` has switched to `before`, it closes `before` later.
+    // If `rows` has switched to `before`, closing `rows` will close `before` too.
     if (rows.rowsForNamespace(id) === rows) await before.close();
   }
 }
@@ -87,10 +90,11 @@ async function consistentStateBefore(
   const isBeforeLoss = (point: Point): boolean =>
     point.some(isOfLostDisk) && point.every(({ atMs }) => atMs < rows.atMs);
   const lostAtMs = Math.max(...disks.map(({ point }) => point.atMs));
-  // Bound the search by time, because it opens only a few archives, and would waste them on the time since the loss.
+  // The search opens only a few archives of older backups. Bound it by time, or it would open those since the loss.
   const atCut = await states.readLatestCut(isBeforeLoss, lostAtMs + CUT_MS_MAX);
   if (atCut) return atCut;
-  // The other stores may have finished their copies a little later, by up to `HOLD_MS_MAX`.
+  // The other stores may have finished their copies a little after the lost disks. `HOLD_MS_MAX`, the longest time for
+  // which a store delays transactions during a cut, bounds that difference.
   for (const atMs of [lostAtMs + HOLD_MS_MAX, lostAtMs]) {
     const stateAtLoss = await states.readAtTime(atMs, isBeforeLoss);
     if (stateAtLoss && !stateAtLoss.hasTransactions(id)) return stateAtLoss;

@@ -21,7 +21,8 @@ import { flagMixedHistories } from './mixed-histories.ts';
  * If a key's only replica loses its disk, or a majority does, the next backups lack writes that were never deleted.
  * This file recovers those writes from the last backups of the lost disks. But the cluster has continued without them,
  * and its history wins: a lost write is added only if nothing that clients have done since can contradict it.
- * A *copy* is one store's backup. Its *summary* records the losses that the store knew of, and its tombstone removals.
+ * A *copy* is one store's backup, and consists of *segments*. Its *summary* records the losses that the store knew of,
+ * and its tombstone removals. A *risk* is a reported reason why the restored data may be wrong.
  * `rows` are the merged copies at the restore point, and `lostRows` the merged copies of the lost disks.
  */
 
@@ -36,8 +37,8 @@ export function lossesKnownTo(copies: readonly StoreCopy[]): readonly KnownLoss[
 }
 
 /**
- * Whether a loss may have affected a namespace. If several stores were lost, the loss's `namespaces` may be incomplete,
- * so the result is true. That list comes from one store, and lacks any namespace whose definition was lost too.
+ * Whether a loss may have affected a namespace. The loss's `namespaces` come from one store, and lack any namespace
+ * whose definition was lost too. If several stores were lost, that list may be incomplete, so the result is true.
  */
 export const lossMayAffect = ({ stores, namespaces }: KnownLoss, id: NamespaceId): boolean =>
   stores.length > 1 || namespaces.includes(id);
@@ -54,6 +55,7 @@ export function lastPointsBeforeLoss({ stores, mark }: KnownLoss, segments: read
   const segmentsBeforeLoss = segments.filter(
     ({ store, atMs }) => stores.includes(storeNameOf(store)) && versionByClock(atMs) < mark,
   );
+  // No time limit. `true`: take each copy to its end, even if a wrong clock gave an earlier segment a later date.
   return lastPointPerStore(segmentsBeforeLoss, Number.POSITIVE_INFINITY, true);
 }
 
@@ -102,6 +104,7 @@ export async function recoverLostWrites(
   allowsMixedHistories = false,
 ): Promise<number> {
   let recovered = 0;
+  // This internal namespace holds the namespace definitions, which are recovered, and the layout, which is not.
   if (loss.namespaces.includes(CATALOG_NAMESPACE))
     recovered += await recoverIn(
       CATALOG_NAMESPACE,
@@ -120,7 +123,7 @@ export async function recoverLostWrites(
     const existedBeforeLoss =
       loss.namespaces.includes(id) || lostRows.copies.some(({ namespaces }) => namespaces.has(id));
     // Whether this store has removed tombstones since the lost disks' backup, so that a key it lacks may be deleted.
-    // Only the copy's earliest summary matters, because the copy keeps the tombstones that were removed after it.
+    // Only `firstSummary` matters, because tombstones that the store removed after that summary are still in the copy.
     const mayHaveDeleted = (copy: StoreCopy): boolean => {
       if (!copy.summary) return true;
       const removed =
@@ -128,8 +131,11 @@ export async function recoverLostWrites(
       // A new disk inherits its peers' removal stats, which concern other keys. So only its own removals count.
       return removed !== undefined && (removed.isOwn || !loss.stores.includes(copy.point.store));
     };
+    // Histories are *mixed* if lost writes are combined with writes that clients have made since, unaware of them.
+    // `flagMixedHistories` records the risk `written-since-loss` for the keys of such lost writes.
     if (definition.mode === 'strong' && existedBeforeLoss && replicasBeforeLoss.someReplicaSet(wereLost))
       await flagMixedHistories(id, rows, lostRows, loss.mark, isLost);
+    // `corruptUpTo` is 0 for an intact copy.
     const corruptCopies = lostRows.copies.filter(({ corruptUpTo }) => corruptUpTo > 0);
     if (corruptCopies.length > 0) rows.risks.add(id, 'lost-disk-damaged', corruptCopies);
     const mayOmitLostWrites = !allowsMixedHistories && (await hasAllSurvivingData(rows, id));
@@ -138,7 +144,8 @@ export async function recoverLostWrites(
       continue;
     }
     // A key that only the lost disks have is *uncertain* if it may have been deleted since.
-    // Omitting individual keys could split a transaction. `read/cut-points.ts` goes back to before the loss instead.
+    // It is omitted only in a namespace without transactions, because omitting single keys could split a transaction.
+    // With transactions, `read/cut-points.ts` goes back to a state from before the loss instead.
     const omitsUncertainKeys = mayOmitLostWrites && !rows.hasTransactions(id) && !lostRows.hasTransactions(id);
     recovered += await recoverIn(id, rows, lostRows, isLost, (key, row) => {
       if (![...replicasSinceLoss.replicasOf(key).keys()].some(mayHaveDeleted) || !rows.hasValue(row)) return true;
