@@ -65,8 +65,8 @@ it('leaves out lost transactions that meet later ones, and names the time that h
   await plan?.rows.close();
   const leftOut = plan?.rows.caveats.find((caveat) => caveat.kind === 'left-out');
   expect(leftOut?.risks).toMatchObject([
-    { reason: 'written-since-loss', keys: 10 },
-    { reason: 'overwritten-since-loss', examples: ['stock'] },
+    { reason: 'written-since-loss', keyCount: 10 },
+    { reason: 'overwritten-since-loss', exampleKeys: ['stock'] },
   ]);
   const [way] = leftOut?.alternatives ?? [];
   assert(leftOut && way?.kind === 'earlier');

@@ -108,7 +108,7 @@ describe('a machine with several nodes', () => {
     const file = join(top, 'shop/cluster.yaml');
     writeFileSync(file, readFileSync(file, 'utf8').replaceAll('us.example', 'new.example'));
     writeFileSync(join(top, 'shop/nodes/install-mine.sh'), '#!/bin/sh\n');
-    expect((await run('render --folder shop')).err).toContain('Deleted nodes/install-us.example.sh');
+    expect((await run('render --folder shop')).err).toContain('Deleted the install script nodes/install-us.example.sh');
     const exists = (host: string) => existsSync(join(top, `shop/nodes/install-${host}.sh`));
     expect(['us.example', 'new.example', 'mine'].map(exists)).toEqual([false, true, true]);
   });
