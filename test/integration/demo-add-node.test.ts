@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag release/operations
 
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag release/operations
 
 import { chmod, mkdtemp, readFile, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

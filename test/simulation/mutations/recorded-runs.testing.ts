@@ -25,11 +25,11 @@ const RUNS = [...Map.groupBy(FINDS, ({ kind, seed }) => replayCommand(kind, seed
   .map((found) => ({ ...found[0]!, bugs: found.length }))
   .sort((one, other) => other.bugs - one.bugs);
 
-/** CI has the best run of every other kind, and each run that finds several bugs. */
+/** CI has each other run that finds several bugs. */
 function tierOf({ kind, seed, bugs }: (typeof RUNS)[number]): Tier {
   const isBest = RUNS.find((best) => best.kind === kind)?.seed === seed;
   if (isBest && MAIN_KINDS.includes(kind)) return 'quick';
-  return isBest || bugs > 1 ? 'ci' : 'release';
+  return bugs > 1 ? 'ci' : 'release';
 }
 
 /** A run that notices a planted bug is likely to notice a real one of that kind. So the tests use these seeds. */
