@@ -96,7 +96,7 @@ export interface Strong {
   readonly optimisticReads: Pick<OptimisticReads, 'tryReadAll'>;
   /** The keys on which requests have recently conflicted. */
   readonly hotKeys: Pick<HotKeys, 'isHot'>;
-  /** The value of a row that listings and eventual reads see. */
+  /** The chosen value of a row, which is what listings and eventual reads see. */
   readonly visibleRegister: Pick<VisibleRegister, 'visibleBytes' | 'isDeleted'>;
 
   // For the other subsystems.
@@ -110,7 +110,7 @@ export interface Strong {
     ChosenFlags,
     'get' | 'withChosen' | 'onRow' | 'trackCurrentBacklog' | 'stopDelayingWrites' | 'count'
   >;
-  /** Marks those rows as chosen immediately in namespaces that have watchers. */
+  /** Writes `chosenFlags` to their rows without the usual delay, in namespaces that have watchers. */
   readonly promptFlags: Pick<WatchedFlagWriter, 'watch'>;
   /** Notifies the other replicas of chosen values. */
   readonly notices: Pick<ChosenNotices, 'onPeerReconnected'>;
@@ -122,7 +122,7 @@ export interface Strong {
   pendingKeys(): Iterable<RecordKey>;
   /** Whether `pendingKeys` is complete. False until the store has been scanned. */
   arePendingKeysComplete(): boolean;
-  /** The current id of each store, so that the votes of lost disks do not count. */
+  /** The current id of each store, so that the votes of lost disks do not count toward a quorum. */
   readonly knownStores: Pick<KnownStores, 'idOf' | 'recordStoreId'>;
   /** The read leases that this store has granted. */
   readonly grants: Pick<Grantor, 'haveLeasesExpiredBefore'>;
@@ -160,9 +160,11 @@ export interface Strong {
 export function buildStrong(context: Dependencies, { random, mayAccept }: Collaborators): Strong {
   const { catalog, clock, localStore } = context;
 
-  // The three Paxos roles. Their dependencies form a cycle: the acceptor stores what the learner knows, the learner has the
-  // proposer finish other proposers' unfinished proposals, and the proposer calls the acceptor and notifies the learner.
+  // Read leases, which let a store read strong keys locally. `leaseLists` serves the peers' renewals, `confirmed` has
+  // the keys that were verified as current under this store's leases, and `leaseEnds` revokes a silent holder's lease.
   const { knownStores, grants, leaseLists, heldLeases, confirmed, leaseEnds } = buildLeases(context, random);
+  // The three Paxos roles. Their dependencies form a cycle: the acceptor stores what the learner knows, the learner
+  // has the proposer finish other proposers' proposals, and the proposer calls the acceptor and notifies the learner.
   const acceptor = new DurableAcceptor(
     context,
     knownStores,
@@ -184,10 +186,12 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Collab
     leaseEnds,
     confirmed,
     random,
+    // `true`: the conflict is over a key that is being written, not only read.
     onConflict: (key, rival) => hotKeys.onConflictLost(key, rival, true),
   });
 
-  // Reads, which may encounter the intents of transactions.
+  // Reads, which may encounter the intents (provisional writes) of transactions. `decisions` finds out whether an
+  // intent's transaction has committed, and `statusCache` remembers such outcomes.
   const { intentProposer, decisions, statusCache } = proposer;
   const reads = new LeasedReads(context, { proposer, acceptor, heldLeases, confirmed });
   const intentReads = new IntentReads(context, { reads, acceptor, intentProposer, decisions, statusCache });
@@ -243,12 +247,16 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Collab
     onCommit(commit) {
       const { rows } = commit;
       if (!rows.some(({ record }) => isRegisterBytes(record))) return commit;
+      // `recentValues` caches values, so that peers can send deltas against them.
       for (const row of rows) if (isRegisterBytes(row.record)) localStore.recentValues.onStored(row);
       unfinishedProposals.onRows(rows);
       markerSweep.onRows(rows);
-      // Skip no row while the layout changes, because added replicas lack values that all former ones had accepted.
+      // Replication skips a row whose value every replica has accepted. While the layout changes it skips none,
+      // because a newly added replica may lack such a value.
       return catalog.layout.isChanging ? commit : { ...commit, rows: chosenFlags.rowsToReplicate(rows) };
     },
+    // REGISTER carries Paxos messages. CHANGE and CONSULT are a forwarded write and read of one key. INSPECT reads a
+    // key for a transaction, and RESOLVE cleans up its markers. A LEASE without a scope covers `all` keys.
     calls: {
       [REGISTER]: (call, from, request, deadline) =>
         acceptor.onCall(from, call, deadline.leftMs, readExtraField(request, EXTRA.knownValues, knownValues)),

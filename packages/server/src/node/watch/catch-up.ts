@@ -3,6 +3,8 @@
 // (read position) in each source. A *view* is one choice of sources for a namespace, and a watcher *moves* when its
 // sources change. A watcher that can neither resume nor move is *reset*: it gets the full state again.
 // A *partial expiry* is the time at which part of a key, such as one sibling, expires while the rest remains.
+// A *checkpoint* holds a watcher's offsets, and reaches the client as a cursor. The event `ready` tells the client that
+// it has caught up.
 
 import type { StoreId } from '@meridian/core/base/ids';
 import {
@@ -110,8 +112,9 @@ export class WatcherCatchUp {
     const keys: WantedKeys = { scopes: [scope], has: (key) => isInScope(key, scope) };
     const startProgress = await this.#resolveOffsets(watcher, view, keys, focus);
     if (!startProgress) return 'later';
-    // A source learns partial expiries only from the rows that it serves, and forgets them when it restarts. So if
-    // other processes serve the watcher now than before, they must first scan its keys.
+    // A source learns partial expiries only from the rows that it serves, and forgets them when it restarts. So if the
+    // watcher still awaits one, and its sources have changed or restarted (`sourceProcesses`), they must first scan
+    // the watcher's keys.
     if (
       watcher.expiriesKnownTo !== view.sourceProcesses &&
       view.definition.mode === 'eventual' &&
@@ -131,6 +134,7 @@ export class WatcherCatchUp {
       if (page && !(await this.#deliver(watcher, view, page, keys))) return 'blocked';
     }
     if (fetchedPages.includes(undefined)) return 'later';
+    // A page is complete if it reaches the end of its source's changes.
     if (!fetchedPages.every((page) => page?.isComplete)) return 'again';
     const progress = watcher.progressOrReason as WatchProgress;
     if (!watcher.isReady) {
@@ -193,7 +197,8 @@ export class WatcherCatchUp {
 
   /**
    * Starts the watcher from scratch. The offsets are taken before the first key is read, so that no change during the
-   * key scan is missed.
+   * key scan is missed. `why` is `now` if it wants only future changes, `start` if it is new and has no cursor, and
+   * otherwise says why its cursor is unusable.
    */
   async #startFromScratch(
     watcher: Watcher,
@@ -210,6 +215,8 @@ export class WatcherCatchUp {
       // `initialScanFrom: ''` starts a scan of all keys at the first key. `null` means no scan.
       offsets.set(page.source, { ...page.to, initialScanFrom: why === 'now' ? null : '' });
     }
+    // The cursor's *basis* identifies the namespace, layout and sources. There is no *watermark* yet: the positions at
+    // which the watcher could resume in other stores.
     const progress = progressFromCheckpoint({
       ...pickCursorBasis(view),
       offsets,

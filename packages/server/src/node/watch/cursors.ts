@@ -65,10 +65,12 @@ function invalidCursor(detail: string): MeridianError {
  * Serializes a checkpoint. Optional numbers are written plus one, so that 0 means absent.
  * - `clusterFileFingerprint`, `epoch`, `assignmentHash`: a hash of the cluster file, the layout's version, and a hash
  *   of which store the watcher reads for each partition. They tell a node whether the offsets are still valid.
+ * - `isLww`: whether the namespace uses last writer wins. `ids`: all stores that hold the namespace.
  * - `watermark`: for each store in `ids`, the sequence at which the watcher could resume if it switched to that store.
- * - `offsets`: for each store being read, the position among its writes (`sequence`), among its expiries (`timeMs`,
- *   `expiredUpTo`), and in the initial key scan (`initialScanFrom`). `untracedRemovalTimeSum` changes when the store
- *   removes a value without leaving a tombstone.
+ * - `offsets`: for each store being read, how far the watcher has got. It has the writes up to `sequence`, the expiries
+ *   before `timeMs`, and those at exactly `timeMs` up to the sequence `expiredUpTo`. Its initial key scan continues at
+ *   `initialScanFrom`, unless that is `null`. `untracedRemovalTimeSum` is a checksum that changes when the store
+ *   removes a value without leaving a tombstone. The watcher then needs the full state again.
  * - `lastPartialExpiryMs`: the latest time at which part of a delivered key, such as one sibling, expires.
  */
 function encodeCheckpoint({

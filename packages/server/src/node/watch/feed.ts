@@ -33,7 +33,10 @@ import {
 import type { NamespaceView } from './views.ts';
 import type { Watcher } from './watcher.ts';
 
-/** How long a source waits for a change. After that it reports expired keys and its own staleness. */
+/**
+ * How long a source waits for a change: half the interval of the pings between nodes. After that it reports expired
+ * keys and its own staleness.
+ */
 const WAIT_MS = PING_MS / 2;
 const RETRY_MS = 100;
 /** The number of keys whose last version a feed remembers. */
@@ -74,7 +77,7 @@ export class Feed {
   readonly #byScope = new ScopeIndex<Member>();
   /** The members that still track their own progress. */
   readonly #joining = new Set<Member>();
-  /** The scopes requested from the sources. They may include keys of members that have left. */
+  /** The scopes requested from the sources. They may cover keys of former members. `undefined`: to be recomputed. */
   #scopes: readonly WatchScope[] | undefined;
   #progress: WatchProgress;
   /**
@@ -92,8 +95,8 @@ export class Feed {
   constructor(view: NamespaceView, progress: WatchProgress, dependencies: FeedDependencies) {
     this.view = view;
     // The feed starts with its first member's progress, including the *watermark*: where that member could resume in
-    // other stores. In a view for single-partition watchers (only these have `unrelated`), the watermark is dropped,
-    // because it may omit stores that hold the keys of later members.
+    // other stores. A view that has `unrelated` is for watchers of a single partition. There the watermark is dropped,
+    // because it is valid only for the first member's keys, and later members may watch other keys.
     this.#progress = view.unrelated
       ? progressFromCheckpoint({ ...progress.checkpoint, watermark: undefined })
       : progress;
@@ -178,6 +181,7 @@ export class Feed {
   }
 
   async #processPage(page: FetchedPage, keys: WantedKeys, joining: ReadonlySet<Member>): Promise<void> {
+    // `reset`: the source can no longer report every change since the page's start.
     if (page.reset || mayShowExpiredValues(page, this.#progress)) return this.end();
     const entries = await this.#dependencies.pages.renderEntries(this.view, page, keys);
     const delivered = this.#lastDelivery.then(() => this.#deliver(page, entries, joining));
@@ -249,6 +253,7 @@ export class Feed {
    *   and if the row is rewritten just as it expires, only that write reports the expiry.
    */
   #firstMemberLacking({ list, key, event: { type, version } }: PageEntry): number {
+    // Only registers have a `version`. `list` says why the row is in the page: it was `WRITTEN`, or it has expired.
     if (version === undefined || list !== WRITTEN) return 0;
     const last = this.#lastEvents.get(key);
     const isRepeated = last?.version === version && last.type === type;
@@ -294,8 +299,9 @@ function covers(outerScope: WatchScope, scope: WatchScope): boolean {
 }
 
 /**
- * Whether the page may show values that have already expired for a reader, because the source's clock has moved
- * backward. The page's TTLs were evaluated at `ttlEvaluatedAtMs`, and the reader has seen all expiries before `timeMs`.
+ * Whether the page may show values that have already expired for the feed or member at `progress`, because the source's
+ * clock has moved backward. The page's TTLs were evaluated at `ttlEvaluatedAtMs`, and an offset covers all expiries up
+ * to its `timeMs - 1`.
  */
 function mayShowExpiredValues({ source, ttlEvaluatedAtMs }: FetchedPage, progress: WatchProgress): boolean {
   return ttlEvaluatedAtMs < offsetInSource(progress, source).timeMs - 1;

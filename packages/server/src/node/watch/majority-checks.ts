@@ -28,10 +28,10 @@ interface CheckState {
 
 /**
  * Bounds the staleness reported to watchers of a strong namespace, while one of its stores is down or cannot write.
- * Say store C is down. The local store may lack values that C proposed, because only C's replication stream carries
- * them, so C cannot be ignored. But every majority has each acknowledged value. So a *check* runs anti-entropy (a
- * *comparison*) for the namespace with a majority of its stores. Afterwards the local store has every value that was
- * acknowledged before the check began.
+ * Say store C is down. Only C's replication stream carries the values that C proposed, so being up to date with the
+ * other streams does not prove that the local store has them. But each acknowledged value is on at least one store of
+ * any majority. So a *check* runs anti-entropy (a *comparison*) for the namespace with a majority of its stores.
+ * Afterwards the local store has every value that was acknowledged before the check began.
  */
 export class MajorityChecks {
   readonly #context: MajorityContext;
@@ -93,8 +93,8 @@ export class MajorityChecks {
   }
 
   async #compare(namespace: Namespace, beganAtMs: number): Promise<boolean> {
-    // A store that has just started may still discover that its disk was rolled back to an old snapshot.
-    // It waits up to `ROLLBACK_HELLO_WAIT_MS` for its peers to tell it. `connectedAtMs` is when the peer connected.
+    // For up to `ROLLBACK_HELLO_WAIT_MS` after it starts, a store may still learn that its disk was rolled back to an
+    // old snapshot. So a peer is part of the majority only if it had been connected for longer when the check began.
     const countsForMajority = (peer: Peer): boolean =>
       this.#isServing(peer) && peer.connectedAtMs < beganAtMs - ROLLBACK_HELLO_WAIT_MS;
     const queriedPeers = this.#otherStorePeers(namespace).filter(countsForMajority);
@@ -116,7 +116,7 @@ export class MajorityChecks {
   /**
    * Whether the values that the peer proposes reach this store without a check. They travel in two ways: in the peer's
    * replication stream, which omits them while its disk is failing (`unstreamed.registers`), and in its announcements
-   * of chosen values (*notices*). One way suffices.
+   * of chosen values, which can be lost (`mayLackNotices`). One way suffices.
    */
   readonly #isStreamComplete = (peer: Peer): boolean =>
     this.#isServing(peer) && !(peer.mayLackNotices && peer.unstreamed.registers);

@@ -48,9 +48,11 @@ export class Moves {
     formerView?: NamespaceView,
   ): ScopedView | Promise<unknown> {
     // What switching to a view would do to the watcher: it `stays` at its read positions, `moves`, or gets a `reset`.
+    // `checkpoint` is the content of its cursor, and `focus` is set if all its keys are in one partition.
     const actionFor = ({ view, focus }: ScopedView) => cursorActionFor(checkpoint, view, focus).kind;
     const nearest = this.#views.nearestView(name, scope);
     const nearestAction = actionFor(nearest);
+    // `detours` describes the stores that a detour may use. It is `undefined` if no detour is needed or allowed.
     const detours = nearestAction === 'stays' ? undefined : this.#views.allowedDetours(name);
     if (!detours) return nearest;
     const usableStoresExcept = (ids: readonly StoreId[]) => detours.usableStores.filter((id) => !ids.includes(id));
@@ -76,8 +78,8 @@ export class Moves {
     const isSafe = ({ view }: ScopedView) => !view.sources.some((id) => unsafeStores.includes(id));
     if (unchangedView && !isSafe(nearest)) return unchangedView;
     const safest = isSafe(nearest) ? nearest : this.#views.viewAvoidingStores(name, scope, unsafeStores);
-    // Without safe sources, any choice rules out another move. So pick the stores that have no watermark: they have
-    // just restarted, and are the least likely to stop next.
+    // If there are no safe sources, the watcher cannot move again, whichever stores it picks. So pick those that have
+    // no watermark: they have just restarted, and are the least likely to stop next.
     const target = isSafe(safest)
       ? safest
       : this.#views.viewAvoidingStores(name, scope, usableStoresExcept(storesWith('no watermark')));
@@ -93,6 +95,7 @@ export class Moves {
   /** Checks whether a store's watermark would let a watcher move on to any of the usable stores. */
   #probe(view: NamespaceView, source: StoreId, usable: readonly StoreId[]): Probe {
     const ask = async (): Promise<void> => {
+      // Fetching from `null` returns only the store's current position (`to`). The page from there has the watermark.
       const currentOffsetPage = await this.#pages.fetch(view, source, NO_KEYS, null);
       const page = currentOffsetPage && (await this.#pages.fetch(view, source, NO_KEYS, currentOffsetPage.to));
       if (!page) probe.outcome = 'no response';

@@ -11,7 +11,7 @@ import type { ResetReason } from '@meridian/core/replication/watch/checkpoint';
 import type { RowOffset, SourceOffset } from '@meridian/core/replication/watch/offset';
 import { ScopeIndex, type WatchScope } from '@meridian/core/replication/watch/scope';
 
-/** The keys that a page is read for. `scopes` may cover more keys than `has` accepts. */
+/** The keys that a page is read for. `scopes` (watched keys and prefixes) may cover more keys than `has` accepts. */
 export interface WantedKeys {
   readonly scopes: readonly WatchScope[];
   readonly has: (key: string) => boolean;
@@ -29,6 +29,10 @@ export interface PageRequest {
   readonly unrelated?: readonly StoreName[] | undefined;
 }
 
+/**
+ * A stored row. Its `list` says why it is in the page: it was written, it has expired (at `timeMs`), or the initial
+ * scan of all keys has found it.
+ */
 export interface PageRow extends RowOffset {
   readonly record: Uint8Array;
 }
@@ -42,11 +46,11 @@ export interface WatchPage {
   readonly to: SourceOffset;
   /** Whether a watcher at `to` has everything that is visible in the store. */
   readonly isComplete: boolean;
-  /** The store's clock. It may be behind `to`, if that offset comes from another store. */
+  /** The store's clock. It may be behind `to.timeMs`, if the watcher brought that time from another store. */
   readonly clockMs: number;
   /**
-   * For each other store, a sequence up to which this store had that store's data before it read the page. After a
-   * complete page, a watcher can resume in the other stores at these sequences.
+   * A sequence for each other store. 90 for store B means that this store had B's rows up to sequence 90 before it read
+   * the page. After a complete page, the watcher could therefore switch to B, and resume there at 90.
    */
   readonly watermark: VersionVector;
   /** The store's layout epoch (the layout's version number) before it read the page. */
@@ -141,9 +145,9 @@ export function decodePage([
 }
 
 /**
- * An offset has a position among the store's writes (`sequence`), among its expiries (`timeMs`, `expiredUpTo`), and in
- * the initial key scan (`initialScanFrom`). `untracedRemovalTimeSum` changes when the store removes a value without
- * leaving a tombstone.
+ * A watcher at an offset has the writes up to `sequence`, the expiries before `timeMs`, and those at exactly `timeMs`
+ * up to the sequence `expiredUpTo`. Its initial key scan continues at `initialScanFrom`, unless that is `null`.
+ * `untracedRemovalTimeSum` is a checksum that changes when the store removes a value without leaving a tombstone.
  */
 function encodeOffset({
   sequence,

@@ -51,7 +51,10 @@ export interface FetchedPage extends WatchPage {
   readonly freshAtMs: number | null;
 }
 
-/** A row of a page, as delivered to watchers. */
+/**
+ * A row of a page, as delivered to watchers. Its `list` says why it is in the page: it was written, it has expired (at
+ * `timeMs`), or the initial scan of all keys has found it.
+ */
 export interface PageEntry extends RowOffset {
   readonly event: KeyEvent;
   readonly bytes: number;
@@ -90,7 +93,7 @@ export class PageFetcher {
     waitMs = 0,
   ): Promise<FetchedPage | undefined> {
     const askedAtMs = this.#context.sleeps.uptimeMs();
-    // `unrelated` names unavailable stores that hold none of the watched keys. The source ignores how far it lags them.
+    // `unrelated` names unavailable stores that hold none of the watched keys. The page's staleness may ignore them.
     const { namespace, unrelated } = view;
     const page = await this.#requestPage({ namespace, store: source, keys, from, waitMs, unrelated }).catch(
       (error: unknown) => {
@@ -110,7 +113,8 @@ export class PageFetcher {
     }
     this.#views.onPage(source);
     const freshAtMs = page.stalenessMs === null ? null : askedAtMs + page.waitedMs - page.stalenessMs;
-    // A value that has expired for this watcher must not reappear because the source's clock is behind.
+    // The watcher has seen the expiries up to `from.timeMs - 1`. If the source's clock is behind that time, evaluating
+    // TTLs by that clock would make those values reappear.
     return { ...page, source, from, ttlEvaluatedAtMs: Math.max(page.clockMs, (from?.timeMs ?? 0) - 1), freshAtMs };
   }
 
@@ -138,6 +142,7 @@ export class PageFetcher {
       const record = keys.has(plainKeyOf(key)) && view.sourceOf(key) === page.source && decodeRowAsRecord(bytes);
       if (!record) return [];
       const event = this.#buildEvent(view, key, record, page.ttlEvaluatedAtMs);
+      // `plainBytes` is a value's uncompressed size. It is set only if `body` is compressed.
       const size = valuesOf(event).reduce(
         (sum, { plainBytes, body }) => sum + (plainBytes ?? body.length),
         EVENT_BYTES,
@@ -185,8 +190,8 @@ export class PageFetcher {
         ? { vector: new Map([...record.vector, [ABSENT_MARKER_ID, 1 as Sequence]]) }
         : contextOfWholeRecord(record);
     const context = this.#tokens.signContext(key, seenWrites);
-    // `listOnlyContext` is for clients that may list the key but not read it. Unlike `context`, it hides counter
-    // values. A *plain* record has no CRDT entries, and so no counters to hide.
+    // `listOnlyContext` is for clients that may list the key but not read it (the argument `false`). Unlike `context`,
+    // it hides counter values. A *plain* record has no CRDT entries, and so no counters to hide.
     const listOnlyContext = isPlainRecord(record)
       ? context
       : this.#tokens.signContext(key, contextOfWholeRecord(record, false));

@@ -25,6 +25,7 @@ export function partialExpiryTimes(record: VersionedRecord, bytes: Uint8Array): 
  */
 export class PartialExpiries {
   readonly #keysMax: number;
+  /** Per key, the sequence of the row that was served, and the times of that row's partial expiries (`endsMs`). */
   readonly #byKey = new Map<RecordKey, { readonly sequence: Sequence; readonly endsMs: readonly number[] }>();
   /** The times at which watchers must be reset, because expiries that they have not yet received were evicted. */
   readonly #resetsAtMs = new Map<NamespaceId, readonly number[]>();
@@ -43,7 +44,10 @@ export class PartialExpiries {
     if (this.#byKey.size > this.#keysMax) this.#evictHalf(nowMs);
   }
 
-  /** The expiries from `fromMs` to `toMs`, inclusive. Their rows may have changed since. */
+  /**
+   * The partial expiries from `fromMs` to `toMs`, inclusive, as entries for the `list` of expired rows that watchers
+   * read. A row may have been rewritten since it was served, so the caller must compare its `sequence`.
+   */
   *between(fromMs: number, toMs: number): Generator<RowOffset> {
     for (const [key, { sequence, endsMs }] of this.#byKey)
       for (const timeMs of endsMs)

@@ -60,13 +60,13 @@ export function progressAfterPage(startProgress: WatchProgress, page: FetchedPag
   const { source, to, freshAtMs } = page;
   assertContinues(startProgress, page);
   const progress = withOffset(startProgress, source, offsetAfterPage(offsetInSource(startProgress, source), to));
-  // A rewritten row moves to the end of the change index. So only a complete page proves that the watcher has
-  // everything that the source had.
+  // Pages list rows in write order, and a rewritten row moves to the end. So a watcher that has read up to sequence 90
+  // may lack a key that was written at 80 and again at 95. Only a complete page proves that it lacks nothing.
   if (!page.isComplete) return progress;
   const watermark = { sequences: new Map(page.watermark).set(source, to.sequence), epoch: Math.min(epoch, page.epoch) };
   const guarantees = new Map(startProgress.guarantees).set(source, { watermark, freshAtMs });
   const { checkpoint } = progress;
-  // The watermark advances only once every source has sent a complete page, and the initial key scan (*walk*) is over.
+  // The watermark advances only once every source has sent a complete page, and the initial key scan is over.
   if (guarantees.size < checkpoint.offsets.size || isInInitialScan(checkpoint)) return { checkpoint, guarantees };
   const watermarkOfAllSources = commonWatermark([...guarantees.values()].map((one) => one.watermark));
   return {
@@ -79,7 +79,11 @@ export function progressAfterPage(startProgress: WatchProgress, page: FetchedPag
   };
 }
 
-/** Checks a page before any of its events is sent. The rules are those of docs/internals/watch.md. */
+/**
+ * Checks a page before any of its events is sent. The rules are those of docs/internals/watch.md. The page starts at
+ * the offset `from`, and `reset` is set if the source can no longer report every change since then. The watcher has
+ * seen the expiries up to `offset.timeMs - 1`, so the page's TTLs must not have been evaluated at an earlier time.
+ */
 function assertContinues({ checkpoint }: WatchProgress, { source, from, reset, ttlEvaluatedAtMs }: FetchedPage): void {
   const offset = checkpoint.offsets.get(source);
   invariant(offset !== undefined, 'rule 6 of watch: only the sources of a watcher vouch for its watermark');
@@ -102,7 +106,8 @@ function assertContinues({ checkpoint }: WatchProgress, { source, from, reset, t
 function mergeWatermarks(oldWatermark: Watermark | undefined, newWatermark: Watermark): Watermark {
   if (oldWatermark?.epoch === newWatermark.epoch)
     return { ...newWatermark, sequences: new Map([...oldWatermark.sequences, ...newWatermark.sequences]) };
-  // The layout version differs, so the two cannot be merged. A watermark with one entry covers only the source itself.
+  // The layout version differs, so the two cannot be merged. Take the new one, unless its only entry is the source
+  // itself, which allows no switch to another store, while the old one has more.
   return oldWatermark && newWatermark.sequences.size === 1 && oldWatermark.sequences.size > 1
     ? oldWatermark
     : newWatermark;

@@ -2,7 +2,8 @@
 // A page draws on three lists, and the offset has a position in each:
 // - *Written* rows, from the change index, in sequence order. The position is `sequence`.
 // - *Expired* rows, from the index of dead (deleted or expired) rows, in time order. The position is `timeMs`, and
-//   `expiredUpTo` is the last sequence already read among the rows that expire at exactly that time.
+//   `expiredUpTo` is the last sequence already read among the rows that expire at exactly that time, or `NO_SEQUENCE`
+//   if none of them was read.
 // - *Existing* rows, from a scan in key order, only while the watcher fetches the full state. The position is the key
 //   `initialScanFrom`, or `null` if no scan runs.
 
@@ -34,9 +35,9 @@ import { smallestKeyAfter } from '../store/rows/pages.ts';
 import type { PageRequest, PageRow } from './page.ts';
 import type { PartialExpiries } from './partial-expiries.ts';
 
-/** The most index pages scanned for one watch page, when few of their rows are wanted. */
+/** The most reads of the change index for one page. It takes several if few of the written rows are watched. */
 const INDEX_PAGES_MAX = 16;
-/** While pages are requested in quick succession, expired rows are read at most once per this interval. */
+/** For a request that waits for changes (`waitMs` above 0), expired rows are read at most once per this interval. */
 const EXPIRED_EVERY_MS = 100;
 /** A watcher that is further behind than this tries to catch up by reading its keys directly. */
 const BEHIND_MS = 1_000;
@@ -188,6 +189,7 @@ export class SourceRows {
   async #readExisting(request: PageRequest, initialScanFrom: string): Promise<ListBatch<'initialScanFrom'>> {
     const range = keyRangeOfScope(request, request.keys.scopes[0] as WatchScope, initialScanFrom);
     const { rows, isComplete } = await this.#store.scan(...range, this.#limits);
+    // Continue after the last row. If that is an idempotency record, skip all of them (`false`: in ascending order).
     const last = isComplete ? undefined : rows.at(-1);
     const to = {
       initialScanFrom: last
@@ -214,7 +216,8 @@ function listed(list: PageRow['list'], { key, sequence, record }: StoredRow, tim
  * tombstone, at the time when its idempotency keys expire, but no value expires then.
  */
 function toExpiredRows(rows: readonly StoredRow[]): readonly PageRow[] {
-  // `hiddenFromReadsAtMs` is 0 for a deleted row, and `undefined` for a row that never expires.
+  // `hiddenFromReadsAtMs` is 0 for a deleted row, and `undefined` for a row that never expires. `collectableFromMs` is
+  // the time under which the index of dead rows lists the row.
   return rows.flatMap((row) =>
     hiddenFromReadsAtMs(row.record) ? listed(EXPIRED, row, collectableFromMs(row.record)) : [],
   );

@@ -2,6 +2,8 @@
 // after its *offset* (read position). Each page also states the store's staleness, and its *watermark*: the sequences
 // at which the watcher could resume in other stores. If the store can no longer report every change since the offset,
 // as after garbage collection, the page demands a *reset*, and the watcher fetches the full state again.
+// A watcher at an offset has the writes up to `sequence`, and the expiries before `timeMs`. If it has only some of the
+// expiries at exactly `timeMs`, `expiredUpTo` is the sequence of the last one. Otherwise that is `NO_SEQUENCE`.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
@@ -143,6 +145,7 @@ export class WatchSource {
     return namespace;
   }
 
+  /** A page without rows, whose `to` is the store's current offset. `initialScanFrom: null` starts no scan of keys. */
   async #currentOffsetPage(request: PageRequest): Promise<WatchPage> {
     const { store, clusterClock, catalog } = this.#context;
     await store.shared?.refresh();
@@ -186,13 +189,14 @@ export class WatchSource {
     };
     const batch = await this.#rows.readAfter(request, from, guarantees.clockMs);
     // Only after the read, check whether garbage collection has removed rows that the watcher needs. If several nodes
-    // share the store (`shared`), another node may have removed them.
+    // share the store (`shared`), another node may have removed them, so reread its metadata (allowed age: 0 ms).
     await store.shared?.refreshMetadata(0);
     this.#ensureServing(request);
     // Two phases of a layout change (`epoch`) have passed during the read, so rows may have moved to other stores.
     if (catalog.layout.epoch > guarantees.epoch + 1) throw notReady();
     const untracedTimes = this.#untracedTimes(request, guarantees.clockMs);
     const to = { ...batch.to, untracedRemovalTimeSum: sumOf(untracedTimes) };
+    // `disk`: the store is behind the watcher's offset, so it has lost data.
     const reset =
       to.sequence < from.sequence
         ? 'disk'
@@ -211,7 +215,10 @@ export class WatchSource {
     };
   }
 
-  /** `unrelated` names stores that hold none of the watched keys. If only replicas write, these stores are ignored. */
+  /**
+   * `unrelated` names stores that hold none of the watched keys. The lag behind them is ignored, unless a store can
+   * currently have writes to keys of which it is no replica, as while keys move between stores.
+   */
   #eventualStalenessMs(namespace: Namespace, { unrelated }: PageRequest): number | null {
     if (!unrelated?.length || !isWrittenByReplicasOnly(this.#context, namespace))
       return namespaceStalenessMs(this.#context, namespace);
@@ -219,6 +226,7 @@ export class WatchSource {
     return namespaceStalenessMs(this.#context, namespace, writers);
   }
 
+  /** `clock`: the offset's time is too far ahead. `removed`: the watcher may have missed a deletion or an expiry. */
   #findResetReason(
     { namespace }: PageRequest,
     from: SourceOffset,
@@ -227,10 +235,12 @@ export class WatchSource {
     clockMs: number,
   ): ResetReason | null {
     if (from.timeMs > clockMs + CLOCK_SKEW_MS_MAX) return 'clock';
-    // The highest sequence, and the latest expiry time, among the rows that garbage collection has removed.
+    // Among the rows that garbage collection has removed, `upTo` is the highest sequence, and `expiredUpToMs` the
+    // latest expiry time.
     const { upTo = 0, expiredUpToMs = 0 } = this.#context.localStore.removalSummaryOf(namespace) ?? {};
     if (upTo > from.sequence) return 'removed';
     if (expiredUpToMs >= from.timeMs && expiredUpToMs <= clockMs + CLOCK_SKEW_MS_MAX) return 'removed';
+    // The expiries of parts of rows, such as single siblings, are tracked only in memory, and may have been evicted.
     if (this.#partialExpiries.hasEvictedBetween(namespace, from.timeMs, to.timeMs)) return 'removed';
     // The sum of `untracedTimes` (see below) serves as a checksum: if it differs from the sum in the offset, another
     // untraced removal has happened. A watcher that is new to this store has no sum yet (`null`), and is reset if such

@@ -38,7 +38,7 @@ interface PendingScan {
   readonly atMs: number;
   /** The rows of all keys that are not in `unconfirmedKeys` reflect all writes acknowledged by this time. */
   readonly freshAtMs: number;
-  /** The keys that were pending at this scan. */
+  /** The keys that were pending at this scan ("unconfirmed" means the same). */
   readonly unconfirmedKeys: ReadonlyMap<RecordKey, PendingKey>;
 }
 
@@ -76,7 +76,8 @@ export class StrongWatchStaleness {
   #scan(id: NamespaceId, lastScan: PendingScan | undefined, nowMs: number): PendingScan {
     const { strong } = this.#dependencies;
     const behindMs = stalenessMs(this.#context, id);
-    // While another store is down, a periodic comparison with a majority (`#majority`) can give the later time.
+    // The store has all writes up to the later of two times: the one that its replication lag implies, and the start of
+    // its last comparison with a majority (`#majority`). Such comparisons run while another store is down.
     const storeFreshAtMs = Math.max(behindMs === null ? UNKNOWN : nowMs - behindMs, this.#majority.freshAtMs(id));
     // Unless this node knows all pending keys, any row may lag.
     const freshAtMs = strong.arePendingKeysComplete() ? storeFreshAtMs : UNKNOWN;
@@ -110,10 +111,12 @@ export class StrongWatchStaleness {
     const state = await this.#readRegister(key).finally(() => this.#reads--);
     if (!state) return;
     const { accepted, committed, missed } = state;
+    // `committed` is the last proposal that the row has flagged as chosen. `accepted` may be newer.
     const shownVersion = committed?.value?.version ?? 0;
     // The row may lack a chosen value altogether: it is marked as having `missed` one, or this node knows of a chosen
     // ballot (`flag`) above the accepted one. The version to wait for is then unknown.
     const isMissing = missed || (flag && (!accepted || compareBallots(flag.ballot, accepted.ballot) > 0));
+    // The values that the row may come to show. `intent.next` is a transaction's provisional write.
     const candidates = [
       accepted?.value,
       accepted?.value?.markers?.intent?.next,

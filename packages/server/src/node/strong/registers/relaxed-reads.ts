@@ -40,10 +40,11 @@ export interface RelaxedReadResult {
   readonly stalenessMs: number | null;
 }
 
-/** What the node knew just before it read a register's row: the key's latest chosen ballot, and the store's replication lag. */
+/** What the node knew just before it read a register's row. */
 interface KnownBefore {
-  /** An in-memory record that a ballot is chosen, which the stored row may not show yet. */
+  /** The key's latest chosen ballot, if it is noted in memory. The stored row may not be marked as chosen yet. */
   readonly flag: ChosenFlag | undefined;
+  /** How far this store lags behind the other replicas, or `null` if unknown. Also called `behindMs` below. */
   readonly replicationLagMs: number | null;
 }
 
@@ -66,6 +67,7 @@ export class RelaxedReads {
 
   async read(key: RecordKey, request: RunningRequest): Promise<RelaxedReadResult> {
     const { catalog, localStore, bootstrap } = this.#context;
+    // `token: null`: the replica need not have caught up with a session token.
     const read = { key, token: null, request };
     const isReplicaHere = catalog.isReplicaHere(key);
     // A store that is still being bootstrapped may lack the key. So it asks the complete replicas first,
@@ -81,6 +83,7 @@ export class RelaxedReads {
       const reading = localStore.readBytes(key);
       if (!(reading instanceof Promise)) return this.#resultHere(key, reading, before);
       const localResult = reading.then((bytes) => this.#resultHere(key, bytes, before));
+      // If the local store is a shared database that is slow or down, this asks other replicas as well.
       return await readLocalFirst(this.#context, read, localResult, relaxedResultOf);
     } catch (error) {
       return relaxedResultOf(await readElsewhereIfCorrupt(this.#context, read, error));
@@ -98,8 +101,9 @@ export class RelaxedReads {
     if (!catalog.isReplicaHere(key) || !bootstrap.isBootstrapped() || !isFreshEnough(behindMs, request))
       return undefined;
     const result = await this.read(key, request);
-    // The staleness is unknown if this store may have missed a value of the key, or has accepted one that it does not know to be
-    // chosen. Such a value may have been chosen long ago.
+    // The staleness is unknown if `read` fell back on another replica (`rounds` is above 0). It is also unknown if this
+    // store may have missed a value of the key, or has accepted one that it does not know to be chosen. Such a value
+    // may have been chosen long ago.
     const isStalenessKnown = result.served.rounds === 0 && !this.#unfinished.mayHaveUnfinished(key);
     return isStalenessKnown && isFreshEnough(result.stalenessMs, request) ? result : undefined;
   }
@@ -109,6 +113,7 @@ export class RelaxedReads {
     metrics.readsLocal += 1;
     const served = { ...self.whoAmI(), asked: 1, answered: 1, hops: [], rounds: 0 };
     const visibleProposal = this.#visibleProposal(key, bytes, before.flag);
+    // A *placeholder* is a tombstone that a transaction stores on a key without a value. Clients see no value.
     return {
       value: nullIfPlaceholder(visibleProposal?.value ?? null),
       served,
@@ -132,7 +137,10 @@ export class RelaxedReads {
     return isValueInTransit && behindMs !== null ? behindMs + CHOSEN_VALUE_DELAY_MS_MAX : behindMs;
   }
 
-  /** The chosen proposal that the read returns. A later, undecided proposal is tracked, so that it gets finished. */
+  /**
+   * The chosen proposal that the read returns (`committed`). If the row has `accepted` a later one whose outcome is
+   * unknown, that one is tracked, so that this node completes its Paxos round in the background if necessary.
+   */
   #visibleProposal(
     key: RecordKey,
     bytes: Uint8Array | undefined,

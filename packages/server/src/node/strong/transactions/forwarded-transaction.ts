@@ -39,7 +39,8 @@ export interface RoutedTransactionResult {
 
 /**
  * Encodes a transaction. `isForUpdate` marks a read that precedes a commit. With `isOnlyRepeat`, the transaction may
- * only return the stored result of an earlier try with the same idempotency key, and is not applied.
+ * only return the result of an earlier try with the same idempotency key, and is not applied. That result is stored
+ * under the key that `idempotencyRecord` names. `hotKeys` are the transaction's keys that this node sees as contended.
  */
 export function encodeTransactCall(
   namespace: NamespaceId,
@@ -63,7 +64,8 @@ export function encodeTransactCall(
 
 /**
  * Encodes the optional fields of a transaction. `overflowingIds` are the request ids of a single-key write that runs as
- * a transaction, because its register has no room for another idempotency key.
+ * a transaction, because its register has no room for another idempotency key. `readOnlyKeys` are the keys that the
+ * client has no permission to change.
  */
 export function encodeTransactExtras({ readOnlyKeys, overflowingIds }: Transaction): Extras {
   if (overflowingIds) return [[EXTRA.otherIds, overflowingIds]];
@@ -83,6 +85,7 @@ export function decodeTransactCall(
   [, _namespace, sent, session, sentIdempotencyRecord, isForUpdate, isOnlyRepeat]: TransactCall,
 ): Transaction {
   const steps = sent.map(([key, isGet, change, kind, versions]): TransactionStep => {
+    // A step that neither writes nor reads its key only checks its condition.
     const action = change ? decodeMutation(change) : isGet ? 'get' : 'check';
     return { key, action, condition: conditionFromWire(kind, versions) };
   });
@@ -135,5 +138,6 @@ export function decodeTransactResult([
       outcome: { kind, at, reason: reason as VerdictKind, result: results[0] as StepResult },
       hasReservation,
     };
+  // `repeated` is a retry that got the stored results. The other kinds are rejections of the whole transaction.
   return { outcome: kind === 'applied' || kind === 'repeated' ? { kind, results } : { kind }, hasReservation };
 }

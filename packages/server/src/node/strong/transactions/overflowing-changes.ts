@@ -27,6 +27,7 @@ export class OverflowingChanges {
   readonly #context: Dependencies;
   readonly #requests: RegisterRequests;
   readonly #routing: TransactionRouting;
+  /** When each key's list was last found, or assumed, to be full. */
   readonly #fullAtMs = new BoundedMap<RecordKey, number>(KEYS_MAX);
 
   constructor(context: Dependencies, requests: RegisterRequests, routing: TransactionRouting) {
@@ -68,6 +69,7 @@ export class OverflowingChanges {
     const call = { namespace: namespaceIdOf(key), requestId: request.requestId, deadline: request.deadline };
     const { outcome } = await this.#routing.run(this.#transactionOf(plainKeyOf(key), proposed), call);
     const served = { ...this.#context.self.whoAmI(), asked: 1, answered: 1, hops: [], rounds: 0 };
+    // `key-reused`: a different request has used the same idempotency key. `repeated`: this request is a retry.
     if (outcome.kind === 'key-reused') return { verdict: verdictOf(outcome.kind, NO_RESULT), served };
     if (outcome.kind === 'failed') return { verdict: verdictOf(outcome.reason, outcome.result), served };
     if (!('results' in outcome)) return undefined;
@@ -79,7 +81,9 @@ export class OverflowingChanges {
     key: string,
     { mutation, condition, session, idempotencyId, otherIds = [] }: IdempotentChange,
   ): Transaction {
-    // The first part of the id identifies the idempotency key, and names the record. The rest identifies the request.
+    // `idempotencyId` is a hash of the idempotency key, which names the record, followed by a hash of the request.
+    // `otherIds` are the ids under which earlier releases may have stored the same request. If the register lists any
+    // of the `overflowingIds`, it has already applied the change, and the transaction writes nothing.
     const name =
       overflowRecordPrefixFor(this.#context.hashes.text(key)) + idempotencyId.slice(0, IDEMPOTENCY_KEY_LENGTH);
     return {
@@ -97,6 +101,10 @@ type IdempotentChange = ChangeRequest & { readonly idempotencyId: string };
 
 const NO_RESULT: StepResult = { value: null, existed: false, counter: undefined };
 
+/**
+ * Converts a step's result to that of a change. `seen` is the session token stored with the value. A client needs it
+ * only after a rejection, which reveals the value as a read would.
+ */
 function verdictOf(kind: VerdictKind, { value, existed, counter }: StepResult): Verdict {
   const { version = 0, timeMs = 0, expiresAtMs = null, writer = null, session = EMPTY_VECTOR } = value ?? {};
   return { kind, version, timeMs, expiresAtMs, existed, writer, seen: session, counter };

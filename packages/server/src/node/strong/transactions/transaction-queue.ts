@@ -30,8 +30,8 @@ export interface QueuedTransaction {
    * Whether the transaction stays on this node, or moves to the *meeting node*, to which a hot key's writes are routed.
    * It stays:
    * - `unless-hot`: unless its keys are hot (the default).
-   * - `unless-slow`: unless this node is slow or was replaced by a new meeting node (for a forwarded transaction).
-   * - `always`: once forwarding has failed.
+   * - `unless-slow`: unless this node is slow or no longer the meeting node. For a transaction sent to it in that role.
+   * - `always`: if forwarding has failed, or another node has forwarded it here without naming a hot key.
    */
   readonly stays: 'unless-hot' | 'unless-slow' | 'always';
 }
@@ -47,6 +47,7 @@ interface Job extends QueuedTransaction, QueuedRequest {
   readonly keys: readonly RecordKey[];
   readonly bytes: number;
   readonly outcome: PromiseWithResolvers<QueuedResult | undefined>;
+  /** Cancels the timer for the job's deadline. Set only once `#start` has left the job waiting. */
   cancelTimer?: CancelTimer | undefined;
 }
 
@@ -75,6 +76,7 @@ export class TransactionQueue {
   #bytes = 0;
   /** Whether a run of `#start` is scheduled. */
   #isStartScheduled = false;
+  /** Whether the last run of `#start` left no free slot in `#window`, which means that the node is overloaded. */
   #wasWindowFull = false;
   /** Whether an attempt has ended since `#start` last ran. */
   #hasAttemptEnded = false;
@@ -128,8 +130,8 @@ export class TransactionQueue {
     if (this.#hasAttemptEnded) this.#rejectOverdue();
     [this.#isStartScheduled, this.#hasAttemptEnded] = [false, false];
     const batchByKey = new Map<RecordKey, Batch>();
-    // The number of free slots in the window.
     let { freeSlots } = this.#window;
+    // `isFirst`: no job that stays ahead in the queue needs any of this job's keys.
     const joinsBatch = (job: Job, isFirst: boolean): boolean => {
       if (!isFirst) return false;
       // An existing batch is filled even without room in the window, because a hot key gets only one attempt per round trip.
@@ -216,6 +218,7 @@ export class TransactionQueue {
   }
 }
 
+/** A forwarded write has a *permit*, which lasts only while its sender is certain to be waiting for the response. */
 function isAbandonedBySender({ call }: Job): boolean {
   return call.deadline.isPermitExpired;
 }
