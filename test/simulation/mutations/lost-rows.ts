@@ -156,7 +156,7 @@ export const LOST_ROW_MUTATIONS: Readonly<Record<string, Mutation>> = {
       {
         file: `${NODE}/store/identity/identity.ts`,
         find: 'close(cause.currentUpTo !== undefined)',
-        replacement: 'hold()',
+        replacement: 'close()',
       },
     ],
     foundBy: scenario('last-good-copy', 'incompleteStoreHoldsUpReplacements'),

@@ -34,7 +34,7 @@ export const GUESS_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'guess-not-told': {
     rule: 'the result of a transaction says that it is an optimistic read',
-    edits: [{ file: TRANSACTIONS, find: 'isOptimistic: true', replacement: 'isGuess: false' }],
+    edits: [{ file: TRANSACTIONS, find: 'isOptimistic: true', replacement: 'isOptimistic: false' }],
     foundBy: seeds('transactions+calm+plain'),
   },
   'guess-of-several-keys': {

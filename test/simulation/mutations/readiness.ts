@@ -41,7 +41,9 @@ export const READINESS_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'referrals-take-all-time': {
     rule: 'a listing does not depend on the stores that it is referred to',
-    edits: [{ file: `${NODE}/kv/listing/referred-pages.ts`, find: 'subDeadline(1 / 2,', replacement: 'share(1,' }],
+    edits: [
+      { file: `${NODE}/kv/listing/referred-pages.ts`, find: 'subDeadline(1 / 2,', replacement: 'subDeadline(1,' },
+    ],
     foundBy: scenario('returning-listings', 'listingSucceedsIfOtherRegionDoesNotRespond'),
   },
   'fresh-without-majority': {

@@ -97,7 +97,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
         file: 'packages/core/src/consensus/paxos/tally.ts',
         find: 'return withResponse(tally, at, reply);',
         replacement:
-          'const { answers, ...after } = withResponse(tally, at, reply);\n  return { ...after, responses: [...answers, reply] };',
+          'const { responses, ...after } = withResponse(tally, at, reply);\n  return { ...after, responses: [...responses, reply] };',
       },
       {
         file: 'packages/server/src/node/strong/registers/proposing/rounds.ts',

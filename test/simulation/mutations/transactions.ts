@@ -334,7 +334,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
       {
         file: 'packages/server/src/node/backup/snapshots.ts',
         find: 'part.wasRead.resolve(true);',
-        replacement: 'await release(this.#context.store, part.id);\n part.wasRead.resolve(true);',
+        replacement: 'await releaseBackupHold(this.#context.store, part.id);\n part.wasRead.resolve(true);',
       },
       {
         file: 'packages/server/src/node/backup/snapshots.ts',

@@ -86,13 +86,13 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
         file: 'packages/server/src/node/watch/pages.ts',
         find: '&& decodeRowAsRecord(bytes);',
         replacement:
-          '&& (isRegisterBytes(bytes) ? registerRecord(decodeRegister(bytes).accepted) : decodeRowAsRecord(bytes));',
+          '&& (isRegisterBytes(bytes) ? proposalAsRecord(decodeRegister(bytes).accepted) : decodeRowAsRecord(bytes));',
       },
       {
         file: 'packages/server/src/node/watch/pages.ts',
         find: 'import { watchResult }',
         replacement:
-          "import { registerRecord } from '@meridian/core/consensus/paxos/register';\nimport { decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';\nimport { watchResult }",
+          "import { proposalAsRecord } from '@meridian/core/consensus/paxos/register';\nimport { decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';\nimport { watchResult }",
       },
     ],
     foundBy: seeds('watch+usual-faults+plain'),
