@@ -15,6 +15,7 @@ import type { StoreCopy } from '../merge/store-copy.ts';
 /**
  * Records the loss in `rows.historyBreaks`. If clients have since written to a key that is being restored, it also
  * records a risk for each key whose last write only the lost disks have. Call this before the histories are merged.
+ * `isLost` says whether the lost disks may have been a majority of a key's replicas. Only such keys get a risk.
  */
 export async function flagMixedHistories(
   id: NamespaceId,
@@ -23,7 +24,8 @@ export async function flagMixedHistories(
   mark: number,
   isLost: (key: RecordKey) => boolean,
 ): Promise<void> {
-  // `lost` has the copies from before the loss was detected. Some may already be of the new disks, so exclude those.
+  // `lost` has the copies from before the loss was detected, so some may already be of the new disks. A new disk is
+  // recognized by its store id (`point.id`), which is also among the copies in `rows` (`storePoints`).
   const replacedDisks = lost.copies.filter(({ point }) => !rows.storePoints.some((present) => present.id === point.id));
   const disks = replacedDisks.length > 0 ? replacedDisks : lost.copies;
   const isWrittenSinceLoss =
@@ -37,8 +39,8 @@ export async function flagMixedHistories(
 
 /**
  * The lost disks and the others were last backed up at different times, so the history before a loss is consistent only
- * up to its last cut (a transaction-consistent snapshot across stores). Records a risk for each key whose state in
- * `rows` differs from that cut.
+ * up to its last cut (a transaction-consistent snapshot across stores). Here, `rows` already includes the writes that
+ * were recovered from the lost `disks`. Records a risk for each key whose state in `rows` differs from that cut.
  */
 export async function flagWritesSinceCut(
   id: NamespaceId,
@@ -72,7 +74,10 @@ async function isWrittenSince(id: NamespaceId, rows: MergedRows, lost: MergedRow
   return false;
 }
 
-/** The keys that have a higher version in `one` than in `other`, except those that have a value in neither. */
+/**
+ * The keys that have a higher version in `one` than in `other`, except those that have a value in neither. A value that
+ * has expired by `atMs` counts as no value.
+ */
 async function* newerWrites(
   id: NamespaceId,
   one: MergedRows,

@@ -24,9 +24,11 @@ import {
  */
 
 /**
- * Finds the "Wednesday" copies: the earlier copies of the same disk as `copy`, oldest first. For a disk that replaced a
- * lost one, they go back to the loss. For a surviving disk, they go back to the first one that is older than the lost
- * disks' backups. `segments` lists the backup's objects.
+ * Finds the "Wednesday" copies for the "Friday" `copy`: the earlier copies of the same disk, oldest first.
+ * - If the disk replaced a lost one: all its copies since the loss.
+ * - If the disk survived: its last copy that is older than all the lost disks' backups, and the copies after that.
+ * `segments` lists the backup's objects. In a segment, `store` is the disk's id. In `copy.point`, `id` is the disk's id
+ * and `store` is the store's name.
  */
 export function findCopiesSinceLoss(
   lost: MergedRows,
@@ -44,7 +46,11 @@ export function findCopiesSinceLoss(
   return between.filter((one) => !wasRolledBack(one, copy));
 }
 
-/** Whether the disk has lost writes of `earlier` to a rollback. A key that `copy` lacks may then have been lost, and not deleted. */
+/**
+ * Whether the disk was rolled back to a snapshot between the `earlier` copy and the given later one. Example: `earlier`
+ * has writes up to sequence 100 (`upTo`), and the node later started at 80. A key that the later copy lacks may then
+ * have been lost, and not deleted.
+ */
 function wasRolledBack(earlier: StorePoint, { summary }: StoreCopy): boolean {
   // The disk's sequence number when its node last started, and the time of that start.
   const start = summary?.start;
@@ -85,9 +91,10 @@ export async function preventResurrection(
   for (const [at, [key, row]] of page.entries()) {
     const storedRow = ignoreEmptyRegister(found[at]);
     const betweenRow = storedRow && (await withIntentApplied(id, between, storedRow));
+    // Skip the key unless `between` has the lost write or a newer one.
     if (!betweenRow || newerRowAcrossLoss(betweenRow, row, lost.atMs) !== betweenRow) continue;
-    // A strong key gets a tombstone in `rows` instead of being dropped from `lost`, because its lost row may prove
-    // that a transaction on other keys committed.
+    // An eventual key is removed from `lost`. A strong key gets a tombstone in `rows` instead, because its lost row may
+    // prove that a transaction on other keys committed.
     if (isRegisterBytes(betweenRow)) tombstones.set(key, tombstoneAfter(betweenRow, mark));
     else droppedRows.set(key, undefined);
   }
@@ -96,8 +103,8 @@ export async function preventResurrection(
 }
 
 /**
- * Builds a tombstone for a strong key. If `row` still has a value, no backup has the delete itself. The delete then
- * counts as a write since the loss, and gets a version above `mark`.
+ * Builds a tombstone from a strong key's "Wednesday" `row`. If `row` still has a value, no backup has the delete
+ * itself. The delete is then treated as a write since the loss, and gets a version above `mark`.
  */
 function tombstoneAfter(row: Uint8Array, mark: number): Uint8Array {
   const state = decodeRegister(row);

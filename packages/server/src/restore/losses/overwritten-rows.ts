@@ -34,6 +34,7 @@ export async function flagOverwrittenLostWrites(
   loss: KnownLoss,
 ): Promise<void> {
   const ids = (await rows.namespaces()).map(({ id }) => id).filter((id) => lossMayAffect(loss, id));
+  // Starts with every lost row that was overwritten. A row is removed when its write is found on another disk.
   const unreplicatedRows = await RowTable.open(scratchDirectory);
   try {
     let count = 0;
@@ -44,6 +45,7 @@ export async function flagOverwrittenLostWrites(
       }
     for (const storeSegments of segmentsAround(loss, lost, segments))
       if (count > 0) count -= await dropReplicated(unreplicatedRows, backup, storeSegments, loss);
+    // The remaining writes were lost. Each risk names the lost disks, which `historyBreaks` has for a strong namespace.
     for (const id of ids) {
       for await (const page of unreplicatedRows.pages(id))
         for (const [key] of page)
@@ -78,8 +80,8 @@ async function* overwrittenPages(
 }
 
 /**
- * Whether `currentRow` may have replaced the lost `row`. A strong key that was written since has a version above
- * `mark`.
+ * Whether `currentRow` may have been written without knowledge of the lost `row`. For a strong key, that is so if its
+ * version is above `mark`. For an eventual key, it is so if its version vector does not include the lost write.
  */
 function isWrittenOver(currentRow: Uint8Array, row: Uint8Array, loss: KnownLoss): boolean {
   if (isRegisterBytes(currentRow) !== isRegisterBytes(row)) return false;
@@ -88,7 +90,8 @@ function isWrittenOver(currentRow: Uint8Array, row: Uint8Array, loss: KnownLoss)
 
 /**
  * Whether the lost write in `row` is worth reporting. An expired value is not. The lost delete of a strong key is
- * reported only if the key has a value now, because that value may have built on the one that was meant to be deleted.
+ * reported only if the key has a value now. Example: K=5 is deleted, the delete is lost, and a client reads 5 and
+ * writes 6.
  */
 function isWorthReporting(row: Uint8Array, currentRow: Uint8Array, rows: MergedRows): boolean {
   const value = isRegisterBytes(row) ? decodeRegister(row).accepted?.value : undefined;
@@ -113,8 +116,9 @@ function decodeVersions(register: Uint8Array): { readonly last: number; readonly
 }
 
 /**
- * Per store, the segments from the full backup that was current when the lost disks were last backed up, to
- * the store's first restore point after the loss.
+ * The segments to search, per store. They start at the full backup that the store was adding to when the lost disks
+ * were last backed up, and end at the store's first restore point after the loss. A segment with `isEnd` completes a
+ * restore point. The lost disks' own segments are excluded.
  */
 function segmentsAround(loss: KnownLoss, lost: MergedRows, segments: readonly Segment[]): readonly Segment[][] {
   const isSinceLoss = ({ atMs }: Segment): boolean => versionByClock(atMs) >= loss.mark;

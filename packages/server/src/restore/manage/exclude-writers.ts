@@ -15,7 +15,8 @@ export interface LaterWriter {
  * Two machines (*writers*), such as a store and its clone, are in conflict if they have backed up as the same store.
  * This records in the backup that restores must omit the named writers. It deletes nothing, and excluding the other
  * writer of a conflict reverses it.
- * @throws RestoreRejected, before any change, if a writer is not in a conflict or both writers of a conflict are named; BackupTargetError
+ * @throws RestoreRejected, before any change, if a writer is not in a conflict or both writers of a conflict are
+ * named; BackupTargetError
  */
 export async function excludeWriters(location: Backup, writers: readonly string[]): Promise<readonly LaterWriter[]> {
   const targets = (await listClusterNumbers(location.target)).map((number) => targetOfCluster(location.target, number));

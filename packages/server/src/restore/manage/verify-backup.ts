@@ -42,6 +42,7 @@ export async function verifyBackup(location: Backup, observer: Observer): Promis
   const clusters = (await listClusters(location)).filter(({ listing }) => listing.segments.some(({ isEnd }) => isEnd));
   if (clusters.length === 0) throw new RestoreRejected({ kind: 'no-complete-copy', atMs: 0, firstMs: undefined });
   const sum = { objects: 0, records: 0, bytes: 0, corruptCopies: [] as CorruptCopy[] };
+  // Several clusters may have used the backup location, one after another. The latest is listed first.
   for (const [at, cluster] of clusters.entries()) {
     const laterClusterSegments = clusters.slice(0, at).flatMap(({ listing }) => listing.segments);
     const { objects, records, bytes, corruptCopies } = await verifyCluster(cluster, laterClusterSegments, observer);
@@ -59,12 +60,13 @@ async function verifyCluster(
   laterClusterSegments: readonly Segment[],
   observer: Observer,
 ): Promise<VerificationResult> {
-  // The earliest corruption in each copy, by the copy's directory. Here, `copy` is any segment of that copy.
-  // A segment's own `copy` field is the time at which its full backup began.
+  // The earliest corruption in each copy, by the copy's directory. An entry's `copy` is one segment, which stands for
+  // the whole copy. That segment's own field (`copy.copy`) is the time at which the full backup began.
   const corruptionByCopy = new Map<
     string,
     { readonly copy: Segment; readonly fromMs: number; readonly object?: string }
   >();
+  // First find the gaps in the listing. A *chain* is another word for a copy, so this `copy` is a list of segments.
   for (const copy of groupByChain(segments)) {
     const next = firstAfterGap(copy);
     // When the missing segments were written is unknown, but it was after the preceding segment.
@@ -82,6 +84,7 @@ async function verifyCluster(
     // replace it, because a lifecycle rule of the bucket may remove them first.
     const withoutOriginals = segments.map((segment) => ({ ...segment, originals: [] }));
     for await (const { segment, rows, bytes: segmentBytes } of readSegments(backup, withoutOriginals)) {
+      // `rows` is `undefined` if the segment is missing or corrupt.
       const fromMs = firstMsOf(segment);
       if (!rows && fromMs < (corruptionByCopy.get(chainDirectoryOf(segment))?.fromMs ?? Number.POSITIVE_INFINITY))
         corruptionByCopy.set(chainDirectoryOf(segment), { copy: segment, fromMs, object: segment.object.name });

@@ -17,12 +17,13 @@ import type { StoreCopy } from './store-copy.ts';
  */
 
 /**
- * Copies that are closer together than this count as simultaneous, so a key that one of them lacks is treated as a write in
- * flight, and kept. A tombstone is removed sooner only by an erasure, or in a namespace that retains no deleted keys.
+ * The shortest assumed time from a delete to the removal of its tombstone. If two copies are closer together than this,
+ * a key that only one of them has is treated as a write in flight, and kept. A tombstone is removed sooner only by an
+ * erasure, or in a namespace that retains no deleted keys.
  */
 const REMOVAL_MS_MIN = 1_000;
 
-/** Whether a key that existed at `atMs` may have been deleted without a trace in this copy. */
+/** Whether the copy began so long after `atMs` that it may lack even the tombstone of a key that existed then. */
 export const beganAfter = ({ beganAtMs }: StoreCopy, atMs: number): boolean => beganAtMs > atMs + REMOVAL_MS_MIN;
 
 /**
@@ -37,11 +38,13 @@ export async function inferSummaries(
   copies: readonly StoreCopy[],
   allSegments: readonly Segment[],
 ): Promise<void> {
+  // When the oldest copy ended. An incomplete copy gives 0, so that every other copy counts as later.
   const oldestMs = Math.min(...copies.map(({ isComplete, point }) => (isComplete ? point.atMs : 0)));
   for (const copy of copies) {
     if (copy.summary || !copy.isComplete || !beganAfter(copy, oldestMs)) continue;
     const { id, store, segments } = copy.point;
-    // Streams preserve the order of each origin's writes, so a store that has one of them has also had the earlier ones.
+    // Streams preserve the order of each origin's writes, so a store that has one write has had the earlier ones too.
+    // Start with the store's own writes, up to the last sequence (`upTo`) of the copy's last object (*segment*).
     let reached = join(EMPTY_VECTOR, new Map(segments.slice(-1).map(({ upTo }) => [id, upTo])));
     const addVectorsOf = async (read: readonly Segment[]): Promise<void> => {
       for await (const { rows = [] } of readSegments(backup, read))
@@ -50,7 +53,8 @@ export async function inferSummaries(
     };
     await addVectorsOf(segments);
     const previousCopy = endOfPreviousCopy(copy.point, allSegments);
-    // The previous copy may have been encrypted with a different key. Without it, more keys are at risk.
+    // The disk's previous copy shows further writes that the store has had. It is skipped if it needs a different
+    // decryption key (`LOCKED`). The restore then reports more keys as possibly deleted.
     await addVectorsOf(previousCopy?.id === id ? previousCopy.segments : []).catch((error: unknown) => {
       if (!(error instanceof BackupTargetError && error.problem === 'LOCKED')) throw error;
     });
@@ -62,7 +66,8 @@ export async function inferSummaries(
 }
 
 /**
- * The namespaces in which a copy has a write from before `atMs`. A store with a new id has not lost these.
+ * The namespaces in which a copy has a write from before `atMs`. If the copy is of a new disk, and `atMs` is the old
+ * disk's last backup, these namespaces have survived the change of disk.
  * @throws any error of `readSegments`
  */
 export async function namespacesWithWritesBefore(

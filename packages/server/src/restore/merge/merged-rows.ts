@@ -81,6 +81,7 @@ export interface NamespaceSize {
   /** The keys whose TTL has expired since the backup, and the keys whose TTL is still running. */
   readonly expired: number;
   readonly expiring: number;
+  /** The keys whose ledger has values that lost a conflict. */
   readonly withLedger: number;
 }
 
@@ -108,7 +109,7 @@ export class MergedRows {
   readonly table: RowTable;
   /** The table identifies each copy by its index in this list. */
   readonly copies: StoreCopy[] = [];
-  /** The copies of lost disks whose stores have not been backed up since. */
+  /** The last copies of lost disks whose stores have not been backed up since. Each stands in for its store. */
   readonly lostDiskStandIns: StoreCopy[] = [];
   /** The namespaces in which some rows were taken from lost disks. */
   readonly recoveredNamespaces = new Set<NamespaceId>();
@@ -143,7 +144,7 @@ export class MergedRows {
     return new MergedRows(await RowTable.open(parentDirectory), wants);
   }
 
-  /** The copies that were read. */
+  /** For each of `copies`: its store, its time and its segments. */
   get storePoints(): readonly StorePoint[] {
     return this.copies.map(({ point }) => point);
   }
@@ -153,7 +154,11 @@ export class MergedRows {
     return new Set(this.copies.flatMap(({ corruptUpTo, point }) => (corruptUpTo > 0 ? point.store : [])));
   }
 
-  /** Reads these copies. `onRead` gets the size of each segment. @throws BackupTargetError, UnknownSegmentFormat */
+  /**
+   * Reads and merges the copies in `point`. `onRead` gets the size of each segment. `incomplete` has the ids of the
+   * stores that are known to have lost rows.
+   * @throws BackupTargetError, UnknownSegmentFormat
+   */
   async readCopies(
     backup: Backup,
     point: readonly StorePoint[],
@@ -175,15 +180,18 @@ export class MergedRows {
     let intactUpTo = 0;
     for await (const { segment, rows, summary, bytes } of readSegments(backup, copy.point.segments)) {
       // A segment covers the sequences from `after` to `upTo`. It has no `rows` if it is unreadable.
-      // `corruptUpTo` is then at least 1, because 0 means that the copy is intact.
+      // `corruptUpTo` is then at least 1, because 0 means that the copy is intact. A segment with `isEnd` completes a
+      // restore point, and `intactUntilMs` is the last such point before any corruption.
       if (!rows) copy.corruptUpTo = Math.max(copy.corruptUpTo, segment.upTo, 1);
       else if (segment.after <= intactUpTo) {
         intactUpTo = segment.upTo;
         if (segment.isEnd) copy.intactUntilMs = segment.atMs;
       }
+      // A *summary* records the store's claims, tombstone removals and known disk losses.
       if (summary) copy.onSummary(summary, segment.atMs);
       const keptRows = rows?.filter((row) => this.shouldMergeRow(row)) ?? [];
-      // The table records, per copy and key, what the copy holds. For an intact row, that is the time of its backup.
+      // The table also records a *holding* per copy and key: when the row was backed up, or else that the row is
+      // corrupt or has only a Paxos promise (see `#toCopiedRow`).
       const holding = { atMs: segment.atMs };
       for (const row of keptRows) {
         const copiedRow = this.#toCopiedRow(row, holding);
@@ -224,7 +232,10 @@ export class MergedRows {
     return { key, record: undefined, holding: { promised: decodeRegister(record).promised.round } };
   }
 
-  /** Records why a wanted key may be restored wrongly. If `row` is given and has no value, nothing is recorded. */
+  /**
+   * Records why a wanted key may be restored wrongly. `copies` are the copies that cause the risk, if any. If `row` is
+   * given and has no value, nothing is recorded.
+   */
   flagRisk(reason: RiskReason, key: RecordKey, copies: readonly StoreCopy[], row?: Uint8Array): void {
     if (row && !this.hasValue(row)) return;
     if (this.isWanted(key)) this.risks.add(namespaceIdOf(key), reason, copies, plainKeyOf(key));
@@ -252,7 +263,10 @@ export class MergedRows {
     return new ReplicaMap(id, definition, copies, await this.layout(), this.#rings);
   }
 
-  /** Whether each key of a namespace is in a complete copy. Without a layout, it is unknown which stores hold the same keys. */
+  /**
+   * Whether each key of a namespace is in a complete copy. Without a layout, it is unknown which stores hold the same
+   * keys.
+   */
   async hasEveryKey(id: NamespaceId, copies = [...this.copies, ...this.lostDiskStandIns]): Promise<boolean> {
     if (!(await this.layout())) return this.storesWithCorruptCopy.size === 0;
     return (await this.replicaMap(id, copies)).hasEveryKey;
@@ -276,7 +290,7 @@ export class MergedRows {
     return this.#namespacesWithTransactions.has(id);
   }
 
-  /** Whether keys of this namespace are wanted, and it has had transactions. */
+  /** Whether the namespace must be restored from a cut: some of its keys are wanted, and it has had transactions. */
   needsCut(id: NamespaceId): boolean {
     return this.#wantedNamespaces.has(id) && this.#namespacesWithTransactions.has(id);
   }

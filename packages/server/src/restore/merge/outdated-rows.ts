@@ -18,8 +18,8 @@ import type { StoreCopy } from './store-copy.ts';
  * So each copy has a *summary* of its store's tombstone removals. If B's copy is complete, and its summary shows that B
  * may have removed K's tombstone, B is a *witness* of the delete, and K is dropped, as in `replication/gc.ts`.
  * A copy from an old release has no summary, but may have an `inferredSummary`.
- * A store that has silently lost rows looks like a witness. It does not count as one if the cluster
- * has reported the loss, or if the backup rules out a delete.
+ * A store that has silently lost rows looks like a witness. It does not count as one if the cluster has reported the
+ * loss (the copy's `mayLackRows`), or if the backup rules out a delete.
  */
 
 /** What the copies show about one key. */
@@ -30,7 +30,10 @@ interface Evidence {
   readonly replicas: ReplicaCopies;
   /** What each copy has for the key, if anything: a row backed up at `atMs`, only a Paxos promise, or a corrupt row. */
   readonly holdings: ReadonlyMap<StoreCopy, CopyHolding | undefined>;
-  /** The last time at which a replica is known to have had a row. No tombstone is removed before all replicas have it. */
+  /**
+   * The last time at which a replica is known to have had a row for the key. A tombstone is removed only once all
+   * replicas have it, so only a copy from after this time can be a witness.
+   */
   readonly heldAtMs: number;
   /** Whether the merged row has a value that is neither deleted nor expired. */
   readonly isLive: () => boolean;
@@ -39,9 +42,9 @@ interface Evidence {
 interface Verdict {
   /** What remains of the row. `undefined` if all of it was deleted. */
   readonly left: Uint8Array | undefined;
-  /** Whether the backup cannot show if the remaining row was deleted too. */
+  /** Whether `left` may have been deleted too, and the backup cannot tell. */
   readonly isInDoubt: boolean;
-  /** The copy whose store must have lost the row. */
+  /** A copy that lacks the row although the key was not deleted, so that its store must have lost the row. */
   readonly lostBy?: StoreCopy | undefined;
 }
 
@@ -91,8 +94,9 @@ function lastHeldAtMs(replicas: ReplicaCopies, holdings: Evidence['holdings']): 
   let heldAtMs = 0;
   for (const copy of replicas.keys()) {
     const holding = holdings.get(copy);
-    // An intact copy shows that its store still had the row when the copy ended. A copy that is corrupt or has lost
-    // rows may lack a later tombstone, so it shows only that the row existed when it was backed up.
+    // An intact copy shows that its store still had the row when the copy ended (`copy.point.atMs`). A copy that is
+    // corrupt (`corruptUpTo > 0`) or has lost rows may lack a later tombstone. It shows only that the row existed when
+    // that row was backed up (`holding.atMs`).
     if (holding && 'atMs' in holding && copy.isBootstrapped)
       heldAtMs = Math.max(heldAtMs, copy.corruptUpTo > 0 || copy.mayLackRows ? holding.atMs : copy.point.atMs);
   }
@@ -100,9 +104,9 @@ function lastHeldAtMs(replicas: ReplicaCopies, holdings: Evidence['holdings']): 
 }
 
 /**
- * The complete copies that lack the key, although they are newer than `heldAtMs`. A copy that has only a Paxos promise
- * above `round` also lacks it, because a read can leave such a promise where a register was removed. A promise of
- * `round` or below may be the promise for the value itself.
+ * The complete copies that lack the key, although they are newer than `heldAtMs`. For a strong key, `round` is the
+ * Paxos round of the merged value. A copy that has only a promise above `round` also lacks the key, because a read can
+ * leave such a promise where a register was removed. A lower or equal promise may be the promise for the value itself.
  */
 function findCopiesLackingKey({ replicas, holdings, heldAtMs }: Evidence, round = 0): readonly StoreCopy[] {
   return [...replicas.keys()].filter((copy) => {
@@ -113,8 +117,9 @@ function findCopiesLackingKey({ replicas, holdings, heldAtMs }: Evidence, round 
 }
 
 /**
- * Whether a key's absence from this copy counts as evidence. Without a summary, a disk that is newer than the row may
- * have been backed up before it was bootstrapped.
+ * Whether a key's absence from this copy is evidence of a delete. Without a summary, the disk's first backup
+ * (`inferredSummary.sinceMs`) must be no later than `heldAtMs`. A newer disk may have been backed up before it was
+ * bootstrapped.
  */
 const isTrusted = ({ summary, inferredSummary, mayLackRows }: StoreCopy, { heldAtMs }: Evidence): boolean =>
   !mayLackRows && (summary !== undefined || (inferredSummary !== undefined && inferredSummary.sinceMs <= heldAtMs));
@@ -131,9 +136,11 @@ function judgeRecord(row: Uint8Array, evidence: Evidence): Verdict {
     inferredSummary?.reached ?? new Map(summary?.removed[evidence.id]?.seen);
   const trustedWitnesses = copiesWithoutKey.filter((copy) => isTrusted(copy, evidence));
   const record = decodeRecord(row);
+  // The record without the witnesses' removed writes: `record` itself if nothing is dropped, `undefined` if all is.
   const remainder = withoutCollectedByPeer(record, trustedWitnesses.map(removedWritesOf).reduce(join, EMPTY_VECTOR));
-  // If replica A had merged all deletes that witness B knows of, and A still has the value, then B has lost the row.
-  // `coversDeletes` means that B's summary lists all those deletes.
+  // Suppose that replica A had merged every delete whose tombstone witness B has removed, and A still has the value.
+  // Then none of those deletes was of this key, and B has lost the row. This requires that B's summary covers all those
+  // deletes (`coversDeletes`).
   // With two witnesses the key is deleted anyway, because a rolled-back A can claim deletes that it never saw.
   const [soleWitness] = trustedWitnesses.length === 1 && remainder !== record ? trustedWitnesses : [];
   if (
@@ -175,11 +182,14 @@ function hasUpToDateReplica(deletes: VersionVector, { replicas, holdings }: Evid
 function judgeRegister(row: Uint8Array, evidence: Evidence): Verdict {
   const { id, key, replicas, heldAtMs } = evidence;
   const round = decodeBallots(row).accepted?.round ?? 0;
+  // `removed[id].round` is an upper bound on the rounds of the registers that a store has removed. If the value's round
+  // is higher, the store cannot have removed it.
   const witnesses = findCopiesLackingKey(evidence, round).filter(
     ({ summary }) => !summary || round <= (summary.removed[id]?.round ?? 0),
   );
   const trustedWitnesses = witnesses.filter((copy) => isTrusted(copy, evidence));
-  // A copy keeps every tombstone that its store removed after the copy's `firstSummary`, but not earlier ones.
+  // Whether the key may have been deleted without leaving a tombstone in this copy. A copy keeps every tombstone that
+  // its store removed after the copy's earliest summary (`firstSummary`), but not those removed before.
   const mayLackTombstone = ({ firstSummary }: StoreCopy): boolean =>
     !firstSummary || (firstSummary.atMs > heldAtMs && mayHaveRemoved(firstSummary.removed[id], key, round));
   // With two replicas, one witness is enough to drop the key. But if a real delete would have left a tombstone in that
@@ -191,7 +201,8 @@ function judgeRegister(row: Uint8Array, evidence: Evidence): Verdict {
     intersectsEveryMajority(trustedWitnesses, replicas) &&
     !(trustedWitnesses.length === 1 && trustedWitnesses.every(isRefuted))
   ) {
-    // A tombstone is kept, so that the copy of a lost disk does not resurrect the key.
+    // The key was deleted. If the row is itself a tombstone, without a pending transaction write (`intent`), it is
+    // kept, so that the copy of a lost disk does not resurrect the key. Any other row is dropped.
     const value = decodeRegister(row).accepted?.value;
     return { left: value?.body === null && !value.markers?.intent ? row : undefined, isInDoubt: false };
   }

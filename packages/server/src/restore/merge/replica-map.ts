@@ -48,7 +48,10 @@ export class ReplicaMap {
   readonly #partitions: readonly Partition[];
   readonly #byPartition: ReplicaCopies[] = [];
 
-  /** `definition` has the placement with which the namespace was created. */
+  /**
+   * `definition` has the placement with which the namespace was created. `latest` is the newest layout in the backup.
+   * A layout has `running`, the state of its latest change, only if it has been changed.
+   */
   constructor(
     id: NamespaceId,
     definition: Definition,
@@ -58,7 +61,8 @@ export class ReplicaMap {
   ) {
     this.#definition = definition;
     this.#sides = copies.map((copy) => {
-      // A store may have been backed up before the first layout was agreed.
+      // A copy has no layout if it was made before the first layout was agreed. If `latest` records no change, it is
+      // used instead. Otherwise the copy counts as a replica of no key.
       const layout = copy.layout ?? (latest?.running ? undefined : latest);
       return [copy, layout ? servingSides(layout, id, definition.placement, rings) : []];
     });
@@ -83,6 +87,7 @@ export class ReplicaMap {
     });
   }
 
+  /** Whether `isChosen` holds for the replicas of at least one partition. */
   someReplicaSet(isChosen: (replicas: ReplicaCopies) => boolean): boolean {
     return this.#partitions.some((partition) => isChosen(this.#replicasOfPartition(partition)));
   }
@@ -106,8 +111,8 @@ export class ReplicaMap {
 }
 
 /**
- * During a layout change, the old replicas have all keys until they clean up, and the new replicas
- * have them once they take part in quorums.
+ * The sides whose replicas have all their keys. During a layout change, that is the old side until its replicas clean
+ * up, and the new side once its replicas take part in quorums.
  */
 function servingSides(
   { regions, running }: LayoutDefinition,
@@ -117,12 +122,14 @@ function servingSides(
 ): readonly Side[] {
   // `running` is the state of the latest layout change, from the layout `before` to the layout `after`.
   if (!running) return [[rings.placementTableFor(regions), initialPlacement]];
+  // If that change gives the namespace a new `placement`, `movingFrom` is the old one.
   const { placement, movingFrom = placement } = effectivePlacement(running, id, initialPlacement);
   if (running.phase === 'stable') return [[rings.placementTableFor(regions), placement]];
   // Which layout's replicas keep the data in this phase (`stored`), and which form its quorums (`deciding`).
   const { stored, deciding } = PHASE_RULES[running.phase];
   const sides: Side[] = [];
-  // After a cancellation, `before` is the abandoned layout, whose stores may never have received their keys.
+  // A cancelled change runs in reverse, so `before` is then the abandoned layout. If only `after` forms quorums, the
+  // stores of `before` may never have received their keys.
   if (stored !== 'after' && !(running.isCancelled && deciding === 'after'))
     sides.push([rings.placementTableFor(running.before), movingFrom]);
   if (deciding !== 'before') sides.push([rings.placementTableFor(running.after), placement]);

@@ -22,7 +22,9 @@ export class StoreCopy {
   intactUntilMs = 0;
   /** The layout that the store knew. */
   layout: LayoutDefinition | undefined;
-  /** The namespaces that the store knew, including dropped ones, but excluding any that a restore was still populating. */
+  /**
+   * The namespaces that the store knew, including dropped ones, but excluding any that a restore was still populating.
+   */
   readonly namespaces = new Set([namespaceIdFor(DEFAULT_NAMESPACE, DEFAULT_DEFINITION.generation)]);
   /** The store's record of its claims, tombstone removals and known disk losses. Releases up to 0.6.0 wrote none. */
   summary: StoreSummary | undefined;

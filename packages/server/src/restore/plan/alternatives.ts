@@ -17,11 +17,16 @@ import type { PlanContext, RestorePlan, WantedRestore } from './restore-plan.ts'
  * Finds alternatives to a rejected or incomplete restore. A rejection or warning suggests only what was
  * tried: the backup is read again with the flags that the operator would add.
  * A *copy* is one store's backup, and a *cut* is a transaction-consistent snapshot across stores.
+ * `leads` and `candidatePoints` are the same thing: untried times and disks, which a rejection or warning proposes.
+ * A `way` is an alternative that was tried and works. A *risk* is a reason why the restored data may be wrong.
  */
 
 /** The most attempts at earlier times, at later times, and without lost disks. Each attempt reads the backup again. */
 const [TIMES_MAX, LATER_TIMES_MAX, LOSSES_MAX] = [6, 4, 3];
-/** These warnings describe the restored data, so they are shown only if the attempt succeeds. */
+/**
+ * These warnings describe the restored data, so they are shown only if the attempt succeeds. `Warning` explains each
+ * kind. This file looks into only `left-out`, which says that the restore omits some writes that the backup has.
+ */
 const WARNINGS_ABOUT_RESULT = new Set<Warning['kind']>([
   'cut-behind',
   'no-cut',
@@ -47,8 +52,10 @@ export async function planOrSuggestAlternatives(
   wanted: WantedRestore,
   context: PlanContext,
 ): Promise<RestorePlan> {
+  // Has each store record in the backup whether a clone backs up under its name, so that the plan can detect that.
   await context.cluster?.checkForSecondWriters?.();
-  // Whether another restore point works does not depend on the keys that the cluster has. The next run reports those.
+  // A full restore is rejected if the cluster has keys. That says nothing about another restore point, so the trials
+  // plan to replace those keys. If the operator then runs the alternative, that run reports the keys.
   const wantedAtOtherTime = wanted.kind === 'all' && !wanted.resumes ? { ...wanted, replaces: true } : wanted;
   return readOrSuggestAlternatives(source, context.observer, (from, observer) =>
     planRestore(from, from === source ? wanted : wantedAtOtherTime, { ...context, observer }),
@@ -57,7 +64,7 @@ export async function planOrSuggestAlternatives(
 
 /**
  * Runs `attempt`. If the backup is inconclusive for that restore point, the rejection includes its
- * `alternatives`. A warning about omitted writes includes its own.
+ * `alternatives`. A warning about omitted writes (`left-out`) gets `alternatives` too.
  */
 export async function readOrSuggestAlternatives<Result extends Read>(
   source: BackupSource,
@@ -92,9 +99,10 @@ export async function readOrSuggestAlternatives<Result extends Read>(
 }
 
 /**
- * Finds restores that include the writes that this restore omits after a disk loss. If it omits the writes since the
- * last cut, try the state that survived in the cluster, without the lost disks. If it omits the lost disks' writes, try
- * an earlier time.
+ * Finds restores that include the writes that this restore omits after a disk loss. What is tried depends on the risk:
+ * - `replaced-disk` (one disk's unreplicated writes are omitted): see `findRestoresWithReplacedDisk`.
+ * - `lost-since-cut` (the writes since the last cut are omitted): the surviving state, without the lost disks.
+ * - Otherwise (the lost disks' writes are omitted): an earlier time, with `seeksLostWrites` set to `true`.
  */
 async function findRestoresWithOmittedWrites(
   source: BackupSource,
@@ -129,6 +137,7 @@ async function findRestoresWithReplacedDisk(
   attempt: Attempt<Read>,
   observer: Observer,
 ): Promise<readonly RestoreAlternative[]> {
+  // `disks` are the replaced disks, and `copiedAtMs` is the time of the latest copy among them.
   const works = async (flags: Partial<BackupSource>): Promise<boolean> => {
     let readsReplacedDisk = false;
     const checkedAttempt: Attempt<Read> = async (...args) => {
@@ -167,7 +176,8 @@ function createTrial(
       return namespaces.length > 0 && namespaces.every(({ keys }) => keys === 0) ? {} : undefined;
     } catch (error) {
       if (error instanceof RestoreRejected) return error;
-      // Another restore point may need a different decryption key, and that must not hide why the requested one was rejected.
+      // Another restore point may need a different decryption key. That error must not hide why the requested point was
+      // rejected.
       if (error instanceof BackupTargetError) return {};
       throw error;
     }
@@ -203,8 +213,9 @@ async function trySampledTimes(
 }
 
 /**
- * Searches backwards for a restore point that works. With `seeksLostWrites`, it also accepts a point that was
- * rejected for lack of a cut. That restore may have partial transactions, but an earlier one would lack them entirely.
+ * Searches backwards for a restore point that works. With `seeksLostWrites`, a point that was rejected for lack of a
+ * cut is tried again with `allowsMissing`, which accepts that risk. Such a restore (`earlier-in-part`) may have parts
+ * of some transactions, but an even earlier restore would have nothing of them.
  */
 async function tryEarlierTimes(
   source: BackupSource,

@@ -4,7 +4,10 @@ import type { RestoreCluster } from '../contract/dependencies.ts';
 import type { ReturnedValue } from '../contract/live-key.ts';
 import type { PlannedNamespace, RestorePlan } from './restore-plan.ts';
 
-/** A restore's effect on the live keys of a namespace, or on those with its prefix. `kept` includes keys that equal the backup. */
+/**
+ * A restore's effect on the live keys of a namespace, or on those with its prefix. `kept` includes keys that equal the
+ * backup.
+ */
 export type KeyChanges =
   | Readonly<Record<'added' | 'overwritten' | 'removed' | 'kept', number>>
   | { readonly notCounted: 'slow' | 'unreadable' };
@@ -16,7 +19,10 @@ interface Counting {
   readonly signal: AbortSignal;
 }
 
-/** Compares a plan with the live keys, by namespace. It never fails, because an unreadable namespace may be the reason for the restore. */
+/**
+ * Compares a plan with the live keys, by namespace. It never fails, because an unreadable namespace may be the reason
+ * for the restore.
+ */
 export async function countKeyChanges(plan: RestorePlan, counting: Counting): Promise<ReadonlyMap<string, KeyChanges>> {
   const changes = new Map<string, KeyChanges>();
   const notCounted = (): KeyChanges => ({ notCounted: counting.signal.aborted ? 'slow' : 'unreadable' });

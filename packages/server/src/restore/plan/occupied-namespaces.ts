@@ -19,7 +19,10 @@ export interface OccupiedPolicy {
   readonly resumes?: boolean;
   /** Replace the namespaces that are not skipped. */
   readonly replaces?: boolean;
-  /** Whether the restore point is given as an absolute time. An age, or the latest restore point, differs between attempts. */
+  /**
+   * Whether the restore point is given as an absolute time. An age, or the latest restore point, differs between
+   * attempts.
+   */
   readonly isRestoreTimeAbsolute?: boolean;
 }
 
@@ -51,7 +54,7 @@ const rethrowAsUnreadable =
 
 /**
  * Decides whether a resumed restore may skip the live namespace with this id. If so, returns how many
- * keys the namespace has besides the backup's.
+ * keys the namespace has besides the backup's. Otherwise returns `undefined`.
  * @throws RestoreRejected if the earlier attempt must have used a different restore point; NamespaceUnreadable
  */
 export async function checkAlreadyRestored(
@@ -60,16 +63,19 @@ export async function checkAlreadyRestored(
   { replaces, isRestoreTimeAbsolute }: OccupiedPolicy,
   reading: Reading,
 ): Promise<{ readonly otherKeys: number } | undefined> {
-  // A first generation is never skipped. It is compared only if the rejection `moment-needed` below may apply.
+  // A first generation was not restored, so it is never skipped. Its keys are compared only if it would be replaced
+  // without an absolute restore time, because the rejection `moment-needed` below may then apply.
   if (isFirstGeneration(from.name, liveId) && (isRestoreTimeAbsolute || !replaces)) return undefined;
   const { hasAll, otherKeys, isCopied } = await compareWithLive(from, reading);
   // The live namespace is the very one that was backed up, and not a restored one.
   const isOriginal = liveId === from.id;
-  // The earlier attempt did not get to this namespace, and backups have continued. "The latest restore point" may now
-  // be the very data that the operator wanted to replace, so the operator must name the time.
+  // If the backup also has its live data (`isCopied`), the earlier attempt did not get to this namespace, and backups
+  // have continued. "The latest restore point" may now be the very data that the operator wanted to replace, so the
+  // operator must name the time.
   if (isOriginal && isCopied && !isRestoreTimeAbsolute)
     throw new RestoreRejected({ kind: 'moment-needed', namespace: from.name });
-  // Keys that the backup lacks may be the very mistake that the restore is meant to undo.
+  // Live keys that the backup lacks (`otherKeys`) may be the very mistake that the restore is meant to undo. So they
+  // may stay only in a restored namespace, and only if the operator has not asked to replace namespaces.
   const mayKeepOthers = !replaces && !isOriginal;
   return hasAll && !isFirstGeneration(from.name, liveId) && (otherKeys === 0 || mayKeepOthers)
     ? { otherKeys }
@@ -88,6 +94,7 @@ interface Reading {
  * data.
  */
 async function compareWithLive(from: BackupNamespace, { rows, cluster, nowMs }: Reading) {
+  // Values that expire within `EXPIRING_MS` are ignored, because the cluster's clock may differ from the local one.
   const isNotExpiring = ({ expiresAtMs }: Pick<ReturnedValue, 'expiresAtMs'>): boolean =>
     expiresAtMs === null || expiresAtMs > nowMs + EXPIRING_MS;
   const comparison = { hasAll: true, otherKeys: 0, isCopied: false };

@@ -23,7 +23,8 @@ import { warnOfPartialTransactions } from './split-transactions.ts';
 
 /**
  * Determines what a restore would write, and changes nothing. `wanted.kind` is `all` namespaces, one `namespace`, a
- * `copy` of one under a new name, some `keys` into a live namespace, or `none` (only roles and tokens).
+ * `copy` of one under a new name, some `keys` into a live namespace, or `none` (only roles and tokens). *Live* means in
+ * the running cluster. In the context, `placement` is the operator's choice, and `withAccess` adds roles and tokens.
  * @throws RestoreRejected, and the errors of `readBackup` and of the cluster
  */
 export async function planRestore(
@@ -40,6 +41,7 @@ export async function planRestore(
   };
   // The cluster is checked first, because a large backup takes a long time to read.
   if (cluster) await ensureDestination(wanted, cluster);
+  // The id of each live namespace that has keys, by name. Only a full restore looks for them.
   const occupied =
     cluster && wanted.kind === 'all'
       ? await findOccupiedNamespaces(cluster, wanted).catch(checkRestorePointThenRethrow)
@@ -68,6 +70,7 @@ export async function planRestore(
         ...(await rows.sizeOf(from, source.nowMs)),
         ...(await planPlacement(from, wanted, regions, context)),
         replacesKeys: occupied.has(from.name),
+        // Whether the destination is known to have no keys. `settingsOf` is `undefined` if it does not exist.
         isIntoEmpty:
           cluster !== undefined && !(wanted.kind === 'all' ? occupied.has(into) : await cluster.settingsOf(into)),
       });
@@ -115,8 +118,9 @@ async function ensureSettingsSupported(chosen: readonly BackupNamespace[], clust
 }
 
 /**
- * Determines a namespace's placement, and which settings change. The live namespace's placement takes precedence over the
- * backup's, even under a new name, because data may have been moved out of a region for legal reasons.
+ * Determines a namespace's placement, and which settings change. The live namespace's placement takes precedence over
+ * the backup's, even for a restore under a new name, because data may have been moved out of a region for legal
+ * reasons. `newRegions(a, b, regions)` lists the regions that have replicas in placement `b` and none in `a`.
  */
 async function planPlacement(
   from: BackupNamespace,
@@ -130,8 +134,8 @@ async function planPlacement(
   const live = await cluster.settingsOf(from.name);
   const fitted = fitPlacementToCluster(backupPlacement, regions);
   const livePlacement = live?.placement;
-  // Even a new cluster has the namespace `default`, with a placement that nobody chose for this data. So there the
-  // backup's placement wins, unless it would put data into further regions.
+  // Even a new cluster has the namespace `default`, with a placement that nobody chose for this data. So a full restore
+  // gives `default` the backup's placement, unless that has a region which the live placement lacks.
   const isBuiltInDefault = wanted.kind === 'all' && from.name === DEFAULT_NAMESPACE;
   // `asked` is the operator's placement, `kept` the live one if it is kept, and `fitted` the backup's, reduced to the
   // stores that this cluster has.
@@ -164,11 +168,11 @@ function isWanted(wanted: WantedRestore, namespace: string, key: string): boolea
   if (wanted.kind === 'all' || wanted.kind === 'none') return wanted.kind === 'all';
   if (namespace !== wanted.namespace) return false;
   if (wanted.kind === 'namespace' || key.startsWith(wanted.prefix)) return true;
-  // These hold idempotency data that did not fit in a key's register. `overflowed-records.ts` later selects those that
-  // belong to the restored keys.
+  // Overflow records hold idempotency data that did not fit in a key's register. All are read, and
+  // `overflowed-records.ts` later selects the ones that belong to the restored keys.
   if (key.startsWith(OVERFLOW_RECORD_PREFIX)) return true;
-  // An idempotency record does not list its transaction's keys, so a new namespace gets all such
-  // records. The live namespace has kept its own.
+  // A transaction's idempotency record does not list the transaction's keys, so a `copy` gets all such records. A
+  // restore of `keys` needs none, because the live namespace still has them.
   return wanted.kind === 'copy' && key.startsWith(IDEMPOTENCY_RECORD_PREFIX);
 }
 

@@ -64,7 +64,10 @@ export interface RestorePlan {
   readonly withAccess: boolean;
   /** The unreachable regions and nodes. */
   readonly unreachable: readonly string[];
-  /** The rows that were read. They do not change when nodes add to the backup. The caller that requested the plan closes them. */
+  /**
+   * The rows that were read. They do not change when nodes add to the backup. The caller that requested the plan closes
+   * them.
+   */
   readonly rows: MergedRows;
 }
 

@@ -25,8 +25,9 @@ const SETTINGS_IN_PLAN_ORDER = [
 ] as ApiName[];
 
 /**
- * The settings that change if a namespace with the settings `restored` replaces the live one. Unspecified settings are
- * inherited.
+ * The settings that change if a namespace with the settings `restored` replaces the live one. A setting that `restored`
+ * omits keeps its live value. The exception is `localReads` (the regions that serve strong reads from a lease), which
+ * an eventual namespace does not have.
  */
 export function settingChanges(liveSettings: NamespaceSettings, restored: NamespaceSettings): readonly SettingChange[] {
   const before = { ...API_DEFAULTS, ...liveSettings };
@@ -42,7 +43,10 @@ export function settingChanges(liveSettings: NamespaceSettings, restored: Namesp
   }));
 }
 
-/** Reduces a placement to the replicas for which the cluster has stores. If none remain, the result is one replica per region. */
+/**
+ * Reduces a placement to the replicas for which the cluster has stores. If none remain, the result is one replica per
+ * region.
+ */
 export function fitPlacementToCluster(placement: Placement, regions: StoreCountByRegion): Placement {
   if (placement === 'all') return placement;
   const fittedEntries = Object.entries(placement)
@@ -57,7 +61,9 @@ export function newRegions(before: Placement, after: Placement, regions: StoreCo
   return [...regions.keys()].filter((region) => has(after, region) && !has(before, region));
 }
 
-/** The settings that a namespace had, with this placement. Regions that the cluster lacks are removed from `localReads`. */
+/**
+ * The settings that a namespace had, with this placement. Regions that the cluster lacks are removed from `localReads`.
+ */
 export function restoredSettings(
   { id, definition }: BackupNamespace,
   placement: Placement,
@@ -72,11 +78,14 @@ export function restoredSettings(
     quotaBytes,
     localReads: mode === 'strong' ? localReadRegions : undefined,
   });
+  // `conflict` and `ledger` apply only to eventual namespaces.
   const { conflict: _, ledger: __, ...strongSettings } = settings;
   return {
     ...(mode === 'strong' ? strongSettings : settings),
-    // The restored namespace continues from the old one's generation (a counter of reuses of its name), its lower bound
-    // on key versions, and its ids.
+    // The restored namespace continues from the backed-up one:
+    // - A generation counts the reuses of a name. `lastGeneration` is the highest one that was ever used.
+    // - `versionBase` is a lower bound on new key versions, so that versions never go back.
+    // - `formerIds` are the namespace's earlier ids, which are needed to recognize a retry from before a restore.
     formerGeneration: definition.lastGeneration ?? definition.generation,
     ...(definition.versionBase === undefined ? {} : { formerVersionBase: definition.versionBase }),
     ...(mode === 'strong' ? { formerIds: [...(definition.formerIds ?? []), id].slice(-FORMER_IDS_MAX) } : {}),

@@ -25,12 +25,13 @@ import type { Observer } from '../contract/dependencies.ts';
 import { RestoreRejected, type RivalWriter } from '../contract/restore-errors.ts';
 import { unpackPacksSpanning } from './restore-point.ts';
 
-/** Whether a value of `withoutStores` names one writer of a store, as `<store>@<id of a log entry>`. */
+/** Whether a value of the flag `--without-store` names one writer of a store, as `<store>@<id of a log entry>`. */
 export const isWriterName = (name: string): boolean => name.includes('@');
 
 /**
  * Returns the segments that leave one writer per store. It omits the writers in `excludedNames`, which come from the
- * command line, and those whose exclusion an operator has stored in the backup.
+ * command line, and those whose exclusion an operator has stored in the backup. `excludedNames` may also name whole
+ * stores, whose conflicts are then ignored. `timeMs` is the time to restore.
  * @throws RestoreRejected if two writers of one store remain that had both started by `timeMs`; BackupTargetError
  */
 export async function keepOneWriterPerStore(
@@ -76,7 +77,8 @@ export async function keepOneWriterPerStore(
   for (const { continuesFrom } of conflicts.flat())
     segments = await unpackPacksSpanning(target, segments, continuesFrom.atMs);
   for (const { afterMs } of storedExclusions) segments = await unpackPacksSpanning(target, segments, afterMs);
-  // The positions after which two writers have both added segments to the same copy. Those segments are never read.
+  // A position is *contested* if a second writer continued a copy from there. If the first writer had also gone beyond
+  // it (`isMixed`), the later segments are *interleaved*: each may be from either writer. They are never read.
   const interleavedPositions = log.contestedPositions().filter(({ isMixed }) => isMixed);
   const byWriter = Map.groupBy(segments, createWriterFinder(log));
   const segmentsOf = (entries: Iterable<WriterEntry>) => [...entries].flatMap((entry) => byWriter.get(entry) ?? []);
@@ -87,9 +89,9 @@ export async function keepOneWriterPerStore(
     if (excludedEntries.has(branchStart) || excludedNames.includes(storeNameOf(store))) return undefined;
     if (storedExclusions.some(({ branch }) => branch.includes(branchStart))) return undefined;
     // Example: A is idle after a1, sees b1, and logs a2 only to report B. A's segments are then all under a1. So if a
-    // branch starts with such a report, the entries from before the fork count too.
+    // branch starts with such a report, the entries from before the fork are treated as part of the branch.
     const branch = [...log.branchOf(branchStart), ...(branchStart.rival ? log.ancestryOf(branchStart.parent) : [])];
-    // Where two writers have added to the same copy, the segments count for both.
+    // Interleaved segments are attributed to both writers.
     const interleavedEntries = branch.filter(({ continuesFrom }) =>
       interleavedPositions.some((position) => copyKey(position) === copyKey(continuesFrom)),
     );
@@ -127,16 +129,17 @@ export async function keepOneWriterPerStore(
 }
 
 /**
- * The time until which the excluded writer's segments still count. If the kept writer started on a new disk, the
- * excluded writer was the real store until then. For a clone it returns 0, so that none of its segments counts.
+ * The time after which the excluded writer's segments are omitted. If the kept writer started on a new disk, this is
+ * when it started, because the excluded writer was the real store until then. For a clone it is 0: all are omitted.
  */
 function exclusionStartMs([excluded, kept]: Conflict): number {
   return kept.parent === undefined && kept.continuesFrom.store !== excluded.continuesFrom.store ? kept.atMs : 0;
 }
 
 /**
- * Returns a function that finds who wrote a segment: the last log entry before the segment in its copy. An entry that
- * reports a second writer in its own copy does not count, because its writer then abandoned that copy.
+ * Returns a function that finds who wrote a segment: the last log entry before the segment in its copy.
+ * `sharedCopies` are the copies with a contested position. In such a copy, an entry that reports a `rival` is skipped,
+ * because the reporting writer then abandoned the copy.
  */
 export function createWriterFinder(log: WriterLog): (segment: Segment) => WriterEntry | undefined {
   const sharedCopies = new Set(log.contestedPositions().map(copyKey));

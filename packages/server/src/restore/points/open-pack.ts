@@ -6,8 +6,10 @@ import type { BackupTarget } from '../../ports/backup-target.ts';
 
 /*
  * Opens packs. A pack is an archive of several small backup objects (*segments*). The type `Segment` describes
- * both. The objects that a pack was built from (*originals*) are normally deleted. They remain if the node may not
- * delete them, or has found the pack corrupt, and then replace corrupt parts of the pack.
+ * both. In a pack, the field `pack` is set, and `pack.segments` is the number of its segments (*members*).
+ * A pack's *originals* are the separate objects within its range of sequences and times. The node normally deletes them
+ * after packing. They remain if it may not delete them, or has found the pack corrupt, and then replace corrupt parts
+ * of the pack. If two nodes of a shared store wrote concurrently, an original may never have been in the pack.
  */
 
 /**

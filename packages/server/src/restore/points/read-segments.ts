@@ -13,7 +13,10 @@ import { openPack, readSegmentDuplicates } from './open-pack.ts';
  * A *copy* is one full backup of a store with its incremental segments.
  */
 
-/** Up to this many undecryptable (`LOCKED`) segments per copy count as corrupt. With more, the key must be wrong. */
+/**
+ * Up to this many undecryptable (`LOCKED`) segments per copy are treated as corrupt. With more, the decryption key must
+ * be wrong.
+ */
 const LOCKED_MAX = 2;
 
 /** The result of reading a segment. */
@@ -43,7 +46,9 @@ export async function* readSegments(
       : stored
         ? [{ ...segment, stored }]
         : [];
+    // `stored` has the object's bytes. It is `undefined` if the object is gone, perhaps into a new pack.
     const members = stored || segmentsFound.length > 0 ? segmentsFound : await movedSegments.find(segment);
+    // How many segments the object should have. If some are missing, one result without `rows` reports that.
     const count = segment.pack?.segments ?? 1;
     const bytes = segment.object.bytes / count;
     for (const member of members)
@@ -97,7 +102,10 @@ class Decoder {
     }
   }
 
-  /** @throws BackupTargetError LOCKED if the key has decrypted no segment of the copy */
+  /**
+   * Finishes the current copy. `next` is the directory of the copy that follows, if any.
+   * @throws BackupTargetError LOCKED if a segment of the finished copy was undecryptable, and none was decrypted
+   */
   endCopy(next = ''): void {
     const { isOpened, locked } = this.#copy;
     if (!isOpened && locked[0]) throw locked[0];
@@ -105,7 +113,10 @@ class Decoder {
   }
 }
 
-/** Finds segments that were packed after they were listed. It caches the last pack, which usually has the next segments too. */
+/**
+ * Finds segments that were packed after they were listed. It caches the last pack, which usually has the next segments
+ * too.
+ */
 class MovedSegments {
   readonly #backup: Backup;
   #lastPack: { readonly pack: Segment; readonly members: readonly StoredSegment[] } | undefined;

@@ -10,7 +10,9 @@ import { openPack } from './open-pack.ts';
  * - `after`, `upTo`: the segment has the rows with sequence numbers above `after`, up to `upTo`.
  * - `isEnd`: the segment completes a state of the store, which can be restored.
  * - `copy`: the time at which its full backup began, which identifies the copy.
- * A *pack* is an archive of consecutive segments, and is listed like one segment.
+ * - `store`: the store's id, which changes with the disk. In a `StorePoint`, that is `id`, and `store` is the name.
+ * A *pack* is an archive of consecutive segments, and is listed like one segment. Its times run from `firstMsOf(pack)`
+ * to `atMs`.
  */
 
 /** A store's restore point: its state at one time, and the segments that must be read to get that state. */
@@ -19,7 +21,7 @@ export interface StorePoint {
   readonly id: StoreId;
   readonly atMs: number;
   readonly segments: readonly Segment[];
-  /** Whether the following segments are missing, so that this state may be much older than the requested one. */
+  /** Whether the copy has a gap right after this state, which may therefore be much older than the requested one. */
   readonly lacksFollowingSegments: boolean;
 }
 
@@ -35,7 +37,10 @@ export async function unpackPacksSpanning(
   return segments.flatMap((segment) => segmentsByPack.get(segment) ?? segment);
 }
 
-/** The first and last restore point in these segments, and the number of restore points. The times are `null` if there are none. */
+/**
+ * The first and last restore point in these segments, and the number of restore points (`moments`). The times are
+ * `null` if there are none.
+ */
 export function restorePointRange(segments: readonly Segment[]): {
   readonly fromMs: number | null;
   readonly untilMs: number | null;
@@ -52,7 +57,7 @@ export function restorePointRange(segments: readonly Segment[]): {
 
 /**
  * A store that was last backed up this long before the others has probably left the cluster. It is
- * read only if the others lack keys without it.
+ * omitted here, and `read/read-backup.ts` adds it only if the others lack keys without it.
  */
 const GONE_AFTER_MS = 24 * 3_600_000;
 
@@ -79,12 +84,14 @@ export function endOfPreviousCopy(
   segments: readonly Segment[],
 ): StorePoint | undefined {
   const earlierCopies = segments.filter((one) => storeNameOf(one.store) === store && one.copy < (first?.copy ?? 0));
+  // `true` is `isLatest`: take the copy to its end.
   return lastPointPerStore(earlierCopies, Number.POSITIVE_INFINITY, true)[0];
 }
 
 /**
- * Finds the last complete state of each store at or before this time. With `isLatest`, each copy is taken to its end,
- * because a clock that was ahead may have given an earlier state a later date.
+ * Finds the last complete state of each store at or before this time. `isLatest` means that the latest state is wanted,
+ * and not a particular time. Within a copy, the state with the highest sequence is then chosen, because a clock that
+ * was ahead may have given an earlier state a later date.
  */
 export function lastPointPerStore(
   segments: readonly Segment[],
@@ -105,7 +112,8 @@ export function lastPointPerStore(
     // If the next listed segment does not continue from `end`, the segments in between are missing.
     const next = copy.find(({ upTo }) => upTo > end.upTo);
     const lacksFollowingSegments = next !== undefined && next.after > end.upTo && timeMs - end.atMs > CLOSE_MS;
-    // An idle store adds segments without rows. Their metadata may report a disk loss that happened after `timeMs`.
+    // An idle store adds segments without rows, which do not raise `upTo`. Those from after `timeMs` are left out too,
+    // because their metadata may report a disk loss that had not happened yet.
     const isLater = (one: Segment): boolean =>
       one.upTo > end.upTo || (!isLatest && one.after === end.upTo && one.atMs > timeMs);
     return {
@@ -118,7 +126,7 @@ export function lastPointPerStore(
   });
 }
 
-/** Names the stores in the backup that have no complete state from the day before this point. */
+/** Names the stores in `segments` that `point` lacks: they have no complete state within `GONE_AFTER_MS` before it. */
 export function storesMissingFromPoint(
   point: readonly StorePoint[],
   segments: readonly Segment[],

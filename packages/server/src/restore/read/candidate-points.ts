@@ -10,6 +10,7 @@ import type { RestoreRisk, RiskReason } from '../contract/restore-risk.ts';
 import type { MergedRows } from '../merge/merged-rows.ts';
 import type { StorePoint } from '../points/restore-point.ts';
 
+/** The risks that lost disks cause, and that a restore without those disks may avoid. `RiskReason` explains each. */
 const DISK_LOSS_RISKS = new Set<RiskReason>([
   'lost-disk',
   'lost-disk-damaged',
@@ -28,6 +29,8 @@ const SAMPLES_MAX = 6;
  * copy, and when the stores had finished a cut after that.
  */
 export function candidateTimesAfter(afterMs: number, segments: readonly Segment[]): readonly number[] {
+  // A segment with `isEnd` completes a restore point. An archive of segments is listed as one segment, and spans the
+  // times from `firstMsOf` to `atMs`. Its first time is used if that is late enough.
   const ends = segments
     .filter(({ isEnd, atMs }) => isEnd && atMs > afterMs)
     .map((end) => ({ ...end, atMs: firstMsOf(end) > afterMs ? firstMsOf(end) : end.atMs }))
@@ -41,7 +44,10 @@ export function candidateTimesAfter(afterMs: number, segments: readonly Segment[
   return [allBackedUpMs, (cut?.atMs ?? allBackedUpMs) + HOLD_MS_MAX];
 }
 
-/** The end times of the backups before the latest one, newest first. If there are many, it returns an evenly spaced sample. */
+/**
+ * The end times of the backups before the latest one, newest first. If there are many, it returns an evenly spaced
+ * sample.
+ */
 export function sampleBackupTimes(segments: readonly Segment[]): readonly number[] {
   const ends: number[] = [];
   for (const { atMs } of segments.filter(({ isEnd }) => isEnd).sort((a, b) => b.atMs - a.atMs))
@@ -61,8 +67,9 @@ export function proposeRestorePoints(
   segments: readonly Segment[],
   storesWithoutCopy: readonly StoreName[] = [],
 ): CandidateRestorePoints {
-  // For each risk: the time of a cut that does not have it, or else the time of the copies that cause it (0 if none).
-  // The other stores may have finished their part of the same cut a little later, so that is tried first.
+  // For each risk: the time of a cut without that risk (`cutAtMs`), or else the time of the copies that cause the risk
+  // (`copiedAtMs`, 0 if none). The other stores may have finished their part of the same cut a little later, so
+  // `copiedAtMs + HOLD_MS_MAX` is tried first.
   const timesBeforeRisks = risks.flatMap(
     ({ cutAtMs, copiedAtMs }) => cutAtMs ?? (copiedAtMs > 0 ? [copiedAtMs + HOLD_MS_MAX, copiedAtMs] : []),
   );
@@ -72,11 +79,13 @@ export function proposeRestorePoints(
   );
   const beginningOf = ({ segments: [first] }: StorePoint) => (first ? firstMsOf(first) : []);
   const beginnings = rows.storePoints.flatMap(beginningOf);
-  // If a copy is corrupt from its start, none of its restore points works, so stepping back within it would waste an attempt.
+  // If a copy is corrupt from its start, none of its restore points works, so stepping back within it would waste an
+  // attempt.
   const startsOfUnusableCopies = rows.copies.flatMap(({ intactUntilMs, corruptUpTo, point }) =>
     corruptUpTo > 0 && intactUntilMs === 0 ? beginningOf(point) : [],
   );
-  // The most promising come first. A start time minus 1 ms selects the copy before that one.
+  // The most promising come first. A copy's start time minus 1 ms selects the store's previous copy. `earliestAtMs` and
+  // `atMs` are the times of the oldest and the newest copy in `rows`.
   const times = [
     ...timesBeforeRisks,
     ...beforeCorruption,
@@ -85,7 +94,8 @@ export function proposeRestorePoints(
     Math.min(...beginnings) - 1,
     Math.max(...beginnings) - 1,
   ];
-  // Propose to exclude all former disks of these stores. Otherwise an even older disk would be taken for the lost one.
+  // `lostDisks` proposes to exclude all former disks of the stores that lost a disk. If only the lost disk were
+  // excluded, an even older disk would be taken for the lost one.
   const lostStores = risks
     .filter(({ reason }) => DISK_LOSS_RISKS.has(reason))
     .flatMap(({ stores }) => [...stores].map(storeNameOf));
@@ -99,6 +109,7 @@ export function proposeRestorePoints(
     lostDisks: [...new Set(disks.map(({ store }) => store))].filter(
       (id) => !rows.storePoints.some((one) => one.id === id),
     ),
+    // The backup of a new disk hides that of the disk it replaced. Excluding the new disks reads the old one instead.
     newDisks: risks
       .flatMap(({ reason, stores }) => (reason === 'replaced-disk' ? [...stores] : []))
       .flatMap((id) => disksAfter(id, segments)),

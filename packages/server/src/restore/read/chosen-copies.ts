@@ -17,6 +17,9 @@ import type { StorePoint } from '../points/restore-point.ts';
  * - `losses`: the disk losses that it knew of. A loss's `mark` is its time, converted by `versionByClock`.
  * `summary` is a copy's latest summary, and `firstSummary` its earliest. A *segment* is one backup object. It has the
  * writes up to the sequence `upTo`, and its `copy` is the time at which its full backup began.
+ * A copy's `point` has the store's name (`store`), its id (`id`), and the time at which the copy ends (`atMs`).
+ * `findRolledBackCopies`, `findCopiesLackingOwnWrites` and `findForkedCopies` detect a rollback in different ways. The
+ * copies that they return are still merged, and the restore reports that its result may be wrong.
  */
 
 /** The copies of stores that the cluster has retired, unless no other copy would remain. */
@@ -29,8 +32,8 @@ export function findRetiredCopies(
 }
 
 /**
- * The copies of disks that were lost together: those made before a loss of several stores that includes their own.
- * `losses/lost-disks.ts` merges them by other rules.
+ * The copies of disks that were lost together. Example: A and B lost their disks on Tuesday, and A's copy is from
+ * Monday, so it is returned. `losses/lost-disks.ts` merges such copies by other rules.
  */
 export function findLostDiskCopies(copies: readonly StoreCopy[]): readonly StoreCopy[] {
   const losses = lossesKnownTo(copies).filter(({ stores }) => stores.length > 1);
@@ -42,17 +45,20 @@ export function findLostDiskCopies(copies: readonly StoreCopy[]): readonly Store
         !summary?.losses.some((knownLoss) => knownLoss.mark >= mark),
     ),
   );
-  // The store that reports the loss must be kept.
+  // The caller omits the returned stores and reads the backup again. Some remaining copy must still report a loss.
   const others = copies.filter(({ point }) => !lostCopies.some((one) => one.point.store === point.store));
   return lossesKnownTo(others).length > 0 ? lostCopies : [];
 }
 
-/** The stores that have left the layout, once all other stores have been backed up with the keys that they took over. */
+/**
+ * The stores that have left the layout, once all other stores have been backed up with the keys that they took over.
+ */
 export function findRemovedStoreCopies(
   copies: readonly StoreCopy[],
   layout: LayoutDefinition | undefined,
 ): readonly StoreCopy[] {
-  // The epoch rises with each phase of a layout change, so a copy with the current epoch knew the current layout.
+  // `running` is the state of the latest layout change, whose phase is `stable` once it has finished. The epoch rises
+  // with each phase, so a copy with the current epoch knew the current layout.
   const { phase, epoch } = layout?.running ?? {};
   const stores = storeNamesInLayout(layout);
   const upToDateCopies = copies.filter((copy) => copy.isComplete && copy.layout?.running?.epoch === epoch);
@@ -86,7 +92,8 @@ export function findRolledBackCopies(copies: readonly StoreCopy[], segments: rea
   return copies.filter(({ firstSummary, summary, point, beganAtMs }) => {
     if (!firstSummary || Math.min(beganAtMs, point.atMs) < firstSummary.start.atMs) return false;
     const { id, sequence, atMs } = firstSummary.start;
-    // A's own earlier segments must also go beyond 80, because B's copy was timestamped by a different clock.
+    // B's clock may be behind, so that its copy only seems older than A's restart. So A's own segments from before the
+    // restart must go beyond 80 too.
     if (
       !segments.some(
         (segment) => segment.store === id && segment.copy < beganAtMs && segment.upTo > sequence && segment.atMs < atMs,
@@ -135,8 +142,8 @@ export function findForkedCopies(copies: readonly StoreCopy[], listing: BackupLi
     const forks = findForkedChains(point.id, listing).filter((copy) => copy <= beganAtMs);
     if (!firstSummary || forks.length === 0) return false;
     const rolledBackByMs = correctedForClockSkew(Math.min(Math.max(...forks), firstSummary.start.atMs), point);
-    // Ignore copies without a summary, from release 0.6.0. Disks did not record those backups, so a fork proves nothing
-    // about them.
+    // Ignore copies without a summary, from release 0.6.0. A fork means that a disk has no record of how its previous
+    // copy ended. That release kept no such record, so a fork proves nothing about its copies.
     return copies.some(
       (other) => other.summary && other.point.store !== point.store && other.point.atMs < rolledBackByMs,
     );
@@ -144,8 +151,9 @@ export function findForkedCopies(copies: readonly StoreCopy[], listing: BackupLi
 }
 
 /**
- * `beforeMs` should be a time before the copy started. If it is later than the copy's end, a clock was ahead.
- * This then returns the timestamp of the first segment that is not later than that end.
+ * Returns `beforeMs`, which should be a time before the copy started. If it is even later than the copy's end, a clock
+ * was ahead and has been set back. The result is then the time of the copy's first segment that is dated no later than
+ * the copy's end.
  */
 function correctedForClockSkew(beforeMs: number, { atMs: endMs, segments }: StorePoint): number {
   return beforeMs <= endMs ? beforeMs : (segments.find(({ atMs }) => atMs <= endMs)?.atMs ?? endMs);

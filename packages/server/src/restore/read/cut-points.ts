@@ -26,7 +26,9 @@ const PACKS_PER_STORE_MAX = 4;
 
 /** A restore point: one copy per store. */
 type Point = readonly StorePoint[];
-/** Merges the rows of the named namespaces. With `skipsLost`, no lost disk adds its writes. The caller closes the rows. */
+/**
+ * Merges the rows of the named namespaces. With `skipsLost`, no lost disk adds its writes. The caller closes the rows.
+ */
 type ReadRows = (point: Point, names: readonly string[], skipsLost?: boolean) => Promise<MergedRows>;
 
 /**
@@ -47,10 +49,11 @@ export async function switchNamespacesToCuts(
   // A cluster with a single store needs no cut, because each backup of that store is already a consistent snapshot.
   if (storeNamesInLayout(layout).length === 1) return [];
   const warnings: Warning[] = [];
+  // `from` has the rows that the namespace `wanted` is taken from so far: `rows`, or those of a cut.
   const handleDiskLoss = async (from: MergedRows, wanted: BackupNamespace): Promise<void> => {
     const states = createStateReader(wanted, layout, { target, segments, read });
-    // `chooseStateAfterLoss` may switch the namespace to a state from before the loss. It returns true if it uses the
-    // state with which the cluster continued instead. The warning `went-on` tells the operator that.
+    // After a loss, `chooseStateAfterLoss` picks either a state from before the loss, or the state with which the
+    // cluster continued. In the second case it returns true, and the warning `went-on` tells the operator.
     if (await chooseStateAfterLoss(from, wanted, states, allowsPartialTransactions))
       warnings.push({ kind: 'went-on', namespace: wanted.name });
     rows.earliestAtMs = Math.min(rows.earliestAtMs, from.rowsForNamespace(wanted.id).earliestAtMs);
@@ -62,6 +65,7 @@ export async function switchNamespacesToCuts(
     if (rows.historyBreaks.get(wanted.id)?.hasSurvivingTransactions === false) await handleDiskLoss(rows, wanted);
     else needingCut.push(wanted);
   }
+  // Namespaces with the same placement need the same stores, so they share one cut.
   for (const samePlacement of Map.groupBy(needingCut, ({ definition }) =>
     JSON.stringify(definition.placement),
   ).values()) {
@@ -86,6 +90,8 @@ export async function switchNamespacesToCuts(
       rows.switchNamespaceTo(atCut, id);
       await handleDiskLoss(atCut, wanted);
       if (rows.atMs - atCut.atMs <= BEHIND_MS_MAX) continue;
+      // The cut is much older than the other copies. `source` is `atCut`, unless `handleDiskLoss` has switched the
+      // namespace to another state.
       const source = atCut.rowsForNamespace(id);
       warnings.push({ kind: 'cut-behind', namespace, atMs: source.atMs });
       await flagChangesSinceCut(rows, atCut, id);
@@ -122,7 +128,9 @@ function createStateReader(
   };
 }
 
-/** Returns the namespaces that can be restored from the cut: they existed then, and the cut has enough complete copies. */
+/**
+ * Returns the namespaces that can be restored from the cut: they existed then, and the cut has enough complete copies.
+ */
 async function findRestorableNamespaces(
   atCut: MergedRows,
   namespaces: readonly BackupNamespace[],
@@ -135,6 +143,8 @@ async function findRestorableNamespaces(
 
 /** Records a risk (a reason why the restore may be wrong) for each key that has changed since an old cut. */
 async function flagChangesSinceCut(rows: MergedRows, atCut: MergedRows, id: NamespaceId): Promise<void> {
+  // The version of the key's value, or `undefined` if it is deleted or expired. A transaction's pending write
+  // (`intent.next`) is treated as if it had been applied.
   const versionOf = (row: Uint8Array | undefined): number | undefined => {
     const stored = row && decodeRegister(row).accepted?.value;
     const value = stored?.markers?.intent?.next ?? stored;

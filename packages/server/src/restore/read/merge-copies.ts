@@ -42,7 +42,10 @@ export interface BackupReadContext {
   readonly skipsLostDisks?: boolean | undefined;
 }
 
-/** Merges the copies of `point`, and passes the rows to `next`. They are closed on failure. */
+/**
+ * Merges the copies of `point`, and passes the rows to `next`. The rows are closed on failure. On success, `next` must
+ * close them or hand them on.
+ */
 export async function withMergedRows<Result>(
   reading: BackupReadContext,
   point: readonly StorePoint[],
@@ -80,7 +83,7 @@ export async function addCopies(
 
 /**
  * A store that was backed up during its bootstrap lacks keys, so its previous copy is read too. If that one is also
- * from a bootstrap, the loop reaches it and goes back further.
+ * from a bootstrap, the copy before it is read as well, because `addCopies` appends to the list that the loop walks.
  */
 export async function addEarlierCopies(reading: BackupReadContext, rows: MergedRows): Promise<void> {
   for (const { isBootstrapped, point } of rows.copies) {
@@ -96,6 +99,7 @@ export async function reconcileDeletesAndLosses(
 ): Promise<readonly Warning[]> {
   await dropDeletedAndFlagCorrupt(reading, rows);
   const warnings: Warning[] = [];
+  // The copies from after the loss that is being handled. The loop below goes back in time, and adds to this list.
   const laterCopies = [...rows.copies];
   const losses = reading.skipsLostDisks
     ? []
@@ -106,6 +110,7 @@ export async function reconcileDeletesAndLosses(
     const liveNamespaceIds = [CATALOG_NAMESPACE, ...(await rows.namespaces()).map(({ id }) => id)];
     const names = liveNamespaceIds.filter((id) => lossMayAffect(currentLoss, id)).map(namespaceNameOf);
     if (point.length === 0 || names.length === 0) continue;
+    // The catalog has the namespace definitions. If it was lost, `names` may lack namespaces, so all are read.
     const isCatalogLost = currentLoss.namespaces.includes(CATALOG_NAMESPACE);
     const keyFilter: KeyFilter = (namespace, key) =>
       (isCatalogLost || names.includes(namespace)) && reading.keyFilter(namespace, key);
@@ -153,7 +158,7 @@ async function dropValuesDeletedSince(
       await preventResurrection(page, { rows, lost, between }, loss);
     await between.close();
   }).catch((error: unknown) => {
-    // The earlier copies may have been encrypted with a different key. Without them, more keys are at risk.
+    // The earlier copies are skipped if they need a different decryption key (`LOCKED`). More keys then get a risk.
     if (!(error instanceof BackupTargetError && error.problem === 'LOCKED')) throw error;
   });
 }
@@ -161,7 +166,8 @@ async function dropValuesDeletedSince(
 /**
  * Records a risk for each namespace that came from an earlier restore, and has too few copies since then. An older copy
  * usually lacks only later writes. But a restore writes all keys into a new namespace, so a copy that was made before
- * the restore finished lacks even the oldest keys. A namespace without a `versionBase` was never restored.
+ * the restore finished lacks even the oldest keys. A namespace without a `versionBase` (a lower bound on key versions)
+ * did not come from a restore.
  */
 async function flagPartlyCopied(rows: MergedRows): Promise<void> {
   const copies = [...rows.copies, ...rows.lostDiskStandIns];
@@ -181,7 +187,8 @@ async function dropDeletedAndFlagCorrupt({ backup, segments }: BackupReadContext
 }
 
 /**
- * The latest disk loss before `last`, as dated by `mark`. Several stores may report it, each with its own namespaces.
+ * The latest loss before the loss `last`, or the latest of all without `last`. A loss's `mark` identifies it, and is
+ * higher for a later loss. Several stores may report one loss with different namespaces, so the reports are combined.
  */
 function latestLossBefore(losses: readonly KnownLoss[], last?: KnownLoss): KnownLoss | undefined {
   const mark = Math.max(...losses.map((one) => one.mark).filter((one) => !last || one < last.mark));

@@ -58,6 +58,7 @@ import { flagReplacedDisks } from './replaced-disks.ts';
 const BEHIND_MS_MAX = 60_000;
 /** An object dated further in the future than this came from a wrong clock. It would hide all later objects. */
 const AHEAD_MS_MAX = 5 * 60_000;
+/** The risks that mean only that a transaction may be restored in part. They do not matter if a single key is read. */
 const TRANSACTION_RISKS = new Set<RiskReason>(['no-cut', 'no-cut-before-loss', 'lost-since-cut']);
 
 /** A backup, and the options for reading it. */
@@ -71,7 +72,9 @@ export interface BackupSource {
    * that was active at the restore point.
    */
   readonly clusterNumber?: number | undefined;
-  /** What not to read: store names, ids of individual disks, or names of individual writers. */
+  /**
+   * What not to read: store names, disk ids, or names of *writers* (machines that have backed up as the same store).
+   */
   readonly withoutStores?: readonly string[] | undefined;
   /** Whether to read stores that the cluster had retired. They may resurrect deleted keys. */
   readonly withRetired?: boolean | undefined;
@@ -88,14 +91,21 @@ export interface BackupContents {
   readonly rows: MergedRows;
   /** @throws RestoreRejected if the backup has no such namespace at the restore point */
   readonly findNamespace: (name: string) => Promise<BackupNamespace>;
-  /** Whether the target was meant to receive this namespace. A target restricted to a region receives only some namespaces. */
+  /**
+   * Whether the target was meant to receive this namespace. A target restricted to a region receives only some
+   * namespaces.
+   */
   readonly isCoveredByTarget: (namespace: BackupNamespace) => boolean;
   /**
-   * Whether the backup is conclusive for each wanted key of the namespace. Warns of the effects of a loss on those keys.
-   * @throws RestoreRejected if the target never held the namespace, or if the backup is inconclusive and the source does not allow that
+   * Whether the backup is conclusive for each wanted key of the namespace. Warns of the effects of a disk loss on those
+   * keys.
+   * @throws RestoreRejected if the target never held the namespace, or if the backup is inconclusive and
+   * `allowsMissing` is not set
    */
   readonly checkNamespace: (namespace: BackupNamespace) => Promise<boolean>;
-  /** @throws RestoreRejected if the last changes of roles and tokens may be missing, and the source does not allow that */
+  /**
+   * @throws RestoreRejected if the last changes of roles and tokens may be missing, and the source does not allow that
+   */
   readonly checkRolesAndTokens: () => void;
 }
 
@@ -116,6 +126,7 @@ export async function readBackup(
   } = chooseClusterAt(clusters, restoreTimeOf(requestedSource), requestedSource.clusterNumber);
   if (clusters.length > 1 && requestedSource.clusterNumber === undefined)
     await observer.warn({ kind: 'one-of-several', number });
+  // `incompleteStores` are the stores that the cluster has found to have lost rows.
   const source = { ...requestedSource, backup, incompleteStores: findIncompleteStores(fullListing) };
   // If a clone has backed up as the same store, `keepOneWriterPerStore` keeps the backup objects (segments) of only one
   // machine.
@@ -141,6 +152,8 @@ export async function readBackup(
     };
     const chosen = segments.filter(({ store }) => !omittedStores.has(storeNameOf(store)));
     const read = await withMergedRows(reading, chooseRestorePoint(chosen, source), async (rows) => {
+      // `addOldCopies` adds stores that the restore point lacks. `addEarlierCopies` adds the previous copy of each
+      // store that was backed up during its bootstrap.
       await addOldCopies(reading, rows, lastPointPerStore(chosen, restoreTimeOf(source), source.atMs === undefined));
       await addEarlierCopies(reading, rows);
       const layout = await rows.layout();
@@ -223,9 +236,12 @@ async function finishMerge(
     ...findForkedCopies(rows.copies, listing),
     ...findCopiesLackingOwnWrites(rows.copies, reading.segments, await rows.layout()),
   ];
+  // A disk that was rolled back to a snapshot puts every namespace at risk (`disks-put-back`), and the catalog too.
   if (rolledBack.length > 0)
     for (const { id } of [...(await rows.namespaces()), { id: CATALOG_NAMESPACE }])
       rows.rowsForNamespace(id).risks.add(id, 'disks-put-back', rolledBack);
+  // `lossWarnings` say that writes were recovered from lost disks, into `recoveredNamespaces`. A namespace may have
+  // dropped those writes again, for lack of a cut before the loss. If all have, the warnings no longer apply.
   const usesLostDiskWrites = (id: NamespaceId): boolean =>
     !rows.rowsForNamespace(id).risks.areWritesOmitted(id, 'no-cut-before-loss');
   return [
@@ -341,7 +357,8 @@ async function attachChecks(
     }
     if (hasEveryKey) await warnOfLostRows(source, rows, from);
     const all = rows.rowsForNamespace(id).risks.forNamespace(id);
-    // `risks` reject a restore. `warningRisks` only warn, since their writes are omitted.
+    // `risks` reject the restore, unless `allowsMissing` is set. For `warningRisks`, the restore omits the doubtful
+    // writes, so it only warns (`left-out`).
     const risks = all.filter(
       ({ reason, areWritesOmitted }) => !areWritesOmitted && !(isOneKey && TRANSACTION_RISKS.has(reason)),
     );
@@ -361,6 +378,7 @@ async function attachChecks(
     await observer.warn({ kind: 'in-doubt', namespace, risks });
     return false;
   };
+  // Whether the latest changes of the catalog (namespace definitions, roles and tokens) may be in no complete copy.
   const hasTooFewCopies = layout
     ? storesWithoutCompleteCopy.length >= majoritySize(stores.length)
     : rows.storesWithCorruptCopy.size > 0;

@@ -16,7 +16,8 @@ import { type BackupReadContext, withMergedRows } from './merge-copies.ts';
  * A store can back up eventual writes that it has not replicated yet, and then lose its disk. The cluster
  * reports no loss, since most replicas are intact, and the new disk's backup hides the old disk's. Clients
  * have continued without those writes, so a restore omits them, but reports that. A *copy* is one store's backup.
- * It consists of objects called *segments*, and ends with a *summary* that includes the store's claims.
+ * It consists of objects called *segments*, and ends with a *summary* that includes the store's claims. A segment has
+ * the writes up to the sequence `upTo`. A copy's `point` has the store's name (`store`) and its disk's id (`id`).
  */
 
 /**
@@ -32,6 +33,7 @@ export async function flagReplacedDisks(reading: BackupReadContext, rows: Merged
       for (const namespace of eventualNamespaces) await flagUnreplicatedIn(namespace, rows, replacedDiskRows, tail);
       await replacedDiskRows.close();
     }).catch(async (error: unknown) => {
+      // `LOCKED`: the old disk's copy needs a different decryption key, so it cannot be checked.
       if (!(error instanceof BackupTargetError && error.problem === 'LOCKED')) throw error;
       await reading.observer.warn({ kind: 'disk-locked', store: tail.id });
     });
@@ -40,16 +42,21 @@ export async function flagReplacedDisks(reading: BackupReadContext, rows: Merged
 /** The sequence up to which the copy's store had merged the writes of the store `id`. */
 const claimOf = ({ summary }: StoreCopy, id: StoreId): number => summary?.claims[id] ?? 0;
 
-/** Per replaced disk, the segments starting at the first write that its successor, or another store, has not merged. */
+/**
+ * Yields the end (*tail*) of each replaced disk's last copy, if the new disk (`successor`) lacks some of its writes.
+ * The tail starts at the lowest claim for the old disk, among the stores that have merged any of its writes.
+ */
 function* unreplicatedTails({ segments }: BackupReadContext, { copies }: MergedRows): Generator<StorePoint> {
   for (const [id, diskSegments] of Map.groupBy(segments, ({ store }) => store)) {
     const successor = copies.find(({ point }) => point.store === storeNameOf(id));
     if (!successor || copies.some(({ point }) => point.id === id)) continue;
+    // The old disk's last copy. `true` takes it to its highest sequence, whatever the dates of its segments.
     const [last] = lastPointPerStore(diskSegments, Number.POSITIVE_INFINITY, true);
     if (!last?.segments.some(({ upTo }) => upTo > claimOf(successor, id))) continue;
     const claims = copies.map((copy) => claimOf(copy, id)).filter((claim) => claim > 0);
     const mergedUpTo = claims.length > 0 ? Math.min(...claims) : 0;
-    // A full backup is written in key order, so any of its segments may have the unmerged writes, and all must be read.
+    // A copy starts with a full backup, up to its first segment with `isEnd`. That part is written in key order, so if
+    // it has unmerged writes, they may be in any of its segments, and all must be read.
     const isInFullCopy = mergedUpTo < (last.segments.find(({ isEnd }) => isEnd)?.upTo ?? 0);
     yield { ...last, segments: last.segments.filter(({ upTo }) => isInFullCopy || upTo > mergedUpTo) };
   }
@@ -72,7 +79,7 @@ async function flagUnreplicatedIn(
     const found = await rows.table.get(page.map(([key]) => key));
     for (const [at, [key, row]] of page.entries()) {
       const replicas = map.replicasOf(key);
-      // `lost-disks.ts` deals with the losses that the cluster has reported.
+      // Skip strong keys, and the keys of losses that the cluster has reported, which `lost-disks.ts` deals with.
       if (isRegisterBytes(row) || reportedLosses.some((loss) => mayHaveLostMajority(loss, replicas))) continue;
       const wasMerged = [...decodeRecord(row).vector].every(([origin, sequence]) =>
         [...replicas.keys()].some((copy) => claimOf(copy, origin) >= sequence),

@@ -20,7 +20,7 @@ import { sendKeys } from './send-keys.ts';
  * 6. **Fill** it with the keys, in the chunks that `send-keys.ts` builds. The node that gets a chunk stores its
  * values as new writes, in `node/admin/restore.ts`, and responds once they are durable.
  * 7. **Swap** it with the live namespace, in `node/namespaces/namespace-drops.ts`. The previous live
- * namespace is dropped, and can be restored.
+ * namespace is dropped, but the cluster retains it for a while, so that the drop can be undone.
  * Roles and tokens come last, so that clients find their data. After a full restore, the cluster resumes its backups.
  * So clients never see a partly filled namespace, and a restore that fails before the swap can simply be run again. The
  * exception is a restore of some keys into a live namespace: it skips stages 5 and 7, and its writes are kept.
@@ -29,10 +29,14 @@ import { sendKeys } from './send-keys.ts';
 /** The backoff between this many attempts adds up to about a minute, which is enough for a node to restart. */
 const ATTEMPTS_MAX = 16;
 
+/**
+ * The result for one namespace. `changes` lists the settings that changed. `withLedger` counts the keys whose ledger
+ * had values, which are not restored.
+ */
 export interface RestoredNamespace extends Pick<PlannedNamespace, 'changes' | 'withLedger'> {
   readonly namespace: string;
   readonly counts: RestoreCounts;
-  /** The namespace that was replaced, if it can still be restored. */
+  /** The live namespace that was replaced, if its drop can still be undone. */
   readonly former: { readonly id: string; readonly restorableUntil: string } | undefined;
   /** The time since the restore was confirmed, which includes the namespaces before this one. */
   readonly tookMs: number;
@@ -50,7 +54,8 @@ export interface RestoreContext {
 
 /**
  * Executes a plan, one namespace at a time. Returns how many roles and tokens were added.
- * @throws RestoreRejected if there is not enough free space; RestoreInterrupted; and the errors of `confirm` and of the cluster
+ * @throws RestoreRejected if there is not enough free space; RestoreInterrupted; and the errors of `confirm` and of the
+ * cluster
  */
 export async function restore(plan: RestorePlan, context: RestoreContext): ReturnType<RestoreCluster['addAccess']> {
   const { wanted } = plan;
@@ -91,8 +96,9 @@ export async function restore(plan: RestorePlan, context: RestoreContext): Retur
 }
 
 /**
- * Adapts a warning about lost writes, so that it can be repeated after the restore. The backup's latest restore point
- * will now have the restored namespace. So of the suggested alternatives, only earlier times remain valid.
+ * Adapts a warning about lost writes, so that it can be repeated after the restore. A `left-out` warning suggests
+ * alternatives: other restores that would include the omitted writes. The backup's latest restore point will now have
+ * the restored namespace, so only the alternatives at earlier times remain valid.
  */
 function caveatAfterRestore(caveat: DataLossCaveat): DataLossCaveat {
   if (caveat.kind !== 'left-out') return caveat;
@@ -116,9 +122,12 @@ async function fill(
 ): Promise<RestoreCounts> {
   const write = (records: readonly RestoredRecord[]): Promise<RestoreCounts> => {
     let attempts = 0;
+    // `replace` overwrites keys that have a value. `repeated` says that an earlier attempt may have written some keys.
     return retrying(time, () => cluster.write(nameOrId, records, { replace, repeated: attempts++ > 0 }));
   };
   const read = () => rows.records(from);
+  // Overflow records hold idempotency data that did not fit in a key's register. With a prefix, only the overflow
+  // records of the restored keys are written.
   const records = 'prefix' in wanted && wanted.prefix !== '' ? withOwnOverflowRecords(read) : read();
   const progress = observer.progress('restored', keys);
   try {

@@ -19,6 +19,8 @@ export async function sendKeys(
   write: (records: readonly RestoredRecord[]) => Promise<RestoreCounts>,
   onSent: (keys: number) => void,
 ): Promise<RestoreCounts> {
+  // `kept` counts the keys that already had a value, and were left unchanged. `postponed` counts the keys that were
+  // skipped because they include partial updates that have not reached the node yet, and would be applied twice.
   const sum = { written: 0, kept: 0, expired: 0 };
   let postponed = 0;
   const chunks = chunksOf(keys);
