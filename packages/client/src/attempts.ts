@@ -1,6 +1,8 @@
-// Sends one request to a list of nodes, with retries, failover and hedging. Each send is an *attempt*. A *lookup* is an
-// attempt that only asks a node for the result of an earlier one. A write is *in doubt* while an attempt without a
-// definite result may have been applied. An attempt's *ending* is its classified outcome, such as `done` or `unsent`.
+// Sends one request to a list of nodes, with retries, failover and hedging. The request as a whole is a *call*, and
+// each send to a node is an *attempt*. An attempt's outcome is classified as an *ending*, such as `done` or `unsent`.
+//
+// If node A never responds to a write, A may still have applied it. The write is then *in doubt*, even if node B
+// rejects the retry. A *lookup* can resolve that: an attempt that only asks for the result of an earlier attempt.
 
 import {
   BODY_BYTES_PER_MS,
@@ -67,7 +69,7 @@ export class Attempts<Node extends TargetNode = HttpConnection> {
 
   constructor(nodes: readonly Node[], request: HttpRequest, { timeoutMs, patienceMs, slot, retryUnsent }: Pace) {
     const kind = classifyRequest(request);
-    // A `retryable` write is one that any node can deduplicate. Its hedging delay allows for uploading the body.
+    // A `retryable` write can be hedged, because any node can deduplicate it. The delay allows for uploading its body.
     const uploadMs = kind === 'retryable' ? (request.body?.length ?? 0) / BODY_BYTES_PER_MS : 0;
     this.#nodes = nodes;
     this.#request = request;
@@ -79,7 +81,7 @@ export class Attempts<Node extends TargetNode = HttpConnection> {
       deadlineMs: performance.now() + timeoutMs,
       patienceMs: patienceMs + uploadMs,
       retriesUnsent: retryUnsent === true,
-      // A caller that passes `onDoubt` accepts a rejection while the write is in doubt. The callback reports the doubt.
+      // With `onDoubt`, a call may return a rejection while the write is in doubt. The callback tells the caller so.
       resolvesUnknownOutcomes: request.onDoubt !== undefined,
     };
     this.#abortController = sendsDuplicates(this.#call) ? new AbortController() : undefined;
@@ -121,7 +123,8 @@ export class Attempts<Node extends TargetNode = HttpConnection> {
     this.#request.keyProgress?.get((this.#nodes[node] as Node).endpoint);
 
   /**
-   * Records that the node completed a write to this key. Other writes to the key then know that the node is not stuck.
+   * Records that the node completed a write to this key. The client's other writes to the key may be queued at that
+   * node, and this shows them that the queue is moving.
    */
   #onKeyServed({ node }: TrackedAttempt, sentAtMs: number): void {
     const latestMs = Math.max(sentAtMs, this.#keyProgressAtNode(node)?.sentAtMs ?? sentAtMs);

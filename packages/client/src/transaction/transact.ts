@@ -1,5 +1,6 @@
-// Runs a transaction given as a list of operations, in a single request. A `Step` is an operation serialized to JSON.
-// `refusal` creates the error for an invalid argument, and `problemOf` parses an error response.
+// Runs a transaction that is given as a list of operations, in a single request. A transaction that writes always has
+// an idempotency key, which is generated here if the caller gave none. If its outcome is unknown, the caller can resend
+// it with that key, and it is applied at most once.
 
 import { operationText } from '../envelopes.ts';
 import { adviceFor, problemOf } from '../errors.ts';
@@ -26,17 +27,17 @@ export async function transact(
   const options = { ...given, idempotencyKey: given.idempotencyKey ?? (isWrite ? newIdempotencyKey() : undefined) };
   given.signal?.throwIfAborted();
   const response = await requests.send(steps, options).catch((error: unknown) => {
-    // An aborted write may have been applied, and a retry needs its idempotency key. If that key was generated here,
-    // the abort reason is wrapped in an error that carries the key.
+    // An aborted transaction may have been applied. The abort reason alone would not tell the caller a generated
+    // idempotency key, so it is wrapped in an error that does.
     const wouldLoseIdempotencyKey = given.signal?.aborted && options.idempotencyKey !== given.idempotencyKey && isWrite;
     throw wouldLoseIdempotencyKey ? outcomeUnknown(options.idempotencyKey as string, error) : error;
   });
-  // `doubt` is set if the write may have been applied despite an error status. For example, a proxy may forward the
-  // request and then respond with 503, which suggests that a retry is safe. Such an error becomes OUTCOME_UNKNOWN,
-  // unless its retry advice already tells the caller to `check` the outcome first.
+  // `doubt` means that the transaction may have been applied despite an error status. For example, a proxy forwards the
+  // request, and then responds with 503. The caller must not take that for "nothing was written", so it gets
+  // OUTCOME_UNKNOWN. An error whose retry advice is `check` already says that the outcome is unknown.
   if (response.doubt && adviceFor(response.status, problemOf(response).code) !== 'check')
     throw outcomeUnknown(options.idempotencyKey as string, problemOf(response));
-  // Despite its name, `applied` also handles a rejection: it returns the results, or throws the response's error.
+  // Returns the results, or throws if the response is an error.
   return requests.applied(steps, response, options);
 }
 
@@ -49,7 +50,7 @@ function serializeOperation(given: TransactionOperation | string, index: number)
       'ifMatch',
       `\`ifMatch\` of operations[${index}] is undefined, so it would have no condition. Nothing was written. Use \`ifNoneMatch: '*'\` if the key had no value, or leave \`ifMatch\` out.`,
     );
-  // `checkedJson` validates an operation given as JSON text. `true` makes it reject a `key` that is not valid Unicode.
+  // An operation given as text must be one JSON value, and (`true`) its `key` must be valid Unicode.
   return {
     text:
       typeof given === 'string' ? checkedJson('operations', given, true) : operationText(operation as BatchOperation),

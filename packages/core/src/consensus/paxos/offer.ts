@@ -1,21 +1,24 @@
-// Writes in one round trip. The *near* replicas are in the proposer's region, and are one vote short of a majority.
-// They promise first. The proposer computes its value from their state, and *offers* it to the other replicas, each
-// of which can promise and accept in one step. This is still Paxos: a majority has promised the ballot when the first
-// replica accepts. With one replica in each of three regions, the local replica promises, and an acceptance by either
-// remote replica completes the majority. docs/internals/registers.md has the lettered rules.
+// Paxos in one cross-region round trip, instead of two. It needs *near* replicas: replicas in the proposer's region
+// that are one vote short of a majority. With replica A near, and B and C remote:
+// 1. A promises the ballot. The proposer computes its value from the proposal that A has accepted, the *base*.
+// 2. B and C get an *offer*: a prepare and an accept in one message. Each accepts only if its promise would have told
+//    the proposer nothing new. If B accepts, then A and B have promised, which is a majority.
+// 3. A accepts too, and the value is chosen.
 //
-// A replica also rejects an offer that is below its *floor*: an upper bound on the rounds and versions of the deleted
-// registers that it has removed.
+// So an offer states what the proposer has assumed, and a replica rejects it if an assumption is wrong there:
+// - The replica has accepted nothing later than the base.
+// - The key was not deleted and garbage-collected unknown to the proposer. The replica checks this against its *floor*:
+//   an upper bound on the rounds and versions of the registers that it has removed.
+// - The replica's clock has reached `pastMs`, the time by which the proposer has expired values and idempotency keys.
+//
+// "One round trip" in docs/internals/registers.md has the full rules.
 
 import { type Ballot, sameBallot } from './ballot.ts';
 import { decodeFloor, type Floor } from './floor.ts';
 import type { AcceptReply, Members, OfferBase, Promised } from './messages.ts';
 import { isReplyPending, repliesOf, type Tally } from './tally.ts';
 
-/**
- * An offer names a time that the proposer treats as past (`pastMs`), for example to drop old idempotency keys. It is
- * normally this far behind the near replicas' clocks, so that the other replicas' clocks have reached it too.
- */
+/** `pastMs` is normally this far behind the near replicas' clocks, so that slower clocks elsewhere have reached it. */
 const CLOCK_MARGIN_MS = 5_000;
 
 /** The near replicas of a key. An attempt can make an offer only if it is given these. */
@@ -45,8 +48,8 @@ export function agreeOnChosenProposal(promises: readonly Promised[]): boolean {
 /** Builds the offer for a value computed from these promises. `nowMs` is the time according to the promising replicas' clocks. */
 export function buildOffer(near: Members, promises: readonly Promised[], floor: Floor, nowMs: number): Offer {
   const baseProposal = promises[0]?.accepted;
-  // If the value has expired by `nowMs`, `pastMs` is raised to its expiry time. The same goes for a transaction's
-  // provisional value (`intent.next`). A replica whose clock is before `pastMs` rejects the offer.
+  // If the proposer treats the base's value as expired, the recipients must agree, so `pastMs` is raised to the expiry
+  // time. The same goes for a transaction's provisional value (`intent.next`).
   let pastMs = Math.max(0, Math.floor(nowMs - CLOCK_MARGIN_MS));
   for (const expiryMs of [baseProposal?.value?.expiresAtMs, baseProposal?.value?.markers?.intent?.next?.expiresAtMs])
     if (typeof expiryMs === 'number' && expiryMs <= nowMs) pastMs = Math.max(pastMs, expiryMs);
@@ -68,7 +71,7 @@ export function isRejectedByFloor(accepts: Tally<AcceptReply>): boolean {
   return promisesOfRejections(accepts).some((promised) => decodeFloor(promised).round > 0);
 }
 
-/** For each replica that rejected the offer, the ballot that it has promised. A floor is reported as such a ballot. */
+/** The `promised` ballot of each rejection. A replica that rejects because of its floor encodes the floor there. */
 function promisesOfRejections(accepts: Tally<AcceptReply>): readonly Ballot[] {
   return repliesOf(accepts).flatMap((reply) => (reply.kind === 'refused' ? reply.promised : []));
 }

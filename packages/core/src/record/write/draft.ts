@@ -1,9 +1,13 @@
-// The mutable builder from which one write produces the next record of an eventual key.
-// Besides siblings, a record has *changes* (CRDT entries). A *count* is one store's sum of increments. Only that store
-// can reset it, and it may still be incrementing. So a write at B that replaces A's count of 3 leaves a *mark* of 3,
-// which readers subtract. If A has meanwhile reached 5, the other 2 survive.
-// A change applies to one field, or is *key-level*: a TTL, the key's own counter, or a *stamp*, which records the time
-// of the last field edit. Release 0.3.0 stored counts, marks and TTLs (`LIFETIME`) as siblings: those are *legacy*.
+// Builds the next record of an eventual key, for one write. The numbered rules are in docs/internals/changes.md.
+//
+// A record holds siblings (whole values and tombstones) and *changes*: the CRDT entries that partial updates add. A
+// change applies to one field, or is *key-level*, such as a TTL or an increment of the key itself.
+//
+// Most changes are replaced by dropping them. Counters need more. A *count* is one store's sum of increments, and that
+// store may still be adding to it. So if a write at B replaces A's count of 3, it leaves a *mark* of 3: a change that
+// readers subtract. When A's count later arrives as 5, readers see the 2 new increments.
+//
+// *Legacy* counts, marks and TTLs are in the format of release 0.3.0, which stores them inside siblings.
 
 import type { StoreId } from '../../base/ids.ts';
 import { invariant } from '../../base/invariant.ts';
@@ -47,24 +51,18 @@ export interface WrittenRecord {
 }
 
 /**
- * The next record of a key, while one write builds it. It starts by dropping everything that is no longer visible in the key
- * (rule 2 of docs/internals/changes.md), and leaves a mark for each count of another store that it drops (rule 4).
+ * A record under construction. The constructor drops what readers no longer see, so that a later write, such as a
+ * longer TTL, cannot bring it back (rule 2). The caller then adds and drops changes, and calls `buildRecord`.
  */
 export class Draft {
-  /**
-   * The view of the key before this write. `values` and `counts` are what readers saw, and each value's `sources` are
-   * the siblings behind it. `parts` has the decoded record: all changes in `table`, the key-level ones in `changes`.
-   */
+  /** The key before this write: what readers saw (`values`, `counts`), and the decoded record (`parts`). */
   readonly key: KeyView;
-  /**
-   * The write's dot, wall-clock time and session token, and the lifetime of the key (incarnation) that it belongs to.
-   * It is unrelated to the kind of change that is called a stamp.
-   */
+  /** The write's dot, wall-clock time and session token, and the lifetime of the key (incarnation) that it joins. */
   readonly writeStamp: WriteStamp;
   readonly rules: WriteRules;
   /** The write's timestamp: at least the wall-clock time, and later than all timestamps in the record. */
   readonly timeMs: number;
-  /** The stored siblings that are kept: values, tombstones, and the TTLs of release 0.3.0. */
+  /** The siblings that the new record will have: values, tombstones and legacy TTLs. */
   siblings: readonly Sibling[];
   /** The key-level changes that are kept, and the new ones. */
   #keyLevelChanges: readonly CrdtEntry[];
@@ -76,8 +74,8 @@ export class Draft {
 
   /**
    * `losers` are values that lost a conflict, and that this write moves to the ledger. The ledger keeps one value per
-   * dot, so a loser whose dot is ambiguous needs a new one. If `writing.dot` is A:7 and two losers do, they get A:7 and
-   * A:8, and the write gets A:9.
+   * dot, but a loser that was assembled from field changes may share its dot with another value. Such losers take the
+   * first dots of this write. If `writing.dot` is A:7 and there are two, they get A:7 and A:8, and the write gets A:9.
    */
   constructor(key: KeyView, writing: WriteStamp, rules: WriteRules, losers: readonly WholeValue[] = []) {
     let dotsUsed = 0;
@@ -94,8 +92,8 @@ export class Draft {
     );
     this.#keyLevelChanges = key.parts.changes;
     this.siblings = key.record.siblings;
-    // `derivedMarks` are computed on reading and not yet stored, for example for a count that arrived after the put
-    // that replaced it. They need this write's dot: a replica that has seen their old dot would treat them as replaced.
+    // If a count arrives after the put that replaced it, readers derive a mark for it, under the put's dot. Store such
+    // marks now, under this write's dot.
     this.renewMarks(key.parts.derivedMarks);
     this.#dropEndedValues();
     this.#dropEndedChanges();
@@ -181,7 +179,10 @@ export class Draft {
     });
   }
 
-  /** Gives the marks among `changes` the dot of this write, so that no replica treats them as replaced. */
+  /**
+   * Gives the marks among `changes` the dot of this write. A merge drops a change if the other replica lacks it and has
+   * seen its dot (rule 1). No replica has seen the new dot, so the marks survive.
+   */
   renewMarks(changes: Iterable<CrdtEntry>): void {
     for (const mark of changes) {
       if (mark.kind !== 'mark' || isLegacyChange(mark)) continue;
@@ -209,15 +210,15 @@ export class Draft {
       this.siblings[0]?.timeMs === this.timeMs || this.#keyLevelChanges[0]?.timeMs === this.timeMs,
       'rule 3 of merging: a write leaves its time in a value or in a change of the key itself',
     );
-    // A mark of release 0.3.0 is part of a sibling. If that sibling is dropped, the mark must be rewritten.
+    // A legacy mark would vanish with the sibling that stores it, so it is rewritten as an ordinary mark.
     for (const change of this.#keyLevelChanges)
       if (change.kind === 'mark' && isLegacyChange(change) && !this.#keepsSibling(change.dot)) {
         this.#remove(change);
         this.addMark(KEY_PATH, change.countStore, { sequence: change.upTo, total: change.total });
       }
     for (const mark of this.#marks.values()) this.add(mark);
-    // This store never increments a fully replaced count again, so its own such counts and their marks can go. This
-    // handles the key's counter, and `withoutFinished` handles the fields.
+    // Once a count of this store is fully replaced, the store's next increment starts a new count. So the old count and
+    // its mark can go. This handles the key's counter, and `withoutFinished` handles the fields.
     for (const change of findDroppableChanges(dot.store, this.#keyLevelChanges)) this.#remove(change);
 
     // Keep the siblings that store the legacy counts which this write has not dropped.
@@ -258,7 +259,10 @@ export class Draft {
     else this.#droppedFields.add(change);
   }
 
-  /** Drops expired and losing values. A loser stays while changes that its writer had seen have yet to arrive. */
+  /**
+   * Drops expired and losing values, with one exception. A loser's writer may have replaced field changes that have yet
+   * to reach this store. Only the loser records that, so it stays until they arrive, or they would become visible.
+   */
   #dropEndedValues(): void {
     const { key } = this;
     if (this.siblings.length === 0) return;
@@ -275,9 +279,12 @@ export class Draft {
   }
 
   /**
-   * Drops the changes that readers no longer see: those of earlier lifetimes of the key, those that arrived
-   * after the write that replaced them, expired counts, and those of a key or object that is gone. A change with a
-   * `type` is a stamp: if no visible object has that type, the stamp goes, with all field changes of that type.
+   * Drops the changes that readers no longer see:
+   * - changes from an earlier lifetime of the key;
+   * - *late* changes, which arrived after the write that replaced them. The values that they produce go to the ledger;
+   * - counts that are no longer visible, and the TTLs of an absent key;
+   * - the changes of an object that is gone: its fields, and its *stamp*, the key-level change that records the
+   *   object's `type` and its last edit.
    */
   #dropEndedChanges(): void {
     const { values, counts, parts } = this.key;
@@ -301,7 +308,10 @@ export function storedFormOf(shown: Content, { compress }: Compression): Content
   return { body, contentType };
 }
 
-/** Drops the field counts of `store` that are fully replaced, and their marks. `store` never increments them again. */
+/**
+ * Drops the field counts of `store` that are fully replaced, and their marks. The table is split into pages, and only
+ * the pages that have such a mark are decoded.
+ */
 function withoutFinished(changes: CrdtTable, store: StoreId): CrdtTable {
   const pages = changes.pagesOfFields().filter(({ summary }) => summary.storesWithFinishedMarks.includes(store));
   if (pages.length === 0) return changes;

@@ -1,10 +1,12 @@
-// Applies an edit (partial update) to a key of an eventual namespace, by adding CRDT entries (changes) to its record.
-// Every field edit also writes a *stamp*, a key-level change with the edit's time and session token. An edit that may
-// create the key writes a *creation* instead: a stamp that makes the object exist even without a stored value.
+// Applies an *edit* (partial update) to a key of an eventual namespace. A new value would conflict with concurrent
+// edits, so an edit instead adds *changes* (CRDT entries) to the record. docs/internals/changes.md has the rules.
+// - `touch` adds a TTL.
+// - `increment` adds to this store's share of the key's counter.
+// - `merge` (a JSON merge patch) and `increment-fields` add changes to the fields of an object.
 //
-// There are four kinds of edit: `increment` adds to the key's number, `increment-fields` adds to numbers in its fields,
-// `merge` applies a JSON merge patch, and `touch` only sets the TTL. A field edit has a `type` if it requires one type
-// of object, as commands on Redis hashes and sets do. `MERGE_BYTES_MAX` and `CHANGES_BYTES_MAX` then do not apply.
+// An edit of fields also adds one *stamp*: a change of the key as a whole, which holds the edit's time and session
+// token. If the edit may create the key, its stamp is of the kind `creation`, and makes the object exist even though no
+// put has stored a value.
 import { EMPTY_VECTOR, join } from '../causality/version-vector.ts';
 import { createsKey, type Edit, type FieldIncrement, type Increment, type Merge } from '../edits/edit.ts';
 import type { EditRejection } from '../edits/edit-rejections.ts';
@@ -28,8 +30,9 @@ import { Draft, type WriteRules, type WrittenRecord } from './draft.ts';
 import { findOverwrittenLosers, writeFields } from './field-writes.ts';
 
 /**
- * The maximum size of an object's changes. Each change stores its field's whole path. Unless those paths are very long,
- * the object first reaches `MERGE_BYTES_MAX`, the limit on its size as JSON.
+ * The maximum size of an object's changes. Each change stores its field's whole path. Unless the paths are very long,
+ * the object first reaches `MERGE_BYTES_MAX`, the limit on its size as JSON. Neither limit applies to an edit that
+ * specifies the object's `type`, as the commands on Redis hashes and sets do.
  */
 export const CHANGES_BYTES_MAX = 8 * 1024 * 1024;
 /**
@@ -47,7 +50,7 @@ export interface EditedRecord extends WrittenRecord {
   readonly counter?: string | undefined;
 }
 
-/** Applies an edit to a key of an eventual namespace, by adding changes to its record. */
+/** Returns the edited record, or the reason why the edit is rejected. `key` is the view of the key before the edit. */
 export function editRecord(
   key: KeyView,
   edit: Edit,
@@ -76,7 +79,7 @@ function increment(draft: Draft, edit: Increment): EditedRecord | EditRejection 
   const step = parseIncrementStep(edit, currentAmount);
   if (step === undefined) return 'out-of-range';
   const expiresAtMs = applyTtl(draft, edit, numericValue);
-  // `place` is a field's position in its object. The key's own counter has none.
+  // `place` orders the fields of an object, and is unused for the key's own counter.
   addCount(draft, KEY_PATH, step, { place: 0, endMs: nullToNever(expiresAtMs), session: draft.writeStamp.session });
   return {
     record: draft.buildRecord(),
@@ -116,8 +119,8 @@ function editFields(
 }
 
 /**
- * Adds a stamp in place of the earlier ones for the same type of object. A creation is replaced only by another
- * creation. The new stamp takes over the session tokens of those that it replaces.
+ * Adds a stamp, which replaces the earlier stamps for the same type of object, and takes over their session tokens.
+ * Only a creation replaces a creation, because the object may otherwise cease to exist.
  */
 function addStamp(draft: Draft, stamp: Pick<Stamp, 'kind' | 'type' | 'endMs'>): void {
   const replacedStamps = draft.keyLevelChanges.filter(
@@ -130,9 +133,9 @@ function addStamp(draft: Draft, stamp: Pick<Stamp, 'kind' | 'type' | 'endMs'>): 
 }
 
 /**
- * Writes a TTL if the edit specifies one. An edit that creates the key without one writes an *implied* TTL: a default,
- * which any explicit TTL overrides. Returns the resulting expiry time of `editedValue`, which is `undefined`
- * if the key was absent.
+ * Replaces the key's TTL if the edit specifies one. An edit that creates the key always writes a TTL: if it specifies
+ * none, a default that any explicit TTL overrides. `editedValue` is `undefined` if the key was absent. Returns the
+ * expiry time after the edit.
  */
 function applyTtl(draft: Draft, edit: Edit, editedValue: VisibleValue | undefined): number | null {
   const { key, writeStamp } = draft;
@@ -148,7 +151,7 @@ function applyTtl(draft: Draft, edit: Edit, editedValue: VisibleValue | undefine
     ...key.values.flatMap(({ sources }) => sources.map(({ dot }) => dot)),
     ...key.counts.filter(isLegacyChange).map(firstDotOf),
   ];
-  // The other kinds of edit store their session token with their increment or their stamp.
+  // A `touch` adds only this change, so its session token goes here. Other edits put theirs in a counter or a stamp.
   const session = edit.kind === 'touch' ? writeStamp.session : EMPTY_VECTOR;
   draft.add({
     kind: 'ttl',

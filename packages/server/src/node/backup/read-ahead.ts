@@ -2,19 +2,22 @@ import type { SegmentName } from '@meridian/core/protocol/backup-names';
 import type { CopyPace } from './pace.ts';
 import type { ReadSegment } from './read-segment.ts';
 
-// A *cut* is a backup snapshot that is consistent across stores (see `snapshots.ts`). A store resolves no transactions
-// while it is read for a cut, so that read must not wait for uploads. This file buffers the rows in memory for the
-// *copy*: the running backup of this store, which uploads them as *segments* (files).
+// A *copy* is a running backup of one store. It reads the store's rows in write order, and uploads them in *segments*
+// (files). A *cut* makes the copies of all stores end at one consistent point (see `snapshots.ts`).
+//
+// For a cut, each store blocks transactions from completing until it has been read to its end. That must not depend on
+// the speed of uploads. So the cut reads ahead of the copy, into memory. If the copy has read up to sequence 500 and
+// the store is at 520, the cut buffers the rows from 501 to 520. The copy then uploads the buffered segments, instead
+// of reading these rows itself.
 
-/**
- * The buffer's limit. A store is left out of a cut if more bytes than this have changed since the copy last read it.
- */
+/** A store is left out of a cut if the cut would have to buffer more than this. */
 const BUFFER_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
- * How far the store has been read: up to the sequence `upTo`. Not all of that may have been uploaded yet. `cut` is the
- * id of the cut that ends there, if any. The field `copy` is not the running backup, but the number of the *chain* that
- * it extends: a full backup and its incremental ones.
+ * How far the store has been read, though not necessarily uploaded.
+ * - `copy` is the number of the *chain* that is being extended: a full backup and its incremental backups.
+ * - `upTo` is the last sequence that was read.
+ * - `cut` is the id of the cut that ends at `upTo`, if any.
  */
 export type ChainReadPosition = Pick<SegmentName, 'store' | 'copy' | 'upTo' | 'cut'>;
 
@@ -34,9 +37,8 @@ interface BufferedCut {
 }
 
 /**
- * Lets a cut read the store without waiting for the backup target, whatever the copy to that target is doing. The cut
- * buffers what the copy has not read yet, and the copy uploads these segments next. One cut can be buffered while the
- * previous cut is being uploaded.
+ * Holds the read position that a store's copies and cuts share, and the segments that a cut has read ahead. One cut can
+ * be buffered while the previous cut is being uploaded.
  */
 export class CutBuffer {
   #position: ChainReadPosition | undefined;
@@ -62,8 +64,8 @@ export class CutBuffer {
   }
 
   /**
-   * Reads to the end of the store, and then calls `onRead`. Does nothing if there is no read position,
-   * or if another cut is buffered. Never fails.
+   * Buffers the rest of the store, from the read position on, and then calls `onRead`. Does nothing if there is no read
+   * position, or if another cut is buffered. Never fails.
    */
   async bufferCut(
     nowMs: number,
@@ -91,13 +93,13 @@ export class CutBuffer {
     if (store !== start.store || copy !== start.copy || upTo !== start.upTo) this.#position = undefined;
     for (;;) {
       const justRead = this.#bufferedCut ? undefined : await readNext();
-      // If a cut has started in the meantime, `justRead` may contain rows from after the cut. It must not precede the
-      // cut's segments, so it is dropped in their favor.
+      // A cut may have started during `readNext`, from the same position. Its segments then replace `justRead`, which
+      // may contain writes from after the cut.
       const cutSegments = this.#bufferedCut && (await this.#awaitCutSegments(this.#bufferedCut, pace));
       this.#bufferedCut = undefined;
       const last = cutSegments?.at(-1) ?? justRead;
       if (!last) continue;
-      // `upTo` is `undefined` during a full backup's scan in key order, from which a cut cannot continue.
+      // A full backup begins with a scan in key order. Those segments have no `upTo` from which a cut could continue.
       if (last.upTo !== undefined && (last.isEnd || this.#position))
         this.#position = { store: start.store, copy: start.copy, upTo: last.upTo, ...(last.cut && { cut: last.cut }) };
       if (last.isEnd) pace.end();

@@ -16,17 +16,16 @@ type Dependencies = Pick<NodeContext, 'bootstrap' | 'catalog' | 'clock' | 'log' 
 const SETTLE_OPTIONS: RequestOptions = { requestId: 'default', level: 'strong', timeoutMs: 5_000 };
 
 /**
- * Decides which of two definitions the namespace `default` has. A cluster that an older release created keeps the
- * *built-in* one (`DEFAULT_DEFINITION`). A new cluster gets the current default placement, and partitions keys by their
- * hash tags. A node with an empty disk cannot tell by itself which kind of cluster it is in, so the nodes *settle* the
- * definition: they store one of the two by consensus.
- * Invariants:
- * - A new cluster settles the definition before it first agrees on a layout. So a cluster with a
- * layout and no such definition is an old cluster.
- * - With several stores in a region, the two definitions put a key on different stores. A node then serves no
- * request in `default` until it knows which definition applies.
- * - A node also waits if stores were removed from a region (`formerStores`), which may thus have had several. Such a
- * cluster may have given `default` a new id when it settled, and would discard writes under the built-in id.
+ * Decides how the namespace `default` is defined. Every node starts with a *built-in* definition
+ * (`DEFAULT_DEFINITION`), which a cluster created by an older release must keep. A new cluster should instead get the
+ * current default placement, and partition keys by hash tag. A node with an empty disk cannot tell which kind of
+ * cluster it is in. So the nodes *settle* the definition: they store one of the two by consensus. A new cluster does
+ * that before it first agrees on a layout, so a cluster that has a layout but no stored definition is old.
+ *
+ * Until a node knows the definition, it *withholds* `default` (serves no request in it) in two cases:
+ * - A region has several stores. The two definitions then put a key on different stores.
+ * - A region lists removed stores (`formerStores`). The first case may have applied when the cluster settled, which
+ *   gives `default` a new id. Writes under the built-in id would then be acknowledged and discarded.
  */
 export class DefaultNamespace {
   readonly job: Job;
@@ -55,14 +54,13 @@ export class DefaultNamespace {
     if (!this.#usesNewDefaults) return 'all';
     const { catalog, placement, upgrade } = this.#context;
     const regions = catalog.layout.latest?.running?.after ?? placement.layout.regions;
-    // `knowsNoStoreOlderThan(version)` is true if no known store was created by a release older than that version.
-    // Newer clusters get at most one replica per machine, and older ones at most one per store.
+    // At most one replica per machine, unless a store shows that the cluster predates that rule. Then one per store.
     return defaultPlacement(regions, upgrade.knowsNoStoreOlderThan(ONE_COPY_PER_MACHINE_SINCE) ? 'machine' : 'store');
   }
 
   /**
-   * Whether the definition has yet to be settled, as far as this node knows. A store from before `NEW_DEFAULTS_SINCE`,
-   * the version that introduced the new definition, shows that the cluster is old and keeps the built-in one.
+   * Whether the definition has yet to be settled, as far as this node knows. There is nothing to settle if a known
+   * store was created before `NEW_DEFAULTS_SINCE`: the cluster is then old, and keeps the built-in definition.
    */
   get #isUnsettled(): boolean {
     const { catalog, upgrade } = this.#context;
@@ -73,10 +71,7 @@ export class DefaultNamespace {
     );
   }
 
-  /**
-   * Withholds `default` (serves no request in it) if its definition is unsettled and the placement of keys may depend
-   * on it.
-   */
+  /** Withholds `default` if its definition is unsettled, and one of the two cases above applies. */
   start(): void {
     const { catalog, placement } = this.#context;
     const mayHaveShrunk = placement.layout.regions.some(({ formerStores = [] }) => formerStores.length > 0);
@@ -104,9 +99,9 @@ export class DefaultNamespace {
   }
 
   /**
-   * The definition of `default` for a new cluster. If it places keys differently from the built-in definition, it
-   * starts a new generation, which is a namespace with the same name and a new id. That loses no data, because no node
-   * has served the first generation.
+   * The definition of `default` for a new cluster. If a region has several stores, keys are placed differently than
+   * under the built-in definition. `default` then starts its second generation: an empty namespace with the same name
+   * and a new id. No data is lost, because all nodes have withheld the first generation.
    */
   #definitionForNewCluster(): Definition {
     const generation = this.#context.catalog.hasRegionOfSeveralStores ? 2 : 1;

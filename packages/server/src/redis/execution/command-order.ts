@@ -6,10 +6,10 @@ import { type CommandRunOutcome, executeRun, nextRunLength } from './command-run
 import { PerKeySerializer } from './key-order.ts';
 import { type CommandWork, type EncodedReply, runAndEncodeReply } from './work.ts';
 
-/** A command that waits for earlier commands, or for later commands with which to share a *run* (one batch). */
+/** A command that waits for earlier commands to finish, or for later commands with which it can be batched. */
 export interface WaitingCommand {
   readonly work: CommandWork;
-  /** Whether this command must start a new run, because a run that included the preceding commands was rejected. */
+  /** Set if a batch was rejected, and must be split before this command when it is retried. */
   beginsRun: boolean;
   /** How long the command has waited. Advanced by `CommandOrder.advanceWaitTimes`. */
   waitedMs: number;
@@ -22,15 +22,16 @@ export interface ReplyReceiver<Command> {
   onReplied(): void;
 }
 
-/** A run of local reads blocks the event loop, so both its number of keys and the expected size of its values are limited. */
+/** A batch of local reads blocks the event loop, so its keys and the expected size of its values are limited. */
 const READ_RUN_LIMITS = { keysMax: 16, bytesMax: 4 * 1024 * 1024 };
 
 /**
  * Makes one Redis connection's commands take effect in order. While `SET a` is being written, `SET b` and `SET c` wait.
- * They then form one *run*: consecutive commands that are committed together, as one atomic step (`command-run.ts`),
- * and so share a disk sync or a round trip. Only one command or run is in progress at a time.
- * An atomic step is not always possible, for example in a region that has no replica of the namespace. Order is then
- * kept only per key or hash tag, or the connection could complete only one command per round trip.
+ * They then form a *run*: a batch of consecutive commands that are committed atomically (`command-run.ts`), and so
+ * share a disk sync or a round trip. Only one command or run is in progress at a time.
+ *
+ * An atomic commit is not always possible, for example in a region that has no replica of the namespace. Running such
+ * commands one by one would cost a round trip each. So they run concurrently, and are ordered only per key or hash tag.
  */
 export class CommandOrder<Command extends WaitingCommand> {
   readonly #client: Client;
@@ -40,11 +41,11 @@ export class CommandOrder<Command extends WaitingCommand> {
   #runningCount = 0;
   /** The number of commands at the front of `#waitingCommands` that are in progress. */
   #runLength = 0;
-  /** Set while commands are ordered only per key or hash tag, because they could not run as one atomic step. */
+  /** Set while commands are ordered only per key or hash tag, because they could not be committed atomically. */
   #byKey: PerKeySerializer | undefined;
   /**
-   * Whether the previous run was limited to local reads, and still did not complete synchronously. Keeping reads apart
-   * then gains nothing, so for one run, the reads at the front are batched with the writes that follow them.
+   * Local reads normally get a run of their own, because they complete synchronously, and need not wait for the writes
+   * behind them. This is set if the last such run had to wait anyway. The next run may then mix reads and writes.
    */
   #wasLastReadAsync = false;
 
@@ -54,9 +55,9 @@ export class CommandOrder<Command extends WaitingCommand> {
   }
 
   /**
-   * Whether a command must go to `enqueue` instead of `startNow`. If more commands `mayFollow` immediately, a command
-   * that could share a run with them is queued until `startWaitingCommands` is called. Among local reads, only a `GET`
-   * is queued for that. (`work.plain` is set for a `GET`, an unconditional `SET` and a single-key `DEL`.)
+   * Whether a command must go to `enqueue` instead of `startNow`. It must if it has earlier commands to wait for. If
+   * more commands `mayFollow` immediately, it also waits for `startWaitingCommands`, so that they can share a run.
+   * Local reads do not wait for that, except `GET`, the only read that has `work.plain`.
    */
   mustWait(work: CommandWork, mayFollow: boolean): boolean {
     if ((work.keys as readonly string[]).length === 0 || this.#byKey) return false;
@@ -162,7 +163,7 @@ export class CommandOrder<Command extends WaitingCommand> {
 
   /**
    * Acts on the outcome of a run: delivers its replies, or splits it into shorter runs (`cut`), or falls back to
-   * ordering per key if no atomic step is possible.
+   * ordering per key if no atomic commit is possible.
    */
   #applyOutcome(outcome: CommandRunOutcome): void {
     const waiting = this.#waitingCommands;

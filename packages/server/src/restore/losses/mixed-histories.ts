@@ -4,18 +4,22 @@ import type { MergedRows } from '../merge/merged-rows.ts';
 import type { StoreCopy } from '../merge/store-copy.ts';
 
 /*
- * After a majority of replicas lose their disks, a strong namespace has two histories: that of the lost disks (`lost`),
- * and the one with which the cluster continued (`rows`). A restore uses one of them. Mixing writes from both would
- * produce a state that never existed, such as an order that the stock count does not reflect. This file records the
- * keys in which they differ as *risks*, which the restore reports to the operator.
- * Each history is read from backups of stores (*copies*). A loss's `mark` is a version number: all writes after the
- * loss have higher ones.
+ * When a majority of a strong key's replicas lose their disks, the cluster continues without the last writes. Backups
+ * of the lost disks may still have those writes, but restoring them can produce a state that never existed. Say that
+ * the sale of the last item was lost, and a client has since bought that item again. Mixing the two histories would
+ * restore both sales.
+ *
+ * `lost-disks.ts` and `before-loss.ts` choose which state to restore. This file compares two states of a namespace, and
+ * records the keys that differ as *risks*, which the restore reports to the operator. Each state is a `MergedRows`: the
+ * merge of several *copies*, each of which is the backup of one disk.
  */
 
 /**
- * Records the loss in `rows.historyBreaks`. If clients have since written to a key that is being restored, it also
- * records a risk for each key whose last write only the lost disks have. Call this before the histories are merged.
- * `isLost` says whether the lost disks may have been a majority of a key's replicas. Only such keys get a risk.
+ * Compares the cluster's state after a loss (`rows`) with the backups of the lost disks (`lost`). Call this before
+ * `lost` is merged into `rows`. It records the loss in `rows.historyBreaks`. If clients have written since the loss, it
+ * also records a risk for each key that is newer in `lost`.
+ * @param mark a key version that separates the histories: all writes since the loss have higher versions
+ * @param isLost whether the lost disks may have been a majority of a key's replicas. Only such keys get a risk.
  */
 export async function flagMixedHistories(
   id: NamespaceId,
@@ -24,8 +28,8 @@ export async function flagMixedHistories(
   mark: number,
   isLost: (key: RecordKey) => boolean,
 ): Promise<void> {
-  // `lost` has the copies from before the loss was detected, so some may already be of the new disks. A new disk is
-  // recognized by its store id (`point.id`), which is also among the copies in `rows` (`storePoints`).
+  // A replacement disk may have been backed up before the loss was detected, and so appear in `lost`. Its store id is
+  // then in `rows` too, unlike the id of a disk that was really lost.
   const replacedDisks = lost.copies.filter(({ point }) => !rows.storePoints.some((present) => present.id === point.id));
   const disks = replacedDisks.length > 0 ? replacedDisks : lost.copies;
   const isWrittenSinceLoss =
@@ -38,9 +42,10 @@ export async function flagMixedHistories(
 }
 
 /**
- * The lost disks and the others were last backed up at different times, so the history before a loss is consistent only
- * up to its last cut (a transaction-consistent snapshot across stores). Here, `rows` already includes the writes that
- * were recovered from the lost `disks`. Records a risk for each key whose state in `rows` differs from that cut.
+ * For a loss that has an earlier *cut*: a snapshot across stores in which no transaction is partial. `rows` includes
+ * the writes recovered from the lost `disks`. These disks and the others were last backed up at different times, so any
+ * write since the cut may be half of a transaction. Records a risk for each key that differs between `rows` and
+ * `atCut`.
  */
 export async function flagWritesSinceCut(
   id: NamespaceId,
@@ -54,8 +59,9 @@ export async function flagWritesSinceCut(
 }
 
 /**
- * `surviving` is the state with which the cluster continued, and `mixed` is that state plus the writes of the lost
- * `disks`. Records a risk in `surviving` for each key that is newer in `mixed`.
+ * For a loss without an earlier cut, after which the restore omits the writes of the lost `disks`. `surviving` is the
+ * state without those writes, and `mixed` the state with them. Records a risk in `surviving` for each key that is newer
+ * in `mixed`.
  */
 export async function flagLostWrites(
   id: NamespaceId,
@@ -67,7 +73,7 @@ export async function flagLostWrites(
     surviving.flagRisk('no-cut-before-loss', key, disks);
 }
 
-/** Whether clients have written to a key that is being restored since the loss: its version is above `mark`. */
+/** Whether any key that is being restored was written after the loss, and so has a version above `mark`. */
 async function isWrittenSince(id: NamespaceId, rows: MergedRows, lost: MergedRows, mark: number): Promise<boolean> {
   for await (const { key, version } of newerWrites(id, rows, lost, rows.atMs))
     if (version > mark && rows.isWanted(key)) return true;

@@ -21,17 +21,18 @@ interface Dependencies {
 }
 
 /**
- * The majority losses that this node knows of: cases where a majority of some keys' replicas lost
- * their data. Pings spread the losses, and each store keeps them on disk.
+ * The losses that this node knows of. A *loss* means that a majority of some keys' replicas lost their data, so
+ * acknowledged writes may be gone. Pings spread the losses, and each store keeps them on disk. A loss is *open*, and
+ * requests for its strong keys are rejected, until an operator *accepts* it.
  *
- * A loss is *open* until an operator *accepts* it, and requests for its strong keys are rejected meanwhile. Acceptance
- * is recorded in each namespace's *version base*, the number that new key versions must exceed. For example, a loss is
- * detected and gets the `mark` 500, which is at or above all current bases. Accepting the loss raises the bases above
- * 500. So the loss is open in every affected namespace whose base is still 500 or lower.
+ * If versions 8 and 9 of a key were lost, the next write must not get version 8 again. So accepting a loss raises each
+ * affected namespace's *version base*, the number that new key versions must exceed. The raised base also serves as the
+ * record of the acceptance. When a loss is detected, it gets a `mark` at or above all current bases, say 500. Accepting
+ * it raises the bases above 500, so it is open in each affected namespace whose base is still 500 or lower.
  *
- * Invariant: a store that came back empty or rolled back has the loss on disk before it votes, and votes
- * on no lost key until the loss is accepted. Every majority for such a key includes one of these stores,
- * so it does not matter how late the other nodes learn of the loss.
+ * Invariant: a store that came back empty or rolled back has the loss on disk before it votes, and votes on no lost key
+ * until the loss is accepted. Every majority for such a key includes one of these stores, so it does not matter how
+ * late the other nodes learn of the loss.
  */
 export class Losses {
   readonly #dependencies: Dependencies;
@@ -90,9 +91,9 @@ export class Losses {
   }
 
   /**
-   * Identifies the current placement of keys: by the layout's epoch (a count of the phases of online layout changes),
-   * or else by a hash of the cluster file's layout. A loss stores this id as `placedBy`. If the id has changed since,
-   * it is unknown which keys the loss's stores held.
+   * Identifies the current placement of keys: by the layout's epoch, or by a hash of the cluster file's layout if the
+   * layout was never changed online. A loss stores this id as `placedBy`. Under any other placement, it is unknown
+   * which keys the loss affected.
    */
   get #placementId(): number {
     return this.#dependencies.catalog.layout.epoch || this.#dependencies.layoutFingerprint;
@@ -108,8 +109,8 @@ export class Losses {
   }
 
   /**
-   * The open loss, if any, because of which requests for this register are rejected. Requests for the cluster's
-   * definitions are never rejected, because accepting a loss has to write them.
+   * The open loss, if any, that blocks requests for this strong key. The keys that hold the cluster's definitions are
+   * never blocked, because accepting a loss has to write them.
    */
   openLossFor(key: RecordKey): Loss | undefined {
     const { unaccepted } = this;
@@ -152,11 +153,12 @@ export class Losses {
 
   /** Builds a `Loss` for the current time, without recording it. */
   buildLoss(stores: readonly StoreName[], namespaces: readonly NamespaceId[], isRollback: boolean): Loss {
-    // Consensus may have chosen a higher version base that no surviving store knows of yet. The mark must cover that
-    // base too. `versionByClock` does, because it is above every version that was issued until now.
+    // The mark must not be below any version base, including one that only the lost stores knew. `versionByClock`
+    // ensures that: it derives a version from the time, above every version that was issued until now.
     const bases = namespaces.map((id) => this.#versionBaseOf(id)).filter(Number.isFinite);
     const highest = Math.max(versionByClock(this.#dependencies.clusterClock.wallMs()), ...bases);
-    // Pings identify a rollback by its mark, so the mark must differ from that of empty disks detected at the same time.
+    // Pings say which losses are rollbacks by listing their marks. If emptied disks detected at the same time had the
+    // same mark, their loss would be taken for a rollback too.
     const mark = isRollback ? highest + 1 : highest;
     return { stores: stores.toSorted(), namespaces, mark, placedBy: this.#placementId, isRollback };
   }

@@ -1,6 +1,10 @@
-// A *read lease* is another replica's promise to make proposers wait for this store. Its *scope* is all values, or only
-// those that certain stores have written (a value's writer is its *home*). A lease says nothing about earlier writes,
-// which this store may have missed. So a key is read locally only after a quorum read or a write has *confirmed* it.
+// A store may serve strong reads from its own row if no write can complete without it. A *read lease* provides that:
+// another replica, the *grantor*, promises to make proposers wait until this store has accepted their value. The
+// grantors and this store must form a quorum. A lease's *scope* is either all values, or only those that certain stores
+// have written. The store that wrote a value is the value's *home*.
+//
+// A lease says nothing about earlier writes, which this store may have missed. So a key is read locally only after a
+// quorum read or a write has *confirmed* it, by establishing its latest value while the leases were held.
 
 import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import { satisfiesQuorum } from '@meridian/core/cluster/placement/quorum';
@@ -17,8 +21,7 @@ const NO_LEASES: readonly Lease[] = [];
 
 /**
  * Proof that this store may read a key locally while `leases` last. A quorum read or a write ended with `ballot`, and
- * the replicas that granted the leases (the *grantors*) had accepted nothing newer. From then on, the grantors make
- * proposers wait for this store before a value in the leases' scope is replaced.
+ * the grantors of `leases` had accepted nothing newer.
  */
 export interface Confirmation {
   /** `undefined` if the key had no value when it was confirmed. */
