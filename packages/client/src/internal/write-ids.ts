@@ -1,8 +1,13 @@
-// Assigns writes the ids by which nodes detect duplicates (docs/internals/retries.md).
-// An id includes a *lane*: three concurrent writes to a key use lanes 0, 1 and 2, and a later write reuses a free lane.
-// A strong key stores only the last result of each lane, which bounds what it must remember.
-// An id may include a *ticket*: a token from an earlier response of a strong namespace, by which a node can tell
-// whether it would still remember a first attempt. Only a write with a ticket can be retried on any node.
+// Gives each write an id, so that a node can recognize a second copy and return the first result instead of applying
+// the write again. Copies come from this client's retries, and from proxies or JavaScript runtimes that resend a
+// request on their own. docs/internals/retries.md has the protocol.
+//
+// Nodes cannot remember all results forever. Two parts of the id deal with that:
+// - The *lane*. Three concurrent writes to a key use lanes 0, 1 and 2, and a later write reuses a free lane. A strong
+//   key stores only the last result of each lane.
+// - The *ticket*, which has the cluster's time at the write's first attempt. A node rejects a write whose ticket is so
+//   old that its result may have been forgotten. The client learns the cluster's time from earlier responses of strong
+//   namespaces. Only a write with a ticket is retried.
 
 import { acceptHeaderOf, WRITE_ID_PARAMETER, type WriteId } from '../../../core/src/base/write-id.ts';
 import { claimOf, type HttpAnswer, type HttpRequest, type Sender } from '../connection.ts';
@@ -13,9 +18,12 @@ import { type Slot, Slots } from '../slots.ts';
 import { decideAfterRejectedId, type KeyProgress } from './retry-policy.ts';
 import { stopwatch, Tickets } from './tickets.ts';
 
-/** The number of possible nonces. A nonce tells apart processes that were started from the same memory snapshot. */
+/**
+ * The number of possible nonces. Processes that are cloned from one memory snapshot, as on serverless platforms, share
+ * their client id and sequence. A random nonce in each id tells their writes apart.
+ */
 const NONCES = 2 ** 28;
-/** Refilled for each write. A pre-generated pool of random numbers would be captured in a memory snapshot. */
+/** Refilled for each write, because clones would share a pre-generated pool of random numbers. */
 const RANDOM = new Uint32Array(1);
 /**
  * The limit on concurrent writes with a ticket, per key. Further writes wait in the client. More lanes would not help:
@@ -110,7 +118,8 @@ export class WriteIds implements Sender {
   #sendWithinKeyLimit(call: Call): Promise<HttpAnswer> {
     const { request, namespace = '', key } = call;
     const [startedMs, timeoutMs] = [performance.now(), request.timeoutMs ?? this.#timeoutMs];
-    // Only writes with a ticket count toward `LANES_MAX`. `claimOf` returns `undefined` for a write that must not wait.
+    // Only writes with a ticket count toward `LANES_MAX`. `claimOf` builds the request for a slot, or returns
+    // `undefined` for a write that bypasses queues.
     const slotRequest = this.#tickets.has(namespace) ? claimOf(request, startedMs, timeoutMs) : undefined;
     call.slot = slotRequest && key.slots.takeNow(slotRequest);
     if (!slotRequest || call.slot) return this.#send(call, timeoutMs);
@@ -123,8 +132,8 @@ export class WriteIds implements Sender {
   #send(call: Call, timeoutMs: number, rejections = 0): Promise<HttpAnswer> {
     const { request, namespace = '', key } = call;
     const deadlineMs = performance.now() + timeoutMs;
-    // A function that returns the ticket, with its time advanced to the present. If `call.id` is already set, this is a
-    // resend after the id was rejected, which has no ticket.
+    // `ticket()` returns a ticket for the current time: the cluster's time in the last response, plus the time since.
+    // If `call.id` is already set, a node has rejected the id, and the write is resent without a ticket.
     const ticket = call.id ? undefined : this.#tickets.get(namespace);
     // Called for each attempt. The id travels in the `Accept` header.
     const identify = (isRetry: boolean): string => {
@@ -141,10 +150,11 @@ export class WriteIds implements Sender {
         if (isIdRejected || (response.status < 300 && !response.headers.has('meridian-ticket')))
           this.#tickets.delete(namespace);
         if (!isIdRejected || !call.id) return response;
-        // The node rejected the write's id. The possible steps:
-        // - `drop-ticket`: resend with the same id, but without its ticket.
+        // The node rejected the write's id, so this attempt had no effect. But the JavaScript runtime may have sent
+        // another copy, which was applied. The possible steps:
+        // - `drop-ticket`: resend without the ticket. The id stays, so that the node would recognize such a copy.
         // - `new-id`: the id had no ticket, so a clone of this process is using the same id. Resend with a new one.
-        // - `in-doubt`: do not resend. The runtime may have sent a duplicate, whose result nodes may have forgotten.
+        // - `in-doubt`: do not resend, because nodes may have forgotten such a copy by now.
         // - `give-up`: return the rejection, after too many of them.
         const step = decideAfterRejectedId(call.id.ticket !== undefined, call.ageMs?.() ?? 0, rejections);
         if (step === 'give-up') return response;
@@ -165,7 +175,7 @@ export class WriteIds implements Sender {
 
   #newWriteId(lane: number, ticket: WriteId['ticket']): WriteId {
     this.#clientId ??= randomHex(8);
-    // A memory snapshot can include the state of the random generator, so the clock is mixed in.
+    // Clones can share the state of the random generator, so the clock is mixed in.
     const nonce = Math.floor((crypto.getRandomValues(RANDOM)[0] as number) + performance.now() * 1_000) % NONCES;
     return { client: this.#clientId, lane, sequence: ++this.#sequence, nonce, ticket, isRetry: false };
   }

@@ -1,11 +1,15 @@
-// Serializes an object with field changes: the winning version, and one version per party that lost a field conflict.
-// Stores A and B concurrently set `size` to 1 and 2, and B wins. The two values are *rivals*. The winning version has
-// `size` 2, and A's version has `size` 1. A *party* is a writer: a store that edited fields, or the put that stored the
-// object. "Lost" and "loss" always refer to such a conflict.
-// A *lost object* is a nested object that has lost the conflict for its field, and so is not part of the winner.
-// If A's `a = 5` and A's `a.x = 1` both lose, one version cannot show both. `a = 5` is then in A's *main* version, and
-// `a.x = 1` gets a further version. So a `LosingVersionId` has the party, a `depth` (0 for `a = 5`, 1 for `a.x = 1`),
-// and whether the conflict is inside a lost object.
+// Serializes an object whose fields were edited, in as many *versions* as it takes to show all concurrent writes.
+//
+// Say that stores A and B concurrently set `size` to 1 and 2. The two values are *rivals*, and B's wins. Readers get
+// the winning version, with `size` 2, and a losing version with `size` 1. Each losing version belongs to one writer,
+// its *party*: a store that edited fields, or the put that stored the whole object. It is the winning version with the
+// party's losing values swapped in.
+//
+// A party's losing values normally fit in one version, its *main* version. They need further versions in two cases:
+// - They are nested. If A's `a = 5` and A's `a.x = 1` both lose to `a = {x: 2}`, no one object can show both. The main
+//   version has `a = 5`, and a version of `depth` 1 has `a.x = 1`.
+// - They are inside a *lost object*, a nested object that has itself lost. If A and B conflict on `a.x`, and a put's
+//   `a = 7` beats them both, the winning version has no `a.x` to swap.
 
 import type { StoreId } from '../../base/ids.ts';
 import { memoLimits } from '../../base/memo-limits.ts';
@@ -32,16 +36,16 @@ export interface ObjectVersions {
   readonly conflicts: readonly (readonly string[])[];
   /** The removals that lost: the winner still has their fields. */
   readonly lostRemovals: readonly Removal[];
-  /** A digest of the conflicting fields and the winner's values in them. Contexts identify a version by it. */
+  /** A digest of the conflicting fields and the winner's values in them. Context tokens identify the version by it. */
   readonly digest: number;
-  /** One additional version of the object per losing party, with that party's values in the fields that it lost. Latest first. */
+  /** The losing versions, latest first. */
   readonly losers: readonly {
     readonly body: Uint8Array;
     readonly dot: Dot;
     readonly timeMs: number;
     readonly writer: StoreId;
     readonly loser: LosingVersionId;
-    /** Whether one of the values that the party lost with is an object that field changes have built or modified. */
+    /** Whether one of this version's losing values is a nested object with edited fields. */
     readonly hasLostObject: boolean;
     readonly digest: number;
   }[];
@@ -56,8 +60,9 @@ const versionsCache = new Memo<ObjectVersions>(
 );
 
 /**
- * Serializes the object of a value, whose `sources` are the stored siblings behind it. Without `withLosers`, only the
- * winner and `lostRemovals` are set. The result is cached if the object takes at least `objectsFromBytes`.
+ * Serializes `object`, which consists of the stored values in `sources` and their field changes. Without `withLosers`,
+ * only `winner` and `lostRemovals` are set. Results for large objects are cached, under a key made of all their inputs:
+ * the stored values, the encoded field changes (`pages`), and the dots and times of the writes.
  */
 export function serializedVersions(
   { sources }: VisibleValue,
@@ -89,17 +94,22 @@ function serializeWinnerOnly(object: ResolvedObject): ObjectVersions {
   return { winner, conflicts: [], lostRemovals, digest: NO_DIGEST, losers: [] };
 }
 
+/**
+ * Serializes the winning version, and collects the losing rivals on the way. Then serializes the object once more for
+ * each losing version. `put` is the dot of the put, if there is one.
+ */
 function serializeAllVersions(object: ResolvedObject, put: Dot | undefined): ObjectVersions {
   const paths = new Set<Path>();
   const losses = new Losses();
   const lostRemovals: Removal[] = [];
   const chooseWinner: ConflictResolver = (path, [first, ...others]) => {
     if (paths.size < CONFLICTS_LISTED_MAX) paths.add(path);
-    // A store can lose a field twice: if it has set `a` to a number and then set `a.x`, both the number and the object can lose.
+    // A store that set `a = 5` and then `a.x = 1` has two rivals for `a`: the number and an object. If both lose, the
+    // object needs a separate version, so it is added as if it were inside itself.
     const isSecondLossOfParty = (loser: Rival) =>
       isEditedObject(loser) && others.some((one) => one !== loser && one.party === loser.party);
     for (const loser of others) losses.add(path, loser, isSecondLossOfParty(loser) ? path : undefined);
-    // If an edited object has lost this field, serialize it only to collect the conflicts inside it.
+    // Serializing the winner does not visit a lost object. So serialize that object too, only to find its conflicts.
     const lostObject = isEditedObject(first)
       ? undefined
       : others.find((one) => one.party !== PUT_PARTY && isEditedObject(one));
@@ -115,8 +125,9 @@ function serializeAllVersions(object: ResolvedObject, put: Dot | undefined): Obj
     .map((loss) => {
       const { loser, hasLostObject } = loss;
       const { dot, timeMs, writer } = loss.latest;
-      // The put's losing version normally borrows the dot of the edit that it lost to. But if that edit has lost
-      // another field, the edit's losing version has that dot already. The put's version then uses the put's own dot.
+      // Losing versions should have distinct dots. The put's version normally has the dot of the edit that beat the put
+      // (see `Rival.dot`). If that edit lost in another field, its store's main version may have the same dot. The
+      // put's version then takes the put's own dot.
       const isDotTaken =
         isMainLosingVersionOf(PUT_PARTY, loser) &&
         dot.sequence === losses.mainVersionOf(dot.store)?.latest.dot.sequence;
@@ -132,21 +143,27 @@ interface Loss {
   /** The latest of the rivals that the version shows. It gives the version its dot and its time. */
   latest: Rival;
   hasLostObject: boolean;
-  /** The paths of the losing objects inside which this party has lost a field. */
+  /** The paths of the lost objects that this version must show, to reach its losing values. */
   enclosingLostPaths: Set<Path> | undefined;
 }
 
 /** The losing rivals, grouped by the version that shows them. */
 class Losses {
   readonly all: Loss[] = [];
-  /** Per party, the path of the loss that was added last, after the paths of the enclosing fields that it lost too. */
+  /**
+   * Per party, a stack of the nested fields that it has lost, down to the last one added, such as [`a`, `a.x`]. A
+   * field's position in the stack is its depth.
+   */
   readonly #lossPaths = new Map<string, readonly Path[]>();
-  /** The same for losses inside lost objects, whose depth is counted separately. */
+  /** The same for fields inside lost objects, whose depth is counted separately. */
   readonly #lossPathsInLostObjects = new Map<string, readonly Path[]>();
   /** By party and path, the version of each rival that is not in its party's main version. */
   readonly #nestedLosses = new Map<string, Loss>();
 
-  /** Must be called for a field before the fields inside it. `within` is the path of an enclosing object that has lost. */
+  /**
+   * Assigns a losing rival to a version. Must be called for a field before the fields inside it. `within` is the path
+   * of the lost object that contains the field. It equals `path` if the rival is that object itself.
+   */
   add(path: Path, rival: Rival, within?: Path): void {
     const isInLostObject = Boolean(within);
     const loss = this.#findOrAddLoss(rival, isInLostObject, this.#recordLossPath(rival.party, path, isInLostObject));
@@ -157,7 +174,6 @@ class Losses {
     if (rival.timeMs >= loss.latest.timeMs) loss.latest = rival;
   }
 
-  /** The party's version that is not in a lost object, and has depth 0. */
   mainVersionOf(party: string): Loss | undefined {
     return this.#find(party, false, 0);
   }
@@ -175,7 +191,7 @@ class Losses {
       (rivals[0] as Rival);
   }
 
-  /** Remembers the path of a loss, and returns its `LosingVersionId.depth`. */
+  /** Pushes the field onto the party's stack, and returns its depth. */
   #recordLossPath(party: string, path: Path, isInLostObject: boolean): number {
     if (party === PUT_PARTY && !isInLostObject) return 0;
     const paths = isInLostObject ? this.#lossPathsInLostObjects : this.#lossPaths;

@@ -10,8 +10,9 @@ import type { WriterWatch } from './writer-watch.ts';
 
 /*
  * Decides whether a store's backup continues a chain that exists in the target (a directory or bucket), or starts a new
- * one. A *chain* is a series of *segments* (files): a full backup, followed by incremental ones. Its number (`copy`) is
- * normally its start time. A chain is *complete* once a segment has reached the end of the store (`isEnd`).
+ * one. A *chain* is a series of *segments* (files): a full backup, followed by incremental ones. Names in the code also
+ * call a chain a *copy*, and the field `copy` is the chain's number, normally its start time.
+ * A chain is *complete*, and so can be restored, once a segment has caught up with the store (`isEnd`).
  */
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'localStore' | 'store'>;
@@ -76,6 +77,7 @@ export async function isChainStillIntact(target: BackupTarget, segment: SegmentN
   return listing.segments.length > 0 && isIntact(listing.segments, listing);
 }
 
+/** Whether no segment is missing, and no *sidecar* (a small file next to the segments) flags the chain as corrupt. */
 function isIntact(chain: readonly SegmentName[], { sidecars }: BackupListing): boolean {
   return hasNoGaps(chain) && !sidecars.has(corruptionSidecarName(lastSegmentOf(chain)));
 }
@@ -128,10 +130,10 @@ export function canBeContinued(last: OwnSegment, context: Dependencies): boolean
 }
 
 /**
- * Whether the store has removed tombstones that a chain needs and lacks. A restore from that chain would resurrect the
- * deleted keys. The chain has the tombstones up to the sequence `upTo`. It needs none up to `beganAt`, the store's
- * sequence when the chain started, because it never had the deleted values.
- * An *untraced* removal drops values without a tombstone, so it invalidates every chain that started earlier.
+ * Whether the store has garbage-collected deletions that the chain lacks, so that a restore would resurrect keys. The
+ * chain has the tombstones up to the sequence `upTo`. It needs none up to `beganAt`, the store's sequence when the
+ * chain started, because it never had the values that those deleted. So only a later tombstone matters.
+ * Also true if, since the chain started, the store has dropped values without any tombstone (an *untraced* removal).
  */
 export function hasRemovedUncopiedTombstones(
   { upTo, copy, beganAt }: Pick<OwnSegment, 'upTo' | 'copy' | 'beganAt'>,

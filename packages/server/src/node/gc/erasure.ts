@@ -53,7 +53,8 @@ const NO_PROGRESS_WITH_STORE_DOWN_MS = 12_000;
 const MARKER_WAIT_MS = 30_000;
 
 /**
- * Physically erases the bytes of deleted and expired keys from this node's store. An operator requests two steps:
+ * Physically erases the bytes of deleted and expired keys from this node's store. A delete alone leaves them in rows
+ * that await garbage collection, and then in the store's files. An operator requests two steps:
  * - `remove` waits until garbage collection has removed the rows of those keys. The usual rules apply, except for the
  *   retention period that lets watchers see deletions.
  * - `erase` does the same, then blanks the old values of updated fields in live keys, and rewrites the store's files.
@@ -72,7 +73,10 @@ export class Erasure implements ErasureService {
   };
   /** The number of requested steps that have not ended. They run sequentially. */
   #pendingSteps = 0;
-  /** Until when some tombstones of strong keys must stay, because they store responses for clients that may retry. */
+  /**
+   * Until when some tombstones of strong keys must stay, because they store responses for clients that may retry. The
+   * status reports this as `answersUntilMs`.
+   */
   #responsesUntilMs: number | null = null;
   #lastStep: Promise<void> = Promise.resolve();
 
@@ -94,7 +98,6 @@ export class Erasure implements ErasureService {
     return {
       ...this.#state,
       hasOwnFiles,
-      // Until when tombstones must stay for retries.
       answersUntilMs: this.#responsesUntilMs,
       waitingFor: waitingFor.map(({ store }) => store),
     };
@@ -103,7 +106,7 @@ export class Erasure implements ErasureService {
   async begin(step: ErasureStep): Promise<ErasureStatus> {
     if (this.#pendingSteps++ === 0) this.#state = { phase: 'removing', keysLeft: 0, problem: null };
     this.#lastStep = this.#lastStep.then(() => this.job.runItem(() => this.#runStep(step)));
-    // Omit the key names, because only `status` checks who may see them.
+    // `unerased` names keys, and only a `status` call is filtered by which keys the caller may read.
     return { ...this.status(), unerased: undefined };
   }
 
@@ -149,8 +152,8 @@ export class Erasure implements ErasureService {
   }
 
   /**
-   * Waits for strong keys to drop their former values. A row keeps its former value until a transaction's markers are
-   * gone, and the next value is marked as chosen.
+   * Waits for strong keys to drop their former values. A row keeps its former value in two cases: until the markers of
+   * the transaction that replaced it are removed, and until the row records that the next value is chosen.
    */
   async #waitForFormerValuesToGo(): Promise<void> {
     const { clock } = this.#context;

@@ -46,12 +46,12 @@ const EXPIRY_CONCURRENCY = 1_024;
  */
 const REMOVAL_BATCH_SIZE = 256;
 /**
- * While large requests are arriving, a row that holds only a Paxos promise is retained for this long.
- * The Paxos accept message that follows the promise may take minutes on a low-bandwidth link.
+ * How long a row that holds only a Paxos promise is retained while large requests from peers are arriving. One of them
+ * may be the accept that follows the promise, which can take minutes on a low-bandwidth link.
  */
 const PROMISES_KEPT_MS_MAX = 15 * 60_000;
 
-/** Tracks which rows were written at least `keptMs` ago. */
+/** Tracks which rows were written at least `keptMs` ago, by sampling the store's sequence at that interval. */
 class SequenceAgeTracker {
   /** Rows with a sequence up to this one are old enough. */
   upTo = NO_SEQUENCE;
@@ -134,11 +134,11 @@ export class RegisterGc {
   }
 
   /**
-   * Removes the eligible `rows`, and returns the rest. Each row must be a register without a live value.
-   * `onTheirWay` counts the rows that will be removable within seconds: new tombstones, including those just created
-   * from expired values.
-   * `failed` counts the expired values that could not be replaced, and the tombstones that were due but stayed although
-   * none of their replicas is down.
+   * Removes the eligible `rows`, each of which must be a register without a live value. Besides the outcome, returns:
+   * - `onTheirWay`: how many rows will be removable within seconds. These are new tombstones, including the ones just
+   *   made from expired values.
+   * - `failed`: how many expired values could not be replaced, plus how many tombstones were due but stayed although
+   *   none of their replicas is down.
    */
   async removeEligible(
     rows: readonly StoredRow[],
@@ -147,8 +147,8 @@ export class RegisterGc {
     const { clock, store, links } = this.#context;
     for (const old of [this.#pastRetention, this.#pastPromiseRetention])
       old.sample(clock.monotonicMs(), store.sequence);
-    // Keep promise-only rows longer while large requests are arriving. If such a row were removed, a higher floor could
-    // supersede its promise, and the store would reject the value that is still in flight.
+    // Removing a promise-only row raises the floor, so the store would reject an accept that is still in flight. Keep
+    // such rows longer while large requests are arriving.
     const promisesUpTo = (links.isArrivingFromAny(FLOW.requests) ? this.#pastPromiseRetention : this.#pastRetention)
       .upTo;
     const left: WaitingRow[] = [];
@@ -275,9 +275,8 @@ export class RegisterGc {
       this.#decideRemovals(view, id, tombstones, agreed, mayStillRemove),
     );
     storeChunks.onRemoved(removed.map(({ row }) => row.key));
-    // Clear the in-memory flag that marks the tombstone as chosen by Paxos. With the row gone, the flag
-    // would suggest that this store had missed a chosen value. `onRow` clears it if the ballot is passed as both the
-    // row's accepted and its chosen ballot.
+    // Clear the in-memory flag that the tombstone is chosen. With the row gone, the flag would suggest that this store
+    // had missed a chosen value. To clear it, report a row that has accepted the ballot and records it as chosen.
     for (const { row, ballot } of removed) this.#collaborators.chosenFlags.onRow(row.key, ballot, ballot);
     this.#collaborators.removedKeys.add(
       removed.flatMap(({ row, state }) => {
@@ -322,8 +321,8 @@ export class RegisterGc {
     const rows = removed.map(({ row }) => ({
       ...row,
       vector: EMPTY_VECTOR,
-      // Set if watchers were never shown the deletion: the row on disk still had the old value, and this node knew only
-      // in memory that the key was deleted.
+      // Watchers read the rows on disk. If this row's chosen value (`committed`) is still the old one, the deletion was
+      // known only in memory, and watchers never saw it. Record when such a row was removed.
       unshownAtMs: decodeRegister(row.record).committed?.value?.body ? this.#context.clusterClock.wallMs() : undefined,
     }));
     return {

@@ -1,10 +1,16 @@
-// The last step of a bootstrap, before this store counts in quorums: it learns what its peers have garbage-collected.
-// Every store keeps two summaries of its removed keys, per namespace. The *floor* is an upper bound on
-// the ballots and versions of the removed Paxos registers. The other summary is one version vector that
-// covers all removed records. This store adopts both from its peers.
-// Calls to peers carry the request id 'fill', an older word for bootstrap.
-// It then removes any local registers that its peers have already removed. Such a register may be left over from
-// before the bootstrap, or come from a peer that was being bootstrapped at the same time.
+// The last step of a bootstrap, before this store counts in quorums. Copying rows from peers tells a store nothing
+// about deleted keys whose tombstones the peers have already garbage-collected (*removed*). Without this step, the
+// store could bring such keys back.
+//
+// 1. It adopts the two summaries that its peers keep of their removed keys, per namespace:
+//    - Strong keys: the *floor*, an upper bound on the ballots and versions of the removed registers. For a key without
+//      a row, a store acts as if it had promised the floor.
+//    - Eventual keys: a version vector that covers all removed records. A new record starts from this vector, and so
+//      supersedes any tombstone that another replica still has.
+// 2. It removes its own copies of registers that its peers have removed. Such a copy may be left from before the
+//    bootstrap, or come from a peer that was bootstrapping at the same time.
+//
+// See "Removing deleted keys" in docs/internals/registers.md.
 
 import { sameBytes } from '@meridian/core/base/bytes';
 import { MeridianError } from '@meridian/core/base/errors';
@@ -60,8 +66,8 @@ export async function handleRemovedCall(
   await store.shared?.refresh();
   const removed = namespaces.map((id) => {
     const { round, version } = readNamespaceFloor(store, id);
-    // `seen` is the version vector that covers the namespace's removed records. `scope` says to which partitions each
-    // of its entries applies.
+    // `seen` is the vector of removed records. For each store id in it, `scope` lists the partitions whose removed
+    // records had that id, so that new records in other partitions can omit the id.
     const { seen = EMPTY_VECTOR, scope } = localStore.removalSummaryOf(id) ?? {};
     const summary = [[round, version], vectorToWire(seen)] as const;
     return scope && protocol >= REMOVAL_SCOPES_SINCE ? ([...summary, encodeScope(scope)] as const) : summary;
@@ -114,6 +120,7 @@ export async function adoptPeerRemovalSummaries(
   const nodesToAsk = reachablePeers.filter(({ sequence }) => sequence > 0).map(({ node }) => node);
   if (nodesToAsk.length === 0) return;
   const call: RemovedCall = [REMOVED, ids];
+  // 'fill' is the request id of a bootstrap's calls.
   const responses = await Promise.all(
     nodesToAsk.map((node) => calls.call(node, 'fill', TIMEOUT_MS, call, scopedRemovedResult)),
   );
@@ -124,11 +131,11 @@ export async function adoptPeerRemovalSummaries(
       const peerSummaries = responses.flatMap(([, removed]) => removed.slice(at, at + 1));
       const floors = peerSummaries.map(([[round, version]]) => ({ round, version }));
       for (const [name, text] of entriesToRaiseFloor(view, id, highestFloor(floors))) metadata.set(name, text);
-      // The floor now covers other stores' removals, so this store's list of removed registers is no longer complete.
+      // For backups, this store lists the keys whose removal raised its floor. The list lacks the peers' removals, so
+      // it is no longer valid.
       localStore.removedRegisters.forget(id);
-      // A key's first write starts from the vector of removed records, and so supersedes every write in that vector.
-      // Example: the peers report store A's writes up to 90, but this store has merged them only up to 70. Adopting 90
-      // would supersede writes that this store never saw. So cap the vector at this store's claims (`view.claims`).
+      // Cap the vector at this store's claims. Say that the peers report store A's writes up to 90, but this store has
+      // merged them only up to 70. With 90, a new record here would supersede writes that this store never saw.
       const all = mergeRemovedWrites(
         peerSummaries.map(([, seen, scope]) => ({ seen: vectorFromWire(seen), scope: decodeScope(scope) })),
       );
@@ -160,6 +167,10 @@ function findNodeToQuery(context: Dependencies, name: StoreName): Peer | undefin
   return areAllEmpty || live.some(({ isBootstrapped }) => isBootstrapped) ? returning : undefined;
 }
 
+/**
+ * Removes the namespace's registers that hold only a promise, and those that the peers have removed: either provably,
+ * or probably, in which case a possible data loss is recorded.
+ */
 async function removeStaleRegisters(context: Dependencies, id: NamespaceId): Promise<void> {
   const { store, lostKeys } = context;
   // Skip a namespace that has no replica on another store, because then no other store can have removed any of its
@@ -168,16 +179,16 @@ async function removeStaleRegisters(context: Dependencies, id: NamespaceId): Pro
   for await (const page of scanNamespacePages(store, id, PAGE)) {
     // True for a tombstone too. A register without an accepted value holds only a Paxos promise.
     const hasValue = ({ record }: StoredRow) => decodeBallots(record).accepted !== undefined;
-    // A store that is recopying its data (a refill) has missed no delete, so it keeps the values that it already had.
+    // A *refill* is a bootstrap of a store that lost some rows but missed no delete. The values that the store had
+    // before the refill are therefore current, and may be the only copy.
     const isCurrent = (row: StoredRow) => row.sequence <= (context.bootstrap.refillStartSequence ?? 0) && hasValue(row);
     const registers = page.filter((row) => isRegisterBytes(row.record) && !isCurrent(row));
     const absentFrom = await askWhichStoresLackKeys(
       context,
       registers.filter(hasValue).map(({ key }) => key),
     );
-    // Also remove registers that hold only a Paxos promise and no value. That promise may be too low: the peers may
-    // have used higher ballots for the key, and then removed it. Once the row is gone, the key falls under the
-    // namespace's floor, which covers those ballots.
+    // A row with only a promise must go, because the promise may be below the ballots that the peers used before they
+    // removed the key. Without the row, the floor applies, which covers those ballots.
     const removable = registers.filter(
       (row) => !hasValue(row) || isRemovedByPeers(context, row.key, absentFrom.get(row.key)),
     );
@@ -205,10 +216,10 @@ function mayHaveMissedRemoval(
 }
 
 /**
- * Keeps only the registers that the stores in `absentFrom` can have removed. Example: a register has ballot 9, and a
- * store that lacks it has floor 5. That store has removed nothing above ballot 5, so it has merely missed the register.
- * So each store in `absentFrom` is asked for its floor. This store's floor cannot stand in for theirs, because it also
- * covers the promises that this store made while it was disconnected.
+ * Returns the `rows` whose absence from the stores in `absentFrom` can be due to a removal. Example: a register has
+ * ballot 9, and a store that lacks it has floor 5. That store has removed nothing above ballot 5, so it has merely
+ * missed the register. Each store is asked for its floor, because this store's floor can be higher: it also covers this
+ * store's own promises.
  */
 async function filterBelowPeerFloors(
   { calls, peers }: Dependencies,
@@ -256,13 +267,12 @@ async function removeRegisters(context: Dependencies, id: NamespaceId, removable
       const currentBytes = view.record(at);
       return currentBytes !== undefined && sameBytes(currentBytes, record);
     });
-    // This disk may have made the Paxos promises in these rows, so it must keep them after the rows are gone. Raise the
-    // floor to cover them. The floor is the ballot that counts as promised for every key without a row.
+    // This disk may have made the promises in these rows, and must still honor them. So raise the floor to cover them.
     const floor = highestFloor(unchanged.map(({ record }) => floorNeededToRemove(decodeRegister(record))));
     const writes = unchanged.map(({ key }) => ({ key, record: null }));
     localStore.removedRegisters.forget(id);
-    // These removals are *untraced*: no tombstones tell the backup of them. So add the metadata entry that makes the
-    // next backup a full one.
+    // These removals leave no tombstones (they are *untraced*), so an incremental backup would miss them. Request a
+    // full backup.
     const fullBackupRequest = writes.length > 0 ? [untracedRemovalEntry(clusterClock.wallMs())] : [];
     return {
       writes,
