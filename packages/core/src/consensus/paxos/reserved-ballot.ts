@@ -1,9 +1,12 @@
-// A transaction runs the two phases of Paxos separately. It first *reserves* a ballot for each of its keys: it gets the
-// ballot promised, or takes a promised ballot from the proposer's cache. It then computes the new values together, and
-// proposes each once, as an *intent* (a provisional write). This file has the helpers for such reserved ballots.
+// A transaction runs the two phases of Paxos separately. It first *reserves* a ballot for each of its keys. It then
+// computes all new values together, and proposes each once, as an *intent* (a provisional write).
 //
-// A `ReservedBallot` comes with the key's current `proposal`, which is known to be chosen if `isSettled`. For a key
-// without a value, `floor` is an upper bound on the versions of deleted keys whose rows were garbage-collected.
+// A `ReservedBallot` also has the key's current `proposal`, which is known to be chosen if `isSettled`. There are three
+// ways to reserve a ballot:
+// - A majority promises the ballot. `promises` has their replies.
+// - It is taken from the proposer's cache: a majority promised it during the previous write. `promises` is empty.
+// - Only the replicas in the proposer's region promise it. `offer` is then set, and lists them as `near`. The proposal
+//   goes to the other replicas first, which promise and accept in one step, and to the near ones last (`offer.ts`).
 
 import type { StoreName } from '../../base/ids.ts';
 import { type AttemptStatusLookup, applyKnownOutcomes, placeholderTombstone } from '../transactions/markers.ts';
@@ -20,13 +23,11 @@ export function reservedBallotFromCache({ ballot, proposal, members, floor }: Ba
 }
 
 /**
- * Makes `store` get the proposal only after another replica has accepted it. A store that serves strong reads locally,
- * under a lease, cannot do so while its row has a pending proposal, and this keeps that time short.
+ * Changes a cached ballot so that `store` gets the proposal only after another replica has accepted it. A store that
+ * holds a lease cannot serve reads locally while its row has a pending proposal, and this keeps that time short.
  *
- * This borrows `offer`, which normally means that only the replicas in `offer.near` have promised. A proposer sends its
- * accept to those last. Here the ballot is from the cache, so a majority has promised it, and only the order changes.
- * `base` lists conditions for the other replicas to check. The zeros disable its conditions on removed keys
- * (`floorVersion`) and on clocks (`pastMs`).
+ * An offer is sent in just that order, so the result is an offer whose only near replica is `store`. Its `base` is what
+ * the recipients check: that nothing newer than `proposal` was accepted. The zeros add no further conditions.
  */
 export function withStoreAcceptingLast(store: StoreName, reservation: ReservedBallot): ReservedBallot {
   const { members, proposal } = reservation;
@@ -61,8 +62,9 @@ export function readValueFromPromises({
 
 /**
  * Returns the value that a transaction starts from: the register's value after applying the known outcomes of earlier
- * transactions (`statusOf`), or a tombstone if it has expired or there is none. If the result still has an intent, the
- * caller must first get that intent's transaction committed or aborted.
+ * transactions (`statusOf`), or a tombstone if it has expired or there is none. A key without a value may have been
+ * deleted and garbage-collected, so its versions continue from `floor`, an upper bound for all such keys.
+ * If the result still has an intent, the caller must first get that intent's transaction committed or aborted.
  */
 export function transactionStartValue(
   { proposal, floor = NO_FLOOR, promises }: ReservedBallot,

@@ -1,6 +1,11 @@
-// Applies a put or a delete to a record: decides which siblings the write replaces, keeps or moves to the ledger.
+// Applies a put or a delete to a record. The write replaces the siblings that its client has seen, and keeps the rest.
+// The client's *context* says what it has seen: the writes that a version vector covers, and possibly one more write
+// (`extraDot`).
 //
-// A *winner* is the sibling that readers see under last-writer-wins. *Changes* are the CRDT entries of partial updates.
+// A last-writer-wins namespace keeps siblings too, but readers see only the latest, the *winner*. When a write replaces
+// siblings that have lost, they move to the ledger.
+//
+// See "Merging records" in docs/internals/replication.md.
 
 import type { StoreId } from '../../base/ids.ts';
 import { invariant } from '../../base/invariant.ts';
@@ -48,13 +53,12 @@ export interface NewValue {
 export const SIBLINGS_MAX = 100;
 
 /**
- * Applies a put or a delete to a record without changes. The new value is added under `dot`. It replaces all tombstones, and the siblings
- * that the client has seen according to `context`. The record's version vector then includes that of the context.
+ * Adds `value` to the record under `dot`, and drops all tombstones and the siblings that `context` has seen. The record
+ * must have no partial updates, such as increments. If the context has an `extraDot`, this replica must already have
+ * that write.
  *
- * A write without a context replaces all that this replica holds, so only truly concurrent writes become siblings. If the context names a
- * single write besides its vector (`Context.extraDot`), this replica must already have that write.
- *
- * `ledgerPolicy` is set only in a last-writer-wins namespace. docs/internals/changes.md has the numbered rules.
+ * A write without a context replaces all that this replica holds, so only truly concurrent writes become siblings.
+ * `ledgerPolicy` is set only in a last-writer-wins namespace.
  */
 export function updateRecord(
   current: VersionedRecord | undefined,
@@ -169,18 +173,19 @@ export function hasNewerWriteAt(store: StoreId, record: VersionedRecord, context
   const seen = coveringVector(context);
   if (sequenceIn(record.vector, store) <= sequenceIn(seen, store)) return false;
   const unseen = record.siblings.filter((one) => isValueOrTombstone(one) && !covers(seen, one.dot));
-  // Say that the client read siblings X and Y, and replaces only X: `valueSelector` is `SELECT_BY_DOT`, and `extraDot`
-  // is X's dot. If X is still here, and was not rewritten with partial updates applied (`foldedMs` is 0), replacing X
-  // adds no conflict. Unseen siblings are then no reason to reject the write: the client's own writes may have created
-  // them.
+  // The remaining cases depend on the form of the context.
+  // The client read siblings X and Y, and replaces only X, whose dot is `extraDot`. That adds no conflict as long as X
+  // is still here, and no write has folded partial updates into X (`foldedMs`). Unseen siblings then do not count,
+  // because the client's own writes may have created them.
   const isUnchangedTarget = (one: Sibling): boolean =>
     extraDot !== undefined && sameDot(one.dot, extraDot) && !one.causal?.foldedMs;
   if (valueSelector === SELECT_BY_DOT && record.siblings.some(isUnchangedTarget)) return false;
+  // The usual case: the vector covers all that the client has read.
   if (vector.size > 0) return unseen.length > 0;
-  // A context with only `extraDot` names a single value, and does not show which other values its client has read. So
-  // unseen values are a reason to reject the write only if the named value has been replaced.
+  // The context names only the value to replace, by its dot. The client may have read the other values too, so they
+  // count only if the named value is gone.
   if (extraDot) return unseen.length > 0 && !record.siblings.some(({ dot }) => sameDot(dot, extraDot));
-  // Here a `valueSelector` is the digest of one value, which does not show what else the client has read either.
-  // Without one, the context is empty: the client saw no value, so any live value is new to it.
+  // The context names only the value to replace, by its hash (`valueSelector`), so the other values do not count. Or it
+  // is empty: the client saw no value, so any live value is new to it.
   return valueSelector === undefined && unseen.some((one) => isLive(one, wallMs));
 }

@@ -32,8 +32,12 @@ interface Collaborators extends HelloCollaborators {
 }
 
 /**
- * Exchanges hello messages (the first message on a new connection) and periodic pings with every peer. They carry a
- * node's store id and replication progress, prove that the node is alive, and measure round-trip times.
+ * Tells every peer that this node is alive, and what state it is in. A connection starts with a *hello*, which has the
+ * store's id, sequence and claims. After that, each tick sends a *ping*, which repeats those fields. The peer responds
+ * with a *pong*, which echoes the ping's wall time, and so gives the round-trip time.
+ *
+ * Other subsystems piggyback on pings whatever all peers must know, such as clocks, health, quota usage and lost data.
+ * This class collects those fields, and hands the received ones to their subsystems.
  */
 export class Heartbeat {
   readonly messages: MessageHandlers<typeof HELLO | typeof PING | typeof PONG> = {
@@ -87,9 +91,9 @@ export class Heartbeat {
   }
 
   /**
-   * Whether this node may send hellos and pings to the peer. A peer on the same database uses them to verify that the
-   * database has lost no writes. So this node must first pass that check itself (`mayReplicate`). Otherwise, after a
-   * rollback, it would report the rolled-back state, and the peer would take that as confirmation.
+   * Whether this node may send hellos and pings to the peer. Nodes that share a database check it for a rollback by
+   * comparing it with what the others report. So this node stays silent towards them until it has passed that check
+   * itself (`mayReplicate`). Otherwise it could report the rolled-back state, and so confirm it.
    */
   #maySendTo(peer: Peer): boolean {
     return this.#context.status.mayReplicate || !this.#context.peers.sharesStore(peer);
@@ -107,10 +111,9 @@ export class Heartbeat {
       bootstrap.isBootstrapped(),
       claims,
     ]);
-    // Ping immediately, without waiting for the next tick. Only a ping carries this node's clock, which
-    // the peer may need for its first write. Pings normally list only the data losses that no operator has accepted
-    // yet. This one lists all (`known`), so that a peer that missed an acceptance learns of it before it assigns
-    // versions to new writes.
+    // Ping at once, because the peer may need two things for its first write. One is this node's clock. The other is
+    // the full list of data losses (`loss-reports.ts`), since key versions must jump ahead after a loss. Most pings
+    // omit the losses that an operator has accepted, and the peer may have missed those while it was disconnected.
     this.#ping(peer, this.#buildCommonFields(this.#context.losses.known));
   }
 
@@ -135,11 +138,9 @@ export class Heartbeat {
 
   onTick(): void {
     const { peers, calls, self } = this.#context;
-    // Two tasks for a shared database: tell its adapter which sequence the store's other nodes have reached, and return
-    // to the former primary if no node has used a promoted standby.
+    // These two calls matter only if several nodes share this store's database (docs/internals/shared-stores.md).
     reportOthersProgress(this.#context);
     abandonUnusedTimeline(this.#context);
-    // Reports on quotas, alerts and the garbage collection throttle. `toRegion` adds the clients' rate limit usage.
     const { toAll, toRegion } = collectReports(this.#context, this.#collaborators.throttle);
     const state = this.#buildCommonFields(this.#context.losses.lossesToSend());
     for (const peer of peers.all()) {
@@ -156,6 +157,7 @@ export class Heartbeat {
     // times.
     const wallMs = Math.floor(clock.wallMs());
     this.#unanswered.add(peer.node, wallMs);
+    // The claims are sent in full (`all`), or as the `changes` since an update that the peer has confirmed.
     const { number, since, all, changes } = this.#claims.updateFor(peer);
     const ping: Ping = [
       PING,
@@ -174,7 +176,6 @@ export class Heartbeat {
         // How many notices of chosen Paxos values this node has sent on this connection.
         ...(peer.notices.sent === 0 ? [] : [[EXTRA.notices, peer.notices.sent] as const]),
         ...state,
-        // The health grades, which say how slow this node's components are.
         ...gradeFieldsForPing(this.#context, peer),
         ...reports,
       ]),
@@ -195,7 +196,7 @@ export class Heartbeat {
     const { peers, appliedSequences, clusterClock } = this.#context;
     const { identity } = this.#collaborators.replication;
     const [, wallMs, storeId, sequence, isBootstrapped] = ping;
-    // `undefined` if the ping has only changes to claims that this node has not received.
+    // `undefined` if the ping's claims are changes to an update that this node lacks.
     const claims = this.#claims.onPing(peer, ping);
     // Pings and pongs also renew *permits*. A permit tells the receiver of a forwarded write that the sender is still
     // waiting for the result.
@@ -205,7 +206,6 @@ export class Heartbeat {
       withExtras<Pong>([PONG, wallMs], [...this.#claims.buildConfirmation(peer), ...permitRenewal]),
     );
     learnLosses(this.#context, ping);
-    // Record the stores that the peer reports as incomplete, which means that they have lost some rows.
     learnIncompleteStores(this.#context, ping);
     if (!claims) return;
     deliverReports(this.#context, this.#collaborators.throttle, peer, ping);
@@ -238,8 +238,8 @@ export class Heartbeat {
     // outage.
     appliedSequences.onProgress();
     this.#context.catchUp.onProgress();
-    // The check for a rollback waits to hear from the peers, so let it see whether it has heard enough. `false` means
-    // that its timeout does not restart, as it may at the first hello from any peer.
+    // After a start, writes wait until enough peers have reported what they have seen of this store. This ping may
+    // complete those reports. The argument is true only for the very first hello, which can prolong the wait.
     if (isFirstPing) identity.onFirstHello(false);
   }
 

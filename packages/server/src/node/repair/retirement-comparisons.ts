@@ -20,14 +20,19 @@ interface ComparisonStart {
 }
 
 /**
- * Tracks the anti-entropy comparisons that are required after a store is retired (declared lost). The retired store's
- * last writes may have reached only some replicas, and no stream delivers them to the others. A comparison with each
- * surviving replica does. Any write that this store lacks after that is lost, so requests with a session token stop
- * waiting for it.
+ * Determines when this store has all the surviving writes of a retired store.
+ *
+ * A request waits for the writes that its session token names. If their store has been retired, no stream will deliver
+ * them, but they may have reached some other replica. So after a retirement, this store runs an anti-entropy
+ * *comparison* with each surviving store. A write that is still missing after that is lost, and requests stop waiting
+ * for it.
+ *
+ * A retirement is identified by the layout version that recorded it. A metadata entry stores, for each surviving store,
+ * the latest retirement after which it was compared.
  */
 export class RetirementComparisons {
   readonly #context: Dependencies;
-  /** The result of `storesToCompare` at the last call of `hasNewlyDue`, each name with the retirement's version. */
+  /** The comparisons that were due at the last call of `hasNewlyDue`, as `<store name> <layout version>`. */
   #previouslyDue = new Set<string>();
 
   constructor(context: Dependencies) {
@@ -40,21 +45,21 @@ export class RetirementComparisons {
    */
   hasAllSurvivingWrites(id: StoreId, isRelevantStore: (store: StoreName) => boolean): boolean {
     const { bootstrap, catalog } = this.#context;
-    // *Absent* and *away* both describe a retired store that has not returned. Its entry lists its `ids`, and the
-    // layout version that retired it (`since`). An id that is not listed may be the store's new id, after a return that
-    // this node has not learned of yet.
+    // The store must be retired, and not have returned, both in the latest layout (`absentRetiredStores`) and in the
+    // layout on this node's disk (`isRetiredAndAway`). An id that the retirement does not list may be the store's new
+    // id, after a return that this node has not learned of yet.
     const retired = catalog.layout.absentRetiredStores().find(({ ids }) => ids.includes(id));
     if (!retired || !catalog.layout.isRetiredAndAway(storeNameOf(id)) || !bootstrap.isBootstrapped()) return false;
     return !this.#storesNotComparedSince(retired.since).some(isRelevantStore);
   }
 
-  /** The stores with which a comparison is required, and would be final if it began now (see `#wouldBeFinal`). */
+  /** The stores that are *due*: not compared since the latest retirement, and ready for it (`#wouldBeFinal`). */
   storesToCompare(): readonly StoreName[] {
     const version = this.#latestRetirementVersion();
     return version === 0 ? [] : this.#storesNotComparedSince(version).filter((name) => this.#wouldBeFinal(name));
   }
 
-  /** Whether `storesToCompare` has gained a store since the last call. */
+  /** Whether a comparison has become due since the last call, so that anti-entropy should run at once. */
   hasNewlyDue(): boolean {
     const before = this.#previouslyDue;
     this.#previouslyDue = new Set(this.storesToCompare().map((name) => `${name} ${this.#latestRetirementVersion()}`));

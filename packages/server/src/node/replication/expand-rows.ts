@@ -24,10 +24,13 @@ import { fetchDifferences } from './fetch-differences.ts';
 import { decodeLastWriteSequence, extractDeltaBase, gatewayOf } from './row-sources.ts';
 import { StreamBases, type StreamId } from './stream-bases.ts';
 
-// To save bandwidth, the *origin* (the store that sends a replication stream) may send a row as a *delta*: its
-// difference from a *base*, a row that the receiver can find nearby. This file turns such deltas back into whole rows.
-// A *neighbour* is another store in this region. A key's *gateway* is the store in this region that gets the key's
-// whole rows from other regions. Its neighbours fetch them from it.
+// To save bandwidth between regions, the *origin* (the store that sends a replication stream) may send a row as a
+// *delta* against a *base*: bytes that the receiver can find in its own region. `shorten-rows.ts` makes the deltas, and
+// this file turns them back into whole rows. There are three kinds of base:
+// - For a changed record: an earlier record of the key, usually the last one that this stream delivered.
+// - For a register: its value, which the Paxos accept request delivers.
+// - The same row at a *neighbour*, another store of this region. Only one replica per region, the key's *gateway*, is
+//   sent the whole row, and the others fetch it from there.
 
 export type ExpandDependencies = Pick<
   NodeContext,
@@ -78,10 +81,12 @@ export function hasDeltas(batch: ReplicationBatch): boolean {
 }
 
 /**
- * Reconstructs the rows that `shorten-rows.ts` has sent as deltas. It searches for a delta's base in the rows that
- * the stream has delivered, in this store, and at a neighbour in this region. The hash in a delta proves that the
- * result is exactly the row that the origin sent, so a wrong base can never be merged.
- * If no base matches, it fetches the origin's current row, which includes all writes of the row that was sent.
+ * Expands deltas in up to three steps:
+ * 1. Tries every base that is available in this region, and waits for those that are still on their way. Guessing is
+ *    safe, because a delta carries the hash of the row that it must produce.
+ * 2. For a changed record, asks the origin for a new delta, against this store's own record.
+ * 3. Fetches the whole row from the origin.
+ * Steps 2 and 3 give the origin's current row, which includes all writes of the row that was sent.
  */
 export class RowExpander {
   readonly #context: ExpandDependencies;
@@ -132,20 +137,22 @@ export class RowExpander {
     }
   }
 
-  /** Tries the bases that are currently available. Returns the rows whose base may still arrive, and the neighbours that they wait for. */
+  /**
+   * Tries the bases that are available now. Returns the rows worth waiting for, and the neighbours that they wait for.
+   */
   async #tryBases(
     source: SourceStream,
     unresolved: readonly Row[],
   ): Promise<{ rows: readonly Row[]; neighbours: readonly Peer[] }> {
     const { localStore, links, catalog } = this.#context;
-    // The base of a strong key's row is its value, which may still be on its way here in a large Paxos accept request.
-    // `isArriving` tells only that the link is delaying some request from the origin's node.
+    // A register's delta can overtake the large accept request that carries its base. The link knows only that some
+    // request from the origin's node is still in transit, so assume that it is that accept request.
     const isAcceptArriving = links.isArriving(source.node, FLOW.requests);
     const localRows = await localStore.readAllBytes(unresolved.map(({ key }) => key));
     for (const [at, row] of unresolved.entries()) {
       if (isBasedOnStream(row)) this.#expandFromStreamBase(source, row, localRows[at]);
       else this.#tryRowsAsBase(row, row.previousRow?.wholeRow, localRows[at]);
-      // The local store's cached recent values may serve as bases too.
+      // The base may also be a value that this store has recently rejected or replaced.
       this.#tryBase(row, localStore.recentValues.get(row.key)?.bytes);
       this.#tryRowsAsBase(row, ...localStore.recentValues.earlierRows(row.key));
     }
@@ -154,7 +161,8 @@ export class RowExpander {
     const rowsAwaitingAccept = stillUnresolved.filter(
       ({ key, isAtNeighbour }) => isAcceptArriving && !isAtNeighbour && isStrong(catalog, key),
     );
-    // The large request that is arriving may be for another key. So wait for it only if fetching these rows would be expensive.
+    // The request in transit may be for another key. So wait for it only if the whole rows are too large to fetch
+    // cheaply.
     const acceptedBytes = rowsAwaitingAccept.reduce(
       (sum, { receivedBytes }) => sum + deltaTargetLength(receivedBytes),
       0,
@@ -221,8 +229,9 @@ export class RowExpander {
   }
 
   /**
-   * Whether the origin's stream to the neighbour may still deliver the row there: the neighbour reaches the origin, and
-   * its claim is below the row's batch. A row of a bootstrap is not on its way to a neighbour that is bootstrapped.
+   * Whether the origin may still send the row to the neighbour: the neighbour can reach the origin, and has not yet
+   * merged the origin's writes up to the row's batch. But if this store is bootstrapping, it is copying old rows, which
+   * the origin does not send again to a neighbour that has finished its own bootstrap.
    */
   #mayStillReceive(neighbour: Peer, { storeId, isBootstrap }: SourceStream, { upTo }: Row): boolean {
     const isTrusted = (this.#distrustedUntilMs.get(neighbour) ?? 0) <= this.#context.clock.monotonicMs();

@@ -40,7 +40,11 @@ export interface NodeOptions extends BackupOptions, GcOptions, RepairOptions {
   /** The access control rules. Without them the cluster is open: every client may do everything. */
   readonly accessRules?: AccessRules | undefined;
   readonly rateLimits?: RateLimits | undefined;
-  /** From this wall time on, a node that starts with an empty store waits for its cluster. Default: never. */
+  /**
+   * A node with an empty store that reaches no peer cannot tell a new cluster from a network partition. If it starts at
+   * or after this wall time, it serves nothing until it has reached a store with data, or a majority of the stores.
+   * Default: it never waits.
+   */
   readonly emptyNodesWaitFromMs?: number | undefined;
   /** Whether requests are rejected under overload, and how many have been. */
   readonly shedding?: LoadShedding;
@@ -54,7 +58,7 @@ export interface NodeOptions extends BackupOptions, GcOptions, RepairOptions {
   readonly version: string;
   /** Lists adapter problems for operators, such as a certificate that is about to expire. */
   readonly adapterProblems?: () => readonly string[];
-  /** Why the store's cache is not in use, or `undefined` if there is no problem. */
+  /** Why the Redis cache in front of the store is not in use. `undefined` if there is no problem. */
   readonly cacheProblem?: (() => string | undefined) | undefined;
   readonly processLoad?: () => ProcessLoad;
   /** For the simulator: creates clusters and namespaces as release 0.5.0 did, with one replica per region. */

@@ -11,15 +11,15 @@ import { endOfPreviousCopy } from '../points/restore-point.ts';
 import type { StoreCopy } from './store-copy.ts';
 
 /*
- * A store's backup (its *copy*) ends with a summary, from which a restore can tell whether a key that the copy lacks
- * was deleted, was lost, or had not arrived. Releases up to 0.6.0 wrote no summary. Where a restore needs one, it
- * rereads such a copy and infers the summary from its rows.
+ * A restore merges the backups (*copies*) of all stores. If one copy has a key and a later copy lacks it, the key may
+ * have been deleted, or lost, or may not have reached the later copy's store. Each copy has a *summary*, from which the
+ * restore can tell which. Releases up to 0.6.0 wrote no summary, so this file infers a substitute from the rows.
  */
 
 /**
- * The shortest assumed time from a delete to the removal of its tombstone. If two copies are closer together than this,
- * a key that only one of them has is treated as a write in flight, and kept. A tombstone is removed sooner only by an
- * erasure, or in a namespace that retains no deleted keys.
+ * A tombstone is assumed to last at least this long. So if two copies are closer together than this, a key that only
+ * one of them has is treated as a write in flight, and kept. The assumption fails only if deleted data is explicitly
+ * erased, or in a namespace that retains no deleted keys.
  */
 const REMOVAL_MS_MIN = 1_000;
 
@@ -27,10 +27,12 @@ const REMOVAL_MS_MIN = 1_000;
 export const beganAfter = ({ beganAtMs }: StoreCopy, atMs: number): boolean => beganAtMs > atMs + REMOVAL_MS_MIN;
 
 /**
- * Sets `inferredSummary`, the substitute for a summary, on each copy that began after another copy ended, and so may
- * lack keys that were deleted in between. `inferredSummary.reached` is the last write per origin store that the copy's
- * store has had. `inferredSummary.sinceMs` is when its current disk was first backed up, or 0 if the store has had no
- * other disk.
+ * Sets `inferredSummary` on each copy without a summary that began after another copy ended, and so may lack keys that
+ * were deleted in between. It has two fields:
+ * - `reached`: a version vector of the writes that the store has received. If the copy lacks one of them, the restore
+ *   takes that write as deleted.
+ * - `sinceMs`: when the store's current disk was first backed up, or 0 if the store has had no other disk. A disk that
+ *   is newer than a key's backup may simply not have been bootstrapped yet.
  * @throws any error of `readSegments`
  */
 export async function inferSummaries(
@@ -43,8 +45,8 @@ export async function inferSummaries(
   for (const copy of copies) {
     if (copy.summary || !copy.isComplete || !beganAfter(copy, oldestMs)) continue;
     const { id, store, segments } = copy.point;
-    // Streams preserve the order of each origin's writes, so a store that has one write has had the earlier ones too.
-    // Start with the store's own writes, up to the last sequence (`upTo`) of the copy's last object (*segment*).
+    // Streams preserve order, so a store that has write 90 of another store has received its earlier writes too. The
+    // join of all rows' vectors therefore gives `reached`. Start with the store's own sequence at the end of the copy.
     let reached = join(EMPTY_VECTOR, new Map(segments.slice(-1).map(({ upTo }) => [id, upTo])));
     const addVectorsOf = async (read: readonly Segment[]): Promise<void> => {
       for await (const { rows = [] } of readSegments(backup, read))

@@ -13,15 +13,19 @@ import { lastPointPerStore, type StorePoint } from '../points/restore-point.ts';
 import { type BackupReadContext, withMergedRows } from './merge-copies.ts';
 
 /*
- * A store can back up eventual writes that it has not replicated yet, and then lose its disk. The cluster
- * reports no loss, since most replicas are intact, and the new disk's backup hides the old disk's. Clients
- * have continued without those writes, so a restore omits them, but reports that. A *copy* is one store's backup.
- * It consists of objects called *segments*, and ends with a *summary* that includes the store's claims. A segment has
- * the writes up to the sequence `upTo`. A copy's `point` has the store's name (`store`) and its disk's id (`id`).
+ * Warns of eventual writes that a restore omits because they were lost with a disk.
+ *
+ * Say that store A backs up a write, and loses its disk before it has replicated the write. The cluster reports no
+ * loss, since most replicas are intact. A gets a new disk, and so a new id, and starts a new backup. A restore reads
+ * only the latest backup of each store (its *copy*), so it omits the write. That is intended, because clients have
+ * continued without the write, but the operator should know. So this file reads the old disk's last copy too.
+ *
+ * A copy consists of *segments*, each with the rows up to a sequence (`upTo`), and has a *summary* with the store's
+ * claims. In a copy's `point`, `store` is the store's name and `id` its id. In a segment, `store` is the id.
  */
 
 /**
- * Records a risk, to warn the operator, for the keys with writes that only the last copy of a replaced disk has. `rows`
+ * Records the risk `replaced-disk` for each key whose values would differ if the old disks were restored too. `rows`
  * are the merged copies that will be restored. No row changes.
  */
 export async function flagReplacedDisks(reading: BackupReadContext, rows: MergedRows): Promise<void> {
@@ -43,20 +47,21 @@ export async function flagReplacedDisks(reading: BackupReadContext, rows: Merged
 const claimOf = ({ summary }: StoreCopy, id: StoreId): number => summary?.claims[id] ?? 0;
 
 /**
- * Yields the end (*tail*) of each replaced disk's last copy, if the new disk (`successor`) lacks some of its writes.
- * The tail starts at the lowest claim for the old disk, among the stores that have merged any of its writes.
+ * Yields, for each replaced disk that has backed up writes which its successor lacks, the segments that may hold
+ * unreplicated writes: the *tail* of its last copy. If the other copies claim the old disk's writes up to 70 and 90,
+ * the tail is what follows 70. Copies without any claim on the old disk are ignored.
  */
 function* unreplicatedTails({ segments }: BackupReadContext, { copies }: MergedRows): Generator<StorePoint> {
   for (const [id, diskSegments] of Map.groupBy(segments, ({ store }) => store)) {
     const successor = copies.find(({ point }) => point.store === storeNameOf(id));
     if (!successor || copies.some(({ point }) => point.id === id)) continue;
-    // The old disk's last copy. `true` takes it to its highest sequence, whatever the dates of its segments.
+    // The latest state of the old disk's last copy, with no time limit.
     const [last] = lastPointPerStore(diskSegments, Number.POSITIVE_INFINITY, true);
     if (!last?.segments.some(({ upTo }) => upTo > claimOf(successor, id))) continue;
     const claims = copies.map((copy) => claimOf(copy, id)).filter((claim) => claim > 0);
     const mergedUpTo = claims.length > 0 ? Math.min(...claims) : 0;
-    // A copy starts with a full backup, up to its first segment with `isEnd`. That part is written in key order, so if
-    // it has unmerged writes, they may be in any of its segments, and all must be read.
+    // A copy starts with a full backup, which ends at the first segment with `isEnd`. Its rows are in key order, not
+    // write order, so a tail that begins within the full backup must include all of it.
     const isInFullCopy = mergedUpTo < (last.segments.find(({ isEnd }) => isEnd)?.upTo ?? 0);
     yield { ...last, segments: last.segments.filter(({ upTo }) => isInFullCopy || upTo > mergedUpTo) };
   }
@@ -69,6 +74,8 @@ async function flagUnreplicatedIn(
   disk: StorePoint,
 ): Promise<void> {
   const map = await rows.replicaMap(id);
+  // The losses that the cluster has detected for this store since this backup. A `mark` is the time of the detection,
+  // expressed as a key version.
   const reportedLosses = lossesKnownTo(rows.copies).filter(
     (loss) => loss.stores.includes(disk.store) && versionByClock(disk.atMs) < loss.mark && lossMayAffect(loss, id),
   );
@@ -78,8 +85,9 @@ async function flagUnreplicatedIn(
   for await (const page of replacedDiskRows.table.pages(id)) {
     const found = await rows.table.get(page.map(([key]) => key));
     for (const [at, [key, row]] of page.entries()) {
+      // The keys of this map are the copies of the key's replicas.
       const replicas = map.replicasOf(key);
-      // Skip strong keys, and the keys of losses that the cluster has reported, which `lost-disks.ts` deals with.
+      // Skip strong keys, and keys that may have lost a majority of their replicas: `lost-disks.ts` recovers those.
       if (isRegisterBytes(row) || reportedLosses.some((loss) => mayHaveLostMajority(loss, replicas))) continue;
       const wasMerged = [...decodeRecord(row).vector].every(([origin, sequence]) =>
         [...replicas.keys()].some((copy) => claimOf(copy, origin) >= sequence),

@@ -7,11 +7,11 @@ const CACHED_READ_MS_MAX = 0.05;
 const COPIED_BYTES_PER_MS = 1_000_000;
 /** The fraction of its time that the event loop may spend waiting for the disk. It is well below the 1% that would show in a p99. */
 const WAITING_SHARE = 1 / 500;
-/** The unused share of up to this much past time is *saved*, so that a rare short wait does not exhaust the budget. */
+/** Unused budget is saved for up to this long, so that a rare short wait does not exhaust the budget. */
 const ACCUMULATE_MS_MAX = 1_000;
 /**
- * Each read that hits the page cache *earns* `ms` of extra budget, up to `msMax` in total. As a fetch, that read would
- * cost the event loop several times `ms`. So a few disk waits must not send all the cached reads to the pool.
+ * Each read that hits the page cache *earns* `ms` of budget, up to `msMax` in total. A fetch costs the event loop
+ * several times `ms`, so if most reads hit the cache, a few disk waits are cheaper than fetching for all of them.
  */
 const EARNED = { ms: 0.01, msMax: 25 };
 /** Only one fetch in this many is checked for disk access, because querying the disk read counter takes time. */
@@ -22,8 +22,9 @@ const SPENT_MS_MAX = 20_000;
 const SERIES = { length: 4, gap: 16 };
 
 /**
- * Limits the time that synchronous reads make the event loop wait for the disk. It is a token bucket: with no budget
- * saved or earned, a disk wait of 1 ms sends the reads of the next 500 ms to the thread pool.
+ * Limits the time that synchronous reads make the event loop wait for the disk. It is a token bucket that fills in two
+ * ways: with time (`WAITING_SHARE`), and with reads that hit the page cache (`EARNED`). If the bucket is empty, a disk
+ * wait of 1 ms sends the reads of the next 500 ms to the thread pool.
  */
 export class WaitBudget {
   /** Queries the *disk read counter*: the operating system's count of this process's reads that reached a disk. */
@@ -78,8 +79,9 @@ export class WaitBudget {
   }
 
   /**
-   * Call it when a fetch starts. If it returns a function, call that when the fetch has ended. A sampled fetch that did
-   * not touch the disk earns the budget of `FETCHES_PER_SAMPLE` fast reads.
+   * Lets the budget recover early once the data is in the page cache again. Call it when a fetch starts, and call the
+   * returned function, if any, when the fetch has ended. A sampled fetch that did not touch the disk earns as much as
+   * `FETCHES_PER_SAMPLE` cache hits.
    */
   onFetch(): ((nowMs: number) => void) | undefined {
     if (!this.#doesCounterWork || ++this.#fetches % FETCHES_PER_SAMPLE > 0) return undefined;

@@ -1,9 +1,12 @@
-// A strong key is *hot* for a few seconds after requests have conflicted on it. Its writes are then routed to one node,
-// the *meeting node*, which orders them so that they stop preempting each other. If only one region uses the key, that
-// node is in that region. If several do, the key is *shared*, and that node is the one nearest to the replicas. Each
-// node reports its *distance* to a namespace's replicas, in milliseconds.
-// A *grade* is a number that rates the health of a node's disk and links. Lower is better: `WELL` is the best, `SLOW`
-// the next, and `UNAVAILABLE` the worst.
+// Paxos proposers that write the same key preempt each other. So a key is *hot* for a few seconds after a conflict, and
+// all its writes then go to one node, the *meeting node*, which orders them.
+//
+// Each node chooses the meeting node by itself, from what the nodes report. It prefers, in this order:
+// 1. The lowest *grade*, which rates a node's disk and links: from `WELL`, through `SLOW`, to `UNAVAILABLE`.
+// 2. A node in the only region that uses the key. A key that several regions use is *shared*, and has no such region.
+// 3. The lowest *distance*: the node's round trip to a majority of the replicas, plus its round trip to the farthest.
+//
+// See "Contention" in docs/internals/registers.md.
 
 import { BoundedMap } from '@meridian/core/base/bounded-map';
 import {
@@ -32,16 +35,16 @@ const HOT_MS = 5_000;
 /** While a key stays hot, the other nodes are notified again at this interval. */
 const RENOTIFY_MS = 1_000;
 /**
- * A key that becomes hot by losing a conflict to another region counts as shared for this long. By
- * then the winner has reported whether it still uses the key.
+ * A key counts as shared for this long if it became hot when this node lost a conflict to another region. By then the
+ * winner has reported whether it still uses the key.
  */
 const SHARED_AFTER_CONFLICT_MS = 1_000;
 const KEYS_MAX = 10_000;
-/** Round-trip times are compared in buckets of this width, so that jitter rarely changes which node is the meeting node. */
+/** Distances are compared in buckets of this width, so that jitter rarely changes the meeting node. */
 const DISTANCE_STEP_MS = 20;
 /**
- * The bucket width for nodes in the only region that uses a key. All real distances fall into the first bucket. A node
- * with a bad link adds a penalty to the distance that it reports, which puts that node into a later bucket.
+ * The bucket width for nodes in the only region that uses a key. It is so wide that it only separates the nodes with a
+ * bad link, which add a large penalty to their distance, from the others.
  */
 const BAD_STEP_MS = 5_000;
 const NEVER = Number.NEGATIVE_INFINITY;
@@ -113,9 +116,7 @@ export class HotKeys {
     return store === self.store || peers.bestNodeOfStore(store)?.region === self.region;
   }
 
-  /**
-   * Records another node's notice that a key is hot. The notice is not forwarded, or nodes would keep a key hot by notifying each other.
-   */
+  /** Records that another node has marked a key as hot. Announcing that in turn would keep the key hot forever. */
   onHotNotice(key: RecordKey, isChanging: boolean): void {
     this.#makeHot(key, isChanging);
     // A node outside the placement is never the meeting node, so nobody needs its distance.
@@ -124,10 +125,11 @@ export class HotKeys {
   }
 
   /**
-   * Records that a request in this region uses the hot keys among `keys`, and notifies the other nodes.
-   * Suppose that a transaction uses x, which is shared, and y, which is not. The whole transaction runs at x's meeting
-   * node, so y becomes shared for as long as x is. All the hot keys stay shared for at least `sharedMsMin`.
-   * Does nothing until the cluster runs the protocol version that has these notices (`USED_KEYS_SINCE`).
+   * Records that a request in this region uses the hot keys among `keys`, and notifies the other nodes, if the
+   * cluster's protocol version has such notices.
+   *
+   * The keys become shared for at least `sharedMsMin`, and for as long as any one of them is. For example, a
+   * transaction on a shared key x and a key y runs entirely at x's meeting node, so y's other writes must go there too.
    */
   onUsed(keys: readonly RecordKey[], sharedMsMin = 0): void {
     const { catalog, clock, self, upgrade } = this.#context;
@@ -142,8 +144,8 @@ export class HotKeys {
     const isShared = sharedMs > 0;
     for (const { key, heat } of hot) {
       heat.users.shareUntil(nowMs + sharedMs);
-      // When the key stops being shared, announce it as hot again. Otherwise it may no longer be hot at the former
-      // meeting node, which would then ignore the notice that the key has moved to this region.
+      // When the key stops being shared, its meeting node moves to this region. The former meeting node must learn of
+      // that, but ignores use notices unless the key is hot there. So announce the key as hot first.
       if (heat.lastUseNotice?.isShared && !isShared) this.markHot(key);
       if (heat.lastUseNotice?.isShared !== isShared || nowMs - heat.lastUseNotice.atMs >= RENOTIFY_MS) {
         heat.lastUseNotice = { atMs: nowMs, isShared };
@@ -154,9 +156,9 @@ export class HotKeys {
   }
 
   /**
-   * Called while clients queue to create a key that serves as a lock. Marks the key as hot and being written (`true`).
-   * The key is also made shared, for as long as a request makes its region a user of a key (`REGION_USE_TTL_MS`).
-   * Otherwise its meeting node would move when a second region starts to use it, and the queue would lose its order.
+   * Called when a client waits for a lock, that is, to create a key that exists. Makes the key hot and shared, even if
+   * only one region uses it. Otherwise the meeting node would move when a second region joins, and the queue of waiting
+   * clients would lose its order.
    */
   onLockAwaited(key: RecordKey): void {
     this.markHot(key, true);
@@ -164,8 +166,9 @@ export class HotKeys {
   }
 
   /**
-   * Records a notice that `region` uses a key, and considers it shared for another `sharedMs`. If the sender does not
-   * know that another region uses the key too, the two regions would compete, so this node sends a correcting notice.
+   * Records a notice that `region` uses a key, and considers it shared for another `sharedMs`. If this node knows that
+   * the key stays shared for much longer, it announces that. Otherwise the sender would choose a meeting node in its
+   * own region, which would compete with the one that the other regions use.
    */
   onUsedNotice(key: RecordKey, region: RegionName, sharedMs: number): void {
     const [heat, nowMs] = [this.#stateIfHot(key), this.#context.clock.monotonicMs()];
@@ -242,7 +245,10 @@ export class HotKeys {
     if (heat && isWrite) heat.writtenAtMs = this.#context.clock.monotonicMs();
   }
 
-  /** How long until all candidate meeting nodes of a newly marked key have reported their distance. 0 once they have. */
+  /**
+   * How long to wait, after a key has become hot, for the possible meeting nodes to report their distance. 0 if all
+   * have.
+   */
   msUntilDistancesKnown(key: RecordKey): number {
     const { catalog, peers } = this.#context;
     const soleRegion = this.#soleRegionOf([key]);
@@ -259,10 +265,9 @@ export class HotKeys {
   }
 
   /**
-   * Returns the meeting node, or `undefined` if that is this node. It is chosen among the key's replicas with the
-   * best grade: a node in the only region that uses the key, or else the node nearest to all replicas. The meeting
-   * node receives the values of other nodes' clients, so it is always in one of the namespace's regions. A node
-   * outside these regions gets `undefined` only if it knows no candidate.
+   * Returns the meeting node, chosen among the key's replicas, or `undefined` if it is this node. The meeting node sees
+   * the values of other nodes' clients, so it must be in one of the namespace's regions. A node outside those regions
+   * gets `undefined` only if it knows no candidate.
    */
   meetingPeer(namespace: NamespaceId, key: RecordKey): Peer | undefined {
     return this.#bestPeer(namespace, this.#soleRegionOf([key]), key);
@@ -328,9 +333,8 @@ export class HotKeys {
 }
 
 /**
- * Ranks a node by distance. A lower rank is better. A node in the only region that uses the key (`isPreferred`) gets
- * the rank -1, ahead of all others, unless it has a bad link. Smaller differences between such nodes are ignored, or
- * jitter would keep changing the meeting node.
+ * A lower rank is better. A node in the only region that uses the key (`isPreferred`) gets the best rank, -1, unless it
+ * has a bad link.
  */
 function distanceRank(distanceMs: number, isPreferred: boolean): number {
   return isPreferred ? Math.floor(distanceMs / BAD_STEP_MS) - 1 : Math.floor(distanceMs / DISTANCE_STEP_MS);

@@ -1,6 +1,9 @@
-// When a Paxos ballot is chosen, its proposer sends the other replicas a *notice*, which names the ballot but does not
-// carry the value. Each node keeps that knowledge in memory as a *flag*, and later writes it to the register's row.
-// A row holds the last proposal that it has `accepted`, and the last one that it marks as chosen (`committed`).
+// A replica that accepts a Paxos proposal does not know yet whether it will be chosen. The proposer tells it later, in
+// a *notice* that names the ballot but does not carry the value. A register's row records both facts: the last proposal
+// `accepted`, and the last ballot known to be chosen (`committed`).
+//
+// Writing each notice to its row at once would cost a second disk write per value. So a node keeps the notice in
+// memory, as a *flag*, and writes it to the row later.
 
 import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
@@ -16,8 +19,8 @@ import { Job } from '../../../runtime/job.ts';
 import type { DurableAcceptor } from '../durable-acceptor.ts';
 
 /**
- * How long a flag stays only in memory. The delay saves disk writes: if the register accepts another value meanwhile,
- * the flag is stored with that write. The remaining flags are written in batches.
+ * How long a flag stays only in memory. If the register accepts another value meanwhile, the flag is stored with that
+ * write. The remaining flags are written in batches.
  */
 const WRITE_DELAY_MS = 5_000;
 const CHECK_INTERVAL_MS = 250;
@@ -186,9 +189,8 @@ export class ChosenFlags {
   }
 
   /**
-   * Call this when a replica may have missed notices that ballots are chosen, or lost them in a restart.
-   * Replication normally skips rows whose value all replicas have. For the ballots currently flagged in memory
-   * it will send the rows anyway, so that the replica learns that they are chosen.
+   * Call this when a replica may have missed notices, or lost its flags in a restart. Replication then skips none of
+   * the rows that are flagged now (`rowsToReplicate`), so that the replica learns from the rows what is chosen.
    */
   onNoticeMissed(): void {
     this.#missedNotices += 1;
@@ -297,9 +299,9 @@ export class ChosenFlags {
     try {
       const missed = await this.#acceptor.flagAsChosen(dueBallots);
       for (const [key, ballot] of dueBallots) if (this.#isCurrentFlag(key, ballot)) this.#flags.take(key);
-      // Report the chosen values that this store lacks. But if it had accepted a value that is now gone, the value was
-      // a tombstone, and another node of this store has garbage-collected its row. Proposing that tombstone again would
-      // restart its removal at the other replicas, in an endless cycle.
+      // `missed` are the keys whose chosen value this store lacks. If the store had accepted the value, it was a
+      // tombstone, whose row another node of this store has garbage-collected since. Do not recover such a value:
+      // proposing the tombstone again would restart its removal at the other replicas, in an endless cycle.
       for (const key of missed) if (!acceptedHere.has(key)) this.#onValueMissing(key, dueBallots.get(key) as Ballot);
     } catch (error) {
       this.#failedAtMs = this.#clock.monotonicMs();
