@@ -1,10 +1,13 @@
-// Decides when a node may read, write, replicate, vote or be ready. docs/operations/node-states.md has the same
-// table for operators. The server's `node/store/health/live-facts.ts` supplies the facts.
-// To *vote* is to act as a Paxos acceptor. To be *ready* is to pass the readiness check of load balancers.
-// A store's *bootstrap* copies the other replicas' data into it. A *refill* repeats that for a store that lost rows.
-// After a start, a store must be *verified* before it writes, in case its disk was rolled back to an older snapshot.
+// Decides when a node may read, write, replicate, *vote* (act as a Paxos acceptor) or be *ready* (pass the check of
+// load balancers). `NodeFacts` are the inputs, `RULES` maps them to named states, and `NodeStatus` derives what the
+// node may do. The server's `node/store/health/live-facts.ts` supplies the facts, and docs/operations/node-states.md
+// has the states for operators.
 //
-// `NodeFacts` are the inputs, `RULES` maps them to named states, and `NodeStatus` derives what the node may do.
+// Two conditions of a store recur below:
+// - It is *bootstrapped* once it has copied the other replicas' data. A store that has lost rows repeats its bootstrap
+//   under a new id, which is called a *refill*.
+// - After each start, its disk might be an older snapshot. So before the store writes, it must be *verified*: either
+//   its peers confirm that it has all writes made under its id, or it takes a new id.
 
 /** What a node knows about itself. Reading a fact must have no side effects. */
 export interface NodeFacts {
@@ -28,8 +31,9 @@ export interface NodeFacts {
   /** The node is unknown to its peers, or it is new and reaches none of the older stores. */
   readonly isUnknownToCluster: boolean;
   /**
-   * The node's store has never had the data, no connected peer has it, and a peer rejects the node's connections. Or the
-   * node started on an empty database, and another node of its store uses a different database.
+   * The node has an empty store and cannot fill it, for one of two reasons:
+   * - The store has never been bootstrapped, no bootstrapped peer is connected, and a peer rejects this node.
+   * - The node started on an empty database, while another node of its store uses a different database.
    */
   readonly isRejectedWhileEmpty: boolean;
   /** The node's store is empty, and its cluster file makes it wait for a peer with data, or for a majority. */
@@ -40,14 +44,11 @@ export interface NodeFacts {
   readonly isCutOff: boolean;
   /** The node is fetching the writes that it missed during an outage, so clients should use other nodes. */
   readonly isCatchingUp: boolean;
-  /**
-   * The store is known to have lost no write made under its current id. Either its peers have confirmed that since the
-   * start, or the store has taken a new id.
-   */
+  /** The store is known to have lost no write made under its current id. */
   readonly isVerified: boolean;
   /** No peer has responded to verify the store, so the first write will give it a new id instead of waiting. */
   readonly isNewIdOnDemand: boolean;
-  /** `isVerified` is false only briefly, while an already verified store saves the new id that a refill needs. */
+  /** The store was verified, and is unverified only for the moment that it takes to save the new id of a refill. */
   readonly isRefillStarting: boolean;
   /** The store has received the data that the other replicas hold. */
   readonly isBootstrapped: boolean;
@@ -345,8 +346,8 @@ class NodeStatus {
   /**
    * Whether the store counts toward a quorum read. Besides `mayVote`, the node must have met a peer: an isolated store
    * can become verified by taking a new id, but that does not show that its disk is up to date.
-   * Two cases skip this check, and require only a completed bootstrap: a key's only replica, and the node's own store
-   * in a listing.
+   * Callers require only a completed bootstrap if the store is the key's only replica, or if it contributes to a
+   * listing of keys that this node itself coordinates.
    */
   get countsTowardQuorum(): boolean {
     return this.mayVote && this.#facts.hasMetPeer;

@@ -1,12 +1,15 @@
-// Applies a client's change to the value of a register: recognizes retries, checks the condition, and builds the next version.
-// The result is only a proposal. Its verdict (the result for the client) may be sent only once the value is known to be chosen.
+// Computes what a client's *change* (write) does to the value of a register: recognizes retries, checks the condition,
+// and builds the next version. The outcome is a value to propose, and a *verdict*, the result for the client. The
+// verdict may be sent only once the value is known to be chosen.
 //
-// Retries are recognized in two ways: by the client's idempotency key (`RegisterValue.requests`), or else by the id
-// that the client gives each write (`RegisterValue.clientWrites`).
+// A retry must not be applied twice, so each value carries two lists of recent results (docs/internals/retries.md):
+// - `requests` has the *applied requests*, each under the client's idempotency key. A change without such a key is
+//   listed under the id of its proposal, which only the proposer's own retries look for.
+// - `clientWrites` serves a client's retries of writes without an idempotency key, by the id that it gave each write.
 //
 // A value is *live* if it is neither deleted nor expired. A delete leaves a tombstone, and garbage collection later
-// *removes* the tombstone's row. A *placeholder* is a tombstone that a transaction has put in a key without a value.
-// `nullIfPlaceholder` turns it into `null`, so that the key still looks as if it had never been written.
+// *removes* the tombstone's row. A *placeholder* is a tombstone that a transaction has put in a key without a value. To
+// clients, such a key must still look as if it had never been written (`nullIfPlaceholder`).
 
 import { TIME_MS_MAX } from '../../record/causality/hybrid-clock.ts';
 import { EMPTY_VECTOR, type VersionVector } from '../../record/causality/version-vector.ts';
@@ -33,8 +36,8 @@ import type { Verdict, VerdictKind } from './verdict.ts';
 export type Condition =
   | { readonly kind: 'always' }
   /**
-   * The key must have no live value (`If-None-Match: *`, `POST`). If `seen` is given, the register must also still have that version.
-   * With `orRemoved`, a register whose row has been removed passes too.
+   * The key must have no live value (`If-None-Match: *`, `POST`). `seen` and `orRemoved` add the check of the condition
+   * `seen` below, with `seen` as its `version`.
    */
   | { readonly kind: 'absent'; readonly seen?: number; readonly orRemoved?: boolean }
   /** The key must have a live value (`If-Match: *`). */
@@ -42,8 +45,8 @@ export type Condition =
   /** The key must have a live value with one of these versions (`If-Match`). */
   | { readonly kind: 'versions'; readonly versions: readonly number[] }
   /**
-   * The register must still have the version that the client has read; 0 means never written. If the client read a tombstone, `orRemoved`
-   * is set, and the condition also holds once the tombstone's row has been removed.
+   * The register must still have the version that the client has read; 0 means never written. If the client read a
+   * tombstone, `orRemoved` is set, and the condition also holds once the tombstone's row has been removed.
    */
   | { readonly kind: 'seen'; readonly version: number; readonly orRemoved?: boolean };
 
@@ -84,7 +87,7 @@ export interface ChangeRequest {
 
 export interface ChangeContext {
   readonly proposer: ProposerId;
-  /** The id under which `requests` lists changes without an idempotency key, to detect the proposer's own retries. */
+  /** Identifies this proposal. Changes without an idempotency key are listed under it among the applied requests. */
   readonly proposalId: string;
   /** The proposer's wall-clock time. */
   readonly wallMs: number;
@@ -137,10 +140,11 @@ export function applyChanges(
     value = outcome.value;
   }
   if (!value || !writes?.hasChanged) return { verdicts, value };
+  // `withMarkers` only makes a plain copy here. A decoded value has getters, which a spread would omit.
   return { verdicts, value: { ...withMarkers(value, value.markers), clientWrites: writes.encode() } };
 }
 
-/** Applies a write unless the register has already recorded a duplicate of it, and adds the result to `writes`. */
+/** Applies a write unless `writes` has the result of a duplicate, and adds the new result to `writes`. */
 function applyUnlessDuplicate(
   current: RegisterValue | null,
   request: ChangeRequest,
@@ -148,8 +152,7 @@ function applyUnlessDuplicate(
   writes: ClientWrites,
   write: ClientWrite,
 ): ChangeOutcome {
-  // The stored result of a duplicate, or a string that says why the write must not be applied. A verdict's `seen` is
-  // the session token of the value that the verdict reveals to the client.
+  // A string is the reason why the write must not be applied. Otherwise this is the duplicate's result, if any.
   const earlierResult = writes.findEarlierResult(write);
   if (typeof earlierResult === 'string')
     return { verdict: verdictWithoutWrite(earlierResult, current, false), value: current };
@@ -175,9 +178,7 @@ function withNewTombstone(
   return { verdict: { ...deleted.verdict, kind: verdict.kind, counter: verdict.counter }, value: deleted.value };
 }
 
-/**
- * Applies a request to the value of a register. The result (`verdict`) may be sent to the client only once the returned value is chosen.
- */
+/** Applies one request, unless its idempotency key shows it to be a retry. Does not consult `clientWrites`. */
 export function applyChange(
   current: RegisterValue | null,
   request: ChangeRequest,
@@ -191,8 +192,8 @@ export function applyChange(
     return { verdict: verdictWithoutWrite('key-reused', current, !isAbsent(current)), value: current };
   if (before && current) return { verdict: repeatedVerdict(before, current), value: current };
   const live = isAbsent(current) || context.isExpired ? null : current;
-  // A register whose list of idempotency keys was full stores further ones in separate rows. Only a transaction can
-  // check those, so the verdict `too-many-requests` makes the caller run this request as a transaction.
+  // Idempotency keys that did not fit into the register's list are stored in separate rows, which only a transaction
+  // can check. The verdict `too-many-requests` tells the caller to run this request as a transaction.
   if (idempotencyId !== null && hasOverflowRecords(current, context.agreedMs))
     return withoutChange('too-many-requests', current, live, context);
   const rejectionKind = rejection(current, live, request);
@@ -205,7 +206,8 @@ export function applyChange(
     return withoutChange('too-many-requests', current, live, context);
   const { past, versionBase = 0 } = request;
   if (!past) return buildNextVersion(current, request, next, context, keptEntries, live !== null);
-  // A restore also adds the backup's applied requests. The new version must exceed theirs, and the backup's version.
+  // The value comes from a backup. Add the backup's applied requests, so that their retries are still recognized. The
+  // new version must exceed the versions of those requests, and the key's version in the backup.
   const requestsWithRestored = withRestoredRequests(keptEntries, past, context.wallMs);
   const reachedVersion = Math.max(versionBase, baseVersionForNextChange(current, context.floor));
   const base = Math.max(
@@ -264,13 +266,15 @@ export function checkConditionAgainstRead(
   read: RegisterValue | null,
   { condition, clientWrite }: ChangeRequest,
 ): Verdict | undefined {
-  // A duplicate of this write may be the reason why the condition fails. Passing 0 as the time skips the age check.
+  // If a duplicate of this write was applied, that may be why the condition fails, so the read decides nothing. Passing
+  // 0 as the time skips the age check.
   if (clientWrite && new ClientWrites(read?.clientWrites, 0).findEarlierResult(clientWrite)) return undefined;
   const live = isAbsent(read) ? null : read;
   const kind = conditionRejection(read, live, condition);
   return kind && verdictWithoutWrite(kind, read, live !== null);
 }
 
+/** The content of the next version. `counter` is the result of an increment, for the verdict. */
 type NextValue = Pick<RegisterValue, 'body' | 'contentType' | 'expiresAtMs'> & Pick<Verdict, 'counter'>;
 
 const NO_VALUE: NextValue = { body: null, contentType: '', expiresAtMs: null };
@@ -313,7 +317,8 @@ function withoutChange(
 }
 
 /**
- * The verdict of a request that writes nothing. It describes `value`, which the request found in the register.
+ * The verdict of a request that writes nothing. It describes `value`, which the request found in the register, and so
+ * reveals that value as a read would. The client therefore gets the value's session token, in `seen`.
  * `existed` tells the client whether the key had a live value.
  */
 function verdictWithoutWrite(kind: VerdictKind, value: RegisterValue | null, existed: boolean): Verdict {

@@ -1,7 +1,10 @@
-// Evaluates the acceptors' replies about a register: which proposal is chosen, whether its value has expired, and the
-// replicas' floors. A *floor* is a replica's upper bound on the rounds and versions of the deleted registers that it
-// has removed (floor.ts). A `ReportedState` is a reply that reports a replica's state: `Held` for a query, and
-// `Promised` for a prepare.
+// Draws conclusions from the replicas' replies about a register: which proposal is chosen, and whether its value has
+// expired. The replies to a query (`Held`) and to a prepare (`Promised`) both report a replica's state. Lists of such
+// states are called `holdings` here.
+//
+// A reply without a value is ambiguous: the key may never have been written, or it may have been deleted and its row
+// removed. So such a reply carries the replica's *floor*, in the field `committed`. The floor is an upper bound on the
+// rounds and versions of all registers that the replica has removed from the namespace (floor.ts).
 
 import type { StoreName } from '../../base/ids.ts';
 import { type Ballot, compareBallots, sameBallot } from './ballot.ts';
@@ -57,7 +60,7 @@ export function isKnownChosen({ ballot }: Proposal, replies: Tally<PaxosReply>):
 /**
  * Whether a reply proves that the replica has accepted nothing above `ballot`. Having no value is not enough. Suppose
  * that A replies with the value of round 5. B then accepts a tombstone in round 6, removes the row, and replies with no
- * value. So B's floor, which such a reply carries in `committed`, must be below the ballot's round.
+ * value. So a reply without a value is proof only if its floor is below the ballot's round.
  */
 function hasAcceptedNoneAbove(ballot: Ballot, { accepted, committed }: ReportedState): boolean {
   return accepted ? compareBallots(accepted.ballot, ballot) <= 0 : decodeFloor(committed).round < ballot.round;
@@ -101,10 +104,11 @@ export function highestFloorAmong(holdings: readonly ReportedState[]): Floor {
 }
 
 /**
- * The floor with the lowest version among the promises of a majority. If two of three replicas report no value, with
- * floor versions 40 and 90, the key never had a chosen version above 40. There are two reasons:
- * - All replicas raise their floors before any of them removes a key.
- * - A replica that has removed the key rejects the ballots that other replicas had promised before the removal.
+ * The floor with the lowest version among the promises of a majority. If none of them has a value, this bounds the
+ * versions that the key can have had. Say that A reports the floor version 40, and B 90. Could the key have reached
+ * version 60 and been removed? No: all replicas raise their floors before any removes a row, so A would report 60 or
+ * more. Nor can A's promise date from before that raise, because a replica that has since removed the row would have
+ * rejected the same ballot (docs/internals/registers.md, "Removing deleted keys").
  */
 export function lowestFloorAmong(holdings: readonly ReportedState[]): Floor {
   return holdings

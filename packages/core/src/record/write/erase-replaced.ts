@@ -1,7 +1,12 @@
-// Erases overwritten data from the record of a key that still exists. An edit of a field adds a change (CRDT entry)
-// that hides the field's old content, but that content can remain in the stored value. This file *blanks* such fields,
-// that is, replaces their content with a placeholder. It also reports whether data remains that it cannot erase.
-// A *legacy collection* is a hash or set in the format of release 0.3.0.
+// Erases overwritten data from the record of a key that still exists. Say that a put stores an object with the field
+// `address`, and an edit then overwrites that field. The edit only adds a *change* (CRDT entry), which readers apply on
+// top of the stored value. So the old address is hidden, but still on disk.
+//
+// This file *blanks* such fields: it replaces their content in the stored value with a short placeholder. Readers see
+// no difference, because the change still overrides the field. Replication cannot undo the blanking: if two replicas
+// have different forms of one value, a merge keeps the shorter. The file also detects hidden data that it cannot erase.
+//
+// A `KeyView` has a key's `record`, its siblings and changes by kind (`parts`), and the `values` that readers see.
 
 import { sameDot } from '../causality/dot.ts';
 import type { FieldEntry } from '../entries/crdt-entry.ts';
@@ -16,9 +21,8 @@ import { hiddenValues } from '../view/hidden-values.ts';
 import type { KeyView, StoredValue } from '../view/shown-key.ts';
 
 /**
- * Blanks every field that edits have replaced, in the record's stored values. Returns `undefined` if there is none.
- * An edit blanks less when it is written: only the winning sibling, and there only removed or large fields.
- * The key's visible content stays the same, and merges keep the blanked form, because it is shorter.
+ * Blanks the replaced fields in all stored values that allow it. Returns `undefined` if that changes nothing. An edit
+ * itself blanks only removed or large fields, and only in the winning sibling, so this function does the rest.
  */
 export function blankReplacedFields(key: KeyView, { compress }: Compression): VersionedRecord | undefined {
   const { record } = key;
@@ -31,11 +35,12 @@ export function blankReplacedFields(key: KeyView, { compress }: Compression): Ve
 }
 
 /**
- * A write may *fold* a value: store it again with its changes applied, and with the time in `foldedMs`.
- * Such a value must not be blanked. Otherwise:
- * 1. Replica B folds the change that hides the field `x` into the value, and drops that change.
+ * Siblings in the formats of release 0.3.0 (those not *ordinary*, and *legacy* hashes and sets) are never blanked.
+ * Nor is a *folded* value: one that a write has stored again, at `foldedMs`, with changes applied. A merge prefers the
+ * later fold to the shorter form, so this could happen:
+ * 1. Replica B folds the change of the field `x` into the value, and drops that change.
  * 2. Replica A folds the same value later, still has the change, and blanks `x`.
- * 3. Their merge keeps A's later fold, regardless of length, but not the change. Readers see the placeholder in `x`.
+ * 3. Their merge keeps A's value, but not the change. Readers see the placeholder in `x`.
  */
 function mayBeBlanked(stored: Sibling): boolean {
   return isOrdinarySibling(stored) && !stored.causal?.foldedMs && !isLegacyCollection(stored);
@@ -64,14 +69,16 @@ function fieldChangesOf({ parts }: KeyView, type: ObjectType): readonly FieldEnt
 }
 
 /**
- * Whether the record may contain a value, or a set member, that no read of the key returns. Only deleting the key
- * removes such data. `values` are the key's live values, and `sources` the stored siblings behind each of them.
+ * Whether the record may contain a value, or a set member, that no read of the key returns. If so even after
+ * `blankReplacedFields`, only deleting the key removes that data.
  */
 export function mayHaveHiddenData(key: KeyView): boolean {
   const { record, parts, values, viewOptions } = key;
+  // A sibling is shown if one of the visible `values` is derived from it.
   const isShown = ({ dot }: Sibling) => values.some(({ sources }) => sources.some((one) => sameDot(one.dot, dot)));
   const hasHiddenContent = (one: Sibling) =>
     !isShown(one) || isLegacyCollection(one) || blankedBody(key, one) !== undefined;
+  // The record has field contents for this type of object, but no visible value has that type.
   const hasFieldsWithoutObject = (type: ObjectType) =>
     !values.some(({ object }) => object?.type === type) && fieldChangesOf(key, type).some(({ value }) => value);
   return (

@@ -1,5 +1,7 @@
-// The in-memory state of a *copy* (one backup run of this store) to a *target* (a directory or bucket), and the status
-// that is reported for it. A copy uploads *segments* (files), which extend the store's *chain* of backups.
+// The in-memory state of a *copy* (one backup run of this store), and the status that is reported for it.
+// A copy starts on a schedule or on request. It uploads *segments* (files) to a *target* (a directory or bucket), where
+// they extend the store's *chain* of backups. Transactions span stores, so restoring them also needs a *cut*: a
+// snapshot that is consistent across stores. A cut is usable only once enough stores have uploaded their parts of it.
 
 import { NO_SEQUENCE } from '@meridian/core/base/ids';
 import type { BackupResult } from '@meridian/core/protocol/calls';
@@ -14,7 +16,7 @@ import { WriterWatch } from './writer-watch.ts';
 
 /** For this long after a backup request, a store that has fulfilled it reports `done`, even during a later copy. */
 const REPORT_DONE_FOR_MS = 600_000;
-/** The problem of a finished copy that lacks a *cut*: a snapshot across stores, needed to restore transactions. */
+/** Shown to the operator if a requested copy has finished, but no usable cut came of it. */
 export const NO_CUT_PROBLEM = 'too few stores have ended their copies together';
 
 /** The state of the latest copy of this store to one target. */
@@ -29,10 +31,7 @@ export interface CopyRun {
    * then continues until it includes the writes made before that request.
    */
   isRequestedAgain: boolean;
-  /**
-   * Whether this copy was started only for a cut (a snapshot that is consistent across stores). Such a
-   * copy does not affect the schedule, and triggers no further cut.
-   */
+  /** Whether this copy only uploads a cut. Such a copy does not affect the schedule, and triggers no further cut. */
   isForCut: boolean;
   startedAtMs: number;
   /** When a backup to this target was last requested, or 0. */
@@ -43,7 +42,7 @@ export interface CopyRun {
   readonly storedCuts: StoredCuts;
   /** Detects another machine, such as a clone, that writes to the target as this store. */
   readonly writerWatch: WriterWatch;
-  /** The names of the *sidecars* (small marker objects) in the current chain that say that a store has lost rows. */
+  /** The marker files (*sidecars*) uploaded so far that warn a restore of stores that are known to have lost rows. */
   incompleteSidecars: readonly string[];
   /** The target has the store's rows up to the sequence `upTo`. `share` is the fraction that is copied, from 0 to 1. */
   progress: CopyProgress;
@@ -51,7 +50,7 @@ export interface CopyRun {
   completeAtMs: number | null;
   /** When the target was last listed to verify that the chain is intact. */
   checkedAtMs: number;
-  /** When a segment (backup file) was last uploaded to the target, or 0. */
+  /** When a segment was last uploaded to the target, or 0. */
   uploadedAtMs: number;
   /** Whether the previous copy failed, and no upload has succeeded since. */
   isTargetFailing: boolean;
@@ -99,9 +98,11 @@ export function createCopyRun(
 }
 
 /**
- * The status that a node reports for a copy. `restorableAtMs` is the latest time to which the store's keys can be
- * restored. It equals `copy.completeAtMs`, except that with transactions it lags until a cut has been uploaded.
- * `isAwaited` means that a backup request for the target, or the cut for such a request, is still in progress.
+ * The status that a node reports for a copy. Whoever requests a backup polls until all stores report `done`. So the
+ * reported state follows the latest request, and can differ from `copy.state`.
+ *
+ * `isAwaited` means that this request, or its cut, is still in progress. `restorableAtMs` is the latest time to which
+ * the store's keys can be restored: `copy.completeAtMs`, or an earlier time while a needed cut is not usable.
  */
 export function toBackupResult(
   copy: CopyRun,
@@ -110,12 +111,12 @@ export function toBackupResult(
   nowMs: number,
 ): BackupResult {
   const { place, progress, completeAtMs, requestedAtMs } = copy;
-  // The requested backup has no usable cut yet, so the restore point is still older than the request.
+  // The restore point is held back by a missing cut, and is older than the request.
   const lacksCut = restorableAtMs !== completeAtMs && (restorableAtMs ?? 0) < requestedAtMs;
-  // A fulfilled request is reported as `done` even while a later copy runs. Otherwise, with a slow target, there would
-  // hardly ever be a moment at which all stores report `done`.
+  // Unless `isAwaited`, a running copy is a later one than the request needed. For a while it is reported as `done`, or
+  // with a slow target there would hardly ever be a moment at which all stores report `done`.
   const isFulfilled = !lacksCut && !copy.problem && nowMs - requestedAtMs < REPORT_DONE_FOR_MS;
-  // A finished copy without a cut counts as running while the stores are still telling each other about their uploads.
+  // A finished copy stays `running` while its cut may still become usable: the stores are reporting their uploads.
   const hasEnded = copy.state === 'done' ? !(lacksCut && copy.storedCuts.isNotifying) : isFulfilled;
   const state = copy.state === 'failed' ? 'failed' : hasEnded && !isAwaited ? 'done' : 'running';
   const { records, bytes, share } = progress;

@@ -1,6 +1,9 @@
-// Balances the speed of a *copy* (a backup run) against client load, and throttles commits if the copy falls behind.
-// A copy reads the store in *pages* of rows, and uploads them in *segments* (files). Its *debt* is the number of pages
-// by which it is behind: each commit adds to the debt, and each page that the copy reads reduces it.
+// Balances a *copy* (a backup run) against client load. A copy reads the store in *pages* of rows, and uploads them in
+// *segments* (files) to its *target* (a directory or bucket).
+//
+// A store keeps only the latest row of each key, so a copy is restorable only once it has caught up with the last
+// write. It must therefore read faster than clients write. Its *debt* says by how many pages it is behind: each commit
+// adds to the debt, and each page that is read reduces it. The higher the debt, the more the copy takes from clients.
 
 import type { CancelTimer } from '../../ports/clock.ts';
 import type { PageLimits, StoredRow } from '../../ports/store.ts';
@@ -51,7 +54,7 @@ export interface PaceOptions {
   readonly hurryAfterMs: number;
   /** Whether the copy has priority over all writes, because a cut (a snapshot across stores) is waiting for it. */
   readonly isUrgent: boolean;
-  /** Whether uploads to the *target* (the backup's directory or bucket) are failing. Commits then do not wait. */
+  /** Whether uploads to the target are failing. Commits then do not wait. */
   readonly isTargetFailing: boolean;
 }
 
@@ -110,13 +113,13 @@ export class CommitThrottle {
 }
 
 /**
- * Controls the speed of one running copy. A store keeps only the latest row of each key, so a copy is restorable
- * only once it reaches the last write. The copy therefore has to be faster than the writers:
- * 1. While it is faster, it reads small pages, and leaves half of the time to clients.
- * 2. Otherwise it reads full pages without a pause.
- * 3. If that is not enough, commits wait for the copy. More rows per page would not help, because a page takes several
- * event loop iterations per few hundred rows, and each iteration can commit a thousand rows.
- * Commits wait only for this node's own work. They never wait for the target, nor for a copy whose bottleneck is the target.
+ * Controls the speed of one running copy, by its debt:
+ * 1. Without debt, and while clients are active, it reads small pages, and leaves half of the time to them.
+ * 2. With debt, it reads full pages without a pause.
+ * 3. Above `DEBT.throttling`, commits wait for the copy. Pages with more rows would not catch up: reading a few hundred
+ *    rows takes several event loop iterations, and in each of them clients can commit a thousand.
+ *
+ * Commits wait only for this node's own work: never for the target, nor for a copy whose bottleneck is the target.
  */
 export class CopyPace {
   readonly #context: Dependencies;

@@ -16,38 +16,40 @@ import { loadOwnWrites, moreCertainOf, type RollbackCertainty, recordOwnWrites }
 import { SkippedStores } from './skipped-stores.ts';
 import { wasReadWhileBootstrapping } from './sources.ts';
 
-// Decides when a store must copy its records from its peers (a *bootstrap*), and when it has copied enough. Terms:
-// - To *read* a peer is to receive its replication stream from the beginning to the end.
-// - A replication *position* says how far one peer has been read. Its `cursor` is where the stream resumes, `applied`
-//   is this store's claim about the peer, and `isFilled` says that the peer has been read to the end.
-// - A *repeated* bootstrap is any bootstrap that `restart` starts. It first resets the positions.
-// - A *refill* is a repeated bootstrap that an operator requests for a store that has lost rows.
-// - A store's *former ids* are those that it had before its disk was replaced, or before it took a new id.
-// - The *running layout* is the one that the cluster has changed online. It overrides the layout in the cluster file.
-// - A *shared* store is one database that several nodes use.
+// A store that is new, has a new id, or must hold different keys than before copies its records from its peers. This
+// file decides when such a *bootstrap* starts and when it is complete. `node/replication/receiver.ts` does the copying.
+//
+// To *read* a peer is to receive its replication stream from the beginning to the end. The store keeps a *position* per
+// peer: where the stream resumes (`cursor`), the store's claim about the peer (`applied`), and whether the peer has
+// been read (`isFilled`). A bootstrap has three steps:
+// 1. `restart` resets the positions. A disk's first bootstrap has none to reset. All others are called *repeated*.
+// 2. The peers are read, until `finishIfComplete` finds that enough of them have been.
+// 3. `#end` inherits the peers' claims, removes what they have garbage-collected, and records the completion.
+//
+// A *refill* is a repeated bootstrap that an operator requests for a store that has lost rows. A store's *former ids*
+// are those that it had before its disk was replaced, or before it took a new id.
+// docs/internals/replication.md has the rules, under "Bootstrapping a store".
 
 /**
- * The metadata entry with the state of the store's bootstrap. It is absent during a disk's first bootstrap. Later it is
- * the fingerprint of the layout under which the store was last bootstrapped, or one of `RESETTING_POSITIONS`,
- * `BOOTSTRAPPING_AGAIN` and `BOOTSTRAPPED_RUNNING`.
+ * The metadata entry with the state of the store's bootstrap:
+ * - absent during a disk's first bootstrap;
+ * - `RESETTING_POSITIONS` and then `BOOTSTRAPPING_AGAIN` during a repeated bootstrap;
+ * - after a bootstrap, the fingerprint of the cluster file's layout, or `BOOTSTRAPPED_RUNNING`.
  */
 const BOOTSTRAPPED_ENTRY = 'filled-under-layout';
-/**
- * The first state of a repeated bootstrap: the store is resetting its replication positions. A node that restarts in this state
- * resets them again.
- */
+/** Step 1 is running. A node that restarts in this state resets the positions again. */
 const RESETTING_POSITIONS = 'forgetting';
 /**
- * The second state of a repeated bootstrap: the replication positions are reset, and records are being copied. A random id is
- * appended to this text, so that the end of one bootstrap cannot be mistaken for the end of a later one.
+ * The positions are reset, and the peers are being read. A random id is appended to this text, so that the end of one
+ * bootstrap cannot be mistaken for the end of a later one.
  */
 const BOOTSTRAPPING_AGAIN = 'filling-anew';
 const BOOTSTRAP_ID_LENGTH = 8;
 /** The metadata key that is `yes` if the store's very first bootstrap was restarted before it had finished. */
 const NEVER_BOOTSTRAPPED_ENTRY = 'never-filled';
 /**
- * The state of a fully bootstrapped store in a cluster whose layout has been changed online. In this state, a changed cluster file starts
- * no new bootstrap. None is needed, because an online change moves the records itself.
+ * The store is bootstrapped, and follows the *running layout*: one that the cluster has changed online, and that
+ * overrides the cluster file. A changed file then starts no bootstrap, because online changes move the records.
  */
 const BOOTSTRAPPED_RUNNING = 'filled-under-running-layout';
 /**
@@ -74,17 +76,13 @@ interface BootstrapDependencies {
   readonly inheritedClaims: () => VersionVector;
   /** Records on disk what the peers could not restore, because they had lost it too. If it fails, it is called again later. */
   readonly recordLosses: () => Promise<void>;
-  /**
-   * The last step of a bootstrap. It learns which deleted records the peers have garbage-collected, and removes them here too if
-   * this store held data before the bootstrap. If it fails, it is called again later.
-   */
+  /** The last part of step 3. If it fails, it is called again later. */
   readonly removeAbsent: RemoveAbsent;
 }
 
 /**
- * The last step of a bootstrap, which removes the records that peers have garbage-collected.
- * `heldData` is true if the store had records before this bootstrap. `mayFinishWithout` returns
- * whether the bootstrap may finish without a response from the given stores.
+ * Learns which deleted records the peers have garbage-collected. Removes them here too if the store had records before
+ * this bootstrap (`heldData`). `mayFinishWithout` says whether the given stores may be left unasked.
  */
 export type RemoveAbsent = (
   heldData: boolean,
@@ -92,13 +90,12 @@ export type RemoveAbsent = (
 ) => Promise<void>;
 
 /**
- * Tracks the bootstrap of this node's store, and decides when it is complete. A store is bootstrapped from its peers when it is
- * new, has a new id, or must hold different keys than before. `node/replication/receiver.ts` copies the records.
- * Invariants:
+ * The bootstrap of this node's store. Invariants:
  * - The store accepts writes from the start, but counts towards no quorum until the bootstrap is complete.
- * - A bootstrap is complete only when every live store has been read. One store would not be enough:
- *   it may lack recent writes of the others.
- * - The state of the bootstrap is on disk, so it survives a restart and is the same for all nodes of a shared store.
+ * - A bootstrap is complete only when every live store has been read. One store would not be enough: it may lack recent
+ *   writes of the others.
+ * - The state of the bootstrap is on disk, so it survives a restart, and is the same for all nodes of a *shared* store
+ *   (one database that several nodes use).
  */
 export class Bootstrap {
   readonly job: Job;
@@ -107,17 +104,17 @@ export class Bootstrap {
   readonly #fingerprint: string;
   /** Whether the node takes its layout from the cluster instead of its cluster file. */
   #followsRunningLayout = false;
-  /** True during the last step of a bootstrap: all records have been copied, and those that the peers have removed are being removed here. */
+  /** True during step 3. */
   isEnding = false;
-  /** True from the start of a repeated bootstrap until the reset of the replication positions is on disk. */
+  /**
+   * True from `restart` until step 1 is on disk. Until then, the arguments of `restart` are only in memory, in
+   * `#rollback` and `#currentUpTo`.
+   */
   #mustResetPositions = false;
   #isResettingPositions = false;
-  /**
-   * Set if a rollback of the disk caused this bootstrap. Used only while `#mustResetPositions` is set. After that, the
-   * value is read from disk.
-   */
+  /** Set if a rollback of the disk caused this bootstrap. */
   #rollback: RollbackCertainty | undefined;
-  /** The value of `refillStartSequence` while `#mustResetPositions` is set. After that, it is read from disk. */
+  /** Set for a refill: see `refillStartSequence`. */
   #currentUpTo: Sequence | undefined;
   /**
    * How many bootstraps this process has started. An asynchronous step reads this number before and
@@ -183,8 +180,9 @@ export class Bootstrap {
   }
 
   /**
-   * Set while the store is being bootstrapped because its disk was, or may have been, rolled back to a snapshot.
-   * Says whether that is proven, and up to which sequence the disk has the writes of each of its former ids.
+   * Set while the store is being bootstrapped because its disk was, or may have been, rolled back to a snapshot. Says
+   * whether the rollback is proven, and up to which sequence the disk has the writes of each former id. A peer that has
+   * seen later writes of such an id thereby proves the rollback (`own-writes.ts`).
    */
   get rollback(): AnnouncedRollback | undefined {
     const unsavedRollback = this.#mustResetPositions ? this.#rollback : undefined;
@@ -285,10 +283,10 @@ export class Bootstrap {
    * dead disk up to sequence 90. The bootstrap has copied those writes from the peer, so this store may claim 90 too.
    * The dead disk sends no stream that would raise the claim.
    *
-   * `inheritedClaims` is collected in memory, so a restart during the bootstrap forgets some claims. Without a claim
-   * about a former id of its own, this store would seem to lack its own writes, and would bootstrap again immediately.
-   * So the peers' current claims about this store's former ids are inherited too, but only with `hasReadAll`: after
-   * reading all stores, this store has every surviving write of those ids.
+   * `inheritedClaims` is collected in memory, so a node that restarts during the bootstrap forgets some claims. That
+   * matters for this store's former ids: it would seem to lack its own writes, and would bootstrap again. So it also
+   * takes the peers' current claims about its former ids. That is safe only if it has read all stores (`hasReadAll`),
+   * and thus has every surviving write of those ids.
    */
   async #inheritClaims(bootstrapNumber: number, hasReadAll: boolean): Promise<void> {
     const ownName = storeNameOf(this.#dependencies.store.id);
@@ -343,10 +341,7 @@ export class Bootstrap {
     });
   }
 
-  /**
-   * Finishes the bootstrap if enough stores have been read. If a new disk finishes without some stores, `skippedStores`
-   * remembers them, so that their later reports cause no needless second bootstrap.
-   */
+  /** Finishes the bootstrap if enough stores have been read. */
   async finishIfComplete(): Promise<void> {
     if (this.isEnding || this.#isResettingPositions) return;
     if (this.#mustResetPositions) return this.#resetPositions(this.startedCount);
@@ -377,8 +372,8 @@ export class Bootstrap {
       const id = peer?.storeId;
       const isRead = id !== undefined && this.#dependencies.store.positions.get(id)?.isFilled;
       if (isRead && peer?.isBootstrapped && !wasReadWhileBootstrapping(this.#dependencies.store, id)) sources.add(name);
-      // A live peer that was read during its own bootstrap, and has finished since, is being read a second time. It
-      // skips this branch and reaches the next, which waits for every live peer.
+      // The peer was read too early. If it is live and bootstrapped by now, it is being read again, and the next branch
+      // waits for it like for any unread live peer.
       else if (isRead && !(isLive && peer?.isBootstrapped)) incompleteSources.push(name);
       else if (isLive) return;
       else if (!this.#dependencies.peers.isBackWithNewDisk(name)) missing.push(name);
@@ -391,6 +386,8 @@ export class Bootstrap {
       this.#reportMissing(missing);
       return;
     }
+    // An unread store may later report writes of the lost disk that this one lacks. That normally starts another
+    // bootstrap. `SkippedStores` avoids it if no unread store shares a key with this one.
     this.skippedStores.reset(unread.length > 0 && this.#replacesLostDisk ? unread : []);
     this.isEnding = true;
     try {
@@ -425,8 +422,10 @@ export class Bootstrap {
   }
 
   /**
-   * Whether this is a new disk that gets the same keys as the previous disk of its store, if there was one.
-   * `layoutChange` is the layout change in progress. `epoch` is above 0 once the layout has been changed online.
+   * Whether this is a new disk that takes over no keys from other stores: it gets only the keys of its store's previous
+   * disk, if there was one. That is ruled out while an online `layoutChange` is running. If the layout has never been
+   * changed online (`epoch` 0), it is also ruled out for a store that joined later than others, because an edit of the
+   * cluster file may just have added it.
    */
   get #replacesLostDisk(): boolean {
     const { layoutChange, layout } = this.#dependencies.catalog;
@@ -447,9 +446,8 @@ export class Bootstrap {
   }
 
   /**
-   * Runs the last steps of a bootstrap, and then records on disk that the store is bootstrapped, unless
-   * a newer bootstrap has started meanwhile. `entry` is the value that `finishIfComplete` read from
-   * `BOOTSTRAPPED_ENTRY`. It is `undefined` for a disk's first bootstrap.
+   * Runs step 3. The completion is not recorded if a newer bootstrap has started meanwhile. `entry` is the value that
+   * `finishIfComplete` read from `BOOTSTRAPPED_ENTRY`.
    */
   async #end(
     bootstrapNumber: number,

@@ -1,9 +1,10 @@
-// Grades this node's disk and links, reports the grades to peers, and lists the components that are slow.
-// A *grade* rates a component's recent performance: `WELL` is healthy, and requests avoid components with worse grades.
-// A bad grade is *lasting* once it has persisted long enough to be reported to operators.
-// `peers.ownHealth` holds the grades of this node itself, and `peer.reportedGrades` those that a peer has sent. In
-// both, `links` is one grade for the whole node: that of most of its links, or of its CPU, which delays all links.
-// In contrast, `peer.link` grades only the link to that peer, and `context.links` is the component that sends messages.
+// Finds out which parts of this node are slow, so that requests can avoid them (docs/internals/slow-parts.md). Each
+// part has a *grade* for its recent performance. `WELL` is healthy, and any other grade is *bad*. A bad grade becomes a
+// *lasting problem*, which operators are told about, once it has persisted.
+//
+// The node grades its disk, its CPU, and its link to each peer (`peer.link`). A bad link does not show which end is at
+// fault. So a node blames itself if most of its links are bad, or its CPU is: the grade `ownHealth.links`, which stands
+// for the node as a whole, is then bad. Pings carry the grades, and `peer.reportedGrades` has those that a peer sent.
 
 import type { NodeName } from '@meridian/core/base/ids';
 import { EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
@@ -25,6 +26,7 @@ export function gradeComponents(
   const [allPeers, previousGrade] = [[...peers.all()], peers.ownHealth.grade];
   // An unreachable database does not count as stalled, so that it is used again as soon as it responds.
   if (!context.status.isStoreReachable) localStore.commitMonitor.clearStall();
+  // `undefined` if no commit ran during this tick, so that there is no measurement.
   const commitMs = localStore.commitMonitor.onTick() ? localStore.commitMonitor.commitMs : undefined;
   for (const peer of allPeers) {
     const isWorking = peer.isUp && peers.isResponding(peer) && !peer.isShuttingDown;
@@ -44,7 +46,7 @@ export function gradeComponents(
     clock.monotonicMs(),
     allPeers.length > 0 ? peers.ownHealth.processor.grade : WELL,
   );
-  // Whether this node has a bad link to a peer in its region, although that peer reports its links as healthy overall.
+  // Whether this node has a bad link to a peer in its region that does not blame itself.
   peers.ownHealth.hasBadLinkInRegion = allPeers.some(
     (peer) =>
       peer.region === context.self.region &&
@@ -77,9 +79,8 @@ export function gradeFieldsForPing({ localStore, peers: { ownHealth } }: Depende
 }
 
 /**
- * The components of this node that have been slow for a while. In the result, `node` means its CPU or its network as a
- * whole, and `links` names the peers to which only a single link is slow. A link is omitted if either of its two nodes
- * is slow on most of its links.
+ * The lasting problems of this node. In the result, `node` means that it blames its own CPU or network. `links` names
+ * the peers whose link to this node is slow, although neither end blames itself.
  */
 export function findSlowComponents({ peers }: Pick<Dependencies, 'peers'>): {
   disk: boolean;
@@ -97,6 +98,7 @@ export function findSlowComponents({ peers }: Pick<Dependencies, 'peers'>): {
       node: false,
       links: onlyPeer.link.grading.hasLastingProblem ? [onlyPeer.node] : [],
     };
+  // `hasLastingProblem` is this node's verdict on a link. `isLasting`, below, is the peer's verdict on the same link.
   const isLinkToBlame = (peer: Peer): boolean =>
     peer.link.grading.hasLastingProblem && peer.reportedGrades.links === WELL && peers.isLive(peer);
   return {

@@ -71,7 +71,7 @@ interface Collaborators {
   readonly knownStores: KnownStores;
   /** Tells the other replicas which ballots are chosen. */
   readonly notices: ChosenNotices;
-  /** A *read lease* lets a replica read locally, so writes wait for it. This ends an unresponsive holder's lease. */
+  /** Ends the read lease of a holder that does not respond, so that a write can stop waiting for it. */
   readonly leaseEnds: LeaseRevoker;
   /** The keys that this store may read locally under its own read leases. */
   readonly confirmed: ConfirmedKeys;
@@ -103,12 +103,21 @@ export interface RegisterChangeOutcome extends RegisterOutcome {
 
 /**
  * The Paxos proposer of this node. It runs the reads and *changes* (writes) of the strong keys of which its store is a
- * replica. A change may leave a *cached ballot*, which the replicas have promised, so that the next skips the prepare.
+ * replica. docs/internals/registers.md has the rules.
+ *
+ * A change takes two phases, prepare and accept. As the replicas accept, they also promise this node's next ballot.
+ * That *cached ballot* lets the next change of the key skip the prepare.
+ *
+ * Once a value is chosen, the proposer sends the replicas a *notice* that says so. A replica that has missed the value
+ * gets it by replication, from the store that proposed it. So a proposer whose own store lacks the value sends no
+ * notice. A replica that waits for a notice in vain *settles* the proposal: it proposes the value again itself.
+ *
+ * A replica that holds *read leases* from a majority serves reads from its own row, so changes must wait for it.
  *
  * Invariants:
  * 1. Changes of one key run one after another on this node, and a cached ballot is used at most once.
- * 2. A result is returned only if the quorum that decided it is still valid for the key. If the layout has changed meanwhile, the
- *    operation is first repeated with the new replicas.
+ * 2. A result is returned only if the quorum that decided it is still valid for the key. If the layout has changed
+ *    meanwhile, the operation is first repeated with the new replicas.
  */
 export class Proposer {
   /**
@@ -132,6 +141,7 @@ export class Proposer {
    * holder's region, so proposals name the store that wrote the previous value (its *home*).
    */
   readonly #replicasWithHomes = new WeakMap<readonly Replica[], ReplicaSet>();
+  /** The recent writes of other proposers, which show why a proposal of this node has lost. */
   readonly #winners = new RivalWrites();
   readonly #runContext: RunContext;
   readonly #askReplicas: ReplicaCaller;
@@ -155,8 +165,8 @@ export class Proposer {
       askReplicas,
       usesBackupHolds: () => hasEverHadBackupHold(context.store),
       onAcceptedByAll: (key, ballot) => {
-        // Replication skips a row that all replicas are reported to have. So do not report this while a layout change is adding replicas
-        // of the key, because the new replicas still need the row. `holders` includes those new replicas.
+        // This report makes replication skip the row. Omit it if a layout change is adding replicas of the key
+        // (`holders` includes them), because they still need the row.
         const { catalog } = context;
         if (!catalog.layout.isChanging || haveSameStores(catalog.holders(key), catalog.replicas(key)))
           notices.onAcceptedByAll(key, ballot);
@@ -250,24 +260,24 @@ export class Proposer {
       await OperationRun.run(this.#runContext, replicas, call, firstStep),
     );
     if (catalog.isQuorumStillValid(call.key, replicas.replicas, replicas.quorum)) return outcome;
-    // The layout changed during the operation. The result must also hold among the new replicas before it is returned to the client.
+    // Invariant 2: the layout has changed during the operation.
     return this.#repeatWithNewReplicas(call, outcome);
   }
 
   /**
-   * Announces the chosen ballot. A write also *confirms* its key: this store may then read the key locally, for as long
-   * as the read `leases` that it held before the write was sent remain valid.
+   * Sends the notice that the operation's ballot is chosen. After a write, also *confirms* the key, which allows this
+   * store to read it locally while its `leases` last. `leases` must be those held before the write was sent.
    */
   #announceAndConfirm({ key }: OperationCall, leases: readonly Lease[], outcome: RunOutcome): RunOutcome {
     const { done, chosenBallotMissingHere } = outcome;
-    // The chosen ballot is in `chosenBallotMissingHere` instead of `done.chosen` if this store may lack its value.
+    // At most one of the two is set, depending on whether this store may lack the chosen value.
     const chosen = done.chosen ?? chosenBallotMissingHere;
     if (!chosen) return outcome;
-    // The *witnesses* are the replicas that accepted the write. Only the leases that they granted confirm the key.
+    // Only the leases granted by replicas that accepted the write (its *witnesses*) confirm the key.
     if (done.accepts && leases.length > 0)
       this.#confirmed.confirm(key, { ballot: chosen, leases }, witnessesOfWrite(done.accepts));
-    // Even if this store's reply lacked the value, check its row again before announcing the value as missing here.
-    // This store replies first, and the value often reaches it before the other replicas have replied.
+    // `announce` sends no notice for this store's own proposal if the value is missing here. `wasMissing` may be out of
+    // date, because the value often arrives after this store has replied, so the row is checked again.
     const wasMissing =
       chosenBallotMissingHere !== undefined ||
       done.laggingStores.includes(this.#context.self.store) ||
@@ -321,8 +331,9 @@ export class Proposer {
   }
 
   /**
-   * Proposes a register's value again from a store that is no longer a replica of it. The replicas are not notified
-   * that the value is chosen, so one of them finishes the proposal (`settle`), and replicates the value to the others.
+   * Passes a register's value to its new replicas, after a layout change has moved the key away from this store. The
+   * value is proposed again. This store takes no part in that vote, so it sends no notice. One of the replicas
+   * therefore settles the proposal, and replicates the value from then on.
    * @throws QUORUM_UNAVAILABLE
    */
   async handOver(key: RecordKey, requestId: string, deadline: Deadline): Promise<void> {
@@ -335,8 +346,8 @@ export class Proposer {
    */
   onChosenElsewhere(key: RecordKey, ballot: Ballot, rttMs: number): void {
     this.#cache.dropBelow(key, ballot);
-    // Record when the rival finished, half a round trip ago. A change of this node that loses to it can then tell
-    // whether the two competed, or the change merely started from a stale value.
+    // Record when the rival finished, half a round trip ago. If a change of this node loses to the rival, that time
+    // shows whether the two competed, or the change merely started from a stale value.
     if (this.#queues.isBusy(key)) this.#winners.onChosen(key, ballot, this.#context.clock.monotonicMs() - rttMs / 2);
   }
 
@@ -351,10 +362,8 @@ export class Proposer {
 
   /**
    * Finishes a proposal whose outcome is unknown here. Afterwards it is either chosen or can never be, and all replicas
-   * learn which.
-   * Suppose that Tokyo proposed the value. Lagging replicas normally get it by replication from Tokyo's store, even
-   * after a long absence. But Tokyo's store may be gone, or may lack the value. So this node proposes the value again
-   * if necessary, and its own store then replicates it.
+   * learn which. A quorum read achieves that much. But the store that proposed the value may be gone, or may lack the
+   * value, and then nobody would replicate it. So this node usually proposes the value again, as its own.
    * Returns this store's row afterwards. The row is marked as chosen immediately, because replication waits for that.
    * @throws QUORUM_UNAVAILABLE
    */
@@ -376,16 +385,16 @@ export class Proposer {
     const { chosen, result } = (await this.#read({ key, requestId, deadline })).done;
     const isKeyAbsent = result.kind === 'read' && isAbsent(result.value) && !hasMarkers(result.value);
     const { accepted, committed } = await this.#acceptor.readState(key);
-    // Propose nothing for an absent key. Its rows may have been removed, and the replicas would create them again to
-    // store their promises. A new tombstone would also restart the removal at all replicas. Just clear the row's note
-    // that this store may have missed `unfinishedBallot`.
+    // The key is absent, no transaction has left markers in it, and this store has no value: it has missed nothing. A
+    // proposal would only recreate rows that garbage collection may have removed, and restart their removal.
     if (isKeyAbsent && !accepted) return this.#acceptor.clearMissedMarker(key, unfinishedBallot);
     const ballot = chosen ?? unfinishedBallot;
     const isOwnProposal = proposerStoreOf(ballot.proposer) === this.#context.store.id;
-    // No new proposal is needed in two cases:
-    // - This store proposed the value, and its row has that value or a later one as chosen. Replication sends the row.
-    // - Another store proposed it, the read had no chosen ballot to announce, and the row has accepted a later ballot.
-    // `committed` is the row's last proposal known to be chosen.
+    // `order` compares the last ballot that this store has accepted with `ballot`. No new proposal is needed if:
+    // - `ballot` is this store's own, and the row has it or a later one, known to be chosen (`committed`). This store
+    //   then replicates the row anyway.
+    // - `ballot` is another store's, the read has not reported it as chosen, and the row has a later ballot. That later
+    //   proposal supersedes it, and is settled separately if necessary.
     const order = accepted ? compareBallots(accepted.ballot, ballot) : -1;
     if (isOwnProposal ? accepted === committed && order >= 0 : !chosen && order > 0) return;
     await this.#queues.run(key, deadline, () => this.#proposeAgain({ key, requestId, deadline }));
