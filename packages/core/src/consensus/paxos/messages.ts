@@ -45,15 +45,16 @@ export interface Accept {
   /** An earlier ballot that the proposer knows to be chosen. Sending it here saves a separate `PaxosCommit`. */
   readonly chosen: Ballot | null;
   /**
-   * Makes this message an *offer*: an accept for a ballot that the replica has not promised yet (`offer.ts`). An offer
-   * must be delivered at most once, because the proposer takes a rejection as proof that the replica never accepts it.
+   * Makes this message an *offer*: an accept without a preceding prepare at this replica (`offer.ts`). An offer must be
+   * delivered at most once. The proposer takes a rejection as final, so no duplicate may be accepted afterwards.
    */
   readonly base?: OfferBase | undefined;
   /**
-   * A read lease lets a replica serve strong reads locally, so writes must wait for its holder. A lease may cover only
-   * the values written by certain stores. This field names the store that wrote the value being replaced (its *home*),
-   * or is `null` for a tombstone or no value. The reply then lists only the holders whose leases cover that value.
-   * The field may be set only if that value is known to be chosen. If it is unset, the reply lists all lease holders.
+   * Spares the write from waiting for read leases that cannot concern it. A lease lets its holder read locally, so
+   * writes must wait for the holder. But a lease may cover only the values that certain stores wrote. This field names
+   * the store that wrote the value being replaced (its *home*), and the reply then lists only the holders whose leases
+   * cover that store. It is `null` for a tombstone or no value.
+   * It may be set only if the replaced value is known to be chosen. If it is unset, the reply lists all holders.
    */
   readonly baseHome?: Home | undefined;
 }
