@@ -1,11 +1,18 @@
-// The entry point for applying a client's puts, deletes and edits to the record of an eventual key.
-// An edit (partial update) adds *changes* (CRDT entries). Among them are *counts*, one store's sum of increments.
-// If A's count is 5 and the client saw a *total* of 3, its put leaves a *mark* of 3. Readers subtract it, so 2 survive.
-// A key that is created, deleted and created again has had two lifetimes, or *incarnations*.
-// A context with `valueSelector` replaces only one of the key's values. It names that value by a digest, or, if
-// `valueSelector` is `SELECT_BY_DOT`, by the dot in `extraDot`.
-// A context carries the totals of the key's own counter in `totals`, and those of counter fields in `fieldTotals`.
-// A *plain* record has only values and tombstones. Only last-writer-wins namespaces have a `ledgerPolicy`.
+// Applies a client's puts, deletes and edits to the record of an eventual key.
+//
+// A record has values (siblings) and *changes*: CRDT entries that edits (partial updates) have added. Readers see the
+// values with the changes applied. A put or delete replaces exactly what its client has seen, which the client's
+// context describes. That is simple in a *plain* record, which has only values and tombstones. Two cases are harder:
+//
+// - Counters. Each store sums its own increments in a change called a *count*. If store A's count is 5, and the client
+//   read it at 3, the context carries a *total* of 3 for A. The put then leaves a *mark* of 3, which readers subtract,
+//   so the 2 unseen increments survive.
+// - A write that replaces only one of several values, its *target*, which the context's `valueSelector` identifies. The
+//   write removes changes that also apply to the other values, so it stores those values with the changes applied. Such
+//   a value is either *folded* (it keeps its dot) or *rewritten* (it gets a new dot).
+//
+// Each write also records its *incarnation*: one lifetime of the key, from creation to deletion or expiry.
+// docs/internals/changes.md has the rules, with examples.
 
 import { invariant } from '../../base/invariant.ts';
 import {
@@ -107,20 +114,21 @@ export class RecordWriter {
   }
 
   /**
-   * Writes a value, or a tombstone if its body is `null`, replacing what the client has seen. If the store cannot
-   * determine what the client has seen, a value is kept as a conflict, and a delete is rejected. With `rejectsOverlap`,
-   * a write that would create a conflict is rejected, so that the client can read again.
+   * Puts a value, or deletes if its body is `null`, replacing what the client has seen. If this store cannot determine
+   * what the client has seen, a put keeps the existing values as siblings, and a delete is rejected. With
+   * `rejectsOverlap`, the client prefers a rejection to a conflict, so that it can read again.
    */
   overwrite(sentContext: Context | undefined, value: NewValue, rejectsOverlap = false): OverwriteRejection | undefined {
     const record = this.#record ?? EMPTY_RECORD;
     const { firstDot, wallMs } = this.#parameters;
-    // A client that may not read the key was given false totals of 0.
+    // A client without read permission gets 0 for every field total. Such totals must not become marks.
     const context = sentContext && withoutHiddenTotals(sentContext, record.vector);
     if (context && rejectsOverlap) {
       if (hasNewerWriteAt(firstDot.store, record, context, wallMs) || this.#isRecreatedSince(context))
         return 'overtaken';
       if (this.#hasShorterTtlSince(context, value)) return 'overtaken';
-      // An empty `fieldTotals` means that the client read more counter fields than a context can carry totals for.
+      // The client read too many counter fields for its context to carry their totals, and this store lacks some of the
+      // writes that the client read.
       if (context.fieldTotals?.size === 0 && !descends(record.vector, context.vector)) return 'unknown-counts';
     }
     const table = context && record.changes && this.#view.parts.table;
@@ -133,8 +141,8 @@ export class RecordWriter {
       return undefined;
     }
 
-    // The write replaces at most one value, its *target*. The others stay, if possible with the changes folded
-    // (applied) into them.
+    // Either the context selects a target, or the seen increments are unknown. The write replaces at most the target,
+    // and `others` is the plan for keeping the remaining values. A target is identified by its dot or by a digest.
     const mayFold = canFold(this.#view);
     const others =
       context.valueSelector === SELECT_BY_DOT && mayFold && !isUnknown
@@ -142,9 +150,9 @@ export class RecordWriter {
         : planOtherValuesByDigest(this.#view, context.valueSelector, mayFold);
     if (others.isTargetAmbiguous && (rejectsOverlap || !value.body)) return 'overtaken';
     if (rejectsOverlap && !others.isTargetFound && !others.context) return 'overtaken';
-    // `planOtherValuesByDigest` returns no context, so the write would replace exactly the changes that this store has.
-    // But the client may have read, at another store, increments that have not arrived here, and those need marks too.
-    // So build a context that covers the whole record, and also carries the client's totals.
+    // A plan by digest has no context, which means "replace all changes that this store has". But the client may have
+    // read increments at another store that have not arrived here. Without marks, they would be counted again on
+    // arrival. `fullContext` also replaces all changes, and adds the client's totals, from which the marks are made.
     const { vector, totals, fieldTotals, valueSelector } = context;
     const isByDigest = valueSelector !== undefined && valueSelector !== SELECT_BY_DOT;
     const fullContext = (isUnknown || (isByDigest && hasTotals(context))) && {
@@ -158,9 +166,8 @@ export class RecordWriter {
   }
 
   /**
-   * Whether another write has arrived since the client's read, so that the client's write must fail. If `by` is
-   * `region`, this looks only for this store's puts, deletes and field changes. If it is `all`, it looks for any write
-   * that has reached this store.
+   * Whether a write has arrived since the client's read, so that the client's write must fail. With `all`, any write
+   * counts. With `region`, the check is for puts, deletes and field changes that this store made.
    */
   hasInterveningWrite(context: Context, by: 'region' | 'all'): boolean {
     const [record, { firstDot, wallMs }] = [this.#record, this.#parameters];
@@ -176,7 +183,7 @@ export class RecordWriter {
     );
   }
 
-  /** Applies a partial update. It may create the key, hence the `true` for `#incarnationOf`. */
+  /** Applies a partial update, which may create the key. */
   edit(edit: Edit): EditedRecord | EditRejection {
     const edited = editRecord(this.#view, edit, this.#nextWriteStamp(this.#incarnationOf(true)), this.#parameters);
     if (typeof edited === 'string') return edited;
@@ -185,9 +192,9 @@ export class RecordWriter {
   }
 
   /**
-   * Handles an edit that was rejected because the key is absent. A TTL change (touch) of a deleted key may still be
-   * stored, so that concurrent increments that survive the delete expire. It never creates the key, hence the `false`.
-   * Returns `undefined` if nothing is written.
+   * Handles an edit that was rejected because the key is absent. If the edit only sets a TTL (a *touch*), that TTL may
+   * still be stored, so that concurrent increments that survive the delete will expire. The key stays absent. Returns
+   * `undefined` if nothing is written.
    */
   touchDeleted(edit: Edit): EditedRecord | undefined {
     if (!this.#record) return undefined;
@@ -202,8 +209,8 @@ export class RecordWriter {
   }
 
   /**
-   * Whether the key that the client read has expired, and was created again: its current incarnation started later
-   * (`firstMs`). The old content that the client writes back would mix with the changes of the new key.
+   * Whether the incarnation that the client read has expired, and the key has been created again. The client would then
+   * write content of the old incarnation into the new one.
    */
   #isRecreatedSince({ incarnation }: Context): boolean {
     // `endMs` is the expiry time that the client read, or 0 if it found the key deleted.
@@ -213,9 +220,8 @@ export class RecordWriter {
   }
 
   /**
-   * Whether, since the client's read, this store has given the key an earlier expiry time than `value`
-   * has. The later time of `value` would win, and silently undo that TTL. Default TTLs, which no edit has set
-   * explicitly, are ignored.
+   * Whether this store has set a TTL that the client has not seen, and that ends before the client's value expires. The
+   * later expiry time would win, so the put would silently undo that TTL. Only explicitly set TTLs count.
    */
   #hasShorterTtlSince({ vector }: Context, { body, expiresAtMs }: NewValue): boolean {
     const isUnseen = ({ dot }: CrdtEntry): boolean =>
@@ -245,7 +251,7 @@ export class RecordWriter {
     else this.#advance(overwrite(this.#view, context, value, writing, rules, folded));
   }
 
-  /** Writes `value` and preserves the other values: `folded` ones keep their dots, `rewritten` ones get new dots. */
+  /** Writes `value`, and stores the other values as the plan says. Each rewritten value is a step of its own. */
   #writeKeepingOthers(
     { context, folded, rewritten }: OtherValues,
     value: NewValue,
@@ -253,10 +259,10 @@ export class RecordWriter {
   ): void {
     const { compression, session } = this.#parameters;
     const causal = this.#causalMetadataOf(context, value, readIncarnation);
-    // The client may have read an edit that has not arrived here. Its own value includes that edit, but the other
-    // values do not. They must not claim to have seen it, or it would not apply to them on arrival.
+    // The client may have read an edit that has not arrived here. The client's value includes that edit, but the other
+    // values do not, so it must still apply to them on arrival. Their `seen` is therefore limited to this record.
     const ofOthers = { ...causal, seen: meet(causal.seen, this.#view.record.vector) };
-    // The winner is written last, so that it is the latest.
+    // Readers prefer the latest value. `rewritten` lists the preferred value first, so it is written in reverse.
     const values: NewValue[] = rewritten
       .toReversed()
       .map((one) => ({ ...storedFormOf(one, compression), expiresAtMs: one.expiresAtMs, session }));
@@ -266,8 +272,8 @@ export class RecordWriter {
   }
 
   /**
-   * What the client knew, for later merges: the writes that it had `seen`, the fields that count as modified although
-   * they look unchanged (`disputedPathDigests`), and the field conflicts that earlier puts have won (`winDigests`).
+   * Records what the client knew, so that later merges can resolve each field between this write and concurrent
+   * changes. causality/causal-metadata.ts explains each property with an example.
    */
   #causalMetadataOf(
     context: Context | undefined,
@@ -278,8 +284,8 @@ export class RecordWriter {
     const incarnation = this.#incarnationOf(body !== null);
     const lacksClientsRead = body && context && !descends(record.vector, coveringVector(context));
     const { isLww } = this.#viewOptions;
-    // Under last-writer-wins, this write displaces even siblings that its client has not seen. Such a sibling may have
-    // replaced a write that has yet to arrive here. Only the sibling's `seen` records that, so this write inherits it.
+    // Under last writer wins, this write supersedes all siblings, seen or not. Suppose that sibling S replaced a write
+    // W that has not arrived here. Only S's `seen` records that W is obsolete, so this write inherits S's `seen`.
     const inherited = isLww ? indirectlySeenWrites(record) : undefined;
     const seen = join(computeSeenWrites(record, context, body !== null), inherited ?? EMPTY_VECTOR);
     return {
@@ -298,8 +304,7 @@ export class RecordWriter {
   }
 
   /**
-   * The incarnation that the next step belongs to. That is the current one, unless the key is absent and the step
-   * `creates` it. Rule 9 is in docs/internals/changes.md.
+   * The incarnation of the next step: a new one if the key is absent and the step `creates` it, else the current one.
    */
   #incarnationOf(creates: boolean): Incarnation {
     const { siblings, changes } = this.#record ?? EMPTY_RECORD;

@@ -1,12 +1,17 @@
-// Opens or creates the embedded LevelDB store, with crash recovery and three special cases:
-// - salvage: if files are corrupt, the intact rows are copied to a new store;
-// - repair: a store that a release up to 0.5.0 has written is checked for the effects of a LevelDB bug, and corrected;
-// - migration: a store that an earlier release kept in LMDB is copied to LevelDB. The LMDB files stay until the
-//   migration is *final*, so that the operator can roll back.
+// Opens or creates the embedded LevelDB store. Normally, opening only replays Meridian's own write-ahead log into
+// LevelDB. Three cases need more:
+// - *Salvage*: if files are corrupt, the intact rows are copied to a new store.
+// - *Repair*: a store that a release up to 0.5.0 has written is checked for the effects of a LevelDB bug, and fixed.
+// - *Migration*: a store that an earlier release kept in LMDB is copied to LevelDB. The LMDB files stay until the
+//   migration is *final*, so that the operator can roll back to that release. If that release then writes to LMDB, the
+//   LevelDB data is *outdated*, and the next startup sets it aside and migrates again.
+//
+// Each step wraps the next: `openEmbeddedStore` locks the directory, `openPinned` and `openOrSalvage` handle salvage,
+// `openMonitored` detects corruption, and `openLocked` does the rest.
 //
 // The store's directory contains:
-//   leveldb/        the data directory, with the two segment files of Meridian's write-ahead log
-//   leveldb/rows/   LevelDB's own files
+// - `leveldb/`: the *data directory*, with the two segment files of the write-ahead log;
+// - `leveldb/rows/`: LevelDB's own files.
 
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
@@ -63,13 +68,10 @@ const MEBIBYTE = 1024 * 1024;
  * releases keep files with the same names directly in the store's directory.
  */
 const DATA_DIRECTORY_NAME = 'leveldb';
-/**
- * The name prefix of a directory that keeps outdated LevelDB data. The last sequence in that data completes the name. The data
- * becomes outdated if the operator rolls back to an earlier release, and that release writes to its own LMDB files.
- */
+/** An outdated data directory is renamed to this prefix, followed by its last sequence. */
 const OUTDATED_PREFIX = `${DATA_DIRECTORY_NAME}-until-`;
 
-/** Scales LevelDB's buffers and files to the size of the disk. Larger ones save compaction work, but need more free space. */
+/** Scales LevelDB's buffers and files to the disk. Larger ones save compaction work, but need more free space. */
 function limitsFor({ totalBytes }: DiskSpace): DatabaseLimits {
   const shareOf = (share: number, bytesMax: number) => Math.min(Math.max(totalBytes / share, MEBIBYTE), bytesMax);
   return {
@@ -145,8 +147,8 @@ async function openPinned(options: OpenOptions, space: DiskSpace, lock: FileLock
   // A recursive `mkdir` would loop forever in a pinned directory that has been deleted.
   if (!existsSync(dataDirectory)) await mkdir(dataDirectory, 0o700);
   const store = await openOrSalvage(options, space, lock);
-  // The operator accepts the loss of corrupt rows by creating an `accept-loss` file. `acceptLoss` then has the lost
-  // keys treated as absent, and deletes that file. If it fails, the file stays, so the next startup retries.
+  // The operator accepts the loss of corrupt rows by creating the file `accept-loss`. `acceptLoss` makes the store
+  // treat the lost keys as absent, and deletes the file. After a failure the file stays, so the next startup retries.
   if (isLossAccepted(path)) await acceptLoss(path, store).catch((error: unknown) => options.onError?.(error));
   await directory.check();
   return store;
@@ -248,13 +250,13 @@ async function openLocked(
     ensureConfiguredStore(lmdbStore?.state.id ?? storedMetadata?.state.id, options);
     // `isSound` is set once the store is known to be free of the LevelDB bug's effects.
     if (storedMetadata && !storedMetadata.head.isSound) {
-      // Opening has flushed LevelDB's own log to a table. Close LevelDB, because its files must not change during the inspection.
+      // The inspection reads only SSTables, to which opening has flushed LevelDB's own log. Close LevelDB, so that they
+      // do not change meanwhile.
       await database.close();
       database = await openRepaired(options, limits, space, monitor);
       storedMetadata = await readState(database, path);
     }
-    // LevelDB's data is out of date if the operator has rolled back to an earlier release after the migration, and that release has written
-    // to its old LMDB store. `origin.mark` identifies the last commit that the LMDB store had at the migration.
+    // LevelDB's data is outdated if LMDB's last commit has changed since the migration recorded it in `origin.mark`.
     const currentMetadata =
       !lmdbStore || lmdbStore.lastCommit === storedMetadata?.origin?.mark ? storedMetadata : undefined;
     if (!currentMetadata && !isNew) {
@@ -270,7 +272,7 @@ async function openLocked(
     if (lmdbStore) {
       await lmdbStore.close();
       lmdbStore = undefined;
-      // Without this mark, an earlier release could reuse, after a rollback, sequences that this store has handed out.
+      // Otherwise an earlier release could, after a rollback, reuse sequences that the LevelDB store has handed out.
       await LegacyLmdbStore.markAsOutdatedCopy(path);
     }
     // Salvage and migration replace these files, so they are watched only from here on.
@@ -356,7 +358,7 @@ function reportedCreationTime(birth: string | undefined, origin: MigrationOrigin
   return origin && birth === origin.birth ? origin.formerBirth : birth;
 }
 
-/** Opens the LMDB store that an earlier release has left in the directory, if any. Once the migration is final, that store is ignored. */
+/** Opens the LMDB store that an earlier release has left, unless there is none or the migration is final. */
 async function openLmdbStoreAt(
   path: string,
   storedMetadata: StoredMetadata | undefined,
@@ -365,18 +367,17 @@ async function openLmdbStoreAt(
   try {
     return await LegacyLmdbStore.open(path);
   } catch (error) {
-    // The old LMDB store cannot be opened. That is harmless if it was migrated and shows no write since, because LevelDB has all its data.
+    // An unreadable LMDB store is harmless if it was migrated and shows no write since: LevelDB has all its data.
     const lastWrite = await readLogModificationTimes(path);
     if (storedMetadata && (lastWrite === undefined || lastWrite === storedMetadata.origin?.lastWrite)) return undefined;
-    // Do not propagate `CorruptStoreError`: corruption in the old LMDB store must not trigger a salvage of the LevelDB store.
+    // A `CorruptStoreError` would trigger a salvage of the LevelDB store, which is not the corrupt one.
     throw error instanceof CorruptStoreError ? new StoreOpenError('UNREADABLE', error.message, error) : error;
   }
 }
 
 /**
- * Empties the LevelDB directory before a migration or before a new store is created. The leftovers of an interrupted startup are deleted.
- * The directory may instead hold a complete store that is out of date, because an earlier release has run after a rollback. That
- * store is moved aside, not deleted, because in a single-region cluster it may be the only copy of some writes.
+ * Clears the way for a migration or a new store. Data without metadata is left over from an interrupted startup, and is
+ * deleted. An outdated store is only moved aside, because it may have the only copy of some writes.
  */
 async function emptyDataDirectory(
   storedMetadata: StoredMetadata | undefined,
@@ -390,7 +391,7 @@ async function emptyDataDirectory(
   onMovedAside?.(asideDirectory);
 }
 
-/** Deletes LevelDB's directory. It is renamed first, because an interrupted deletion would leave a directory that LevelDB cannot open. */
+/** Deletes LevelDB's directory. It is renamed first, because LevelDB could not open a partly deleted directory. */
 async function removeLevelDbFiles(directory: string): Promise<void> {
   const trash = join(directory, 'removed');
   await rm(trash, { recursive: true, force: true });
@@ -446,7 +447,7 @@ async function openDatabase(
 }
 
 /**
- * Reopens LevelDB while the store is running. A missing directory does not count as corruption, because it may reappear.
+ * Reopens LevelDB while the store is running. A missing directory is not corruption, because it may reappear.
  * @throws CorruptStoreError, or the error of LevelDB
  */
 async function reopenDatabase(levelDbPath: string, limits: DatabaseLimits, monitor: TableMonitor): Promise<Database> {
@@ -459,8 +460,8 @@ async function reopenDatabase(levelDbPath: string, limits: DatabaseLimits, monit
 }
 
 /**
- * Creates an empty database under a temporary name, and renames it once opening has synced it. LevelDB does not sync its
- * first manifest, so a power loss could otherwise leave a directory that LevelDB can never open.
+ * Creates an empty database under a temporary name, and renames it once opening has synced it. LevelDB does not sync
+ * its first manifest, so a power loss could otherwise leave a directory that LevelDB can never open.
  */
 async function makeDatabase(levelDbPath: string, limits: DatabaseLimits): Promise<void> {
   const unfinished = `${levelDbPath}-new`;

@@ -15,29 +15,25 @@ import type { NodeComponents } from './connect-components.ts';
 const FLUSH_MS = 1_000;
 
 /**
- * All of a node's background tasks, in start and tick order. They stop in reverse order.
+ * All of a node's background tasks. They start and tick in this order, and stop in reverse order.
+ *
  * Work that takes time and can fail is a `Job`: it is retried with backoff, and operators see it by name. Most other
- * entries only check the clock, send messages, or have something to set up or close.
+ * entries only check the clock, send messages, or have something to set up or close. Four tasks can be slow or fail,
+ * but do not fit a `Job`:
+ * - Replication streams (`sender`, `receiver`) never finish. Each peer has its own window and lag, and a shared backoff
+ *   would let one broken link delay the others.
+ * - `identity` checks that the disk was not rolled back, while writes wait. Peer handshakes and its own timeouts drive
+ *   it. It must start before the links open and stop before all tasks, so `MeridianNode` starts and stops it.
+ * - `upgrade` must load the store's version before the links open, and then tracks the peers' versions. It waits for
+ *   the operator, so it has no backlog to alert on.
+ * - Read leases (`heldLeases`, `grants`) last only a few ticks, so a backoff would let them expire. A failed renewal
+ *   leaves no work undone, because reads then query a majority.
  *
- * Four kinds of work do more, yet are not jobs:
- * - Replication streams (`sender`, `receiver`) advance with each commit and acknowledgement, and never finish. Each
- * peer has its own window and lag, so a shared backoff would let one broken link delay the others.
- * - `identity`, the check that the disk was not rolled back, is driven by peer handshakes and its own timeouts, while
- * writes wait for it. It must start before the links open, and stop before all tasks, so `MeridianNode` does both.
- * - `upgrade` must load the store's version before the links open. It then tracks the versions that
- * peers report. It waits for the operator, so it has no backlog to alert on.
- * - Read leases (`heldLeases`, `grants`) last only a few ticks, so a backoff would let them expire. A
- * failed renewal leaves no work undone, because reads then query a majority.
- *
- * Follow-up work of a single request, message or startup has no entry. Examples are read repair, transaction notices,
- * concurrency tuning under load, and the store metadata writes that go through `inBackground`.
- *
- * The rest of the process has its own timers, because the node sees it only through ports, or not at
- * all. `serve/assemble-node.ts` builds it:
- * - `adapters/leveldb/` flushes memtables, compacts, builds its key filter, verifies its files, and watches its
- * directory.
- * - `adapters/shared-store/` polls for other nodes' commits, and `adapters/postgres/` completes its
- * table of dead rows, inspects the server's configuration and closes idle sessions.
+ * One-off work that follows a request, a message or the startup is not listed, such as read repair. Nor are the timers
+ * outside `node/`, whose owners `serve/assemble-node.ts` builds:
+ * - `adapters/leveldb/` flushes memtables, compacts, builds its key filter, and checks its files and directory.
+ * - `adapters/shared-store/` polls for other nodes' commits.
+ * - `adapters/postgres/` completes its table of dead rows, inspects the server's settings and closes idle sessions.
  * - `adapters/redis/` and `adapters/cache/` reconnect to the cache, probe it, and update its entries.
  * - `adapters/tcp/` dials peers, detects stalled connections, and tries relays.
  * - `adapters/tls/` reloads certificates, and `adapters/jwt/` fetches issuer keys.
@@ -76,7 +72,7 @@ export function backgroundTasks(components: NodeComponents): readonly Background
 
     // State that the nodes agree on.
     components.service.drops.job, // Ends the period in which a dropped namespace can be restored.
-    components.defaultNamespace, // Withholds the namespace `default` until its placement is decided.
+    components.defaultNamespace, // Delays requests to the namespace `default` until its placement is decided.
     components.defaultNamespace.job, // Defines the namespace `default` of a new cluster.
     layout.tasks.agreement, // Proposes the layout of the cluster file.
     layout.tasks.clusterId, // Assigns the cluster id.
@@ -90,12 +86,12 @@ export function backgroundTasks(components: NodeComponents): readonly Background
     { onTick: () => replication.identity.onTick() }, // Writes the metadata that detects a rolled-back disk.
     components.heartbeat, // Pings peers with this node's reports, and abandons calls to unresponsive peers.
     gc.tasks.claimReports, // Records how far the other stores have merged.
-    gc.tasks.expiryPromises, // Promises the other stores not to extend the TTL of expired values, so that they can be removed.
+    gc.tasks.expiryPromises, // Promises not to extend expired TTLs, so that other stores may remove the values.
     replication.sender, // Streams this store's changes to the others.
     replication.receiver, // Merges their streams, and re-requests stalled streams.
     bootstrap.job, // Ends the bootstrap once enough stores have been read.
-    context.emptyStart, // Records that an empty store has reached its cluster.
-    components.earlyWrites.job, // Carries over the writes that a new store acknowledged before it reached its cluster.
+    context.emptyStart, // Ends an empty store's wait for its first contact with the cluster.
+    components.earlyWrites.job, // Preserves the writes that a new store acknowledged before that contact.
     context.calls, // Forgets the responses to peers' calls once they have been sent.
     context.appliedSequences, // On shutdown, ends the waits of reads for the writes in their session tokens.
 
@@ -107,7 +103,7 @@ export function backgroundTasks(components: NodeComponents): readonly Background
     strong.tasks.markerSweep, // Cleans up after transactions whose coordinator has died.
     components.access, // On shutdown, stops fetching issuer keys, and flushes the rejection log.
     strong.tasks.grants, // Ends the read leases that this store has granted.
-    strong.tasks.leaseLists, // Forgets which leases an unresponsive node has requested.
+    strong.tasks.leaseLists, // Drops the list of leases that a peer renews, once that peer is unresponsive.
 
     // Tasks stop from the bottom of this list up. The tasks below stop before this flush, because they would start
     // new work. The tasks above stop after it, because they send the last writes and replies.
@@ -115,7 +111,7 @@ export function backgroundTasks(components: NodeComponents): readonly Background
 
     // Clients.
     strong.tasks.waits, // On shutdown, ends waits for locks and for hot key reservations.
-    components.watches, // Feeds watchers, sends them progress events, and compares watched strong namespaces with a majority.
+    components.watches, // Sends events to watchers, and checks watched strong namespaces against a majority.
     components.channels, // Ends subscriptions that this node can no longer serve.
     strong.tasks.heldLeases, // Renews this node's read leases.
 
@@ -133,8 +129,8 @@ export function backgroundTasks(components: NodeComponents): readonly Background
 }
 
 /**
- * Runs after the machine was suspended. Most components ask `Sleeps` about suspensions whenever they evaluate an age.
- * The components below cache their conclusion or have no access to `Sleeps`, so they must be notified.
+ * Runs after the machine was suspended. Most components need no notification, because they consult `context.sleeps`
+ * whenever they compute an age. The components below cache such results, or have no access to `context.sleeps`.
  */
 function onWake({ context, closedAccess }: NodeComponents, sleptMs: number): void {
   context.clusterClock.onWake();
@@ -153,8 +149,8 @@ async function flush({ context, replication, strong, heartbeat }: NodeComponents
   const deadline = new Deadline(clock, FLUSH_MS);
   // A strong value is replicated only once its row is flagged as chosen. Those flags are normally written with a delay.
   chosenFlags.stopDelayingWrites();
-  // Closing the main connection could overtake data that is still in flight in the lane for bulk data. A `FLOW` is one
-  // kind of traffic in that lane, and `channels` is pub/sub.
+  // The bulk lane carries replication, large messages and pub/sub (`channels`). Its data must arrive first, because
+  // closing the main connection could overtake it.
   const hasUndeliveredData = (node: NodeName): boolean =>
     links.queuedBytes(node) > 0 ||
     links.isSending(node, FLOW.responses) ||
@@ -166,9 +162,10 @@ async function flush({ context, replication, strong, heartbeat }: NodeComponents
     links.isArrivingFromAny(FLOW.requests) ||
     chosenFlags.count > 0 ||
     [...peers.all()].some(({ node }) => links.isUp(node) && hasUndeliveredData(node));
-  // A session token may refer to any write of this store. A read with that token waits for a claim that covers the
-  // write, even at a store that holds none of the written keys. So every peer must get a claim up to `last`. Merged
-  // writes of other stores also raise the sequence, so `last` advances only while this node may still write.
+  // Suppose that a client's session token names this store's sequence 70. A read with that token waits at any other
+  // store until that store's claim reaches 70, even if it holds none of the written keys. So every peer must get a
+  // claim up to `last`, which covers this node's last write. `last` stops following the store's sequence once this node
+  // is idle, because merging other stores' writes keeps raising that sequence.
   for (let last = store.sequence; !deadline.isOver; await sleep(clock, 10)) {
     const isBusy = hasUnfinishedWork();
     if (isBusy) last = store.sequence;

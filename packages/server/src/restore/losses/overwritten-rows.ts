@@ -11,14 +11,17 @@ import { RowTable } from '../merge/row-table.ts';
 import { readSegments } from '../points/read-segments.ts';
 import { type KnownLoss, lossMayAffect, mayHaveLostMajority, withIntentApplied } from './lost-disks.ts';
 
-/*
- * Finds writes that were lost with some disks, and whose keys clients have written again since. Example: a lost disk's
- * backup has K=1, and the cluster now has K=2. If K=1 had reached a surviving disk, K=2 simply replaced it. Otherwise
- * K=1 was lost, and the restore must report that. K's current row does not show which happened, so this file looks for
- * K=1 in the backup objects (*segments*) that the other disks wrote around the time of the loss.
- * `rows` are the merged backups at the restore point, and `lost` those of the lost disks. A loss's `mark` is a
- * clock-based version number that separates the writes before the loss from those after it.
- */
+// Warns of writes that were lost with their disks, and whose keys have since been written again. The restore keeps the
+// newer value, but the operator must learn that it may have been written without knowledge of the lost one.
+//
+// Example: a lost disk's backup has K=1, and the restore point has K=2. If K=1 had reached a surviving disk, it was
+// replaced in the normal way. Otherwise it was lost. K's current row does not show which happened. So this file:
+// 1. collects the candidates: the lost disks' rows whose keys were written again;
+// 2. discards each candidate whose write is in the backup files (*segments*) of another disk;
+// 3. reports the remaining candidates.
+//
+// Strong keys are dated by `loss.mark`, the time of the loss's detection as a version number. All writes from before
+// the loss have lower versions, so a version above the mark was written afterwards.
 
 interface Source {
   readonly backup: Backup;
@@ -26,7 +29,11 @@ interface Source {
   readonly scratchDirectory: string;
 }
 
-/** Records a risk, to warn the operator, for each overwritten write that only `lost` ever had. It changes no row. */
+/**
+ * Adds a warning to `rows.risks` for each overwritten lost write, and changes no row.
+ * @param rows the merged backups of all stores at the restore point
+ * @param lost the merged last backups of the lost disks
+ */
 export async function flagOverwrittenLostWrites(
   { backup, segments, scratchDirectory }: Source,
   rows: MergedRows,
@@ -34,7 +41,7 @@ export async function flagOverwrittenLostWrites(
   loss: KnownLoss,
 ): Promise<void> {
   const ids = (await rows.namespaces()).map(({ id }) => id).filter((id) => lossMayAffect(loss, id));
-  // Starts with every lost row that was overwritten. A row is removed when its write is found on another disk.
+  // The candidates, in a temporary table on disk.
   const unreplicatedRows = await RowTable.open(scratchDirectory);
   try {
     let count = 0;
@@ -45,11 +52,13 @@ export async function flagOverwrittenLostWrites(
       }
     for (const storeSegments of segmentsAround(loss, lost, segments))
       if (count > 0) count -= await dropReplicated(unreplicatedRows, backup, storeSegments, loss);
-    // The remaining writes were lost. Each risk names the lost disks, which `historyBreaks` has for a strong namespace.
+    // Each warning names the lost disks. `lost.copies` may include disks that replaced them, so the narrower list in
+    // `historyBreaks` is preferred where there is one.
     for (const id of ids) {
       for await (const page of unreplicatedRows.pages(id))
         for (const [key] of page)
           rows.flagRisk('overwritten-since-loss', key, rows.historyBreaks.get(id)?.disks ?? lost.copies);
+      // The lost writes are not restored, so this risk only warns, and does not fail the restore.
       rows.risks.markWritesOmitted(id, 'overwritten-since-loss');
     }
   } finally {
@@ -57,7 +66,7 @@ export async function flagOverwrittenLostWrites(
   }
 }
 
-/** Pages of the lost disks' rows whose keys were written again. */
+/** Yields the candidates of one namespace, a page at a time. */
 async function* overwrittenPages(
   id: NamespaceId,
   rows: MergedRows,
@@ -89,8 +98,8 @@ function isWrittenOver(currentRow: Uint8Array, row: Uint8Array, loss: KnownLoss)
 }
 
 /**
- * Whether the lost write in `row` is worth reporting. An expired value is not. The lost delete of a strong key is
- * reported only if the key has a value now. Example: K=5 is deleted, the delete is lost, and a client reads 5 and
+ * Whether the lost write in `row` is worth reporting. Normally it is if it has an unexpired value. The lost delete of a
+ * strong key is reported if the key has a value now: K=5 is deleted, the delete is lost, and a client reads 5 and
  * writes 6.
  */
 function isWorthReporting(row: Uint8Array, currentRow: Uint8Array, rows: MergedRows): boolean {
@@ -98,7 +107,7 @@ function isWorthReporting(row: Uint8Array, currentRow: Uint8Array, rows: MergedR
   return rows.hasValue(value?.body === null && value.version > 0 ? currentRow : row);
 }
 
-/** Whether `other` proves that its disk once had the write in `row`. */
+/** Whether a disk that has `other`, a row of the same key, must have had the write in `row` or a successor of it. */
 function provesWrite(other: Uint8Array, row: Uint8Array, { mark }: KnownLoss): boolean {
   if (isRegisterBytes(other) !== isRegisterBytes(row)) return false;
   if (!isRegisterBytes(row)) return descends(decodeRecord(other).vector, decodeRecord(row).vector);
@@ -116,14 +125,15 @@ function decodeVersions(register: Uint8Array): { readonly last: number; readonly
 }
 
 /**
- * The segments to search, per store. They start at the full backup that the store was adding to when the lost disks
- * were last backed up, and end at the store's first restore point after the loss. A segment with `isEnd` completes a
- * restore point. The lost disks' own segments are excluded.
+ * The segments to search, per store, without those that the lost stores wrote before the loss. A store's backup is a
+ * full backup followed by increments. The search starts at the full backup that was current when the lost disks were
+ * last backed up, and ends at the store's first restore point after the loss.
  */
 function segmentsAround(loss: KnownLoss, lost: MergedRows, segments: readonly Segment[]): readonly Segment[][] {
   const isSinceLoss = ({ atMs }: Segment): boolean => versionByClock(atMs) >= loss.mark;
   const relevantSegments = segments.filter((one) => isSinceLoss(one) || !loss.stores.includes(storeNameOf(one.store)));
   return [...Map.groupBy(relevantSegments, ({ store }) => storeNameOf(store)).values()].map((storeSegments) => {
+    // A segment with `isEnd` completes a restore point.
     const restorePoints = storeSegments.filter(({ isEnd }) => isEnd).sort((a, b) => a.atMs - b.atMs);
     const [from, until] = [
       restorePoints.findLast(({ atMs }) => atMs <= lost.earliestAtMs),
@@ -134,7 +144,7 @@ function segmentsAround(loss: KnownLoss, lost: MergedRows, segments: readonly Se
   });
 }
 
-/** Removes from the table each row whose write these segments contain, and so was not lost. Returns how many. */
+/** Removes the candidates whose writes are in these segments, and so were not lost. Returns how many it removed. */
 async function dropReplicated(
   unreplicatedRows: RowTable,
   backup: Backup,
@@ -150,6 +160,7 @@ async function dropReplicated(
         const row = found[at];
         if (row && isReadable(record) && provesWrite(record, row, loss)) replicatedKeys.set(key, undefined);
       }
+      // Replacing a row with `undefined` removes it.
       await unreplicatedRows.replace(replicatedKeys);
       count += replicatedKeys.size;
     }

@@ -1,3 +1,9 @@
+// Plans a restore without writing anything: checks the cluster, reads the backup, and decides which namespaces are
+// restored, under which names, and with which placement. restore-plan.ts describes the request and the resulting plan.
+//
+// *Live* means in the running cluster, as opposed to in the backup. A *full restore* (kind `all`) expects an empty
+// cluster. A live namespace that has keys is *occupied*, and the operator must say whether to resume or to replace.
+
 import type { AccessDefinition } from '@meridian/core/cluster/definitions/access-definition';
 import type { Placement } from '@meridian/core/cluster/placement/layout';
 import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
@@ -22,9 +28,9 @@ import {
 import { warnOfPartialTransactions } from './split-transactions.ts';
 
 /**
- * Determines what a restore would write, and changes nothing. `wanted.kind` is `all` namespaces, one `namespace`, a
- * `copy` of one under a new name, some `keys` into a live namespace, or `none` (only roles and tokens). *Live* means in
- * the running cluster. In the context, `placement` is the operator's choice, and `withAccess` adds roles and tokens.
+ * Builds the plan, and passes warnings to `context.observer`. `wanted.kind` selects `all` namespaces, one `namespace`,
+ * a `copy` of one under a new name, some `keys` of a live namespace, or `none` (only roles and tokens). Without
+ * `context.cluster`, the plan is based on the backup alone. The caller must close the plan's `rows`.
  * @throws RestoreRejected, and the errors of `readBackup` and of the cluster
  */
 export async function planRestore(
@@ -33,15 +39,15 @@ export async function planRestore(
   context: PlanContext,
 ): Promise<RestorePlan> {
   const { cluster, observer, placement: asked, withAccess = false } = context;
-  // A rejection of a non-empty cluster advises replacing its keys. That is bad advice if the backup lacks the restore
-  // point, so a missing restore point is reported instead.
+  // The error for occupied namespaces suggests replacing their keys. That is bad advice if the backup does not have the
+  // requested restore point, so a missing restore point is reported first.
   const checkRestorePointThenRethrow = async (error: unknown): Promise<never> => {
     if (error instanceof RestoreRejected) await ensureRestorePointExists(source, observer);
     throw error;
   };
   // The cluster is checked first, because a large backup takes a long time to read.
   if (cluster) await ensureDestination(wanted, cluster);
-  // The id of each live namespace that has keys, by name. Only a full restore looks for them.
+  // The ids of the occupied namespaces, by name.
   const occupied =
     cluster && wanted.kind === 'all'
       ? await findOccupiedNamespaces(cluster, wanted).catch(checkRestorePointThenRethrow)
@@ -84,6 +90,7 @@ export async function planRestore(
       tokens: tokens.filter(({ expiresAtMs }) => expiresAtMs === null || expiresAtMs > source.nowMs),
     };
     if (withAccess && roleNames) ensureTokenRolesExist(access, roleNames);
+    // Warn of problems in the cluster's current state, such as unreachable nodes.
     const condition = await cluster?.condition();
     const locks = await lockWarnings(wanted, namespaces, cluster);
     for (const warning of [...clusterConditionWarnings(wanted, namespaces, condition), ...locks])
@@ -118,9 +125,12 @@ async function ensureSettingsSupported(chosen: readonly BackupNamespace[], clust
 }
 
 /**
- * Determines a namespace's placement, and which settings change. The live namespace's placement takes precedence over
- * the backup's, even for a restore under a new name, because data may have been moved out of a region for legal
- * reasons. `newRegions(a, b, regions)` lists the regions that have replicas in placement `b` and none in `a`.
+ * Chooses a restored namespace's placement. In order of precedence:
+ * 1. `asked`: the placement that the operator has specified.
+ * 2. `kept`: the placement of the live namespace. It beats the backup's even for a restore under a new name, because
+ *    the data may have been moved out of a region for legal reasons since the backup.
+ * 3. `fitted`: the backup's placement, reduced to the stores that this cluster has.
+ * Also lists the regions that newly receive the data, and the settings of the live namespace that change.
  */
 async function planPlacement(
   from: BackupNamespace,
@@ -134,11 +144,9 @@ async function planPlacement(
   const live = await cluster.settingsOf(from.name);
   const fitted = fitPlacementToCluster(backupPlacement, regions);
   const livePlacement = live?.placement;
-  // Even a new cluster has the namespace `default`, with a placement that nobody chose for this data. So a full restore
-  // gives `default` the backup's placement, unless that has a region which the live placement lacks.
+  // An exception to `kept`: even a new cluster has the namespace `default`, with a placement that nobody chose for this
+  // data. So a full restore gives it the backup's placement, unless that would add a region to the live one.
   const isBuiltInDefault = wanted.kind === 'all' && from.name === DEFAULT_NAMESPACE;
-  // `asked` is the operator's placement, `kept` the live one if it is kept, and `fitted` the backup's, reduced to the
-  // stores that this cluster has.
   const kept =
     livePlacement && isBuiltInDefault && newRegions(livePlacement, fitted, regions).length === 0
       ? undefined
@@ -183,7 +191,11 @@ function ensurePlacementFits(placement: Placement, regions: StoreCountByRegion):
   }
 }
 
-/** Chooses the namespaces that a full restore writes, and those that it skips. `occupied` are those with live keys. */
+/**
+ * Chooses the namespaces that a full restore writes, and those that it skips. With `policy.resumes`, it skips an
+ * occupied namespace that an earlier run has already restored. Any other occupied namespace that the backup covers is
+ * overwritten with `policy.replaces`, and otherwise makes the restore fail.
+ */
 async function chooseNamespacesForFullRestore(
   policy: OccupiedPolicy,
   { rows, isCoveredByTarget }: BackupContents,

@@ -27,10 +27,7 @@ import type { Hashes } from '../../../ports/hash.ts';
 import type { KeySpan } from '../../../ports/store.ts';
 import { KnownDefinitions } from './known-definitions.ts';
 
-/**
- * What a store needs to know about a layout to bootstrap from it. During a layout change, quorums are formed in both the old and the new
- * layout, so there is one of these for each.
- */
+/** What a store needs to know about one layout to bootstrap from it. */
 export interface QuorumLayout {
   /** The stores from which this store may have to copy records. */
   readonly sources: readonly StoreName[];
@@ -43,11 +40,13 @@ export interface QuorumLayout {
 
 /**
  * Maps keys to stores, using the namespace definitions and the layout that this node knows. The definitions are
- * themselves stored as keys of an internal namespace, `CATALOG_NAMESPACE`, which every store holds.
- * The *replicas* of a key serve it and form its quorums. The *holders* of a key receive its writes (they *host* it).
- * Replicas and holders are the same stores, except during a layout change, when the holders also include stores that
- * are gaining or losing the key. `catalogReplicas('deciding')` then returns the replicas of the catalog's keys, and
- * `catalogReplicas('stored')` returns their holders.
+ * themselves keys of an internal namespace, `CATALOG_NAMESPACE`, which every store holds.
+ *
+ * A key has two sets of stores:
+ * - Its *replicas* serve it and form its quorums. `ChangingPlacement` calls them `deciding`.
+ * - Its *holders* receive its writes. The placement classes say that they *host* the key, or use `stored`.
+ * The sets are equal except during a layout change. The holders then also include stores that are gaining or losing the
+ * key.
  */
 export class Catalog extends KnownDefinitions {
   readonly #placement: PlacementTable;
@@ -55,7 +54,7 @@ export class Catalog extends KnownDefinitions {
   readonly #ownStoreName: StoreName;
   /** All stores that form quorums. They are the replicas of the catalog's keys. */
   #everyStore: readonly Replica[];
-  /** Caches whether a store holds every key of a namespace, as when it is alone in its region. Then no key has to be hashed to place it. */
+  /** Caches whether a store holds every key of a namespace, in which case `isHeldBy` need not hash the key. */
   #holdsAllKeysCache = new WeakMap<Namespace, Map<StoreName, boolean>>();
   /** The replicas of a namespace's keys, if they are the same for every key; else `null`. */
   #commonReplicasOf = new WeakMap<Namespace, readonly Replica[] | null>();
@@ -65,7 +64,7 @@ export class Catalog extends KnownDefinitions {
   layoutChange: ChangingPlacement | undefined;
   hasRegionOfSeveralStores: boolean;
   readonly #mayLack: (key: RecordKey) => boolean;
-  /** Caches the partition of the last hashed key, because the stages of a request look up the same key many times in a row. */
+  /** The last hashed key and its partition. The stages of a request look up the same key many times in a row. */
   #lastHashed: { key: RecordKey; partitionBy: Namespace['partitionBy']; partition: Partition } | undefined;
 
   /**
@@ -98,18 +97,18 @@ export class Catalog extends KnownDefinitions {
   }
 
   /**
-   * Whether two definitions of a namespace put each key on the same stores. This override also compares `partitionBy`,
-   * which says whether the whole key or only its hash tag is hashed. A new disk starts with the built-in definition of
-   * the namespace `default`, which ignores hash tags, while the cluster's definition may use them.
+   * Whether two definitions of a namespace put each key on the same stores. Adds a check of `partitionBy` (hash the
+   * whole key, or only its hash tag), which matters only if a region has several stores. It can differ for the
+   * namespace `default`: a new disk starts with a built-in definition that ignores hash tags, while the cluster's may
+   * use them.
    */
   protected override placesAlike(one: Namespace, other: Namespace): boolean {
     return super.placesAlike(one, other) && (one.partitionBy === other.partitionBy || !this.hasRegionOfSeveralStores);
   }
 
   /**
-   * The layouts in which quorums are formed: the current one, or the old and the new one during a change. Each lists
-   * the stores from which this store may have to bootstrap. If this store is joining the cluster, it skips stores that
-   * are retired and have not returned (`isRetiredAndAway`), because it was never in a quorum with them.
+   * The layouts in which quorums are formed: the current one, or the old and the new one during a change. A joining
+   * store omits the sources that are retired and have not returned, because it was never in a quorum with them.
    */
   quorumLayouts(): readonly QuorumLayout[] {
     const layouts = this.layoutChange?.layouts ?? [this.#placement.layout];
@@ -130,10 +129,7 @@ export class Catalog extends KnownDefinitions {
     });
   }
 
-  /**
-   * The replicas of a key: the stores that serve it and form its quorums. Every store is a replica of the catalog's keys. Keys of dropped
-   * or unknown namespaces have no replicas.
-   */
+  /** The replicas of a key. Keys of dropped or unknown namespaces have none. */
   replicas(key: RecordKey): readonly Replica[] {
     const id = namespaceIdOf(key);
     if (id === CATALOG_NAMESPACE) return this.#everyStore;
@@ -142,7 +138,10 @@ export class Catalog extends KnownDefinitions {
     return this.replicasIn(namespace, key);
   }
 
-  /** The distinct replica lists that include a store, starting with the catalog's list. Ignores any layout change in progress. */
+  /**
+   * The distinct replica lists that include a store, starting with the catalog's list. The namespaces' lists ignore any
+   * layout change in progress.
+   */
   replicaListsIncluding(store: StoreName): readonly (readonly Replica[])[] {
     const placements = new Map(
       this.retainedNamespaces().map(({ placement }) => [JSON.stringify(placement), placement]),
@@ -172,7 +171,7 @@ export class Catalog extends KnownDefinitions {
     );
   }
 
-  /** The stores that receive the writes of a key. During a layout change, these include more stores than its replicas. */
+  /** The stores that receive the writes of a key. */
   holders(key: RecordKey): readonly Replica[] {
     if (!this.layoutChange) return this.replicas(key);
     const id = namespaceIdOf(key);
@@ -195,7 +194,7 @@ export class Catalog extends KnownDefinitions {
     return this.#placement.replicas(namespace.placement, this.partitionIn(namespace, key));
   }
 
-  /** The replicas that serve a partition of a namespace. During a layout change, `side` selects those of the old or of the new layout. */
+  /** The replicas of a partition. During a layout change, `side` selects the old or the new layout. */
   replicasOfPartition(namespace: Namespace, partition: Partition, side?: LayoutSide): readonly Replica[] {
     const latestNamespace = this.#latest(namespace);
     return (
@@ -226,7 +225,7 @@ export class Catalog extends KnownDefinitions {
     );
   }
 
-  /** Returns the current definition of the namespace, whose placement may have changed since the caller looked it up. */
+  /** The namespace's current definition. Its placement may have changed since the caller looked it up. */
   #latest(namespace: Namespace): Namespace {
     const knownNamespace = this.byId(namespace.id);
     return knownNamespace === undefined || knownNamespace === 'dropped' ? namespace : knownNamespace;
@@ -243,8 +242,8 @@ export class Catalog extends KnownDefinitions {
   }
 
   /**
-   * The replicas of a key in one region. During a layout change, the result never mixes the old and the new layout. While both serve the
-   * key, the old layout is used if it makes this store a replica of the key, and otherwise the new one.
+   * The replicas of a key in one region, never a mix of two layouts. While the old and the new layout both serve the
+   * key, the old one is used if it makes this store a replica of the key, and otherwise the new one.
    */
   replicasInRegion(key: RecordKey, region: RegionName): readonly Replica[] {
     const replicas = this.layoutChange ? this.#replicasInOneLayout(this.layoutChange, key) : this.replicas(key);
@@ -267,9 +266,7 @@ export class Catalog extends KnownDefinitions {
     return change.replicasInLayoutOf(this.#ownStoreName, namespace, this.partitionIn(namespace, key));
   }
 
-  /**
-   * The replicas of the namespace, if they are the same for all its keys. That is the case if every store in its regions holds every key.
-   */
+  /** The replicas of the namespace, if all its keys have the same ones: every store in its regions holds every key. */
   #commonReplicas(namespace: Namespace): readonly Replica[] | undefined {
     let commonReplicas = this.#commonReplicasOf.get(namespace);
     if (commonReplicas === undefined) {
@@ -281,7 +278,7 @@ export class Catalog extends KnownDefinitions {
     return commonReplicas ?? undefined;
   }
 
-  /** Whether a region may receive the values of a namespace. While the placement is changing, the regions of both placements may. */
+  /** Whether a region may receive a namespace's values. During a move, the regions of both placements may. */
   isPlacedIn(id: NamespaceId, region: RegionName): boolean {
     if (id === CATALOG_NAMESPACE) return true;
     const namespace = this.byId(id);
@@ -356,17 +353,18 @@ export class Catalog extends KnownDefinitions {
   /**
    * Whether this store may lack writes of the key although its claims cover them. For example, a peer wrote the key at
    * sequence 70, and a layout change then moved the key off that peer. The peer's replication stream omits that write,
-   * but still raises this store's claim past 70.
-   * True while this store gains the key in a layout change, or is being bootstrapped after one. Every incoming record
-   * must then be merged, and a missing record does not prove a deletion.
-   * `epoch` is 0 until the first online layout change.
+   * but still raises this store's claim past 70. Every incoming record of such a key must be merged, and a missing
+   * record does not prove a deletion.
+   *
+   * True while this store gains the key in a layout change, or is being bootstrapped after one. `epoch` is 0 until the
+   * first online layout change.
    */
   mayLackAfterLayoutChange(key: RecordKey): boolean {
     return this.layout.epoch > 0 && this.#mayLack(key);
   }
 }
 
-/** How many replicas a namespace has in a region. While its placement is changing, this is the higher of the old and the new number. */
+/** How many replicas a namespace has in a region. During a move, the higher of the old and the new number. */
 export function replicasPerRegion(
   { placement, movingFrom = placement }: NamespacePlacement,
   region: RegionName,
