@@ -21,10 +21,9 @@ it('warns once of each kind of value that JSON changes, and writes it as JSON do
     'new Date(0)': 'The value is a Date',
     "new URL('http://a')": 'The value is a URL',
     '{ price: new Money() }': '"price" in the value is an object with getters or hidden content',
-    '{ total: () => 1 }':
-      '"total" in the value is a function, which JSON cannot represent, so that field is not stored',
+    '{ total: () => 1 }': '"total" in the value is a function, which is left out, because JSON cannot represent it',
     "{ state: Symbol('open') }":
-      '"state" in the value is a symbol, which JSON cannot represent, so that field is not stored',
+      '"state" in the value is a symbol, which is left out, because JSON cannot represent it',
   };
   const expected = Object.values(values).map((warning) => expect.stringContaining(warning));
   expect(warningsOf(Object.keys(values).join())).toEqual(expected);

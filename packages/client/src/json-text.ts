@@ -164,7 +164,7 @@ function checkObject(value: object, path: string, depth: number, state: Serializ
     if (member === undefined) continue;
     const memberPath = path === '' ? name : `${path}.${name}`;
     if (!state.isArgument && (typeof member === 'function' || typeof member === 'symbol'))
-      warn(state, memberPath, `a ${typeof member}, which JSON cannot represent, so that field is not stored.`);
+      warn(state, memberPath, `a ${typeof member}, which is left out, because JSON cannot represent it.`);
     else check(member, memberPath, depth + 1, state);
   }
 }
