@@ -1,6 +1,9 @@
-// Chooses the node for each request: prefers the fastest node, routes key requests to a replica, and fails over.
-// A *comparison* is a race of readiness probes that picks the preferred node. A *holder* is a node whose store has a
-// replica of the request's key. A *slot* is a permit for one in-flight request to a node.
+// Chooses the order in which a request tries the client's nodes. `Attempts` then sends it, with hedging and failover.
+// - Normally the *preferred node* is first. It is chosen by a *comparison*: a readiness probe goes to the current
+//   preferred node, and to the others a moment later, and the first node to respond wins.
+// - A request for a key goes first to a *holder*, if one is known: a node in the preferred node's region whose store
+//   has the key. That saves forwarding the request.
+// Each node has a limited number of *slots*, which are permits for one in-flight request each.
 
 import { Attempts, type Pace } from './attempts.ts';
 import { claimOf, type HttpAnswer, HttpConnection, type HttpRequest, type Sender } from './connection.ts';
@@ -40,7 +43,7 @@ function defaultInFlightLimit(nodeCount: number): number {
 
 /**
  * Creates the sender for these endpoints.
- * @param retryUnsent whether to retry until the timeout while no node is reachable, or all report that they did nothing
+ * @param retryUnsent whether to retry until the timeout if each node is unreachable, or rejects the request unexecuted
  * @throws TypeError if there is no endpoint, or if one is not an http or https URL
  */
 export function senderTo(
@@ -68,7 +71,7 @@ function singleNodeSender(node: HttpConnection, defaultTimeoutMs: number, retryU
     send: (request) => {
       const { timeoutMs = defaultTimeoutMs } = request;
       // `patienceMs` is the hedging delay: the wait for a response before a duplicate is sent, if that is safe.
-      // `false` selects the delay for writes, because reads are not hedged when there is only one node.
+      // `false` selects the longer delay. The shorter one is for reads that another node could serve.
       const pace = { timeoutMs, patienceMs: computeHedgingDelayMs(false, timeoutMs), retryUnsent };
       return new Attempts(nodes, request, pace).run().then(({ answer: response }) => response);
     },
@@ -84,14 +87,11 @@ function shuffled<Item>(items: readonly Item[]): readonly Item[] {
 }
 
 /**
- * Sends each request to the node that responds fastest, and fails over to the others. If that node's region
- * has several stores, a request for a key goes first to a node there that holds the key.
- * To find the fastest node, it sends a readiness probe to the preferred node, and to the others a
- * moment later. The first to respond becomes the preferred node. Only a request can start this
- * comparison, so that an idle client sends nothing and has no timers.
- * A request waits for a slot at its first node before any timing starts, so a long queue does not make that node appear slow.
- * Requests share only timestamps and results, and never await another request's promise. Edge runtimes drop
- * the timers and connections of a finished request, so its promises may never settle.
+ * The sender for several nodes. It keeps three rules:
+ * - Only a request can start a comparison, so an idle client sends nothing and has no timers.
+ * - A node's response time is measured from when the request has a slot, so a long queue does not make it appear slow.
+ * - A request never awaits another request's promise, but polls for the result. Edge runtimes drop the timers and
+ *   connections of a finished request, so its promises may never settle.
  */
 export class Endpoints implements Sender {
   readonly #timeoutMs: number;
@@ -128,11 +128,10 @@ export class Endpoints implements Sender {
     if (startedMs >= this.#nextComparisonAtMs)
       await this.#joinOrRunComparison(Math.min(COMPARE_MS_MAX, timeoutMs / 2), request.signal);
     const isQuickRead = request.method === 'GET' || (request.routedLike !== undefined && request.repeated === 'none');
-    // The hedging delay is shorter for a *quick read*: a GET, or a batch that the client formed from concurrent calls
-    // (`routedLike` is set) and that only reads (`repeated` is `none`). `waitMs` is extra time for a slow request, and
-    // `holdMs` the duration of a long poll.
+    // A *quick read* is hedged sooner. It is a GET, or an automatic batch (`routedLike` is set) that only reads.
+    // `waitMs` is extra time for a request that is known to be slow, and `holdMs` the duration of a long poll.
     const patienceMs = computeHedgingDelayMs(isQuickRead, timeoutMs + waitMs, holdMs);
-    // `undefined` if the request needs no slot.
+    // The parameters of the wait for a slot. `undefined` if the request needs none, such as a stream.
     const slotRequest = claimOf(request, startedMs, timeoutMs);
     for (;;) {
       const orderedNodes = this.#holders.inOrder(this.#nodes, request);
@@ -161,7 +160,6 @@ export class Endpoints implements Sender {
       this.#holders.forget(holder);
       holder.slots.dismiss();
     };
-    // A response is overdue after `SLOW_MS`.
     const slowTimer = setTimeout(dropHolder, SLOW_MS + (request.holdMs ?? 0));
     try {
       const { answer: response, node } = await new Attempts(nodes, request, pace).run();
@@ -181,13 +179,14 @@ export class Endpoints implements Sender {
   async #sendToPreferred(nodes: readonly HttpConnection[], request: HttpRequest, pace: Pace): Promise<HttpAnswer> {
     const [preferred] = this.#nodes;
     const sentAtMs = performance.now();
-    // `liveness` is the node's failure detector. If this count has not risen when the response is overdue, it suspects
-    // that the node has stopped. Once another node responds, it tells its listeners, the watches on the stopped node.
+    // Remember how many responses the node has sent so far. If this request becomes overdue and the count is unchanged,
+    // the node has responded to nothing in the meantime. Its failure detector, `liveness`, then suspects it.
     const responseCount = nodes[0]?.liveness.responseCount ?? 0;
-    // Reacts to a slow node well before the timeout. If it has stopped, later requests then go to another node.
+    // React to a slow node well before the timeout, so that later requests can avoid it.
     const slowTimer = setTimeout(() => this.#onSlow(nodes[0], responseCount), SLOW_MS + (request.holdMs ?? 0));
     try {
       const { answer: response, node } = await new Attempts(nodes, request, pace).run();
+      // Tell the caller which endpoints come after the one that responded. It can restrict a request to them (`among`).
       request.onServed?.(nodes.slice(nodes.indexOf(node) + 1).map(({ endpoint }) => endpoint));
       if (node !== preferred || response.status >= 500) this.#compareSoon();
       else if (performance.now() - sentAtMs <= NEAR_MS) this.#nextComparisonAtMs = sentAtMs + COMPARE_EVERY_MS;
@@ -243,8 +242,9 @@ export class Endpoints implements Sender {
   }
 
   /**
-   * Handles an overdue response. Normally the next request starts a comparison. But there may be no next request, while
-   * watches or queued requests still depend on the slow node. In that case this starts the comparison itself.
+   * Handles an overdue response. Normally it leaves the comparison to the next request. But requests that wait for a
+   * slot, and watches (the listeners of `liveness`), may be stuck at the slow node. If so, it compares now, unless a
+   * comparison has started recently.
    */
   #onSlow(node: HttpConnection | undefined, responseCount: number): void {
     node?.liveness.suspectIfSilentSince(responseCount);
@@ -258,7 +258,10 @@ export class Endpoints implements Sender {
     this.#nextComparisonAtMs = Math.min(this.#nextComparisonAtMs, this.#comparedAtMs + COMPARE_AGAIN_MS);
   }
 
-  /** Makes this node the preferred one. The nodes before it move to the end, because they failed or were slower. */
+  /**
+   * Makes `node` the preferred node. The nodes before it move to the end, because they failed or were slower. Its
+   * response shows that the client's own network works, so those that are suspected now tell their watches.
+   */
   #prefer(node: HttpConnection): void {
     const at = this.#nodes.indexOf(node);
     if (at <= 0) return;

@@ -1,6 +1,10 @@
-// Applies an edit (a partial update) to a single value, and returns the new value. Used by strong
-// namespaces, where consensus orders the writes. An edit is an increment, a merge patch, or a *touch*, which only sets
-// the TTL. A *collection* is a Redis hash or set.
+// Applies an *edit* (a partial update) to a value, and returns the new value. Strong namespaces edit values this way:
+// consensus orders their writes, so a key has a single value and needs no CRDT. An edit is one of:
+// - an increment of a number. Numbers are *amounts*: exact decimals, held as bigints.
+// - a field increment, whose `steps` are JSON text such as `{"likes":1,"stats":{"views":5}}`.
+// - a merge patch.
+// - a *touch*, which only sets the TTL.
+// Field increments and merge patches apply to a JSON object or to a *collection*, which is a Redis hash or set.
 
 import type { Sequence, StoreId } from '../../base/ids.ts';
 import { JSON_MEDIA } from '../../base/media-types.ts';
@@ -46,7 +50,7 @@ export interface PlainValue {
 export interface EditResult {
   /** The new value. `undefined` if the edit has removed the last entry of a hash or set. */
   readonly value: PlainValue | undefined;
-  /** The resulting number of an increment. For a field increment: the resulting numbers in the order of its steps, separated by commas. */
+  /** The number after an increment, such as `7`. After a field increment, one per field in its order, as in `8,105`. */
   readonly counter?: string | undefined;
 }
 
@@ -85,7 +89,6 @@ function increment(
   edit: Increment,
   expiresAtMs: number | null,
 ): EditResult | EditRejection {
-  // Amounts are exact decimal numbers, held as bigints.
   const oldAmount = current ? (edit.requiresInteger ? parseIntegerAmountBytes : parseAmountBytes)(current.body) : 0n;
   if (oldAmount === undefined) return 'no-number';
   const by = parseIncrementStep(edit, oldAmount);
@@ -96,7 +99,7 @@ function increment(
   return { value, counter: formatAmount(newAmount) };
 }
 
-/** The step of an increment. `undefined` if the step or its sum with `oldAmount` has too many digits. */
+/** The amount that an increment adds. `undefined` if it, or its sum with `oldAmount`, has too many digits. */
 export function parseIncrementStep({ by }: Increment, oldAmount: Amount): Amount | undefined {
   const step = parseAmount(String(by));
   return step !== undefined && isAmountInRange(step) && isAmountInRange(oldAmount + step) ? step : undefined;
@@ -137,16 +140,16 @@ function editJson(current: PlainValue | undefined, edit: Merge | FieldIncrement,
     return body ? { body, counter: undefined } : 'no-object';
   }
   if (!isValidObject(json)) return 'no-object';
-  // `planFields` takes a `ResolvedObject`: a stored value, the put that wrote it, and the CRDT entries on top of it.
-  // A strong key has no such entries, so the put does not matter. The plan has one step per field.
+  // `planFields` validates the edit, and computes its effect on each field. Eventual keys use it too, so it takes a
+  // `ResolvedObject`: a value plus CRDT state. Here the CRDT state, the last two arguments, is empty.
   const plan = planFields(new ResolvedObject('json', new JsonBase(json), undefined, CrdtTable.EMPTY), edit);
   if (typeof plan === 'string') return plan;
-  // Replace each amount in the edit's JSON with the field's new value, and apply the result as a merge patch.
+  // Turn the increment into a merge patch of the sums. If `likes` is 7, `{"likes":1}` becomes `{"likes":8}`.
   const patch = buildJsonWithLeaves(plan.patch, incrementResultsOf(plan).map(bodyOfAmount).values());
   return { body: mergeJson(json, patch) as Uint8Array, counter: formatIncrementResults(plan) };
 }
 
-/** A placeholder write id. A single value has no concurrent versions, so the write that created it does not matter. */
+/** `parseCollectionBase` takes siblings, each with a write id and time. For a single value, any id and time will do. */
 const ANY_WRITE = { dot: { store: '' as StoreId, sequence: 0 as Sequence }, timeMs: 0 };
 
 function editCollection(
@@ -159,12 +162,12 @@ function editCollection(
     ? parseCollectionBase([{ ...plainCopyOf(current), ...ANY_WRITE }], decompress)
     : MembersBase.EMPTY;
   if (typeof base === 'string') return 'no-object';
-  // As in `editJson`, the object has only a stored value (`base`): no put and no CRDT entries.
+  // `base` holds the collection's current fields. As in `editJson`, the CRDT state is empty.
   const object = new ResolvedObject(type, base, undefined, CrdtTable.EMPTY);
   const plan = planFields(object, edit);
   if (typeof plan === 'string') return plan;
-  // A step of kind `count` increments a field to `sum`. Other steps set or remove a field. The field's name is its path
-  // without the object's prefix.
+  // Pair each field's name (its path without the root's) with its new value, or with `undefined` to remove the field.
+  // The plan has one step per field, and a step of kind `count` is an increment.
   const changes = plan.steps.map((step) => {
     const value = step.kind === 'count' ? encodeFieldAmount(type, step.sum) : (step.value ?? undefined);
     return [step.path.slice(object.root.path.length), value] as const;
@@ -183,8 +186,8 @@ export function formatIncrementResults(plan: FieldPlan): string | undefined {
 }
 
 /**
- * Converts `EditResult.counter` to the result for the client: the number, or an object with the incremented fields, as
- * ASCII-only JSON.
+ * Converts `EditResult.counter` to ASCII-only JSON for the client. For a field increment, it puts the numbers back into
+ * the edit's shape: `8,105` becomes `{"likes":8,"stats":{"views":105}}`.
  */
 export function formatCounterJson(edit: Edit, counter: string | undefined): string | undefined {
   if (edit.kind !== 'increment-fields' || counter === undefined) return counter;
@@ -228,7 +231,8 @@ export function expiryFromTtl(ttlMs: number | null, wallMs: number): number | nu
 /** An upper bound on the number of bytes by which an edit makes a value grow. */
 export function addedBytesMax(edit: Edit): number {
   if (edit.kind === 'merge') return edit.patch.length;
-  // In the worst case, the 8 bytes `"":1e29,` become a field with a quoted 30-digit number: under 5 times as long.
+  // `steps` is JSON text, in which an exponent can shorten a number. At worst, a field takes 8 bytes there, as in
+  // `"":1e29,`, and is stored with all 30 digits and quotes around them, which is under 5 times as long.
   if (edit.kind === 'increment-fields') return 5 * edit.steps.length;
   return edit.kind === 'increment' ? AMOUNT_LENGTH_MAX : 0;
 }

@@ -1,44 +1,43 @@
-// SQL statements for `dead_rows`, the index table in which garbage collection finds deleted and expiring ("dead") rows.
-// An entry has a key, its row's sequence, and the row's deletion or expiry time (`dead_from`). The entry is *due* once
-// that time has passed, and *stale* if its key has since been rewritten or removed.
-// The *backfill* is a background scan of all records that adds missing entries. Its position is in `dead_walk.place`.
+// SQL for the table `dead_rows`, an index that lets garbage collection find deleted and expired rows without a scan.
+// An *entry* of the index has a key, the sequence of the key's row, and `dead_from`, the time from which the row can be
+// removed. That time is 0 for a row that can be removed at once. An entry with any other time is a *TTL entry*.
+//
+// Updating an entry with each TTL renewal would cost half as much as the write itself. So if a TTL is renewed from
+// 10:00 to 11:00, the entry keeps the old time and sequence: it is *stale*. At 10:00 the entry is *due*.
+// `DeadRowIndex` (`dead-rows.ts`) then reads it, sees that the row has another sequence, and corrects the entry.
+//
+// The *backfill* is a background scan of all records that adds missing entries. Its position, a key, is the column
+// `place` in the only row of the table `dead_walk`.
 
 import { decodeBytea } from './rows.ts';
 import { namedStatement } from './statement.ts';
 
 /**
- * A backfill position below all keys. Release 0.2.0 cannot see the entries of rows with a TTL (see `TTL_ENTRY_OFFSET`).
- * After a rollback to that release, this position makes its nodes scan all records, and add entries that they can see.
- * Nodes of this release ignore the position.
+ * A backfill position below all keys, on which only release 0.2.0 acts. TTL entries are hidden from that release (see
+ * below), so after a rollback it must scan all records and add entries of its own.
  */
 const LEGACY_SCAN_POSITION = '\\x00';
 
 /**
- * An offset larger than all times and sequences. Subtracting it makes them negative, which hides an entry from release
- * 0.2.0. Negating them instead would reverse their order, and make inserts into the index slow.
+ * Subtracted from the time and the sequence of a TTL entry, which makes both negative. Release 0.2.0 may share the
+ * table, and would delete a stale entry instead of correcting it, but it ignores negative numbers. Negating the numbers
+ * would hide them too, but would reverse their order, and make inserts into the index slow.
  */
 export const TTL_ENTRY_OFFSET = 2 ** 53;
 
 export type DeadIndexStatements = Readonly<ReturnType<typeof deadIndexStatementsFor>>;
 
-/**
- * There are two kinds of entry:
- * - The entry of a deleted row that can be removed at once has the time 0, and the row's sequence.
- * - A TTL entry is updated lazily. If a TTL is renewed from 10:00 to 11:00, it says 10:00 until it is due, and is
- *   corrected then. Updating it with each renewal would cost the database half as much as the write itself.
- * Release 0.2.0 may share the table. It updates entries with each write, and deletes a stale due entry instead of
- * correcting it. It ignores negative numbers, so `TTL_ENTRY_OFFSET` is subtracted from a TTL entry's time and sequence.
- */
 export function deadIndexStatementsFor(schema: string) {
   const table = `"${schema}".dead_rows`;
   const insert = `INSERT INTO ${table} AS dead (key, dead_from, sequence)`;
   const given = 'SELECT * FROM unnest($1::bytea[], $2::bigint[], $3::bigint[]) AS given (key, dead_from, sequence)';
   const update = 'ON CONFLICT (key) DO UPDATE SET dead_from = excluded.dead_from, sequence = excluded.sequence';
   return {
-    // Writes the entries of new rows, but keeps an existing TTL entry whose time is not later than the new one. It does
-    // update an entry that is due within a minute, because `DeadRowIndex` (`dead-rows.ts`) may be correcting that.
+    // Writes the `given` entries, for rows that are being written. It skips a TTL entry if the key's existing entry
+    // (`noted`) may go stale instead. For that, the existing entry must be due no later than the new one, and at least
+    // a minute from now, so that `DeadRowIndex` has yet to check it.
     // `OFFSET 0` forces a lookup per key: a join plan, made while the table was small, could scan the whole table.
-    // Without `WITH`, Citus fails on `now()`. The alias `noted` is the existing entry.
+    // `WITH` is needed for Citus, which otherwise fails on `now()`.
     put: namedStatement(
       'dead_put',
       `WITH wanted AS MATERIALIZED (${given} WHERE given.dead_from >= 0
@@ -46,8 +45,7 @@ export function deadIndexStatementsFor(schema: string) {
         BETWEEN (SELECT 1000 * extract(epoch FROM now() + interval '1 minute')::bigint - ${TTL_ENTRY_OFFSET}) AND given.dead_from OFFSET 0))
         ${insert} SELECT * FROM wanted ${update}`,
     ),
-    // Sets the backfill's position to `LEGACY_SCAN_POSITION`, unless a backfill is in progress. `dead_walk` has at most
-    // one row, whose key `one` is always 1.
+    // Prepares for a rollback to release 0.2.0. A backfill that is in progress keeps its position.
     requestLegacyScan: namedStatement(
       'dead_ask_older',
       `INSERT INTO "${schema}".dead_walk (one, place) VALUES (1, '${LEGACY_SCAN_POSITION}') ON CONFLICT (one) DO NOTHING`,
@@ -59,12 +57,11 @@ export function deadIndexStatementsFor(schema: string) {
       `DELETE FROM ${table} AS dead USING unnest($1::bytea[], $2::bigint[]) AS stale (key, sequence)
         WHERE dead.key = stale.key AND ${entrySequenceSql('dead')} = stale.sequence`,
     ),
-    // Adds entries for rows that were read. It keeps a newer entry, because a node may have written the key meanwhile.
+    // Adds entries for rows found by a correction or the backfill. A newer entry, from a write since then, is kept.
     addFound: namedStatement(
       'dead_add_found',
       `${insert} ${given} ${update} WHERE ${entrySequenceSql('dead')} < ${entrySequenceSql('excluded')}`,
     ),
-    // The next three read, advance and delete the backfill's position.
     readBackfillPosition: namedStatement(
       'dead_walk_place',
       `SELECT place FROM "${schema}".dead_walk WHERE one = 1 AND place <> '${LEGACY_SCAN_POSITION}'`,
@@ -79,10 +76,11 @@ export function deadIndexStatementsFor(schema: string) {
 }
 
 /**
- * Selects a page of due entries, each with its key's current row. The column `noted` is the entry's sequence. If the
- * row has a different sequence, or is missing, the entry is stale. `found` counts the entries before the byte limit is
- * applied. Here, `place` is an entry's number within the page.
- * $1: the time; $2, $3: time and sequence of the previous entry; $4: row limit; $5: byte limit.
+ * Selects a page of due entries, each with its key's current row, if any. The aliases in this query:
+ * - `noted`: the entry's sequence. The entry is stale unless this equals the row's `sequence`.
+ * - `found`: how many entries the page would have without the byte limit.
+ * - `place`: the entry's number within the page. The first entry is returned regardless of the byte limit.
+ * $1: the current time; $2, $3: time and sequence of the previous page's last entry; $4: row limit; $5: byte limit.
  */
 function pageSql(schema: string): string {
   return `SELECT key, noted, sequence, record, dead_from, found FROM (
@@ -95,14 +93,14 @@ function pageSql(schema: string): string {
     ) AS measured WHERE place = 1 OR bytes_before < $5 ORDER BY dead_from, noted`;
 }
 
-/** Selects the first entries of one kind, whose numbers are stored with `offset` subtracted. */
+/** Selects the next due entries, and adds back the `offset` that was subtracted from their stored numbers. */
 function entriesSql(schema: string, offset: number): string {
   return `(SELECT key, dead_from + ${offset} AS dead_from, sequence + ${offset} AS noted FROM "${schema}".dead_rows AS entry
     WHERE dead_from <= $1::bigint - ${offset} AND (dead_from, sequence) > ($2::bigint - ${offset}, $3::bigint - ${offset})
     ORDER BY entry.dead_from, entry.sequence LIMIT $4)`;
 }
 
-/** The sequence in an entry of either kind. The bit mask undoes the subtraction of `TTL_ENTRY_OFFSET`, if any. */
+/** An entry's real sequence. The bit mask undoes the subtraction of `TTL_ENTRY_OFFSET`, if any. */
 function entrySequenceSql(entry: string): string {
   return `(${entry}.sequence & ${TTL_ENTRY_OFFSET - 1})`;
 }

@@ -1,3 +1,9 @@
+// In each region, one replica of a key is its *decider*, which serializes the key's read-modify-writes (`deciders.ts`).
+// The key's other replicas in that region are the decider's *neighbours*. While the decider is down or slow, a
+// neighbour decides in its place. So a store that has just taken over, or has just returned, may lack recent writes.
+// This file detects that case, and fetches the key from the neighbours. Asking a majority of the region is enough,
+// because a majority has stored every acknowledged write. See "The decider of a key" in docs/internals/placement.md.
+
 import { sameBytes } from '@meridian/core/base/bytes';
 import type { RecordKey } from '@meridian/core/base/ids';
 import type { Replica } from '@meridian/core/cluster/placement/by-distance';
@@ -15,15 +21,8 @@ import { type DeciderContext, hasChoiceOfDecider, neighboursOf, replicasInDecide
 
 type Dependencies = DeciderContext & Pick<NodeContext, 'calls' | 'clock' | 'lifecycle' | 'localStore' | 'sleeps'>;
 
-/**
- * In each region, one replica of a key is its *decider*, which serializes the key's read-modify-writes (`deciders.ts`).
- * Its *neighbours* are the key's other replicas in that region. A majority of the region has every acknowledged write,
- * but a store that has just taken over or just returned may not be part of that majority. So the store fetches the key
- * from its neighbours before it decides.
- */
-
-// Two limits on a peer's silence are used here. After `CATALOG_STALE_AFTER_MS` (1 s), this node no longer assumes that
-// it has the peer's latest changes, of the catalog or of any key. After `PEER_TIMEOUT_MS` (2 s), the peer is down.
+// `CATALOG_STALE_AFTER_MS` (1 s) is how long a peer's last report counts as current. It is named after the catalog, but
+// applies to keys here. `PEER_TIMEOUT_MS` (2 s) is the silence after which a peer counts as down.
 
 /** A neighbour that takes longer is about to count as down, and the decider continues without it. */
 export const NEIGHBOUR_FETCH_TIMEOUT_MS = CATALOG_STALE_AFTER_MS / 2;
@@ -35,16 +34,17 @@ export function mayLagNeighbours(context: Dependencies, key: RecordKey): boolean
   if (!hasChoiceOfDecider(context, key)) return false;
   const [first, ...others] = replicasInDeciderOrder(context, key, self.region);
   if (others.length === 0) return false;
-  // This store may lag if it is not the first choice, or if other nodes may be routing around it because it is slow.
+  // A neighbour may be deciding if this store is not the key's first choice, or if other nodes may be avoiding it.
   if (first?.store !== self.store || clock.monotonicMs() < peers.ownHealth.mayBeAvoidedUntilMs) return true;
   const nowMs = clock.monotonicMs();
-  // This store may also lag after its machine was suspended. The check below would miss that, because the neighbours'
-  // reports from before the suspension still look recent for `CATALOG_STALE_AFTER_MS`.
+  // A neighbour may also have taken over while this machine was suspended. The check below would miss that: the
+  // monotonic clock stops during a suspension, so reports from before it still look current.
   if (sleeps.sleptSinceMs(nowMs - CATALOG_STALE_AFTER_MS - PEER_TIMEOUT_MS, nowMs) > 0) return true;
-  // This store must have kept up with each neighbour for `PEER_TIMEOUT_MS`, with no sign that the neighbour decides in
-  // its place. Other nodes may keep sending updates to the neighbour until they have noticed that this node is back.
-  // This store has every write that the neighbour had made by `caughtUpAsOfMs`, and has kept up without a break since
-  // `caughtUpSinceMs`. A *rival* is a neighbour that was seen deciding in this store's place.
+  // Otherwise this store is up to date if, for each neighbour:
+  // 1. It has all writes that the neighbour had made as of less than a second ago (`caughtUpAsOfMs`).
+  // 2. It has kept up like this for two seconds (`caughtUpSinceMs`), in which it has not seen the neighbour decide in
+  //    its place (`lastSeenAsRivalAtMs`). That gives other nodes time to notice that this store is back, and to stop
+  //    sending their read-modify-writes to the neighbour.
   const isCaughtUpWith = ({ caughtUpAsOfMs, caughtUpSinceMs = nowMs, lastSeenAsRivalAtMs }: Peer): boolean =>
     caughtUpAsOfMs !== undefined &&
     nowMs - caughtUpAsOfMs < CATALOG_STALE_AFTER_MS &&
@@ -53,9 +53,11 @@ export function mayLagNeighbours(context: Dependencies, key: RecordKey): boolean
 }
 
 /**
- * Omits the neighbours that respond slowly, where that is safe. With replicas A (this store), B and slow C, asking B is
- * enough: A and B are a majority, and so have every acknowledged write. But C may be acting as decider itself. A slow
- * decider announces each write to the others before it commits, so C is omitted only if it has announced none recently.
+ * A decider that may lag *announces* each write to its neighbours before committing it, and waits for their records
+ * (`handover.ts`). This function omits the slow neighbours from that wait, where that is safe. With replicas A (this
+ * store), B and slow C, it omits C if:
+ * 1. A and B are a majority, and so together have every acknowledged write.
+ * 2. C is not deciding too. A node that knows that it is slow announces all that it decides, so A would have noticed.
  */
 export function withoutSlowNeighbours(
   context: Dependencies,
@@ -64,12 +66,11 @@ export function withoutSlowNeighbours(
 ): readonly Peer[] {
   const { catalog, clock, peers } = context;
   const nowMs = clock.monotonicMs();
-  // `reportedGrades.links` is the neighbour's own rating of its links, and `WELL` means healthy.
+  // The neighbour itself reports that it is slow (not `WELL`), and has shown no recent sign of deciding.
   const isSlowAndIdle = ({ reportedGrades, lastSeenDecidingAtMs }: Peer): boolean =>
     reportedGrades.links !== WELL && nowMs - lastSeenDecidingAtMs > PEER_TIMEOUT_MS;
   const remainingNeighbours = neighbours.filter(({ storeName }) => !peers.nodesOf(storeName).every(isSlowAndIdle));
-  // Omit nobody while the others may consider this node itself slow (`mayAppearSlowUntilMs`), or during a layout
-  // change.
+  // While this node may appear slow, it must announce to all neighbours, because they rely on that for condition 2.
   if (
     remainingNeighbours.length === neighbours.length ||
     nowMs < peers.ownHealth.mayAppearSlowUntilMs ||
@@ -138,7 +139,7 @@ export async function mergeFetched(
     const differing = rows.filter(([, bytes], at) => !local[at] || !sameBytes(local[at], bytes));
     if (differing.length > 0) await localStore.merge(differing.map(([key, bytes]) => ({ key, bytes })));
   };
-  // The rows of one neighbour are merged together, because they may belong to one atomic multi-key step.
+  // The rows of one neighbour are merged together, because they may belong to one atomic multi-key write.
   await withSharedStoreTimeout(context, request.deadline.leftMs, Promise.all(responses.map(merge)));
 }
 

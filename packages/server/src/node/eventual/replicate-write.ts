@@ -1,5 +1,10 @@
-// Gets a write to an eventual key confirmed by a quorum of its replicas. The replication streams deliver every write
-// anyway, so it first waits for them. If they cannot confirm it in time, it sends the record by RPC.
+// Gets a write to an eventual key confirmed by a quorum of the key's replicas:
+// 1. Before the write is stored, `chooseConfirmingReplicas` checks that enough replicas are up.
+// 2. Once it is durable here, `replicateStoredWrite` waits for the replication streams, which deliver every write
+//    anyway. If they do not confirm it in time, the record is sent by RPC.
+// A *global* quorum is a majority of the replicas in all regions. A *regional* quorum is a majority of those in this
+// region, but replicas elsewhere may *stand in* for missing ones.
+// The response's *receipt* tells the client how the write was served.
 
 import type { MeridianError } from '@meridian/core/base/errors';
 import type { RecordKey, StoreName } from '@meridian/core/base/ids';
@@ -45,7 +50,7 @@ export interface WriteToReplicate {
   /** Replicas that are known to have the record on disk. */
   readonly durableStores: readonly StoreName[];
   readonly quorum: Quorum;
-  /** The number of this message round within the request, for the receipt, which tells the client how it was served. */
+  /** The number of this message round within the request, for the receipt. */
   readonly round: number;
   readonly request: RunningRequest;
 }
@@ -60,9 +65,8 @@ export interface ReplicatedWrite {
 export interface StoredWrite {
   readonly key: RecordKey;
   readonly stored: LocalWriteResult;
-  /** How the request has been served so far: by which node, and with how many replicas and messages. */
+  /** The data for the receipt so far: the serving node, and the numbers of replicas and messages. */
   readonly served: ServedBy;
-  /** Whether the quorum is taken over the replicas of all regions, rather than those of this region. */
   readonly isGlobalQuorum: boolean;
   readonly request: RunningRequest;
 }
@@ -74,9 +78,8 @@ export interface ConfirmingReplicas {
 }
 
 /**
- * Chooses the replicas that must confirm a write, before it is stored: a majority of `replicas`. If these are the replicas of one
- * region and too few of them are up and responsive, replicas in other regions stand in for the missing ones.
- * `isEverywhere` means that `replicas` are those of all regions, as for `StoredWrite.isGlobalQuorum`.
+ * Chooses the replicas of which a quorum must confirm a write. These are `replicas`, plus stand-ins if the quorum is
+ * regional and too few of them are up and responsive. `isEverywhere` means that the quorum is global.
  * @throws QUORUM_UNAVAILABLE
  */
 export function chooseConfirmingReplicas(
@@ -87,7 +90,7 @@ export function chooseConfirmingReplicas(
 ): ConfirmingReplicas {
   const quorum = context.catalog.quorum(replicas);
   if (quorum.required <= 1) return { replicas, quorum };
-  // For a write that needs only a majority within this region, this store counts even while it is being bootstrapped.
+  // This store counts toward a regional quorum even while it is being bootstrapped.
   const isUp = ({ store }: Replica): boolean =>
     (store === context.self.store && !isEverywhere) || isReplicaReachable(context, store, quorum.required);
   const isResponsive = ({ store }: Replica): boolean =>
@@ -179,7 +182,7 @@ function awaitStreams(
   });
 }
 
-/** Replicates by RPC. For a quorum within a region, other regions are also tried once the region's own replicas have failed or are slow. */
+/** Replicates by RPC. For a regional quorum, stand-ins are also asked once the region's replicas fail or are slow. */
 function replicateByRpc(context: Dependencies, write: StoredWrite, confirmers: ConfirmingReplicas): Promise<ServedBy> {
   const ask = ({ replicas, quorum }: ConfirmingReplicas) =>
     replicateOnce(context, write, write.served, replicas, quorum);

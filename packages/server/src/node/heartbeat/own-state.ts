@@ -31,8 +31,8 @@ export type StateSources = ProblemSources &
   >;
 
 /**
- * The extra ping fields that describe the sending node. They are the same for every peer. Most are omitted while the
- * node is healthy.
+ * Builds the optional fields in which a ping reports this node's state. They are the same for every peer, and most are
+ * omitted while the node is healthy. `EXTRA` documents each field.
  */
 export function buildOwnStateFields(
   context: StateSources,
@@ -41,7 +41,8 @@ export function buildOwnStateFields(
   isLeaving: boolean,
 ): Extras {
   const { upgrade, peers, layoutFingerprint, catalog, store, self, bootstrap, status } = context;
-  // This store was retired, and now runs on a new disk. That disk was in no quorum, so no store need wait to read it.
+  // A bootstrapping peer normally waits to copy this store's data, which may include acknowledged writes. It need not
+  // if this store was retired and is back with a new disk, because that disk has never been part of a quorum.
   const isBackWithNewDisk = catalog.layout.isRetiredAndAway(self.store) && bootstrap.isNeverBootstrapped;
   // `layoutFingerprint` is a hash of how this node's cluster file places keys.
   const layout: AnnouncedLayout = [layoutFingerprint, peers.unreachableStores()];
@@ -50,8 +51,8 @@ export function buildOwnStateFields(
     .slice(0, PROBLEMS_MAX)
     .map((problem) => problem.slice(0, PROBLEM_LENGTH_MAX));
   const warnings = listSetupWarnings(context);
-  // Two flags: whether other stores may lack records, or registers, that this store's replication stream does not
-  // carry.
+  // Some rows reach the peers outside the replication stream, as in an import or a repair. These two flags warn a peer
+  // that it may lack records, or registers, even after it has read this store's stream to the end.
   const { records, registers } = context.unstreamedDifferences();
   // The links that are saturated, or relayed through a third node.
   const badLinks = troubledLinks(context);
@@ -61,7 +62,7 @@ export function buildOwnStateFields(
     [EXTRA.versions, upgrade.announcedVersions()],
     // The protocol version that every store already requires.
     [EXTRA.neededByAll, upgrade.neededByAll],
-    // This store will never extend the TTL of a value that had expired by this time.
+    // A promise to the peers: this store will never extend the TTL of a value that had expired by `pastMs`.
     [EXTRA.expiryPromise, readExpiryPromise(store).pastMs],
     [EXTRA.layout, layout],
     ...(state === 'serving' ? [] : [[EXTRA.state, state] as const]),
@@ -71,12 +72,12 @@ export function buildOwnStateFields(
     // This node has recently failed to tell a replica that Paxos chose a value.
     ...(peers.hasUndeliveredNotices ? [[EXTRA.hasUnsentNotices, true] as const] : []),
     ...(records || registers ? [[EXTRA.unstreamed, [records, registers]] as const] : []),
-    // The node is shutting down, although its store could still take work.
+    // Tells the peers that this node stops serving only because it is shutting down, and not because its store failed.
     ...(isLeaving && status.acceptsPeerWork ? [[EXTRA.isLeaving, true] as const] : []),
     // The store is being bootstrapped onto an empty disk, or after corruption.
     ...(isBootstrappingWithoutData(context) ? [[EXTRA.lacksFormerData, true] as const] : []),
     ...(store.shared ? [[EXTRA.isStoreShared, true] as const] : []),
-    // Identifies the history of a shared database, which changes when a standby is promoted.
+    // The PostgreSQL timeline of a shared store. It changes when a standby is promoted.
     ...timelineFields(context),
     ...lossFields(losses),
     ...incompleteStoreFields(context),
@@ -84,9 +85,9 @@ export function buildOwnStateFields(
     ...(rollback ? [[EXTRA.rollback, rollback] as const] : []),
     ...(isBackWithNewDisk ? [[EXTRA.neverBootstrapped, true] as const] : []),
   ];
-  // The epoch is the version of the agreed layout. It is 0 until a layout has been agreed.
+  // The *epoch* is the version of the agreed layout, or 0 if there is none. Each phase of a layout change raises it.
   if (catalog.layout.epoch === 0) return commonFields;
-  // Each phase of a layout change is an epoch. `isDone` says whether this store has finished its work for that phase.
+  // `isDone` says whether this store has finished its work for the phase `epoch`.
   const { epoch, isDone } = layoutProgress(store, catalog.layout.epoch);
   const withLayoutProgress: Extras = [...commonFields, [EXTRA.epoch, [epoch, isDone]]];
   if (!catalog.layout.isChanging) return withLayoutProgress;

@@ -45,8 +45,8 @@ export interface ReadCollaborators {
  * Runs every read of one key, and every snapshot read of several eventual keys, in stages:
  * 1. **Resolve** the namespace. In a strong namespace, `kv/strong-key-values.ts` runs the next two stages.
  * 2. **Fetch** the key's record from as many replicas as the level requires (`eventual/record-reads.ts`).
- * 3. **Build** the result: the record's live values with its partial updates (CRDT entries) applied, and the tokens
- * that the client sends back in later requests. The tokens are part of the result's metadata, its `head`.
+ * 3. **Build** the result. Its `values` are the record's live values, with the CRDT entries applied. Its `head` is the
+ *    metadata, such as the context and the session token.
  * 4. **Decompress** values that are stored compressed, unless the client accepts them compressed.
  * Each stage returns synchronously if it need not wait. Most reads are served immediately by the
  * node's own store, and promises would take longer than the read itself.
@@ -75,8 +75,8 @@ export class Reads {
   }
 
   /**
-   * Reads a snapshot of keys of an eventual namespace at their decider (the replica that orders their
-   * read-modify-writes and other atomic operations). `reads` is the number of reads to record in the metrics.
+   * Reads several keys of an eventual namespace atomically. They are fetched from their *decider*, the replica that
+   * runs all atomic operations on them in this region. `reads` is the number of reads to record in the metrics.
    * @throws NotAtomic if the keys' total size is too large
    */
   readSnapshot(
@@ -113,8 +113,8 @@ export class Reads {
   }
 
   /**
-   * Runs the stages Build and Decompress for a `get` within an atomic multi-key write. It checks no size limit, because
-   * that write has already checked the bytes that it read.
+   * Runs stages 3 and 4, without a `head`, on a record that an atomic multi-key write has fetched for one of its `get`
+   * operations. That write has already checked the size limit.
    */
   decodeValues(
     namespace: Namespace,
@@ -176,8 +176,9 @@ export class Reads {
   }
 
   /**
-   * Calls `notify` if this store's row is small. The read then holds little memory while it waits for other regions, so
-   * the caller can start more reads. Another replica may have a larger row, but that uses memory only once it arrives.
+   * Callers limit their concurrent reads, because each read may hold a large row while it waits for other regions. This
+   * calls `notify` if the local row is small, so that the caller can start more reads. Another replica may have a
+   * larger row, but that row uses memory only once it arrives.
    */
   async #notifyIfSmall(key: RecordKey, notify: () => void): Promise<void> {
     const { catalog, store } = this.#context;
@@ -195,8 +196,8 @@ export class Reads {
     request: RunningRequest,
   ): KeyReadResult | Promise<KeyReadResult> {
     const { recordReads, decidedReads } = this.#collaborators;
-    // `decidedReads` reads at the key's decider. A read goes there if it must be ordered with read-modify-writes, or
-    // asks for a reservation (`reservationName`). A read with a staleness bound never does.
+    // A read with a staleness bound uses `readFresh`. Any other read goes to the key's decider (`decidedReads`) if it
+    // must be ordered with the key's read-modify-writes, or asks for a reservation.
     const fetched =
       request.maxStalenessMs === undefined
         ? (request.isOrderedWithUpdates || request.reservationName !== undefined ? decidedReads : recordReads).read(

@@ -1,7 +1,10 @@
-// Pure functions that track how far a watcher has read. It reads each key from one replica, its *source*, in *pages*
-// (batches of changed rows). Its *checkpoint* holds an *offset* (read position) per source, and a *watermark*: for each
-// store, a sequence up to which the watcher has that store's data. The watermark lets it resume at other sources. A
-// page is *complete* if it reaches the end of its source's changes.
+// Pure functions that track how far a watcher has read. A watcher reads each key from one replica, the key's *source*,
+// in *pages* (batches of changed rows). Its *checkpoint* holds an *offset* (read position) in each source.
+//
+// An offset in store A is useless in store B, which numbers its rows differently. So that the watcher can switch to B,
+// A sends a *watermark*, such as {B: 90}: "I have all of B's rows up to B's sequence 90". A watcher that has read A to
+// the end has these rows too, and could continue in B after 90. A page that reaches the end is called *complete*.
+// The rules cited below are those of docs/internals/watch.md.
 
 import type { StoreId } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
@@ -45,8 +48,8 @@ export function withOffset(
 }
 
 /**
- * Records that part of a key, such as one sibling, may expire as late as `lastPartialExpiryMs`. Call it before the
- * watcher receives that key's row.
+ * Records that part of a watched key, such as one of its siblings, expires at `lastPartialExpiryMs`. The checkpoint
+ * keeps only the latest such time. Call this before the key's event is sent (rule 4).
  */
 export function withPartialExpiry(progress: WatchProgress, lastPartialExpiryMs: number): WatchProgress {
   const { checkpoint } = progress;
@@ -66,7 +69,8 @@ export function progressAfterPage(startProgress: WatchProgress, page: FetchedPag
   const watermark = { sequences: new Map(page.watermark).set(source, to.sequence), epoch: Math.min(epoch, page.epoch) };
   const guarantees = new Map(startProgress.guarantees).set(source, { watermark, freshAtMs });
   const { checkpoint } = progress;
-  // The watermark advances only once every source has sent a complete page, and the initial key scan is over.
+  // The checkpoint's watermark must hold for all watched keys. So it needs a guarantee from every source, and the
+  // watcher must have finished its initial scan of the existing keys.
   if (guarantees.size < checkpoint.offsets.size || isInInitialScan(checkpoint)) return { checkpoint, guarantees };
   const watermarkOfAllSources = commonWatermark([...guarantees.values()].map((one) => one.watermark));
   return {
@@ -80,9 +84,9 @@ export function progressAfterPage(startProgress: WatchProgress, page: FetchedPag
 }
 
 /**
- * Checks a page before any of its events is sent. The rules are those of docs/internals/watch.md. The page starts at
- * the offset `from`, and `reset` is set if the source can no longer report every change since then. The watcher has
- * seen the expiries up to `offset.timeMs - 1`, so the page's TTLs must not have been evaluated at an earlier time.
+ * Asserts that a page continues where the watcher is. It must leave no gap: it starts (`from`) no later than the
+ * watcher's offset, and its source could still report every change since then (no `reset`). Nor may it bring back
+ * expired values: the watcher has been told of all expiries before `offset.timeMs`.
  */
 function assertContinues({ checkpoint }: WatchProgress, { source, from, reset, ttlEvaluatedAtMs }: FetchedPage): void {
   const offset = checkpoint.offsets.get(source);
@@ -99,15 +103,14 @@ function assertContinues({ checkpoint }: WatchProgress, { source, from, reset, t
 }
 
 /**
- * Updates the watcher's watermark with the one that its sources now report. A source that has just started has no
- * watermark yet, or only a partial one. The previous entries are then kept. They are still valid, because the watcher
- * has only advanced since.
+ * Updates the checkpoint's watermark with the one that the sources now report. If a source has just started, the new
+ * watermark may lack some stores. Their old entries are kept: they still hold, because the watcher has only read on.
  */
 function mergeWatermarks(oldWatermark: Watermark | undefined, newWatermark: Watermark): Watermark {
   if (oldWatermark?.epoch === newWatermark.epoch)
     return { ...newWatermark, sequences: new Map([...oldWatermark.sequences, ...newWatermark.sequences]) };
-  // The layout version differs, so the two cannot be merged. Take the new one, unless its only entry is the source
-  // itself, which allows no switch to another store, while the old one has more.
+  // Watermarks of different layout versions cannot be combined, so one must be chosen. A source always has an entry for
+  // itself. A new watermark with only that entry names no store to switch to, so an old one with more is preferred.
   return oldWatermark && newWatermark.sequences.size === 1 && oldWatermark.sequences.size > 1
     ? oldWatermark
     : newWatermark;

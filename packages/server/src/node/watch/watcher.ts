@@ -1,7 +1,8 @@
-// A watcher reads each key from one replica, its *source*, in *pages* (batches of changed rows). A *view* is one choice
-// of sources. The watcher's *checkpoint* holds its *offset* (read position) in each source, and is sent to the client
-// as a signed *cursor*. Watchers that have caught up share the pages of a *feed*. A watcher that cannot resume is
-// *reset*: it receives the full state again. The invariants cite the numbered rules of docs/internals/watch.md.
+// A *watcher* streams the changes of a key or prefix to one client. It reads each key from one replica, the key's
+// *source*, in *pages* (batches of changed rows). A *view* says which replica is the source of each key.
+// The watcher's *checkpoint* holds its read position in each source. The client receives the checkpoint as a signed
+// *cursor*, from which it can resume. A watcher that cannot resume is *reset*: it sends the full state again.
+// The invariants cite the numbered rules of docs/internals/watch.md.
 
 import { invariant } from '@meridian/core/base/invariant';
 import { type Checkpoint, isInInitialScan, type ResetReason } from '@meridian/core/replication/watch/checkpoint';
@@ -33,24 +34,24 @@ export interface WatcherDependencies {
   readonly onEnd: (watcher: Watcher) => void;
 }
 
-/** A watcher's handle on the feed that it has joined. */
+/** A watcher's handle on its *feed*: a group of watchers that have caught up, and for which each page is read once. */
 export interface FeedMembership {
   readonly progress: () => WatchProgress;
   readonly leave: () => void;
 }
 
 /**
- * One client's watch. It writes to the client's connection, and checks permissions and backpressure
- * before each batch. It either reads its own pages (`WatcherCatchUp`), is in a `Feed`, or waits until
- * its client accepts events again. It never buffers events.
+ * Holds one watcher's state, and writes its events to the client's connection. It checks permissions and backpressure
+ * before each batch, and never buffers events. The pages are read elsewhere: by `WatcherCatchUp` while the watcher is
+ * behind, and then by a `Feed`.
  */
 export class Watcher {
   readonly namespace: string;
   /** The client's request: the watched key or prefix (`scope`), and its options. */
   readonly request: WatchRequest;
   /**
-   * The watcher's progress while it is not in a feed. Until it has offsets, this is a string instead: the reason why
-   * it needs the full state, or `now` if it wants only future changes.
+   * How far the watcher has read, while it is not in a feed. Until it has a checkpoint, this says how to start: with
+   * the full state, for the given `ResetReason`, or with future changes only (`now`).
    */
   progressOrReason: WatchProgress | ResetReason | 'now';
   membership: FeedMembership | undefined;
@@ -62,28 +63,31 @@ export class Watcher {
   /** The view that the watcher read last. */
   view: NamespaceView | undefined;
   /**
-   * Whether the watcher may read other sources than the nearest. False for a long poll: its events trigger reads of
-   * the nearest replica, which may receive a write later than another replica.
+   * Whether a source may be another replica than the nearest. False for a long poll, which reacts to an event by
+   * reading the nearest replica. An event from elsewhere could arrive before that replica has the write.
    */
   allowsDetours = true;
   /**
-   * A *partial expiry* is the expiry of part of a key, such as one sibling. A source learns of these only from the rows
-   * that it serves. This is the `sourceProcesses` of the view whose sources know those of this watcher's keys.
+   * In a *partial expiry*, one sibling of a key expires while another remains, which must cause an event. No index
+   * lists these times: a source notes them in memory as it serves rows, so a new or restarted source lacks them.
+   * This field identifies the processes that have noted them for this watcher. It is a copy of `view.sourceProcesses`,
+   * so a different value there means that the sources may have to scan the watched keys again.
    */
   expiriesKnownTo: string | undefined;
-  /** The running rescan of the watched keys, from which new or restarted sources learn the partial expiries. */
+  /** The scan that makes the sources note the partial expiries, while it runs. */
   partialExpiryScan: PartialExpiryScan | undefined;
   readonly #sink: WatchSink;
   readonly #options: RequestOptions;
   readonly #dependencies: WatcherDependencies;
   /** A hash of the watched namespace and keys, which is part of each cursor. */
   readonly #tag: string;
-  /** The client's identity at the last permission check. */
+  /** The client identity that last passed the permission check. The check is repeated only for another identity. */
   #checked: PermissionCheck | undefined;
   #runningPermissionCheck: Promise<void> | undefined;
   #progressDueAtMs: number;
   #firstSentAtMs: number | undefined;
 
+  /** `asked` is the client's request, and `own` the initial `progressOrReason`. */
   constructor(
     namespace: string,
     asked: WatchRequest,
@@ -142,8 +146,9 @@ export class Watcher {
   }
 
   /**
-   * Sends the events of a page, followed by the cursor of `end`. With `checkpointBefore`, each event gets its own
-   * cursor, which is the checkpoint before the next entry. Returns the first entry that the client did not accept.
+   * Sends the events of a page, and then a cursor for `end`, the checkpoint after the page. If `checkpointBefore` is
+   * given, every event is followed by a cursor, so that the client can resume in the middle of the page.
+   * Stops if the client cannot receive more events, and then returns the first unsent entry.
    */
   deliver(
     entries: readonly PageEntry[],

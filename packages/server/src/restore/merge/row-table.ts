@@ -1,3 +1,7 @@
+// A backup has one *copy* per store. A restore numbers the copies, and merges their rows into one row per key.
+// The merged row does not show which copies had the key, and a key's absence from a copy can mean that it was deleted.
+// So the restore also keeps a *holding* per copy and key, which says what that copy had.
+
 import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { endOfNamespace, type NamespaceId, type RecordKey, recordKey } from '@meridian/core/base/ids';
@@ -19,13 +23,16 @@ const LEVEL_OPTIONS = { writeBufferSize: 32 * 1024 * 1024, maxFileSize: 16 * 102
 export type KeyedRow = readonly [RecordKey, Uint8Array];
 
 /**
- * What one store's backup (its *copy*) holds for a key: a row that was backed up at `atMs`, only a Paxos promise of
- * this round, or an unreadable row.
+ * What a copy has for a key. One of:
+ * - an intact row, which was backed up at `atMs`
+ * - a register that has accepted nothing, and has only promised a Paxos ballot whose round is `promised`
+ * - a row that cannot be decoded
  */
 export type CopyHolding = { readonly atMs: number } | { readonly promised: number } | { readonly isCorrupt: true };
 
 export interface CopiedRow {
   readonly key: RecordKey;
+  /** The encoded record or register. `undefined` if there is nothing to merge: only a promise, or a corrupt row. */
   readonly record: Uint8Array | undefined;
   readonly holding: CopyHolding;
 }
@@ -34,8 +41,8 @@ export interface CopiedRow {
 const holdingKey = (copy: number, key: RecordKey): string => `\u0001${copy} ${key}`;
 
 /**
- * Keeps a restore's merged rows in a temporary LevelDB, so that a large backup takes no more memory than a small one.
- * `close` removes it.
+ * Keeps the merged rows and the holdings in a temporary LevelDB, so that a large backup takes no more memory than a
+ * small one. `close` removes the database.
  */
 export class RowTable {
   readonly #directory: string;
@@ -132,8 +139,10 @@ function isNewer(register: Uint8Array, other: Uint8Array): boolean {
 }
 
 /**
- * After a key's tombstone was removed, a request can make Paxos accept "no value" for it. If `newer` is such a row, it
- * gets the tombstone of `older`, which distinguishes a deleted key from a lost key.
+ * Returns `newer`, but keeps it from erasing the evidence of a delete. Say that `older` has a tombstone, which is a
+ * value with `body: null`. After garbage collection has removed the tombstone, a request can make Paxos accept "never
+ * written" (`value: null`) under a higher ballot. With that row alone, the key would look lost rather than deleted, so
+ * the row is given the tombstone. An `intent` marks an unfinished transaction, whose row is not used in this way.
  */
 function inheritTombstone(older: Uint8Array, newer: Uint8Array): Uint8Array {
   const state = decodeRegister(newer);

@@ -7,21 +7,23 @@ import { NamespaceUnreadable, RestoreRejected } from '../contract/restore-errors
 import type { BackupNamespace, MergedRows } from '../merge/merged-rows.ts';
 
 /*
- * A full restore is meant for an empty cluster. A namespace that has keys was either restored by an earlier attempt, or
- * written by a client that connected too early. A cluster keeps no record of its restores, so only ids and keys can
- * distinguish the two cases. A namespace's id includes its *generation*, which starts at 1. A restore gives it a higher
- * generation than it has in the backup.
+ * A full restore is meant for an empty cluster. This file handles *occupied* namespaces, which already have keys in the
+ * live cluster. Such a namespace may have been:
+ * - restored by an earlier, interrupted attempt. `--resume` should skip it.
+ * - written by clients. Only `--replace` may overwrite it. It may be the *original*, from which the backup was taken.
+ * A cluster keeps no record of its restores, so the cases are told apart by comparing keys and namespace ids. An id
+ * includes a *generation*, which starts at 1. A restore gives a namespace a higher generation than the backup has.
  */
 
-/** How to handle namespaces that already have keys. */
+/** The operator's options for occupied namespaces. */
 export interface OccupiedPolicy {
   /** Skip the namespaces that were restored from this backup. */
   readonly resumes?: boolean;
   /** Replace the namespaces that are not skipped. */
   readonly replaces?: boolean;
   /**
-   * Whether the restore point is given as an absolute time. An age, or the latest restore point, differs between
-   * attempts.
+   * Whether the restore point is given as an absolute time. Otherwise it is relative, as in "the latest" or "an hour
+   * ago", and two attempts may restore different data.
    */
   readonly isRestoreTimeAbsolute?: boolean;
 }
@@ -38,7 +40,7 @@ export async function findOccupiedNamespaces(
   for (const name of await cluster.namespaceNames())
     if (await cluster.hasKeys(name).catch(rethrowAsUnreadable(name))) ids.set(name, await cluster.namespaceId(name));
   if (ids.size === 0 || policy.resumes || policy.replaces) return ids;
-  // The namespaces whose keys certainly came from clients.
+  // The error names separately the namespaces that were certainly `written` by clients, and not restored.
   const written = [...ids].flatMap(([name, id]) => (isFirstGeneration(name, id) ? name : []));
   throw new RestoreRejected({ kind: 'cluster-not-empty', namespaces: [...ids.keys()], written });
 }
@@ -53,9 +55,9 @@ const rethrowAsUnreadable =
   };
 
 /**
- * Decides whether a resumed restore may skip the live namespace with this id. If so, returns how many
- * keys the namespace has besides the backup's. Otherwise returns `undefined`.
- * @throws RestoreRejected if the earlier attempt must have used a different restore point; NamespaceUnreadable
+ * Decides whether a resumed restore may skip an occupied namespace. `from` is the namespace in the backup, and `liveId`
+ * its id in the cluster. If it may be skipped, returns the number of its live keys that the backup lacks.
+ * @throws RestoreRejected if the earlier attempt may have used a different restore point; NamespaceUnreadable
  */
 export async function checkAlreadyRestored(
   from: BackupNamespace,
@@ -63,25 +65,25 @@ export async function checkAlreadyRestored(
   { replaces, isRestoreTimeAbsolute }: OccupiedPolicy,
   reading: Reading,
 ): Promise<{ readonly otherKeys: number } | undefined> {
-  // A first generation was not restored, so it is never skipped. Its keys are compared only if it would be replaced
-  // without an absolute restore time, because the rejection `moment-needed` below may then apply.
+  // A first generation is never skipped. But before it is replaced from a relative restore point, the check of that
+  // restore point below must run.
   if (isFirstGeneration(from.name, liveId) && (isRestoreTimeAbsolute || !replaces)) return undefined;
   const { hasAll, otherKeys, isCopied } = await compareWithLive(from, reading);
-  // The live namespace is the very one that was backed up, and not a restored one.
   const isOriginal = liveId === from.id;
-  // If the backup also has its live data (`isCopied`), the earlier attempt did not get to this namespace, and backups
-  // have continued. "The latest restore point" may now be the very data that the operator wanted to replace, so the
-  // operator must name the time.
+  // Say that a restore of "the latest" backup, from 10:00, is interrupted before it reaches this namespace. At 11:00
+  // the unrestored namespace is backed up again, so "the latest" now holds the data that the operator wants to replace.
+  // If the backup is a copy of the live namespace, this may have happened, so the operator must give an absolute time.
   if (isOriginal && isCopied && !isRestoreTimeAbsolute)
     throw new RestoreRejected({ kind: 'moment-needed', namespace: from.name });
-  // Live keys that the backup lacks (`otherKeys`) may be the very mistake that the restore is meant to undo. So they
-  // may stay only in a restored namespace, and only if the operator has not asked to replace namespaces.
+  // In the original, keys that the backup lacks may be the mistake that the restore is meant to undo. In a restored
+  // namespace they are later writes, which stay unless the operator has asked to replace namespaces.
   const mayKeepOthers = !replaces && !isOriginal;
   return hasAll && !isFirstGeneration(from.name, liveId) && (otherKeys === 0 || mayKeepOthers)
     ? { otherKeys }
     : undefined;
 }
 
+/** The two sides of a comparison: the backup's `rows`, and the live `cluster`. */
 interface Reading {
   readonly rows: MergedRows;
   readonly cluster: RestoreCluster;
@@ -89,9 +91,11 @@ interface Reading {
 }
 
 /**
- * `hasAll`: each key of the backup is live with the same values. `otherKeys` counts the live keys that the backup
- * lacks. `isCopied`: some key is in both, and was last written before the restore point, so the backup is of this live
- * data.
+ * Compares a namespace in the backup with the live namespace of the same name.
+ * - `hasAll`: the cluster has every key of the backup, with the same values.
+ * - `otherKeys`: how many live keys the backup lacks. The count may be incomplete unless `hasAll` is true.
+ * - `isCopied`: the backup seems to be a copy of the live data, because some key is in both, and its live value was
+ *   written no later than the backup's time (`rows.atMs`).
  */
 async function compareWithLive(from: BackupNamespace, { rows, cluster, nowMs }: Reading) {
   // Values that expire within `EXPIRING_MS` are ignored, because the cluster's clock may differ from the local one.

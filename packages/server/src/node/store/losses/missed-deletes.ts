@@ -6,15 +6,15 @@ import type { Store } from '../../../ports/store.ts';
 
 const MISSED_DELETES_ENTRY = 'missed-deletes';
 
-/** `upTo` covers the writes whose values may have been deleted: for each store id, the highest sequence. */
+/** `upTo` is a version vector of the writes that this store had merged when it added the witnesses. */
 type StoredState = readonly [witnesses: readonly StoreName[], upTo: WireVector];
 
 /**
- * While a store is away, its peers may delete a key and garbage-collect the tombstone. The store then still holds the
- * value. So the last step of a bootstrap asks the peers which values they have deleted.
- * If the bootstrap finishes without a reliable response from some peer, this class records that peer as a *witness*.
- * The store then counts towards quorums, but may still hold deleted values. The next anti-entropy comparison with the
- * witness finds them: if the witness has merged the write of an old value but lacks its key, the value was deleted.
+ * While this store is away, its peers may delete a key and garbage-collect the tombstone, so that this store keeps the
+ * deleted value. Comparing with a peer reveals the delete: the peer has merged the value's write, but lacks the key.
+ * A bootstrap ends with such a comparison with every peer, but does not wait for a peer that is down or cannot confirm
+ * that its data is complete. This class records each such peer on disk as a *witness*: a store that may know of deletes
+ * which this store has missed. Anti-entropy later makes up for the comparison, and removes the witness.
  */
 export class MissedDeletes {
   readonly #store: Store;
@@ -23,7 +23,7 @@ export class MissedDeletes {
     this.#store = store;
   }
 
-  /** Changes with each `addWitnesses` and `removeWitness`. */
+  /** The stored state as text. Read it before a comparison, and pass it to `removeWitness` afterwards. */
   get state(): string | undefined {
     return this.#store.metadataEntry(MISSED_DELETES_ENTRY);
   }
@@ -33,13 +33,13 @@ export class MissedDeletes {
     return witnesses;
   }
 
-  /** The writes that count as deleted if `store` has merged them and lacks their key. */
+  /** The writes that count as deleted if `store` has merged them and lacks their key. None, unless it is a witness. */
   possiblyDeletedWrites(store: StoreName): VersionVector {
     const [witnesses, upTo] = parseState(this.state);
     return witnesses.includes(store) ? vectorFromWire(upTo) : EMPTY_VECTOR;
   }
 
-  /** Adds witnesses. `claims` covers the writes whose values may have been deleted. */
+  /** Adds witnesses. `claims` covers the writes that this store has merged so far, whose deletes it may have missed. */
   addWitnesses(stores: readonly StoreName[], claims: VersionVector): Promise<void> {
     return this.#change(([witnesses, upTo]) => [
       [...new Set([...witnesses, ...stores])],
@@ -48,8 +48,8 @@ export class MissedDeletes {
   }
 
   /**
-   * Removes the witness `store` after a complete comparison with it. `stateBefore` is the `state` before that
-   * comparison. If more writes were added since, the comparison did not cover them, and the witness stays.
+   * Removes the witness `store` after a complete comparison with it. The witness stays if `upTo` has grown since
+   * `stateBefore` was read, because the comparison may not have checked the added writes.
    */
   async removeWitness(store: StoreName, stateBefore: string | undefined): Promise<void> {
     const [witnessesBefore, upToBefore] = parseState(stateBefore);
