@@ -1,6 +1,11 @@
-// A page of a record's changes (CRDT entries), and its binary codec. Pages are decoded lazily. A change belongs to a
-// path: the key itself, or a field. A *count* is one store's share of a counter, and a *mark* records how much of a
-// count a write has replaced. An *incarnation* is one lifetime of the key. `crdt-entry.ts` describes all fields.
+// The binary encoding of a record's *changes*: the CRDT entries that partial updates add. The changes are sorted by
+// *path* (the key itself, or a field) and split into *pages*, so that reading one field of a large object decodes only
+// one page. The key-level changes have a page of their own.
+//
+// `crdt-entry.ts` describes the kinds of change and all their properties. In short:
+// - `field` sets or removes a field, and `ttl` sets the key's expiry time.
+// - `count` is one store's share of a counter, and `mark` is the amount of a count that a write has replaced.
+// - `stamp` records the latest edit of an object's fields, and `creation` is a stamp that also makes the object exist.
 
 import { ByteReader, ByteWriter, MalformedBytes } from '../../base/bytes.ts';
 import type { Sequence, StoreId } from '../../base/ids.ts';
@@ -13,7 +18,10 @@ import { KEY_PATH, OBJECT_TYPES, type Path } from '../values/paths.ts';
 import { changesGiveValue, isMarkFinished } from './counts.ts';
 import { type CrdtEntry, groupByPath, NEVER } from './crdt-entry.ts';
 
-/** The summary at the start of a page, which lets most queries about a large object avoid decoding the page's changes. */
+/**
+ * Statistics at the start of a page, which let most queries skip the page without decoding its changes. All but
+ * `changes` describe fields, and so are empty in the key-level page.
+ */
 export interface PageSummary {
   /** The number of changes in the page. */
   readonly changes: number;
@@ -21,19 +29,28 @@ export interface PageSummary {
   readonly fieldsWithValue: number;
   /** The highest `place` (a field's position in insertion order) of a change. */
   readonly lastPlace: number;
-  /** The number of *spare* removals. These remove a field that is in none of the stored values that the writer saw. */
+  /**
+   * The number of *spare* removals, which remove a field that no value seen by their writer has. They matter only to a
+   * concurrent put, so a write drops the oldest once there are too many.
+   */
   readonly spareRemovals: number;
   /** The number of field-level counts and marks. */
   readonly countsAndMarks: number;
-  /** The stores that have a *finished* field-level mark in this page: one with no count left to subtract from. */
+  /**
+   * The stores whose count is gone or fully replaced, while its mark is still in this page. Such a mark is *finished*,
+   * and the count's store drops it at its next write of the key.
+   */
   readonly storesWithFinishedMarks: readonly StoreId[];
 }
 
 /**
- * A run of sorted changes, in the form in which records store them. It is decoded only when its
- * changes are accessed, and equal changes have equal bytes.
- * The layout is: the summary, the first path, the ids of the stores that the changes refer to, the other paths as
- * one string, and the changes. Each getter throws `MalformedBytes` if the bytes are corrupt.
+ * One encoded page. Equal changes have equal bytes. Each getter decodes what it needs on first use, and throws
+ * `MalformedBytes` if the bytes are corrupt. A page consists of:
+ * 1. the summary;
+ * 2. the first path;
+ * 3. the ids of the stores that the changes refer to, so that a dot needs only an index into this list;
+ * 4. the other paths, concatenated into one string;
+ * 5. the changes.
  */
 export class CrdtPage {
   readonly bytes: Uint8Array;
@@ -72,26 +89,27 @@ export class CrdtPage {
   }
 }
 
-/**
- * The first byte of a change holds the index of its kind in this list, and the flags below. A `stamp` records the
- * latest edit of an object's fields, and a `creation` is a stamp that also makes the object exist.
- */
+/** The first byte of a change holds the index of its kind in this list, plus the flags from `REMOVES` on. */
 const KINDS = ['field', 'count', 'mark', 'ttl', 'creation', 'stamp'] as const;
 const KIND_MASK = 7;
-/** These tag bytes appear between changes. They set or clear the incarnation of all following changes. */
+/**
+ * Two bytes that are no kind's index, and may precede a change. They set or clear the *incarnation* (the lifetime of
+ * the key to which a change belongs) for the changes that follow. Marks have no incarnation, and ignore it.
+ */
 const INCARNATION = 7;
 const NO_INCARNATION = 6;
 /** Set if the change removes its field. */
 const REMOVES = 8;
 /**
- * The meaning depends on the change's kind:
- * - field (`removesUnstoredField`): it removes a field that no stored value seen by the writer has.
- * - TTL (`isDefaultTtl`): it is only the default TTL.
- * - mark (`isInexact`): the exact replaced amount was unknown.
+ * The one boolean that a kind may have:
+ * - field: `removesUnstoredField`, which is set for a spare removal.
+ * - ttl: `isDefaultTtl`, which is set if the writer specified no TTL.
+ * - mark: `isInexact`, which is set if the replaced amount was unknown, so that `total` is a later amount.
  */
 const KIND_SPECIFIC_FLAG = 16;
 /** Set if an expiry time follows. */
 const HAS_EXPIRY = 32;
+/** Set if the writer's session token follows. */
 const HAS_SESSION = 64;
 /** The path differs from the previous change's path, and its length follows. */
 const NEW_PATH = 128;

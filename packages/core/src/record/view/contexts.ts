@@ -1,19 +1,17 @@
-// Builds the causal contexts that clients receive along with the values that they read. The client's next write
-// replaces what its context covers.
+// Builds causal contexts (`Context`). A client gets a context with each read, and sends it with its next write, which
+// replaces what the context covers. docs/internals/changes.md has the rules for such writes.
 //
-// A record has stored values, and *changes*: the CRDT entries of partial updates, such as increments and field edits.
-// For counters, a version vector is not enough. Store A has added 3 when the client reads, and then adds 2 more. A
-// keeps only the sum, 5, which is its *count*. So the context carries the *total* that the client saw, 3. The client's
-// put stores that as a *mark*, which readers subtract, so 2 survive. Counts and marks together are *tallies*.
+// A *plain* record has only values and tombstones. Other records also have *changes*, the CRDT entries of increments
+// and field edits. A context is mainly a version vector, and carries three more things where they apply:
 //
-// Besides its vector and totals, a context can have:
-// - `extraDot`: the dot of one more write that the client saw, beyond the vector;
-// - `valueSelector`: set if the client replaces only one of several values. It is that value's digest, or
-//   `SELECT_BY_DOT`;
-// - `incarnation`: which lifetime of the key, from creation to deletion or expiry, the client read;
-// - `inherited`: the writes that the writers of the values had seen. Each stored value has these in `causal.seen`.
-//
-// A *plain* record has only values and tombstones, and no changes.
+// - **Totals.** Store A has added 3 to a counter when the client reads, and then adds 2 more. A keeps only the sum, 5,
+//   as its *count*. So the context carries the *total* that the client saw, 3. The client's put stores that total as a
+//   *mark*, which readers subtract from the count, so 2 survive. Counts and marks together are *tallies*.
+// - **Inherited writes.** A put records the writes that its client had seen (`causal.seen`), so that readers can tell
+//   which changes were concurrent with it. If the client read a value whose writer had seen write W, the client has
+//   seen W indirectly, even at a replica that lacks W. `inherited` passes W on to the client's put.
+// - **The incarnation**: which lifetime of the key, from creation to deletion or expiry, the client read. A store that
+//   lacks the record adds the put to that incarnation, instead of starting a new one.
 
 import type { StoreId } from '../../base/ids.ts';
 import {
@@ -42,13 +40,12 @@ import { KEY_PATH, type Path, rootPathOf } from '../values/paths.ts';
 import { isPlainRecord, KeyParts } from './key-parts.ts';
 import type { WholeValue } from './whole-values.ts';
 
-/** The maximum number of field-level counts and marks whose totals a context carries. Each takes about 40 characters of a header. */
+/** The most field-level tallies whose totals a context carries. Each takes about 40 characters of a header. */
 export const CONTEXT_TALLIES_MAX = 48;
 
 /**
- * The context of a client that was shown the whole record. Anyone can decode a context, so it includes field totals only for a
- * client that `mayRead` the key. Few clients request the context, so its totals are computed lazily.
- * If only a vector is needed, the record itself serves as the context.
+ * The context of a client that was shown the whole record. Anyone can decode a context, so the amounts of counter
+ * fields are included only if the client `mayRead` the key. If a vector is enough, the record serves as the context.
  */
 export function contextOfWholeRecord(record: VersionedRecord | undefined, mayRead = true): Context {
   if (!record) return EMPTY_CONTEXT;
@@ -57,6 +54,7 @@ export function contextOfWholeRecord(record: VersionedRecord | undefined, mayRea
   return incarnation ? { vector: record.vector, incarnation } : record;
 }
 
+/** Computes its fields on demand, because few clients request the context. */
 class LazyContext implements Context {
   readonly vector: Context['vector'];
   readonly #record: VersionedRecord;
@@ -102,8 +100,8 @@ function seenIncarnationOf(record: VersionedRecord): SeenIncarnation | undefined
 }
 
 /**
- * Computes `inherited`: joins the `causal.seen` of all siblings, except those that `vector` already covers. With
- * `EMPTY_VECTOR`, none is skipped. Returns `undefined` if there is nothing to join.
+ * The `inherited` field for a context with this `vector`: the join of the siblings' `causal.seen`, without each one
+ * that `vector` covers completely. `undefined` if none remains.
  */
 export function indirectlySeenWrites(record: VersionedRecord, vector = record.vector): Context['inherited'] {
   let inherited: Context['inherited'];
@@ -119,24 +117,27 @@ export function contextOfValue(record: VersionedRecord, value: WholeValue, decom
 }
 
 /**
- * A context that identifies `value` among the record's values. There are three cases:
- * - No fields were edited: the context names the value's dot, with the counter totals if the value is a number.
- * - Fields were edited, and the value is an object that a dot can identify: the context covers the whole read.
- * - Fields were edited, and it is any other value: the context has a digest of the value's bytes.
- * Field edits are recognized by their *stamps*: CRDT entries that each record the last edit of one object type.
+ * A context that tells a store which of the record's values to replace. The record's *stamps*, a kind of change that
+ * field edits leave, show whether fields were edited. There are three cases:
+ * 1. No fields were edited. The context names the value's dot (`extraDot`), and its vector is empty.
+ * 2. Fields were edited, and the value is an object. Its put must replace the field changes too, so the context has the
+ *    record's vector. `SELECT_BY_DOT` says that of all values, only the one with `extraDot` is replaced.
+ * 3. Fields were edited, and the value is not an object, or no dot identifies it. `valueSelector` is then the digest of
+ *    the value's bytes.
  */
 function contextIdentifying(record: VersionedRecord, value: WholeValue, decompress: Decompress): Context {
   const { dot: extraDot, causal } =
     record.siblings.find(({ dot }) => sameDot(dot, value.version?.baseDot ?? value.dot)) ?? {};
-  // A *folded* object was stored again with its field changes applied. Another store may still have those changes.
-  // A context with only the object's dot would not replace them, so they would apply twice.
+  // A *folded* object was stored again with its field changes applied. It counts as edited even if this record has no
+  // changes left: another store may still have them, and they would apply twice unless the put replaces them.
   const isFolded = Boolean(causal?.foldedMs) && isObject(decompressed(value, decompress).body);
   if (!isFolded && isPlainRecord(record))
     return { ...contextOfOneSibling(value), inherited: indirectlySeenWrites(record, EMPTY_VECTOR) };
   const parts = new KeyParts(record);
   const [stamp] = parts.stamps;
   if (stamp || isFolded) {
-    // An object that consists only of field edits has no stored dot. It is unambiguous if all edits are of one type.
+    // An object that was built only by field edits has no dot. The absence of `extraDot` identifies such an object,
+    // unless the edits have built several, such as a hash and a set.
     const isIdentifiedByDot = extraDot !== undefined || parts.stamps.every(({ type }) => type === stamp?.type);
     // A value in a format of release 0.3.0 can be identified only by its digest.
     if (!record.siblings.every(isOrdinarySibling))
@@ -160,9 +161,10 @@ function contextIdentifying(record: VersionedRecord, value: WholeValue, decompre
         valueSelector: SELECT_BY_DOT,
         // An object whose fields are in conflict is shown in several versions. This says which one the client got.
         versionDigest: value.version?.digest,
-        // Skips the siblings whose writers had seen no more of this record than this value's writer had (`meet` is the
-        // minimum of two vectors). If the value is folded, none is skipped. Its `causal.seen` can then cover changes
-        // that are missing from the value, because a sibling's put had replaced them.
+        // The client replaces X, and Y is a sibling. Y's put may have replaced changes that X does not include. A store
+        // that lacks Y must keep those changes, and detects that from Y's `causal.seen` in `inherited`. So Y is omitted
+        // only if X's writer had seen all that Y's writer had, and the record has those writes too. If X is folded, Y
+        // is never omitted, because X's `causal.seen` can then cover changes that X does not include.
         inherited: indirectlySeenWrites(record, causal && !isFolded ? meet(record.vector, causal.seen) : EMPTY_VECTOR),
       };
     return {
@@ -182,18 +184,19 @@ export function digestOfValue(value: WholeValue, decompress: Decompress): number
 }
 
 /**
- * The context to return to a client after its put or delete, whose id is `dot`. `record` is the result of the write.
- * Values and changes that the client had not seen are left out, or its next write would replace data that it never saw.
- * Writes that the client saw at another replica, and that this record lacks, appear only in `inherited`.
+ * The context to return to a client after its put or delete, which got `dot` and resulted in `record`. If the client
+ * sent a context, and the record holds other values or changes, the result covers only `sentContext` and this write.
+ * With the whole record's context, the client's next write would replace data that the client never saw.
+ * The vector never exceeds the record's. Writes that the client saw only at another replica appear in `inherited`.
  */
 export function contextAfterWrite(record: VersionedRecord, sentContext: Context | undefined, dot: Dot): Context {
   const hasOtherContent =
     record.siblings.length > 1 || record.changes?.keyLevelChanges.some(({ kind }) => kind !== 'mark');
   if (!sentContext || !hasOtherContent) {
-    // `mayRead` is false, because a writer may lack read permission. So the field totals come without their amounts.
+    // Omit the amounts of counter fields (`mayRead` is false), because a writer may lack read permission.
     const all = contextOfWholeRecord(record, false);
-    // Amounts that the client itself has sent are put back. That reveals nothing new, and the client's next write needs
-    // them if it reaches a store that lacks this write.
+    // Keep the amounts that were in `sentContext`. The client knows them already, and its next write needs them at a
+    // store that has not received this write's marks.
     if (!sentContext?.fieldTotals?.size || !all.fieldTotals?.size) return all;
     const { vector, totals, inherited, incarnation } = all;
     return {
@@ -232,8 +235,8 @@ function restoreSentAmounts(sentTotals: FieldTotals, withoutAmounts: FieldTotals
 }
 
 /**
- * For each store, the latest known amount of its share of the counter, including any part that was overwritten. A client that has read the
- * whole record has seen these amounts, so its next write replaces them.
+ * The totals of the key's own counter, as opposed to its fields, for a client that has read the whole record. A total
+ * is the full sum of a store's count, including any part that a mark subtracts.
  */
 export function keyCounterTotals(record: VersionedRecord): Totals {
   // Counts from earlier lifetimes of the key are included.
@@ -252,7 +255,7 @@ function latestTotalPerStore(changes: readonly CrdtEntry[]): Totals {
   return totals;
 }
 
-/** Describes the single object that a client was shown. */
+/** Describes the object that a client was shown, if the client will replace only that one of the key's values. */
 interface OneObject {
   /** The prefix of the paths of its fields, which depends on its type: JSON, hash or set. */
   readonly root: Path;
@@ -261,9 +264,10 @@ interface OneObject {
 }
 
 /**
- * The totals of counter fields, by path digest. Without `withAmounts`, fields that have counts are omitted, and marks
- * carry only the sequence that they cover, with an amount of 0. That is enough for a store that has the marks.
- * Returns `undefined` if no field is a counter, and an empty map if there are too many totals for a context.
+ * The totals of counter fields, by the digests of their paths. Returns `undefined` if no field is a counter, and an
+ * empty map if there are more than `CONTEXT_TALLIES_MAX` tallies.
+ * Without `withAmounts`, a field that has a count is omitted. A field that has only marks gets their sequences with an
+ * amount of 0, which is enough for a store that has the marks.
  */
 function collectFieldTotals(changes: CrdtTable, withAmounts: boolean, shownObject?: OneObject): Context['fieldTotals'] {
   const pages = changes.pagesOfFields().filter(({ summary }) => summary.countsAndMarks > 0);
@@ -281,11 +285,11 @@ function collectFieldTotals(changes: CrdtTable, withAmounts: boolean, shownObjec
     const belongsToOtherValue = ([store, { sequence }]: readonly [StoreId, Total]) =>
       isOfOtherType ||
       (shownObject?.isSeenOnlyByOtherPut({ store, sequence }) && lastMarkOf(store, group)?.upTo === sequence);
-    // A total belongs to another of the key's values in two cases:
-    // - Its field is in an object of another type. An *early* mark, written before its count arrived, has no type.
-    // - Only a sibling's put has seen the count, and a mark covers all of it.
-    // Adding `OTHER_VALUE_DIGEST_OFFSET` flags such totals, so that the client's write does not mark them as replaced
-    // at a store that lacks their counts.
+    // A store that has not received a count yet writes an *early mark* from the context's total, so that the count is
+    // subtracted on arrival. For a count that is part of another value, which the client keeps, that would lose the
+    // increments. So `OTHER_VALUE_DIGEST_OFFSET` flags a total in two cases:
+    // - Its field is in an object of another type. The path of an early mark has no type, and so is ignored here.
+    // - A sibling's put has absorbed the count: only that put has seen it, and a mark covers all of it.
     for (const [contextDigest, totalsOfValue] of Map.groupBy(totals, (total) =>
       belongsToOtherValue(total) ? digest + OTHER_VALUE_DIGEST_OFFSET : digest,
     ))

@@ -33,11 +33,16 @@ import { isValidJson } from '@meridian/core/record/values/json-members';
 import { shownValues } from '@meridian/core/record/view/whole-values';
 import type { PortableRecord, PortableSibling } from '../service/replication.ts';
 
-// Converts records to and from their *portable* form: the JSON in which `/replicate/` exports and imports them.
+// Converts records to and from their *portable* form: the JSON in which `/replicate/` exports and imports them. An
+// imported record comes from a client, so it is validated before it may be merged.
+//
+// The portable form lists a record's siblings and ledger. It has no JSON for `changes`, the CRDT entries of partial
+// updates. So a record with changes is also exported whole, in its binary encoding, as the field `stored`. An import
+// then uses `stored`, and ignores the listed siblings and ledger.
 
 /**
- * Older releases stored some state as *internal siblings*, marked by a special content type. This maps each such type
- * to its `kind` in the JSON form:
+ * The `kind` that the portable form gives to each *internal sibling*. Records of older releases keep counters and TTLs
+ * in such siblings, which a special content type identifies:
  * - `SUBTOTAL`: one store's share of a counter;
  * - `OVERWRITE`: a wrapper around a value or tombstone that was written over a counter;
  * - `LIFETIME`: a new TTL for other siblings.
@@ -53,10 +58,7 @@ function typeOfKind(kind: PortableSibling['kind']): string {
   throw invalidBody('A value in an imported record has an unknown "kind". Send the record as it was exported.');
 }
 
-/**
- * Converts a record to its JSON form. Values that are stored compressed are decompressed. Siblings cannot express the
- * CRDT entries of partial updates (`changes`), so a record with such entries is also included in binary form, as `stored`.
- */
+/** Converts a record to its portable form, in which no value is compressed. */
 export function toPortableRecord(
   namespace: string,
   key: string,
@@ -75,10 +77,10 @@ export function toPortableRecord(
   };
 }
 
-/** The values with partial updates applied, including expired values, plus the tombstones. */
+/** The siblings to list for a record with changes: its values with the changes applied, and its tombstones. */
 function siblingsForReaders(record: VersionedRecord, decompress: Decompress): readonly Sibling[] {
   const tombstones = record.siblings.map(unwrapOverwrite).filter(({ body }) => body === null);
-  // At time 0, no value has expired yet. `isLww: false` lists all concurrent values, not only the last writer's.
+  // `nowMs: 0` includes expired values, and `isLww: false` includes the values that lose under last writer wins.
   const values = shownValues(record, { nowMs: 0, isLww: false, decompress });
   return [...values, ...tombstones.map((tombstone) => ({ ...tombstone, expiresAtMs: null }))];
 }
@@ -109,7 +111,7 @@ function portableSibling({ dot, timeMs, body, contentType, expiresAtMs, session,
 
 const writer = new ByteWriter();
 
-/** Encodes the metadata that a write recorded for later merges. In the JSON form, it is a sibling's `notes`. */
+/** Encodes a sibling's causal metadata (what its writer had seen) for the portable field `notes`. */
 function encodeCausalMetadata(causal: CausalMetadata, timeMs: number): string {
   writeCausalMetadata(writer, causal, timeMs);
   return writer.take().toBase64();
@@ -119,7 +121,7 @@ function parseCausalMetadata(text: string, timeMs: number): CausalMetadata {
   try {
     const reader = new ByteReader(Uint8Array.fromBase64(text));
     const causal = readCausalMetadata(reader, timeMs);
-    // `foldedMs` (when partial updates were last applied to the stored value) has the same limit as a value's time.
+    // `foldedMs` is a write time too: that of the last write that applied changes to the stored value.
     if (reader.isAtEnd && causal.foldedMs <= VALUE_TIME_MS_MAX) return causal;
   } catch (error) {
     if (!(error instanceof MalformedBytes || error instanceof SyntaxError)) throw error;
@@ -130,7 +132,7 @@ function parseCausalMetadata(text: string, timeMs: number): CausalMetadata {
 }
 
 /**
- * Parses and validates the JSON form of a record.
+ * Parses and validates the portable form of a record.
  * @throws INVALID_BODY if it breaks an invariant of `VersionedRecord`
  */
 export function parsePortableRecord(portable: PortableRecord): VersionedRecord {
@@ -159,11 +161,10 @@ function parseStoredRecord(bytes: Uint8Array, vector: VersionVector): VersionedR
     const record = decodeRecord(bytes);
     if (record.changes) checkChanges(record.changes, vector);
     const siblings = [...record.siblings, ...record.ledger.map(({ sibling }) => sibling)];
-    // The CRDT entries are stored in encoded blocks, called `pages`.
     const timestampedEntries = [...siblings, ...decodePageChanges(record.changes?.pages ?? [])];
     for (const entry of timestampedEntries) {
       checkTime(entry.timeMs, VALUE_TIME_MS_MAX);
-      // Called only to validate the writer's session token, which is a version vector.
+      // `parseVector` throws if the writer's session token is invalid.
       if ('session' in entry) parseVector(Object.fromEntries(entry.session));
     }
     if (
@@ -185,9 +186,10 @@ function matchesContentType({ body, contentType }: Sibling): boolean {
 }
 
 /**
- * The latest write time that an imported value may have: the year 6429. It is below `TIME_MS_MAX`, the limit of all
- * other times, so that later writes can still get higher timestamps. Also, under last-writer-wins, values that lose
- * against the highest possible timestamp would leave the ledger immediately.
+ * The latest write time that an imported value may have: the year 6429. It is far below `TIME_MS_MAX`, the limit of all
+ * other times, because a record needs times above that of its last write:
+ * - The key's next write must get a higher time.
+ * - A value that loses under last writer wins stays in the ledger only if its `keepUntilMs` is above that time.
  */
 const VALUE_TIME_MS_MAX = 2 ** 47;
 
@@ -234,7 +236,7 @@ function parseSibling(portable: PortableSibling, vector: VersionVector): Sibling
 function isImportable(sibling: Sibling): boolean {
   try {
     checkInternalSibling(sibling);
-    // Clients may not import compressed values, because stored values are decompressed without a limit on their size.
+    // A compressed value is rejected, because readers would decompress it without a limit on its size.
     return !isCompressed(sibling);
   } catch (error) {
     if (error instanceof MalformedBytes) return false;

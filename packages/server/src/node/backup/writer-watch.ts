@@ -14,19 +14,24 @@ import {
   writerName,
 } from './writer-log.ts';
 
-// Two machines, such as a node and its clone, may write to a backup target as the same store. To reveal that, each
-// process adds an entry to the target's *writer log* before it writes to a *copy* (a chain of backup files, called
-// *segments*). An entry of another disk that appears while this process runs comes from a *rival*, or second writer.
-// The conflict is recorded in the log, and reported until an operator *excludes* one of the two writers.
+// Detects that two machines, such as a node and its clone, back up to one target as the same store.
+//
+// A backup consists of *copies*, and each copy is a chain of files, called *segments*. Before a process first appends
+// to a copy, it adds an entry to the target's *writer log* (`writer-log.ts`), and saves the entry's id on its disk. So
+// a process can tell its own disk's entries from others. If another disk's entry appears while the process runs, that
+// disk is a *rival*. The process then adds a *report*: an entry that names the rival's entry.
+//
+// Neither machine can know which of them is production, so both continue, in separate copies. Restores are rejected
+// until an operator *excludes* one of the two. See docs/internals/backups.md.
 
 type Dependencies = Clocks & Pick<NodeContext, 'log' | 'self' | 'store'>;
 
 /**
- * The name of the store's metadata entry with the ids and targets of the last log entries that this store has added.
- * Because it is kept in the store, the nodes of a shared store count as one writer.
+ * The name of the store metadata that lists the last log entries of this disk, each with its target. All nodes of a
+ * shared store read the same list, so they count as one writer.
  */
 const WRITERS_ENTRY = 'backup-writers';
-/** How many ids that metadata entry keeps, per target and in total. */
+/** How many ids `WRITERS_ENTRY` keeps, per target and in total. */
 const [IDS_PER_TARGET_MAX, IDS_TOTAL_MAX] = [8, 128];
 const ID_LENGTH = 8;
 /** The current copy, and the weekly copy that will replace it. */
@@ -36,10 +41,7 @@ const readOwnEntryIds = (
   store: Pick<UpdateView, 'metadataEntry'>,
 ): readonly (readonly [target: string, id: string])[] => JSON.parse(store.metadataEntry(WRITERS_ENTRY) ?? '[]');
 
-/**
- * Maintains this store's part of one target's `WriterLog`, and detects a second writer. Neither writer
- * can know which of them is production, so both continue, in separate copies.
- */
+/** Adds this store's entries to the writer log of one target, and watches that log for rivals. */
 export class WriterWatch {
   readonly #context: Dependencies;
   readonly #random: Random;
@@ -71,7 +73,7 @@ export class WriterWatch {
     this.#targetName = targetName;
   }
 
-  /** The problem persists until the other writer is excluded or pruned, because restores are rejected until then. */
+  /** Set until each rival is excluded, or its entries are deleted from the log along with old backups. */
   get problem(): string | undefined {
     if (this.#rivals.length === 0) return undefined;
     return `a second machine, such as a clone, has written to its backup as ${this.#context.self.store}; stop that machine, and if this node is production, run: meridian backup exclude ${this.#targetName} ${this.#rivals.join(' ')}`;
@@ -84,13 +86,13 @@ export class WriterWatch {
     );
   }
 
-  /** Whether a second writer has used this copy. */
+  /** Whether a rival has used this copy. */
   wasUsedByRival(copy: Pick<CopyEnd, 'store' | 'copy'>): boolean {
     return this.#avoided.has(copyKey(copy));
   }
 
   /**
-   * Reads the log, and records a conflict with each new rival. Call it before choosing the copy to continue.
+   * Reads the log, and adds a report for each new rival. Call it before choosing the copy to continue.
    * @throws BackupTargetError, StoreFailedError
    */
   check(target: BackupTarget): Promise<void> {
@@ -101,8 +103,8 @@ export class WriterWatch {
   /** Checks the most recently used target. Errors are left for the next backup to report. */
   recheck(): Promise<void> | undefined {
     const onEnd = (error: unknown): void => {
-      // Stop reporting rivals if the target is reachable but unusable. The target may have been deleted, and an
-      // operator could then never clear the problem, because an exclusion is stored in the target.
+      // Forget the rivals if the target is reachable but unusable, as after it was deleted. Exclusions are stored in
+      // the target, so an operator could otherwise never clear the problem.
       if (error instanceof BackupTargetError && error.problem !== 'UNREACHABLE') this.#rivals = [];
       this.#recheck = undefined;
     };
@@ -111,11 +113,12 @@ export class WriterWatch {
   }
 
   /**
-   * Adds a log entry for a copy, unless this process already has one. Call it before segments are added to the copy.
+   * Adds a log entry for a copy, unless this process already has one. Call it before segments are appended to the copy.
+   * `after` is the copy's current end.
    * @throws BackupTargetError
    */
   async ensureLogEntry(target: BackupTarget, after: CopyEnd): Promise<void> {
-    // Without read access to the log, an entry could not reference its parent.
+    // An entry names this disk's previous entry in the log as its parent, which takes permission to list the log.
     if (this.#endOf(after) || this.#deniedOperation === 'list') return;
     await this.#enqueue(async () => {
       if (await this.#addLogEntry(target, after)) this.#ends = [...this.#ends, after].slice(-COPIES_MAX);
@@ -147,11 +150,11 @@ export class WriterWatch {
       return;
     }
     if (this.#deniedOperation === 'list') this.#deniedOperation = undefined;
-    // A new entry may come from another node of this store, which records it in the store's metadata before writing it
-    // to the target. Reload the metadata, so that such an entry is not taken for a rival's.
+    // A new entry may come from another node of this store, which has added its id to `WRITERS_ENTRY` first. Reload the
+    // store's metadata, so that the entry is not taken for a rival's.
     if (log.entries.some(({ id }) => !this.#seen.has(id))) await store.shared?.refresh();
-    // The first check treats no existing entry as a rival's. Neither does the first check after a shared store has
-    // taken a new id. That happens when its database has lost commits, which may have held the ids of its own entries.
+    // Entries that exist at the first check prove no rival, because their writers may have stopped. A shared store
+    // starts over when it takes a new id: its database has lost commits, and perhaps the ids of its own entries.
     if (!this.#firstCheck || (store.shared && this.#firstCheck.store !== store.id)) {
       this.#firstCheck = { ms: startedMs, store: store.id };
       this.#seen = new Set(log.entries.map(({ id }) => id));
@@ -159,21 +162,21 @@ export class WriterWatch {
     const rivals = this.#newRivalEntriesIn(log, this.#firstCheck.ms);
     this.#avoided = new Set([...this.#avoided, ...rivals.map(({ continuesFrom }) => copyKey(continuesFrom))]);
     const noCopy = { store: store.id, copy: 0, upTo: NO_SEQUENCE, atMs: 0 };
-    // Report each rival in a new log entry. Every entry states how far its writer has got in a copy (`continuesFrom`).
-    // The report states this process's end of the copy that the rival used, or else of its latest copy, or else zeros.
+    // A report states where this process is in the copy that the rival used, so that a restore can tell whether both
+    // have appended to it. If this process has not used that copy, the report has its latest copy, or else `noCopy`.
     for (const { id, continuesFrom } of rivals)
       if (!(await this.#addLogEntry(target, this.#endOf(continuesFrom) ?? this.#ends.at(-1) ?? noCopy, id))) return;
     const updatedLog = rivals.length > 0 ? await WriterLog.read(target, self.store) : log;
-    // An entry that appears only in the second listing is evaluated by the next check.
+    // Other disks' entries that are only in `updatedLog` stay unseen, so that the next check evaluates them.
     const ownIds = this.#ownIds.filter((id) => updatedLog.entries.some((entry) => entry.id === id));
     this.#seen = new Set([...log.entries.map(({ id }) => id), ...ownIds]);
     this.#updateRivals(updatedLog);
   }
 
   /**
-   * The entries of other disks that have appeared since the last check, except those that report a conflict (`rival` is
-   * set). An entry dated before the first check (`sinceMs`) is ignored as a late upload by a former process. If that
-   * process is still running, it reports the conflict itself.
+   * The entries that other disks have added since the last check, except reports. An entry dated before the first check
+   * (`sinceMs`) is ignored, because it may be a late upload of a process that has stopped. If that process is still
+   * running, it will see this process's entry, and add the report itself.
    */
   #newRivalEntriesIn(log: WriterLog, sinceMs: number): readonly WriterEntry[] {
     const { clock, clusterClock } = this.#context;
@@ -186,8 +189,8 @@ export class WriterWatch {
 
   /** Updates the rivals and the avoided copies from the conflicts in the log, and logs a new problem. */
   #updateRivals(log: WriterLog): void {
-    // Each entry names its disk's previous entry as its parent. A conflict is a pair of entries at which two disks'
-    // histories branch apart. Only conflicts in this disk's history concern it.
+    // Entries form a tree through their parents, with one branch per disk. A *conflict* is a reported fork, given as
+    // the first entries of its two branches. It concerns this disk only if this disk's ancestry has one of the two.
     const ownAncestry = log.ancestryOf(this.#lastWrittenEntryId());
     const conflicts = log.conflicts().filter((conflict) => conflict.some((first) => ownAncestry.has(first)));
     const rivalBranchOf = ([one, other]: Conflict): WriterEntry => (ownAncestry.has(one) ? other : one);
@@ -195,7 +198,7 @@ export class WriterWatch {
       .map(rivalBranchOf)
       .flatMap((first) => log.branchOf(first))
       .map(({ continuesFrom }) => continuesFrom);
-    // Also avoid each *contested* copy: one that a second writer continued while the first was still using it.
+    // Also avoid each *contested* copy: one that two writers have used at the same time, according to any report.
     this.#avoided = new Set([...rivalCopies, ...log.contestedPositions()].map(copyKey));
     const previous = this.problem;
     const unresolved = conflicts.filter((conflict) => {
@@ -220,9 +223,8 @@ export class WriterWatch {
   }
 
   /**
-   * Adds an entry to the log. With `rival`, it reports a conflict with the entry that has this id. Returns false if the
-   * store accepts no writes, or the target denies the write. The backup matters more, so it continues without the
-   * entry.
+   * Adds an entry to the log. With `rival`, the id of a rival's entry, the new entry is a report. Returns false if the
+   * store accepts no writes, or the target denies the write. The backup then continues without the entry.
    */
   async #addLogEntry(target: BackupTarget, continuesFrom: CopyEnd, rival?: string): Promise<boolean> {
     const { store, clusterClock } = this.#context;

@@ -1,3 +1,11 @@
+// A value is stored with its writer's session token, so that its readers go on to see what the writer had seen. The
+// token has an entry per store, which makes values large in a cluster of many stores.
+//
+// A write is *settled* once it is on the disk of every store that should have it, and no cache can return anything
+// older. The stored token replaces the entries of all settled writes with one *marker*, `SETTLED`. A replica serves a
+// session that has the marker only if the replica is bootstrapped, and other stores have confirmed since its node
+// started that its disk was not rolled back. See docs/internals/replication.md.
+
 import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import { SETTLED_SESSIONS_SINCE } from '@meridian/core/protocol/protocol';
 import { EMPTY_VECTOR, join, sequenceIn, type VersionVector } from '@meridian/core/record/causality/version-vector';
@@ -14,7 +22,7 @@ type Dependencies = Pick<NodeContext, 'appliedSequences' | 'catalog' | 'clock' |
  */
 const CACHED_MS = 3_000;
 
-/** The writes that were on every disk at one moment. */
+/** The writes (`claims`) that were on every disk at the time `atMs`. */
 interface Sample {
   readonly atMs: number;
   readonly claims: VersionVector;
@@ -22,11 +30,7 @@ interface Sample {
 
 const NO_SAMPLE: Sample = { atMs: Number.NEGATIVE_INFINITY, claims: EMPTY_VECTOR };
 
-/**
- * Tracks which writes are *settled*: they are on the disk of every store that should have them, and no cache can return anything
- * older. A value is stored with its writer's session token, so that its readers go on to see what the writer had seen.
- * Every reader sees a settled write anyway, so the stored token can omit it.
- */
+/** Tracks which writes are settled, from the progress that peers report in their pings. */
 export class SettledWrites {
   readonly #context: Dependencies;
   readonly #deliveredTo: () => Sequence;
@@ -42,10 +46,10 @@ export class SettledWrites {
   }
 
   /**
-   * The part of a writer's session token that must be stored with its value: the writes that are not settled yet.
-   * One marker replaces the settled writes. A node that restarts cannot vouch for that marker until a peer has
-   * confirmed that its disk was not rolled back, which a network partition prevents. So the whole token is stored if no
-   * region has several stores, because tokens are then short anyway. It is also stored until all nodes know the marker.
+   * The token to store with a value: the writer's session token, with the marker in place of its settled writes.
+   * The marker has a cost. A node that restarts while it is cut off from the other stores cannot get its disk
+   * confirmed, and so cannot serve sessions that have the marker. So the token is stored whole if each region has one
+   * store, which keeps tokens short anyway. It is also stored whole until all nodes understand the marker.
    */
   sessionToStore(session: SessionToken): SessionToken {
     const { catalog, clock, upgrade } = this.#context;
@@ -69,8 +73,10 @@ export class SettledWrites {
   }
 
   /**
-   * The writes that are on every disk, from two sources. Each store reports how far all others have acknowledged its
-   * writes (`deliveredTo`). The lowest claims lag behind that, but also cover writers that are down or were replaced.
+   * The writes that are on every disk. For each writing store, this takes the higher of two sequences:
+   * - `deliveredTo`, which the writing store itself reports: how far all other stores have acknowledged its writes.
+   * - The lowest claim about the writing store. It lags behind, but is available even if that store is down or
+   *   replaced.
    */
   #writesOnAllDisks(): VersionVector {
     const { peers, store } = this.#context;
@@ -81,8 +87,8 @@ export class SettledWrites {
   }
 
   /**
-   * For each writing store, the lowest claim that any store has about it. For a store that is down, the claims that it
-   * last reported are used. The same goes for a retired store, which may still serve reads.
+   * For each writing store, the lowest claim that any store has about it. A store that is down counts with the claims
+   * that it last reported. So does a retired store, because it may still serve reads.
    */
   #lowestClaims(): VersionVector {
     const { appliedSequences, peers } = this.#context;

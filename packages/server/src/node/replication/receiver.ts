@@ -1,3 +1,13 @@
+// The receiving side of replication (docs/internals/replication.md). This store *follows* each other store, its
+// *origin*: it requests a *stream* of the origin's changes, and merges the stream's batches. An ordinary stream carries
+// the origin's own writes. A *full* stream carries all records that the origin holds. A bootstrap needs a full stream,
+// and so does a store that lacks writes which the origin made under a former id.
+//
+// For each origin, the disk has a *position*:
+// - `cursor`: the origin's sequence up to which its changes were read;
+// - `applied`: this store's claim about the origin;
+// - `isFilled`: whether a stream has been read to its end once.
+
 import {
   NO_SEQUENCE,
   type NodeName,
@@ -41,7 +51,7 @@ import { type MergedBatches, mergeChanges } from './merge-changes.ts';
 type Dependencies = Pick<NodeContext, 'log' | 'metrics' | 'valueCompressor' | 'placement' | 'status' | 'store'> &
   ExpandDependencies;
 
-/** Another store from which this node replicates, and the state of the stream from one of its nodes. */
+/** An origin, and the state of the stream from one of its nodes. */
 interface Origin {
   readonly node: NodeName;
   readonly storeId: StoreId;
@@ -49,21 +59,21 @@ interface Origin {
   inboxBytes: number;
   isMerging: boolean;
   /**
-   * The claims that the sending store had when this node started to replicate from it. This store may adopt them once
-   * it has merged all of the sender's records, because it then has the writes that they cover.
+   * The origin's claims when this node began to follow it. Once this store has merged all of the origin's records, it
+   * has the writes that these claims cover, and may *inherit* the claims (`inheritedClaims`).
    */
   readonly claims: VersionVector;
   /** The number of the last request for a stream. Batches of earlier requests are dropped. */
   stream: number;
   /**
    * The sequence up to which this node has merged the current stream. The cursor on disk may be further ahead, moved by
-   * another node that shares the store and has its own stream. Jumping to that cursor could skip a row that neither
-   * stream has delivered: the sender lists its rows by their last write, so a row moves when its key is written again.
+   * another node of this store with its own stream. Jumping to that cursor could skip a row that neither stream has
+   * delivered, because the origin lists rows by their last write, so a row moves when its key is written again.
    */
   mergedTo: Sequence;
-  /** Whether the current stream carries all records that the origin holds, and not only the origin's own writes. */
+  /** Whether the current stream is a full stream. */
   isBootstrap: boolean;
-  /** The monotonic time at which the stream was last requested or last made progress. Used to detect a stalled stream. */
+  /** When the stream was last requested or made progress, by the monotonic clock. */
   lastProgressAtMs: number;
 }
 
@@ -74,23 +84,17 @@ interface Collaborators {
   mayFollow(): boolean;
   /** Called after changes from `origin` have been merged and are durable. */
   onProgress(origin: StoreId): void;
-  /**
-   * Called when a merged record refers to a write that this store once made but no longer has on its disk, as after a restore from an old
-   * snapshot. See `MergeResult.missingOwnSequence`.
-   */
+  /** Called when a merged record shows a write of this store that its disk lacks, as after a rollback. */
   onOwnWriteMissing(sequence: Sequence): void;
 }
 
 /**
- * The receiving side of replication. It requests a stream of changes from each other store (the origin), merges the batches, and requests
- * the stream again after a gap or a stall. To *follow* a store is to receive its stream. The stored position of a
- * stream has `cursor` (how far it was read), `applied` (this store's claim), and `isFilled` (the bootstrap from that
- * origin is done).
+ * Requests the streams, merges their batches, and requests a stream again after a gap or a stall.
  *
  * Invariants:
  * - Batches of one stream are merged in order, and never across a gap.
  * - Records and the position of their stream are committed in one transaction, and acknowledged only after that.
- * - A batch without records may leave its position to a later commit (`ClaimDeferral`). It is then not acknowledged.
+ * - A batch without records may advance the position only in memory (`ClaimDeferral`). It is then not acknowledged.
  * - Batches of a stream that has since been requested again are dropped on arrival.
  */
 export class StreamReceiver {
@@ -136,8 +140,8 @@ export class StreamReceiver {
   }
 
   /**
-   * Starts to replicate from a peer, after its hello message. Where several nodes share a store, only one node on each
-   * side handles the stream. So this does nothing unless both this node and `peer` are those nodes.
+   * Starts to follow a peer's store, after the peer's hello message. Where nodes share a store, one node on each side
+   * handles the stream, and this does nothing unless this node and `peer` are those two.
    */
   follow(peer: Peer): void {
     if (
@@ -162,9 +166,9 @@ export class StreamReceiver {
         inbox: [],
         inboxBytes: 0,
         isMerging: false,
-        // A bootstrap adopts the claims that a peer had before its records were read. If this node read the peer and then
-        // restarted in mid-bootstrap, those claims are lost. Adopt none then, because the peer's current claims may cover unread
-        // writes.
+        // Only claims from before the origin's records were read may be inherited. If this node has read the origin and
+        // then restarted in mid-bootstrap, those claims are gone. It inherits none then, because the origin's current
+        // claims may cover writes that were not read.
         claims:
           this.#context.store.positions.get(peer.storeId)?.isFilled && !this.#context.bootstrap.isBootstrapped()
             ? EMPTY_VECTOR
@@ -175,10 +179,7 @@ export class StreamReceiver {
     this.#requestStream(this.#origins.get(peer.node) as Origin);
   }
 
-  /**
-   * Stops the replication stream from `node`. This happens where several nodes share a store, when another node takes over either end of
-   * the stream.
-   */
+  /** Stops the stream from `node`, because another node of a shared store has taken over one of its ends. */
   #unfollow(node: NodeName): void {
     const origin = this.#origins.get(node);
     if (!origin) return;
@@ -187,13 +188,11 @@ export class StreamReceiver {
   }
 
   /**
-   * Starts and stops streams so that this node replicates from exactly the stores that it is responsible
-   * for. It runs on every tick, because responsibility changes when nodes that share this store start or
-   * stop, and because a peer's hello may have been lost.
+   * Starts and stops streams, so that this node follows exactly the origins that `LinkOwner` assigns to it. This runs
+   * on every tick, because the assignment changes when nodes of this store start or stop, and a hello may be lost.
    */
   #updateOrigins(): void {
-    // If the store's bootstrap was complete at the last tick and no longer is, another node that shares the store has begun a new
-    // bootstrap.
+    // Detect a new bootstrap that another node of this store has begun since the last tick.
     const hasNewBootstrapBegun = this.#wasBootstrapped && !this.#context.bootstrap.isBootstrapped();
     this.#wasBootstrapped = this.#context.bootstrap.isBootstrapped();
     if (hasNewBootstrapBegun) this.followAllAgain();
@@ -205,16 +204,16 @@ export class StreamReceiver {
     }
   }
 
-  /** Requests all replication streams again. Call it after the replication positions were reset, or after this store got a new id. */
+  /** Requests all streams again. Call it after the positions were reset, or after this store got a new id. */
   followAllAgain(): void {
-    // Prevent the next tick from detecting the same new bootstrap and restarting the streams a second time. That would lose the
-    // claims of the peers that have been read by then, which this store adopts at the end of the bootstrap.
+    // Otherwise the next tick would detect the same new bootstrap, and request all streams a second time. That would
+    // discard the `Origin.claims` of the origins that have been read by then.
     this.#wasBootstrapped = this.#context.bootstrap.isBootstrapped();
     this.#origins.clear();
     for (const peer of this.#context.peers.all()) if (peer.isUp) this.follow(peer);
   }
 
-  /** The claims that this store may adopt (*inherit*) from the origins that it has read completely. */
+  /** The claims that this store may inherit from the origins that it has read completely. */
   inheritedClaims(): VersionVector {
     const fullyReadOrigins = [...this.#origins.values()]
       .filter(({ storeId }) => this.#context.store.positions.get(storeId)?.isFilled)
@@ -225,7 +224,6 @@ export class StreamReceiver {
 
   #requestStream(origin: Origin): void {
     const { clock, store, bootstrap, catalog, peers, log } = this.#context;
-    // Each request gets a new number, so that late batches of the previous stream can be recognized and dropped.
     const stream = ++this.#lastStreamNumber;
     origin.stream = stream;
     origin.inbox = [];
@@ -233,15 +231,14 @@ export class StreamReceiver {
     origin.lastProgressAtMs = clock.monotonicMs();
     const { node, storeId } = origin;
     const { cursor, applied, isFilled } = store.positions.get(storeId) ?? START_POSITION;
-    // `isBootstrap` asks for all of the origin's records, and not only its own writes. A bootstrapped store needs that
-    // too if it lacks writes that the origin made under a former id.
+    // `isBootstrap` requests a full stream, which even a bootstrapped store needs for the writes of former ids.
     const isBootstrap = !isFilled && (!bootstrap.isBootstrapped() || this.#missingOfFormerIds(origin).length > 0);
     const from = isBootstrap && bootstrap.isBootstrapped() ? resumePointOfFullStream(origin) : cursor;
     origin.mergedTo = from;
     origin.isBootstrap = isBootstrap;
     const send = () => {
       const follow: Follow = [FOLLOW, storeId, store.id, from, applied, isBootstrap, stream];
-      // The number of the layout's current phase. It is 0, and omitted, if the layout was never changed online.
+      // The epoch is the number of the layout's current phase. It is 0 if the layout was never changed online.
       const { epoch } = catalog.layout;
       this.#context.links.send(node, epoch === 0 ? follow : withExtras(follow, [[EXTRA.epoch, epoch]]));
     };
@@ -254,21 +251,20 @@ export class StreamReceiver {
       send();
       return;
     }
-    // Send the request only once `recordSourceBootstrapState` has recorded on disk whether the origin is itself fully
-    // bootstrapped. If that write fails, `onTick` requests the stream again.
+    // Whether the origin is itself bootstrapped must be on disk before its records arrive, because
+    // `#readAgainAfterBootstrap` relies on that. If the write fails, `onTick` requests the stream again.
     const sent = recorded.then(() => this.#isFollowed(origin) && origin.stream === stream && send());
     inBackground(log, 'recording the source store of a stream', sent);
   }
 
   /**
-   * Reads a peer a second time if this store bootstrapped from it too early, while the peer itself was still bootstrapping. The peer may
-   * have gained records since. The second reading starts when the peer has finished, provided that this store is still bootstrapping.
+   * Handles an origin that is bootstrapping at the same time as this store, and so may gain records after it was read.
+   * When the origin has finished, it is read again from the beginning, provided that this store is still bootstrapping.
    */
   #readAgainAfterBootstrap(origin: Origin, peer: Peer): void {
     if (this.#context.bootstrap.isBootstrapped() || this.#beingReset.has(origin.storeId)) return;
     if (!peer.isBootstrapped) {
-      // Record that the peer is not bootstrapped (`false`), so that it is read again later. The check made when the
-      // stream was requested is not enough, because the peer may have begun a new bootstrap since.
+      // `#requestStream` records this too, but the origin may have begun a new bootstrap since.
       const recorded = recordSourceBootstrapState(this.#context.store, origin.storeId, false);
       if (recorded) inBackground(this.#context.log, 'bootstrapping', recorded);
       return;
@@ -285,10 +281,7 @@ export class StreamReceiver {
     inBackground(this.#context.log, 'bootstrapping', reset);
   }
 
-  /**
-   * Finds the writes that the sending store made under earlier store ids and that this store lacks. Returns each such id with its last
-   * sequence. Getting them takes a stream of all records, because a normal stream carries only the writes of the sender's current id.
-   */
+  /** The origin's former ids from which this store lacks writes, each with its last sequence. */
   #missingOfFormerIds(origin: Origin): [StoreId, Sequence][] {
     const name = storeNameOf(origin.storeId);
     return [...origin.claims].filter(
@@ -300,12 +293,11 @@ export class StreamReceiver {
   }
 
   /**
-   * Recovers from a lost batch that no later batch reveals. If a peer has newer writes and has sent none
-   * for `STREAM_STALL_MS`, its stream is requested again.
-   * A batch that is merely slow must not count as lost, or it would be requested repeatedly, and dropped
-   * each time it arrives. So a stream counts as progressing while its sender reports batches in flight
-   * (`links.isArriving`). The silence is measured not up to now, but up to when this node sent the last ping that the
-   * sender has responded to (`ackedPingSentAtMs`).
+   * Requests a stalled stream again, in case its last batch was lost. A stream is stalled if this store is behind the
+   * origin, and the stream has made no progress for `STREAM_STALL_MS`.
+   * A slow batch must not count as lost, or it would be requested repeatedly, and dropped each time it arrives. So the
+   * origin's report of batches in transit counts as progress (`links.isArriving`). And the silence is measured only up
+   * to when this node sent the last ping that the origin has responded to (`ackedPingSentAtMs`).
    */
   onTick(): void {
     this.#updateOrigins();
@@ -327,12 +319,12 @@ export class StreamReceiver {
     const [, originId, followerId] = changes;
     const stream = changes[REPLICATION_BATCH_FIELD.stream];
     const origin = this.#origins.get(node);
-    // This node no longer replicates from the sender, so the sender must have missed the `UNFOLLOW` message. Send it again.
+    // The node has missed the `UNFOLLOW` message, so send it again.
     if (!origin) this.#context.links.send(node, [UNFOLLOW, originId, followerId, stream]);
     if (!origin || originId !== origin.storeId || followerId !== this.#context.store.id || stream !== origin.stream)
       return;
-    // An origin never exceeds its flow-control window, so an inbox this large holds duplicates. Dropping a batch is safe, because it can be
-    // requested again.
+    // An origin never exceeds its flow-control window, so an inbox this large holds duplicates. Dropping a batch is
+    // safe, because the stream can be requested again.
     if (origin.inboxBytes > 2 * this.#collaborators.limits.windowBytesMax) return;
     if (!origin.isMerging && this.#deferral.tryDefer(changes, origin.mergedTo)) {
       origin.mergedTo = changes[REPLICATION_BATCH_FIELD.upTo];
@@ -346,8 +338,8 @@ export class StreamReceiver {
   }
 
   /**
-   * Whether this `Origin` object is still the current one for its node. The object is replaced when the sending store gets a new id, or is
-   * read through another of its nodes.
+   * Whether this `Origin` object is still current. It is replaced when the origin gets a new id, or is followed through
+   * another of its nodes.
    */
   #isFollowed(origin: Origin): boolean {
     return !this.#isStopped && this.#origins.get(origin.node) === origin;
@@ -363,9 +355,9 @@ export class StreamReceiver {
         origin.isMerging = false;
         origin.inbox = [];
         origin.inboxBytes = 0;
-        // No retry is needed here: `onTick` requests the stream again, and by then the disk may have room or the peer may respond.
+        // No retry is needed here, because `onTick` requests the stream again.
         const { log, status } = this.#context;
-        // While the store rejects all writes, every batch fails. That failure has been logged once already, so do not repeat it.
+        // While the store rejects all writes, every batch fails, and the cause has been logged already.
         if (status.isStoreWritable)
           log.warn(
             { event: 'replication.merge_failed', peer: origin.node, reason: (error as Error).message },
@@ -382,7 +374,7 @@ export class StreamReceiver {
         await this.#expandInbox(origin);
         continue;
       }
-      // Read the stream's state before the first await. If the stream is requested again meanwhile, these fields describe the new one.
+      // Read these fields before the first await, during which the stream may be requested again.
       const { stream, mergedTo, isBootstrap } = origin;
       const batches = origin.inbox.splice(0, count);
       for (const batch of batches) origin.inboxBytes -= bytesOfRows(rowsOf(batch));
@@ -419,7 +411,7 @@ export class StreamReceiver {
    */
   async #expandInbox(origin: Origin): Promise<void> {
     const { node, storeId, stream } = origin;
-    // Once a stream of all records has been read to its end (`isFilled`), it continues as an ordinary stream.
+    // Once a full stream has been read to its end, it continues as an ordinary stream.
     const isBootstrap = origin.isBootstrap && !this.#context.store.positions.get(storeId)?.isFilled;
     const isCurrent = (): boolean => this.#isFollowed(origin) && origin.stream === stream;
     const receivedBatches = [...origin.inbox];
@@ -437,12 +429,12 @@ export class StreamReceiver {
   }
 
   /**
-   * Whether to skip a streamed record because it could resurrect a deleted value. That risk exists if a layout change
-   * is moving the key to this store (`mayLackAfterLayoutChange`), and the sender is still bootstrapping. The sender may
-   * then hold values that the other stores have garbage-collected. This store cannot recognize them as old, because its
-   * claims do not cover a key that is new to it. The layout change copies the key later (`GainedKeys`).
-   * Nothing is skipped while this store is bootstrapping too. Two such stores may each finish without
-   * reading the other again, so a skipped record might never arrive.
+   * Whether to skip a streamed record, because it could resurrect a deleted value. An origin that is still
+   * bootstrapping may hold values that the other stores have deleted and garbage-collected. This store normally
+   * recognizes such a value as old from its claims, but they do not cover a key that a layout change is still moving
+   * here. The layout change copies that key later (`GainedKeys`).
+   * Nothing is skipped while this store is bootstrapping too. Two such stores may each finish without reading the other
+   * again, so a skipped record might never arrive.
    */
   #isCopiedLater({ node }: Origin, key: RecordKey): boolean {
     const { catalog, peers, bootstrap } = this.#context;
@@ -476,9 +468,9 @@ export class StreamReceiver {
 }
 
 /**
- * Where to resume a stream of all records. A fully bootstrapped store needs such a stream to get the writes that the sender
- * made under earlier store ids. The cursor on disk cannot be used here, because it tracks only the writes of the sender's
- * current id. So the progress is kept in memory, and the stream starts over after a restart.
+ * Where a bootstrapped store resumes the full stream that brings it the writes of the origin's former ids. The cursor
+ * on disk is of no use, because it may come from an ordinary stream, which skipped those writes. So the progress is
+ * kept in memory, and the stream starts over after a restart.
  */
 function resumePointOfFullStream({ isBootstrap, mergedTo }: Origin): Sequence {
   return isBootstrap ? mergedTo : NO_SEQUENCE;

@@ -1,3 +1,8 @@
+// A cluster first takes its layout from the cluster file. From its first online layout change on, it uses the *running
+// layout* instead, which the nodes agree on by consensus. A change takes the running layout through several phases, and
+// each phase has a number, its *epoch*. The next phase starts only when every store has recorded on its disk that its
+// work for the current phase is done. See docs/internals/placement.md.
+
 import type { RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
 import type { LayoutPhase } from '@meridian/core/cluster/placement/layout-phases';
 import type { LinkOwner } from '../../replication/link-owner.ts';
@@ -12,30 +17,29 @@ import { mustRejoin, rejoin } from './rejoining.ts';
 type Dependencies = ClusterView &
   Pick<NodeContext, 'bootstrap' | 'clock' | 'log' | 'storeChunks' | 'waitUntilWritable'>;
 
-/** The name of the task that does a store's work in each phase. If several nodes share the store, `LinkOwner` picks one to run it. */
+/** The name of this task. If several nodes share the store, `LinkOwner` picks one of them to run it. */
 const TASK = 'layout';
 
 /**
- * The work that a store must do in one phase. It resolves to `false` if it cannot finish yet, and is then called again. It must be
- * idempotent, because the node may stop after doing the work and before recording that.
+ * A store's work in one phase. It resolves to `false` if it cannot finish yet, and is then called again. It must be
+ * idempotent, because the node may stop after doing the work and before recording it as done.
  */
 export type PhaseWork = (layout: RunningLayout) => Promise<boolean>;
 
 interface Collaborators {
   readonly linkOwner: LinkOwner;
   readonly workByPhase: Partial<Readonly<Record<LayoutPhase, PhaseWork>>>;
-  /** Starts to record on this store's disk that consensus has chosen the latest layout, if the node knows that only in memory. */
+  /** Starts to save the latest layout on this store's disk, if the node has it only in memory. */
   readonly saveChosenLayout: () => void;
   readonly identity: StoreIdentity;
 }
 
 /**
- * Does this store's work for each phase of a layout change, and records its progress on disk. A phase is on disk before
- * its work starts, and the work is recorded as done only if the cluster is still in that phase when the work ends.
- * An *epoch* is the number of a phase. This class compares three of them:
- * - `catalog.layout.epoch`: the latest that this node knows of, perhaps only in memory.
- * - `savedRunningLayout.epoch`: that of the latest layout change as saved on this store's disk.
- * - `readLayoutEpoch(store)`: the latest whose work this store has begun.
+ * Takes this store through each phase of a layout change, in these steps:
+ * 1. The node learns of the phase, perhaps only in memory (`catalog.layout.epoch`).
+ * 2. The layout with that phase is saved on the store's disk (`savedRunningLayout.epoch`).
+ * 3. The store records that it has begun the phase (`recordEpoch`, `readLayoutEpoch`), and does its work.
+ * 4. The store records the work as done (`recordEpochDone`), unless the cluster has left the phase meanwhile.
  */
 export class StorePhaseRunner {
   readonly job: Job;
@@ -59,7 +63,8 @@ export class StorePhaseRunner {
     const { catalog, log } = this.#context;
     const running = catalog.layout.savedRunningLayout;
     if (catalog.layout.isChanging) inBackground(log, 'counting copied keys', recordBootstrapProgress(this.#context));
-    // Save the latest layout to disk first. Otherwise a restart could take this store back to a phase that the others have left.
+    // Save the layout before any work. Otherwise a restart could take this store back to a phase that the other stores
+    // have left.
     if ((running?.epoch ?? 0) < catalog.layout.epoch) this.#collaborators.saveChosenLayout();
   }
 
@@ -68,7 +73,7 @@ export class StorePhaseRunner {
     const { catalog, store } = this.#context;
     const running = catalog.layout.savedRunningLayout;
     if (!running || running.epoch !== catalog.layout.epoch) return undefined;
-    // Another node that shares this store has recorded a later phase than this node knows. Wait until peers send the newer layout.
+    // Another node of this store has begun a later phase. Wait until this node learns of that phase too.
     if (readLayoutEpoch(store) > running.epoch) return undefined;
     return layoutProgress(store, running.epoch).isDone || !this.#collaborators.linkOwner.isTaskAssignedHere(TASK)
       ? undefined
@@ -83,8 +88,8 @@ export class StorePhaseRunner {
 
   async #work(running: RunningLayout, epochBefore: number): Promise<void> {
     const { store, bootstrap, waitUntilWritable } = this.#context;
-    // `waitUntilWritable` returns a promise while the store is not ready for writes. Do no work then, because its disk
-    // may still prove to be an old snapshot that lacks writes which peers have seen.
+    // A promise from `waitUntilWritable` means that the store may not write yet. The work waits too, because the disk
+    // may still prove to be an old snapshot that lacks writes.
     if (waitUntilWritable()) return;
     // A store that had left the cluster, and is added again with its old disk, first needs a new id.
     if (mustRejoin(this.#context, running)) {
@@ -92,7 +97,8 @@ export class StorePhaseRunner {
       return;
     }
     if (epochBefore !== running.epoch) {
-      // Record that a changed cluster file no longer makes this store bootstrap again.
+      // A store normally bootstraps again if its node starts with another layout in the cluster file, because the store
+      // may have gained keys. From now on, layout changes copy such keys, so turn that rule off.
       await bootstrap.recordRunningLayout();
       await recordEpoch(store, running.epoch);
     }

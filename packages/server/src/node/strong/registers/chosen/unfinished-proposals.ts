@@ -1,3 +1,17 @@
+// Finishes the Paxos proposals that their proposers have left unfinished (docs/internals/registers.md).
+//
+// Normally a proposer gets its value chosen, and sends the replicas a *notice*, which names the ballot but carries no
+// value. Replicating the value to a replica that lacks it is the duty of the proposer's store alone. If the proposer
+// dies, or its notice is lost, reads at level `eventual` would keep returning the previous value.
+//
+// So each replica tracks the proposals that it has accepted, until the proposer's store reports them as chosen. After a
+// few seconds without that notice, the replica *finishes* (*settles*) the proposal itself: it reads the key through
+// consensus, and proposes the value again if necessary, so that its own store replicates the value. The same read
+// fetches a *missed* value: one that may be chosen, but that this store lacks.
+//
+// A register's row names up to three ballots: the last one that it has `accepted`, the last one that it marks as chosen
+// (`committed`), and that of a `missed` value.
+
 import { type RecordKey, storeNameOf } from '@meridian/core/base/ids';
 import { CATALOG_NAMESPACE, isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import { decodeBallots, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
@@ -18,10 +32,7 @@ import { UnreplicatedValues } from './unreplicated-values.ts';
 type Dependencies = ClusterView &
   Pick<NodeContext, 'clock' | 'bootstrap' | 'links' | 'localStore' | 'log' | 'placement'>;
 
-/**
- * If a proposal was accepted this long ago and is still not known to be chosen, this node finishes it, because its proposer may have
- * died.
- */
+/** How long a proposal is tracked before this node finishes it. */
 const FINISH_AFTER_MS = 3_000;
 const CHECK_INTERVAL_MS = 1_000;
 /**
@@ -29,9 +40,9 @@ const CHECK_INTERVAL_MS = 1_000;
  * `CHOSEN_VALUE_DELAY_MS_MAX`, the time within which a chosen value is normally replicated.
  */
 const IN_TIME_MS = CHOSEN_VALUE_DELAY_MS_MAX - 1_000;
-/** How many unfinished proposals are resolved concurrently. The number is low, so that client requests are not slowed down. */
+/** How many proposals are finished concurrently. The number is low, so that client requests are not slowed down. */
 const CONCURRENCY = 64;
-/** How many unfinished proposals are tracked in memory. Any beyond this limit are found later, by a scan of the store. */
+/** How many proposals are tracked in memory. A later scan of the store finds any beyond this limit. */
 const KEYS_MAX = 20_000;
 const PAGE = { rowsMax: 512, bytesMax: 1024 * 1024 };
 /**
@@ -45,10 +56,9 @@ const TIMEOUT_MS = { small: 5_000, large: 320_000 };
  */
 const TRANSFER_WAIT_MS_MAX = 60_000;
 
-/** The collaborators needed to find and finish proposals. */
 export interface FinishingCollaborators {
   readonly random: Random;
-  /** A getter, because the proposer reports to the learner and is therefore built after it. */
+  /** A getter, because the proposer is built after this class. */
   readonly proposer: () => Pick<Proposer, 'handOver' | 'isProposerOf' | 'settle'>;
   /** Whether to postpone work on a hot key, because this node is slow and would interrupt the key's writers. */
   readonly shouldDeferBackgroundWork: (key: RecordKey) => boolean;
@@ -56,13 +66,10 @@ export interface FinishingCollaborators {
   readonly onScanned: (rows: readonly StoredRow[]) => void;
 }
 
-/** A proposal that is not known to be chosen. To *settle* it is to finish it. */
+/** An unfinished proposal. */
 interface Unsettled {
   readonly ballot: Ballot;
-  /**
-   * Whether the value is *missed*: it may be chosen, but this store does not have it. A notice that the ballot is
-   * chosen carries no value, so only a quorum read finishes such a proposal.
-   */
+  /** Whether the value is missed. A notice does not finish such a proposal, because it carries no value. */
   readonly isMissed: boolean;
   readonly seenAtMs: number;
   /**
@@ -72,18 +79,12 @@ interface Unsettled {
   readonly isJustAccepted: boolean;
 }
 
-/**
- * Finishes Paxos proposals whose proposer died, or whose "chosen" notice was lost. A read through consensus finds out whether
- * the value was chosen, or gets it chosen, and then all replicas learn the result. Without this, reads at level `eventual`
- * would return the previous value until a client writes the key or reads it at a stronger level.
- *
- * A register's row names up to three ballots: the last one that it has `accepted`, the last one that it marks as chosen
- * (`committed`), and that of a chosen value that this store may have `missed`.
- */
+/** Tracks this store's unfinished proposals. `job` finishes them, and `scanJob` finds those that are not tracked. */
 export class UnfinishedProposals {
   readonly job: Job;
   readonly scanJob: Job;
   readonly #context: Dependencies;
+  /** The ballots that this node knows to be chosen, but whose rows do not say so yet. */
   readonly #flags: ChosenFlags;
   readonly #finishing: FinishingCollaborators;
   /** The unfinished proposal of each key, oldest first. */
@@ -118,7 +119,7 @@ export class UnfinishedProposals {
 
   /**
    * Whether finishing is delayed, so that a value chosen long ago may not be replicated yet. After a failed attempt,
-   * this stays true until after the retry.
+   * this stays true until the retry has started.
    */
   get isOverdue(): boolean {
     const wasJustLate = this.#context.clock.monotonicMs() - this.#lateAtMs < FINISH_AFTER_MS + 2 * CHECK_INTERVAL_MS;
@@ -137,17 +138,17 @@ export class UnfinishedProposals {
   }
 
   /**
-   * Whether this store has *handed over* (finished at the new replicas) its own proposals for the keys that a layout
-   * change takes from it. The change waits for this, because until then the store may have a chosen value that no other
-   * store would replicate.
+   * Whether this store has *handed over* its own unfinished proposals for the keys that a layout change takes from it.
+   * To hand a proposal over is to propose it again at the new replicas, one of which then finishes it. The layout
+   * change waits for this, because otherwise a chosen value could be left with no store to replicate it.
    */
   get hasHandedOver(): boolean {
     return this.isTrackingAll && ![...this.#unsettled, ...this.#running].some((entry) => this.#mustHandOver(...entry));
   }
 
   /**
-   * During a layout change, a store can receive a key's rows (`isHeldHere`) without serving the key (`isReplicaHere`).
-   * Such a store must hand over its own proposals, except those for the cluster's definitions (`isInCatalog`).
+   * A store that is losing a key still receives its rows (`isHeldHere`), but no longer serves it (`isReplicaHere`). The
+   * registers of the catalog need no handover.
    */
   #mustHandOver(key: RecordKey, { ballot, isMissed }: Unsettled): boolean {
     const { catalog, store } = this.#context;
@@ -176,10 +177,7 @@ export class UnfinishedProposals {
     return isLater(this.#unsettled.get(key)) || isLater(this.#running.get(key));
   }
 
-  /**
-   * Tracks a proposal that was discovered some time after it was accepted, or that an attempt has failed to finish.
-   * Callers pass `true` if this store lacks the value (`Unsettled.isMissed`).
-   */
+  /** Tracks a proposal that was discovered some time after it was accepted, or that an attempt failed to finish. */
   trackDiscovered(key: RecordKey, ballot: Ballot, isMissed = false): void {
     this.#track(key, ballot, isMissed, false);
   }
@@ -193,9 +191,8 @@ export class UnfinishedProposals {
   }
 
   /**
-   * Stops tracking a proposal whose ballot is now known to be chosen. The key stays tracked if its entry
-   * is for another ballot, or for a value that this store may have missed. Returns whether the proposal
-   * was tracked, which means that this store has accepted it.
+   * Stops tracking a proposal that its proposer's store has reported as chosen, unless its value is missed. Returns
+   * whether it did so, which proves that this store has accepted the proposal.
    */
   forget(key: RecordKey, chosen: Ballot): boolean {
     const tracked = this.#unsettled.get(key);
@@ -203,22 +200,22 @@ export class UnfinishedProposals {
   }
 
   /**
-   * Called with the rows of every commit. Starts tracking accepted proposals that are not known to be
-   * chosen, and stops tracking those that a later proposal has replaced.
-   * A proposal stays tracked even if its row now marks it as chosen. Its proposer's store may lack the
-   * value, and then no store would replicate the value to the replicas that missed it.
+   * Called with the rows of every commit. Starts tracking missed values, and accepted proposals that are not known to
+   * be chosen. Stops tracking a proposal that a later one has replaced.
+   * A tracked proposal stays tracked even if its row now marks it as chosen. Say that store A gets a value chosen at B
+   * and C, but fails to store the value itself. A cannot replicate the value, so B or C must still finish it.
    */
   onRows(rows: readonly StoredRow[]): void {
     for (const { key, record } of rows) {
       if (!isRegisterBytes(record)) continue;
       const { accepted, committed, missed } = decodeBallots(record);
-      // A new proposal is not missed (`false`). It counts as just accepted, unless the key is being finished here.
+      // A proposal that arrives while this node is finishing the key does not count as just accepted.
       if (missed) this.trackDiscovered(key, missed, true);
       else if (accepted && accepted !== committed && !this.#flags.isChosen(key, accepted))
         this.#track(key, accepted, false, !this.#running.has(key));
       else if (!sameBallot(this.#unsettled.get(key)?.ballot, accepted)) this.#unsettled.delete(key);
-      // The row now looks finished, but the store that proposed the value may be unable to replicate it. Record that on
-      // disk, for a restart. The cluster's definitions are skipped: a node that may have missed one fetches it itself.
+      // If this store is B or C, a scan after a restart would take the row for finished. So `#unreplicated` records on
+      // disk that a restart must run anti-entropy. Catalog keys are exempt: a node fetches any that it may have missed.
       if (committed && this.#isTrackedAndFromOtherStore(key, committed) && !isInCatalog(key))
         this.#unreplicated.add(key);
       this.#flags.onRow(key, accepted, committed);
@@ -264,7 +261,10 @@ export class UnfinishedProposals {
     }
   }
 
-  /** Whether another node of this store made the proposal, and is still up. Only that node knows whether the value is in transit. */
+  /**
+   * Whether the proposer is another node of this store, and is still up. Its value may then be in transit on links that
+   * this node cannot observe.
+   */
   #isFromLiveNodeOfThisStore({ ballot, isJustAccepted, seenAtMs }: Unsettled): boolean {
     const { store, peers } = this.#context;
     if (!store.shared || !isJustAccepted || proposerStoreOf(ballot.proposer) !== store.id) return false;
@@ -275,8 +275,8 @@ export class UnfinishedProposals {
   }
 
   /**
-   * Whether another store in this region made the proposal, and is still up. Its value arrives here long before it
-   * reaches the other regions.
+   * Whether the proposer is another store of this region, and is still up. Its value arrives here early, and may still
+   * be in transit to the other regions.
    */
   #isOfLiveNeighbour(key: RecordKey, { ballot, isJustAccepted, seenAtMs }: Unsettled): boolean {
     const { catalog, peers, self } = this.#context;
@@ -295,8 +295,8 @@ export class UnfinishedProposals {
     const { ballot, isMissed } = unsettled;
     const needsHandOver = this.#mustHandOver(key, unsettled);
     if (!needsHandOver && !catalog.isReplicaHere(key)) {
-      // This store is not a replica of the key, so it cannot resolve the proposal. But a layout change may be about to make it one, if it
-      // already receives the key's rows. In that case, keep tracking a value that it may have missed.
+      // Only a replica can finish a proposal. But a store that already receives the key's rows may become a replica
+      // later in this layout change, so it keeps tracking a missed value.
       if (isMissed && catalog.isHeldHere(key)) this.trackDiscovered(key, ballot, true);
       return;
     }
@@ -315,8 +315,8 @@ export class UnfinishedProposals {
       ? proposer.handOver(key, 'settle', deadline).then(() => true)
       : proposer.settle(key, ballot, 'settle', deadline).then(({ missed, accepted, committed }) => {
           if (missed) this.trackDiscovered(key, missed, true);
-          // The row may have a later proposal that is no longer tracked: a failed attempt to finish `ballot` tracks
-          // `ballot` again, which overwrites the key's entry in `#unsettled`.
+          // The row may have a later proposal that is not tracked: `#unsettled` has one entry per key, and a failed
+          // attempt to finish `ballot` overwrites that entry.
           else if (accepted && accepted !== committed && !this.#unsettled.has(key))
             this.trackDiscovered(key, accepted.ballot);
           return !missed && accepted === committed;
@@ -335,7 +335,7 @@ export class UnfinishedProposals {
       });
   }
 
-  /** Scans the store for unfinished proposals. This runs after the node starts, and after there were too many to track in memory. */
+  /** Scans the store for unfinished proposals, as after a start, or after there were too many to track. */
   async #scan(): Promise<void> {
     this.#needsScan = false;
     try {
