@@ -10,16 +10,17 @@ import { hasMarkers, NO_MARKERS, withMarkers } from '../transactions/markers.ts'
 import { advanceToIntentValue, beginsWithIntent, readMarkers, skipMarkers, writeMarkers } from './markers-codec.ts';
 
 /**
- * Encodes the value of a register, alone or as part of the register's state. The format number in register-codec.ts covers values too.
+ * The binary format of a register's value, which the format number in register-codec.ts covers too. The fields, with
+ * optional ones in brackets: flags, version, writer (the proposing store), time, content type, [expiry],
+ * [session token], [client writes], [requests], [body], [transaction markers].
  *
- * To recognize retries, a value has two lists. `requests` has the recently applied requests, each under a hash of its
- * idempotency key, or else under an id from its proposer. `clientWrites` has the results of recent writes without an
- * idempotency key, under ids from their clients, and is an opaque blob here. In values from earlier releases,
- * `requests` lack the id of the proposing store. Such values can still be read.
+ * Two of these fields let the register recognize retries:
+ * - `requests` lists the recently applied requests, each under a hash of its idempotency key, or else under an id from
+ *   its proposer. Only an entry with an idempotency key can name its writer, and those of earlier releases do not.
+ * - `clientWrites` has the results of recent writes without an idempotency key. It is an opaque blob here.
  *
- * The fields, in order, with optional ones in brackets: flags, version, writer (the proposing store), time, content
- * type, [expiry], [session token], [client writes], [requests], [body], [transaction markers].
- * Below, "the next value" is the encoded value at the reader's position, and is unrelated to an intent's `next` field.
+ * `readValue` decodes everything. Most callers need less, so the other functions validate a value without decoding it,
+ * or pick out single fields. In their comments, "the next value" is the encoded value at the reader's position.
  */
 
 /** The first byte of `null`, the value of a register that was never written. Other values set the bit `VALUE`. */
@@ -41,8 +42,8 @@ const FLAG_MARKERS = 64;
 const FLAG_TRANSACTED = 128;
 
 /**
- * No flag bits are left, so this byte signals that `clientWrites` follows. Otherwise the request count
- * is at this position, and is never 0.
+ * No flag bit is left for `clientWrites`, so this byte precedes it. Without `clientWrites`, the number of requests is
+ * at this position instead, and is then never 0.
  */
 const CLIENT_WRITES = 0;
 
@@ -51,17 +52,17 @@ const REQUEST_HAS_KEY = 1;
 /** Set if the key had a live value before the request. */
 const REQUEST_EXISTED = 2;
 /**
- * A value lists recent write requests, to recognize retries. This flag marks the request that wrote the value itself. That request's
- * version, time, expiry and writer equal those of the value, so they are not encoded again.
+ * Set on the request that wrote the value itself. Its version, time, expiry and writer are those of the value, so they
+ * are not encoded again.
  */
 const REQUEST_WROTE_VALUE = 4;
 const REQUEST_EXPIRES = 8;
 const REQUEST_WRITER = 16;
 /** Set if the request was an increment, whose result follows its id. */
 const REQUEST_HAS_COUNTER = 32;
-/** Set if a transaction's results (`answer`) follow the id. They are kept for retries, in a register of their own. */
+/** Set if a transaction's results (`answer`) follow the id, as in the register that stores them for a retry. */
 const REQUEST_HAS_RESULT = 64;
-/** These flags signal that a request's expiry and writer are encoded, so they exclude `REQUEST_WROTE_VALUE`. */
+/** The flags that say that a request's expiry or writer is encoded. Neither may be set with `REQUEST_WROTE_VALUE`. */
 const EARLIER_REQUEST_FLAGS = REQUEST_EXPIRES | REQUEST_WRITER;
 const REQUEST_FLAGS =
   REQUEST_HAS_KEY |
@@ -82,12 +83,12 @@ const REQUEST_LIST_MAX = REQUESTS_MAX + PROPOSAL_ID_KEEP_VERSIONS;
 /** Scratch space for `skipRequests`: a hash table of the ids skipped so far, with two slots per request. */
 const skippedIds = new Int32Array(2 * REQUEST_LIST_MAX);
 
-/** A register's value without its list of recently applied requests. Only writes need that list, to recognize retries. */
+/** The fields that can be read without decoding `requests`, which only writes need. */
 type ValueWithoutRequests = Omit<RegisterValue, 'requests' | 'clientWrites' | 'markers'>;
 
 /**
- * A value that is decoded when one of its fields is first read. An acceptor stores and sends values, but compares only their
- * ballots, so it never has to decode them.
+ * A value that is decoded when one of its fields is first read. An acceptor stores and sends values, but compares only
+ * their ballots, so it never has to decode them.
  */
 export class EncodedValue implements RegisterValue {
   /** The encoded value, as `writeValue` writes it. These bytes have already been validated. */
@@ -212,6 +213,7 @@ function skipIntentValue(reader: ByteReader): void {
   skipOrReadValue(reader);
 }
 
+/** The value inside an intent must not be `null`, nor have the two highest flags, which concern transactions. */
 function checkKindOfIntentValue(reader: ByteReader): void {
   const flags = reader.peek();
   if (flags === VALUE_NONE || flags >= FLAG_MARKERS)
@@ -256,7 +258,7 @@ function writeRequests(writer: ByteWriter, value: RegisterValue): void {
     writeTime(writer, timeMs);
     if (expiresAtMs !== null) writeTime(writer, expiresAtMs);
     if (requestsWriter === null) continue;
-    // Most requests were proposed by the same store as the previous request. That store is then written as an empty string.
+    // Most requests have the same writer as the previous one, and an empty string stands for that.
     writer.shortText(requestsWriter === previousWriter ? '' : requestsWriter);
     previousWriter = requestsWriter;
   }
@@ -379,7 +381,10 @@ export function readEncodedValue(reader: ByteReader): EncodedValue | null {
   return new EncodedValue(reader.bytesSince(from), decoded);
 }
 
-/** Whether the next value is `null`, or a tombstone without markers. Does not move the reader. @throws MalformedBytes */
+/**
+ * Whether the next value is `null`, or a tombstone without markers. Does not move the reader.
+ * @throws MalformedBytes
+ */
 export function peekIsAbsent(reader: ByteReader): boolean {
   const flags = reader.peek();
   return flags === VALUE_NONE || (flags & (FLAG_TOMBSTONE | FLAG_MARKERS)) === FLAG_TOMBSTONE;
@@ -398,7 +403,8 @@ export function readHasIntent(reader: ByteReader): boolean {
 }
 
 /**
- * If the next value has a writing intent, advances to the value that replaces it on commit. Otherwise does not move the reader.
+ * If the next value has an intent that writes the key, advances to the value inside the intent. Otherwise does not move
+ * the reader.
  * @throws MalformedBytes
  */
 export function skipToIntentValueIfAny(reader: ByteReader): void {
@@ -414,7 +420,8 @@ export function peekHasBody(reader: ByteReader): boolean {
 }
 
 /**
- * Validates and skips a value, and returns the expiry time of its body: 0 if there is no body, and infinity if it never expires.
+ * Validates and skips a value, and returns the expiry time of its body: 0 if there is no body, and infinity if the body
+ * never expires.
  * @throws MalformedBytes
  */
 export function readExpiry(reader: ByteReader): number {
@@ -484,9 +491,9 @@ function skipOrReadValue(reader: ByteReader): RegisterValue | undefined {
 }
 
 /**
- * Validates and skips a value's list of recent requests without decoding it. Strings are compared by hash, and `writerHash` is
- * the hash of the value's writer. An empty string has the hash 0. Returns `false` if the list may be invalid. The
- * caller must then rewind and decode the value with `readValue`, whose checks are exact.
+ * Validates and skips `requests` without decoding it, by comparing hashes instead of strings. An empty string has the
+ * hash 0. Hashes can collide, so `false` means only that the list may be invalid. The caller must then rewind and
+ * decode the value with `readValue`, whose checks are exact.
  * @throws MalformedBytes
  */
 function skipRequests(reader: ByteReader, valuesVersion: number, writerHash: number): boolean {
@@ -515,7 +522,10 @@ function skipRequests(reader: ByteReader, valuesVersion: number, writerHash: num
   return true;
 }
 
-/** Skips a request id. Returns whether the id is valid and definitely differs from all ids in the first `slots` slots of `skippedIds`. */
+/**
+ * Skips a request id, and adds its hash to the first `slots` slots of `skippedIds`. Returns `false` if the id is
+ * invalid, or its hash is there already.
+ */
 function skipId(reader: ByteReader, slots: number): boolean {
   const from = reader.offset + 1;
   const hash = reader.hashText();
@@ -534,7 +544,10 @@ export type RequestFold = (
   resultBytes: number | undefined,
 ) => number;
 
-/** Computes a total, starting from 0, over the requests of the next value. Neither decodes nor checks them. @throws MalformedBytes */
+/**
+ * Computes a total, starting from 0, over the requests of the next value. Neither decodes nor checks them.
+ * @throws MalformedBytes
+ */
 export function foldRequests(reader: ByteReader, fold: RequestFold): number {
   const flags = reader.uint8();
   if (!(flags & FLAG_REQUESTS)) return 0;

@@ -1,38 +1,44 @@
-// Binary codec for `RegisterValue.clientWrites`: the results of recent writes, which a register stores to recognize
-// retries. A client sends its writes in *lanes* (write slots), one write per lane at a time, and the register keeps
-// each lane's last write. A write's *ticket* records the cluster time of its first attempt. Clients derive tickets from
-// earlier responses, so a client's very first write has none.
+// A client that gets no response retries its write, so a register can receive the first attempt and the retry in either
+// order. To apply the write only once, the register stores the results of recent writes. This file encodes that list,
+// `RegisterValue.clientWrites`. `client-writes.ts` maintains it, by the rules in docs/internals/retries.md.
+//
+// A client sends its writes in *lanes*, one write per lane at a time, so the list needs only each lane's last write.
+// A write may have a *ticket*, which says when its first attempt was sent, by the cluster clock. A client learns that
+// clock from responses, so its very first write has no ticket. Only writes with a ticket are retried.
 
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import type { StoreId } from '../../base/ids.ts';
 import type { Verdict, VerdictKind } from './verdict.ts';
 
 export interface StoredWrite {
-  /** A hash of the principal, the client and its lane (write slot). */
+  /** A hash of the principal, the client and its lane. */
   readonly lane: number;
   /** The write's number within its lane. Two writes of a lane are duplicates if `sequence` and `nonce` both match. */
   readonly sequence: number;
   /** Tells apart client processes that were started from one memory snapshot, and so share their lanes. */
   readonly nonce: number;
-  /** When the first attempt was sent, according to the cluster clock. For a write without a ticket, its arrival time. */
+  /** The time in the write's ticket. For a write without a ticket, its arrival time. */
   readonly sentAtMs: number;
   /**
-   * The `sentAtMs` of the lane's last write whose stored result came from a retry, or 0. That write's first attempt
-   * may still be in flight. Despite the name, this is not the time of the retry.
+   * The `sentAtMs` of the lane's last write whose retry got here before its first attempt had left a result, or 0.
+   * That first attempt may still be in flight, and must not be applied when it arrives.
    */
   readonly retriedAtMs: number;
   readonly hasTicket: boolean;
-  /** What a duplicate is told. The session token (`seen`) is not stored. A success has the kind `repeated`. */
+  /** What a duplicate is told, so a success has the kind `repeated`. The session token (`seen`) is not stored. */
   readonly result: Omit<Verdict, 'seen'>;
 }
 
-/** Old writes are dropped for age or lack of room. Their latest times are kept, so that a late retry is rejected. */
+/**
+ * Writes are dropped from the list for age or lack of room, and their duplicates can then no longer be recognized. Two
+ * times summarize the dropped writes, so that an attempt that might duplicate one of them is not applied.
+ */
 export interface StoredWrites {
   /** Oldest first. */
   writes: StoredWrite[];
-  /** The highest `sentAtMs` of the dropped writes that had a ticket. */
+  /** The highest `sentAtMs` of the dropped writes that had a ticket. Only a retry with a later ticket is applied. */
   droppedUpToMs: number;
-  /** The highest `retriedAtMs` of the dropped writes. */
+  /** The highest `retriedAtMs` of the dropped writes. A first attempt whose ticket is not later is not applied. */
   droppedRetriesUpToMs: number;
 }
 
@@ -55,8 +61,8 @@ const COUNTERS_LENGTH_MAX = 32_768;
 const CHUNK_LENGTH = 255;
 
 /**
- * Times are stored relative to the newest time, which is rounded up to a multiple of this. Otherwise each write would
- * change the bytes of all results, and the delta replicated to other regions would contain them all.
+ * Each `sentAtMs` is stored relative to the newest, which is rounded up to a multiple of this. Without the rounding,
+ * each write would change the bytes of all results, and the delta sent to other regions would contain them all.
  */
 const TIME_BASE_STEP_MS = 10_000;
 

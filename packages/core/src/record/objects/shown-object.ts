@@ -1,17 +1,17 @@
-// Computes the object that readers see: a stored base value with the field changes (CRDT entries)
-// applied and per-field conflicts resolved. "The put" is the write that stored the base. A change sets or removes a
-// field, or is a *count* (one store's sum of increments) or a *mark* (how much of a count a later write has replaced).
+// Computes the object that readers see. A record holds a *base*, the whole object as "the put" wrote it, and *changes*
+// (CRDT entries) that set, remove or increment single fields. Each field is resolved on its own, by rule 7 of
+// docs/internals/changes.md. A change that sets or removes a field relates to the put in one of three ways:
+// - The change *overwrites* the put: its writer had seen the put. The put's value for the field no longer counts.
+// - The put *supersedes* the change: the put's vector `causal.seen` covers it. The change cannot win.
+// - They are *concurrent*. The put competes with the change, but only if the put's client modified the field.
 //
-// A put does not say which fields its client modified. Suppose that a client reads `status: new` and puts the object
-// back, while a concurrent change sets `status: paid`. The change records a digest of `new` in `previousDigest`. The
-// put still has `new`, so it left the field alone, and `paid` shows. Had the put written `cancelled`, the two would
-// conflict. Readers then get several *versions* of the object: one with all winning values, and others with the losing
-// values.
+// A put does not say which fields its client modified, so each change records a digest of the content that it replaced.
+// Say that a change sets `status` from `new` to `paid`. If a concurrent put has `new`, its client left the field alone,
+// and `paid` shows. If the put has `cancelled`, the two are *rivals*. Readers then get several *versions* of the
+// object: one with all winning values, and others with the losing values.
 //
-// Throughout, `ownChanges` or `here` holds the changes at a field's own path, and `nestedChanges` or `below` those of
-// its nested fields. A change's `earlier` lists the field's previous changes, and `seenValueDots` the dots of the puts
-// that it overwrites. The put's `causal.seen` covers the writes that its client had read. Puts of releases before 0.5.0
-// have no `causal`. `NO_DIGEST` stands for a missing field, and `UNKNOWN_DIGEST` for content that was not recorded.
+// Increments are applied last, on top of the field's winner. Each store keeps their sum in a *count*. A write that
+// replaces a count leaves a *mark*, which says how much of the count no longer applies.
 
 import type { StoreId } from '../../base/ids.ts';
 import { invariant } from '../../base/invariant.ts';
@@ -61,10 +61,10 @@ export interface Rival {
   readonly dot: Dot;
 }
 
-/** A write that has removed the field at `path`, or deleted the key. */
+/** A write that has removed the field at `path`, or deleted the key. Reads report the removals that lost a conflict. */
 export type Removal = Pick<CrdtEntry, 'path' | 'dot' | 'timeMs'>;
 
-/** Resolves the conflict at a field. `rivals` have different values, and the winner comes first. */
+/** Picks the rival that one version of the object shows. `rivals` have different values, and the winner comes first. */
 export type ConflictResolver = (path: Path, rivals: readonly Rival[]) => Rival;
 
 const PICK_WINNER: ConflictResolver = (_path, rivals) => rivals[0] as Rival;
@@ -76,18 +76,14 @@ const NO_DOT = { store: '', sequence: 0 } as Dot;
 const NONE: readonly CrdtEntry[] = [];
 
 /**
- * An object with the changes of its fields applied, by rule 7 of docs/internals/changes.md. A field depends only
- * on the changes above, at and below its path, so looking up one field decodes few changes.
+ * A base with its changes applied. A field depends only on the changes at its own path (`here`, `ownChanges`), at the
+ * paths inside it (`below`, `nestedChanges`) and at its parents, so looking up one field decodes few changes.
  */
 export class ResolvedObject {
   readonly type: ObjectType;
   readonly root: ObjectNode;
   readonly changes: CrdtTable;
-  /**
-   * Whether `changes` may still contain changes that the put *supersedes*: those in its `causal.seen` (`#isSeenByPut`).
-   * It covers what the put's client had read, and also what the writers of the replaced values had read, even if those
-   * values had expired.
-   */
+  /** Whether the put may supersede any of `changes`. `#listSupersededRivals` explains how such changes remain. */
   readonly mayHaveSupersededChanges: boolean;
   readonly #put: BaseWrite | undefined;
 
@@ -135,7 +131,7 @@ export class ResolvedObject {
     return value === undefined || value instanceof Uint8Array ? value : this.json(choose, value, lost);
   }
 
-  /** Serializes the object. `lost` collects the removals that lost a conflict: their fields are still in the result. */
+  /** Serializes the version that `choose` selects. Appends to `lost` the removals whose fields are still visible. */
   json(choose = PICK_WINNER, object = this.root, lost?: Removal[]): Uint8Array {
     return object.base.with(this.changedMembers(object, choose, lost));
   }
@@ -162,12 +158,13 @@ export class ResolvedObject {
   }
 
   /**
-   * Adds to `lost` the removals of a field that is still visible. An increment of the field does not
-   * defeat a removal, because the increment is applied on top of the removal.
+   * Adds to `lost` the removals of a field that is still visible. A removal has not lost if only increments keep the
+   * field visible, because they are applied on top of it.
    */
   #addLostRemovals(lost: Removal[], parent: ObjectNode, member: MemberGroup, baseValue: Uint8Array | undefined): void {
     const { name, ownChanges, nestedChanges = NONE } = member;
-    // Set only if the put stored the parent object without this field. A parent with the `EMPTY` base came from edits.
+    // Set only if the put stored the parent object without this field. A parent that changes created has the `EMPTY`
+    // base.
     const put = baseValue || parent.base === MembersBase.EMPTY ? undefined : this.#put;
     // A put that omits a field which its client had read counts as a removal of that field.
     const isRemovedByPut = put?.causal && this.#wasThereBeforePut(ownChanges, nestedChanges);
@@ -187,8 +184,8 @@ export class ResolvedObject {
       const read = this.#isConcurrentWithPut(one) ? this.#digestReadByPut(one) : NO_DIGEST;
       if (read !== NO_DIGEST && read !== UNKNOWN_DIGEST) return true;
     }
-    // An edit creates the parent object of its field if that is missing. So a concurrent change below this field, with
-    // no change of the field itself, proves that the field already existed.
+    // If `a` is missing, setting `a.x` also writes a change that creates `a`. So a concurrent change of `a.x`, with no
+    // change of `a` itself, proves that `a` already existed.
     return !isWritten && below.some((one) => one.kind === 'field' && this.#isConcurrentWithPut(one));
   }
 
@@ -196,10 +193,7 @@ export class ResolvedObject {
     return !this.#overwritesPut(change) && !this.#isSeenByPut(change);
   }
 
-  /**
-   * Resolves one field. `baseValue` is the base's value for the field, `here` are the changes at its path,
-   * and `below` are the changes at deeper paths.
-   */
+  /** Resolves one field, including its increments. `baseValue` is the field's value in the base. */
   #resolveField(
     path: Path,
     baseValue: Uint8Array | undefined,
@@ -225,16 +219,15 @@ export class ResolvedObject {
     const start = this.#amountOf(value);
     if (start !== undefined) {
       const total = encodeFieldAmount(this.type, start + sum);
-      // If a write replaced an unknown part of a count, the sum may be wrong. That count is then shown as a conflict.
-      // The total has no single writer, so it is listed under `PUT_PARTY`.
+      // An inexact mark may hide increments that its writer never saw, so the whole count is shown as a losing rival.
+      // The winning total has no single writer, and is listed under `PUT_PARTY`.
       const inexactCounts = choose === PICK_WINNER ? [] : counts.filter((count) => hasInexactMark(count, here));
       if (inexactCounts.length === 0) return total;
       const countRivals = inexactCounts.map((count) => rivalOf(count, encodeFieldAmount(this.type, count.total)));
       return this.#chooseValue(path, [{ ...rivalOf(latest, total), party: PUT_PARTY }, ...countRivals], choose);
     }
-    // The chosen value is not a number, so the sum of the counts becomes its rival. There is one exception. Say that
-    // the field's winner is 10, and `choose` has picked the loser `"ten"`. The counts already show in the winning
-    // version, added to 10. So this version shows just `"ten"`.
+    // The increments cannot be added to `value`, so their sum becomes a losing rival, unless the winning version shows
+    // them already. If the winner is 10 and `choose` has picked the loser `"ten"`, this version shows just `"ten"`.
     if (
       choose !== PICK_WINNER &&
       this.#amountOf(this.#resolveWithoutCounts(path, baseValue, here, below, PICK_WINNER)) !== undefined
@@ -265,11 +258,10 @@ export class ResolvedObject {
   }
 
   /**
-   * The rivals for changes that the put supersedes, but that are still in the record. A client reads the change `paid`
-   * at store A, and puts at B, which lacks `paid` and so cannot remove it. When `paid` arrives, it never wins. But it
-   * is kept as a loser: if it had already lost a conflict at A, the client may never have seen its value.
-   * `others` are the field's remaining rivals. If none is an object, the changes in `below` form one as a further
-   * rival, which gets the dot and the time of exactly the latest of those that set a value.
+   * Lists the superseded changes as losing rivals, to follow the field's `others`. Say that a client reads the key at
+   * store A, which has the change `paid`, and puts at B, which lacks `paid` and so cannot remove it. When `paid`
+   * arrives, it must not win. But it stays visible: had it lost a conflict at A, the client may never have seen it.
+   * The changes of nested fields need an object to show in. If `others` has none, they form one more rival.
    */
   #listSupersededRivals(
     path: Path,
@@ -288,9 +280,8 @@ export class ResolvedObject {
   }
 
   /**
-   * Lists the writes that compete for a field, winner first. Among changes, an object wins over other values, and those
-   * win over a removal. `objectCreator` is the change that makes the field an object: it sets the field to `{}`, or
-   * gives a nested field a value.
+   * Lists a field's rivals, winner first, without superseded changes. Among changes, an object wins over any other
+   * value, a later value over an earlier one, and any value over a removal. The put, if it competes, is first or last.
    */
   #listRivals(
     path: Path,
@@ -306,6 +297,8 @@ export class ResolvedObject {
     if (fields.length === 0 && baseObject) return [unopposedRival(baseObject)];
     const hasRival = fields.length > 0 || baseValue !== undefined;
     const unseenBelow = this.mayHaveSupersededChanges ? [...below].filter((one) => !this.#isSeenByPut(one)) : below;
+    // The change that makes the field an object: it sets the field to `{}`, or gives a nested field a value. Its time
+    // matters only if the object has a rival.
     const objectCreator =
       fields.find(({ value }) => value && isObject(value)) ?? latestWithValue(unseenBelow, hasRival);
     const latest = fields[0] ?? objectCreator;
@@ -339,16 +332,17 @@ export class ResolvedObject {
     if (isPutChanged && !isShared) {
       const { dot, timeMs, causal } = this.#put as BaseWrite;
       const put = { value: baseObject ?? baseValue, party: PUT_PARTY, writer: dot.store, timeMs, dot: latest.dot };
-      // A put that has missed several changes of the field does not win, however late its timestamp. A put without
-      // `causal` counts as stale if it still has the content that one of the `earlier` changes replaced.
+      // A put that has missed one change competes by time. A put that has also missed an `earlier` change of the field
+      // is stale, and loses: `cancelled` must not undo both `paid` and its successor `shipped`. A put of a release
+      // before 0.5.0 has no `causal`, and is stale if it still has the content that an `earlier` change replaced.
       const isStale = fields.some(({ earlier }) =>
         earlier.some((one) => (causal ? !covers(causal.seen, one.dot) : one.previousDigest === putDigest)),
       );
       const matchesWinAgainst = (changeDot: Dot) => (win: number) =>
         win === UNKNOWN_DIGEST || win === digestOfWin(path, putDigest, changeDot);
-      // Say that an earlier put's `cancelled` won against the change `paid`, and this put merely wrote `cancelled`
-      // back. When `shipped`, the successor of `paid`, arrives, this put has in effect missed several changes too, and
-      // loses. `causal.winDigests` has the digests of such earlier wins. `UNKNOWN_DIGEST` there matches any field.
+      // Say that a previous put's `cancelled` won against `paid`, and this put merely wrote `cancelled` back. The
+      // previous put would be stale once `shipped` arrives, so this put loses too. `causal.winDigests` records such
+      // inherited wins, and has `UNKNOWN_DIGEST` if any field may hold one.
       const isInheritedWin = fields.some(({ earlier }) =>
         earlier.some((one) => causal?.winDigests.some(matchesWinAgainst(one.dot))),
       );
@@ -360,9 +354,8 @@ export class ResolvedObject {
   }
 
   /**
-   * Whether the put has left the field unchanged, or has written the same value as the change. `digest` is the digest
-   * of the put's field. A field in `disputedPathDigests` only looks unchanged: the client modified it, and then set it
-   * back.
+   * Whether the put, whose field has `digest`, left the field unchanged or wrote the same value as the change. A field
+   * in `disputedPathDigests` only looks unchanged: a previous put modified it, and this put set it back.
    */
   #agreesWithPut(change: FieldEntry, digest: number): boolean {
     const isUnchanged =
@@ -371,21 +364,24 @@ export class ResolvedObject {
     return isUnchanged || digestOfJson(change.value ?? undefined) === digest;
   }
 
-  /** The digest of the content that the put's client had read in this change's field. */
+  /**
+   * The digest of the content that the put's client had read in this change's field. It is `NO_DIGEST` if the field was
+   * missing, and `UNKNOWN_DIGEST` if the change no longer remembers that far back.
+   */
   #digestReadByPut(change: FieldEntry): number | undefined {
     const seen = this.#put?.causal?.seen;
     return seen ? firstUnseen(change, seen)?.previousDigest : estimatedReadDigest(change);
   }
 
   #digestOfPut(baseValue: Uint8Array, baseObject: ObjectNode | undefined): number {
-    // A change that overwrites a member of the put's object may *blank* it: replace its stored content with a
-    // placeholder. Only some replicas may have done so. Applying those changes first gives all replicas the same
-    // digest.
+    // To save space, a replica may erase a member's content from the base once a change has overwritten it, so bases
+    // can differ between replicas. With the overwriting changes applied, all replicas compute the same digest.
     const overwrites =
       baseObject && [...baseObject.nestedChanges].filter((one) => one.kind === 'field' && this.#overwritesPut(one));
     return digestOfJson(overwrites ? this.json(PICK_WINNER, { ...baseObject, nestedChanges: overwrites }) : baseValue);
   }
 
+  /** Whether the put supersedes the change. */
   #isSeenByPut({ kind, dot }: CrdtEntry): boolean {
     return this.mayHaveSupersededChanges && kind === 'field' && covers(this.#put?.causal?.seen ?? EMPTY_VECTOR, dot);
   }
@@ -427,7 +423,7 @@ export function firstUnseen(change: FieldEntry, seen: VersionVector): FieldEntry
   return [...change.earlier, change].find(({ dot }) => !covers(seen, dot));
 }
 
-/** The digest that records that a put has won the field at `path`, with the content that has `digest`, against the change `loser`. */
+/** An entry of `causal.winDigests`: at `path`, a put's content with this `digest` won against the change `loser`. */
 export function digestOfWin(path: Path, digest: number, loser: Dot): number {
   return digestOfText(`${path} ${digest} ${dotText(loser)}`);
 }
@@ -445,7 +441,7 @@ function hasInexactMark({ dot, start }: Count, here: readonly CrdtEntry[]): bool
   return mark?.isInexact === true && mark.upTo >= start;
 }
 
-/** The stored value of a field that no change competes for. It cannot lose a conflict, so its writer need not be known. */
+/** The stored value of a field that no change competes for. It cannot lose, so its writer need not be known. */
 function unopposedRival(value: FieldValue): Rival {
   return { value, party: PUT_PARTY, writer: NO_DOT.store, timeMs: 0, dot: NO_DOT };
 }
@@ -455,8 +451,8 @@ function rivalOf({ dot, timeMs }: CrdtEntry, value: FieldValue): Rival {
 }
 
 /**
- * The latest of the changes that give a field a value. If its time does not matter (`isExact` is
- * false), returns any such change, so that fewer changes have to be decoded.
+ * The latest of the changes that give a field a value. Without `isExact`, returns any such change, so that fewer
+ * changes have to be decoded.
  */
 function latestWithValue(changes: Iterable<CrdtEntry>, isExact: boolean): CrdtEntry | undefined {
   let latest: CrdtEntry | undefined;

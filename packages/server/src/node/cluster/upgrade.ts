@@ -1,3 +1,16 @@
+// During a rolling upgrade, any node may still be rolled back, so no node may write or send anything that the previous
+// release cannot read. This file decides when that ends, and the features of the new protocol version are *enabled*:
+// 1. An operator calls `finish`. This node's store then *requires* the new version: older programs cannot open it.
+// 2. The other nodes see that in this node's pings, and make their stores require the version too.
+// 3. Once all stores require it, no node can be rolled back, and each node enables the features.
+//
+// A cluster whose stores were all created by the new version takes these steps without an operator. Step 3 does not
+// wait for retired stores, which are rejected if they return with the previous release. A node also enables the
+// features as soon as any peer reports them enabled, so a new disk does not depend on stores that are down.
+//
+// The features of `PROTOCOL_VERSION_MIN` (release 0.6.0) cannot be turned off. So `start` makes the store require that
+// version, and `version-gate.ts` keeps out the nodes whose stores do not require it.
+
 import { MeridianError } from '@meridian/core/base/errors';
 import { NO_SEQUENCE, type NodeName, type StoreName } from '@meridian/core/base/ids';
 import type { AnnouncedVersions } from '@meridian/core/protocol/extra-fields';
@@ -18,19 +31,19 @@ import type { Peers } from './peers.ts';
 /** The protocol version of release 0.1.0, whose stores have no metadata entry with their versions. */
 const FIRST_RELEASE = 9;
 
-/** How long a request waits for a new cluster to enable its features. Its nodes need a few pings to learn each other's versions. */
+/** How long a request waits for a new cluster to enable its features, which takes a few pings. */
 const NEW_CLUSTER_MS_MAX = 3_000;
 
 /** The protocol versions that a store records in a metadata entry on its disk. */
 interface StoredVersions {
   /**
-   * The protocol version of the program that created the cluster: the oldest version that created this
-   * store, or any store that this node has learned of.
+   * The version that created the cluster. It starts as the version that created this store, and is lowered whenever a
+   * peer reports an older one.
    */
   readonly madeBy: number;
-  /** The protocol version that a program must support to open the store. */
+  /** The version that this store requires. */
   readonly needed: number;
-  /** The `needed` that all stores have reached, as far as this node knows. Features up to it are *enabled*. */
+  /** The highest version that all stores are known to require. The features up to this version are enabled. */
   readonly neededByAll: number;
 }
 
@@ -46,20 +59,7 @@ export interface UpgradeDependencies {
   readonly program: string;
 }
 
-/**
- * Finishes a rolling upgrade: decides when features may be used that the previous release does not understand.
- * 1. At first every node can be rolled back, so no node writes or sends anything that the previous release cannot read.
- * 2. An operator calls `finish`. This node's store then requires the new version: the previous release cannot open it.
- * 3. The other nodes see that in this node's pings, and do the same.
- * 4. Once all stores require the new version, no rollback is possible, and the new features are enabled.
- *
- * A cluster whose stores were all created by this version takes these steps without an operator.
- * The features of `PROTOCOL_VERSION_MIN`, the protocol version of release 0.6.0, are always on. So a store from an
- * older release is made to require that version before the node serves, and a wrapper of the transport
- * (`version-gate.ts`) keeps out the nodes whose stores do not.
- * A new disk learns from any other node that the features are enabled, so it does not depend on stores that are down.
- * Retired stores are not waited for: the other nodes reject them if they return with the previous release.
- */
+/** Tracks which protocol versions the stores require, and enables their features. */
 export class Upgrade implements UpgradeService {
   readonly #dependencies: UpgradeDependencies;
   /** The newest protocol version that this program supports. */
@@ -91,7 +91,8 @@ export class Upgrade implements UpgradeService {
   /**
    * Locks releases before 0.6.0 out of the store, and sets the protocol version that the transport requires of
    * peers. Call it before the node writes anything, and before the transport starts.
-   * @throws if the store is from such a release, and other nodes still run one or may roll back to one. The store is then left unchanged
+   * @throws if the store is from a release before 0.6.0, and other nodes still run such a release or may roll back to
+   * one. The store is then left unchanged
    */
   async start(): Promise<void> {
     const { store, transport, log } = this.#dependencies;
@@ -99,7 +100,7 @@ export class Upgrade implements UpgradeService {
     if (isOld) await this.#rejectOldCluster();
     while (!this.isEnabled(PROTOCOL_VERSION_MIN)) {
       await store.requireVersion(PROTOCOL_VERSION_MIN);
-      // Another node of a shared store may be doing the same, or be further ahead. Its metadata entry must not be reverted.
+      // Compare and set, because another node of a shared store may have recorded higher versions meanwhile.
       const needed = Math.max(this.#storedVersions.needed, PROTOCOL_VERSION_MIN);
       const stored: StoredVersions = { ...this.#storedVersions, needed, neededByAll: PROTOCOL_VERSION_MIN };
       if (!(await store.replaceMetadataEntry(PROTOCOL_METADATA, this.#cachedEntry.text, JSON.stringify(stored))))
@@ -153,8 +154,8 @@ export class Upgrade implements UpgradeService {
   }
 
   /**
-   * Checks that features of protocol `version` are enabled, and waits briefly if they are about to be, as in a new cluster. Returns the
-   * request with its deadline.
+   * Checks that the features of `version` are enabled, and waits briefly if they are about to be, as in a new cluster.
+   * Returns the request with its deadline.
    * @throws UPGRADE_NOT_READY. Its message begins with `allowedAction`: what the features will make possible
    */
   async ensureEnabled(version: number, allowedAction: string, options: RequestOptions): Promise<RunningRequest> {
@@ -199,7 +200,7 @@ export class Upgrade implements UpgradeService {
     return [this.#dependencies.program, this.#storedVersions.madeBy, this.#storedVersions.needed];
   }
 
-  /** Enables the features that the peer reports as enabled in the whole cluster, as far as this program supports them. */
+  /** Enables the features that the peer reports as enabled, as far as this program supports them. */
   onPing({ versions }: Peer): void {
     const version = Math.min(versions?.neededByAll ?? 0, this.#newestVersion);
     if (!this.isEnabled(version)) this.#updateInBackground(() => this.#enable(version));
@@ -208,8 +209,8 @@ export class Upgrade implements UpgradeService {
   }
 
   /**
-   * Called every `PING_MS`. Enables a version's features once all stores require it. Before that, makes this store
-   * require a version if any other store does, or if no store was created by an older program.
+   * Called every `PING_MS`, to take steps 2 and 3. This store comes to require a version if any other store does, or if
+   * no store was created by an older version.
    */
   onTick(): void {
     if (this.isEnabled(this.#newestVersion)) return;
@@ -300,8 +301,8 @@ export class Upgrade implements UpgradeService {
   }
 
   /**
-   * Runs `change`, which updates the protocol versions recorded in the store, in the background. It is skipped if another such update is
-   * running. The next tick or ping retries a failed or skipped update.
+   * Runs `change`, an update of the stored versions, in the background, unless another update is running. The next tick
+   * or ping retries a failed or skipped update.
    */
   #updateInBackground(change: () => Promise<void>): void {
     if (this.#runningUpdate) return;
@@ -314,8 +315,8 @@ export class Upgrade implements UpgradeService {
   async #require(version: number): Promise<void> {
     const { store, transport } = this.#dependencies;
     if (this.#storedVersions.needed >= version) return;
-    // Make the store require the protocol version first, and only then record that in its metadata. If the second write is lost, both steps
-    // are repeated later, which is harmless.
+    // Lock older programs out first, and only then record `needed`, which the pings report. If the second write is
+    // lost, both are repeated later, which is harmless.
     await store.requireVersion(version);
     // A node of 0.6.0 and a node of this release may finish an upgrade concurrently, each to its own
     // version. The lower version must not overwrite the higher.

@@ -1,3 +1,16 @@
+// A runtime or proxy may send one write twice. To apply the write only once, the node caches the results of its recent
+// writes under the *write id* that the client attaches: the client's own id, a sequence number and a nonce. A duplicate
+// gets the first result, or waits for it. This works in all namespaces, but only at one node, and until a restart.
+//
+// Three cases differ from a plain duplicate (docs/internals/retries.md):
+// - A *resend*: the write was rejected with an error such as "try again later", and the client sends it again under
+//   the same id. The write must then run, so the rejection is not cached.
+// - A *retry* (`isRetry`): the client got no response to a write of a strong key, and tries again at any node. Only the
+//   key's register knows whether the write was applied, so a retry bypasses the cache. A client retries only if the
+//   write id has a *ticket*, which is a node's permission to do so.
+// - A batch runs as several calls under one write id, each with the option `batchOffset`. A duplicate may be divided
+//   into calls differently, so the results are cached by each write's position in the batch.
+
 import { ERRORS, MeridianError } from '@meridian/core/base/errors';
 import { invariant } from '@meridian/core/base/invariant';
 import { hashOfKey } from '@meridian/core/base/key-map';
@@ -21,11 +34,11 @@ interface ResultHolder {
   result: Promise<CommitResult> | undefined;
 }
 
-/** One write or batch. The entry outlives its result, so that a duplicate with altered content is still rejected. */
+/** One write or batch. The entry outlives its result, so that an edited request under its id is still rejected. */
 interface Entry extends ResultHolder {
   /** A hash of the nonce, the namespace and the key. The strings themselves could keep the whole request in memory. */
   readonly identityHash: number;
-  /** A hash of the request's content. */
+  /** A hash of the request's content, to detect a request that was copied with its id and then edited. */
   readonly fingerprint: number | undefined;
   /** The results of a batch, indexed by each write's position in the batch. */
   parts: (Part | undefined)[] | undefined;
@@ -44,18 +57,10 @@ type Entries = Map<number | string, Entry>;
 /** The entries added during one period, keyed by client. The cache evicts a whole generation at a time. */
 type Generation = Map<string, Entries>;
 
-/**
- * Deduplicates writes by caching the results of this node's most recent writes by write id. A duplicate
- * that a runtime or proxy sends to the same node gets the original result, or waits for it. This works
- * in all namespaces and for batches, but does not survive a restart.
- * A *write id* has the client's id, a sequence number and a nonce. It may also have a *ticket*, which lets the client
- * deliberately *retry* a write of a strong key whose outcome is unknown. Such a retry (`isRetry`) is deduplicated by
- * the key's register, not by this cache. Resending a write that was rejected is not a retry in this sense.
- * A batch may be executed in several calls under one write id. Each of those calls has the option `batchOffset`.
- */
+/** The results of this node's most recent writes, by write id. */
 export class RecentWrites {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
-  // Two generations, because a map that loses an entry per write is costly to garbage-collect (docs/internals/runtime.md).
+  // One map that lost an entry with each write would be costly to garbage-collect (docs/internals/runtime.md).
   #newer: Generation = new Map();
   #older: Generation | undefined;
   #newerCount = 0;
@@ -83,19 +88,19 @@ export class RecentWrites {
       result: undefined,
       parts: undefined,
     };
-    // A retry bypasses the cache and goes to the key's register, which can resolve an outcome that the first attempt left unknown.
     if (entry.result && !writeId.isRetry) return entry.result;
     this.#addToNewerGeneration(writeId, entry);
     if (writeId.isRetry) return commit(operations);
     if (batchOffset !== undefined) return this.#commitMissingWrites(entry, operations, commit);
+    // The key's register stores the success of a write that has a ticket, except for a delete that finds nothing.
     const isRecordedInRegister = writeId.ticket !== undefined && operations[0]?.action.kind !== 'delete';
     entry.result = commit(operations).then((result) => this.#onResult(entry, result, isRecordedInRegister));
     return entry.result;
   }
 
   /**
-   * Looks up the result of a write that is in progress or has finished, without running it. A write that ended in a
-   * retryable rejection counts as unknown: the client may have resent it, and that duplicate can still arrive.
+   * Looks up the result of a running or finished write, without running it. If the write's rejection invited a resend,
+   * the result is unknown: the resend may be on its way, and may yet be applied.
    * @throws UnknownWrite, ReusedWriteId
    */
   findResult(
@@ -111,7 +116,7 @@ export class RecentWrites {
   }
 
   /**
-   * Finds the write's entry. `check` is its `identityHash`.
+   * Finds the write's entry, whose `identityHash` must equal `check`.
    * @throws ReusedWriteId if the entry is for a request with other content
    */
   #find({ client, sequence, fingerprint }: WriteId, check: number): Entry | undefined {
@@ -123,8 +128,8 @@ export class RecentWrites {
   }
 
   /**
-   * Adds an entry to the newer generation, even if it is in the older one. A write that is resent after a rejection
-   * needs the full retention time.
+   * Adds an entry to the newer generation, even if it is in the older one, so that the result of a resend is cached as
+   * long as that of a new write.
    */
   #addToNewerGeneration({ client, sequence }: WriteId, entry: Entry): void {
     const entries = this.#newer.get(client) ?? new Map<number | string, Entry>();
@@ -162,8 +167,8 @@ export class RecentWrites {
   }
 
   /**
-   * Drops a result that need not be cached, and accounts for its size. With `isRecordedInRegister`, the key's
-   * register records any success of this write, so only a failure is cached.
+   * Drops the result if the client will resend the write, or if it is a success that a duplicate will find in the key's
+   * register. Also counts the result's size toward the next rotation.
    */
   #onResult(holder: ResultHolder, result: CommitResult, isRecordedInRegister: boolean): CommitResult {
     const { outcomes } = result;
@@ -180,8 +185,8 @@ export class RecentWrites {
 }
 
 /**
- * Finds an entry by sequence and `identityHash` (`check`). Different writes share a sequence if their processes were
- * started from the same memory snapshot, or if a request was copied for another key.
+ * Finds the entry with this sequence whose `identityHash` equals `check`. Different writes share a sequence if their
+ * client processes were started from the same memory snapshot, or if a request was copied for another key.
  */
 function findEntry(entries: Entries | undefined, sequence: number, check: number): Entry | undefined {
   const first = entries?.get(sequence);
@@ -221,8 +226,8 @@ async function outcomesFromParts(
 }
 
 /**
- * Whether the write had no effect, and its client will resend it under the same id. That holds for an error about the
- * write id (an outdated ticket), and for one that advises sending the request again, now ('retry') or 'later'.
+ * Whether the outcome is a rejection that invites a resend. Either the error's details (`figures`) blame the write id,
+ * as for an outdated ticket, or its code advises sending the request again, now ('retry') or 'later'.
  */
 function isRetryable(outcome: unknown): boolean {
   if (!(outcome instanceof MeridianError)) return false;

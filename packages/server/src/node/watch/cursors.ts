@@ -17,10 +17,10 @@ const CURSOR = /^([\w-]+)\.([0-9a-z]{1,7})$/;
 const writer = new ByteWriter();
 
 /**
- * Encodes and verifies the cursors with which clients resume a watch. A cursor is `<signed checkpoint>.<tag>`. The
- * *checkpoint* holds the watcher's read positions in the stores, and the *tag* is a hash of the watched namespace and
- * key or prefix. Many watchers share one checkpoint, so it is encoded only once. The signature detects a corrupt
- * cursor, which could otherwise skip changes.
+ * Nodes store no watcher's progress, so a client resumes a watch by sending back a cursor: `<signed checkpoint>.<tag>`.
+ * - The *checkpoint* holds the watcher's read positions in the stores. It is signed (*sealed*), because a corrupt
+ *   position could skip changes. Many watchers share one checkpoint, so it is encoded and signed only once.
+ * - The *tag* is a hash of the watched namespace and key or prefix. It detects the cursor of another watch.
  */
 export class Cursors {
   readonly #seal: Seal;
@@ -62,16 +62,14 @@ function invalidCursor(detail: string): MeridianError {
 }
 
 /**
- * Serializes a checkpoint. Optional numbers are written plus one, so that 0 means absent.
- * - `clusterFileFingerprint`, `epoch`, `assignmentHash`: a hash of the cluster file, the layout's version, and a hash
- *   of which store the watcher reads for each partition. They tell a node whether the offsets are still valid.
- * - `isLww`: whether the namespace uses last writer wins. `ids`: all stores that hold the namespace.
- * - `watermark`: for each store in `ids`, the sequence at which the watcher could resume if it switched to that store.
- * - `offsets`: for each store being read, how far the watcher has got. It has the writes up to `sequence`, the expiries
- *   before `timeMs`, and those at exactly `timeMs` up to the sequence `expiredUpTo`. Its initial key scan continues at
- *   `initialScanFrom`, unless that is `null`. `untracedRemovalTimeSum` is a checksum that changes when the store
- *   removes a value without leaving a tombstone. The watcher then needs the full state again.
- * - `lastPartialExpiryMs`: the latest time at which part of a delivered key, such as one sibling, expires.
+ * Serializes a checkpoint in three sections. `Checkpoint` and `SourceOffset` describe the single fields.
+ * 1. The *basis*: the namespace and the layout under which the checkpoint was made. A node compares it with its own, to
+ *    decide whether the positions are still valid.
+ * 2. For each store that holds the namespace (`ids`), up to two positions. The *watermark* says where the watcher could
+ *    start if it had to switch to this store. The *offset*, only for a store that the watcher reads, says how far it
+ *    has got in the store's writes, in its expiries, and in the initial scan of its keys.
+ * 3. Optionally, the latest time at which part of a delivered key, such as one sibling, expires.
+ * In the first two sections, an optional number is written plus one, so that 0 means absent.
  */
 function encodeCheckpoint({
   namespace,

@@ -1,4 +1,9 @@
-// Long polls: reads that wait until a key changes.
+// Long polls: reads that wait until a key changes. The node opens a watch on the key, but uses its events only as
+// signals to read the key again. If the key cannot be watched, the node polls it.
+//
+// The client sends the ETag of the result that it has, which may be from a replica that is ahead of this node's. An
+// older result would differ from that ETag too, but must not be returned as a change. ETags show which result is older:
+// they encode a strong key's version, or an eventual key's vector clock and whether values have expired.
 
 import { backoffMs } from '@meridian/core/base/backoff';
 import { MeridianError } from '@meridian/core/base/errors';
@@ -15,21 +20,19 @@ import type { LongPollOptions, LongPollResult, PermissionCheck, Watch, WatchSink
  */
 const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [25, 10_000];
 /**
- * Say the watch follows replica A, which had a change before the watch began, while reads go to replica B, which gets
- * that change later. No event ever announces it. So the key is also reread with backoff after the watch is ready. That
- * backoff skips this many steps, and starts at 800 ms.
+ * The backoff also runs once the watch is ready, but skips this many steps, and so starts at 800 ms. It catches a
+ * change without an event: the watched replica had it before the watch began, but the replica being read gets it later.
  */
 const PAUSES_SKIPPED = 5;
-/** The polling interval while the replica is behind the client, or the key cannot be watched as a store is down. */
+/** The polling interval while the replica is behind the client, or while the key cannot be watched. */
 const POLL_MS = 250;
 
 interface WaitedKey {
-  /** Reads the key. Checks the client's permission first, if `client` is given. */
+  /** Reads the key, by default at the request's level. If `client` is given, first checks that it may read the key. */
   readonly read: (client?: PermissionCheck, level?: Level) => KeyReadResult | Promise<KeyReadResult>;
   readonly watch: (sink: WatchSink) => Promise<Watch>;
   /**
-   * Called if the key cannot be watched, and must be polled. Takes one of the node's watcher slots all the same, until
-   * the result is closed.
+   * Counts a request that polls toward the node's limit on watchers, until the returned `Watch` is closed.
    * @throws RATE_LIMITED
    */
   readonly poll: () => Watch;
@@ -41,7 +44,6 @@ interface WaitedKey {
  */
 export async function readWhenChanged(clock: Clock, waiting: LongPollOptions, key: WaitedKey): Promise<LongPollResult> {
   const deadline = new Deadline(clock, waiting.waitMs);
-  // `knownEtags` identify the results that the client already has.
   const reads = new MonotonicReads(clock, key, waiting.knownEtags ?? []);
   const isNews = (readResult: LongPollResult): boolean => !readResult.isBehind && waiting.isNewToClient(readResult);
   let result = await reads.next();
@@ -65,16 +67,16 @@ export async function readWhenChanged(clock: Clock, waiting: LongPollOptions, ke
   }
 }
 
-/** Monotonic reads of a key: holds back results that are older than what the client has, or than an earlier result. */
+/** Reads a key repeatedly, and holds back each result that is older than the client's, or than an earlier result. */
 class MonotonicReads {
   /** Whether the last read was held back. */
   isBehind = false;
   readonly #clock: Clock;
   readonly #key: WaitedKey;
   #newest: KeyReadResult | undefined;
-  /** The ETags that a result must not be older than: at first the client's, and then that of `#newest`. */
+  /** The ETags of the newest known results: at first the client's ETags, and then the ETag of `#newest`. */
   #tags: readonly string[];
-  /** The writes that `#tags` identify were made before this time. */
+  /** When `#tags` was set. All writes in those results were made before this time. */
   #tagsAtMs: number;
 
   constructor(clock: Clock, key: WaitedKey, tags: readonly string[]) {
@@ -88,7 +90,8 @@ class MonotonicReads {
     const askedAtMs = this.#clock.monotonicMs();
     const result = await this.#key.read(client);
     const { etag } = result.head;
-    // The result is behind if it still shows a value that an ETag records as expired, or lacks a write of an ETag.
+    // A result is older than a known result in two cases: it shows a value that had already expired there, because its
+    // replica's clock is behind, or it lacks a write that the known result had.
     this.isBehind =
       this.#tags.some((tag) => showsValueExpiredIn(etag, result.values.length, tag)) ||
       (this.#lacksWrite(result) && !(await this.#areWritesGone(result, askedAtMs)));
@@ -104,17 +107,17 @@ class MonotonicReads {
   }
 
   /**
-   * Whether the writes in the ETags no longer exist, so that waiting for them is pointless. Say the client saw a write
-   * by 12:00, and the replica is up to date as of 12:01 but lacks that write. Then the write was garbage-collected, or
-   * was lost with a disk.
+   * Whether the writes that `result` lacks no longer exist, so that waiting for them is pointless. Say that the client
+   * saw a write by 12:00, and the replica is up to date as of 12:01 but lacks that write. Then the write was
+   * garbage-collected, or was lost with a disk.
    */
   async #areWritesGone(result: KeyReadResult, askedAtMs: number): Promise<boolean> {
     const { version, receipt } = result.head;
     // Only strong keys have a version. It keeps increasing even across garbage collection, so a lower version means a
     // stale read, unless the read was at level `strong`, which is never stale.
     if (version !== undefined && version > 0) return receipt.level === 'strong';
-    // A majority may lack a write made at level `eventual`, however old the write is. So after a quorum read, a single
-    // replica is read (without a second permission check), and its staleness decides.
+    // A quorum read proves nothing about an eventual key, because a write at level `eventual` may not have reached the
+    // quorum yet, however old it is. So a single replica is read instead, which reports how stale it may be.
     const isQuorumRead = version === undefined && (receipt.level === 'quorum' || receipt.level === 'strong');
     const replicaResult = isQuorumRead ? await this.#key.read(undefined, 'eventual') : result;
     const { stalenessMs } = replicaResult.head.receipt;

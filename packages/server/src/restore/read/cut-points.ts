@@ -13,10 +13,16 @@ import { openPack } from '../points/open-pack.ts';
 import { findRestorePointAt, hasAllSegments, type StorePoint, unpackPacksSpanning } from '../points/restore-point.ts';
 
 /*
- * Store A is backed up before a transaction, and store B after it. Merging these backups (*copies*) would restore half
- * of the transaction. This file finds a *cut* to restore instead: a snapshot that the stores took together.
- * Backups consist of objects called *segments*, and old ones are archived in *packs*. The last segment of each store's
- * part of a cut has the cut's id in `cut`. A *loss* means that a majority of some keys' replicas lost their disks.
+ * Each store is backed up separately, and its backup is called a *copy*. If store A is copied before a transaction and
+ * store B after it, merging their copies would restore half of the transaction. So once there have been transactions,
+ * the stores regularly take a snapshot together, a *cut* (`node/backup/snapshots.ts`). This file finds the latest
+ * usable cut, and takes the namespaces that have had transactions from there.
+ *
+ * A copy is a series of objects called *segments*, each with the store's rows up to the sequence `upTo`. The segment
+ * that ends a store's part of a cut has the cut's id in `cut`. Old segments are archived in *packs*.
+ *
+ * Even a cut can hold half of a transaction after a *loss*, in which a majority of some keys' replicas lost their
+ * disks. `chooseStateAfterLoss` then picks a state from before the loss, or the state with which the cluster went on.
  */
 
 /** A restore warns if the cut that it uses is more than this much older than the rest of the restored data. */
@@ -27,15 +33,15 @@ const PACKS_PER_STORE_MAX = 4;
 /** A restore point: one copy per store. */
 type Point = readonly StorePoint[];
 /**
- * Merges the rows of the named namespaces. With `skipsLost`, no lost disk adds its writes. The caller closes the rows.
+ * Merges the named namespaces at `point`. Also recovers the writes of lost disks, unless `skipsLost` is set. The caller
+ * closes the rows.
  */
 type ReadRows = (point: Point, names: readonly string[], skipsLost?: boolean) => Promise<MergedRows>;
 
 /**
- * Keeps a restore from containing half of a transaction. For each namespace that has had transactions,
- * `rows` is switched to the state at the latest cut that includes enough stores (see `node/backup/snapshots.ts`).
- * `segments` are the segments up to the restore time. With `allowsPartialTransactions`, a cut after a loss is used even
- * if it may contain partial transactions.
+ * `rows` are the merged copies at the restore time, and `segments` the segments up to that time. Switches each
+ * namespace that has had transactions to the latest cut that includes enough replicas of each key. With
+ * `allowsPartialTransactions`, a cut after a loss is used even if it may contain partial transactions.
  * @throws any error that `read` throws
  */
 export async function switchNamespacesToCuts(
@@ -49,19 +55,19 @@ export async function switchNamespacesToCuts(
   // A cluster with a single store needs no cut, because each backup of that store is already a consistent snapshot.
   if (storeNamesInLayout(layout).length === 1) return [];
   const warnings: Warning[] = [];
-  // `from` has the rows that the namespace `wanted` is taken from so far: `rows`, or those of a cut.
+  // If the namespace `wanted` has had a loss, this may switch it once more. So far, it is taken from the rows `from`.
   const handleDiskLoss = async (from: MergedRows, wanted: BackupNamespace): Promise<void> => {
     const states = createStateReader(wanted, layout, { target, segments, read });
-    // After a loss, `chooseStateAfterLoss` picks either a state from before the loss, or the state with which the
-    // cluster continued. In the second case it returns true, and the warning `went-on` tells the operator.
+    // True if it has picked the state with which the cluster went on.
     if (await chooseStateAfterLoss(from, wanted, states, allowsPartialTransactions))
       warnings.push({ kind: 'went-on', namespace: wanted.name });
+    // Writes after `earliestAtMs` may be missing from the restore, and the switch may have moved that time back.
     rows.earliestAtMs = Math.min(rows.earliestAtMs, from.rowsForNamespace(wanted.id).earliestAtMs);
   };
   const needingCut: BackupNamespace[] = [];
   for (const wanted of (await rows.namespaces()).filter(({ id }) => rows.needsCut(id))) {
-    // `historyBreaks` has the latest loss per namespace. If only the lost disks have had transactions, the cluster may
-    // make no more cuts, so none is searched for.
+    // `historyBreaks` has each namespace's latest loss. If every trace of its transactions was on the lost disks, the
+    // cluster may have seen no need for cuts since then, so none is searched for.
     if (rows.historyBreaks.get(wanted.id)?.hasSurvivingTransactions === false) await handleDiskLoss(rows, wanted);
     else needingCut.push(wanted);
   }
@@ -141,7 +147,7 @@ async function findRestorableNamespaces(
   return restorable;
 }
 
-/** Records a risk (a reason why the restore may be wrong) for each key that has changed since an old cut. */
+/** Flags each key that differs between `rows` and an old cut, so that the operator learns which changes are omitted. */
 async function flagChangesSinceCut(rows: MergedRows, atCut: MergedRows, id: NamespaceId): Promise<void> {
   // The version of the key's value, or `undefined` if it is deleted or expired. A transaction's pending write
   // (`intent.next`) is treated as if it had been applied.
@@ -156,7 +162,7 @@ async function flagChangesSinceCut(rows: MergedRows, atCut: MergedRows, id: Name
   ] as const)
     for await (const page of one.table.pages(id)) {
       const found = await other.table.get(page.map(([key]) => key));
-      // The second pass looks only for the keys that were removed.
+      // The first pass has compared all keys in `rows`. The second adds the keys that only the cut has.
       for (const [at, [key, row]] of page.entries())
         if ((one === rows || !found[at]) && versionOf(row) !== versionOf(found[at]))
           atCut.rowsForNamespace(id).flagRisk('cut-behind', key, []);
@@ -169,8 +175,8 @@ function hasEnoughStores({ definition }: BackupNamespace, layout: LayoutDefiniti
 }
 
 /**
- * Finds the latest cut that `isGood` accepts. Packs hide the cuts of their segments, so they are opened, newest first,
- * for as long as a pack may contain a later cut, or another store's part of the cut that was found.
+ * Finds the latest cut that `isGood` accepts. The listing does not show the cuts inside a pack, so packs are opened,
+ * newest first, until all parts of the best cut so far are newer than the next pack.
  */
 async function findLatestCut(
   target: BackupTarget,
@@ -198,8 +204,10 @@ function latestCutAmong(segments: readonly Segment[], isGood: (cut: Point) => bo
   return undefined;
 }
 
+/** A store's part of a cut: the given segment, and the segments before it in the same copy. */
 function storePointEndingAt({ store: id, copy, upTo, atMs }: Segment, all: readonly Segment[]): StorePoint {
-  // An idle store adds segments without rows. Their metadata may report a loss that came after the cut.
+  // An idle store keeps adding empty segments with the same `upTo`, so their times are compared too. A segment from
+  // after the cut must be left out, because its metadata may report a loss that had not happened yet.
   const isUpToEnd = (one: Segment): boolean => one.upTo < upTo || (one.upTo === upTo && one.atMs <= atMs);
   const segments = all.filter((one) => one.store === id && one.copy === copy && isUpToEnd(one));
   return { store: storeNameOf(id), id, atMs, segments, lacksFollowingSegments: false };

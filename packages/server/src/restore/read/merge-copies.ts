@@ -1,6 +1,10 @@
-// The steps with which `read-backup.ts` merges the stores' backups (*copies*) into one set of rows, removes deleted
-// keys, and adds the writes that only lost disks had. A *loss* means that a majority of some keys' replicas lost their
-// disks. A *risk* is a recorded reason why a namespace may be restored wrongly.
+// Each store is backed up separately. Its backup is a *copy*, and a restore *point* selects one copy per store, up to a
+// certain time. `read-backup.ts` turns a point into the rows to restore, with the steps in this file:
+// 1. Merge the copies, as replicas merge their rows.
+// 2. Remove the keys that an older copy still has, but that a newer copy shows to be deleted.
+// 3. Handle each *loss*, in which a majority of some keys' replicas lost their disks. The copies made since then lack
+//    writes that nobody deleted. Where it is safe, these writes are recovered from the last copies of the lost disks.
+// Where the backup leaves the right result in doubt, a step records a *risk*, which is reported to the operator.
 
 import type { StoreId } from '@meridian/core/base/ids';
 import { CATALOG_NAMESPACE, namespaceNameOf } from '@meridian/core/cluster/definitions/namespace-definition';
@@ -28,7 +32,7 @@ export interface BackupReadContext {
   readonly backup: Backup;
   /** All backup objects that may be read: those of the chosen stores, up to the requested time. */
   readonly segments: readonly Segment[];
-  /** The store ids that have lost rows, even if that was detected after the requested time. */
+  /** The stores known to lack some of their rows, even if that was detected after the requested time. */
   readonly incompleteStores: ReadonlySet<StoreId>;
   /** Selects the keys to read. */
   readonly keyFilter: KeyFilter;
@@ -82,8 +86,8 @@ export async function addCopies(
 }
 
 /**
- * A store that was backed up during its bootstrap lacks keys, so its previous copy is read too. If that one is also
- * from a bootstrap, the copy before it is read as well, because `addCopies` appends to the list that the loop walks.
+ * A copy made during a store's bootstrap lacks keys, so this adds the store's previous copy. `addCopies` appends to the
+ * list that the loop walks, so the loop keeps going back while the added copy is from a bootstrap too.
  */
 export async function addEarlierCopies(reading: BackupReadContext, rows: MergedRows): Promise<void> {
   for (const { isBootstrapped, point } of rows.copies) {
@@ -92,19 +96,18 @@ export async function addEarlierCopies(reading: BackupReadContext, rows: MergedR
   }
 }
 
-/** Removes deleted data from the merged rows, and adds the writes that only lost disks had. */
+/** Runs steps 2 and 3 on the merged rows. */
 export async function reconcileDeletesAndLosses(
   reading: BackupReadContext,
   rows: MergedRows,
 ): Promise<readonly Warning[]> {
   await dropDeletedAndFlagCorrupt(reading, rows);
   const warnings: Warning[] = [];
-  // The copies from after the loss that is being handled. The loop below goes back in time, and adds to this list.
+  // The losses are handled from the latest to the earliest. `laterCopies` were made after the loss being handled.
   const laterCopies = [...rows.copies];
   const losses = reading.skipsLostDisks
     ? []
     : [...lossesKnownTo(laterCopies), ...(await inferUnrecordedLosses(reading.backup, rows, reading.segments))];
-  // The latest loss comes first. The copy of a lost disk may report an earlier loss.
   for (let loss = latestLossBefore(losses); loss; loss = latestLossBefore(losses, loss)) {
     const [currentLoss, point] = [loss, lastPointsBeforeLoss(loss, reading.segments)];
     const liveNamespaceIds = [CATALOG_NAMESPACE, ...(await rows.namespaces()).map(({ id }) => id)];
@@ -120,6 +123,7 @@ export async function reconcileDeletesAndLosses(
       await dropDeletedAndFlagCorrupt(reading, lost);
       for (const copy of laterCopies)
         await dropValuesDeletedSince({ ...reading, keyFilter }, rows, lost, currentLoss, copy);
+      // `keys` is the number of recovered keys.
       const keys = await recoverLostWrites(rows, lost, currentLoss, laterCopies, reading.allowsMissing);
       await flagOverwrittenLostWrites(reading, rows, lost, currentLoss);
       const stores = lost.copies.filter(({ isBootstrapped }) => isBootstrapped).map((copy) => copy.point.id);
@@ -128,6 +132,7 @@ export async function reconcileDeletesAndLosses(
       rows.lostDiskStandIns.push(
         ...lost.copies.filter((copy) => !laterCopies.some((one) => one.point.store === copy.point.store)),
       );
+      // The lost disks' copies may report earlier losses, and are later than those.
       laterCopies.push(...lost.copies);
       losses.push(
         ...lossesKnownTo(lost.copies),
@@ -141,8 +146,9 @@ export async function reconcileDeletesAndLosses(
 }
 
 /**
- * A key that the lost disks have, and that `copy` lacks, was either lost or deleted. If an earlier backup of the same
- * disk as `copy` has the key's lost write or a newer one, the key was deleted, and this keeps it deleted.
+ * Keeps the recovery from resurrecting deleted keys. Say that a disk lost on Monday had key K, and Friday's `copy` of
+ * another disk lacks K. The copies of that other disk from the days `between` tell why: if one has Monday's write of K
+ * or a newer one, K survived the loss and was deleted later. Only a `copy` that has all of its store's rows is used.
  */
 async function dropValuesDeletedSince(
   reading: BackupReadContext,
@@ -158,16 +164,15 @@ async function dropValuesDeletedSince(
       await preventResurrection(page, { rows, lost, between }, loss);
     await between.close();
   }).catch((error: unknown) => {
-    // The earlier copies are skipped if they need a different decryption key (`LOCKED`). More keys then get a risk.
+    // `LOCKED`: the copies in between need another decryption key. Without them, more keys get a risk.
     if (!(error instanceof BackupTargetError && error.problem === 'LOCKED')) throw error;
   });
 }
 
 /**
- * Records a risk for each namespace that came from an earlier restore, and has too few copies since then. An older copy
- * usually lacks only later writes. But a restore writes all keys into a new namespace, so a copy that was made before
- * the restore finished lacks even the oldest keys. A namespace without a `versionBase` (a lower bound on key versions)
- * did not come from a restore.
+ * Records a risk for a namespace that itself came from a restore, if the copies made since then do not cover all keys.
+ * An old copy normally lacks only recent writes. But a restore writes all keys into a new namespace, so a copy from
+ * before its end lacks even the oldest keys. Every restored namespace has a `versionBase`.
  */
 async function flagPartlyCopied(rows: MergedRows): Promise<void> {
   const copies = [...rows.copies, ...rows.lostDiskStandIns];
@@ -180,6 +185,10 @@ async function flagPartlyCopied(rows: MergedRows): Promise<void> {
   }
 }
 
+/**
+ * Step 2. It relies on each copy's *summary* of the writes that its store had merged, which is first inferred for
+ * copies of releases that wrote none. Also records a risk for each corrupt key that no copy has intact.
+ */
 async function dropDeletedAndFlagCorrupt({ backup, segments }: BackupReadContext, rows: MergedRows): Promise<void> {
   await inferSummaries(backup, rows.copies, segments);
   await dropDeletedData(rows);
