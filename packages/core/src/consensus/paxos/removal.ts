@@ -4,10 +4,13 @@ import { type Floor, floorNeededToRemove, highestFloor, storedOrFloorState } fro
 import { isAbsent, type Proposal, type RegisterState } from './register.ts';
 
 /**
- * The rules for removing the row of a deleted register. A store asks all replicas of the key whether they agree
- * (`agreesToRemove`). Before replying, each replica raises its floor, the ballot up to which it rejects proposals for keys
- * without a row (`floor.ts`). So the replica can never again accept anything older than the tombstone. If all agree, the asking
- * store removes only its own row. Every replica runs these steps independently, so a replica that fails halfway blocks no other.
+ * The rules for removing the row of a deleted register, without letting its old value come back. Each replica runs
+ * these steps independently, so a replica that fails halfway blocks no other:
+ * 1. It finds a tombstone that is ready for removal, and asks all replicas of the key to agree.
+ * 2. Each replica raises its *floor* before it replies. The floor is the ballot up to which a store rejects proposals
+ *    for keys without a row (`floor.ts`). So the replica can never again accept anything older than the tombstone.
+ * 3. If all agree, the asking replica raises its own floor (`floorAfterRemoval`), and removes only its own row.
+ * See "Removing deleted keys" in docs/internals/registers.md.
  */
 
 /**
@@ -39,9 +42,12 @@ export function promisedRoundOf(state: RegisterState | undefined, floor: Floor):
 
 /**
  * The floor that a store must reach when it removes a row. It covers the row's own round and version, and also
- * `promisedElsewhere`, the highest round that the other replicas had promised when they agreed.
- * For example, replica B promises round 9 and reports the old value, before it gets the tombstone. If this store
- * removed its row and then promised round 9 too, the proposer would see only the deleted value, and build on it.
+ * `promisedElsewhere`, the highest round that the other replicas had promised when they agreed. Without that round:
+ * 1. Replica A promises round 9 to a proposer, and replies with the key's old value.
+ * 2. A then receives the tombstone, of round 8, and agrees to its removal. B removes its row, with a floor of 8.
+ * 3. The proposer's request reaches B late. B promises round 9, and replies that it has no value.
+ * The proposer has a majority of replies, none with the tombstone, and revives the old value. With a floor of 9, B
+ * rejects the request instead.
  */
 export function floorAfterRemoval(state: RegisterState, promisedElsewhere: number): Floor {
   return highestFloor([floorNeededToRemove(state), { round: promisedElsewhere, version: 0 }]);

@@ -1,9 +1,10 @@
-// Binary codec for the causal metadata of a sibling: the state in which the write found its key (`causal-metadata.ts`).
-// Its main part is the *incarnation*, which identifies one lifetime of the key by its start time. If regions created
-// the key concurrently, `firstMs` and `lastMs` are the earliest and the latest start.
+// Binary codec for a sibling's causal metadata: what a put knew about its key's past (`causal-metadata.ts`).
+// Usually only the *incarnation* is set: the time at which the key was created. That is a range, from `firstMs` to
+// `lastMs`, if regions created the key concurrently.
 //
-// `seen` has the writes that the writer had seen. `foldedMs` is when partial updates were last applied to the stored
-// value, or 0 if never.
+// The encoding starts with one number: twice the time from `lastMs` to the sibling's timestamp, so one byte for a new
+// key. In the *short form*, for a single creation time and no other fields, that number is all. The *long form* adds 1
+// to it, and continues with the remaining fields.
 
 import { type ByteReader, type ByteWriter, MalformedBytes } from '../../base/bytes.ts';
 import { type CausalMetadata, EMPTY_DIGEST_LIST, type Incarnation } from './causal-metadata.ts';
@@ -11,16 +12,13 @@ import { readTime, readVector, writeTime, writeVector } from './vector-codec.ts'
 import { EMPTY_VECTOR } from './version-vector.ts';
 
 /**
- * The metadata has two lists of digests: `disputedPathDigests`, for fields that count as modified although they look
- * untouched, and `winDigests`, for field conflicts that earlier puts won. They are stored as one list, `winDigests`
- * last. This offset is added to each digest in `winDigests`, which puts it above all plain digests.
+ * Two lists of 42-bit hashes, `disputedPathDigests` and then `winDigests`, are stored as one list. To tell them apart,
+ * this offset is added to each entry of `winDigests`.
  */
 const WINS_OFFSET = 2 ** 43;
 
 /**
- * Most causal metadata consists only of an incarnation with a single start time. This short form is one
- * number: twice the age of the incarnation at `timeMs`, the sibling's timestamp. It takes one byte for
- * a new key. An odd number means that the remaining fields follow.
+ * Uses the short form whenever possible. `timeMs` is the sibling's timestamp.
  * @throws RangeError if the incarnation starts after `timeMs`
  */
 export function writeCausalMetadata(target: ByteWriter, causal: CausalMetadata, timeMs: number): void {

@@ -1,8 +1,10 @@
-// Causal metadata records the state in which a write found its key, so that a merge need not infer it.
-// Releases before 0.5.0 wrote no causal metadata.
-//
-// A *change* is a CRDT entry, which a partial update adds to a record. A put does not say which fields its client
-// modified, so readers use this metadata to resolve each field between a put and concurrent changes.
+// A put replaces a whole object. A partial update instead adds a *change*: a CRDT entry, such as "set `status` to
+// `paid`". When a put and a change are concurrent, readers resolve each field separately, by these rules:
+// - If the put still has the content that its client read, it left the field alone, and the change applies.
+// - If the put modified the field, and missed one change of it, the later write wins.
+// - If the put modified the field, and missed several changes of it, the put loses.
+// *Causal metadata* is stored with a put, and records what these rules need to know about the put's past. Values
+// written before release 0.5.0 have none. See "Deciding a field" in docs/internals/changes.md.
 
 import type { VersionVector } from './version-vector.ts';
 
@@ -28,19 +30,21 @@ export interface CausalMetadata {
    */
   readonly seen: VersionVector;
   /**
-   * The digests of the paths of *disputed* fields, which count as modified even if they look untouched. For example, a
-   * put sets `status` from `new` to `cancelled`, while a concurrent change sets it to `paid`. The next put, which has
-   * not seen that change either, sets it back to `new`. Without this list, that put would seem to have left it alone.
+   * Hashes of the paths of *disputed* fields, which count as modified although they look untouched. Say that a put sets
+   * `status` from `new` to `cancelled`, and the next put sets it back to `new`. Neither has seen a concurrent change
+   * from `new` to `paid`. Without this list, the second put would seem to have left `status` alone.
    */
   readonly disputedPathDigests: readonly number[];
   /**
-   * The digests of the last few field conflicts that earlier puts won against a concurrent change. For example:
+   * The last few *wins* of earlier puts against concurrent changes. Each is a hash of the field's path, the winning
+   * content and the losing change's dot. They keep a put from winning with content that it merely carried over:
    * 1. Put P sets `status` to `cancelled`, and wins against a concurrent change to `paid`.
-   * 2. Put Q follows P and leaves `cancelled` in place. This list records P's win.
-   * 3. A change from `paid` to `shipped` arrives. P would lose to it, because a put that has missed several changes of
-   *    a field loses. The recorded win makes Q lose too.
-   * The special entry `UNKNOWN_DIGEST` means that the list may be incomplete, so any field may hold such a win. It is
-   * added if the put's store lacked some of what the client had read, or if the put supersedes, under last writer wins,
+   * 2. Put Q has read both. It edits another field, keeps `cancelled`, and records P's win here.
+   * 3. A change from `paid` to `shipped` arrives. P has now missed two changes, so its `cancelled` must lose.
+   * 4. But Q has replaced P, and has missed only one change, so Q could win by being later. The recorded win shows that
+   *    Q's `cancelled` is really P's, so Q loses.
+   * The entry `UNKNOWN_DIGEST` means that the list may be incomplete, so every field is treated as such a win. It is
+   * added if the put's store lacked writes that the client had read, or if, under last writer wins, the put supersedes
    * writes that the client had not read.
    */
   readonly winDigests: readonly number[];

@@ -18,15 +18,16 @@ interface Stream extends StreamId {
 }
 
 /**
- * Saves bandwidth between regions. This store (the *origin*) replicates rows in batches to another store (the
- * *follower*). To *shorten* a batch is to replace its large rows with deltas, each against a *base*: bytes that the
- * follower should have or can get within its region. The base is chosen as follows:
- * - For a changed record: the key's last record that this stream sent, or the record that the write replaced here.
- * - For a register: the value in it, which consensus has already delivered to the follower.
- * - For any other row: the same row at a neighbour of the follower (another store in its region), if that neighbour
- *   receives it in full or already has it. The follower fetches it from there, so it is sent to each region only once.
- * In the first two cases the follower itself has the base, and the delta is called *direct*.
- * `expand-rows.ts` is the receiving end.
+ * Saves bandwidth between regions. This store (the *origin*) streams batches of rows to another store (the *follower*).
+ * To *shorten* a batch is to replace its large rows with deltas, which `expand-rows.ts` turns back into rows. A delta
+ * needs a *base*: bytes that the follower can find in its own region. If it finds none, it fetches the row from here.
+ *
+ * A *direct* delta has a base that the follower itself should have:
+ * - For a record: the key's last record that this stream sent, or else the record that the write replaced here.
+ * - For a register: its value, which Paxos has already delivered to the follower.
+ *
+ * A row without a direct delta is sent in full to one replica per region, the key's *gateway*. The other replicas in
+ * that region, its *neighbours*, get a delta whose base is the gateway's row, and fetch that row from the gateway.
  */
 export class RowShortener {
   readonly #context: ShortenDependencies;
@@ -53,17 +54,18 @@ export class RowShortener {
         return entry;
       }
       const directDelta = stream.isBootstrap ? undefined : this.#deltaAgainstFollowersBase(stream, key, row);
-      // Keep the row as the base of the key's next delta, unless it is small and has no direct delta.
+      // Cache the row as the base of the key's next delta, unless it is small and has no direct delta. The follower
+      // caches only rows that arrive as direct deltas. Any other row is cached only here (`isOnlyAtOrigin`).
       if (!stream.isBootstrap && (directDelta || row.length >= SMALL_BYTES))
         this.#sent.keepIfNewer(stream, key, {
           row,
           sequence: decodeLastWriteSequence(row, store.id),
           isOnlyAtOrigin: !directDelta,
         });
-      // A row's delta against itself is only a short reference, which the follower resolves with the neighbour's row.
+      // A row's delta against itself is only a short reference, which the follower resolves with the gateway's row.
       const delta = directDelta ?? (this.#isAtNeighbour(peer, key) ? this.#deltaAgainst(row, row) : undefined);
       if (!delta) return entry;
-      // The row's index in the batch, whether its base is at a neighbour, and this store's last write to the row.
+      // The row's index in the batch, whether its base is at the gateway, and this store's last write to the row.
       deltas.push([at, !directDelta, decodeLastWriteSequence(row, store.id)]);
       return [key, delta] as const;
     });
@@ -87,11 +89,11 @@ export class RowShortener {
     const { localStore, clusterClock } = this.#context;
     const sent = this.#sent.get(stream, key);
     const replaced = localStore.replacedRows.baseOf(row);
-    // `isOnlyAtOrigin` means that `sent` was not sent as a direct delta, so the follower has not cached it as a base.
-    // Then, as without `sent`, prefer `replaced`: the record that this write replaced in this store, if it is known.
+    // `sent` is the key's last record in this stream, and `replaced` the record that this write replaced here. If the
+    // follower has not cached `sent`, it must use its stored record as the base, which more likely equals `replaced`.
     if (!sent || sent.isOnlyAtOrigin) {
       if (replaced || !sent) return this.#deltaAgainst(replaced, row);
-      // The follower has this base only in its store, which may have garbage-collected it if it is deleted or expired.
+      // Fall back to `sent`, unless it is deleted or expired, so that the follower may have garbage-collected it.
       const mayBeRemoved = (collectableFromMs(sent.row) ?? Number.POSITIVE_INFINITY) <= clusterClock.wallMs();
       return mayBeRemoved ? undefined : this.#deltaAgainst(sent.row, row);
     }
@@ -103,12 +105,12 @@ export class RowShortener {
     return deltaOfWrite && 2 * deltaOfWrite.length < (delta ?? row).length ? deltaOfWrite : (delta ?? deltaOfWrite);
   }
 
-  /** Whether another store of the follower's region is the key's *gateway*, which receives its rows in full. */
+  /** Whether the key's gateway in the follower's region is a store other than the follower. */
   #isAtNeighbour({ region, storeName }: Peer, key: RecordKey): boolean {
     return (gatewayOf(this.#context, key, region) ?? storeName) !== storeName;
   }
 
-  /** The delta that turns `earlier`, the base row, into `row`. `undefined` if there is no such delta. */
+  /** The delta that builds `row` from `earlier`, if there is one. Of a register, only the value serves as the base. */
   #deltaAgainst(earlier: Uint8Array | undefined, row: Uint8Array): Uint8Array | undefined {
     if (!earlier) return undefined;
     const cachedDelta = this.#deltas.get(row);

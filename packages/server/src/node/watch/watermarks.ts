@@ -1,3 +1,14 @@
+// A watcher reads one store's rows in sequence order. Each store numbers its rows differently, so to move to another
+// store, the watcher needs a position in that store's order. The local store's *watermark* provides one for each other
+// store: 500 for store B means that, for their shared keys, the local store has all of B's rows up to sequence 500.
+//
+// Claims cannot provide this: they cover only B's own writes, while B's sequence also numbers the rows that B merged
+// from other stores. So the watermark is derived from time:
+// 1. Each tick saves a *report*: the sequences from the other stores' latest pings. Say that at 12:00, B is at 500.
+// 2. B's rows up to 500 can only contain writes that some store, their *writer*, made before 12:00.
+// 3. Once the local store has merged all writers' writes up to 12:00, the report *takes effect*: B's entry becomes 500.
+// See rules 6 and 7 in docs/internals/watch.md.
+
 import type { Sequence, StoreId, StoreName } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
@@ -15,9 +26,8 @@ type Dependencies = Pick<
 >;
 
 /**
- * The number of reports to keep, at one per `PING_MS`. A report must be kept until it takes effect (see `Watermarks`).
- * If the store lags, that takes up to twice `CHOSEN_VALUE_DELAY_MS_MAX`, the time that a node may take to flag a strong
- * value as chosen. The factor 3 leaves a margin.
+ * The number of reports to keep, at one per `PING_MS`. A report must be kept until it takes effect. In a strong
+ * namespace, that can take twice `CHOSEN_VALUE_DELAY_MS_MAX` if the store lags. The factor 3 leaves a margin.
  */
 const REPORTS_MAX = (3 * CHOSEN_VALUE_DELAY_MS_MAX) / PING_MS;
 
@@ -34,20 +44,13 @@ const NO_REPORT: Report = { atMs: Number.NEGATIVE_INFINITY, sequences: new Map()
 interface ReportHistory {
   /** The recent reports, oldest first. */
   readonly reports: readonly Report[];
-  /** Per writing store S, the newest report such that all of S's writes up to its `atMs` have been merged locally. */
+  /** Per writer, the newest report such that the local store has merged all its writes from before that report. */
   readonly effectiveReports: ReadonlyMap<StoreName, Report>;
 }
 
 const EMPTY_HISTORY: ReportHistory = { reports: [], effectiveReports: new Map() };
 
-/**
- * Computes the *watermark* of the local store: the sequence at which a watcher that has read all of this store could
- * resume in each other store. Say store B reports sequence 500 in a ping at 12:00. Once the local store has merged
- * every store's writes up to a time after 12:00, it has all that B had of their shared keys at 500. The report then
- * *takes effect*: the watermark for B is 500.
- * Claims would not suffice: B's sequence also counts the writes that B has merged from other stores, and writes that
- * its claims do not cover yet.
- */
+/** Collects the reports, and computes the local store's watermark from them. */
 export class Watermarks {
   readonly #context: Dependencies;
   #byMode: Record<Namespace['mode'], ReportHistory> = { eventual: EMPTY_HISTORY, strong: EMPTY_HISTORY };
@@ -61,8 +64,8 @@ export class Watermarks {
   }
 
   /**
-   * The watermark for a namespace. `unrelated` names unavailable stores whose writes are not awaited, so the result is
-   * valid only for keys that they do not hold.
+   * The watermark for a namespace. An unavailable writer keeps the watermark from advancing. So a watcher can list in
+   * `unrelated` the unavailable stores that hold none of its keys. The result is then valid only for its keys.
    */
   watermarkFor(namespace: Namespace, unrelated: readonly StoreName[] = []): VersionVector {
     const { catalog, store } = this.#context;
@@ -76,14 +79,14 @@ export class Watermarks {
   #compute(namespace: Namespace, unrelated: readonly StoreName[]): VersionVector {
     const { catalog, peers, self } = this.#context;
     const { effectiveReports } = this.#byMode[namespace.mode];
-    // A report has taken effect once that is so for all writers, so the writer that is furthest behind decides.
+    // A report takes effect only when the writes of all writers are merged, so the writer furthest behind decides.
     const oldestFor = (writers: readonly StoreName[]): Report =>
       oldestOf([self.store, ...writers].map((name) => effectiveReports.get(name) ?? NO_REPORT));
     const otherStores = peers
       .otherStores()
       .flatMap(([name, [node]]) => (node && replicasPerRegion(namespace, node.region) > 0 ? [name] : []));
-    // In a strong namespace or during a layout change, any store may write any key, so all stores' writes are needed.
-    // Otherwise only the writes of the stores that hold the shared keys are.
+    // In a strong namespace or during a layout change, any store may write any key. Otherwise, the writers
+    // that matter for store B are the replicas of the keys that B shares with the local store.
     if (!isWrittenByReplicasOnly(this.#context, namespace)) {
       const { sequences } = oldestFor(otherStores);
       return toVector(otherStores.map((name) => sequences.get(name)));
@@ -98,8 +101,7 @@ export class Watermarks {
 
   onTick(): void {
     const { clock, store, status } = this.#context;
-    // Whether this store has rows that its replication stream omits: `records` during an import or while anti-entropy
-    // is due, `registers` while chosen values are flagged late. Both are assumed while the store may not vote.
+    // A store that may not vote, as during its bootstrap, is assumed to have unstreamed rows (see `#addReport`).
     const ownUnstreamed = status.mayVote ? this.#context.unstreamedDifferences() : { records: true, registers: true };
     const report = { atMs: clock.monotonicMs(), sequences: this.#reportedSequences() };
     const advanceMode = (mode: Namespace['mode']): ReportHistory =>
@@ -109,7 +111,7 @@ export class Watermarks {
     this.#found.clear();
   }
 
-  /** Adds the `latest` report, and determines for each store which report has taken effect. */
+  /** Adds the `latest` report, and updates the effective report of each writer. */
   #addReport(
     { reports, effectiveReports }: ReportHistory,
     mode: Namespace['mode'],
@@ -118,15 +120,16 @@ export class Watermarks {
   ): ReportHistory {
     const { peers, self } = this.#context;
     const isStrong = mode === 'strong';
-    // While any store has rows that its replication streams omit, as during an import, merging the streams does not
-    // prove that the local store has everything. The waiting reports are then discarded.
+    // *Unstreamed* rows are rows that replication does not deliver, such as the `records` of an import. While any store
+    // has some, being caught up with replication does not prove that the local store has everything. So the reports
+    // that have not taken effect are discarded.
     const hasUnstreamedRows = ({ records, registers }: Unstreamed): boolean => records || (isStrong && registers);
     const peerHasUnstreamedRows = (peer: Peer): boolean => peer.isUp && hasUnstreamedRows(peer.unstreamed);
     if (hasUnstreamedRows(ownUnstreamed) || [...peers.all()].some(peerHasUnstreamedRows))
       return { reports: [], effectiveReports };
     const nowMs = latest.atMs;
-    // A strong value is replicated only once its row is flagged as chosen, so allow time for that. A node that takes
-    // longer says so in its pings (`unstreamed.registers`).
+    // After Paxos has chosen a value, replication sends it only once its row is flagged as chosen. The margin allows
+    // for that delay. A node that exceeds the margin reports unstreamed `registers`.
     const marginMs = isStrong ? CHOSEN_VALUE_DELAY_MS_MAX : 0;
     const mergedReportOf = (name: StoreName): Report => {
       // How far the local store lags behind the writes of store `name`, for a namespace placed in all regions.
@@ -137,7 +140,8 @@ export class Watermarks {
         !isStrong || !report || report.atMs + CHOSEN_VALUE_DELAY_MS_MAX < nowMs,
         'rule 7 of watch: the watermark of a strong namespace waits until chosen values are flagged',
       );
-      // A store that has just joined had made no writes by the time of the earlier reports.
+      // If no kept report is old enough, the writer's effective report stays. A store that has just joined has none.
+      // It had written nothing at the time of the earlier reports, so it starts with the oldest effective report.
       return report ?? effectiveReports.get(name) ?? oldestOf([...effectiveReports.values()]);
     };
     const names = [self.store, ...peers.otherStores().map(([name]) => name)];

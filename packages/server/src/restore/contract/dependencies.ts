@@ -12,16 +12,19 @@ import type { CandidateRestorePoints, RestoreAlternative } from './restore-error
 import type { RestoreRisk } from './restore-risk.ts';
 
 /*
- * The dependencies that `restore/` gets from its caller. It opens no connection, reads no clock and prints
- * nothing itself, so the command line and tests on simulated time run the same code.
- * A "copy" is the backup of one store, and a "cut" is a transaction-consistent snapshot across stores. A "loss" means
- * that a majority of some keys' replicas lost their disks. A "writer" is a machine that backs up a store. There are two
- * if the machine was cloned.
+ * What `restore/` needs from its caller: a cluster, a clock, and an observer for progress and warnings. It opens no
+ * connection, reads no clock and prints nothing itself, so the command line and simulated tests run the same code.
+ * - A *copy* is the backup of one store.
+ * - A *cut* is a snapshot across stores that has each transaction completely or not at all.
+ * - A *loss* means that a majority of some keys' replicas lost their disks, so acknowledged writes may be gone.
+ * - A *writer* is a machine that backs up a store. If the machine is cloned, the store has a *second writer*.
  */
 
 /**
- * A namespace's settings, and its identity in the backed-up cluster: its generation (which rises each time that the
- * name is reused), the lower bound on new versions of its keys, and the ids that it has had.
+ * A namespace's settings, and what the restored namespace inherits from the backed-up one:
+ * - `formerGeneration`: its highest generation, a number that rises each time that the name is reused;
+ * - `formerVersionBase`: a lower bound on new versions of its keys, so that versions never go back;
+ * - `formerIds`: the ids that it has had, which are needed to recognize a retry from before the restore.
  */
 export type RestoredSettings = NamespaceSettings & {
   readonly formerGeneration: number;
@@ -82,8 +85,8 @@ export interface RestoreCluster {
   /** Adds roles and tokens, and returns how many were new. */
   addAccess(access: RestoredAccess): Promise<{ readonly roles: number; readonly tokens: number }>;
   /**
-   * Makes each store check whether a second writer (another machine, such as a clone) backs up under its name, and
-   * record that in the backup. It never fails.
+   * Makes each store check whether it has a second writer, and record that in the backup, where the restore will see
+   * it. Never fails.
    */
   checkForSecondWriters?(): Promise<void>;
   /** Asks the cluster to resume each backup in its cluster file. Returns the problems that prevented that. */
@@ -96,16 +99,17 @@ export interface Time {
   readonly pause: Pause;
 }
 
-/** The effect of a data loss on a namespace that is restored anyway. */
+/** Warns that a namespace is restored without some writes that were acknowledged. */
 export type DataLossCaveat =
   /**
-   * The cluster continued after a loss, and that state is restored. Some transactions may have survived only in part.
+   * The cluster went on running after a loss, and the namespace is restored from the data that survived. A transaction
+   * that was partly lost stays partial, as it was in the cluster.
    */
   | { readonly kind: 'went-on'; readonly namespace: string }
   /**
-   * The restore omits some writes that the backup has, and `risks` says which and why. `candidatePoints` are other
-   * restore points that may include those writes. `alternatives` are the points that `plan/alternatives.ts` has tried
-   * with success.
+   * The backup has writes that the restore omits, and `risks` says which and why. `candidatePoints` are other restore
+   * points that may include those writes. `plan/alternatives.ts` tries them, and puts the working ones in
+   * `alternatives`.
    */
   | {
       readonly kind: 'left-out';
@@ -138,18 +142,18 @@ export type Warning =
   | { readonly kind: 'disks-lost'; readonly stores: readonly StoreId[] }
   /** The last copy of this replaced disk needs a different decryption key, so it was not searched for unreplicated writes. */
   | { readonly kind: 'disk-locked'; readonly store: StoreId }
-  /** The credentials do not permit listing the log of writers. */
+  /** The credentials do not permit listing the backup's log of writers, so a second writer would go unnoticed. */
   | { readonly kind: 'writers-denied' }
   /** An operator has excluded these second writers, so their copies are omitted. */
   | { readonly kind: 'writers-excluded'; readonly writers: readonly string[] }
   /**
-   * Only some keys of a namespace are restored, so a transaction may be restored in part. With `isOnlyLater`, this can
-   * affect only transactions after the restore point, because there had been none before.
+   * Only some keys of a namespace are restored, so a transaction may be restored in part. `isOnlyLater`: the backup
+   * shows no transactions, but the live namespace may have had some since, which the restore could partly undo.
    */
   | { readonly kind: 'may-split'; readonly namespace: string; readonly isOnlyLater?: boolean }
   /** The restore is rejected, and the backup is being read again to find a restore that works. */
   | { readonly kind: 'searching' }
-  /** The user has accepted these risks. */
+  /** The restored namespace may be wrong for these reasons. The operator has allowed that with `--allow-missing`. */
   | { readonly kind: 'in-doubt'; readonly namespace: string; readonly risks: readonly RestoreRisk[] }
   /** The store has an object that is dated in the future. */
   | { readonly kind: 'dated-ahead'; readonly store: StoreName; readonly atMs: number }
@@ -177,8 +181,8 @@ export type Warning =
    */
   | { readonly kind: 'locks'; readonly which: 'held' | 'former'; readonly namespaces: readonly string[] }
   /**
-   * These nodes run an older release. They restore no idempotency keys, and they write a restored counter without first
-   * waiting for the increments that its value already includes.
+   * These nodes run an older release, which restores values without their metadata. So a retried request may be applied
+   * again, and the increments of an unreachable region may count twice.
    */
   | { readonly kind: 'earlier-nodes'; readonly nodes: readonly string[] }
   /** The restored cluster could not resume a backup in its cluster file. */

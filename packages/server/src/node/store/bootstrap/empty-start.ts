@@ -7,13 +7,15 @@ import type { Bootstrap } from './bootstrap.ts';
 
 /** Set by `meridian layout start-alone`. It is lost with the disk, so the next empty store waits again. */
 const ALONE_ENTRY = 'started-alone';
-/** Set once an empty store has contacted a peer with data, so that after a restart without peers it still knows that the data exists. */
+/** Set once `isCopyingData` is true, so that it stays true after a restart, even if no peer is reachable then. */
 const COPYING_ENTRY = 'copying-data';
 
 /**
- * Tracks whether a store that started empty may serve yet. If it reaches no peer, it cannot distinguish a new
- * cluster from a network partition. So if the setting `emptyNodesWait` is on, it serves nothing until it has
- * contacted a store with data, or a majority of the stores, which then form a new cluster.
+ * A store that starts empty may be founding a new cluster, or joining a cluster that has data. If it reaches no peer,
+ * it cannot tell which. This class answers two questions for such a store:
+ * - `isWaiting`: must it still reject requests? With the setting `emptyNodesWait`, it waits until it has contacted a
+ *   store that is bootstrapped or has rows, or a majority of the stores, which then form a new cluster.
+ * - `isCopyingData`: has it joined a cluster that has data, and not yet copied that data?
  */
 export class EmptyStart {
   readonly #store: Store;
@@ -32,7 +34,7 @@ export class EmptyStart {
 
   get isWaiting(): boolean {
     if (this.#isWaitOver || this.#store.metadataEntry(ALONE_ENTRY)) return false;
-    // A peer is contacted once its first ping has arrived. Until then, `peer.versions` is unset. That ping also makes
+    // A connection is not enough: the peer's first ping must have arrived, which sets `peer.versions`. That ping makes
     // this node fetch the definition of the namespace `default`, which it needs before its first write.
     const isContacted = (peer: Peer): boolean => peer.versions !== undefined && this.#peers.isLive(peer);
     const hasData = ({ isBootstrapped, sequence }: Peer): boolean => isBootstrapped || sequence !== NO_SEQUENCE;
@@ -41,11 +43,11 @@ export class EmptyStart {
     return 1 + others.filter(([, nodes]) => nodes.some(isContacted)).length < majoritySize(1 + others.length);
   }
 
-  /** Whether the cluster has data that this store has yet to copy. The first stores of a new cluster have no data to wait for. */
+  /** False for the first stores of a new cluster, which have no data to wait for. */
   get isCopyingData(): boolean {
     if (!this.#bootstrap.isNeverBootstrapped) return false;
-    // A peer with records proves that the cluster has data, if its bootstrap is complete or has kept its earlier data.
-    // A ping reports `lacksFormerData` during a bootstrap onto an empty disk, or after corruption.
+    // A peer with rows proves that the cluster has data. The exception is a peer that is itself bootstrapping onto an
+    // empty or corrupt disk (`lacksFormerData`). That flag is unknown until the peer's first ping has set `versions`.
     const hadData = (peer: Peer): boolean =>
       peer.sequence !== NO_SEQUENCE && (peer.isBootstrapped || (peer.versions !== undefined && !peer.lacksFormerData));
     return Boolean(this.#store.metadataEntry(COPYING_ENTRY)) || [...this.#peers.all()].some(hadData);

@@ -1,4 +1,12 @@
-// Merges rows received from other stores into this store's records, for replication, repair and bootstrap.
+// Merges rows received from other stores into this store's rows, for replication, repair and bootstrap.
+//
+// A late message must not resurrect a value that was replaced or deleted, so the merge uses this store's claims. Say
+// that write 7 of store A arrives, and this store claims to have merged A's writes up to 10. If the local record lacks
+// write 7, something has superseded it, and the merge drops it.
+//
+// That reasoning fails if this store has lost the row, or has not received it yet. Dropping write 7 would then store a
+// record that has seen the write and has no value, which would delete the value on the other replicas too.
+// `MissingRecordRules` and `isArriving` identify the cases in which the claims cannot be trusted.
 
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
@@ -34,8 +42,8 @@ export interface MergeResult {
   /** How many conflicts this merge created that were in neither record before. */
   readonly newConflicts: number;
   /**
-   * Set if the merge shows that this store has lost writes that it once sent, so that it must take a new id. The value is the
-   * highest of this store's sequences that an incoming record names, but that the store has not reached.
+   * Set if an incoming record names a write of this store beyond its current sequence: the highest such write.
+   * The store has then lost writes that it once sent, and must take a new id.
    */
   readonly missingOwnSequence: Sequence | undefined;
 }
@@ -50,19 +58,14 @@ interface MergedRow {
   readonly isConflict: boolean;
 }
 
-/**
- * How to interpret a key for which the store has no record. Suppose that write 7 of store A arrives, and this store
- * claims to have merged A's writes up to 10. Normally the key was deleted and garbage-collected here, so the merge
- * drops the value. But this store may have lost the row instead. Dropping the value would then store a record that has
- * seen write 7 and has no value, and that record would delete the value on the other replicas.
- */
+/** Tells whether a key without a local record may have been deleted and garbage-collected here, or is missing. */
 export interface MissingRecordRules {
   /**
-   * Whether a bootstrap is running and has not reached its last step. If so, a record that is missing here is stored in
-   * full. The last step removes those that were deleted.
+   * Whether a bootstrap is running and has not reached its last step. A key without a local record is then merged
+   * without claims. The last step removes the keys that turn out to be deleted.
    */
   isBootstrapCopying(): boolean;
-  /** Returns a version vector that covers all writes of the key that the store may have removed. */
+  /** A version vector that covers all writes of the key that this store may have garbage-collected. */
   removedWrites(view: MergeView, key: RecordKey): VersionVector | undefined;
 }
 
@@ -82,7 +85,7 @@ export interface MergeRules {
   readonly ignoresRemovalFloor: boolean;
   /** Marks a register's accepted value as chosen, if this node knows that in memory but the row does not say so yet. */
   readonly addChosen: MarkIfKnownChosen;
-  /** Whether a layout change may have left this store without writes of the key. If so, no incoming version is dropped as already seen. */
+  /** Whether a layout change may have left this store without writes of the key. It is then merged without claims. */
   readonly isArriving: (key: RecordKey) => boolean;
   readonly missingRecords: MissingRecordRules;
   /** Needed only by a caller that counts `newConflicts`. */
@@ -126,17 +129,14 @@ export function mergeRows(
     const storedBytes = view.record(at);
     const local = mergedByKey.get(row.key)?.record ?? (storedBytes && decodeRecord(storedBytes));
     const claims = isArriving(row.key) || (isCopying && !local) ? EMPTY_VECTOR : applied;
-    // The merge drops an incoming write that `claims` covers and the local record lacks, as already superseded.
-    // In the outcome, `equalsIncoming` means that the merged record equals the incoming one, and `hasFieldConflicts`
-    // that concurrent partial updates of a field conflict.
     let outcome = mergeRecords(local, incoming, claims);
     if (!outcome.changed) return;
     if (!local && !outcome.equalsIncoming && claims === applied) {
-      // The claims made the merge drop incoming writes of a key that has no local record. Merge again, and drop only
-      // writes that this store may really have garbage-collected.
-      // Drop nothing from a deleted or expired record that has partial updates (`changes`). For example, a counter
-      // expired through a TTL write. A new disk's claims may cover that write but not the increments, and storing only
-      // the increments would resurrect the key.
+      // The claims dropped writes of a key without a local record, but the row may be lost rather than deleted. So
+      // merge again, and drop only the writes that this store may really have garbage-collected.
+      // A deleted or expired record with partial updates (`changes`) is kept whole. Say that a counter has expired
+      // through a write that set its TTL. A new disk's claims may cover that write but not the increments, and storing
+      // only the increments would resurrect the key.
       const isDeadWithUpdates = incoming.changes && isDeadAt(incoming, wallMs);
       outcome = mergeRecords(undefined, incoming, isDeadWithUpdates ? EMPTY_VECTOR : removedOf(row.key));
     }

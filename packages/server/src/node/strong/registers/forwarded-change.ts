@@ -30,10 +30,10 @@ export function encodeChangeCall(
   proposed: ChangeRequest,
   versionBase: number,
 ): readonly [ChangeCall, Extras] {
-  // `otherIds` are ids under which older releases may have recorded this request. `past` is set by a restore: the key's
-  // version and applied requests in the backup.
+  // A retry is recognized by `idempotencyId`, by `otherIds` (its forms in older releases), or by `clientWrite`.
+  // `past` is set by a restore: the key's version and applied requests in the backup.
   const { idempotencyId, otherIds, mutation, session, condition, past, clientWrite } = proposed;
-  // `undefined`: the write carries no steps of a read-modify-write.
+  // The second argument is only for the last step of a read-modify-write, which this write is not.
   const { body, contentType, ttlMs, extras: mutationExtras } = mutationToWire(mutation, undefined);
   const [entries, versions] = [vectorToWire(session), versionsToWire(condition)];
   const extras: Extras = [
@@ -69,9 +69,9 @@ export function decodeChangeCall(message: Request, call: ChangeCall): ChangeRequ
 }
 
 /**
- * Encodes the id that the client gave a write, by which a retry is recognized. `lane` is one of the client's slots for
- * concurrent writes, and `sequence` the write's number in that slot. `nonce` tells apart client processes that were
- * started from one memory snapshot. A *ticket* is a node's permission to retry the write.
+ * Encodes the id by which a register recognizes the retry of a write without an idempotency key. A client sends its
+ * writes in several *lanes*, one at a time per lane, and numbers them with `sequence`. `client-writes.ts` in
+ * `consensus/paxos/` explains the other fields.
  */
 function clientWriteExtra({ lane, sequence, nonce, sentAtMs, hasTicket, isRetry }: ClientWrite): Extras[number] {
   return [EXTRA.clientWrite, [lane, sequence, nonce, sentAtMs, hasTicket, isRetry]];
