@@ -5,12 +5,12 @@ import { majoritySize, type Replica } from '../placement/by-distance.ts';
 
 /**
  * Records that acknowledged writes may be gone, because a majority of their replicas lost their data at the same time.
- * The affected strong keys are unavailable until an operator *accepts* the loss, and so agrees to continue without
- * those writes.
+ * The affected strong keys are unavailable until an operator *accepts* the loss: agrees to continue without the writes.
  *
- * If versions 8 and 9 of a key were lost, the next write must not get version 8 again. So accepting raises each
- * namespace's `versionBase`, the lower bound on new versions of its keys. A loss counts as accepted in a namespace once
- * `versionBase` is above the loss's `mark`. So no node can know of the acceptance and still use the old `versionBase`.
+ * The lost writes had versions, which must not be issued again. So each namespace has a `versionBase`, which all new
+ * versions exceed, and each loss has a `mark`, a number derived from the clock. Accepting a loss with the mark 500
+ * raises `versionBase` above 500. Nothing else records the acceptance in a namespace: a node serves the keys again when
+ * it sees `versionBase > mark`, and at that point it necessarily issues the higher versions.
  */
 export interface Loss {
   /** The stores that lost their data. */
@@ -18,14 +18,14 @@ export interface Loss {
   /** The namespaces in which these stores form a majority for some keys. May include the catalog (metadata). */
   readonly namespaces: readonly NamespaceId[];
   /**
-   * An upper bound on the `versionBase` of these namespaces when the loss was detected. It is derived from the clock,
-   * so a later loss has a higher mark.
+   * At least the `versionBase` that each of `namespaces` had when the loss was detected, so the loss starts out as not
+   * accepted. A later loss has a higher mark.
    */
   readonly mark: number;
   /**
-   * Identifies the layout under which `stores` held the lost keys: its phase number (epoch), or its hash if it was
-   * never changed online. Under any other layout, it is unknown which keys those were, so all keys of `namespaces`
-   * count as affected.
+   * Identifies the layout at the time of the loss: by its epoch (a counter of layout change phases), or by its hash if
+   * it was never changed online. While this layout is current, the affected keys are those with a majority of their
+   * replicas in `stores`. Under any other layout, all keys of `namespaces` count as affected.
    */
   readonly placedBy: number;
   /**

@@ -7,11 +7,12 @@ import { readEncodedValue, writeValue } from './register-value-codec.ts';
 
 /**
  * Encodes the Paxos messages (*questions*) that a proposer sends to one replica in one call, each about a different
- * register. A question is a prepare, an accept, or a query, which reads without promising anything. Its first byte has
- * the kind and the flags below.
- *
- * Every question lists the key's replicas with their store ids (`members`). If the list is the same as in the previous
- * question, one bit replaces it. A ballot likewise omits its proposer id if the previous ballot has the same one.
+ * register. A question is a prepare, an accept, or a query, which reads without promising anything.
+ * `../paxos/messages.ts` explains their fields. Each question is encoded as:
+ * 1. One byte with the kind and the flags below.
+ * 2. `members`, the key's replicas with their store ids, unless the previous question has the same list.
+ * 3. For a prepare or accept, the ballot. A ballot omits its proposer id if the previous ballot has the same one.
+ * 4. For an accept, the optional fields whose flags are set, and then the value.
  */
 
 const PREPARE = 0;
@@ -24,17 +25,14 @@ const HAS_NEXT = 8;
 /** The accept also reports an earlier ballot as chosen. */
 const HAS_CHOSEN = 16;
 /**
- * Marks an *offer*: a combined prepare and accept. Its `base` holds what the proposer assumed when it computed the
- * value, for the replica to check:
- * - `ballot`: the proposal that the value builds on. Not written, because it equals the message's `chosen` ballot.
- * - `floorVersion`: no deleted register whose row was garbage-collected had a higher version than this.
- * - `pastMs`: the replica's clock has reached this time, which the proposer used, for example, to expire a value.
+ * The accept skips the prepare phase at this replica. Instead it carries `base`: the assumptions under which the
+ * proposer computed the value, for the replica to check. `base.ballot` is not written, because it equals `chosen`.
  */
 const HAS_BASE = 32;
 /**
- * The accept names the *home* of the value that it replaces (`baseHome`): the store that wrote that value. A read lease
- * may cover only values with certain homes, so the accept need not wait for the holders of other leases. An empty name
- * stands for `null`: a tombstone or a missing value has no home. Independent of `HAS_BASE`. Since protocol 16.
+ * The accept carries `baseHome`: the name of the store that wrote the value being replaced. The replica uses it to
+ * determine which read leases the write affects. `null`, for a tombstone or no value, is written as an empty name.
+ * Independent of `HAS_BASE`. Requires protocol 16.
  */
 const HAS_BASE_HOME = 64;
 const ACCEPT_ONLY_FLAGS = HAS_NEXT | HAS_CHOSEN | HAS_BASE | HAS_BASE_HOME;
@@ -99,8 +97,7 @@ function writeMembers(members: Members): void {
 }
 
 /**
- * Decodes `count` Paxos messages. Consecutive messages that list the same replicas share one array for that list. Values are views on
- * `bytes`.
+ * Decodes `count` questions. Their values are views on `bytes`, and consecutive questions may share a `members` array.
  * @throws MalformedBytes
  */
 export function decodeQuestions(bytes: Uint8Array, count: number): readonly Question[] {

@@ -1,4 +1,9 @@
 // Merges a register (the Paxos state of a strong key) that arrives through replication, repair or a bootstrap.
+//
+// The merge must not resurrect a deleted key. A store eventually removes the rows of deleted registers, and keeps only
+// a *floor*: an upper bound on their ballots. Say that the floor is round 10, this store has no value for the key, and
+// a chosen value of round 5 arrives. It may have been deleted since, or be current and have been missed by this store.
+// So the value is not merged. Its ballot is recorded as `missed`, and a later quorum read finds out which is the case.
 
 import type { RecordKey } from '../../base/ids.ts';
 import { decodeRegister, encodeRegister } from '../codec/register-codec.ts';
@@ -11,11 +16,10 @@ import { assertValidTransition } from './register-invariants.ts';
 export type MarkIfKnownChosen = (key: RecordKey, state: RegisterState) => RegisterState;
 
 /**
- * Merges another replica's row of a register into the local row. Returns the new bytes, or `undefined` if nothing changes.
- * Normally the merge respects this store's promises (`mergeRespectingPromises`). While the store is bootstrapping to
- * replace a lost disk (`isBootstrap`), the merge takes the highest ballots regardless of promises (`mergeForRecovery`).
- * A row that could resurrect a deleted and removed value is not merged. Only its ballot is recorded, for a later
- * quorum read. A bootstrap or the repair of a corrupt row skips this check (`skipsFloorCheck`).
+ * Merges another replica's row into the local row. Returns the new bytes, or `undefined` if nothing changes.
+ * @param isBootstrap takes the highest ballots regardless of this store's promises, because the store must recover
+ *   whatever its lost disk may have accepted
+ * @param skipsFloorCheck merges values at or below the floor too, as for a bootstrap or the repair of a corrupt row
  */
 export function mergeRegister(
   key: RecordKey,
@@ -31,15 +35,13 @@ export function mergeRegister(
   const local = stored && addChosen(key, decodeRegister(stored));
   const incomingState = decodeRegister(incoming);
   const startState = storedOrFloorState(floor, local);
-  // `floor` is an upper bound on the ballots of the deleted registers that this store has removed. An incoming value at
-  // or below it may be a deleted value, or a current one that this store has missed.
   if (!skipsFloorCheck && isBelowFloor(floor, local, incomingState)) {
     const stateWithMissed = withMissedBallot(startState, incomingState);
     return stateWithMissed && encodeRegister(stateWithMissed);
   }
   const merge = isBootstrap ? mergeForRecovery : mergeRespectingPromises;
-  // A row can have a pending proposal above the floor, and an older chosen value (`committed`) that was since deleted
-  // and removed here. The row is then merged without that chosen value.
+  // A row can have both a pending proposal above the floor, and a chosen value (`committed`) at or below it, which may
+  // have been deleted. The row is then merged without the chosen value.
   const mayReviveDeleted = !skipsFloorCheck && mayReviveRemovedValue(floor, local, incomingState);
   const merged = merge(startState, mayReviveDeleted ? { ...incomingState, committed: undefined } : incomingState);
   const stateWithMissed =

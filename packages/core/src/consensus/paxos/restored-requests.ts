@@ -1,6 +1,7 @@
-// A restore writes each strong key as a new write, together with its *past*: the key's version in the backup, and the
-// list of requests that had been applied to it. This file merges that metadata into the register, so that a retried
-// request is not applied twice, and the version does not decrease.
+// A restore writes each strong key like a new value. With the value alone, the key's version could decrease, and a
+// retry of a request from before the backup would be applied a second time. So the write also carries the key's version
+// and its applied requests from the backup. This file extracts that metadata (`past` in the code), and merges it into
+// the register.
 
 import { versionByClock } from '../../cluster/definitions/namespace-changes.ts';
 import { EMPTY_VECTOR } from '../../record/causality/version-vector.ts';
@@ -9,10 +10,9 @@ import { isOverflowMark } from './overflowed-requests.ts';
 import { type AppliedRequest, isPlaceholder, type RegisterValue } from './register.ts';
 
 /**
- * The maximum number of idempotency keys in a register after a restore. It is twice the usual limit (`REQUESTS_MAX`),
- * so that a full list from the backup fits alongside a full current list. The codec accepts a list this long, because
- * it allows 2,048 further entries (`PROPOSAL_ID_KEEP_VERSIONS`) for requests without an idempotency key. Those requests
- * leave most of that room unused: they take only one entry per proposer.
+ * The maximum number of idempotency keys in a register after a restore: 1,000 (`REQUESTS_MAX`) current ones, and 1,000
+ * from the backup. The codec allows 3,048 listed requests in total. That leaves enough for the requests without an
+ * idempotency key, which take only one entry per proposer.
  */
 export const RESTORED_REQUESTS_MAX = 2_000;
 
@@ -23,8 +23,8 @@ export const RESTORED_REQUESTS_MAX = 2_000;
 export type RestoredMetadata = RegisterValue;
 
 /**
- * The past of a value that was backed up at `atMs`. `undefined` if the key had never been written: it has no value, or
- * only the *placeholder* that a transaction stores for such a key.
+ * The metadata to restore with a value that was backed up at `atMs`. `undefined` if the key had never been written: it
+ * has no value, or only the placeholder that a transaction stores for such a key.
  */
 export function extractRestoredMetadata(value: RegisterValue | null, atMs: number): RestoredMetadata | undefined {
   if (!value || isPlaceholder(value)) return undefined;
@@ -35,14 +35,12 @@ export function extractRestoredMetadata(value: RegisterValue | null, atMs: numbe
   return { version, writer, timeMs, expiresAtMs, requests, body: null, contentType: '', session: EMPTY_VECTOR };
 }
 
-/**
- * The requests in `past` that are not in `currentRequests`. Returns none for an idempotency record, a register that
- * stores the result (`answer`) of one transaction, because it must not get a second request.
- */
+/** The requests from the backup whose idempotency keys the register does not list. */
 function missingRequests(
   currentRequests: readonly AppliedRequest[],
   past: RestoredMetadata,
 ): readonly AppliedRequest[] {
+  // A register with an `answer` exists only to store the result of one transaction, and must not list a second request.
   if (currentRequests.some(({ answer }) => answer)) return [];
   // A request's id begins with a hash of its idempotency key.
   const keyOf = ({ id }: AppliedRequest): string => id.slice(0, IDEMPOTENCY_KEY_LENGTH);
@@ -61,8 +59,8 @@ export function withRestoredRequests(
   wallMs: number,
 ): readonly AppliedRequest[] {
   const missing = missingRequests(currentRequests, past);
-  // A register whose list was full stores further idempotency keys in separate records, and lists an overflow *mark* in
-  // their place. The mark does not count toward the limit, and is never omitted.
+  // The *overflow mark* is a list entry which says that further idempotency keys are stored outside the register.
+  // Without the mark, retries would not look there. So it is never omitted, and does not count toward the limit.
   const room =
     RESTORED_REQUESTS_MAX - currentRequests.filter((one) => one.hasIdempotencyKey && !isOverflowMark(one)).length;
   const missingWithoutMark = missing.filter((one) => !isOverflowMark(one));
@@ -91,9 +89,9 @@ export function withRestoredRequests(
 }
 
 /**
- * The version that a restored value must exceed. If the backup has version 50 and the register is at version 3, the
- * namespace was re-created. The former namespace may have issued versions above 50 after the backup, and these must not
- * be reused. The bound is then `versionByClock`, a number above every version issued so far.
+ * The version that a restored value must exceed: normally the current one. But if the backup has version 50 and the
+ * register is at 3, the namespace was re-created. The former namespace may have issued 51 and more after the backup,
+ * and no version may be reused. The bound is then `versionByClock`, a number above every version issued so far.
  */
 export function restoredVersionBase(currentVersion: number, past: RestoredMetadata, wallMs: number): number {
   return currentVersion >= past.version ? currentVersion : Math.max(past.version, versionByClock(wallMs));

@@ -1,8 +1,12 @@
-// Computes what readers see of an eventual key, from its stored values and its changes (CRDT entries).
-// If a put stored 10, and stores A and B have since added 2 and 3, readers see 15. Each store's sum is its *count*.
-// Other changes set fields or TTLs. A field edit also leaves a *stamp*, which records its time and writer. An edit that
-// may create the key, such as `HSET`, leaves a *creation*: a stamp that makes the object exist without a stored value.
-// An `endMs` is an expiry time, or infinity for never. *Legacy* means stored in the format of release 0.3.0.
+// Computes what readers see of an eventual key. A put stores a value. An *edit* (a partial update) leaves the stored
+// values alone, and adds *changes* (CRDT entries) to the record. Readers see the values with the changes applied:
+// - A *count* is the sum of one store's increments. A stored 10 with the counts 2 and 3 reads as 15.
+// - A field change sets or removes one field of an object, and a TTL change sets the key's expiry.
+// - A *stamp* records the time and writer of an object's last edit.
+// - A *creation* is a stamp that makes the object exist without a stored value, as after `HSET` on a new key.
+//
+// docs/internals/changes.md has the rules. An `endMs` is an expiry time, or infinity for never. *Legacy* data is in the
+// format of release 0.3.0, and must read as it does in that release.
 
 import type { StoreId } from '../../base/ids.ts';
 import { JSON_MEDIA } from '../../base/media-types.ts';
@@ -34,24 +38,23 @@ export interface ViewOptions {
 export type StoredValue = Sibling & { readonly body: Uint8Array };
 
 /**
- * One of the live values of a key, with counts added and TTLs applied. If `object` is set, it holds the current fields, and
- * `body` is only the stored base. The dot is the stored value's dot, or a change's dot if there is no stored value.
+ * One of the live values of a key, with counts added and TTLs applied. If `object` is set, it holds the current fields,
+ * and `body` lacks the field changes. The dot is the stored value's dot, or a change's dot if there is no stored value.
  */
 export interface VisibleValue extends StoredValue {
   /** The store that last changed the value. */
   readonly writer: StoreId;
   /**
-   * The stored values that this value is derived from. Only a hash or set of release 0.3.0 has several,
+   * The stored values that this value is derived from. Only a legacy hash or set has several,
    * and a value that consists only of changes has none.
    */
   readonly sources: readonly StoredValue[];
-  /** Set for an object with changes, and for a hash or set in the format of 0.3.0. */
+  /** Set for an object with changes, and for a legacy hash or set. */
   readonly object?: ResolvedObject | undefined;
 }
 
 /**
- * The reader's view of a key at one moment: its values with the changes (CRDT entries) applied. Every read and
- * every write uses this class, so they agree. docs/internals/changes.md has the rules. Objects are not
+ * The reader's view of a key at one moment. Reads and writes both use this class, so they agree. Objects are not
  * serialized here, because many readers want only one field: see `whole-values.ts`.
  */
 export class KeyView {
@@ -86,8 +89,9 @@ export class KeyView {
   }
 
   /**
-   * The same key including late changes, which arrived after the write that replaced them. `KeyParts` hides them under
-   * last-writer-wins, unless its last argument, `hidesLate`, is false.
+   * The same key with its *late changes* shown. Say that a client reads a field change at store A, and deletes the key
+   * at store B, which lacks the change. When the change reaches B, it is late: the delete has already replaced it.
+   * Under last-writer-wins, `KeyParts` hides such changes unless its last argument is false.
    */
   withLateChanges(): KeyView {
     const { record, viewOptions, parts } = this;
@@ -96,9 +100,11 @@ export class KeyView {
   }
 
   /**
-   * The incarnation (lifetime of the key, which began at `firstMs`) that a write continues. A node with a fast clock
-   * may have considered a value expired, and started a new incarnation. In a record without changes, that value can
-   * still be visible here, so `firstMs` is moved back to include it.
+   * The *incarnation* to which the next write belongs. An incarnation is one lifetime of the key. It starts, at
+   * `firstMs`, when a write finds the key absent.
+   *
+   * A record without changes can show a value of an earlier incarnation: a node with a fast clock took the value for
+   * expired and started a new one, but by this node's clock the value is still live. `firstMs` then covers both.
    */
   get incarnation(): Incarnation {
     const { incarnation } = this.parts;
@@ -125,9 +131,11 @@ export class KeyView {
   }
 
   /**
-   * Orders values latest first. An edit applies to all siblings, which then share its timestamp. Such ties are broken
-   * by the times of their puts, so that the edit does not change the winner. A tie with a number or other non-object
-   * skips that step if the key has only legacy counts, or none: release 0.3.0 broke such ties by dot alone.
+   * Orders values latest first: by `timeMs`, then by the time of their puts (`sources[0]`), then by dot.
+   *
+   * The second step keeps an edit from changing the winner. If two siblings were put at 1:00 and 2:00, an edit at 3:00
+   * gives both the `timeMs` 3:00, and the put of 2:00 must still win. The step applies only if both values have an
+   * `object`, or the key has a count that is not legacy. Other ties go straight to the dot, as in release 0.3.0.
    */
   #compare(left: VisibleValue, right: VisibleValue): number {
     const [one, other] = [left, right].map(({ object, sources }) =>
@@ -203,7 +211,7 @@ export class KeyView {
       const amount = this.amountOf(value, isLegacy);
       if (amount === undefined) return value;
       isAdded = true;
-      // A number expires at its own time. Only release 0.3.0 reported the expiry time of the counts instead, if that was later.
+      // A number keeps its own expiry time, unless the counts are legacy and expire later.
       const expiresAtMs = isLegacy ? neverToNull(Math.max(nullToNever(value.expiresAtMs), endMs)) : value.expiresAtMs;
       return {
         ...value,
@@ -235,7 +243,7 @@ export class KeyView {
       const hasFields = (): boolean =>
         table.pagesOfFields(rootPathOf(type)).some(({ summary }) => summary.fieldsWithValue > 0);
       if (creationsOfType.length === 0 && !(liveValues.length > 0 && hasFields())) return [];
-      // Without a creation, the object gets the earliest timestamp, so that it never wins over the value that has replaced it.
+      // Without a creation, these fields are left over from a replaced object. Time 0 keeps them from winning.
       const dotAndTime = creationsOfType.length > 0 ? stamp : { dot: stamp.dot, timeMs: 0 };
       const value = valueOfChange(
         dotAndTime,

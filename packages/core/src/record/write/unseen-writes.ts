@@ -1,7 +1,8 @@
-// Detects writes in a record that a client has not read, so that a read-modify-write can restart instead of creating a
-// conflict. A record has values and *changes* (CRDT entries from partial updates), which set or increment fields.
-// A client's context says what it has read: the writes that its `vector` covers, and possibly one more, `extraDot`.
-// `coveringVector` combines the two.
+// Finds the writes in a record that a client has not seen. A read-modify-write can then restart instead of creating a
+// conflict, and a partial update can avoid overwriting them.
+//
+// A record has values, from puts, and *changes*: CRDT entries from partial updates, which set or increment fields.
+// A client has seen the writes that its context's `vector` covers, and possibly one more, `extraDot`.
 
 import type { StoreId } from '../../base/ids.ts';
 import { type Context, coveringVector, hasSeen } from '../causality/context.ts';
@@ -24,8 +25,8 @@ export type RejectedOverlap = boolean | 'region' | 'all';
 export function hasUnseenWrite(record: VersionedRecord, context: Context): boolean {
   const { vector, extraDot: valueDot } = context;
   if (vector.size > 0) return !descends(coveringVector(context), record.vector);
-  // A context with an empty vector names a single value, and does not show which other values its client has read. So
-  // check only whether that value has been replaced, or an unread change has set or removed a field.
+  // A context with an empty vector names a single value, and does not show which other values its client has seen. So
+  // check only whether that value has been replaced, or an unseen change has set or removed a field.
   const isReplaced =
     valueDot !== undefined &&
     descends(record.vector, coveringVector(context)) &&
@@ -39,12 +40,13 @@ export function hasUnseenFieldChangeBy(store: StoreId, record: VersionedRecord, 
 }
 
 /**
- * Restores the unread changes that a *merge*, a partial update of fields, has replaced. Say that a client reads `size`
- * 1, another write sets 2, and the client then merges `size: 3`. The merge replaces the 2, although the client never
- * saw it. This puts the 2 back, in conflict with the 3, as if it had arrived a moment later.
+ * Puts back the unseen changes that a client's update has replaced. Here a *merge* is an update that sets some fields,
+ * not a merge of replicas. Say that a client reads `size` 1, another write sets 2, and the client then merges
+ * `size: 3`. That replaces the 2, which the client never saw. This function keeps the 2, in conflict with the 3, as if
+ * it had arrived a moment later.
  *
- * Returns `undefined` if the record has an unread value, or the merge replaced unread increments: only a put can then
- * replace exactly what the client has read.
+ * Returns `undefined` if the record has an unseen value, or the merge replaced unseen increments: only a put can then
+ * replace exactly what the client has seen.
  */
 export function keepUnseenChanges(
   beforeMerge: VersionedRecord,
@@ -65,7 +67,7 @@ export function keepUnseenChanges(
 }
 
 /**
- * Whether the merge has replaced an unread *count*, one store's sum of increments. It may have dropped the count, or
+ * Whether the merge has replaced an unseen *count*, one store's sum of increments. It may have dropped the count, or
  * added a *mark*, which cancels the increments of the store `countStore` up to the sequence `upTo`.
  */
 function replacesUnseenCount(beforeMerge: VersionedRecord, afterMerge: VersionedRecord, context: Context): boolean {
@@ -80,8 +82,8 @@ function replacesUnseenCount(beforeMerge: VersionedRecord, afterMerge: Versioned
 }
 
 function unseenChanges({ changes, vector }: VersionedRecord, context: Context): readonly CrdtEntry[] {
-  // A context that names its value by a digest (`valueSelector`) has no vector, so it cannot tell which changes were
-  // read.
+  // A context that names its value by a digest (`valueSelector`) has an empty vector, so it does not show which changes
+  // its client has seen. None are then reported as unseen.
   const cannotTell = context.vector.size === 0 && context.valueSelector !== undefined;
   if (!changes || cannotTell || descends(context.vector, vector)) return [];
   return decodePageChanges(changes.pagesOfFields()).filter(({ dot }) => !hasSeen(context, dot));

@@ -1,5 +1,5 @@
-// Readiness checks and waits that requests use. `packages/core/src/cluster/node-status.ts` decides
-// whether a node may read, write, vote or be ready.
+// Helpers with which a request checks whether a store can serve it, or waits until this node's store can. The rules for
+// when a node may read, write or vote are in `packages/core/src/cluster/node-status.ts`.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import type { StoreName } from '@meridian/core/base/ids';
@@ -9,8 +9,8 @@ import { withTimeout } from '../../runtime/timing.ts';
 import type { NodeContext } from '../context.ts';
 
 /**
- * Whether this store is being bootstrapped onto an empty disk, or after corruption. Other bootstraps keep the store's
- * existing data.
+ * Whether this store is bootstrapping because its disk is new, or its files were corrupt. False for a store that
+ * repeats its bootstrap for another reason, such as a rollback to a snapshot, because it keeps its rows meanwhile.
  */
 export function isBootstrappingWithoutData({
   bootstrap,
@@ -22,20 +22,19 @@ export function isBootstrappingWithoutData({
 }
 
 /**
- * Asserts that the node may still read, before it responds to a request that has waited. New requests
- * are checked by `access/status-guard.ts`. Despite its name, `notInLayout` is the error for any state that forbids
- * reads.
- * @throws REPLICA_UNAVAILABLE
+ * Asserts that the node may still read. `access/status-guard.ts` checks this when a request arrives, but the node's
+ * state can change while the request waits.
+ * @throws REPLICA_UNAVAILABLE, built by `notInLayout` for every state that forbids reads
  */
 export function ensureMayRead({ status }: Pick<NodeContext, 'status'>): void {
   if (!status.mayRead) throw notInLayout(status);
 }
 
 /**
- * Whether the replica `name` would probably respond to a request that needs `required` replicas.
- * - Another node's store must have a live node. This node's own store must have finished its bootstrap.
- * - If the store is a shared database, that database must be responding too. This check is skipped if `required` is 1:
- *   no other replica could substitute, so the request has to wait for that database.
+ * Whether a request with a quorum of `required` replicas should count on the replica `name`.
+ * - This node's own store must be bootstrapped. Any other store must have a live node.
+ * - The store's database must be responding, unless `required` is 1. That is typically a key with a single replica,
+ *   for which waiting for the database is the only alternative to failing.
  */
 export function isReplicaReachable(
   { self, bootstrap, status, peers }: Pick<NodeContext, 'self' | 'bootstrap' | 'status' | 'peers'>,
@@ -47,8 +46,9 @@ export function isReplicaReachable(
 }
 
 /**
- * Waits until this store is known not to have lost writes, so that it may write. Checks in a loop,
- * because writes can be blocked again meanwhile. `waitUntilWritable` returns a promise only while writes are blocked.
+ * Waits until this store may write. Writes are blocked while the store may have lost earlier ones, because it could
+ * reuse their sequence numbers. `waitUntilWritable` returns a promise only while writes are blocked. It is called in a
+ * loop, because they can be blocked again before this function resumes.
  * @throws the error from `timeoutError` if the deadline passes first, STORE_FULL, SHUTTING_DOWN
  */
 export async function untilWritable(
@@ -75,8 +75,8 @@ export function untilReadyToVote(
 }
 
 /**
- * Applies a timeout to `work` on this node's own store, without cancelling the work. Only a shared store gets the timeout, because its
- * database may hang or be unreachable.
+ * Applies a timeout to `work` on this node's own store, without cancelling the work. Only a *shared* store, one in an
+ * external database, gets the timeout, because the database may hang or be unreachable.
  * @throws REPLICA_UNAVAILABLE
  */
 export function withSharedStoreTimeout<Result>(
