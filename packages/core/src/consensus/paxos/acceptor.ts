@@ -1,17 +1,14 @@
-// The acceptor of CASPaxos (Rystsov, *CASPaxos: Replicated State Machines without logs*, 2018), for one register. Each function takes
-// the register's state and a message, and returns the new state and the reply. It keeps the invariants of `RegisterState`.
+// The acceptor of CASPaxos (Rystsov, *CASPaxos: Replicated State Machines without logs*, 2018), for one register. Each
+// function takes the register's state and a message, and returns the new state and the reply. The state
+// (`RegisterState`) has the `promised` ballot, the last `accepted` proposal, and the last one known to be chosen
+// (`committed`). A ballot's number is its *round*. Each value also has a *version*, its ETag, which is never reused.
 //
-// A state of `undefined` means that this store has no row for the register. The key may have been deleted and its row removed. So the
-// acceptor then acts as if it had promised `floor`, an upper bound on the ballot rounds and the versions of all removed
-// rows (floor.ts). `storedOrFloorState` returns that assumed state, or the stored state if there is a row.
-//
-// A state's `committed` is the last proposal that this store knows to be chosen.
-//
-// An accepted proposal is *hearsay* if the store only copied it from other replicas after losing its disk. It is
-// reported to proposers, but does not count as this store's vote.
-//
-// Each prepare, accept and query lists the key's replicas with their store ids (`members`). If this store knows another
-// id for a replica, a disk was replaced, and the reply is `stale-member`.
+// Paxos assumes that an acceptor never forgets. A store can forget in two ways (docs/internals/registers.md):
+// - It removes the rows of deleted keys, and keeps only `floor`, an upper bound on their rounds and versions. For a key
+//   without a row (`storedState` is `undefined`), it acts as if it had promised the floor.
+// - It loses its disk, and returns with a new store id. Each prepare, accept and query lists the replicas' ids
+//   (`members`), and gets the reply `stale-member` if this store knows a different id. The new disk copies proposals
+//   from other replicas. Such a copy is *hearsay*: it is reported to proposers, but is not this store's vote.
 
 import type { StoreId, StoreName } from '../../base/ids.ts';
 import { type Ballot, compareBallots, higherBallot, sameBallot } from './ballot.ts';
@@ -105,19 +102,20 @@ export function acceptOffer(
   const [{ ballot }, base, acceptedBallot] = [offer, offer.base as OfferBase, state.accepted?.ballot];
   // A read may have propagated the proposal to this replica before the offer arrived.
   if (sameBallot(acceptedBallot, ballot)) return accept(storedState, offer, knownId, floor);
-  // If this replica has no value, the key may have been deleted and its row removed since the base was read. That is
-  // ruled out if the base's round is above `floor.round`. If the proposer found the key empty (no `base.ballot`), it
-  // picked a version above `base.floorVersion`, so this replica must not have removed any higher version.
+  // A replica without a value may have removed the key's row after a delete, so it compares the base with its floor:
+  // - A base whose round is not above the floor may be a value that was deleted since.
+  // - Without a base (the proposer found the key empty), the offered version is only known to exceed `floorVersion`,
+  //   the highest floor that the proposer knew. If this replica's floor is higher, the version may have been used.
   const mayBeRemoved = base.ballot ? base.ballot.round <= floor.round : base.floorVersion < floor.version;
   if (!acceptedBallot && mayBeRemoved)
     return unchanged(state, { kind: 'refused', ballot, promised: floorBallot(floor) });
   const hasLater = acceptedBallot !== undefined && (!base.ballot || compareBallots(acceptedBallot, base.ballot) > 0);
-  // The proposer assumed that `pastMs` has passed, for example to expire a value. This replica's clock must agree.
+  // `pastMs` is a time that the proposer treated as past, such as a value's expiry. This replica's clock must agree.
   if (hasLater || wallMs < base.pastMs) return unchanged(state, rejection(ballot, state));
   return accept(storedState, offer, knownId, floor);
 }
 
-/** Replies to a read with the register's state. Promises nothing and changes nothing. */
+/** Replies to a read with the state that this replica holds. Promises nothing and changes nothing. */
 export function query(
   storedState: RegisterState | undefined,
   { members }: Query,
@@ -193,6 +191,7 @@ function mergeStates(
     accepted,
     committed: isAcceptedChosen ? accepted : committed,
     isHearsay: !isAcceptedChosen && isCandidateHearsay,
+    // `missed` flags an empty register that may lack a chosen value, so it is cleared once there is a proposal.
     missed: accepted ? undefined : state.missed,
   };
   const changed =

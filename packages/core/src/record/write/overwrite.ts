@@ -1,12 +1,13 @@
-// Applies puts and deletes to keys that have changes (CRDT entries). merge/update.ts handles keys without changes.
-// A change applies to one field, or is *key-level*, like a TTL or the key's own counter, and has the path `KEY_PATH`.
-// A *count* is one store's sum of increments. If A's count is 5 and the client saw a *total* of 3, its put leaves a
-// *mark* of 3. Readers subtract the mark, so 2 survive. If a field's count has not arrived here yet, the put leaves an
-// *early mark*, which names the field only by the digest of its path.
-// If the write replaces only one sibling, the others must still show the changes that it removes. So they are
-// *folded*: stored again with those changes applied.
-// Release 0.3.0 stored a TTL as a sibling, with the content type `LIFETIME`. It also wrapped a value or tombstone that
-// overwrote a counter, which `unwrapOverwrite` undoes.
+// Applies a put or a delete to a record that has *changes*: the CRDT entries that partial updates store alongside the
+// siblings. A change belongs to one field or to the key itself (`KEY_PATH`), as a TTL does. merge/update.ts handles the
+// simple case without changes. docs/internals/changes.md has the numbered rules.
+//
+// The write replaces the siblings and changes that its client has seen, usually by dropping them. Two cases need more:
+// - Counters (rule 4). A *count* is the sum of one store's increments, and may have grown since the client read it. Say
+//   that A's count is 5, and the client saw a *total* of 3. The write keeps the count and adds a *mark* of 3, which
+//   readers subtract, so 2 survive.
+// - Replacing only one sibling (rule 8). X and Y are siblings, and both show the change `paid`. A put that replaces X
+//   drops `paid`, but Y must still show it. So the change is *folded* into Y: Y is stored again with `paid` applied.
 
 import { invariant } from '../../base/invariant.ts';
 import { EARLIEST_INCARNATION, EMPTY_DIGEST_LIST } from '../causality/causal-metadata.ts';
@@ -30,8 +31,9 @@ import type { FoldedSibling } from './other-values.ts';
 import { isFullyReplaced, seenCountsNotYetReceived, seenTotalOf, seenTotalsAt } from './seen-counts.ts';
 
 /**
- * Writes a value or a tombstone that replaces the values and changes that `context` has seen, or all of
- * them if there is no context. If `folded` is given, the values in it are the only old siblings that stay.
+ * Writes `value`, a tombstone if it has no body, over the record in `key`. It replaces what `context` has seen, or
+ * everything if there is no context. `writing` has the write's dot and time.
+ * A write that replaces only one sibling passes `folded`: the other siblings that stay, with the changes folded in.
  */
 export function overwrite(
   key: KeyView,
@@ -47,9 +49,9 @@ export function overwrite(
     folded && context
       ? restrictContextTo(context, key.record.vector)
       : effectiveContext(key.record, context, key.viewOptions.isLww);
-  // Under last-writer-wins, say that a put's client had read write W, which this store lacked. When W arrives, the put
-  // only hides it. A delete of that put must remove W too, or W would become visible. The tombstone's `causal.seen`
-  // covers W, because it includes the writes that the put had seen.
+  // Under last-writer-wins, a delete also replaces what the deleted value's writer had seen (the tombstone's
+  // `causal.seen`). Say that a client read write W elsewhere, and made a put here before W arrived. That put does not
+  // replace W, but only wins over it. If a delete removed just the put, W would become visible.
   const seenByDelete = key.viewOptions.isLww && !value.body ? value.causal?.seen : undefined;
   const replaced = seenByDelete ? { ...seen, vector: join(seen.vector, seenByDelete) } : seen;
   const draft = new Draft(key, writing, rules, key.viewOptions.isLww ? replacedLosers(key, context, replaced) : []);
@@ -57,17 +59,20 @@ export function overwrite(
 
   const fieldChanges = decodePageChanges(key.parts.table.pagesOfFields());
   const allChanges = [...draft.keyLevelChanges, ...fieldChanges];
-  // The client may have read a write W that this store lacks, and W may have replaced this record's marks with new
-  // ones. Merging W would then drop both sets: the old marks as replaced by W, and W's as replaced by this write.
-  // Readers would add the replaced increments to the value again. So the old marks get this write's dot.
+  // If the client has read a write W that this store lacks, the record's marks get this write's dot. W may have
+  // replaced them with marks of its own, and merging W would then drop both sets: the record's as replaced by W, and
+  // W's as replaced by this write. The replaced increments would be counted again.
   if (!descends(key.record.vector, seen.vector)) draft.renewMarks(allChanges);
   if (seenByDelete) draft.drop(allChanges.filter((one) => covers(seenByDelete, one.dot)));
   replaceAt(draft, KEY_PATH, draft.keyLevelChanges, seen);
   for (const group of groupByPath(fieldChanges)) replaceAt(draft, (group[0] as CrdtEntry).path, group, seen);
+  // The client may have seen field counts that have not arrived here. Its context has only a digest of each field's
+  // path, so such a count gets an *early mark*, stored under the digest.
   for (const [digest, store, total] of context ? seenCountsNotYetReceived(key.record.vector, context) : [])
     draft.addMark(earlyMarkPathOf(digest), store, total);
 
-  // Tombstones are dropped even if the context has not seen them, as in `updateRecord`.
+  // Unseen siblings stay, except tombstones, as in `updateRecord`. Two forms from release 0.3.0 can occur: a `LIFETIME`
+  // sibling is a TTL, and a value or tombstone that overwrote a counter is wrapped.
   const keptSiblings =
     folded?.map((one) => foldedSibling(draft, one, seen.vector)) ??
     draft.siblings.filter(
@@ -80,9 +85,8 @@ export function overwrite(
 }
 
 /**
- * The stored form of a folded value. Its causal metadata is kept, except for two fields: `seen` now also covers the
- * `replaced` writes, and `foldedMs` rises with each fold, so that merges keep the latest form.
- * The numbered rules are those of docs/internals/changes.md.
+ * The sibling that stores a folded value. It keeps its dot and its causal metadata, except for two fields: `seen` now
+ * also covers the `replaced` writes, and `foldedMs` rises, because a merge keeps the form that was folded last.
  */
 function foldedSibling(
   { rules, timeMs }: Draft,
@@ -110,17 +114,17 @@ function foldedSibling(
   return { ...sibling, ...storedFormOf(foldedValue, rules.compression), expiresAtMs, causal };
 }
 
-/** Drops the changes at one path that the client has seen, and marks the parts of counts that it has seen. */
+/** Replaces the changes at one path: drops those that the client has seen, and marks the counts that it saw in part. */
 function replaceAt(draft: Draft, path: Path, changes: readonly CrdtEntry[], seen: Context): void {
   const isReplaced = (change: CrdtEntry): boolean =>
     covers(seen.vector, change.dot) || (change.kind === 'count' && isFullyReplaced(change, seen));
   draft.drop(changes.filter(isReplaced));
   if (path !== KEY_PATH && changes.every(({ kind }) => kind === 'field')) return;
   for (const [store, total] of seenTotalsAt(path, seen) ?? []) {
-    // A total that the client has seen is marked even if its count has not arrived here, with two exceptions:
-    // - the count of a field, which gets an early mark instead;
-    // - the key's own counter, if the client replaces only one object (`SELECT_BY_DOT`), of which that counter is no
-    //   part.
+    // Mark each total that the client has seen. Its increments need not have arrived here, except:
+    // - for a field, because `overwrite` otherwise leaves an early mark;
+    // - for the key's own counter, if the client replaces only one object (`SELECT_BY_DOT`). That counter is no part of
+    //   the object.
     const needsCount = path !== KEY_PATH || seen.valueSelector === SELECT_BY_DOT;
     if (!needsCount || covers(draft.key.record.vector, { store, ...total })) draft.addMark(path, store, total);
   }
@@ -132,16 +136,17 @@ function replaceAt(draft: Draft, path: Path, changes: readonly CrdtEntry[], seen
 
 /**
  * The replaced values that go to the ledger: those that had lost a conflict, and also the winner if the client may
- * never have seen it. If fields of an object conflict, each losing writer has its own `version` of the object. The
- * put that stored the object can be such a writer (`PUT_PARTY`). Its version is also replaced if `seen` covers that
- * put's dot, `version.baseDot`.
+ * never have seen it.
+ * If fields of an object conflict, each writer that lost has a `version` of the object with its own field values. The
+ * put that stored the object can be such a writer (`PUT_PARTY`). Its version also counts as replaced if `seen` covers
+ * the put's own dot, `version.baseDot`.
  */
 function replacedLosers(key: KeyView, context: Context | undefined, seen: Context): readonly WholeValue[] {
   const { record, values, parts } = key;
   const [winner] = values;
   if (!winner) return [];
   const isWinnerKnown = !context || (hasSeen(context, winner.dot) && descends(record.vector, coveringVector(context)));
-  // Each field edit leaves a *stamp*. Without one, no fields can be in conflict.
+  // A single value has no losers unless its fields were edited, which leaves an entry in `stamps`.
   if (isWinnerKnown && values.length === 1 && parts.stamps.length === 0) return [];
   const allValues = wholeValuesOf(key);
   return [...allValues.slice(0, isWinnerKnown ? 0 : 1), ...losersOf(key, allValues)].filter(
@@ -152,8 +157,8 @@ function replacedLosers(key: KeyView, context: Context | undefined, seen: Contex
 }
 
 /**
- * When the key would have expired without the delete, or `null` for never. Increments that the delete has not seen
- * expire at that time too. A winner without `sources` has no stored value, and consists only of changes.
+ * The expiry time for a delete's tombstone: when the key would have expired, or `null` for never. Increments that
+ * survive the delete expire then (rule 6). A winner without `sources` consists only of changes.
  */
 function formerExpiryOf({ parts, values }: KeyView): number | null {
   const [winner] = values;
@@ -162,10 +167,9 @@ function formerExpiryOf({ parts, values }: KeyView): number | null {
 }
 
 /**
- * The latest expiry time of the key's *implied* TTLs, if it has no other TTL. An implied TTL (`isDefaultTtl`) is a
- * fallback that any explicit TTL overrides.
- * Setting the TTL of a deleted key stores such a TTL, for concurrent edits that survive the delete
- * (`touch-deleted.ts`). A further delete must carry that time forward.
+ * The latest expiry time of the key's TTLs, if all are *implied* (`isDefaultTtl`): fallbacks that any explicit TTL
+ * overrides. Setting the TTL of a deleted key leaves such a TTL for the concurrent edits that survive the delete
+ * (`touch-deleted.ts`), and a further delete must keep its time.
  */
 function impliedExpiryIn(changes: readonly CrdtEntry[]): number | null {
   const ttls = changes.filter((change) => change.kind === 'ttl');

@@ -53,24 +53,26 @@ const NOTICE_ROWS_MAX = 512;
 const NOTICE_BYTES_MAX = 512 * 1024;
 
 /**
- * This node's view of a store that other nodes also write to. It receives their commits from their notices and from
- * the database, delivers all commits in order, and detects if the database has lost commits.
- * A *notice* is the message in which a node reports one of its commits to the store's other nodes. The *index* lists
- * the store's rows in write order, and the store's *sequence* is the number of its latest write.
+ * This node's view of a store that several nodes share in one database (docs/internals/shared-stores.md). It has two
+ * jobs. `SharedStoreAccess` documents most of the public members.
  *
- * A database loses commits by a restore, or a failover to a lagging standby. For example, this node knows of
- * transaction 8, but the database ends at 7. A node that detects this gives the store a new id. Until then the store is
- * *regressed*, and accepts no writes. `epoch` counts these losses and id changes, so that a response that was requested
- * before one of them is not mistaken for a further loss.
+ * It *delivers* the commits of all nodes to this node's listeners, ordered by *sequence*, the store's write number.
+ * Each node reports its commits to the others in *notices*. Commits whose notices are missing are read from the
+ * database's *index*, which lists the rows by sequence.
+ *
+ * It also detects lost commits, after a restore or a failover to a lagging standby. Each transaction has a number
+ * (`version`) and a unique name. If this node knows of transaction 8, but the database ends at 7 or has another name
+ * for 8, the store is *regressed*: it accepts no writes until a node gives it a new id. Each loss and each new id
+ * raises `knownState.epoch`, so that a response to an earlier request is not mistaken for a further loss.
  */
 export class SharedView implements SharedStoreAccess {
   readonly #database: SharedDatabase;
   readonly #clock: Clock;
   readonly #onError: (error: unknown) => void;
   readonly #commits: OrderedCommits;
-  /** Get the commits of all nodes, in order. */
+  /** Registered by `onCommit`. They get the commits of all nodes, in order. */
   readonly #commitListeners: ((commit: StoreCommit) => void)[] = [];
-  /** Get a notice for each commit of this node, to send to the other nodes. */
+  /** Registered by `onChange`. They get a notice for each of this node's own commits, to send to the other nodes. */
   readonly #changeListeners: ((notice: CommitNotice) => void)[] = [];
   /**
    * The store's state and latest transaction as this node knows them. Its `adoptOrDetectLoss` takes a state that was
@@ -130,7 +132,7 @@ export class SharedView implements SharedStoreAccess {
     return this.knownState.transactionToReport;
   }
 
-  /** The current primary's period in the database's history. Each promotion of a standby starts a new timeline. */
+  /** The period of the database's current primary. Each promotion of a standby starts a new timeline. */
   get timeline(): Timeline | undefined {
     return this.#database.timeline;
   }
@@ -143,7 +145,10 @@ export class SharedView implements SharedStoreAccess {
     this.#database.clearRowCache?.();
   }
 
-  /** Set if a standby was promoted and then vanished, while the previous primary has every known transaction. */
+  /**
+   * Set if this node could return to the previous primary: the promoted standby is gone, and no known commit would be
+   * lost.
+   */
   get unusedTimeline(): UnusedTimeline | undefined {
     return this.#database.unusedTimeline;
   }
@@ -179,6 +184,9 @@ export class SharedView implements SharedStoreAccess {
     this.#caughtUp.recordReport(sequence, atMs, this.#commits.deliveredTo);
   }
 
+  /**
+   * Registers the function by which `checkForLossWithOtherNodes` asks the other nodes for their latest transactions.
+   */
   onReconnected(ask: () => Promise<readonly (TransactionRef | undefined)[]>): void {
     this.#fetchLatestFromOtherNodes = ask;
   }
@@ -191,6 +199,7 @@ export class SharedView implements SharedStoreAccess {
     this.#changeListeners.push(listener);
   }
 
+  /** `listener` is called when the store becomes regressed, with the sequence that it had reached before the loss. */
   onRegressed(listener: (seen: Sequence) => void): void {
     this.knownState.onRegressed(listener);
   }
@@ -244,10 +253,10 @@ export class SharedView implements SharedStoreAccess {
     const { id: store, sequence: upTo } = changes.after;
     // `listsAllRows`: no key has changed that is missing from `rows`.
     if (upTo > before.sequence) this.#commits.add({ from: before.sequence, upTo, rows, listsAllRows: true });
-    // Whether anything but rows has changed: the store's id, its replication positions or its metadata entries.
+    // Whether anything but rows has changed: the store's id, replication positions or metadata entries (`notes`).
     const changesState =
       before.id !== store || before.positions !== changes.after.positions || before.notes !== changes.after.notes;
-    // A transaction has a number (`version`) and a unique name. `before` is the name of its predecessor.
+    // `before` names the preceding transaction, so that a receiver can check that this one continues its history.
     const transaction = {
       version: stateAfter.version,
       name: stateAfter.transaction,
@@ -292,29 +301,35 @@ export class SharedView implements SharedStoreAccess {
     }
   }
 
-  /** `#caughtUp` stops waiting for a reported sequence, which may now never be reached, and delivery restarts. */
+  /**
+   * The database will reuse the sequences of the lost commits. So a sequence that was reported earlier is no longer a
+   * goal to catch up to, and all rows are delivered again, from the start of the index.
+   */
   #onLostCommits(): void {
     this.#caughtUp.dropAwaitedReport();
     this.#commits.reset();
   }
 
   /**
-   * The store got its new id at the sequence `renewedAt`. Any commits that were delivered beyond that sequence are not
-   * in the database any more, so delivery then restarts from the beginning.
+   * The store got its new id at the sequence `renewedAt`. If this node has delivered commits beyond that sequence, the
+   * database has lost them, as in `#onLostCommits`.
    */
   #onNewId(renewedAt: Sequence): void {
     this.#caughtUp.dropAwaitedReport();
     if (renewedAt < this.#commits.deliveredTo) this.#commits.reset();
   }
 
-  /** Whether these rows include everything that this node has seen. If not, starts a refresh. */
+  /**
+   * Whether a read's result has the store id and the latest transaction that this node knew of. If not, starts a
+   * refresh.
+   */
   isRecent(view: SharedRows): boolean {
     const isRecent = this.knownState.acceptIfUpToDate(view);
     if (!isRecent) this.#refreshInBackground();
     return isRecent;
   }
 
-  /** Reads, then checks the state, because the database may have lost commits in between. */
+  /** Runs `read`, and returns its result only if the database has lost no commits and the store has kept its id. */
   async readAndCheckForLoss<Page>(read: () => Promise<Page>): Promise<Page> {
     for (let attempt = 0; attempt < READ_ATTEMPTS; attempt++) {
       const { epoch, latestTransaction } = this.knownState;

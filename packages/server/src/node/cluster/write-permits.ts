@@ -15,8 +15,13 @@ import { PEER_TIMEOUT_MS } from '../runtime/limits.ts';
 import type { Sleeps } from '../runtime/sleeps.ts';
 
 // A forwarded write must not be applied after its sender has given up on it, because it could then overwrite later
-// writes. So each forwarded write carries a *permit*: its send time, and how long the sender will wait. The permit also
-// expires early, unless the sender keeps *renewing* it with *pongs*, its responses to the receiver's pings.
+// writes. So it carries a *permit*: its send time, and how long the sender will wait. The receiver applies the write
+// only while the permit is valid (docs/internals/placement.md).
+//
+// The sender also gives up early if the receiver falls silent. It promises only to wait for `PEER_TIMEOUT_MS` (two
+// seconds) after sending the write, and after each ping from the receiver. So the permit must be *renewed* by *pongs*,
+// the sender's responses to those pings: if the receiver pings at 10 s and gets a pong, the permit is good until almost
+// 12 s, unless the write times out first. Once the sender has abandoned a write, all its later pongs say so.
 
 /** The receiver uses only this fraction of each period that the sender waits, to allow for clock drift. */
 const USABLE_FRACTION = 0.99;
@@ -29,14 +34,9 @@ const PINGS_KEPT = 4;
 const SLEEP_MS_MIN = 500;
 
 /**
- * Write permits let the receiver of a forwarded write know that its sender is still waiting
- * (docs/internals/placement.md). One instance serves both directions of one connection. The times in permits and
- * renewals are on the receiver's monotonic clock, which the sender estimates from pings. If a ping is delayed, the
- * estimate is too low, which is safe: it only makes a write look older.
- *
- * The sender (`Calls`) promises to wait for `PEER_TIMEOUT_MS` (two seconds) after sending a write, and after each ping
- * to which it responds, unless the write times out first. So if the receiver pings at 10 s and gets a pong, the permit
- * is good until almost 12 s. Once the sender has abandoned a write, all its later pongs say so.
+ * Issues and checks the permits of one connection, in both directions.
+ * All times in permits and renewals are on the receiver's monotonic clock, which the sender estimates from pings. A
+ * delayed ping makes the estimate too low, which is safe: it only makes a write look older.
  */
 export class WritePermits {
   readonly #clock: Clock;
@@ -110,7 +110,8 @@ export class WritePermits {
         const renewedUntilMs = sent ? Math.max(sentAtMs, this.#renewedAtMs) + USABLE_FRACTION * PEER_TIMEOUT_MS : endMs;
         const atMs = this.#clock.monotonicMs();
         const leftMs = Math.min(endMs, renewedUntilMs) - atMs;
-        // If this machine was suspended after the last renewal before the write arrived, the write's age is unknown.
+        // The monotonic clock stops while this machine is suspended, so a suspension hides the write's true age. Any
+        // suspension counts that came after `renewedAtMs`, the latest renewal at the time of the write's arrival.
         if (sent && this.#sleeps.sleptSinceMs(renewedAtMs, atMs) >= SLEEP_MS_MIN) isOver = true;
         isOver ||= leftMs <= 0 || this.#isClosed || id <= this.#givenUpThere;
         return isOver ? 0 : leftMs;

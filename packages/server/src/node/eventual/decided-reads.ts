@@ -31,10 +31,12 @@ type Outcomes = readonly ReadOutcome[];
 type ByteCounter = ((bytes: number) => void) | undefined;
 
 /**
- * Reads keys of an eventual namespace at their decider: the replica that serializes read-modify-writes in a
- * region (`deciders.ts`). Its methods return synchronously if this store can respond immediately.
- * Between nodes, such a read is a `READ_STEP` call (a *step* is an atomic operation on several keys). The call can also
- * take a reservation on its keys or, if it has no keys, end a reservation.
+ * Reads keys of an eventual namespace at their *decider*: the one replica in each region that orders a key's
+ * read-modify-writes (`deciders.ts`). Another replica may lag behind the decider, and an update based on its value
+ * would have to retry. If this store is the decider and need not wait, a read returns its result without a promise.
+ *
+ * A read at another node is a `READ_STEP` call (a *step* is an atomic operation on several keys). A call with a
+ * reservation's name also reserves its keys (`KeyReservations`) or, if it has no keys, ends that reservation.
  */
 export class DeciderReads {
   readonly #context: Dependencies;
@@ -50,7 +52,8 @@ export class DeciderReads {
   /** Reads one key. The result includes the decider's record, and whatever the consistency level guarantees. */
   read(key: RecordKey, token: SessionToken, request: RunningRequest): ReadOutcome | Promise<ReadOutcome> {
     const { level, reservationName: reservation } = request;
-    // The decider is needed for a reservation, or if a region has several replicas and the level is below `quorum`.
+    // An ordinary read suffices if it reserves nothing, and either no region has several replicas, or the level asks a
+    // majority of all replicas.
     const needsDecider =
       reservation !== undefined || (hasChoiceOfDecider(this.#context, key) && !countsAllRegions(level));
     if (!needsDecider) return this.#reads.read(key, token, request);
@@ -188,9 +191,9 @@ export class DeciderReads {
   }
 
   /**
-   * Reads from this store, after taking the request's reservation, and fetching any writes that it may lack from its
-   * *neighbours*, the key's other replicas in this region. If it cannot catch up, it rejects a peer's read, and the
-   * peer tries the next replica. It still serves this node's own clients, because no replica is left to try for them.
+   * Reads from this store. First takes the request's reservation, and fetches any writes that this store may lack from
+   * its *neighbours*, the key's other replicas in this region. If that fetch fails, a peer's read is rejected, so that
+   * the peer tries the next replica. This node's own read proceeds, because no replica is left to try.
    */
   #readHere(
     keys: readonly RecordKey[],

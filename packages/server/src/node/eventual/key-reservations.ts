@@ -14,25 +14,29 @@ interface Reservation {
   readonly beganAtMs: number;
   readonly keys: readonly RecordKey[];
   cancelTimer: CancelTimer;
-  /** The other nodes of this store that were asked for the same reservation. */
+  /** The other nodes of a shared store that were asked to reserve the keys too. `end` notifies them. */
   otherNodes?: readonly NodeName[];
 }
 
-/** A reservation expires this long after its last read, because its node may have failed. */
+/** A reservation expires this long after its last read, because its holder may have failed. */
 const RESERVATION_MS = 1_000;
 /** Reads can extend a reservation, but a read that starts more than this long after it was granted must queue again. */
 const RESERVATION_MS_MAX = 2_000;
 
 /**
- * Reservations on the keys whose read-modify-writes this store serializes for its region.
- * A read-modify-write that must retry because of a concurrent write takes a reservation, and other writes then wait
- * until it has written. Otherwise it could starve, especially if it comes from another node. Reservations provide only
- * fairness: an update's correctness comes from the check in the store's transaction.
+ * Keeps read-modify-writes of eventual keys from starving. Such an update must retry if another write comes between its
+ * read and its write. On a hot key it could retry forever, especially if it comes from another node.
+ *
+ * So the retry picks a unique `name`, and sends it with both its read and its write. The read *reserves* the keys under
+ * that name, at the store that orders their updates. Writes without the name then wait until the reservation ends.
+ *
+ * Reservations provide only fairness: an update is correct because the store's transaction checks for a conflicting
+ * write. They are kept in memory, so if several nodes share the store's database, each node must reserve the keys.
  */
 export class KeyReservations {
   readonly #context: Dependencies;
   readonly #locks: KeyLocks;
-  /** The active reservations, by name. */
+  /** The granted reservations, by the name that their holder picked. */
   readonly #reservations = new Map<string, Reservation>();
 
   constructor(context: Dependencies) {
@@ -41,13 +45,13 @@ export class KeyReservations {
   }
 
   /**
-   * Waits for a reservation, or extends it. Each node of a shared store grants its own reservation, and they are taken
-   * in order of node name to avoid deadlocks. A node that does not respond promptly is skipped.
+   * Reserves the keys, or extends their reservation, at this node and the other healthy nodes of its store
+   * (`siblings`). The nodes are asked in order of node name, to avoid deadlocks. A node that does not respond promptly
+   * is skipped.
    * @throws RATE_LIMITED
    */
   async take(name: string, keys: readonly RecordKey[], request: RunningRequest): Promise<void> {
     const { peers, self } = this.#context;
-    // Here `siblings` are not values, but the other healthy nodes that share this store.
     const siblings = peers.nodesSharingOwnStore().flatMap((peer) => (peers.gradeOf(peer) === WELL ? peer.node : []));
     for (const node of [self.node, ...siblings].sort()) {
       if (node === self.node) await this.takeOnThisNode(name, keys, request);
@@ -65,7 +69,7 @@ export class KeyReservations {
 
   /** Requests a reservation from another node of this store. With no keys, ends the reservation. */
   #reserveAtNode(node: NodeName, name: string, keys: readonly RecordKey[], timeoutMs: number): Promise<unknown> {
-    // A `READ_STEP` from a node of the same store reads nothing, and only reserves. `'turn'` serves as the request id.
+    // `READ_STEP` normally reads too, but between nodes of one store it only reserves. `'turn'` is the request id.
     return this.#context.calls
       .call(node, 'turn', timeoutMs, [READ_STEP, keys, name], readStepResult)
       .catch(() => undefined);
@@ -75,8 +79,8 @@ export class KeyReservations {
   takeOnThisNode(name: string, keys: readonly RecordKey[], { deadline }: RunningRequest): Promise<void> {
     const timer = (): CancelTimer => this.#context.clock.timer(RESERVATION_MS, () => this.end(name));
     const existing = this.#reservations.get(name);
-    // Extend an existing reservation, unless it is too old or for other keys. In that case, end it and queue again, so
-    // that a client that only reads cannot block writers forever.
+    // A further read extends the reservation. If the reservation is for other keys, or too old, the reader queues
+    // again. The age limit keeps a client that only reads from blocking writers forever.
     if (
       existing &&
       (deadline.startedAtMs - existing.beganAtMs > RESERVATION_MS_MAX || !existing.keys.includes(keys[0] as RecordKey))
@@ -116,8 +120,8 @@ export class KeyReservations {
   }
 
   /**
-   * Runs the callback `store`, which commits the writes, once no other request has reserved these keys. If the request
-   * holds the reservation itself, a successful write ends it.
+   * Commits the writes, by calling `store`, once no other request has reserved their keys. The holder of a reservation
+   * does not wait, and its reservation ends if all its writes succeed.
    */
   whenUnreserved<Result>(
     writes: readonly { readonly key: RecordKey }[],

@@ -29,16 +29,18 @@ export interface TombstoneToRemove extends Proposal {
 }
 
 /**
- * If the replicas agree to a removal, a Paxos round (a ballot's number) that is at least as high as any that they have
- * promised for the key. Otherwise `undefined`.
+ * `undefined` if a removal is rejected. Otherwise a round (a ballot's number) at least as high as any that the agreeing
+ * replicas have promised for the key. The asking store raises its floor to this round when it removes the row.
  */
 type Agreement = number | undefined;
 
 /**
- * The protocol by which the replicas of a Paxos register agree to remove its tombstone. This class
- * implements both the requesting and the responding side.
- * Removing a row would erase its Paxos promise. So before a replica agrees, it raises its floor: the
- * ballot that counts as promised for every key without a row.
+ * Both sides of the protocol by which the replicas of a Paxos register agree that its tombstone may be removed. All
+ * must agree, because a single replica with an older value could revive the key.
+ *
+ * Removing a row also erases its Paxos promise and its value's version. So each store keeps a *floor* per namespace, an
+ * upper bound on the rounds and versions of removed rows, which counts as promised for every key without a row. A
+ * replica raises its floor on disk before it agrees. See "Removing deleted keys" in docs/internals/registers.md.
  */
 export class TombstoneRemovalProtocol {
   readonly #context: Dependencies;
@@ -114,10 +116,7 @@ export class TombstoneRemovalProtocol {
     return (await Promise.all(responses)).flat();
   }
 
-  /**
-   * Handles a replica's request to remove tombstones. Before this store agrees, it raises its floor on disk.
-   * The floor is the Paxos ballot that counts as promised for every key without a row.
-   */
+  /** Handles another replica's `requestAgreement`. This store raises its floor, but removes no rows. */
   async handleRemovalRequest([, members, [round, version], tombstones]: TombstonesCall): Promise<AgreementResult> {
     const { store, catalog, localStore } = this.#context;
     const { id } = store;
@@ -125,9 +124,8 @@ export class TombstoneRemovalProtocol {
     const response = await localStore.update(
       tombstones.map(([key]) => key),
       (view): UpdateDecision<readonly [agreed: readonly boolean[], promisedRound: number]> => {
-        // Agree to nothing while the layout changes, because other stores may be copying these keys.
-        // Nor may a store agree while it does not count toward quorums (`countsTowardQuorum`), or after its id has
-        // changed.
+        // Agree to nothing after this store's id has changed, while it does not count toward quorums, or while the
+        // layout changes. During a layout change, other stores may be copying these keys.
         if (view.store !== id || catalog.layout.isChanging || !this.#context.status.countsTowardQuorum)
           return { writes: [], result: [[], 0] };
         const floor = { round, version };
@@ -138,7 +136,7 @@ export class TombstoneRemovalProtocol {
           if (!catalog.isHeldHere(key) || !this.#includesAllReplicas(ids, key)) return false;
           if (!this.#agrees(key, view.record(at), { round: tombstoneRound, proposer })) return false;
           namespaces.add(namespaceIdOf(key));
-          // Backups include this list, so that a restore can tell a removed key from one that never arrived.
+          // Backups include the list of removed keys, so that a restore can tell them from keys that never arrived.
           localStore.removedRegisters.add(view, namespaceIdOf(key), [[key, tombstoneRound]]);
           const bytes = view.record(at);
           const state = bytes && decodeRegister(bytes);
@@ -148,7 +146,8 @@ export class TombstoneRemovalProtocol {
           if (stateWithRaisedPromise) writes.push({ key, record: encodeRegister(stateWithRaisedPromise) });
           return true;
         });
-        // Snapshot reads use the count of removals to rule out that a key was created and removed while they ran.
+        // Also count the removal. A snapshot read that finds the count unchanged knows that no key was created and
+        // removed while it ran.
         const metadata = new Map(
           [...namespaces].flatMap((namespace) => [
             ...entriesToRaiseFloor(view, namespace, floor),

@@ -13,10 +13,16 @@ type Dependencies = Pick<NodeContext, 'calls' | 'hashes' | 'localStore' | 'peers
 const NO_ROW = new Uint8Array(0);
 
 /**
- * Fetches a peer's records as deltas against this store's records. As in rsync, the request carries checksums of the
- * blocks of the local records. Any record may be missing from the result. `stream` is the number of the peer's
- * replication stream that is waiting for the records, or `null` if none is. Without a waiting stream, only records that
- * exist here and have a small delta are fetched.
+ * Fetches a peer's records without transferring the parts that this store already has. As in rsync, the request carries
+ * block checksums of the local records (`HeldRows`), and the peer responds with deltas against those records. Any
+ * record may be missing from the result.
+ *
+ * There are two uses:
+ * - The replication stream from the peer has brought deltas that this node cannot apply, and is stuck without the
+ *   records. `stream` is that stream's number. All records are fetched, and the peer bases the stream's next deltas on
+ *   them.
+ * - The peer has announced that some large records have changed. `stream` is `null`. Only records that exist here and
+ *   have a small delta are fetched, because the stream will bring the others later.
  * @throws CallFailed, MeridianError
  */
 export async function fetchDifferences(
