@@ -1,8 +1,11 @@
-// The retry policy: decides when a call is retried, on which node, and when it ends. Pure logic: callers pass the time, and
-// execute the steps. The table under "Errors and retries" in docs/guide/client.md states the same rules for users.
+// The retry policy: decides when a call is retried, on which node, and when it ends. Pure logic: callers pass the time,
+// and execute the steps. "Errors and retries" in docs/guide/client.md states the same rules for users.
+//
 // Each send of a call is an *attempt*. A write is *in doubt* while an attempt without a definite result may have been
-// applied. Nodes detect duplicates of a write by its id. A *ticket* is a timestamped token from an earlier response of
-// a strong namespace. With a ticket in the id, every replica can detect a duplicate, or reject a retry as too old.
+// applied, or may still be. Another attempt is then safe only if it cannot apply the write twice.
+// So most writes carry an id, by which the node that received a write recognizes its duplicates. In a strong namespace,
+// the id can also include a *ticket*: a timestamp, derived from an earlier response. Every replica can then recognize a
+// duplicate, or tell that it is too old to be recognized. See docs/internals/retries.md.
 
 import { backoffMs } from '../../../core/src/base/backoff.ts';
 
@@ -19,9 +22,10 @@ export type CallKind = 'read' | 'retryable' | 'keyed' | 'repeatable' | 'identifi
 
 /**
  * The outcome of an attempt.
- * - `done`: a success, or a result that no duplicate can change.
+ * - `done`: the call's final result: a success, or a rejection that the cluster has stored and repeats to duplicates.
  * - `rejected`: rejected for a reason that applies at every node.
- * - `postponed`: rejected, as by a rate limit, but a retry can still get a final result.
+ * - `postponed`: rejected, but a duplicate may still be applied, as after a rate limit, or a first attempt's rejection
+ *   in a strong namespace, which is not stored. A write in doubt may therefore go on retrying.
  * - `declined`: the node did nothing, and another node may be able to serve the call.
  * - `unsent`: the request reached no node.
  * - `broken`: the connection broke.
@@ -39,14 +43,17 @@ export interface Call {
   readonly patienceMs: number;
   /** Whether to keep retrying until the timeout while no node is reachable, or all report that they did nothing. */
   readonly retriesUnsent: boolean;
-  /** The caller accepts a rejection even while another attempt may still be applied. */
+  /**
+   * Whether the caller finds out by itself what became of a write in doubt, as a transaction does. It then gets a
+   * rejection at once, although another attempt may still be applied.
+   */
   readonly resolvesUnknownOutcomes: boolean;
 }
 
 export interface Attempt {
   /** The index in the call's list of nodes. */
   readonly node: number;
-  /** How many full passes over the nodes preceded this attempt. */
+  /** A *round* tries the nodes in order. This is the number of rounds before this attempt's. */
   readonly round: number;
   /** The attempt only looks up the result of an earlier attempt, and cannot be applied. */
   readonly isLookup: boolean;
@@ -165,12 +172,13 @@ function lookup({ kind }: Call, attempts: readonly Attempt[], last: Attempt): St
 
 /**
  * When to send a duplicate of an attempt that has no response yet, or `undefined` for not now. Normally that is after
- * the hedging delay. But suppose that a node is working through 200 writes of this client to one key. It is merely
- * busy, and duplicates would compete with its queue. So the duplicate of a write waits longer:
- * - If the node has completed only writes that were sent earlier, the queue has not reached this one. There is no
- *   duplicate until the queue stalls, because duplicating all queued writes would make them all late.
- * - If it has completed a write that was sent clearly later (`isOvertaken`), this attempt may have been lost in
- *   transit. The duplicate then waits at most until the last third of the timeout.
+ * the hedging delay. But a node that is working through 200 writes of this client to one key is merely busy, and
+ * duplicates would compete with its queue. So each write that the node completes restarts the hedging delay, up to two
+ * thirds of the timeout. After that:
+ * - If the node has completed a write that was sent clearly later (`isOvertaken`), this attempt may have been lost in
+ *   transit, and is duplicated.
+ * - Otherwise the queue has not reached this attempt yet. It is duplicated only if the queue stalls, because
+ *   duplicating all queued writes would make them all late.
  */
 function duplicateDueMs(
   call: Call,
@@ -184,7 +192,6 @@ function duplicateDueMs(
   if (progress === undefined) return dueMs;
   const isOvertaken = progress.sentAtMs > waitsSinceMs + REORDERED_FRACTION * timeoutMs;
   const stalledAtMs = isOvertaken ? dueMs : progress.servedAtMs + STALLED_FRACTION * timeoutMs;
-  // The last term restarts the hedging delay with each completed write, but not beyond two thirds of the timeout.
   return Math.max(dueMs, stalledAtMs, Math.min(progress.servedAtMs + patienceMs, deadlineMs - timeoutMs / 3));
 }
 
@@ -221,11 +228,12 @@ export function pauseAfterRateLimitMs(retryAfterMs: number, leftMs: number, jitt
 }
 
 /**
- * What a write does after a node rejects its id. This is reached only if none of the client's own attempts is in doubt.
- * - `drop-ticket`: remove the ticket from the id, and resend. The rest of the id is kept, because the JavaScript
- *   runtime may have sent the request twice on its own. If the first copy was applied, the node detects the duplicate.
- * - `new-id`: the id was rejected even without a ticket, so a clone of this process is using the same id.
- * - `in-doubt`: do not resend, because the write is so old that nodes may have forgotten its result.
+ * What a write does if a node rejects its id, because the ticket is outdated or another write has used the id. None of
+ * the client's attempts was applied. But the JavaScript runtime may have resent a request on its own, and that hidden
+ * duplicate may have been.
+ * - `drop-ticket`: resend without the ticket. The rest of the id stays, so that the node recognizes a hidden duplicate.
+ * - `new-id`: resend under a new id. There was no ticket to blame, so a clone of this process is using the same id.
+ * - `in-doubt`: do not resend. The write is so old that nodes may have forgotten a hidden duplicate.
  * - `give-up`: return the rejection.
  * @param ageMs the time since the write was first sent
  * @param rejections how many times the id was already rejected in this call

@@ -1,10 +1,13 @@
-// A client may retry a write at another node, and the write must still be applied only once. So a client numbers its
-// writes within *lanes* (write slots), each of which has one write in flight at a time. A register stores the result of
-// the last write in each recent lane. If that is write 7, a retry of 7 gets the stored result, and a delayed 6 is
-// rejected. A write's *ticket* records the cluster time of its first attempt (`sentAtMs`). Only writes with a ticket
-// are retried. Two writes of a lane are duplicates if they have the same number (`sequence`) and the same `nonce`,
-// which tells apart client processes that were started from one memory snapshot.
-// docs/internals/retries.md has the numbered rules.
+// A client may retry a write at another node, and the write must still be applied only once. So a register stores the
+// results of its recent writes, and answers a duplicate from that list. docs/internals/retries.md has the rules.
+//
+// To keep the list short, a client sends its writes in *lanes*, one write per lane at a time, and numbers them
+// (`sequence`). Only each lane's last result is stored. If that is write 7, a duplicate of 7 gets the stored result,
+// and a delayed 6 is rejected. A `nonce` tells apart the writes of processes that were cloned with the same lanes.
+//
+// Results are eventually dropped, and a duplicate that comes later still must not be applied. So a write carries a
+// *ticket*: the cluster time of its first attempt (`sentAtMs`), which shows whether its result may be gone. A client
+// learns that time from responses, so its first write has no ticket. A write without a ticket is never retried.
 
 import {
   decodeClientWrites,
@@ -20,7 +23,7 @@ export const WRITE_AGE_MS_MAX = 120_000;
 export const RESULT_KEEP_MS = WRITE_AGE_MS_MAX + 60_000;
 /** The maximum number of results per register. One client uses at most half of them. A result takes about 35 bytes. */
 export const RESULTS_MAX = 512;
-/** A client's first write has no ticket. Fewer such results are kept, so that one-shot clients do not slow down a key. */
+/** Fewer results without a ticket are kept, so that clients that write only once do not slow down a key. */
 export const RESULTS_WITHOUT_TICKET_MAX = 64;
 
 /** The id that a client gives a write (`WriteId`), in the form in which registers compare it. */
@@ -54,9 +57,9 @@ export class ClientWrites {
     if (!write.hasTicket) return undefined;
     // Rule 4: the write is so old that the result of a duplicate may have expired.
     if (write.sentAtMs < this.#nowMs - WRITE_AGE_MS_MAX) return 'forgotten';
-    // Rule 5: the result of a duplicate may have been dropped for lack of room. A retry may duplicate any dropped
-    // write, so it is compared with the latest send time of those (`droppedUpToMs`). A first attempt can only have been
-    // overtaken by its own retry, so only the dropped retries matter (`droppedRetriesUpToMs`).
+    // Rule 5: results are also dropped for lack of room. A retry may duplicate any dropped write, so it must be newer
+    // than all of them (`droppedUpToMs`). A first attempt can only duplicate its own retry, which has overtaken it, so
+    // it need only be newer than the dropped retries (`droppedRetriesUpToMs`).
     return write.sentAtMs <= (write.isRetry ? droppedUpToMs : droppedRetriesUpToMs) ? 'forgotten' : undefined;
   }
 

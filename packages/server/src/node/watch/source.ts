@@ -1,9 +1,11 @@
-// A watcher reads each key from one replica, its *source*, by requesting *pages*: batches of the rows that changed
-// after its *offset* (read position). Each page also states the store's staleness, and its *watermark*: the sequences
-// at which the watcher could resume in other stores. If the store can no longer report every change since the offset,
-// as after garbage collection, the page demands a *reset*, and the watcher fetches the full state again.
-// A watcher at an offset has the writes up to `sequence`, and the expiries before `timeMs`. If it has only some of the
-// expiries at exactly `timeMs`, `expiredUpTo` is the sequence of the last one. Otherwise that is `NO_SEQUENCE`.
+// The store's side of a watch. A watcher reads each key from one replica, its *source*, and keeps an *offset* there:
+// how far it has read the store's writes (`sequence`), and its expiries (`timeMs`, with `expiredUpTo` as a
+// tie-breaker). It repeatedly requests a *page*: the next rows that were written or have expired after the offset.
+//
+// A page also gives two guarantees: the store's staleness, and a *watermark*, the sequences at which the watcher could
+// continue in other stores. If the store can no longer report every change since the offset, as after garbage
+// collection, the page instead demands a *reset*: the watcher must fetch the full state again.
+// docs/internals/watch.md has the rules.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
@@ -88,7 +90,8 @@ export class WatchSource {
     if (request.waitMs === 0) await flagsWritten;
     try {
       if (!request.from) return await this.#currentOffsetPage(request);
-      // Skip the first read if the watcher has read every write, and has not stopped amid rows that expire together.
+      // Go straight to waiting if the watcher has read every write, and is not partway through rows that expire at the
+      // same time.
       const isAtEnd =
         request.waitMs > 0 && request.from.sequence === store.sequence && request.from.expiredUpTo === NO_SEQUENCE;
       const first = isAtEnd ? undefined : await this.#read(request, request.from, beganAtMs);
@@ -176,7 +179,7 @@ export class WatchSource {
   async #read(request: PageRequest, from: SourceOffset, beganAtMs: number): Promise<WatchPage> {
     const { store, catalog, clock, clusterClock } = this.#context;
     const namespace = this.#ensureServing(request);
-    // The page's guarantees must be determined before its rows are read.
+    // Determine the guarantees first. Rows that are read afterwards are at least as new as the guarantees say.
     const guarantees = {
       clockMs: clusterClock.wallMs(),
       watermark: this.#watermarks.watermarkFor(namespace, request.unrelated),
@@ -188,8 +191,8 @@ export class WatchSource {
           : this.#eventualStalenessMs(namespace, request),
     };
     const batch = await this.#rows.readAfter(request, from, guarantees.clockMs);
-    // Only after the read, check whether garbage collection has removed rows that the watcher needs. If several nodes
-    // share the store (`shared`), another node may have removed them, so reread its metadata (allowed age: 0 ms).
+    // Garbage collection may remove rows during the read, so check for a reset only afterwards. In a shared store,
+    // another node may have removed them, so first reread the metadata, accepting no cached copy (0 ms).
     await store.shared?.refreshMetadata(0);
     this.#ensureServing(request);
     // Two phases of a layout change (`epoch`) have passed during the read, so rows may have moved to other stores.
@@ -216,8 +219,8 @@ export class WatchSource {
   }
 
   /**
-   * `unrelated` names stores that hold none of the watched keys. The lag behind them is ignored, unless a store can
-   * currently have writes to keys of which it is no replica, as while keys move between stores.
+   * The store's replication lag. It ignores the `unrelated` stores, which hold none of the watched keys, except while a
+   * store may have writes to keys that it does not hold, as during a layout change.
    */
   #eventualStalenessMs(namespace: Namespace, { unrelated }: PageRequest): number | null {
     if (!unrelated?.length || !isWrittenByReplicasOnly(this.#context, namespace))
@@ -242,9 +245,9 @@ export class WatchSource {
     if (expiredUpToMs >= from.timeMs && expiredUpToMs <= clockMs + CLOCK_SKEW_MS_MAX) return 'removed';
     // The expiries of parts of rows, such as single siblings, are tracked only in memory, and may have been evicted.
     if (this.#partialExpiries.hasEvictedBetween(namespace, from.timeMs, to.timeMs)) return 'removed';
-    // The sum of `untracedTimes` (see below) serves as a checksum: if it differs from the sum in the offset, another
-    // untraced removal has happened. A watcher that is new to this store has no sum yet (`null`), and is reset if such
-    // a removal may be later than its offset's time.
+    // Was there an untraced removal (see `#untracedTimes`) since the watcher's last page? The offset has the sum of the
+    // times as of that page, and any new removal changes the sum. A watcher that is new to this store has no sum
+    // (`null`), so it is reset if the last such removal may be later than its offset's time.
     const isUntraced =
       from.untracedRemovalTimeSum === null
         ? Math.max(...untracedTimes) > from.timeMs - CLOCK_SKEW_MS_MAX
@@ -253,11 +256,11 @@ export class WatchSource {
   }
 
   /**
-   * An *untraced* removal leaves no sequence or time from which to tell whether a watcher has seen it. Returns when
-   * each of three kinds last happened, or 0 for never:
-   * 1. The store removed a value without ever holding its tombstone.
-   * 2. It removed a deleted strong key whose row still showed watchers the old value (`unshownAtMs`).
-   * 3. It removed a row whose expiry time came from a faulty clock.
+   * Most removals can be compared with an offset, by the removed row's sequence or expiry time. An *untraced* removal
+   * cannot. This returns a time for the last removal of each kind, or 0 if there was none:
+   * 1. A value whose tombstone this store never held, so that the delete has no sequence here.
+   * 2. A strong key whose delete was known only in memory, so that its row showed watchers the old value to the end.
+   * 3. A row whose expiry time is far in the future, and so came from a faulty clock.
    */
   #untracedTimes({ namespace }: PageRequest, clockMs: number): readonly number[] {
     const { unshownAtMs = 0, expiredUpToMs = 0 } = this.#context.localStore.removalSummaryOf(namespace) ?? {};

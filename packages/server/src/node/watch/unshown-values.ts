@@ -10,9 +10,21 @@ import { MajorityChecks, type MajorityContext } from './majority-checks.ts';
 import type { PageRequest } from './page.ts';
 import { isWatchedKey } from './source-rows.ts';
 
+/*
+ * Computes the staleness that watchers of a strong namespace are told. Something is *fresh as of* a time (`freshAtMs`)
+ * if it reflects all writes that were acknowledged by then.
+ *
+ * Replication says how fresh the store is, but watchers may see less than the store has. A row *shows* them only the
+ * value that it has flagged as chosen. If the store has accepted version 8 of a key in Paxos but has not flagged it, or
+ * version 8 is a transaction's provisional write (*intent*), the row still shows version 7. Such a key is *pending*.
+ *
+ * So a periodic *scan* notes the store's freshness, and lists the pending keys. A key that has become pending keeps the
+ * freshness of the scan before. A watcher is as fresh as the least fresh of its keys.
+ */
+
 /**
- * The interval between scans of the pending keys. It is slightly shorter than the time for which idle watchers wait for
- * a change before they poll again, so that each poll gets a new scan.
+ * The interval between scans. It is slightly shorter than the interval at which idle watchers request pages, so that
+ * each such request gets a new scan.
  */
 const SCAN_MS = 200;
 /** A scan is discarded once its namespace has not been queried for this long. */
@@ -26,9 +38,7 @@ export interface StrongStalenessDependencies {
   readonly storeComparison: Repair['comparison'];
 }
 
-/** A key whose row may lag behind an acknowledged write. */
 interface PendingKey {
-  /** The key's row reflects all writes acknowledged by this time. */
   freshAtMs: number;
   /** A version that the row holds but does not show yet, and the `freshAtMs` that the key gets once it is shown. */
   awaited?: { readonly version: number; readonly freshAtMs: number } | undefined;
@@ -36,18 +46,13 @@ interface PendingKey {
 
 interface PendingScan {
   readonly atMs: number;
-  /** The rows of all keys that are not in `unconfirmedKeys` reflect all writes acknowledged by this time. */
+  /** The freshness of all keys that were not pending. */
   readonly freshAtMs: number;
-  /** The keys that were pending at this scan ("unconfirmed" means the same). */
+  /** The keys that were pending. */
   readonly unconfirmedKeys: ReadonlyMap<RecordKey, PendingKey>;
 }
 
-/**
- * Computes how stale the rows of a strong namespace are for watchers. Say a store has accepted version 8 of a key in
- * Paxos, but has not yet flagged it as chosen. The store lacks no write, yet the row still *shows* watchers version 7.
- * The same happens while version 8 is a transaction's intent (its provisional write). Such a key is *pending*, and
- * keeps the freshness that it had at the last scan before it became pending.
- */
+/** Keeps the latest scan of each watched namespace. */
 export class StrongWatchStaleness {
   readonly #context: MajorityContext;
   readonly #dependencies: StrongStalenessDependencies;
@@ -76,8 +81,8 @@ export class StrongWatchStaleness {
   #scan(id: NamespaceId, lastScan: PendingScan | undefined, nowMs: number): PendingScan {
     const { strong } = this.#dependencies;
     const behindMs = stalenessMs(this.#context, id);
-    // The store has all writes up to the later of two times: the one that its replication lag implies, and the start of
-    // its last comparison with a majority (`#majority`). Such comparisons run while another store is down.
+    // The store's freshness follows from its replication lag. While another store is down, that lag keeps growing, and
+    // the last anti-entropy run with a majority (`#majority`) may give a later time.
     const storeFreshAtMs = Math.max(behindMs === null ? UNKNOWN : nowMs - behindMs, this.#majority.freshAtMs(id));
     // Unless this node knows all pending keys, any row may lag.
     const freshAtMs = strong.arePendingKeysComplete() ? storeFreshAtMs : UNKNOWN;

@@ -31,17 +31,19 @@ import type { NodeOptions } from './node-options.ts';
 import { connectService } from './service.ts';
 
 /**
- * Builds a node's subsystems, each from those before it. Only the context, `sendHello` and `purge` refer to later
- * subsystems. That is safe, because no component does anything before `MeridianNode.start`. `jobs` reports the status
- * of the node's background jobs.
+ * Builds a node's subsystems, and hands each the parts of the others that it needs. What a part does is described where
+ * its subsystem declares it, for example in the interface `Strong` of `strong/strong.ts`.
+ * Each subsystem is built from those before it. Only three kinds of callback refer to later ones: those of the context,
+ * `sendHello`, and that of `purge`. That is safe, because no component does anything before `MeridianNode.start`.
+ * @param jobs reports the status of the node's background jobs
  */
 export function connectComponents(options: NodeOptions, jobs: () => readonly JobStatus[]) {
   const { transport, clock, random, meter } = options;
   const placement = new CurrentPlacement(options.placement, options.hashes.text);
   // Holds back writes until the store has verified its identity.
   const gate = new WriteGate();
-  // The callbacks through which the shared context reaches the subsystems that are built below. `Upcalls` in
-  // `context.ts` describes them.
+  // The context has what all subsystems share: the store, peers, catalog and clocks. Through these callbacks, it
+  // reports events to the subsystems below, and asks for their state. `Upcalls` in `context.ts` describes each.
   const context = buildContext({ ...options, placement }, gate, {
     onCall: (...call) => peerCalls.onCall(...call),
     addChosen: (key, state) => strong.chosenFlags.withChosen(key, state),
@@ -84,7 +86,7 @@ export function connectComponents(options: NodeOptions, jobs: () => readonly Job
   // key at the replica that serializes its read-modify-writes in a region.
   const { absentRecords, deciderReads } = eventual;
 
-  // State that the nodes agree on.
+  // State that the nodes agree on by Paxos: the namespace definitions and the layout.
   const definitions = new DefinitionRegisters(context, strong.proposer);
   const defaultNamespace = new DefaultNamespace(context, definitions, options.keepsOldDefaults);
   const layout = buildLayout(context, {
@@ -106,10 +108,10 @@ export function connectComponents(options: NodeOptions, jobs: () => readonly Job
     options,
   );
   const backups = new Backups(context, linkOwner, options);
-  // Deletes the rows of dropped namespaces, unless `earlyWrites` still needs them. That component carries over the
-  // writes that a new store acknowledged before it reached its cluster.
+  // Deletes the rows of dropped namespaces. It spares those from which `earlyWrites` must still rescue writes that a
+  // new store acknowledged before it reached its cluster.
   const purge = new Purge(context, (id) => earlyWrites.needsRowsOf(id));
-  // Compacts the store's files, to erase the bytes of removed rows.
+  // Removed rows stay in the store's files until a compaction. `gc` forces one with `leftoverBytes` to erase them.
   const { leftoverBytes } = layout;
   const gc = buildGc(
     context,
@@ -117,7 +119,7 @@ export function connectComponents(options: NodeOptions, jobs: () => readonly Job
     options,
   );
 
-  // Clients.
+  // Client requests. `gc.throttle` slows the creation of keys while garbage collection is behind.
   const kv = buildKv(context, {
     eventual,
     strong,
@@ -140,7 +142,9 @@ export function connectComponents(options: NodeOptions, jobs: () => readonly Job
   const frontEndApi = connectService(context, options, { ...subsystems, definitions, namespaces }, jobs);
   const earlyWrites: EarlyWrites = new EarlyWrites(context, frontEndApi.unguarded.recordImport);
 
-  // Peers. The compiler checks that each kind of call and message has a handler.
+  // Requests from peers: calls, which get a response, and one-way messages. The compiler checks that each kind has a
+  // handler. `layoutNews` brings a peer and this node to the same layout. `notices` tells replicas which values Paxos
+  // has chosen. `handover` keeps two replicas from both committing a read-modify-write of the same value.
   const heartbeat: Heartbeat = new Heartbeat(context, {
     replication,
     repair,

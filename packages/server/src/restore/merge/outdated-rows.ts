@@ -13,13 +13,18 @@ import type { CopyHolding } from './row-table.ts';
 import type { StoreCopy } from './store-copy.ts';
 
 /*
- * Keeps a restore from resurrecting deleted keys. Store A's backup (its *copy*) from Monday has key K. K is deleted,
- * its tombstone is removed, and B's copy from Friday has nothing for K. Merging the two copies would bring K back.
- * So each copy has a *summary* of its store's tombstone removals. If B's copy is complete, and its summary shows that B
- * may have removed K's tombstone, B is a *witness* of the delete, and K is dropped, as in `replication/gc.ts`.
- * A copy from an old release has no summary, but may have an `inferredSummary`.
- * A store that has silently lost rows looks like a witness. It does not count as one if the cluster has reported the
- * loss (the copy's `mayLackRows`), or if the backup rules out a delete.
+ * Keeps a restore from resurrecting deleted keys. Say store A's backup (its *copy*) from Monday has key K, and B's copy
+ * from Friday has nothing for K. There are three explanations:
+ * 1. K was deleted, and B has removed the tombstone. The restore must drop K.
+ * 2. K never reached B. The restore must keep K.
+ * 3. B's disk has lost the row. The restore must keep K.
+ *
+ * To tell 1 from 2, each copy has a *summary*, which describes the tombstones that its store has removed. If K's
+ * tombstone may be among them, B is a *witness* of a delete. Copies from releases up to 0.6.0 have no summary, but may
+ * have a substitute that is derived from their rows (`inferredSummary`).
+ * Case 3 looks like case 1. So a witness is not believed if the cluster has reported that its store lost rows
+ * (`mayLackRows`), or if the backup proves that there was no delete.
+ * See "Keys missing from a later copy" in docs/internals/backups.md.
  */
 
 /** What the copies show about one key. */
@@ -48,7 +53,10 @@ interface Verdict {
   readonly lostBy?: StoreCopy | undefined;
 }
 
-/** Removes deleted data from `rows`, and records a risk for the keys where the backup is inconclusive. */
+/**
+ * Removes deleted data from `rows`. A key that may or may not have been deleted is kept, and reported with the risk
+ * `older-copy`.
+ */
 export async function dropDeletedData(rows: MergedRows): Promise<void> {
   const { copies, table } = rows;
   if (copies.length < 2) return;
@@ -94,9 +102,8 @@ function lastHeldAtMs(replicas: ReplicaCopies, holdings: Evidence['holdings']): 
   let heldAtMs = 0;
   for (const copy of replicas.keys()) {
     const holding = holdings.get(copy);
-    // An intact copy shows that its store still had the row when the copy ended (`copy.point.atMs`). A copy that is
-    // corrupt (`corruptUpTo > 0`) or has lost rows may lack a later tombstone. It shows only that the row existed when
-    // that row was backed up (`holding.atMs`).
+    // An intact copy proves that its store still had the row when the copy ended (`copy.point.atMs`). A copy that is
+    // corrupt or has lost rows may lack a later tombstone, so it proves only the time of the row's own backup.
     if (holding && 'atMs' in holding && copy.isBootstrapped)
       heldAtMs = Math.max(heldAtMs, copy.corruptUpTo > 0 || copy.mayLackRows ? holding.atMs : copy.point.atMs);
   }
@@ -104,9 +111,11 @@ function lastHeldAtMs(replicas: ReplicaCopies, holdings: Evidence['holdings']): 
 }
 
 /**
- * The complete copies that lack the key, although they are newer than `heldAtMs`. For a strong key, `round` is the
- * Paxos round of the merged value. A copy that has only a promise above `round` also lacks the key, because a read can
- * leave such a promise where a register was removed. A lower or equal promise may be the promise for the value itself.
+ * The candidates for witnesses: the complete copies that lack the key, and ended after `heldAtMs`. A copy that has no
+ * summary, or may have lost rows, must even have begun clearly after that time (`beganAfter`).
+ * For a strong key, `round` is the Paxos round of the merged value. A copy with only a promise above `round` counts as
+ * lacking the key, because a read leaves such a promise where a register was removed. A lower or equal promise may have
+ * been given for the value itself, which then never arrived.
  */
 function findCopiesLackingKey({ replicas, holdings, heldAtMs }: Evidence, round = 0): readonly StoreCopy[] {
   return [...replicas.keys()].filter((copy) => {
@@ -117,31 +126,31 @@ function findCopiesLackingKey({ replicas, holdings, heldAtMs }: Evidence, round 
 }
 
 /**
- * Whether a key's absence from this copy is evidence of a delete. Without a summary, the disk's first backup
- * (`inferredSummary.sinceMs`) must be no later than `heldAtMs`. A newer disk may have been backed up before it was
- * bootstrapped.
+ * Whether a key's absence from this copy is evidence of a delete. Without a summary, a copy does not say whether its
+ * disk had finished its bootstrap. So the disk must not be newer (`inferredSummary.sinceMs`) than `heldAtMs`.
  */
 const isTrusted = ({ summary, inferredSummary, mayLackRows }: StoreCopy, { heldAtMs }: Evidence): boolean =>
   !mayLackRows && (summary !== undefined || (inferredSummary !== undefined && inferredSummary.sinceMs <= heldAtMs));
 
 /**
- * Removes from an eventual key the writes that a witness had merged, and so must have deleted. A write that no witness
- * had merged never left its store, and is kept.
+ * Decides which writes of an eventual key were deleted. Say witness B has removed records with A's writes up to 90, so
+ * it had merged all of A's writes up to 90. If the key has A's write 70, B once had that write, and it was deleted. If
+ * the key has A's write 95, that write may not have reached B, and is kept.
  */
 function judgeRecord(row: Uint8Array, evidence: Evidence): Verdict {
   const copiesWithoutKey = findCopiesLackingKey(evidence);
   if (copiesWithoutKey.length === 0) return { left: row, isInDoubt: false };
-  // The writes that were in the records which this store has removed. Without a summary, all writes that it has had.
+  // A version vector of the writes in the records that a store has removed. Without a summary, the best estimate is all
+  // the writes that the store has received.
   const removedWritesOf = ({ summary, inferredSummary }: StoreCopy): VersionVector =>
     inferredSummary?.reached ?? new Map(summary?.removed[evidence.id]?.seen);
   const trustedWitnesses = copiesWithoutKey.filter((copy) => isTrusted(copy, evidence));
   const record = decodeRecord(row);
   // The record without the witnesses' removed writes: `record` itself if nothing is dropped, `undefined` if all is.
   const remainder = withoutCollectedByPeer(record, trustedWitnesses.map(removedWritesOf).reduce(join, EMPTY_VECTOR));
-  // Suppose that replica A had merged every delete whose tombstone witness B has removed, and A still has the value.
-  // Then none of those deletes was of this key, and B has lost the row. This requires that B's summary covers all those
-  // deletes (`coversDeletes`).
-  // With two witnesses the key is deleted anyway, because a rolled-back A can claim deletes that it never saw.
+  // A sole witness B can be disproved. If replica A had merged every delete whose tombstone B has removed, and still
+  // has a live value, none of those deletes was of this key: B has lost the row. `coversDeletes` says that B's summary
+  // includes all of them. Two witnesses prevail over A, because a rolled-back A can claim deletes that it never saw.
   const [soleWitness] = trustedWitnesses.length === 1 && remainder !== record ? trustedWitnesses : [];
   if (
     soleWitness?.summary?.removed[evidence.id]?.coversDeletes &&
@@ -176,8 +185,8 @@ function hasUpToDateReplica(deletes: VersionVector, { replicas, holdings }: Evid
 }
 
 /**
- * Decides whether a strong key was deleted. A chosen value is on a majority of replicas, so witnesses that do not
- * intersect every majority may simply have missed it.
+ * Decides whether a strong key was deleted. A chosen value is on a majority of the replicas, so a minority may simply
+ * have missed it. A delete is proved only if every majority includes a witness.
  */
 function judgeRegister(row: Uint8Array, evidence: Evidence): Verdict {
   const { id, key, replicas, heldAtMs } = evidence;
@@ -188,31 +197,28 @@ function judgeRegister(row: Uint8Array, evidence: Evidence): Verdict {
     ({ summary }) => !summary || round <= (summary.removed[id]?.round ?? 0),
   );
   const trustedWitnesses = witnesses.filter((copy) => isTrusted(copy, evidence));
-  // Whether the key may have been deleted without leaving a tombstone in this copy. A copy keeps every tombstone that
-  // its store removed after the copy's earliest summary (`firstSummary`), but not those removed before.
+  // Whether a delete of the key could have left no tombstone in this copy. A copy retains the tombstones that its store
+  // removed after `firstSummary`, so only an earlier removal leaves no trace.
   const mayLackTombstone = ({ firstSummary }: StoreCopy): boolean =>
     !firstSummary || (firstSummary.atMs > heldAtMs && mayHaveRemoved(firstSummary.removed[id], key, round));
-  // With two replicas, one witness is enough to drop the key. But if a real delete would have left a tombstone in that
-  // witness's copy, its store has lost the row instead, and the witness is *refuted*. This does not hold across a
-  // layout change: a store that gains keys never receives their earlier tombstones.
+  // With two replicas, one witness is in every majority. But it is *refuted* if a delete would have left a tombstone in
+  // its copy: its store has then lost the row. A layout change voids this argument, because a store that gains keys
+  // never receives their earlier tombstones.
   const isRefuted = (copy: StoreCopy): boolean =>
     replicas.get(copy) === 2 && !mayLackTombstone(copy) && !copy.spansLayoutChange && evidence.isLive();
   if (
     intersectsEveryMajority(trustedWitnesses, replicas) &&
     !(trustedWitnesses.length === 1 && trustedWitnesses.every(isRefuted))
   ) {
-    // The key was deleted. If the row is itself a tombstone, without a pending transaction write (`intent`), it is
-    // kept, so that the copy of a lost disk does not resurrect the key. Any other row is dropped.
+    // The key was deleted, so drop the row, unless it is a tombstone without a pending transaction write (`intent`).
+    // The rows of lost disks are merged in later, and the tombstone keeps them from resurrecting the key.
     const value = decodeRegister(row).accepted?.value;
     return { left: value?.body === null && !value.markers?.intent ? row : undefined, isInDoubt: false };
   }
   return { left: row, isInDoubt: witnesses.some(mayLackTombstone) };
 }
 
-/**
- * Whether a store may have removed a tombstone that came after the value of this Paxos round. Otherwise the store has
- * only missed the value. `removals.round` is an upper bound on the rounds of the registers that the store has removed.
- */
+/** Whether a store may have removed a tombstone of `key` that replaced the value of this Paxos round. */
 function mayHaveRemoved(removals: NamespaceRemovals | undefined, key: RecordKey, round: number): boolean {
   if (!removals || round > removals.round) return false;
   // `latest.keys` has the hash of every removed key whose Paxos round was above `latest.aboveRound`.

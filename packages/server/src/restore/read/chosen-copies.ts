@@ -10,16 +10,18 @@ import { storeNamesInLayout } from '../points/coverage.ts';
 import type { StorePoint } from '../points/restore-point.ts';
 
 /*
- * Decides which stores' backups (*copies*) must not be merged with the others, because the store was retired, was
- * removed, lost its disk or was rolled back. That is known only after reading each copy's *summary*, which has:
- * - `claims`: up to which sequence the store had merged each other store's writes.
- * - `start`: the store's id and sequence when its node started, and that time.
- * - `losses`: the disk losses that it knew of. A loss's `mark` is its time, converted by `versionByClock`.
- * `summary` is a copy's latest summary, and `firstSummary` its earliest. A *segment* is one backup object. It has the
- * writes up to the sequence `upTo`, and its `copy` is the time at which its full backup began.
- * A copy's `point` has the store's name (`store`), its id (`id`), and the time at which the copy ends (`atMs`).
- * `findRolledBackCopies`, `findCopiesLackingOwnWrites` and `findForkedCopies` detect a rollback in different ways. The
- * copies that they return are still merged, and the restore reports that its result may be wrong.
+ * A restore merges the backups of all stores. One store's backup is a *copy*: a full backup and its increments, in
+ * objects called *segments*. Some copies hold data that the cluster has since abandoned. This file finds them, once the
+ * copies have been read. The caller then repeats the merge without the copies that the first four functions return.
+ *
+ * The last three exported functions look for disks that were rolled back to a snapshot. If they find any, the restore
+ * omits nothing more, but reports that its result may be wrong.
+ *
+ * The evidence is in the *summaries* that a store adds to its copy. `summary` is the latest, and `firstSummary` the
+ * first after the store's bootstrap. Each has the store's `claims`, the disk `losses` that it knew of, and `start`: the
+ * id and sequence with which its node last started, and when.
+ * A copy spans the time from `beganAtMs` to `point.atMs`. A segment has the writes up to the sequence `upTo`, and its
+ * field `copy` is the `beganAtMs` of the copy that it belongs to.
  */
 
 /** The copies of stores that the cluster has retired, unless no other copy would remain. */
@@ -32,8 +34,9 @@ export function findRetiredCopies(
 }
 
 /**
- * The copies of disks that were lost together. Example: A and B lost their disks on Tuesday, and A's copy is from
- * Monday, so it is returned. `losses/lost-disks.ts` merges such copies by other rules.
+ * The copies that predate a loss of several disks. Example: A and B lost their disks on Tuesday, and A's copy is from
+ * Monday. `losses/lost-disks.ts` later adds those of its writes that cannot contradict what clients have done since.
+ * A loss's `mark` is the time of its detection, on the scale of `versionByClock`.
  */
 export function findLostDiskCopies(copies: readonly StoreCopy[]): readonly StoreCopy[] {
   const losses = lossesKnownTo(copies).filter(({ stores }) => stores.length > 1);
@@ -45,13 +48,14 @@ export function findLostDiskCopies(copies: readonly StoreCopy[]): readonly Store
         !summary?.losses.some((knownLoss) => knownLoss.mark >= mark),
     ),
   );
-  // The caller omits the returned stores and reads the backup again. Some remaining copy must still report a loss.
+  // The lost writes are added later only if a merged copy reports a loss. If none would, omit nothing.
   const others = copies.filter(({ point }) => !lostCopies.some((one) => one.point.store === point.store));
   return lossesKnownTo(others).length > 0 ? lostCopies : [];
 }
 
 /**
- * The stores that have left the layout, once all other stores have been backed up with the keys that they took over.
+ * The copies of stores that have left the layout, once all remaining stores are backed up with the keys that they took
+ * over.
  */
 export function findRemovedStoreCopies(
   copies: readonly StoreCopy[],
@@ -85,15 +89,15 @@ export function findPreRollbackCopies(
 }
 
 /**
- * The copies of stores whose disks were rolled back. Example: A restarts at sequence 80, but B's older copy had merged
- * A's writes up to 100. A counts as rolled back, unless it has since recovered the writes 81 to 100.
+ * The copies of stores that restarted behind their own writes. Example: A restarts at sequence 80, but B's copy from
+ * before the restart had merged A's writes up to 100. A counts as rolled back, unless it has recovered 81 to 100.
  */
 export function findRolledBackCopies(copies: readonly StoreCopy[], segments: readonly Segment[]): readonly StoreCopy[] {
   return copies.filter(({ firstSummary, summary, point, beganAtMs }) => {
     if (!firstSummary || Math.min(beganAtMs, point.atMs) < firstSummary.start.atMs) return false;
     const { id, sequence, atMs } = firstSummary.start;
-    // B's clock may be behind, so that its copy only seems older than A's restart. So A's own segments from before the
-    // restart must go beyond 80 too.
+    // If B's clock is behind, B's copy only seems older than the restart. So require a second proof: a segment of an
+    // earlier copy of A, from before the restart, that goes beyond 80.
     if (
       !segments.some(
         (segment) => segment.store === id && segment.copy < beganAtMs && segment.upTo > sequence && segment.atMs < atMs,
@@ -107,10 +111,10 @@ export function findRolledBackCopies(copies: readonly StoreCopy[], segments: rea
 }
 
 /**
- * The copies of stores that lack their own earlier writes. Example: A has a new id, and has the writes of its former id
- * up to 80, but B's older copy has them up to 100. Such copies are returned only if they are a majority.
- * Unlike `findRolledBackCopies`, this still works after further restarts. Replaced disks can look the same, so it is no
- * reason to omit a copy.
+ * The copies of stores that lack writes of their former ids, if these stores are a majority. Example: A has a new id,
+ * and has the writes of its former id up to 80, but B's older copy has them up to 100.
+ * Unlike `findRolledBackCopies`, this detects a rollback even after further restarts. But replaced disks can look the
+ * same, so the result is no reason to omit a copy.
  */
 export function findCopiesLackingOwnWrites(
   copies: readonly StoreCopy[],
@@ -133,17 +137,18 @@ export function findCopiesLackingOwnWrites(
 }
 
 /**
- * The copies of stores that were rolled back and kept their ids, whatever they have written since. Example: A finds
- * that its backup has later writes than its disk, and records that as a *fork*. If B was last backed up before the
- * fork, B's copy may have A's undone writes, so A's copy is returned. Whether B's copy does have them is not checked.
+ * The copies of stores that may have been rolled back and kept their ids, however much they have written since.
+ * A disk records how its last copy ended. If A's disk lacks that record, as after a rollback, A starts a new copy and
+ * marks it as a *fork*. If B's copy ended before A's rollback, it may hold writes that A has undone, so A's copy is
+ * returned. Whether B's copy really holds such writes is not checked.
  */
 export function findForkedCopies(copies: readonly StoreCopy[], listing: BackupListing): readonly StoreCopy[] {
   return copies.filter(({ firstSummary, point, beganAtMs }) => {
     const forks = findForkedChains(point.id, listing).filter((copy) => copy <= beganAtMs);
     if (!firstSummary || forks.length === 0) return false;
     const rolledBackByMs = correctedForClockSkew(Math.min(Math.max(...forks), firstSummary.start.atMs), point);
-    // Ignore copies without a summary, from release 0.6.0. A fork means that a disk has no record of how its previous
-    // copy ended. That release kept no such record, so a fork proves nothing about its copies.
+    // A copy without a summary is from release 0.6.0 or earlier. Those releases do not record how a copy ended, so a
+    // fork after such a copy is no sign of a rollback.
     return copies.some(
       (other) => other.summary && other.point.store !== point.store && other.point.atMs < rolledBackByMs,
     );
@@ -151,9 +156,8 @@ export function findForkedCopies(copies: readonly StoreCopy[], listing: BackupLi
 }
 
 /**
- * Returns `beforeMs`, which should be a time before the copy started. If it is even later than the copy's end, a clock
- * was ahead and has been set back. The result is then the time of the copy's first segment that is dated no later than
- * the copy's end.
+ * `beforeMs` is the time of an event that preceded the copy. If it is later than the copy's end, it came from a clock
+ * that was ahead and has been set back. It is then replaced by the time of the first segment not dated after that end.
  */
 function correctedForClockSkew(beforeMs: number, { atMs: endMs, segments }: StorePoint): number {
   return beforeMs <= endMs ? beforeMs : (segments.find(({ atMs }) => atMs <= endMs)?.atMs ?? endMs);

@@ -9,16 +9,28 @@ import { fitsIntoTransaction } from '../atomic-batch-limits.ts';
 import { allowsStaleRead } from '../strong-key-values.ts';
 import { type BatchDependencies, type QueuedUpdate, type ScheduledUpdater, UpdateBatch } from './update-batch.ts';
 
+/*
+ * An *update* is a read-modify-write, such as an increment. In a strong namespace, it holds this node's locks on its
+ * keys for a cross-region round trip, so a hot key would allow only a few updates per second. This file therefore
+ * queues the updates that arrive meanwhile, and runs them as a *batch*, with one read and one commit
+ * (`update-batch.ts`).
+ *
+ * An update reads its `readKeys`, and its `updater` computes the writes from their values. It locks `lockedKeys`, which
+ * are normally the same keys. A key is left unlocked if the caller asks for that, or if the client may not change it.
+ * The locks are local, so a commit can still lose a *conflict* against a write at another node. The next attempt then
+ * requests a reservation.
+ */
+
 type Dependencies = BatchDependencies['context'] & Pick<NodeContext, 'clock'>;
 
-/** A read-modify-write that reads all keys that it writes. */
+/** What `run` executes: a single update, or a batch in the form of one update. It writes only keys that it has read. */
 type ReadingUpdate<Result> = Pick<QueuedUpdate, 'namespace' | 'readKeys' | 'options' | 'deadline'> & {
   readonly updater: ScheduledUpdater<Result>;
 };
 
 /**
- * Controls how an update handles contention. On a key that several nodes change, an attempt without a
- * reservation usually fails with a conflict, and delays all updates in the queue.
+ * How `run` handles conflicts. On a key that several nodes change, an attempt without a reservation usually fails, and
+ * delays the whole queue.
  */
 export interface Contention {
   /** Whether even the first attempt requests a reservation. */
@@ -48,12 +60,10 @@ interface Queue {
 }
 
 /**
- * Queues the updates that wait for keys of a strong namespace on this node. Each commit holds its keys
- * for a cross-region round trip, so the updates that arrive meanwhile share the next commit
- * (`update-batch.ts`). An update that finds no queue runs immediately.
+ * The queues of this node. An update that finds no queue for its keys starts one, and runs immediately.
  * All updates in a queue lock one common key, so they could not run in parallel anyway. Updates of {a, b} and {b, c}
- * share a queue, but an update of {c, d} does not join them: chains of overlapping keys would otherwise put unrelated
- * updates into one queue. Queues wait for each other only in `KeyLocks`, which cannot deadlock.
+ * share a queue, whose common key is b. An update of {c, d} does not join them, or a chain of overlaps would put
+ * unrelated updates into one queue. Queues wait for each other only in `KeyLocks`, which cannot deadlock.
  */
 export class UpdateQueues {
   /** A queue exists for as long as any of its updates is waiting or running. */
@@ -95,8 +105,8 @@ export class UpdateQueues {
   }
 
   /**
-   * The locks are released after each commit, so that a steady stream of updates does not starve other writes to the
-   * keys.
+   * Runs batches until the queue is empty. The locks are released after each commit, so that a steady stream of updates
+   * does not starve other writes to the keys.
    */
   async #drain(queue: Queue): Promise<void> {
     const { updates } = queue;
@@ -114,9 +124,10 @@ export class UpdateQueues {
   }
 
   /**
-   * Runs the next batch, and never rejects. Updates that arrive later must not join the batch, because
-   * its read may miss a write that their clients have seen.
-   * Returns whether the updates lost a conflict and were requeued.
+   * Runs the next batch, and never rejects. Updates that arrive later must not join it, because its read may miss a
+   * write that their clients have seen. Updates that the batch has put off (`deferred`) return to the front of the
+   * queue.
+   * Returns whether the whole batch lost a conflict and was requeued.
    */
   async #runNextBatch(queue: QueuedUpdate[], locked: ReadonlySet<string>, followsConflict: boolean): Promise<boolean> {
     const updates = takeBatch(queue, locked);
@@ -156,9 +167,11 @@ export class UpdateQueues {
 }
 
 /**
- * Returns one queue name per key that the update locks: a prefix and the key. The prefix keeps apart:
- * - updates that leave different keys unlocked, because a batch takes the locks and reservations of all its updates;
- * - single-key and multi-key updates, because a single-key commit needs no transaction.
+ * The names under which an update looks for a queue: a prefix plus each key that it locks. Only updates with the same
+ * prefix can share a queue. The prefix differs:
+ * - If the updates leave different keys unlocked. A batch locks and reserves the keys of all its updates, so a key that
+ *   one update leaves unlocked could otherwise be locked for another.
+ * - Between single-key and multi-key updates, because a single-key commit needs no transaction.
  */
 function queueNamesOf({ namespace, readKeys, lockedKeys, options }: QueuedUpdate): readonly string[] {
   const unlocked = readKeys.filter((key) => !lockedKeys.includes(key));
