@@ -1,8 +1,9 @@
-// Classifies the client's requests, responses and errors for its retry policy. A request's `CallKind` says what makes
-// it safe to retry. An `Ending` is the outcome of one attempt to send it.
-// A *lookup* is an attempt that only asks a node for the result of an earlier write.
-// A *ticket* is a token that strong namespaces send in the header `meridian-ticket`. If the id of a later write
-// includes a ticket, every replica can detect duplicates of that write.
+// Translates HTTP into the two inputs of the retry policy (`retry-policy.ts`): a request's `CallKind`, which says
+// whether it is safe to retry, and an `Ending`, which says how one attempt to send it turned out.
+//
+// Most writes carry a *write id*, by which the receiving node detects a duplicate. Responses from a strong namespace
+// also carry a *ticket*, a timestamp that the client adds to later write ids. The result of a write with a ticket is
+// kept with the key, so that every replica detects a duplicate (docs/internals/retries.md).
 
 import { isErrorCode } from '../../../core/src/base/errors.ts';
 import type { HttpAnswer, HttpRequest } from '../connection.ts';
@@ -12,9 +13,10 @@ import type { Attempt, CallKind, Ending } from './retry-policy.ts';
 
 /**
  * - `read`: changes nothing.
- * - `retryable`: a write with an id and a ticket, which may be retried on any node.
- * - `identified`: a write with an id but no ticket. Only the node that received it knows its result.
- * - `keyed`: a write that the client retries under an idempotency key.
+ * - `retryable`: has a write id with a ticket, so it may be retried on any node.
+ * - `identified`: has a write id without a ticket. Only the node that received it knows its result, so if the response
+ *   is lost, the client sends that node a *lookup*: an attempt that only asks for the result.
+ * - `keyed`: has an idempotency key.
  * - `repeatable`: any other idempotent change.
  * - `plain`: not safe to retry.
  */
@@ -25,19 +27,15 @@ export function classifyRequest(request: HttpRequest): CallKind {
   // `identify` is set on a write with an id. Its effect is `same` only if the id includes a ticket.
   if (request.identify) return repeated === 'same' ? 'retryable' : 'identified';
   if (repeated === 'again') return 'plain';
-  // A caller that sets `onDoubt` handles unknown outcomes, and does its own retries.
+  // `keyed` differs from `repeatable` by one extra retry on the same node. A caller that sets `onDoubt`, the callback
+  // for an unknown outcome, retries on its own instead.
   return request.headers?.['idempotency-key'] === undefined || request.onDoubt ? 'repeatable' : 'keyed';
 }
 
 /**
- * - `done`: the result is final.
- * - `rejected`: every node would reject the request.
- * - `postponed`: the request was rejected, as by a rate limit, but a retry can still get a final result.
- * - `declined`: this node did nothing, and another may serve it.
- * - `gateway`: a proxy reported an error, possibly after forwarding the request.
- * - `unknown`: the node does not know whether the request was applied.
- *
- * `isRetry` is set if an earlier attempt of the same write may have been applied, or may still be.
+ * Classifies an attempt that got a response. It is `done` if no other attempt can change the result: it succeeded, or
+ * it was rejected and the rejection is stored. `isRetry` means that an earlier attempt may have been applied, or may
+ * still be.
  */
 export function classifyResponse(response: HttpAnswer, { isLookup, isRetry }: Partial<Attempt> = {}): Ending {
   const { status, headers } = response;
@@ -46,16 +44,24 @@ export function classifyResponse(response: HttpAnswer, { isLookup, isRetry }: Pa
     // (`meridian-region`) is final too: a lookup succeeds only if the node has the result.
     if (headers.has('meridian-replayed') || (status < 300 && headers.has('meridian-region'))) return 'done';
   } else if (status < 400) return 'done';
-  // An error with a ticket comes from a strong namespace. There, the key's register stores the result of a retry, even
-  // a rejection, so no duplicate can change the result.
+  // An error with a ticket is a strong key's rejection of the write, such as a failed condition. The key stores its
+  // rejection of a retry, so an earlier attempt that arrives late is rejected too.
   const hasTicket = headers.has('meridian-ticket');
   if (isRetry && hasTicket) return 'done';
-  // The rejection of a first attempt is not stored, so it is not final while a duplicate may still be applied.
+  // The key does not store its rejection of a first attempt. If that attempt was slow, the client may have sent a retry
+  // meanwhile, which can still succeed. `postponed` makes the retry policy wait for such a retry.
   if (status < 500 && hasTicket) return 'postponed';
   return classifyErrorStatus(status, status < 500 && status !== 408 ? undefined : problemOf(response).code);
 }
 
-/** Classifies an error status. */
+/**
+ * Classifies an error by its status and Meridian's error code:
+ * - `rejected`: every node would reject the request.
+ * - `postponed`: rejected for now, but a retry may succeed.
+ * - `declined`: this node did nothing, and another may serve the request.
+ * - `unknown`: the node does not know whether the request was applied.
+ * - `gateway`: the error is not Meridian's, so it comes from a proxy, which may have forwarded the request.
+ */
 export function classifyErrorStatus(status: number, code = ''): Ending {
   if (status < 500 && status !== 408) return status === 429 ? 'postponed' : 'rejected';
   return isErrorCode(code) ? ENDING_BY_OUTCOME[outcomeOfCode(code)] : 'gateway';
@@ -68,14 +74,15 @@ const ENDING_BY_OUTCOME = { decided: 'rejected', 'not-applied': 'declined', unkn
 export function classifySendError(error: unknown, kind: CallKind): Ending {
   if (!(error instanceof MeridianUnreachableError)) return outcomeOfError(error) === 'unknown' ? 'unknown' : 'unsent';
   if (error.wasSent) return error.isTimeout ? 'unknown' : 'broken';
-  // Node reports a reset if the server closes the connection during the TLS handshake.
+  // Node.js reports a reset if the server closes the connection during the TLS handshake. For a read, `broken` allows a
+  // retry on the same node. A write stays `unsent`, because `broken` would mean that it may have been applied.
   const isReset = (error.cause as { readonly code?: unknown } | undefined)?.code === 'ECONNRESET';
   return kind === 'read' && isReset ? 'broken' : 'unsent';
 }
 
 /**
- * Whether a 429 means that the node is overloaded, rather than that the client hit its rate limit. The calls of a
- * rate-limited batch are resent individually. After overload they are not.
+ * Whether a 429 means that the node is overloaded, rather than that the client hit its rate limit. This matters for a
+ * batch: a rate limit may still admit its calls one by one, whereas an overloaded node would only get more requests.
  */
 export function isOverload(response: HttpAnswer): boolean {
   return response.status === 429 && problemOf(response).figures.limit === 'nodeLoad';

@@ -1,14 +1,15 @@
-// Determines from a client's context how many increments the client has seen, so that its put or delete replaces
-// exactly those.
+// Works out which increments of a counter a client has seen, so that its put or delete replaces exactly those ("Counts
+// and marks" in docs/internals/changes.md).
 //
-// Store A has added 5 to a counter: that sum is A's *count*. The client read when it was 3, so its context carries a
-// *total* of 3 for A. Its put records a *mark* of 3, which readers subtract, so 2 survive.
-// A `Total` also has the `sequence` of the last increment in it. A count's `dot` is that of its latest increment, and
-// `firstDotOf` gives that of its first.
+// A counter is stored as one *count* per store: the sum of that store's increments, with the dot of the latest. Say a
+// client reads while store A's count is 3. Its context then carries a *total* for A: the amount 3, and the sequence of
+// the last increment in it. A adds 2 more, and the client puts a new value. The put cannot drop the count, now 5. It
+// records a *mark* of 3 instead, which readers subtract, so the 2 unseen increments survive.
 //
-// A context has the totals of the key's own counter in `totals`, and those of counter fields in `fieldTotals`, keyed by
-// a digest of the field's path. If there were too many to carry, `fieldTotals` is an empty map.
-// A record stores counts and marks in pages, and a page's `summary.countsAndMarks` says how many of both it has.
+// A counter is either the whole key, or a field of an object. A context has the key's totals in `totals`, and the
+// fields' in `fieldTotals`, by a digest of each field's path. Field totals can be missing in two ways:
+// - If there are too many for a context, `fieldTotals` is an empty map.
+// - If the client may lack read permission, their amounts are *hidden*: given as 0.
 
 import type { StoreId } from '../../base/ids.ts';
 import { type Context, OTHER_VALUE_DIGEST_OFFSET } from '../causality/context.ts';
@@ -23,9 +24,9 @@ import { KEY_PATH, type Path } from '../values/paths.ts';
 import { firstDotOf } from '../view/key-parts.ts';
 
 /**
- * The totals that the client has seen of the counter at `path`, which is `KEY_PATH` for the key's own counter.
- * If a counter field belongs to a sibling that the client read but does not replace, `fieldTotals` has its totals under
- * the path's digest plus `OTHER_VALUE_DIGEST_OFFSET`. The result includes those totals too.
+ * The totals that the client has seen of the counter at `path`, which is `KEY_PATH` for the whole key.
+ * A client may read siblings X and Y, and replace only X. Its context flags the field totals that belong to Y by adding
+ * `OTHER_VALUE_DIGEST_OFFSET` to their digests. The client has seen both kinds, so the result includes both.
  */
 export function seenTotalsAt(path: Path, { totals, fieldTotals }: Context): Context['totals'] {
   const ofField = (digest: number) => {
@@ -41,8 +42,8 @@ export function seenTotalsAt(path: Path, { totals, fieldTotals }: Context): Cont
 }
 
 /**
- * How much of a count the client has seen. If the context has no total for it, this falls back on `earlier`, where a
- * count may remember its totals before its last few increments. `undefined` if neither has the answer.
+ * How much of a count the client has seen, or `undefined` if that is unknown. If the context has no total for the
+ * count, the answer may be in `earlier`, where the count remembers its last few totals.
  */
 export function seenTotalOf({ path, dot, earlier }: Count, context: Context): Total | undefined {
   return (
@@ -69,9 +70,10 @@ export function hasSeenUnknownPartOfCount(table: CrdtTable, context: Context): b
 }
 
 /**
- * Whether the client may have seen increments that its context does not mention. Say that a put at store A replaced a
- * count of 5 with the value 5. The client read only that value, so its context has just the put's dot (`extraDot`).
- * This store lacks the put and still has the count, and cannot tell whether the client's value includes it.
+ * Whether the client read a single value that this store lacks, and that may include this store's counts. Say a client
+ * read a count of 5 at store A, and put the value 5, which replaced the count. A second client reads that value, and
+ * gets a context with only the put's dot. It writes here, where the count still exists and the put has not arrived.
+ * This store cannot tell whether the second client's value includes the 5.
  */
 export function mayHaveSeenCounts(
   table: CrdtTable,
@@ -88,9 +90,11 @@ export function mayHaveSeenCounts(
 }
 
 /**
- * The field counts that a client has seen, but that this store's record lacks, as `[path digest, store, total]`.
- * If the amount is unknown, `ALL_FIELDS` takes the place of the digest. That means: in every field, the client has seen
- * that store's increments up to `total.sequence`.
+ * The field totals whose increments have not reached this store, as `[path digest, store, total]`. The write records a
+ * mark for each, which applies once the count arrives. Totals flagged with `OTHER_VALUE_DIGEST_OFFSET` are skipped,
+ * because their sibling keeps those increments.
+ * If amounts are missing or hidden, the digest is `ALL_FIELDS`. Such a mark has no amount: it replaces that store's
+ * increments up to `total.sequence`, in every field.
  */
 export function* seenCountsNotYetReceived(
   recordVector: VersionVector,
@@ -98,7 +102,7 @@ export function* seenCountsNotYetReceived(
 ): Generator<readonly [number, StoreId, Total]> {
   for (const [store, sequence] of fieldTotals?.size === 0 ? vector : [])
     if (!covers(recordVector, { store, sequence })) yield [ALL_FIELDS, store, { sequence, total: 0n }];
-  // A client that may not read the key gets 0 for every total.
+  // An amount of 0 may be a hidden one.
   for (const [digest, totals] of fieldTotals ?? [])
     for (const [store, seen] of totals)
       if (digest < OTHER_VALUE_DIGEST_OFFSET && !covers(recordVector, { store, sequence: seen.sequence }))
@@ -106,10 +110,10 @@ export function* seenCountsNotYetReceived(
 }
 
 /**
- * A client that may write the key but not read it gets 0 for every field total. This removes totals of 0 from the
- * context, so that its put does not record a mark of 0 for a count that was really 5. There are two exceptions:
- * - If the store has all writes of the context, nothing is removed, because it already has marks with the true totals.
- * - A total whose increments have not reached this store stays, because `seenCountsNotYetReceived` must report it.
+ * Removes field totals of 0 from a context, because they may be hidden amounts: a mark of 0 for a count of 5 would
+ * leave the 5 in place. A context has a hidden amount only where the record that it came from already had a mark with
+ * the true amount. So if this store has all writes of the context, it has those marks too, and nothing is removed.
+ * A total whose increments have not reached this store also stays, for `seenCountsNotYetReceived`.
  */
 export function withoutHiddenTotals(context: Context, recordVector: VersionVector): Context {
   const { vector, extraDot, totals, fieldTotals, valueSelector, versionDigest, inherited, incarnation } = context;

@@ -22,25 +22,26 @@ import { mayBeOlderDiskCopy } from '../store/metadata/disk-metadata.ts';
 const LAYOUT_KEY = definitionKey(LAYOUT_DEFINITION_NAME);
 
 /**
- * Lets an operator open a copy of a store as a single-node cluster, to read old data. The layout on the copy's disk still names the
- * original nodes, which this node must not contact. So that layout is replaced by the one in the cluster file. Call this before the node
- * uses the store.
+ * Lets an operator read old data from a copy of a store, by starting it with a cluster file that has one node and a new
+ * cluster name. The layout on the copy's disk still names the original nodes, which this node must not contact. So the
+ * store takes a new id, and its layout is replaced by `file`, the layout in the cluster file. A store that is not such
+ * a copy keeps both. Call this before the node uses the store.
  */
 export async function leaveFormerCluster(store: Store, node: NodeName, file: Layout): Promise<void> {
-  // The name of the cluster to which the store last belonged. `file` is the layout in the cluster file.
+  // The name of the cluster to which the store last belonged.
   const formerName = store.metadataEntry(CLUSTER_ENTRY);
   if (formerName === file.cluster) return;
   // `running.after` has the regions of the stored layout, or of its target if a layout change was in progress.
   const storedRegions = decodeLayout(await store.get(LAYOUT_KEY))?.running?.after ?? [];
   const storedNodes = storedRegions.flatMap(({ nodes }) => nodes);
   const fileNodes = file.regions.flatMap(({ nodes }) => nodes);
-  // The store leaves its cluster if the file has one node, and the stored layout has other nodes or the disk is
-  // fenced. A fenced disk may have the last copy of some keys. A new store id lets it serve them, and the new cluster
-  // name keeps it out of its former cluster.
+  // A single node has a cluster to leave if the stored layout has other nodes, or if its disk is fenced. A fenced disk
+  // may have the last copy of some keys. The new store id lets it serve them, and the new cluster name keeps it out of
+  // its former cluster.
   const isStandalone = fileNodes.length === 1 && (storedNodes.some(({ name }) => name !== node) || isFenced(store));
-  // If the store has not recorded its cluster's name, it may be a real member whose cluster file is out of date. It is
-  // then treated as a copy only if two more conditions hold: the stored layout does not list this node at its current
-  // address (`peer`), and the store's data file is not the one on which it last ran (`mayBeOlderDiskCopy`).
+  // Without a recorded name, nothing shows that the name is new: this may be a real member with an outdated cluster
+  // file. Such a store counts as a copy only if both the node's address (`peer`) and the store's data file
+  // (`mayBeOlderDiskCopy`) have changed since it last ran in the stored layout.
   const isNotAtStoredAddress = storedNodes.every(({ name, peer }) => name !== node || peer !== fileNodes[0]?.peer);
   if (!isStandalone || (formerName === undefined && !(isNotAtStoredAddress && mayBeOlderDiskCopy(store)))) {
     // The store stays in its cluster, so record the name if there is none. A different name means that the cluster is

@@ -31,16 +31,16 @@ interface CompletedComparison extends BeforeComparison {
 }
 
 /**
- * Lets the surviving stores converge on their claims about a lost store: the watermarks of how many of its writes they have
- * merged. Until their claims agree, records that contain its last writes cannot be garbage-collected.
- * Say store C dies after sending its writes up to 100 to A, but only up to 90 to B. No stream will bring B the rest.
- * After anti-entropy comparisons with all peers, B has every write that they have. It then raises its claim towards
- * 100, as far as is safe if C should come back.
- * A store id is *lost* in any of three cases, which differ in how far a claim may be raised (`#adoptableClaims`):
+ * Raises this store's claims about lost stores. Say store C dies after sending its writes up to 100 to A, but only up
+ * to 90 to B. No stream will bring B the rest, so B's claim about C stays at 90, and records with C's last writes can
+ * never be garbage-collected. Anti-entropy does bring B those writes. So once B has been compared with all its peers,
+ * it adopts the claims that they had before the comparisons.
+ *
+ * The risk is that C comes back with a write that no peer had. If B's claim covered that write, B would drop it as
+ * already seen. How far a claim may be raised (`#adoptableClaims`) therefore depends on how the store id was *lost*:
  * - *Replaced*: the store has since taken another id. The old id's disk is gone for good.
  * - *Departed*: the store has left the layout.
- * - *Retired*: an operator has declared the store gone. It may still come back with its disk, and is lost only until
- *   then (`isRetiredAndAway`).
+ * - *Retired*: an operator has declared the store gone, and it has not come back (`isRetiredAndAway`).
  */
 export class ClaimsOfLostStores {
   readonly #context: Dependencies;
@@ -51,9 +51,8 @@ export class ClaimsOfLostStores {
   }
 
   /**
-   * Takes a snapshot of a peer's claims just before an anti-entropy comparison with it, so that this store can adopt them afterwards.
-   * Returns `undefined` if the claims are unknown. It also does so while this store is bootstrapping, because a comparison made then cannot
-   * be used to raise claims.
+   * Notes a peer's claims just before a comparison with it, for `onCompared`. Returns `undefined` if they are unknown,
+   * or if this store is bootstrapping, because a comparison made then cannot be used to raise claims.
    */
   snapshotPeerClaims(store: StoreName): BeforeComparison | undefined {
     const { peers, bootstrap } = this.#context;
@@ -62,10 +61,7 @@ export class ClaimsOfLostStores {
     return report && { ...report, replacedDisks: this.#replacedDisks() };
   }
 
-  /**
-   * Records that an anti-entropy comparison with the peer `store` is complete. Once all peers have been compared, this store adopts their
-   * claims about lost stores, as far as that is safe. `before` comes from `snapshotPeerClaims`.
-   */
+  /** Records a completed comparison with the peer `store`. Once all peers have been compared, adopts their claims. */
   async onCompared(store: StoreName, before: BeforeComparison | undefined): Promise<void> {
     const { bootstrap } = this.#context;
     if (!before || !bootstrap.isBootstrapped()) return;
@@ -169,22 +165,19 @@ export class ClaimsOfLostStores {
   #adoptableClaims(compared: readonly CompletedComparison[]): VersionVector {
     const { catalog, placement, self, appliedSequences } = this.#context;
     const highestClaims = compared.reduce((claims, other) => join(claims, other.claims), EMPTY_VECTOR);
-    // For a disk that was gone before all comparisons began, this store has every surviving write. Take the highest
-    // claim.
+    // A disk that was replaced before all comparisons began: this store has all its surviving writes, so take the
+    // highest claim.
     const claimsAboutReplaced = [...highestClaims].filter(([id]) =>
       compared.every((other) => other.replacedDisks.has(id)),
     );
-    // Every lost id gets at least the result of the cautious rule, `inheritedClaims`. For each key held here, that rule
-    // finds the highest claim among the key's replicas, and it takes the lowest result. If one key's replicas have
-    // reached at most 90, and another key's 100, the claim becomes 90. A store that seems lost may come back with
-    // writes that no other store has. With a higher claim, this store would drop those writes as already seen.
+    // Any lost id: take at least the cautious claim, `inheritedClaims`. A store's claim holds only for its own keys. So
+    // if the best replica of one key held here has reached 90, and that of another key 100, the cautious claim is 90.
     const placements = placementsOf(catalog.retainedNamespaces());
     const holders = [...compared, { store: self.store, claims: appliedSequences.claimsIncludingOwn() }];
     const inherited = inheritedClaims(self.store, holders, placements, placement);
-    // A store that departed in an online layout change has handed over all its keys, and never comes back with data.
-    // The comparisons have copied all its writes here, so take the highest claim of any peer about it.
-    // That is unsafe if a retired store may still return with some of those writes, or if the layout was never changed
-    // online (`epoch` is 0). Then apply the cautious rule to the peers' claims alone, ignoring keys that no peer holds.
+    // A departed store: in an online layout change, it has handed over all its keys and never comes back with data, so
+    // take the highest claim. That is unsafe if a retired store may still return with some of its writes, or if the
+    // layout was never changed online (`epoch` is 0). Then take the cautious claim over only the keys that peers hold.
     const { hasRetiredStores, epoch } = catalog.layout;
     const claimsOfPeers =
       hasRetiredStores || epoch === 0 ? inheritedClaims(self.store, compared, placements, placement) : highestClaims;

@@ -1,9 +1,13 @@
-// Detects, during a bootstrap, that a majority of some keys' replicas has lost its data, and records the loss.
-// A *loss* is a stored record that names the stores and the namespaces concerned. A store can lack data in three ways:
+// A store that has lost data gets it back from the other replicas, in a bootstrap. If too many of them have lost data
+// too, acknowledged writes may be gone, and the bootstrap would hide that: afterwards, all stores look complete. So a
+// bootstrap first checks for this case, and records a *loss*, which names the stores and namespaces concerned. The
+// affected strong keys are then unavailable until an operator accepts the loss (docs/internals/registers.md).
+//
+// A store can lack data in three ways:
 // - It is *empty* if its disk was replaced or was corrupt.
-// - It is *rolled back*, or *older*, if its disk was restored from an earlier copy.
+// - It is *rolled back* if its disk was restored from an earlier copy.
 // - It is *incomplete* if single rows have vanished from it. An operator repairs that with a bootstrap, the *refill*.
-// A *report* is the state that a peer sends in its pings.
+// Each peer describes its store in a *report*, which is part of its pings.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { type NamespaceId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
@@ -25,16 +29,17 @@ type Dependencies = ClusterView &
 const FRESH_PINGS_MS_MAX = 10_000;
 
 /**
- * Records a loss if this store and enough others to form a majority have lost their data. Say two of three replicas
- * get new disks: a write that only those two had acknowledged is gone. The first of the two to get here sees that the
- * other is still empty, and records the loss. The other learns of it from the first.
+ * Records a loss for keys whose replicas are in one of three states:
+ * - A majority is empty. Say two of three replicas get new disks: a write that only those two had acknowledged is gone.
+ *   The first of the two to get here sees that the other is still empty. The other learns of the loss from the first.
+ * - A majority is empty or rolled back (`recordRolledBackMajority`).
+ * - No replica is complete (`recordLastCopyLost`).
  * Call this when a bootstrap has read its peers, and before it adopts their claims.
  * @throws if the result cannot be determined yet, or cannot be written; the bootstrap must then retry
  */
 export async function recordLostMajority(context: Dependencies): Promise<void> {
   const { peers, losses, bootstrap } = context;
-  // The store is empty, and once had data: either this disk completed a bootstrap before it became corrupt, or the
-  // store had an earlier disk. The stores of a new cluster are empty too, but have lost nothing.
+  // The stores of a new cluster are empty too, but have lost nothing. So require a sign that there was data before.
   const isEmptyAfterLoss =
     isBootstrappingWithoutData(context) &&
     (!bootstrap.isNeverBootstrapped || hadAnotherDisk(context) || (await haveVotedBefore(context)));
@@ -60,14 +65,14 @@ export async function recordLostMajority(context: Dependencies): Promise<void> {
 }
 
 /**
- * Records a loss for the keys that an incomplete store may lack, if each of their other replicas is empty,
- * or retired (declared lost) and down. Otherwise the store would no longer be reported as incomplete after the
- * bootstrap, and nothing would show that those keys are gone.
+ * Records a loss for keys that have an incomplete replica, and no other replica that could supply the missing rows. Say
+ * A is incomplete, B is empty, and C is retired and down: whichever rows have vanished from A are gone for good.
  */
 async function recordLastCopyLost(context: Dependencies): Promise<void> {
   const { bootstrap, catalog, incompleteStores, losses, peers, self } = context;
   const isRefill = bootstrap.refillStartSequence !== undefined;
   const everIncomplete = incompleteStores.ids().map(storeNameOf);
+  // A refill gives the store a new id, so a peer that is still bootstrapping is matched by its name.
   const lacksRows = ({ storeId, storeName, isBootstrapped }: Peer): boolean =>
     incompleteStores.has(storeId) || (!isBootstrapped && everIncomplete.includes(storeName));
   // In a refill, only this store is treated as incomplete. An incomplete peer probably has the rows that are missing
@@ -93,12 +98,15 @@ async function recordLastCopyLost(context: Dependencies): Promise<void> {
   if (lost.length > 0) await losses.recordDetectedLoss([...new Set(suspects)], lost);
 }
 
-/** Records a loss for the keys whose empty replicas are no majority alone, but are with the rolled-back ones. */
+/**
+ * Records a loss for keys that lose their majority only when rolled-back replicas are counted along with empty ones. An
+ * example is a key with one empty, one rolled-back and one intact replica.
+ */
 async function recordRolledBackMajority(context: Dependencies, isEmptyAfterLoss: boolean): Promise<void> {
   const { peers, losses, self } = context;
   const highestSeenSequences = highestClaimsInCluster(context);
   if (!isEmptyAfterLoss && !findRolledBackStores(context, highestSeenSequences).includes(self.store)) return;
-  // The loss that there would be if the peers `suspects` were rolled back too.
+  // Computes the loss from the empty stores, the stores known to be rolled back, and any `suspects` assumed to be.
   const lossIfRolledBack = (suspects: readonly Peer[]) => {
     const empty = emptyStores(context).filter((name) => isEmptyAfterLoss || name !== self.store);
     const stores = [
@@ -114,12 +122,13 @@ async function recordRolledBackMajority(context: Dependencies, isEmptyAfterLoss:
       (replicas.length > 1 || isStrong) && areMajorityOf(stores, replicas) && !areMajorityOf(empty, replicas);
     return { stores, namespaces: stores.length > empty.length ? namespacesWhere(context, isLost) : [] };
   };
+  // Start with the worst case, in which every doubtful peer is rolled back. If even that is no loss, do not wait.
   const live = otherStores(context).filter((peer) => peers.isLive(peer));
   const suspects = live.filter((peer) => !peer.isBootstrapped || seemsRolledBack(peer, highestSeenSequences));
   if (lossIfRolledBack(suspects).namespaces.length === 0) return;
   await waitForFreshReports(context, () => suspects);
-  // Wait for peers that seem older but have not detected it yet. They will, once a report shows them the writes that
-  // they lack. Without the wait, each store would check in turn, and take itself for the only rolled-back one.
+  // A rolled-back peer notices its state only when a report shows it the writes that it lacks. Retry until it has.
+  // Otherwise two such stores could bootstrap one after the other, and each take itself for the only one.
   const unaware = suspects.filter((peer) => seemsRolledBack(peer, highestSeenSequences));
   if (unaware.length > 0 && lossIfRolledBack(unaware).namespaces.length > 0) throw reportsMissingError();
   const lost = lossIfRolledBack([]);
@@ -141,10 +150,10 @@ function emptyStores(context: Dependencies): readonly StoreName[] {
 }
 
 /**
- * Whether the empty stores are a majority of the agreed layout. One of them must then have voted for that layout, and
- * so once had data. Unlike `hadAnotherDisk`, this works even if the surviving stores were bootstrapped again, and have
- * lost their claims about the old disks. It waits for fresh reports, because a store of a new cluster may have
- * finished its first bootstrap since it last reported itself as empty.
+ * Whether the empty stores have provably had data before. The stores agreed on the layout by a majority vote. So if the
+ * empty stores are a majority too, at least one of them once stored that vote.
+ * Unlike `hadAnotherDisk`, this works even if no peer remembers the ids of the old disks. It waits for fresh reports,
+ * because in a new cluster, a store may have finished its first bootstrap and voted since it reported itself as empty.
  */
 async function haveVotedBefore(context: Dependencies): Promise<boolean> {
   const { catalog } = context;

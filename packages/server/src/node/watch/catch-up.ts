@@ -1,10 +1,12 @@
-// Reads changes for watchers that are behind, until they can join a *feed*: the stream that caught-up watchers share.
-// A watcher reads each key from one replica, its *source*, in *pages* (batches of changed rows), and has an *offset*
-// (read position) in each source. A *view* is one choice of sources for a namespace, and a watcher *moves* when its
-// sources change. A watcher that can neither resume nor move is *reset*: it gets the full state again.
-// A *partial expiry* is the time at which part of a key, such as one sibling, expires while the rest remains.
-// A *checkpoint* holds a watcher's offsets, and reaches the client as a cursor. The event `ready` tells the client that
-// it has caught up.
+// Brings a watcher up to date if it is new, has switched replicas, or has fallen behind (docs/internals/watch.md).
+//
+// A watcher reads each key from one replica, the key's *source*. A *view* is the choice of sources for a namespace. The
+// watcher's *checkpoint*, which its client receives as a cursor, holds an *offset* (read position) per source.
+//
+// Catching up is a loop. Each pass chooses a view, finds the watcher's offsets in its sources, and delivers one *page*
+// (batch of changed rows) from each source. If the old offsets are of no use, the watcher is *reset*: it starts with a
+// scan of all its keys. Once all sources are read to the end, the client gets the event `ready`, and the watcher joins
+// a *feed*, which reads each page once for all caught-up watchers.
 
 import type { StoreId } from '@meridian/core/base/ids';
 import {
@@ -35,12 +37,10 @@ import { PartialExpiryScan } from './review.ts';
 import type { NamespaceView, Views } from './views.ts';
 import type { Watcher } from './watcher.ts';
 
-/**
- * The retry delay after a source has failed or requested a reset, and while its clock is behind the watcher's offset.
- */
+/** The pause after the outcome `later`, as when a source has not responded. */
 const RETRY_MS = 100;
 
-/** What a watcher does after one step: keep reading, read again after a pause, wait for its client, or join a feed. */
+/** What follows a pass: the next pass, at once or after a pause; waiting for the client; or joining a feed. */
 type StepOutcome = 'again' | 'later' | 'blocked' | 'caught up';
 
 interface CatchUpDependencies {
@@ -53,10 +53,7 @@ interface CatchUpDependencies {
   readonly onCaughtUp: (watcher: Watcher, view: NamespaceView, progress: WatchProgress) => void;
 }
 
-/**
- * Catches up watchers that are new, have moved to other sources, or were too slow for their feed. Each
- * reads its own pages, and only a few read concurrently.
- */
+/** Gives each waiting watcher one pass in turn. At most `readersMax` passes run concurrently. */
 export class WatcherCatchUp {
   readonly #dependencies: CatchUpDependencies;
   /** In the order in which they will be served. */
@@ -92,13 +89,12 @@ export class WatcherCatchUp {
     this.#activeReaders -= 1;
   }
 
-  /** Reads one page from each source. */
+  /** Runs one pass for the watcher. */
   async #step(watcher: Watcher): Promise<StepOutcome> {
     if (!watcher.canReceiveEvents()) return 'blocked';
     const { views, moves, pages } = this.#dependencies;
-    // `own` is the watcher's progress. A watcher without progress has a string instead: the reason why it needs the
-    // full state, or `now` if it wants only future changes.
-    // A *detour* is a view whose sources are not the nearest replicas.
+    // A watcher that has no progress yet has a string in its place (see `#startFromScratch`), and takes the nearest
+    // sources. Others may be better off with more distant sources, a *detour*, which `moves` decides.
     const { namespace, progressOrReason: own } = watcher;
     const { scope } = watcher.request;
     const next =
@@ -106,15 +102,14 @@ export class WatcherCatchUp {
         ? views.nearestView(namespace, scope)
         : moves.chooseNextView(namespace, scope, own.checkpoint, watcher.view);
     if (next instanceof Promise) return next.then(() => 'again');
-    // `focus` is set if all watched keys are in one partition.
     const { view, focus } = next;
     watcher.view = view;
     const keys: WantedKeys = { scopes: [scope], has: (key) => isInScope(key, scope) };
     const startProgress = await this.#resolveOffsets(watcher, view, keys, focus);
     if (!startProgress) return 'later';
-    // A source learns partial expiries only from the rows that it serves, and forgets them when it restarts. So if the
-    // watcher still awaits one, and its sources have changed or restarted (`sourceProcesses`), they must first scan
-    // the watcher's keys.
+    // In a *partial expiry*, one sibling of a key expires while another remains, which must cause an event. No index
+    // lists these times: a source notes them in memory as it serves rows. So if one is still ahead, and the processes
+    // that noted it (`expiriesKnownTo`) are not the current sources' processes, the sources must first rescan the keys.
     if (
       watcher.expiriesKnownTo !== view.sourceProcesses &&
       view.definition.mode === 'eventual' &&
@@ -138,23 +133,22 @@ export class WatcherCatchUp {
     if (!fetchedPages.every((page) => page?.isComplete)) return 'again';
     const progress = watcher.progressOrReason as WatchProgress;
     if (!watcher.isReady) {
-      // A store that has just restarted may lag. At `ready`, the client would treat the keys that it lacks as absent.
-      // So wait while a source does not know how stale it is (`freshAtMs` is `null`).
+      // After a reset, the client treats each key that has not arrived by `ready` as absent. A store that has just
+      // restarted may lack keys, so wait until every source knows how fresh it is.
       const mayLackKeys = watcher.receivesFullState && views.hasJustRestarted;
       if (mayLackKeys && fetchedPages.some((page) => page?.freshAtMs === null)) return 'later';
       watcher.sendReady(progress);
     }
-    // Say the watcher has seen the expiries up to 12:00:02 at a source with a fast clock, and its new source's clock
-    // reads 12:00:00. Its TTLs are then evaluated at 12:00:02, so it cannot share the feed's pages until that time.
+    // Say a former source with a fast clock has shown the watcher the expiries up to 12:00:02, and the new source's
+    // clock reads 12:00:00. The feed's pages could show expired values again, so the watcher joins only at 12:00:02.
     if (fetchedPages.some((page) => page && page.ttlEvaluatedAtMs > page.clockMs)) return 'later';
     if (!watcher.isClosed) this.#dependencies.onCaughtUp(watcher, view, progress);
     return 'caught up';
   }
 
   /**
-   * Runs one step of a `PartialExpiryScan`: a scan of the watcher's keys that sends no events, and from which the
-   * sources learn their partial expiries. The watcher's offsets do not advance meanwhile, so it receives the expiries
-   * from that period afterwards.
+   * Rescans one page per source, so that the sources note the partial expiries. This sends no events and leaves the
+   * watcher's offsets unchanged, so expiries that occur during the scan are delivered afterwards.
    */
   async #scanForPartialExpiries(
     watcher: Watcher,
@@ -175,7 +169,11 @@ export class WatcherCatchUp {
     return 'again';
   }
 
-  /** Finds the watcher's offsets in the sources of this view. Returns `undefined` if a source has not responded. */
+  /**
+   * Finds the watcher's offsets in the sources of this view. The watcher `stays` at its offsets if the sources are the
+   * same, `moves` if its checkpoint says where to resume in the new sources, and is otherwise reset. `focus` describes
+   * the partition, if all watched keys are in one. Returns `undefined` if a source has not responded.
+   */
   async #resolveOffsets(
     watcher: Watcher,
     view: NamespaceView,
@@ -196,9 +194,9 @@ export class WatcherCatchUp {
   }
 
   /**
-   * Starts the watcher from scratch. The offsets are taken before the first key is read, so that no change during the
-   * key scan is missed. `why` is `now` if it wants only future changes, `start` if it is new and has no cursor, and
-   * otherwise says why its cursor is unusable.
+   * Starts the watcher at the sources' current offsets. `why` is `now` if the client wants only future changes.
+   * Otherwise all keys are scanned too, because the client has no cursor (`start`) or an unusable one. The offsets are
+   * taken before the scan, so that no change during the scan is missed.
    */
   async #startFromScratch(
     watcher: Watcher,
@@ -215,8 +213,8 @@ export class WatcherCatchUp {
       // `initialScanFrom: ''` starts a scan of all keys at the first key. `null` means no scan.
       offsets.set(page.source, { ...page.to, initialScanFrom: why === 'now' ? null : '' });
     }
-    // The cursor's *basis* identifies the namespace, layout and sources. There is no *watermark* yet: the positions at
-    // which the watcher could resume in other stores.
+    // The basis identifies the namespace, layout and sources for which the offsets hold. The watermark, which says
+    // where to resume in other stores, arrives with later pages.
     const progress = progressFromCheckpoint({
       ...pickCursorBasis(view),
       offsets,

@@ -1,8 +1,14 @@
-// Chooses the replicas that a watcher reads next. `WatcherCatchUp` asks before it fetches pages (batches of changes).
-// A watcher reads each key from one replica, its *source*. A *view* is one choice of sources for a namespace, and a
-// *detour* is a view whose sources are not the nearest replicas. To *move* to another view, a watcher needs a
-// *watermark* from its current sources: for each other store, a sequence up to which the watcher already has that
-// store's data. Without one it is *reset*, and must receive the full state again.
+// Chooses the replicas that a watcher reads, so that a rolling restart does not make it start over (rule 12 of
+// docs/internals/watch.md).
+//
+// A watcher reads each key from one replica, the key's *source*. A *view* is the choice of sources for a namespace. To
+// *move* to other sources, the watcher needs a *watermark*: for each other store, the sequence at which it can resume
+// there. A watcher that must move without a watermark is *reset*, and receives the full state again.
+//
+// A watermark is good for one move. The next must come from the new sources, and a store that has just restarted cannot
+// provide one. Say the nearest store, A, restarts, and the watcher moves to B. If it moved back as soon as A is up, it
+// would have no watermark, and its next move would be a reset. So it stays with B for a while. Such a view, whose
+// sources are not the nearest replicas, is a *detour*.
 
 import type { StoreId } from '@meridian/core/base/ids';
 import { type Checkpoint, cursorActionFor } from '@meridian/core/replication/watch/checkpoint';
@@ -20,15 +26,11 @@ interface Probe {
   readonly ended: Promise<void>;
 }
 
-/**
- * Decides when a watcher moves to other source stores, and to which. A move consumes the watcher's watermark,
- * and a store that has just restarted cannot provide a new one. In a rolling restart, a watcher that always
- * read the nearest stores would therefore be reset when the next node stops.
- */
+/** Decides when a watcher moves, and to which stores. */
 export class Moves {
   readonly #views: Views;
   readonly #pages: PageFetcher;
-  /** Watchers share the probes, which are discarded together with the detours chosen from their results. */
+  /** The probes of each namespace, shared by its watchers. They expire when `Views` replaces the `Detours` object. */
   readonly #probes = new WeakMap<Detours, Map<StoreId, Probe>>();
 
   constructor(views: Views, pages: PageFetcher) {
@@ -37,8 +39,9 @@ export class Moves {
   }
 
   /**
-   * The view that a watcher reads next. `formerView` is the one that it last read on this node, if any. A promise means
-   * that stores are being probed: call again once it settles.
+   * The view that a watcher of the namespace `name` reads next. `checkpoint` is the content of its cursor, and
+   * `formerView` the view that it last read on this node, if any. A promise means that stores are being probed: call
+   * again once it settles.
    * @throws NAMESPACE_NOT_FOUND, REPLICA_UNAVAILABLE
    */
   chooseNextView(
@@ -47,19 +50,17 @@ export class Moves {
     checkpoint: Checkpoint,
     formerView?: NamespaceView,
   ): ScopedView | Promise<unknown> {
-    // What switching to a view would do to the watcher: it `stays` at its read positions, `moves`, or gets a `reset`.
-    // `checkpoint` is the content of its cursor, and `focus` is set if all its keys are in one partition.
+    // What a view would mean for the watcher: it `stays` at its read positions, `moves`, or gets a `reset`.
     const actionFor = ({ view, focus }: ScopedView) => cursorActionFor(checkpoint, view, focus).kind;
     const nearest = this.#views.nearestView(name, scope);
     const nearestAction = actionFor(nearest);
-    // `detours` describes the stores that a detour may use. It is `undefined` if no detour is needed or allowed.
+    // Take the nearest view if the watcher reads it already, or if detours are not allowed now, as in a layout change.
     const detours = nearestAction === 'stays' ? undefined : this.#views.allowedDetours(name);
     if (!detours) return nearest;
     const usableStoresExcept = (ids: readonly StoreId[]) => detours.usableStores.filter((id) => !ids.includes(id));
-    // Look for a detour on which the watcher keeps its sources. Normally these are the sources of `formerView`.
-    // A watcher that arrives from another node has only its cursor, which names, say, store A. If this node's nearest
-    // store B would reset the watcher, it stays with A, provided that this node assigns A the same partitions. Only
-    // strong namespaces try this: in an eventual namespace, a store gets a watermark within seconds unless it lags.
+    // Look for `unchangedView`, in which the watcher keeps its sources. A watcher that arrives from another node has no
+    // `formerView`, so try the sources named in its cursor, if that may avoid a reset. Only strong namespaces do this:
+    // in an eventual namespace, a store has a watermark within seconds unless it lags.
     const triesCursorSources = !formerView && nearestAction === 'reset' && nearest.view.definition.mode === 'strong';
     const formerSourcesView = triesCursorSources
       ? this.#views.viewAvoidingStores(name, scope, usableStoresExcept([...checkpoint.offsets.keys()]))
@@ -69,7 +70,8 @@ export class Moves {
     // Do not move voluntarily while stores are still coming and going.
     if (unchangedView && !detours.isMembershipStable) return unchangedView;
 
-    // Prefer *safe* sources: those that have not failed a probe, so that the watcher can move again later.
+    // Prefer sources from which the watcher can move again later. A store counts as *safe* until it fails a probe. The
+    // order of preference is: the nearest sources if they are safe, the unchanged ones, and then the nearest safe ones.
     const probes = this.#probes.get(detours) ?? new Map<StoreId, Probe>();
     this.#probes.set(detours, probes);
     const storesWith = (outcome: Probe['outcome']) =>
@@ -78,8 +80,8 @@ export class Moves {
     const isSafe = ({ view }: ScopedView) => !view.sources.some((id) => unsafeStores.includes(id));
     if (unchangedView && !isSafe(nearest)) return unchangedView;
     const safest = isSafe(nearest) ? nearest : this.#views.viewAvoidingStores(name, scope, unsafeStores);
-    // If there are no safe sources, the watcher cannot move again, whichever stores it picks. So pick those that have
-    // no watermark: they have just restarted, and are the least likely to stop next.
+    // If some partition has no safe replica, the next move will be a reset anyway. To put it off, pick the stores
+    // without a watermark: they have just restarted, and are the least likely to stop next.
     const target = isSafe(safest)
       ? safest
       : this.#views.viewAvoidingStores(name, scope, usableStoresExcept(storesWith('no watermark')));

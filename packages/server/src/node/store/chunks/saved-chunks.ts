@@ -1,6 +1,7 @@
-// Saves a store's anti-entropy digests for the node's next start. Without them, the node would rescan the whole store.
+// Saves a store's anti-entropy digests at shutdown, so that the next start need not rescan the whole store.
 // Digests and sizes are kept per *chunk*, a range of adjacent keys. A chunk has one digest per peer, which covers the
-// keys that this store shares with that peer.
+// keys that this store shares with that peer. Several peers often have the same digest, so each distinct digest is
+// saved once, with the list of the stores that it applies to.
 
 import type { NamespaceId, RecordKey, StoreName } from '@meridian/core/base/ids';
 import { type ChunkList, type ChunkWithStatus, emptyChunk } from '@meridian/core/replication/digests/chunk-list';
@@ -8,8 +9,8 @@ import type { PeerDigests } from '@meridian/core/replication/digests/peer-digest
 import { REPAIRED_METADATA, type Store } from '../../../ports/store.ts';
 
 /**
- * The metadata entry with the saved chunks. Its first line identifies the state of the store. Each
- * further line is a `SavedNamespace` in JSON.
+ * The metadata entry with the saved chunks. Its first line has the store's id and sequence at the time of the save.
+ * Each further line is a `SavedNamespace` in JSON.
  */
 const CHUNKS_ENTRY = 'namespace-chunks';
 /**
@@ -38,10 +39,10 @@ export interface SavedNamespace {
   /** A hash of the chunk size and the placement when the chunks were computed. If either changes, they are invalid. */
   readonly rules: string;
   /**
-   * The lists of stores to which the chunks' `digests` refer by index. A peer's digest is the sum of the saved digests
-   * whose lists include that peer. For example, store A has saved x for the list [A, B], and y for [A, B, C]. Then its
-   * digest for B is x + y, and its digest for C is y.
-   * Release 0.8.0 saves one list per replica set, and reads these lists by the same rule.
+   * The lists of stores to which the chunks' `digests` refer by index. Each list includes this store. If store A has
+   * the digest x for both B and C, it saves x once, for [A, B, C].
+   * A peer in several of a chunk's lists gets the sum of their digests. That keeps the format compatible with release
+   * 0.8.0, which saves one digest per replica set: x for [A, B] and y for [A, B, C] give B x + y, and C y.
    */
   readonly holders: readonly (readonly StoreName[])[];
   readonly chunks: readonly SavedChunk[];
