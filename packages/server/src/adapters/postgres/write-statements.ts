@@ -1,6 +1,6 @@
 // Builds the SQL statements with which `PostgresTransactions` writes one transaction: its records, its metadata
-// entries, and the store's new state. The state is a new row in the *transaction history*, with the transaction's
-// number (`version`) and unique name (`transaction`).
+// entries, and the store's new *state* (its id, sequence and replication positions). Each transaction appends the state
+// as a row to a table, the *transaction history*, with its own number (`version`) and unique name (`transaction`).
 
 import type { Random } from '../../ports/random.ts';
 import type { StoredRow } from '../../ports/store.ts';
@@ -33,9 +33,9 @@ export interface WrittenTransaction {
 }
 
 /**
- * The statements that write a transaction's changes. Each group is sent as one pipeline, with its large statement
- * first: the server's timeouts do not apply between the statements of a pipeline, so a client that froze while
- * sending a large later statement would keep its locks.
+ * Returns the statements that write a transaction, in groups. Each group is sent as one pipeline, in one round trip.
+ * The server's timeouts do not apply between the statements of a pipeline, so a client that froze while sending a later
+ * statement would keep its locks. A large statement therefore always starts a group.
  */
 export function buildWriteStatements(
   statements: Statements,
@@ -46,19 +46,20 @@ export function buildWriteStatements(
   const { rows, removed } = changes;
   const { id, version, transaction, sequence, positions, notes } = after;
   const groups: BoundStatement[][] = [];
-  // `deadIndex` lists the deleted and expiring ("dead") rows for garbage collection. It changes with the records.
+  // `deadIndex` is the table in which garbage collection finds deleted and expiring rows. It changes with the records.
   if (removed.length > 0) {
     const keys = byteaArray(removed.map(({ key }) => keyBytes(key)));
     groups.push([bind(statements.remove, keys)], [bind(statements.deadIndex.remove, keys)]);
   }
-  // The metadata entries are stored together under a random tag, to which the state refers. A change gets a new tag.
+  // All metadata entries are stored in one row, which the state refers to by a random tag. If any entry has changed,
+  // the row is replaced with one that has a new tag.
   let { metadataTag } = before;
   if (notes !== before.state.notes) {
     metadataTag = random.id(METADATA_TAG_LENGTH);
     const saveMetadata = bind(statements.saveMetadata, metadataTag, encodeMetadataEntries(notes));
     groups.push([saveMetadata, bind(statements.deleteMetadata, before.metadataTag)]);
   }
-  // `put` selects the statement for rows that this transaction writes, as opposed to rows that were only read.
+  // Add the written rows that are deleted or have a TTL to `deadIndex`.
   const deadIndexUpdates = buildDeadIndexUpdates(statements.deadIndex, 'put', rows);
   if (deadIndexUpdates.length > 0) groups.push([...deadIndexUpdates]);
   const puts = splitIntoChunks(rows).map((chunk) => [bindPutRecords(statements, chunk)]);

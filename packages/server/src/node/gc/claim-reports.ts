@@ -24,12 +24,15 @@ interface Comparisons {
 }
 
 /**
- * Tells the garbage collector which writes each other store has merged (its claims), which determines when a tombstone
- * may be removed. Each ping of a store is a *report* of its claims.
- * Example: B reports that it has merged a delete, and C's writes up to 40. One of C's writes may be concurrent with the
- * delete. So the report is *usable* for removal only once this store also has C's writes up to 40.
- * If C is down, its last writes may never arrive here. They cannot affect a key that C does not hold, so for those keys
- * the report is usable without them.
+ * Tells the garbage collector which writes each other store has merged. A tombstone may be removed only once every
+ * replica has merged it. Each ping from a store is a *report* of its claims.
+ *
+ * A report cannot be used at once. Suppose that B reports that it has merged a delete, and C's writes up to 40. One of
+ * C's writes may be concurrent with the delete, so that the key still has a value. The report is therefore *usable*
+ * only once this store has also merged everything in it, including C's writes up to 40.
+ *
+ * If C is down, its last writes may never arrive here, and B's report would never be usable. But C's writes cannot
+ * affect a key that C does not hold. For such keys, a second set of reports ignores the stores that are down.
  */
 export class ClaimReports {
   readonly #context: Dependencies;
@@ -100,16 +103,16 @@ export class ClaimReports {
     if (!report || !peer.isBootstrapped) return NO_REPORTS;
     // The writes that this store has: those in its own claims, and those that the peer had at their last comparison.
     const merged = join(ownClaims, this.#comparisons.comparedAt(peer.storeName) ?? EMPTY_VECTOR);
-    // The peer promises never to extend the TTL of a value that had expired by `pastMs`. But the peer may hold a lost
-    // disk's write that already extended a TTL, and only a comparison would bring that write here. So while a
-    // comparison is pending, set `pastMs` to 0, which promises nothing.
+    // `pastMs` is the peer's promise never to extend the TTL of a value that had expired by that time. The promise does
+    // not cover an extension that the peer already has from a lost disk, and only a comparison would bring that write
+    // here. So while a comparison is pending, `pastMs` is replaced with 0, which promises nothing.
     const latest = awaitsComparison ? { ...report, pastMs: 0 } : report;
     return addReport(earlierReports, latest, merged);
   }
 
   /**
-   * The latest usable report of `store`, or `undefined` if it has none yet. If the question is about a specific key,
-   * pass its `replicas`: if none of them is down, the report need not wait for the writes of the stores that are.
+   * The latest usable report of `store`, or `undefined` if it has none yet. To ask about one key, pass the key's
+   * `replicas`. If none of them is down, the report then need not wait for the writes of stores that are down.
    */
   latestUsableReport(store: StoreName, replicas?: readonly Replica[]): ClaimReport | undefined {
     const ignoringDown = replicas && this.#reportsIgnoringDown.get(store)?.usable;

@@ -1,6 +1,7 @@
-// Decides which deleted or expired ("dead") rows garbage collection may remove. Every replica must have reported that
-// it has merged the row's writes. For an expired row, every replica must also have given an *expiry promise*: that it
-// will never extend the TTL of a value that had expired by a certain time, `pastMs`.
+// Decides which deleted or expired (*dead*) rows garbage collection may remove. Every replica must have reported that
+// it has merged the row's writes. An expired row needs more, because another replica could still extend its TTL. So
+// every replica must also have given an *expiry promise* that covers the row: it will never extend the TTL of a value
+// that had expired by the time `pastMs`.
 
 import { namespaceIdOf, type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
@@ -15,18 +16,18 @@ import type { ClaimReports } from './claim-reports.ts';
 
 type Dependencies = Pick<NodeContext, 'appliedSequences' | 'catalog' | 'peers' | 'self' | 'store'>;
 
-/** A deleted or expired ("dead") row that every replica has seen, so that it may be removed from the store. */
+/** A dead row that may be removed from the store. */
 export interface RemovableRow extends StoredRow {
   readonly vector: VersionVector;
 }
 
-/** A deleted or expired row that cannot be removed yet. */
+/** A dead row that cannot be removed yet. */
 export interface WaitingRow extends StoredRow {
   /** The replicas that have not yet reported all writes of the row, or not yet given an expiry promise for it. */
   readonly blockingStores: readonly StoreName[];
   /**
-   * Whether removal waits for writes of a lost disk (a store id that is no longer in use) that this store may have
-   * missed. Example: the row has that disk's write 50, but this store's claim for the disk is only 40.
+   * Whether the row has a write of a lost disk (a store id that is no longer in use) beyond this store's claim for that
+   * disk, such as write 50 with a claim of 40. The disk cannot send the writes in between, so the wait will be long.
    */
   readonly needsLostDiskWrite?: boolean;
 }
@@ -54,9 +55,8 @@ export function classifyDeadRows(
     const vector = decodeVector(row.record);
     // When the row expired. 0 for a deleted row, which needs no expiry promise.
     const expiryMs = collectableFromMs(row.record) ?? Number.POSITIVE_INFINITY;
-    // Retired replicas do not block removal, so `replicasRequiredForGc` omits them. `replicas` includes them. It lets
-    // `reports` check whether a store that is down holds the key, and `reports` may still treat a store that was
-    // retired a moment ago as down.
+    // `replicasRequiredForGc` omits retired replicas, which do not block removal. `reports` gets the full list, to
+    // check whether a store that is down holds the key. It may still count a store that was just retired as down.
     const replicas = catalog.replicas(row.key);
     const blockingStores = catalog
       .replicasRequiredForGc(row.key)

@@ -1,10 +1,14 @@
-// Chooses the replicas that watchers read. A watcher reads each partition from one replica, its *source*, in *pages*
-// (batches of changed rows). A *view* is one choice of sources for a namespace, and a *detour* is a view whose sources
-// are not the nearest. Caught-up watchers of the same view object share their pages (a *feed*), so views are cached.
+// Chooses the replicas that watchers read. docs/internals/watch.md has the rules.
 //
-// The choice avoids needless changes. Say a watcher *moves* from store A to B. That uses up its *watermark*, the
-// positions at which it can resume in other stores. If it must move on to C before B has provided a new watermark, it
-// is *reset*, and receives the full state again.
+// A watcher reads each partition from one replica, its *source*, in *pages* of changed rows. A *view* is a choice of
+// sources for a namespace: one for each partition, or just one for a *focused* watcher, whose keys are all in one
+// partition. Watchers that use the same view object can share pages, so views are cached.
+//
+// The nearest healthy replicas are the best sources, but changing sources (a *move*) is risky. To move from store A to
+// B, a watcher needs a *watermark*, which A provides and which says where to resume in B. The move discards the
+// watermark. If the watcher must move again before B has provided a new one, it is *reset*: it receives the full state
+// again. So while stores come and go, as in a rolling restart, a watcher may take a *detour*: a view whose sources are
+// not the nearest. This file builds the views, and `moves.ts` picks one for each watcher.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { type RecordKey, recordKey, type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
@@ -41,8 +45,9 @@ const RETURNING_MS = 2 * PING_MS;
 /** After a restart, a store normally needs less than this to catch up, and to learn which of its values are chosen. */
 const RESTARTING_MS = 5_000;
 /**
- * A layout change ends with three phases: `switched`, `cleaning` and `stable`. Each phase raises the layout's `epoch`
- * by one, so the previous change switched to its new replicas this many epochs before the latest change started.
+ * The number of phases that end a layout change: `switched` (the new replicas take over), `cleaning` and `stable`. Each
+ * phase raises the layout's *epoch* by one. So if a change started in epoch 10, the replicas of the previous change
+ * took over in epoch 7.
  */
 const LAST_PHASES = 3;
 /**
@@ -51,33 +56,37 @@ const LAST_PHASES = 3;
  */
 const CALM_MS = 15_000;
 /**
- * After this long without stores coming or going, all detours end, even for a watcher that has no watermark and so is
- * reset. If its source has still provided none, that source may be lagging.
+ * When no store has come or gone for this long, all detours end, even if that resets a watcher without a watermark. A
+ * source that has provided no watermark in all this time may be lagging.
  */
 const DETOURS_MS_MAX = 120_000;
 
 export interface NamespaceView extends WatchView {
   /** The namespace's definition. */
   readonly definition: Namespace;
-  /** The source of each partition, or the only source in a single-partition view. */
+  /** The source of each partition. A focused view has only one element. */
   readonly sourceByPartition: readonly StoreId[];
   readonly sourceOf: (key: RecordKey) => StoreId;
   /** Identifies the sources and the processes that serve them. It changes when any of these may have restarted. */
   readonly sourceProcesses: string;
   /**
-   * Set only in a view for single-partition watchers: the unavailable stores that hold none of their keys, and so must
-   * not delay them.
+   * Set only in a focused view: the unavailable stores that do not hold the watched partition. The source leaves them
+   * out of its watermark and its staleness, which they would otherwise hold back.
    */
   readonly unrelated?: readonly StoreName[];
 }
 
+/** The view for one watcher's keys (its `WatchScope`). */
 export interface ScopedView {
   readonly view: NamespaceView;
-  /** Set if the watched keys are all in one partition. */
+  /** Set for a focused watcher. */
   readonly focus?: SinglePartitionInfo;
 }
 
-/** A namespace's detours. They are discarded when its nearest sources are recomputed, or after at most `CALM_MS`. */
+/**
+ * The cache of a namespace's detours. It is replaced when the namespace's `Sourcing` is recomputed, and at `endMs`,
+ * which is at most `CALM_MS` after its creation.
+ */
 export interface Detours {
   /** The stores that can currently serve as sources. */
   readonly usableStores: readonly StoreId[];
@@ -86,14 +95,14 @@ export interface Detours {
   readonly endMs: number;
   /** Caches detours by what was asked for: sources to keep, or stores to avoid. `undefined` if none is possible. */
   readonly byRequest: Map<string, ScopedView | undefined>;
-  /** The views by their sources, so that watchers share a feed however they reached a view. */
+  /** The same views by their sources, so that different requests with the same result get the same object. */
   readonly views: Map<string, NamespaceView>;
 }
 
-/** The current sources of one namespace. */
+/** The nearest sources of one namespace, with the views that are cached for as long as `inputsKey` is unchanged. */
 interface Sourcing {
   readonly namespace: Namespace;
-  /** A cache key: all inputs from which this object was computed. */
+  /** All inputs from which this object was computed, as text. */
   readonly inputsKey: string;
   /** The known ids of the stores that hold the namespace, whether or not they can serve as sources now. */
   readonly ids: readonly StoreId[];
@@ -103,13 +112,11 @@ interface Sourcing {
   readonly unavailableStores: readonly StoreName[];
   /** The view of all partitions, unless a partition has no source. */
   readonly allPartitionsView: NamespaceView | undefined;
-  /**
-   * The single-partition views. Partitions share a view if they have the same source and the same unavailable replicas.
-   */
+  /** The focused views. Partitions share a view if they have the same source and the same unavailable replicas. */
   readonly singlePartitionViews: Map<string, NamespaceView>;
   /** Those of `ids` that can serve as sources now. */
   readonly usableStores: readonly StoreId[];
-  /** Like `NamespaceView.sourceProcesses`, but for all usable stores. It changes when a store comes or goes. */
+  /** A fingerprint of the usable stores and the processes that serve them. It changes when a store comes or goes. */
   readonly servers: string;
   /** When `servers` last changed. */
   readonly serversSinceMs: number;
@@ -131,13 +138,14 @@ export class Views {
     this.#hadData = context.store.sequence > 0;
   }
 
+  /** Whether this node's store existed before the node started, and may still be catching up. */
   get hasJustRestarted(): boolean {
     return this.#hadData && this.#context.clock.monotonicMs() - this.#startedAtMs < RESTARTING_MS;
   }
 
   /**
-   * The view through which a watcher of these keys reads the namespace. It stays the same object as long
-   * as nothing changes for its watchers.
+   * The view of the nearest sources for a watcher of these keys. It stays the same object as long as nothing changes
+   * for its watchers.
    * @throws NAMESPACE_NOT_FOUND, REPLICA_UNAVAILABLE
    */
   nearestView(name: string, scope: WatchScope): ScopedView {
@@ -146,7 +154,8 @@ export class Views {
     const { namespace, sourceByPartition, allPartitionsView } = sourcing;
     const onlyPartition = this.#onlyPartitionOf(namespace, scope);
     if (onlyPartition === undefined && allPartitionsView) return { view: allPartitionsView };
-    // From here on, either the watcher needs one partition, or some partition has no source and an error is thrown.
+    // Either the watcher is focused, or some partition has no source. In the second case, pick that partition, for
+    // which the error below is thrown.
     const partition = onlyPartition ?? (sourceByPartition.indexOf(undefined) as Partition);
     const replicas = catalog.replicasOfPartition(namespace, partition, this.#servingSide());
     const source = sourceByPartition[partition];
@@ -198,6 +207,10 @@ export class Views {
     }) as ScopedView;
   }
 
+  /**
+   * Builds a detour, or takes it from the cache under `detourName`. `chooser` returns the function that picks each
+   * partition's source. The result is `undefined` if a watched partition gets no source.
+   */
   #findDetour(
     name: string,
     scope: WatchScope,
@@ -211,7 +224,7 @@ export class Views {
     const onlyPartition = this.#onlyPartitionOf(namespace, scope);
     const cacheKey = `${detourName} ${onlyPartition}`;
     if (byRequest.has(cacheKey)) return byRequest.get(cacheKey);
-    // With `undefined` for the previous sources, a store that has just returned is not downgraded for that.
+    // Passing `undefined` turns off the penalty for a store that has just returned.
     const healthyIds = usableStores.filter((id) => this.#gradeOf(id, undefined) <= SLOW);
     const assigned = (onlyPartition === undefined ? ALL_PARTITIONS : [onlyPartition]).map(
       chooser(sourcing, healthyIds),
@@ -221,8 +234,8 @@ export class Views {
     const newView = { ...this.#viewOf(namespace, ids, assigned), ...(focus && { unrelated: nearest.unrelated }) };
     const view = views.get(detourCacheKeyOf(newView)) ?? newView;
     views.set(detourCacheKeyOf(view), view);
-    // `fullAssignmentHash` lets a single-partition watcher resume from a cursor that was made for all partitions. Such
-    // a cursor has this partition's position in its nearest source, and not in the detour's source.
+    // With `fullAssignmentHash`, a focused watcher could resume from a cursor made for all partitions. Clear it,
+    // because such a cursor holds this partition's position in the nearest source, and not in the detour's.
     byRequest.set(cacheKey, { view, ...(focus && { focus: { ...focus, fullAssignmentHash: undefined } }) });
     return byRequest.get(cacheKey);
   }
@@ -243,10 +256,10 @@ export class Views {
     return sourcing.detours;
   }
 
-  /** `undefined` if a watcher of these keys reads all partitions. */
+  /** The partition of a focused watcher. `undefined` if a watcher of these keys reads all partitions. */
   #onlyPartitionOf(namespace: Namespace, scope: WatchScope): Partition | undefined {
     const { catalog, upgrade } = this.#context;
-    // A *focused* watcher reads only one partition. Older nodes would misread its cursor, so it needs the upgrade.
+    // Older nodes would misread a focused watcher's cursor, so all nodes must have been upgraded.
     const isFocused =
       catalog.hasRegionOfSeveralStores &&
       isSinglePartition(scope, namespace.partitionBy) &&
@@ -348,14 +361,15 @@ export class Views {
   }
 
   /**
-   * Rates a store as a source: `WELL` < `SLOW` < `VERY_SLOW`. A move is costly, so one missed ping does not worsen the
-   * grade. The node's own store is always graded `WELL`. `before` is the previous choice of sources, if any.
+   * Rates a store as a source, from best to worst: `WELL`, `SLOW`, `VERY_SLOW`. A move is costly, so one missed ping
+   * does not worsen the grade. The node's own store is always `WELL`. `before` is the previous choice of sources.
    */
   #gradeOf(id: StoreId, before: Sourcing | undefined): Grade {
     const { self, peers, clock } = this.#context;
     const peer = storeNameOf(id) === self.store ? undefined : peers.bestNodeOfStore(storeNameOf(id));
     if (!peer) return WELL;
-    // A store that has just returned serves no pages yet. Watchers that moved to it would soon move again and be reset.
+    // A store that has just returned serves no pages yet, so it must not become a new source. Watchers that moved to it
+    // would soon move again and be reset.
     const isReturning = peer.state === 'verifying' || clock.monotonicMs() - peer.connectedAtMs < RETURNING_MS;
     return isReturning && before && !before.sourceByPartition.includes(id) ? VERY_SLOW : peers.recentGradeOf(peer);
   }
@@ -398,7 +412,7 @@ export class Views {
     const { catalog, hashes, placement, layoutFingerprint } = this.#context;
     // `since` is the epoch in which the latest layout change started, or 0 if there has been none.
     const { since = 0, isCancelled = false } = catalog.layout.latest?.running ?? {};
-    // Whether watchers read the replicas that the change introduced. In a cancelled change, the sides are swapped.
+    // Whether the sources are the replicas that the change introduced. Cancelling a change swaps `before` and `after`.
     const isNewLayout = since > 0 && (this.#servingSide() === 'after') !== isCancelled;
     const sources = [...new Set(assigned)];
     return {
@@ -412,9 +426,11 @@ export class Views {
       sources,
       sourceByPartition: assigned,
       sourceProcesses: this.#describeProcesses(sources),
-      // The oldest epochs whose cursors may keep their read positions, and may move to other sources, respectively.
+      // A cursor is too old if it predates the switch of the previous change. It would span two changes, in which a
+      // source could have lost keys and regained them.
       minEpochToKeepOffsets: since - LAST_PHASES,
-      // Only in the second phase of a change is it certain that all stores send their writes to the new replicas too.
+      // To move to a new replica, a watcher needs a watermark from a time when that replica was sent every write. In
+      // epoch `since`, some nodes may not know of the change yet. In `since + 1`, all do.
       minEpochToMove: isNewLayout ? since + 1 : since - LAST_PHASES,
       membershipStatusOf: (id) => {
         if (catalog.layout.isRetired(id)) return 'retired';

@@ -1,5 +1,12 @@
 // The data that a restore has read from a backup. `read/` fills it and removes deleted keys, `plan/` counts its keys,
-// and `write/` sends them to the cluster. A *copy* is one store's backup, and consists of objects called *segments*.
+// and `write/` sends them to the cluster. See "Reading" in docs/internals/backups.md.
+//
+// Each store has its own backup, a *copy*, which consists of objects called *segments*. A *restore point* selects one
+// state of each copy. The rows of these states are merged as replicas would merge them, into one row per key.
+//
+// The stores were backed up at slightly different times, so the merged rows may contain half of a transaction. A
+// namespace with transactions is therefore taken from a *cut*: a restore point that the stores have coordinated, so
+// that no transaction in it is partial. A cut is read into a `MergedRows` of its own (see `switchNamespaceTo`).
 
 import {
   type NamespaceId,
@@ -65,9 +72,12 @@ export interface BackupKey {
   readonly key: string;
   /** The key's concurrent values, with the winner first. */
   readonly values: readonly Sibling[];
-  /** For a strong key: what its register remembers of earlier requests, so that a retry is not applied twice. */
+  /**
+   * For a strong key: its version, and its past requests that had idempotency keys. They are restored too, so that a
+   * retry of such a request is not applied twice.
+   */
   readonly past?: RestoredMetadata | undefined;
-  /** For an eventual key with partial (CRDT) updates: the writes that its values include. */
+  /** For an eventual key with CRDT updates, such as increments: the writes whose effect is already in `values`. */
   readonly includes?: VersionVector | undefined;
   /** Set if the key's ledger has values that lost a conflict. They are not among `values`. */
   readonly hasLedgerValues?: true | undefined;
@@ -92,18 +102,21 @@ export interface BackupNamespace {
   readonly definition: Definition;
 }
 
-/** A break in a strong namespace's history: the loss of disks that formed a majority for some of its keys. */
+/**
+ * The loss of disks that formed a majority for some keys of a strong namespace. The cluster may have continued without
+ * writes that it had acknowledged, which breaks the namespace's history.
+ */
 export interface HistoryBreak {
+  /** The last copies of the lost disks. */
   readonly disks: readonly StoreCopy[];
   /** Whether clients have written to the namespace since. */
   readonly isWrittenSinceLoss: boolean;
-  /** Whether the namespace shows any transaction when the lost disks are ignored. */
+  /** Whether the copies of the other disks have a key of the namespace that has been in a transaction. */
   readonly hasSurvivingTransactions: boolean;
 }
 
 /**
- * A cluster's keys at one restore point: the rows of each store's copy, merged as replicas merge them. The caller
- * closes it.
+ * A cluster's keys at one restore point. The rows are in a temporary database (`table`), so the caller must close it.
  */
 export class MergedRows {
   readonly table: RowTable;
@@ -125,7 +138,7 @@ export class MergedRows {
   /** The namespaces in which some key has been in a transaction, and those of which some key is wanted. */
   readonly #namespacesWithTransactions = new Set<NamespaceId>();
   readonly #wantedNamespaces = new Set<NamespaceId>();
-  /** The namespaces whose keys are taken from an earlier cut (a transaction-consistent snapshot). */
+  /** The namespaces whose keys are taken from another restore point, usually an earlier cut. */
   readonly #cutByNamespace = new Map<NamespaceId, MergedRows>();
   /** When the last of the stores was backed up. Values that had expired by then are omitted. */
   atMs = 0;
@@ -155,8 +168,8 @@ export class MergedRows {
   }
 
   /**
-   * Reads and merges the copies in `point`. `onRead` gets the size of each segment. `incomplete` has the ids of the
-   * stores that are known to have lost rows.
+   * Reads and merges a restore point, given as one `StorePoint` per store. `onRead` gets the size of each segment.
+   * `incomplete` has the ids of the stores that are known to have lost rows.
    * @throws BackupTargetError, UnknownSegmentFormat
    */
   async readCopies(
@@ -179,9 +192,9 @@ export class MergedRows {
     let layout: Uint8Array | undefined;
     let intactUpTo = 0;
     for await (const { segment, rows, summary, bytes } of readSegments(backup, copy.point.segments)) {
-      // A segment covers the sequences from `after` to `upTo`. It has no `rows` if it is unreadable.
-      // `corruptUpTo` is then at least 1, because 0 means that the copy is intact. A segment with `isEnd` completes a
-      // restore point, and `intactUntilMs` is the last such point before any corruption.
+      // Track how much of the copy is intact. A segment covers the sequences above `after`, up to `upTo`, and has no
+      // `rows` if it is unreadable. `corruptUpTo` must then be at least 1, because 0 means no corruption. `intactUpTo`
+      // stops at the first gap, so `intactUntilMs` ends up at the last restorable state (`isEnd`) before that gap.
       if (!rows) copy.corruptUpTo = Math.max(copy.corruptUpTo, segment.upTo, 1);
       else if (segment.after <= intactUpTo) {
         intactUpTo = segment.upTo;
@@ -190,8 +203,8 @@ export class MergedRows {
       // A *summary* records the store's claims, tombstone removals and known disk losses.
       if (summary) copy.onSummary(summary, segment.atMs);
       const keptRows = rows?.filter((row) => this.shouldMergeRow(row)) ?? [];
-      // The table also records a *holding* per copy and key: when the row was backed up, or else that the row is
-      // corrupt or has only a Paxos promise (see `#toCopiedRow`).
+      // The merged row does not show which copies had the key. So the table also keeps a *holding* per copy and key,
+      // which says what that copy had: normally an intact row, backed up at `atMs`.
       const holding = { atMs: segment.atMs };
       for (const row of keptRows) {
         const copiedRow = this.#toCopiedRow(row, holding);
@@ -211,11 +224,12 @@ export class MergedRows {
     copy.layout = this.#parseDefinition(layout);
   }
 
+  /** Adds the ids in a namespace's definition to the namespaces that the copy's store knew. */
   #recordNamespaces(copy: StoreCopy, { key, record }: CopiedRow): void {
     const definition = this.#parseDefinition<Definition>(record);
     if (!definition) return;
-    // A namespace gets a new generation each time that its name is reused. `kept` lists the dropped generations whose
-    // data is retained, and any that a restore is still writing (`isFilling`).
+    // A namespace's id consists of its name and a generation, which changes when the name is reused. `kept` lists
+    // dropped generations whose data is retained. It also lists any that a restore is still writing (`isFilling`).
     const dropped = definition.kept?.filter(({ isFilling }) => !isFilling) ?? [];
     for (const { generation } of [definition, ...dropped])
       copy.namespaces.add(namespaceIdFor(plainKeyOf(key), generation));
@@ -254,6 +268,7 @@ export class MergedRows {
     const keys = [...this.#corruptKeys];
     if (keys.length === 0) return;
     const found = await Promise.all(this.copies.map((_copy, number) => this.table.holdings(number, keys)));
+    // Only the holding of an intact row with data has `atMs`.
     for (const [at, key] of keys.entries())
       if (!found.some((holdings) => 'atMs' in (holdings[at] ?? {}))) this.flagRisk('damaged-records', key, []);
   }
@@ -367,8 +382,8 @@ export class MergedRows {
   }
 
   /**
-   * Like `keys`, but includes keys that had no value and still held idempotency keys, such as the idempotency records
-   * of transactions.
+   * Like `keys`, but also yields the strong keys that have only past requests (`past`) and no value. An example is the
+   * key in which a transaction stores its response for retries.
    */
   async *records(namespace: Pick<BackupNamespace, 'id' | 'definition'>): AsyncGenerator<BackupKey> {
     for await (const page of this.#pages(namespace))
@@ -390,7 +405,7 @@ export class MergedRows {
     return size;
   }
 
-  /** Yields the keys of `records`, a page at a time. Large values are still compressed, as they were stored. */
+  /** Yields what `records` yields, but a page at a time, and without decompressing the values. */
   async *#pages({ id, definition }: Pick<BackupNamespace, 'id' | 'definition'>): AsyncGenerator<readonly BackupKey[]> {
     const cut = this.#cutByNamespace.get(id);
     if (cut) return yield* cut.#pages({ id, definition });
@@ -429,8 +444,8 @@ export class MergedRows {
   }
 
   /**
-   * Applies a transaction's pending write (*intent*) to a register, if the transaction committed. It has committed if
-   * each of its keys has a marker from the same attempt.
+   * Applies a register's intent, if its transaction committed. A try to commit (an *attempt*) leaves a marker with its
+   * id on each of its keys, and has committed if all of them have that marker.
    */
   async applyCommittedIntent(id: NamespaceId, accepted: Proposal | undefined): Promise<Proposal | undefined> {
     const attempt = accepted?.value?.markers?.intent?.attempt;

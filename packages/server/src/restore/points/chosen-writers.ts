@@ -1,12 +1,15 @@
-// A cloned disk can make two machines (*writers*) back up as one store. A restore must use the backup objects
-// (*segments*) of only one, so the operator must exclude the other.
+// Two machines (*writers*) can back up as the same store, for example after a disk was cloned. Their histories differ,
+// so a restore may read only one of them, and the operator must exclude the other. This file applies such exclusions.
+// See "Writers" in docs/internals/backups.md.
 //
-// The backup's writer log shows who wrote what. Before a machine adds to a *copy* (a full backup with its increments),
-// it logs an entry that points to its previous entry. If A logs a1 and is then cloned as B, the log forks:
-//   a1 -> a2 -> a3   (A's branch)
-//      -> b1         (B's branch)
-// The pair (a2, b1) is a *conflict*. In an entry, `continuesFrom` is the position in the copy from which its writer
-// continued. `rival` is set if the writer logged the entry to report that it has seen another writer's entry.
+// A store's backup consists of *copies*, each a full backup with its increments, stored as a series of *segments*.
+// Segments do not name their writer, but the *writer log* does. Before a writer appends to a copy, it logs an entry
+// with the current end of the copy (`continuesFrom`) and its disk's previous entry (`parent`). If machine A logs a1 and
+// is then cloned as B, the log forks into two *branches*:
+//   a1 -> a2 -> a3   (A)
+//      -> b1         (B)
+// When A notices b1, it logs a *report*: an entry whose `rival` is b1. The report makes the fork a *conflict*, which is
+// represented by the first entries of the two branches, (a2, b1). Such an entry also gives its writer a name.
 
 import { storeNameOf } from '@meridian/core/base/ids';
 import { firstMsOf } from '@meridian/core/protocol/backup-names';
@@ -29,10 +32,11 @@ import { unpackPacksSpanning } from './restore-point.ts';
 export const isWriterName = (name: string): boolean => name.includes('@');
 
 /**
- * Returns the segments that leave one writer per store. It omits the writers in `excludedNames`, which come from the
- * command line, and those whose exclusion an operator has stored in the backup. `excludedNames` may also name whole
- * stores, whose conflicts are then ignored. `timeMs` is the time to restore.
- * @throws RestoreRejected if two writers of one store remain that had both started by `timeMs`; BackupTargetError
+ * Returns `allSegments` without the segments of excluded writers. A writer is excluded by `excludedNames`, the values
+ * of `--without-store`, or by an exclusion that an operator has stored in the backup. If `excludedNames` has the name
+ * of a whole store, that store's conflicts are ignored.
+ * @throws RestoreRejected if a conflict remains whose writers had both started by `timeMs`, the time to restore;
+ * BackupTargetError
  */
 export async function keepOneWriterPerStore(
   target: BackupTarget,
@@ -61,7 +65,8 @@ export async function keepOneWriterPerStore(
     }),
   );
   if (conflicts.length + excludedEntries.size === 0) return allSegments;
-  // The command-line flags override a stored exclusion. A `resolution` is the conflict with its excluded branch first.
+  // A stored exclusion applies unless the command line excludes a writer of the same conflict. `resolution` is the pair
+  // [excluded, kept].
   const storedExclusions = conflicts.flatMap((conflict) => {
     const resolution = log.resolutionOf(conflict);
     if (!resolution || conflict.some((branchStart) => excludedEntries.has(branchStart))) return [];
@@ -71,25 +76,29 @@ export async function keepOneWriterPerStore(
       afterMs: exclusionStartMs(resolution),
     };
   });
-  // Old segments are stored in archives. `unpackPacksSpanning` unpacks each archive that spans the given time, because
-  // its segments from before and after that time may belong to different writers.
+  // Old segments are combined into archives (*packs*). A pack may contain segments from before and after a fork or the
+  // start of an exclusion. Such a pack is replaced with its segments, so that each can be kept or omitted.
   let segments = allSegments;
   for (const { continuesFrom } of conflicts.flat())
     segments = await unpackPacksSpanning(target, segments, continuesFrom.atMs);
   for (const { afterMs } of storedExclusions) segments = await unpackPacksSpanning(target, segments, afterMs);
-  // A position is *contested* if a second writer continued a copy from there. If the first writer had also gone beyond
-  // it (`isMixed`), the later segments are *interleaved*: each may be from either writer. They are never read.
+  // Both writers may have appended to the same copy. Suppose that B continued A's copy from sequence 40, and A also
+  // wrote beyond 40 before it noticed (`isMixed`). The segments after 40 are then *interleaved*: nothing shows who
+  // wrote which, so none of them is restored.
   const interleavedPositions = log.contestedPositions().filter(({ isMixed }) => isMixed);
   const byWriter = Map.groupBy(segments, createWriterFinder(log));
   const segmentsOf = (entries: Iterable<WriterEntry>) => [...entries].flatMap((entry) => byWriter.get(entry) ?? []);
 
-  /** Describes the writer of a branch, unless it is excluded or had not started by `timeMs`. */
+  /**
+   * The name of a branch's writer and the time range of its segments. `undefined` if the writer is excluded, or had not
+   * started by `timeMs`.
+   */
   const describeActiveWriter = (branchStart: WriterEntry): RivalWriter | undefined => {
     const { store } = branchStart.continuesFrom;
     if (excludedEntries.has(branchStart) || excludedNames.includes(storeNameOf(store))) return undefined;
     if (storedExclusions.some(({ branch }) => branch.includes(branchStart))) return undefined;
-    // Example: A is idle after a1, sees b1, and logs a2 only to report B. A's segments are then all under a1. So if a
-    // branch starts with such a report, the entries from before the fork are treated as part of the branch.
+    // If a2 is itself the report, A wrote under a1 until it noticed B, and may have no segment under a2. So a branch
+    // that starts with a report also includes the entries from before the fork.
     const branch = [...log.branchOf(branchStart), ...(branchStart.rival ? log.ancestryOf(branchStart.parent) : [])];
     // Interleaved segments are attributed to both writers.
     const interleavedEntries = branch.filter(({ continuesFrom }) =>
@@ -106,7 +115,7 @@ export async function keepOneWriterPerStore(
     const untilMs = writerSegments.reduce((latest, { atMs }) => Math.max(latest, atMs), 0);
     return sinceMs <= timeMs ? { name: writerName(branchStart), sinceMs, untilMs } : undefined;
   };
-  // The conflicts in which both writers are still in use.
+  // The unresolved conflicts, each as a pair of writers.
   const pairs = conflicts
     .map((conflict) =>
       conflict.flatMap((branchStart) => describeActiveWriter(branchStart) ?? []).sort((a, b) => a.sinceMs - b.sinceMs),
@@ -114,7 +123,8 @@ export async function keepOneWriterPerStore(
     .filter(({ length }) => length > 1);
   if (pairs.length > 0) throw new RestoreRejected({ kind: 'two-writers', pairs });
 
-  // No conflict remains. Omit the excluded writers' segments, and warn if a stored exclusion affects this restore.
+  // Omit the excluded writers' segments. `writers` collects the writers whose stored exclusion removes data from before
+  // `timeMs`, for a warning.
   const omittedSegments = new Set(segmentsOf(excludedEntries));
   const writers = new Set<string>();
   for (const { writer, branch, afterMs } of storedExclusions)
@@ -129,17 +139,18 @@ export async function keepOneWriterPerStore(
 }
 
 /**
- * The time after which the excluded writer's segments are omitted. If the kept writer started on a new disk, this is
- * when it started, because the excluded writer was the real store until then. For a clone it is 0: all are omitted.
+ * The time after which a stored exclusion omits the excluded writer's segments. For a clone it is 0, so the whole
+ * branch is omitted. But the kept writer may be a replacement with a new disk and a new store id, while the old machine
+ * kept running. The old machine was the real store until the replacement started, so its earlier segments stay.
  */
 function exclusionStartMs([excluded, kept]: Conflict): number {
   return kept.parent === undefined && kept.continuesFrom.store !== excluded.continuesFrom.store ? kept.atMs : 0;
 }
 
 /**
- * Returns a function that finds who wrote a segment: the last log entry before the segment in its copy.
- * `sharedCopies` are the copies with a contested position. In such a copy, an entry that reports a `rival` is skipped,
- * because the reporting writer then abandoned the copy.
+ * Returns a function that finds the log entry under which a segment was written: the last entry before the segment in
+ * its copy. The exception is a report in a copy that both writers have used (`sharedCopies`). The reporting writer then
+ * starts a new copy, so the segments that follow are its rival's.
  */
 export function createWriterFinder(log: WriterLog): (segment: Segment) => WriterEntry | undefined {
   const sharedCopies = new Set(log.contestedPositions().map(copyKey));

@@ -9,14 +9,14 @@ import { type Backup, BackupTargetError } from '../../ports/backup-target.ts';
 import { openPack, readSegmentDuplicates } from './open-pack.ts';
 
 /*
- * Reads and decodes a backup's objects. A *segment* has some rows of one store, and a *pack* is an archive of segments.
- * A *copy* is one full backup of a store with its incremental segments.
+ * Reads the rows of a backup, and works around missing and corrupt objects where it can.
+ *
+ * A *copy* (also called a chain) is one full backup of a store with its increments. It has a directory of its own, with
+ * objects called *segments*, each of which has some rows. Nodes combine old segments into archives called *packs*. The
+ * type `Segment` describes any listed object: in a pack, its field `pack` is set.
  */
 
-/**
- * Up to this many undecryptable (`LOCKED`) segments per copy are treated as corrupt. With more, the decryption key must
- * be wrong.
- */
+/** The most segments per copy that may fail to decrypt (with the error `LOCKED`). See `Decoder`. */
 const LOCKED_MAX = 2;
 
 /** The result of reading a segment. */
@@ -31,8 +31,8 @@ export interface SegmentContents {
 }
 
 /**
- * Reads segments and packs in order, and continues past corrupt ones. If a node packs them meanwhile, they are read
- * from the new pack.
+ * Reads the listed segments and packs in order, and yields a result per segment. Missing or corrupt data yields a
+ * result without `rows`.
  * @throws BackupTargetError, UnknownSegmentFormat
  */
 export async function* readSegments(
@@ -46,7 +46,8 @@ export async function* readSegments(
       : stored
         ? [{ ...segment, stored }]
         : [];
-    // `stored` has the object's bytes. It is `undefined` if the object is gone, perhaps into a new pack.
+    // If the object is gone (no `stored` bytes) and nothing was found in its place, a node may have moved it into a
+    // pack since the listing.
     const members = stored || segmentsFound.length > 0 ? segmentsFound : await movedSegments.find(segment);
     // How many segments the object should have. If some are missing, one result without `rows` reports that.
     const count = segment.pack?.segments ?? 1;
@@ -61,12 +62,13 @@ export async function* readSegments(
 type Content = Pick<SegmentContents, 'rows' | 'summary'>;
 
 /**
- * Decodes segments. An encrypted segment with a corrupt header looks as if it needs a different key.
- * It counts as corrupt if the key decrypts nearly all of that copy.
+ * Decrypts and decodes segments. A corrupt encryption header and a wrong key both give the error `LOCKED`, so they are
+ * told apart per copy. The key is taken to be wrong, and the error is thrown, if more than `LOCKED_MAX` segments fail
+ * that way, or if some do and none decrypts. Otherwise the failed segments count as corrupt.
  */
 class Decoder {
   readonly #backup: Backup;
-  /** The copy being read: its directory, whether any segment was decrypted (`isOpened`), and its decryption errors. */
+  /** The copy being read: its directory, whether any segment has decrypted (`isOpened`), and its `LOCKED` errors. */
   #copy = { folder: '', isOpened: false, locked: [] as BackupTargetError[] };
 
   constructor(backup: Backup) {
@@ -74,7 +76,8 @@ class Decoder {
   }
 
   /**
-   * `undefined` if the segment is corrupt, and no intact duplicate of it exists.
+   * Decodes a segment. If a packed segment is corrupt, tries the separate object from which it was packed, if that
+   * still exists. Returns `undefined` if nothing intact is found.
    * @throws BackupTargetError, UnknownSegmentFormat
    */
   async contentOf(segment: StoredSegment): Promise<Content | undefined> {

@@ -35,20 +35,17 @@ type Dependencies = Pick<
 
 /** The delay before a retry, after the disk failed to store a new id or the database did not respond. */
 const RETRY_DELAY_MS = 500;
-/**
- * How often the store records which file it runs on, so that it can later recognize a copy of that file. 120 ticks are
- * one minute. A failed attempt is not retried sooner.
- */
+/** How often `#recordFile` runs, whether or not its last attempt failed. 120 ticks are one minute. */
 const TICKS_PER_FILE_RECORDING = 120;
 
-/** The details of a *renewal*, in which the store takes a new id. */
+/** The details of a renewal (a change of the store's id) that only some causes have. */
 interface Renewal {
   /** The highest sequence of this store that a peer has seen, for the log. */
   readonly seenByPeer?: Sequence;
   readonly onRenewed?: () => Promise<void>;
   /** Whether a rollback of the disk is `proven` or only `suspected`. */
   readonly rollback?: RollbackCertainty;
-  /** Set for a refill (a bootstrap that restores lost rows): the store keeps its own rows up to this sequence. */
+  /** Set only for a refill. The bootstrap then keeps the store's rows up to this sequence, even if peers lack them. */
   readonly currentUpTo?: Sequence | undefined;
 }
 
@@ -60,13 +57,23 @@ export interface IdentityEvents {
 }
 
 /**
- * Decides whether this store may keep its id after a start.
+ * Gives this store a new id whenever it is unsafe to keep the old one. That is called a *renewal*.
+ *
  * A write is identified by (store id, sequence), and no such pair may be used twice. Suppose that a disk is rolled back
- * to sequence 70, and peers have seen its writes up to 90. The store would use 71 again, and the peers would drop that
- * write as a duplicate. So the store takes a new id before its next write, and is bootstrapped from its peers again.
- * Taking a new id is called a *renewal*. `WriteGate` blocks all writes until this class has decided whether to renew.
- * Peers report what they have seen in their *hello*, the first message on a connection. The store is *verified* once
- * those reports show no loss, or it has a new id.
+ * to sequence 70, after peers have seen its writes up to 90. The store would use 71 again, and the peers would drop the
+ * new write as a duplicate.
+ *
+ * So a restarted store closes its `WriteGate`, which blocks writes, and waits for each peer's *hello*: the first
+ * message on a connection, which says how many of this store's writes the peer has seen. The possible results are:
+ * - The hellos show no lost writes. The store keeps its id.
+ * - A hello shows lost writes. The store takes a new id, and is bootstrapped again to get them back.
+ * - Too few hellos arrive (see `#needsAllStoresReports`). The store takes a new id as a precaution. It is bootstrapped
+ *   again only if its files may be an older copy.
+ * In each case the store is then *verified*, and the gate opens.
+ *
+ * Later pings are checked for lost writes too. Other subsystems request renewals with the `takeNewId...` methods. A
+ * *shared* store is one database that several nodes use. See "A disk that is older than its peers remember" in
+ * docs/internals/replication.md.
  */
 export class StoreIdentity {
   readonly #context: Dependencies;
@@ -75,23 +82,21 @@ export class StoreIdentity {
   #tickCount = 0;
   #waitingSinceMs: number;
   /**
-   * The sequence up to which this disk certainly holds all of the store's own writes: 70 in the example above. The
-   * current sequence can hide the loss, because records merged from peers get sequences too, and may raise it past 90.
-   * `undefined` for a shared store (one database with several nodes), and after a renewal.
+   * The sequence up to which this disk certainly holds the store's own writes: 70 in the example above.
+   * `store.sequence` cannot serve for this, because records merged from peers raise it too, perhaps past 90. A renewal
+   * lowers the store's claim for its old id to this value (`#lowerClaim`).
+   * `undefined` for a shared store, and after a renewal.
    */
   #ownWritesIntactUpTo: Sequence | undefined;
-  /**
-   * Whether the store's files may be an older copy of the originals, such as a restored snapshot. If so, the store
-   * keeps its id only after every other store has reported how many of this store's writes it has seen.
-   */
+  /** Whether the store's files are not the ones on which it last ran. They may then be an older copy. */
   #mayBeCopy: boolean;
-  /** Whether the store is known to be up to date, or has a new id. Until then it sends no changes to its peers. */
+  /** Whether the store has been allowed to keep its id, or has a new one. Until then it sends peers no changes. */
   #isVerified = false;
   #cancelTimer: CancelTimer = () => {};
   #isSavingNewId = false;
   /**
-   * True from the decision to take a new store id until that id is on disk. Writes stay blocked meanwhile, because the next sequences of
-   * the old id may already belong to lost writes.
+   * True from the decision to renew until the new id is on disk, and writes stay blocked for that long.
+   * `#isSavingNewId` differs in that it is false while a failed attempt waits for its retry.
    */
   #isNewIdPending = false;
   #isStopped = false;
@@ -105,10 +110,7 @@ export class StoreIdentity {
     this.#ownWritesIntactUpTo = context.store.shared ? undefined : readStartSequence(context.store);
   }
 
-  /**
-   * Blocks writes while a restarted store asks its peers how many of its writes they have seen. If the store reaches no peer, it takes a
-   * new id when the first write arrives.
-   */
+  /** Blocks writes and starts the wait for hellos, unless the store is new or has no peers. */
   start(): void {
     const { store, peers } = this.#context;
     this.#isVerified = store.isNew || peers.count === 0;
@@ -129,13 +131,13 @@ export class StoreIdentity {
     this.#tickCount += 1;
     this.#recordHeldAtStart();
     if (this.#tickCount % TICKS_PER_FILE_RECORDING === 1) this.#recordFile();
-    // The closed gate is waiting for a first write to trigger a renewal. Renew now if no peer can verify the store.
+    // After a wait without any hello, the renewal is left to the first write. Renew now if no hello can come.
     if (this.#gate.isClosed && this.#gate.isOpenOrOpensOnWrite && this.#isWaitFutile) this.#renewAsPrecaution();
   }
 
   /**
-   * Whether the wait for peers cannot succeed. Nodes that share a database send each other a hello only once they are
-   * verified. If they start together, and every other store is retired, each node would wait for the other.
+   * Whether no hello can be expected. Nodes of a shared store send each other a hello only once they are verified. So
+   * if they start together, and every other store is retired, they all wait for each other.
    */
   get #isWaitFutile(): boolean {
     const { peers, catalog, clock } = this.#context;
@@ -153,7 +155,6 @@ export class StoreIdentity {
     return peers.count === 0 || peers.hasHelloAndPingFromAll || hasTimedOut;
   }
 
-  /** How long to wait for hellos. The wait is longer if the store's files may be an older copy. */
   get #helloTimeoutMs(): number {
     return this.#mayBeCopy ? ROLLBACK_HELLO_WAIT_MS : STARTUP_HELLO_WAIT_MS;
   }
@@ -162,26 +163,30 @@ export class StoreIdentity {
     const { peers, clock } = this.#context;
     if (this.#isStopped) return;
     this.#waitingSinceMs = clock.monotonicMs();
-    // Peers send Paxos messages as soon as they reconnect, and those wait at the gate like writes. So during this wait,
-    // do not let a blocked write make the store take a new id.
+    // An earlier wait may have left the renewal to the first write. Undo that: a reconnecting peer sends Paxos messages
+    // at once, and the gate counts them as writes, so they would cause a needless renewal.
     this.#gate.cancelOpenOnFirstWrite();
     this.#cancelTimer();
     this.#cancelTimer = clock.timer(this.#helloTimeoutMs, () => {
+      // Without any hello, put off the renewal until a write needs it. A peer may still connect before then.
       if (peers.hasAnyHello) this.#stopWaiting();
       else this.#gate.openOnFirstWrite(() => (this.#mayBeCopy ? this.#renewPossibleCopy() : this.#renewAsPrecaution()));
     });
   }
 
-  /** Called on a peer's hello, and on its first ping. `isFirst` is true only for the very first hello of any peer. */
+  /**
+   * Ends the wait if all peers have been heard. Called on every hello, and on each peer's first ping. `isFirst` is true
+   * only for the first hello that this node receives.
+   */
   onFirstHello(isFirst: boolean): void {
-    // Restart the wait at the first hello: the network may have been down until now, and the other peers need time to connect too.
+    // The network may have been down until now, so restart the wait to give the other peers time to connect.
     if (isFirst && this.#needsAllStoresReports && this.#gate.isClosed && !this.#isNewIdPending) this.#waitForPeers();
     if (this.hasMetOthers) this.#stopWaiting();
   }
 
   /**
-   * Decides whether the store keeps its id. If it needs reports from all stores and some are missing, it waits up to
-   * `ROLLBACK_HELLO_WAIT_MS` in total, the longer of the two hello timeouts, and then takes a new id.
+   * Decides whether the store keeps its id. If a required hello is missing, a possible copy is renewed at once. Any
+   * other store first extends its wait to `ROLLBACK_HELLO_WAIT_MS` in total.
    */
   #stopWaiting(): void {
     const { peers, clock } = this.#context;
@@ -203,24 +208,21 @@ export class StoreIdentity {
   }
 
   /**
-   * Whether this store needs a report from every other store before it may keep its id. If its disk is an old copy, a single
-   * absent store may be the only one that saw the lost writes. So all stores must be asked in two cases:
-   * - The store's files are not those on which it last ran.
-   * - Copies cannot be detected, as in a shared database or on a file system without creation times, and
-   * no other node uses the store yet.
+   * Whether this store may keep its id only after a hello from every other store. That is so if it may be an older
+   * copy, because the one store that is absent may be the only one that saw the lost writes. There are two cases:
+   * - The store's files are not the ones on which it last ran.
+   * - A copy would go unnoticed, because the store has no `fileCreationTime`, as with a shared store. This case does
+   *   not apply if another node is already using the store (`isInUse`), because that node has verified it.
    */
   get #needsAllStoresReports(): boolean {
     const { store, peers } = this.#context;
     const isInUse = peers.nodesSharingOwnStore().some(({ storeId }) => storeId !== undefined);
-    // `fileCreationTime` is a value that differs for each copy of the store's files. It is `undefined` if there is no
-    // such value.
     return this.#mayBeCopy || (store.fileCreationTime === undefined && !isInUse);
   }
 
   /**
-   * Unblocks writes, unless peers have seen writes that this store has lost. A shared store first rereads
-   * its sequence from the database, because this node's cached sequence may be stale. Writes stay blocked
-   * meanwhile, because they could reuse the sequences of lost writes.
+   * Opens the gate, unless the store has lost writes. An unshared store was already checked at each hello. A shared
+   * store is checked here against the sequence in its database, because this node's cached sequence may be stale.
    */
   #openGateUnlessWritesLost(): void {
     const { store, peers } = this.#context;
@@ -249,7 +251,7 @@ export class StoreIdentity {
     if (this.#isSavingNewId || this.#isNewIdPending || !this.#gate.isClosed) return;
     this.#isVerified = true;
     this.#mayBeCopy = false;
-    // Start writing the metadata that marks the store as up to date before unblocking writes, so that it reaches the disk ahead of them.
+    // Start these metadata writes before opening the gate, so that they reach the disk ahead of the blocked writes.
     this.#recordHeldAtStart();
     this.#recordFile();
     this.#gate.open();
@@ -257,8 +259,9 @@ export class StoreIdentity {
   }
 
   /**
-   * Keeps `#ownWritesIntactUpTo` on disk, as the *start sequence*, until the store is verified, and then deletes it.
-   * The next start needs it if this run ends unverified. Every tick calls this again, in case the write failed.
+   * Saves how many of its own writes the store held at its start (`#ownWritesIntactUpTo`), in case the node restarts
+   * again before the store is verified. Deletes the saved value once the store is verified. Every tick calls this,
+   * which retries a failed write.
    */
   #recordHeldAtStart(): void {
     const { store, log } = this.#context;
@@ -272,9 +275,8 @@ export class StoreIdentity {
   }
 
   /**
-   * Records which file the store runs on, so that a copy of it can be recognized later. Does nothing
-   * until the store is known to be up to date. A node without peers records nothing, because it may be a
-   * trial run on a copy, which would then be mistaken for the original.
+   * Records which files a verified store runs on, so that a later start can recognize a copy of them. A node without
+   * peers records nothing: it may be a trial run on a copy, which would afterwards pass for the original.
    */
   #recordFile(): void {
     const { store, peers, log } = this.#context;
@@ -282,11 +284,12 @@ export class StoreIdentity {
       inBackground(log, "recording the identity of the store's file", recordFileIdentity(store));
   }
 
-  /** Detects lost writes, by comparing how many of this store's writes a peer has seen with how many the store holds. */
+  /** Detects lost writes, by comparing what a peer has seen of this store's writes with what the store holds. */
   checkForLostWrites(peer: Peer): void {
     const { store, peers } = this.#context;
     if (!peers.sharesStore(peer)) this.#compareClaims(peer);
-    // The peer uses the same database, so every sequence that it has seen must be there.
+    // The peer uses the same database, so every sequence that it has seen must be there. If it reports another id, one
+    // of the two nodes has missed a renewal, so this node only rereads the database.
     else if (peer.storeId === store.id) this.takeNewIdIfBehind(peer.sequence);
     else this.#afterRefresh(() => undefined);
   }
@@ -295,15 +298,13 @@ export class StoreIdentity {
   #compareClaims(peer: Peer): void {
     const { store, bootstrap, log } = this.#context;
     const seen = sequenceIn(peer.claims, store.id);
-    // Compare with the store's sequence at startup too, because records merged from other stores may have advanced the current sequence
-    // past the lost writes.
     const isSurelyBehind =
       !this.#isVerified && this.#ownWritesIntactUpTo !== undefined && seen > this.#ownWritesIntactUpTo;
     this.takeNewIdIfBehind(seen, isSurelyBehind);
     if (!bootstrap.isBootstrapped() || this.#isSavingNewId) return;
-    // If the peer has seen writes of an earlier id that this store lacks, the store is normally bootstrapped again.
-    // That would copy nothing if the stores that the last bootstrap could not reach (`skippedStores`) share no key with
-    // this store. The store then only adopts the peer's claims.
+    // If the store lacks writes of an earlier id, it is normally bootstrapped again. The exception is that its last
+    // bootstrap missed only stores (`skippedStores`) that share no key with it. They have nothing for it to copy, so it
+    // just raises its claims for its earlier ids to the peer's.
     const { skippedStores } = bootstrap;
     if (!this.#lacksWritesSeenBy(peer)) skippedStores.forget(peer.storeName);
     else if (skippedStores.shareNoKeysWithThisStore)
@@ -323,9 +324,9 @@ export class StoreIdentity {
   }
 
   /**
-   * Whether the peer has seen more writes of an earlier id of this store than the store holds. A retired peer does
-   * not count until it is back in the layout. It cannot be read before then, and the majority that readmits it may
-   * need this store, so this store must not start a bootstrap because of that peer.
+   * Whether the peer has seen more writes of an earlier id of this store than the store holds. A retired peer is
+   * ignored until it is readmitted. A bootstrap could not read from it yet, and would stop this store from voting,
+   * although readmitting the peer may need that vote.
    */
   #lacksWritesSeenBy(peer: Peer): boolean {
     const { self, store, appliedSequences, peers } = this.#context;
@@ -354,8 +355,8 @@ export class StoreIdentity {
   }
 
   /**
-   * Takes a new store id if this store has lost writes: a peer has seen its writes up to `seen`, but its own sequence is lower. Set
-   * `isSurelyBehind` if the loss is already proven. The new id is then taken even if the sequence has passed `seen` since.
+   * Renews if `seen`, the highest sequence of this store that a peer has seen, is above the store's own sequence.
+   * `isSurelyBehind` skips that comparison, for a loss that is already proven.
    */
   takeNewIdIfBehind(seen: Sequence, isSurelyBehind = false): void {
     const { store } = this.#context;
@@ -369,10 +370,7 @@ export class StoreIdentity {
     }
   }
 
-  /**
-   * Takes a new id and bootstraps the store again, because the store has lost writes that a peer has seen, up to
-   * `seenByPeer`. The loss is proven, so a retry passes `true` for `isSurelyBehind`.
-   */
+  /** Renews and bootstraps again, because a peer has seen writes up to `seenByPeer`, and the store has lost some. */
   #renewAfterLostWrites(seenByPeer: Sequence): void {
     const warning = 'peers have seen writes from it that it no longer has';
     const reason = 'its disk lacks writes that its peers have already received from it';
@@ -380,14 +378,13 @@ export class StoreIdentity {
   }
 
   /**
-   * Takes a new id and bootstraps the store again, because it was retired (declared lost) while offline. The other
-   * stores may have removed tombstones that this store never saw, so neither its data nor its replication
-   * positions can be trusted. `onRenewed` is called once the store has the new id.
+   * Renews and bootstraps again, because the store was retired while offline. The other stores may have removed
+   * tombstones that it never saw, so neither its data nor its replication positions can be trusted.
    */
   takeNewIdAfterRetirement(onRenewed: () => Promise<void>): void {
     if (this.#isSavingNewId) return;
-    // Taking a new id normally lowers the store's claim to the writes of its old id, in case some were lost. Skip that if the disk is known
-    // to have lost nothing, because it may be the only disk that has all of those writes.
+    // A verified store has lost no writes, and may be the only one that has them all. So it keeps its full claim for
+    // its old id.
     if (this.#isVerified) this.#ownWritesIntactUpTo = undefined;
     const reason = 'it was retired while it was away';
     this.#renew('it was retired while it was offline', reason, () => this.takeNewIdAfterRetirement(onRenewed), {
@@ -396,9 +393,8 @@ export class StoreIdentity {
   }
 
   /**
-   * Takes a new id and bootstraps the store again, because the store rejoins after it left the layout. When it left, it handed all its data
-   * to other stores, even its own writes. So its claim to the writes of its old id is reset to 0. Otherwise it would drop them as
-   * superseded when the peers send them back. `onRenewed` is called once the store has the new id.
+   * Renews and bootstraps again, because the store rejoins the layout. When it left, it handed all its data to other
+   * stores, even its own writes. So its claim for its old id is lowered to 0.
    */
   takeNewIdAfterRejoin(onRenewed: () => Promise<void>): void {
     if (this.#isSavingNewId) return;
@@ -407,7 +403,10 @@ export class StoreIdentity {
     this.#renew('it is rejoining the layout', reason, () => this.takeNewIdAfterRejoin(onRenewed), { onRenewed });
   }
 
-  /** Takes a new id and bootstraps the store again, because it has lost rows, and with them perhaps Paxos promises. */
+  /**
+   * Renews and bootstraps again, at an operator's request (a *refill*), because the store has lost rows, and with them
+   * perhaps Paxos promises.
+   */
   takeNewIdForRefill(): void {
     if (this.#isSavingNewId) return;
     if (this.#isVerified) this.#ownWritesIntactUpTo = undefined;
@@ -418,15 +417,15 @@ export class StoreIdentity {
   }
 
   /**
-   * Takes a new id as a precaution, because a peer that could prove lost writes has not responded. A new id
-   * only costs an entry in version vectors, while a reused sequence loses a write.
+   * Renews without a bootstrap, because a peer that could prove lost writes has not responded. A new id only costs an
+   * entry in version vectors, while a reused sequence loses a write.
    */
   #renewAsPrecaution(): void {
     if (this.#isSavingNewId) return;
     const warning = 'not all peers could confirm that it is up to date';
     this.#renew(warning, undefined, (wasFull) => {
       const { bootstrap, peers } = this.#context;
-      // Every other reason for a new id starts a bootstrap.
+      // Every other cause of a renewal starts a bootstrap. So if none is running, no such cause has come up since.
       const isOnlyPrecaution = bootstrap.isBootstrapped();
       if (wasFull && isOnlyPrecaution && peers.hasAnyHello && peers.hasHelloFromAllStores)
         this.#cancelPrecautionaryRenewal();
@@ -435,8 +434,8 @@ export class StoreIdentity {
   }
 
   /**
-   * Abandons the precautionary new id and relies on the peers' reports, because they have responded while the disk had no
-   * space for a new id. Otherwise the store could not even garbage-collect dead keys to free that space.
+   * Abandons a precautionary renewal that failed on a full disk, once the missing hellos have arrived. Otherwise the
+   * gate would stay closed, and block even the garbage collection that could free space.
    */
   #cancelPrecautionaryRenewal(): void {
     if (this.#isSavingNewId) return;
@@ -447,8 +446,8 @@ export class StoreIdentity {
   }
 
   /**
-   * Takes a new id and bootstraps the store again, because its files may be an older copy, and a store
-   * that did not respond may have seen writes that the copy lacks.
+   * Renews and bootstraps again, because the store's files may be an older copy, and a store that did not respond may
+   * have seen writes that the copy lacks.
    */
   #renewPossibleCopy(): void {
     if (this.#isSavingNewId || !this.#gate.isClosed) return;
@@ -459,9 +458,9 @@ export class StoreIdentity {
   }
 
   /**
-   * Blocks writes, stores a new id, and unblocks them. With a `bootstrapReason`, the store is also bootstrapped again.
-   * `retry` is called later if the id cannot be stored, with `wasFull` set if the disk was full. `warning` is the
-   * reason to log. The argument of `gate.close` says whether this is a refill.
+   * Closes the gate, saves a new id, calls `onRenewed`, and opens the gate. With a `bootstrapReason`, the store is also
+   * bootstrapped again. `warning` is the cause to log. After a failure, `retry` is called later, with `wasFull` set if
+   * the disk was full.
    */
   #renew(
     warning: string,
@@ -474,6 +473,7 @@ export class StoreIdentity {
     if (losses.isOwnDiskFenced) return;
     this.#isSavingNewId = true;
     this.#isNewIdPending = true;
+    // The argument is true for a refill, during whose renewal the node still reports itself as ready.
     this.#gate.close(cause.currentUpTo !== undefined);
     log.warn(
       { event: 'store.new_id', store: store.id, sequence: store.sequence, seen: seenByPeer },
@@ -481,8 +481,8 @@ export class StoreIdentity {
     );
     const newIdStored =
       bootstrapReason === undefined ? this.#takeNewId() : this.#bootstrapUnderNewId(bootstrapReason, cause);
-    // If the new id cannot be stored, writes stay blocked and a timer retries. The retry is not left to the next client write, because
-    // replication is blocked too.
+    // After a failure the gate stays closed. That blocks replication too, so a timer retries, rather than the next
+    // write.
     newIdStored.then(onRenewed).then(
       () => {
         this.#isSavingNewId = false;
@@ -514,7 +514,7 @@ export class StoreIdentity {
    */
   async #bootstrapUnderNewId(why: string, { rollback, currentUpTo }: Renewal): Promise<void> {
     const { peers, bootstrap } = this.#context;
-    // Forget when this store was last up to date with each peer, because a shared database can be rolled back while this process runs.
+    // A shared database can be rolled back while this node runs, so forget when it was last caught up with each peer.
     for (const peer of peers.all()) peers.clearCaughtUpTimes(peer);
     await bootstrap.restart(why, rollback, currentUpTo);
     await this.#takeNewId();
@@ -524,7 +524,8 @@ export class StoreIdentity {
     const { store, peers } = this.#context;
     const { id } = store;
     const lastOwnSequence = this.#ownWritesIntactUpTo;
-    // Start both calls together, so that one commit stores the new id and lowers this store's claim to the writes of its old id.
+    // `renewId` gives the store a claim to all sequences of its old id. Start both calls together, so that the same
+    // commit lowers that claim.
     await Promise.all([
       store.renewId(),
       lastOwnSequence === undefined ? undefined : this.#lowerClaim(id, lastOwnSequence),
