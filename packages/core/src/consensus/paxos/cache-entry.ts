@@ -2,8 +2,9 @@
 // promises the proposer's next ballot. The proposer caches that ballot, so its next change of the key needs only the
 // accept phase of Paxos. A transaction likewise *reserves* a ballot for each key before it proposes anything.
 //
-// Garbage collection eventually *removes* the rows of deleted keys. A replica keeps only its *floor*, an upper bound on
-// their ballot rounds and versions. For a key without a row, it rejects all ballots up to the floor.
+// A promise is stored in the key's row, so it is lost when garbage collection *removes* the row of a deleted key. The
+// replica keeps only its *floor*, an upper bound on the ballot rounds and versions of all removed rows. For a key
+// without a row, it rejects all ballots up to the floor.
 
 import { countExpiredIdempotencyKeys } from './applied-requests.ts';
 import { type Ballot, type ProposerId, sameBallot } from './ballot.ts';
@@ -14,11 +15,11 @@ import { isAbsent, type Proposal } from './register.ts';
 import { isQuorum, type Tally } from './tally.ts';
 
 /**
- * The state that a proposer caches per register so that its next change can skip the prepare phase. A majority of `members` has
- * promised `ballot`, which no proposal has used yet. `proposal` is chosen, and is the highest that this majority has accepted.
- * The caller must take the entry out of its cache *before* it starts an operation with it, and caches
- * only the new entry that the operation may return. If the old entry stayed after an accept with an
- * unknown outcome, its ballot could be used again for a different value.
+ * What a proposer caches per key. A majority of `members` has promised `ballot`, which no proposal has used yet.
+ * `proposal` is chosen, and is the highest that this majority has accepted.
+ *
+ * A ballot must never carry two different values. So the caller must take the entry out of its cache *before* it starts
+ * an operation with it, and may put back only the new entry that the operation returns.
  */
 export interface BallotCacheEntry {
   readonly ballot: Ballot;
@@ -29,16 +30,18 @@ export interface BallotCacheEntry {
 }
 
 /**
- * If a value remembers more expired idempotency keys than this, the next change runs the prepare phase even with a cached ballot.
- * Dropping expired keys requires the replicas' clocks, and the proposer learns those from the replies to a prepare.
+ * A value remembers the idempotency keys of its recent writes. Once more than this many have expired, the next change
+ * runs the prepare phase even with a cached ballot, in order to drop them.
  */
 const OUTDATED_REQUESTS_MAX = 64;
 
 /**
- * Whether a cache entry lets the next change skip the prepare phase. The entry must have been made by this proposer, and its replicas
- * must still have the same store ids. A value with an expiry time, or with many expired idempotency keys, always needs the prepare phase.
- * Expiry is decided by the replicas' clocks, which the proposer learns from the replies to a prepare.
- * `round` is for the ballot that the replicas will promise next, so it must be above the cached ballot's round.
+ * Whether a cache entry lets the next change skip the prepare phase. That requires all of these:
+ * - The cached ballot is this proposer's.
+ * - `round`, which the replicas will promise for the change after this one, is above the cached ballot's round.
+ * - The replicas still have the same store ids.
+ * - The value has no expiry time, and few expired idempotency keys. Expiry is decided by the replicas' clocks, which
+ *   the proposer learns from the replies to a prepare.
  */
 export function canSkipPrepare(
   { ballot, proposal, members }: BallotCacheEntry,
@@ -59,9 +62,9 @@ export function canSkipPrepare(
 }
 
 /**
- * Whether the key cannot have been deleted and garbage-collected since its entry was cached. A row is removed only once
- * every replica has the tombstone, so it suffices that the proposer's own store has none. That is so if the cached
- * value is not a tombstone, and the round that this store has promised (`promisedRound`) is still the cached one.
+ * Whether it is certain that no replica has removed the key's row since the entry was cached. A row is removed only
+ * once every replica has the tombstone, so it suffices to check the proposer's own store. That store has no tombstone
+ * if the cached value is not one, and the round that it has promised (`promisedRound`) is still the cached one.
  *
  * If this returns `false`, the caller may use the entry only if the cached ballot's round is above the floor.
  * Otherwise a replica that has removed the row would reject the ballot, and the outcome would be unknown: a rejected
@@ -86,13 +89,14 @@ export interface ReservedBallot extends BallotCacheEntry {
   /** Whether `proposal` is known to be chosen. Only then may the ballot be cached if it remains unused. */
   readonly isSettled: boolean;
   /**
-   * The prepare replies, whose clocks decide whether the value has expired. Empty for a ballot from the cache, whose value never expires.
+   * The replies to the prepare, whose clocks decide whether the value has expired. Empty for a ballot from the cache,
+   * whose value never expires.
    */
   readonly promises: readonly Promised[];
   /**
-   * Set if only the *near* replicas, those in the proposer's region, have promised. The others then get an *offer*,
-   * which they promise and accept in one step. No majority has promised such a ballot yet, so it is never cached, and
-   * `proposal` may be stale (rule E in docs/internals/registers.md).
+   * Set if only the replicas in the proposer's region have promised, which saves a cross-region round trip. The others
+   * then get an *offer*: a prepare and an accept in one message (`offer.ts`). No majority has promised such a ballot
+   * yet, so it is never cached, and `proposal` may be stale (rule E in docs/internals/registers.md).
    */
   readonly offer?: Offer | undefined;
 }

@@ -1,16 +1,17 @@
-// Splits a record into values and key-level changes (CRDT entries), and computes when each of them expires (rules 6 and
-// 9 of docs/internals/changes.md). An *end* is an expiry time. Nothing here inspects a value's content, so stores can
-// use it to index their rows.
+// Decides which parts of a record make up the key, and when each part expires, or *ends* (rules 6 and 9 of
+// docs/internals/changes.md). Nothing here inspects a value's content, so stores can use it to index their rows.
 //
-// The key-level changes are:
-// - TTLs;
-// - *counts*: a store that has added 2 and then 3 to the key has a count of 5;
-// - *marks*: a put whose client saw that count at 2 leaves a mark of 2, which readers subtract;
-// - *stamps*: the time of the last edit of an object's fields. An edit that may create the key, such as `HSET`, writes
-//   a *creation*: a stamp that makes the object exist without a stored value.
+// A record has siblings (values and tombstones), and *changes*: the CRDT entries left by edits such as `INCR`, `HSET`
+// and `EXPIRE`. A change applies to one field, or to the whole key. The key-level changes are:
+// - *TTLs*. A TTL is explicit, or is the default TTL of an edit that created the key without specifying one.
+// - *Counts*. A store that has added 2 and then 3 to the key has a count of 5.
+// - *Marks*. A put whose client saw that count at 2 leaves a mark of 2, which readers subtract.
+// - *Stamps*, which record the last edit of an object's fields. If the edit may create the key, as `HSET` may, its
+//   stamp is a *creation*, which makes the object exist without a stored value.
 //
-// A key that is created, deleted and created again has had two lifetimes, or *incarnations*. Each is identified by the
-// time of the write that started it. Concurrent creations count as one incarnation, from `firstMs` to `lastMs`.
+// A key that is created, expires and is created again has had two lifetimes, or *incarnations*. A merge can bring parts
+// of both into one record, and the old parts must not show in the new key. So each part, except a mark, carries the
+// start time of its incarnation. Concurrent starts count as one incarnation, with a range from `firstMs` to `lastMs`.
 
 import {
   EARLIEST_INCARNATION,
@@ -43,8 +44,8 @@ import { KEY_PATH, rootPathOf } from '../values/paths.ts';
 import { lateChanges } from './late-changes.ts';
 
 /**
- * A count or a mark that release 0.3.0 stored as a sibling. `isReleased` only means "written by that release". On disk
- * it stays a sibling until a write replaces it.
+ * A count or a mark that is stored as a special sibling, in the format of release 0.3.0. `withLegacyConverted` turns it
+ * into a change, in memory only, and tags it with `isReleased`.
  */
 export type LegacyChange = (Count | Mark) & { readonly isReleased: true };
 
@@ -52,7 +53,7 @@ export function isLegacyChange(change: CrdtEntry): change is LegacyChange {
   return 'isReleased' in change;
 }
 
-/** Whether a record has only values and tombstones. Most records do, and then each sibling can be evaluated on its own. */
+/** Whether a record has only values and tombstones. Most do, and then each sibling can be evaluated on its own. */
 export function isPlainRecord({ siblings, changes }: VersionedRecord): boolean {
   if (changes) return false;
   // A fast path for the common single-sibling record, because this runs for every read.
@@ -67,6 +68,7 @@ interface Span {
 
 const NONE: readonly never[] = [];
 
+/** The parts of one record, by kind, with their expiry times. The result does not depend on the current time. */
 export class KeyParts {
   /** The changes, both key-level and of fields, sorted by path and split into pages. */
   readonly table: CrdtTable;
@@ -81,34 +83,33 @@ export class KeyParts {
   /** The changes of incarnations that have ended. They are left out of `table`, `changes`, `counts` and `stamps`. */
   readonly pastIncarnationChanges: readonly CrdtEntry[] = NONE;
   /**
-   * The changes that arrived after the write that replaced them (`late-changes.ts`). They are left out of `table`,
-   * `changes`, `counts` and `stamps` too, but only after `incarnation` has been computed.
+   * The changes that arrived after the write that replaced them (`late-changes.ts`). They are left out too, but still
+   * count when `incarnation` is determined.
    */
   readonly lateChanges: readonly CrdtEntry[];
   /**
-   * The marks in `table` that are computed rather than stored (`early-marks.ts`). They have two sources:
-   * - An *early* mark, which was written before its count arrived.
-   * - Under last-writer-wins, a put or delete that has seen a count. It *implies* a mark for the whole count.
+   * The marks in `table` that are computed rather than stored (`early-marks.ts`):
+   * - A client reads a field's count at store A, and overwrites it at B, which lacks the count. B stores an *early
+   *   mark*, from which the real mark is computed once the count arrives.
+   * - Under last-writer-wins, a put or delete that has seen a count *implies* a mark for the whole count.
    */
   readonly derivedMarks: readonly Mark[];
-  /** Values and tombstones of incarnations before this time are not part of the key. */
+  /** The key consists of the incarnations that started at or after `#sinceMs`, and before `#beforeMs`. */
   readonly #sinceMs: number;
-  /** Nor are those of incarnations that start at or after this time. It is `NEVER` unless a `span` was given. */
+  /** `NEVER` unless a `span` was given. */
   readonly #beforeMs: number;
-  /** The TTLs that clients have set explicitly. */
   readonly #explicitTtls: readonly TtlEntry[];
   /**
-   * For records of release 0.4.0, which had no incarnations: when an edit last created the key. An edit that creates a
-   * key without a TTL writes a default TTL, so this is the timestamp of that change. Unset if any TTL is explicit.
+   * Stands in for the incarnation in the format of release 0.4.0, which has none. It is the time of the latest default
+   * TTL, and so of the edit that last created the key. Unset for later formats, and if the key has an explicit TTL.
    */
   readonly #createdAtMs: number | undefined;
-  /** The expiry time of the longest applicable TTL, if there is one. */
+  /** The key's TTL: the end of the longest explicit TTL or, if there is none, of the longest default TTL. */
   readonly #ttlEndMs: number | undefined;
 
   /**
-   * With `isLww` (last-writer-wins), a put or delete replaces the counts that it has seen even without a stored mark,
-   * and late changes are excluded unless `hidesLate` is false.
-   * Only `findCurrentIncarnation` passes `span`, to look at some of the key's incarnations and find when they end.
+   * `isLww` (last-writer-wins) adds the implied marks to `derivedMarks`. `hidesLate` leaves out the `lateChanges`.
+   * `span` selects other incarnations than the current one, so that `findCurrentIncarnation` can see when they end.
    */
   constructor(record: VersionedRecord, isLww = false, span?: Span, hidesLate = isLww) {
     let table = record.changes ?? CrdtTable.EMPTY;
@@ -151,7 +152,7 @@ export class KeyParts {
     // Only stamps, including creations, have a `type`: that of their object (JSON, hash or set).
     this.stamps = changes.filter((change) => 'type' in change);
     const ttls = changes.filter((change) => change.kind === 'ttl');
-    // `named` has the TTLs that clients set explicitly. Default TTLs apply only if there is no explicit one.
+    // The explicit TTLs.
     const named = ttls.filter(({ isDefaultTtl }) => !isDefaultTtl);
     this.#explicitTtls = named;
     this.#createdAtMs = named.length > 0 || ttls[0]?.incarnation ? undefined : ttls[0]?.timeMs;
@@ -159,8 +160,8 @@ export class KeyParts {
   }
 
   /**
-   * The values that are part of the key, expired or not. Under last-writer-wins, that is only the latest sibling, or none if it
-   * is a tombstone. A value that had expired before a concurrent edit created the key is not part of the key.
+   * The values that are part of the key, expired or not. Under last-writer-wins, only the latest sibling is considered.
+   * A value that had expired by `#createdAtMs` belongs to an earlier lifetime of the key, and is left out.
    */
   values(isLww: boolean): readonly Sibling[] {
     const isPartOfKey = (one: Sibling): boolean =>
@@ -181,9 +182,12 @@ export class KeyParts {
   }
 
   /**
-   * When the counts or the creations in `changes` expire. The first of these that exists applies: the expiry of the
-   * longest-lived value, the key's TTL, the time at which a deleted key would have expired, or the latest expiry that
-   * the changes' own writers saw.
+   * When the counts or the creations in `changes` expire. They live as long as the key, so the first of these applies:
+   * 1. The end of the key's longest-lived value.
+   * 2. The key's TTL.
+   * 3. The expiry time kept in a tombstone. If a key that was due to expire at noon is deleted, a concurrent increment
+   *    survives the delete, but only until noon.
+   * 4. The latest `endMs` in `changes`. Each is the key's expiry time as the writer of that change saw it.
    */
   changesExpiryMs(changes: readonly (Count | Stamp)[], isLww: boolean): number {
     const values = this.values(isLww);
@@ -227,9 +231,9 @@ export class KeyParts {
   }
 
   /**
-   * When the value or count with `valueDot` expires. Without an explicit TTL on the key, that is `ownEndMs`, the expiry
-   * time that it was written with. If the writer of an explicit TTL had seen it (`seenValueDots`), it expires with the
-   * key's TTL. Otherwise the later of the two applies.
+   * When the value or legacy count with `valueDot` expires, given that it was written to expire at `ownEndMs`. An
+   * explicit TTL on the key can always extend the value's life. It can shorten that life only if the writer of an
+   * explicit TTL had seen the value. A default TTL does neither.
    */
   #applyKeyTtl(valueDot: Dot, ownEndMs: number): number {
     if (this.#ttlEndMs === undefined || this.#explicitTtls.length === 0) return ownEndMs;
@@ -263,7 +267,7 @@ function findCurrentIncarnation(record: VersionedRecord, incarnations: readonly 
   return { firstMs, lastMs: Math.max(...incarnations.map(({ lastMs }) => lastMs)) };
 }
 
-/** The dot by which a TTL refers to a count. A count gets a new dot with each increment, so this is the dot of its first increment. */
+/** The dot of a count's first increment. TTLs refer to a count by it, because `dot` changes with each increment. */
 export function firstDotOf({ dot, start }: Count): Dot {
   return { store: dot.store, sequence: start };
 }
@@ -273,10 +277,11 @@ function lastEnd(changes: readonly { readonly endMs: number }[]): number {
 }
 
 /**
- * Converts the internal siblings of release 0.3.0, and adds the resulting changes to the key-level changes `ofKey`:
- * - A *subtotal* becomes a count. That release kept no `earlier` totals, and only fields have a `place` (position).
- * - An `OVERWRITE`, a value or tombstone that was written over a counter, is unwrapped, and its marks become changes.
- * - A TTL is applied to the expiry times of the siblings that it names.
+ * The format of release 0.3.0 stores counts, marks and TTLs as special siblings. This converts them, and returns the
+ * ordinary siblings, and the key-level changes `ofKey` together with the converted ones:
+ * - A *subtotal* becomes a count.
+ * - An `OVERWRITE` wraps a value or tombstone that was written over a counter. It becomes that sibling and its marks.
+ * - A TTL becomes the expiry time of the siblings that it names.
  */
 function withLegacyConverted(
   record: VersionedRecord,
@@ -316,7 +321,7 @@ export function expiryTimesOf(record: VersionedRecord): readonly number[] {
   return new KeyParts(record).expiryTimes;
 }
 
-/** The time from which the record has nothing visible: 0 if it holds nothing, and `NEVER` if something in it never expires. */
+/** The time from which the record shows nothing: 0 if it holds nothing, and `NEVER` if some part never expires. */
 export function latestExpiryMs(record: VersionedRecord): number {
   return Math.max(0, ...expiryTimesOf(record));
 }

@@ -1,8 +1,12 @@
-// Serializes the visible values of a key in full, for every reader that does not select single fields.
-// If stores A and B concurrently set the field `size` to 1 and 2, the object appears in two *versions*: the winner with
-// 2, and a losing version with 1. There is one for each losing writer, or *party*: a store that edited fields, or the
-// put that stored the object. A *change* is a CRDT entry, which such an edit adds to the record.
-// The input is a `VisibleValue`. If it has an `object`, its changes have yet to be serialized into its `body`.
+// Produces the bytes that a client gets when it reads a whole key, rather than single fields.
+//
+// An edit of a field does not rewrite the stored object, but adds a *change* (CRDT entry) to the record. `KeyView`
+// returns such an object as a `VisibleValue` whose `body` is still the stored one, and whose `object` has the current
+// fields. This file serializes `object`, and returns the result as the `body` of a `WholeValue`.
+//
+// One body cannot show conflicting writes of a field. So if stores A and B concurrently set `size` to 1 and 2, and B
+// wins, the object is returned in two *versions*: the winning version with `size` 2, and A's losing version with
+// `size` 1. The put that stored the object can lose a field too, and then has a losing version of its own.
 
 import type { StoreId } from '../../base/ids.ts';
 import type { Dot } from '../causality/dot.ts';
@@ -17,13 +21,13 @@ import { KeyView, type StoredValue, type ViewOptions, type VisibleValue } from '
 
 /** Identifies one of the versions of an object whose fields are in conflict. */
 export interface Version {
-  /** The dot of the value from which all versions are derived. */
+  /** Identifies the object, and so is the same in all its versions. Normally the dot of the put that stored it. */
   readonly baseDot: Dot;
-  /** The party whose losing fields this version shows. Unset for the winning version. */
+  /** Whose losing fields this version shows: a store's or the put's. Unset for the winning version. */
   readonly loser?: LosingVersionId | undefined;
-  /** Whether one of the losing fields is an object, whose members may come from other writes. */
+  /** Whether one of these losing fields is a nested object with edited members, and so may combine several writes. */
   readonly hasLostObject?: boolean;
-  /** The digest of the conflicting fields and of this version's values in them. Changes to other fields do not affect it. */
+  /** A digest of the conflicting fields and this version's values in them. Other fields do not affect it. */
   readonly digest: number;
 }
 
@@ -34,13 +38,13 @@ export interface WholeValue extends StoredValue {
   readonly version?: Version | undefined;
   /** The fields in which concurrent writes disagree. Only the winning version of an object has them. */
   readonly conflicts?: readonly (readonly string[])[] | undefined;
-  /** The field removals that lost a conflict. Only the winning version of an object has them. */
+  /** The removals of fields that still show, because a concurrent write won. Only the winning version has them. */
   readonly lostRemovals?: readonly Removal[] | undefined;
 }
 
 /**
- * The visible values of a key, winner first. A tombstone does not hide values that were written concurrently with it, except
- * under last-writer-wins. In that mode only the winner is shown, and nothing if the winner is a tombstone or has expired.
+ * The visible values of a key, winner first. A tombstone does not hide values that were written concurrently with it.
+ * Under last-writer-wins, only the winner is shown, and nothing if the winner is a tombstone or has expired.
  */
 export function shownValues(record: VersionedRecord | undefined, viewOptions: ViewOptions): readonly WholeValue[] {
   if (!record) return [];
@@ -57,9 +61,9 @@ export function isShown(record: VersionedRecord | undefined, viewOptions: ViewOp
   );
 }
 
-/** All values of a key. An object whose fields are in conflict appears once more for each losing party. */
+/** All values of a key, with every version of each object. */
 export function wholeValuesOf({ values }: KeyView): readonly WholeValue[] {
-  // `sources` are the stored values behind a value. An object that edits alone have created has none.
+  // The edited objects that puts have stored. An object that edits alone have created has no `sources`.
   const objects = values.filter(({ object, sources }) => object && sources.length > 0);
   return values.flatMap((value) => {
     // An edit applies to all sibling objects, which would then all report the edit's timestamp and writer. So if there
@@ -69,12 +73,12 @@ export function wholeValuesOf({ values }: KeyView): readonly WholeValue[] {
   });
 }
 
-/** A value with its field changes applied, except that the put's content wins wherever a change conflicts with it. */
+/** A value with its changes applied. In a field where a change conflicts with the put, it shows the put's content. */
 export function versionPreferringPut(value: VisibleValue): WholeValue {
   return withBody(value, value.object?.json(PREFER_PUT) ?? value.body);
 }
 
-/** A value with the winner in each of its fields. `withLosers` is false, so no losing version is serialized. */
+/** A value with the winner in each of its fields. This is cheaper than `versionsOf`, and lists no `conflicts`. */
 export function winningVersionOf(value: VisibleValue): WholeValue {
   return value.object ? withWinner(value, serializedVersions(value, value.object, false)) : withBody(value, value.body);
 }

@@ -1,3 +1,12 @@
+// Runs the write transactions of a PostgreSQL store, which several nodes may share (docs/internals/shared-stores.md).
+// A transaction takes two round trips. The first locks the whole store, and reads its state and the rows. The caller's
+// function `decide` then computes the changes, and the second round trip writes and commits them.
+//
+// Each commit also logs its number (`version`) and a unique name in the database. This log answers two questions:
+// - Did a transaction commit although the connection broke? It did if the log has its name.
+// - Has the server lost commits, as in a failover to a lagging standby? It has if the log lacks the latest transaction
+//   that the node has seen.
+
 import type { RecordKey } from '@meridian/core/base/ids';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
@@ -28,14 +37,14 @@ const PROCESS_ID_LENGTH = 20;
 export interface TransactionsOptions extends ReadsOptions {
   readonly clock: Clock;
   readonly random: Random;
-  /** How many recent transactions the database retains, so that the outcome of a commit can be looked up. */
+  /** How many recent transactions the log retains. */
   readonly transactionsKept: number;
   readonly crashSafety: CrashSafety;
 }
 
 interface RowsToRead {
   readonly keys: readonly Uint8Array[];
-  /** This node's cached copies of large rows. The database does not resend a row whose copy is current. */
+  /** The large rows among `keys` that this node has cached. The server does not resend those that are unchanged. */
   readonly recalled: CachedRowLookup;
 }
 
@@ -77,11 +86,7 @@ class DecisionFailure extends Error {
   }
 }
 
-/**
- * Runs this process's write transactions one after another. Each takes two round trips: the first locks the store and
- * reads its state and the rows, the second writes all changes and commits. The lock also excludes the other nodes of
- * the store, so only one transaction writes at a time.
- */
+/** Runs this process's write transactions one after another, on one session. The lock excludes the other nodes. */
 export class PostgresTransactions {
   readonly #options: TransactionsOptions;
   /** The prefix of each transaction's name. */
@@ -102,8 +107,8 @@ export class PostgresTransactions {
   }
 
   /**
-   * Locks the store, reads the rows of `keys`, and commits the changes that `decide` returns. `latest` supplies the
-   * latest transaction known to the caller. If the database lacks that transaction, it has lost commits.
+   * Locks the store, reads the rows of `keys`, and commits the changes that `decide` returns. `latest` returns the
+   * latest transaction that the caller has seen.
    * @throws StoreFullError, StoreFailedError, or the error that `decide` throws
    */
   run(keys: readonly RecordKey[], decide: TransactionDecision, latest: GetLatestTransaction): Promise<SharedState> {
@@ -114,7 +119,7 @@ export class PostgresTransactions {
     return transaction;
   }
 
-  /** Closes the session when it is idle, as the read pool does, because some databases suspend only while no client is connected. */
+  /** Closes the session when it is idle, because some databases suspend only while no client is connected. */
   #endWhenIdle(delayMs: number): void {
     const { clock } = this.#options;
     this.#cancelIdle ??= clock.timer(delayMs, () => {
@@ -156,7 +161,7 @@ export class PostgresTransactions {
         () => this.#attempt(rowsToRead, decideAndRemember, latest),
         () => counters.retries++,
       );
-      // After a failover, servers are checked for this transaction.
+      // When the node looks for the primary after a failover, it prefers a server that has this transaction.
       connections.timelines.recordLatestTransaction(stateAfter);
       // Updates the cache of large rows.
       if (changes) recalled.onCommit(stateAfter, changes);
@@ -178,7 +183,7 @@ export class PostgresTransactions {
       if (!(error instanceof UnknownOutcome)) throw error;
       this.#options.counters.unknownOutcomes++;
       if (await this.#lookUpOutcome(error)) return error.after;
-      // The transaction was definitely not committed. If the server reported the reason, that reason decides whether to retry.
+      // The transaction has not committed. If the server reported a reason, that reason decides whether to retry.
       const { kind, message, code, isFromServer } = error.failure;
       throw new PostgresFailure(isFromServer && kind !== 'lost' ? kind : 'undone', message, code);
     }
@@ -190,14 +195,14 @@ export class PostgresTransactions {
     latest: GetLatestTransaction,
   ): Promise<SharedState> {
     const session = await this.#connect();
-    // `seen` is the latest transaction that the caller knows. The argument says whether this connection is new. If so,
-    // the caller first asks the store's other nodes for the latest transaction that they know.
+    // A new connection may lead to a server that has lost commits which only the store's other nodes have seen. So
+    // `latest` is told whether the connection is new, and then asks those nodes too.
     const seen = await latest(session !== this.#lastSession);
     this.#lastSession = session;
     try {
       const transaction = await this.#begin(session, rowsToRead, seen);
-      // If the server lacks `seen`, it has lost commits or is a former primary. `confirmLossOrReconnect` returns false
-      // and replaces all connections the first time, so a loss is believed only when a new connection shows it too.
+      // A server that lacks `seen` may just be a former primary. So the first time, replace all connections and retry.
+      // If `seen` is still missing, the loss is real, and `decide` learns of it from `hasKnownTransaction`.
       if (!transaction.state.hasKnownTransaction && !this.#options.connections.confirmLossOrReconnect(seen))
         throw MAY_BE_FORMER_PRIMARY;
       const changes = callDecide(transaction, decide);
@@ -211,18 +216,17 @@ export class PostgresTransactions {
     }
   }
 
-  /** Locks the store, and reads its state and the rows. `found` is that state with the tag of its metadata entries. */
+  /** The first round trip. `found` is the store's state as it was read, from which `#commit` derives its writes. */
   async #begin(
     session: Session,
     { keys, recalled: { cacheParameters, fillInCachedRecords } }: RowsToRead,
     seen: TransactionRef,
   ): Promise<SharedTransaction & { readonly found: ParsedStateRow }> {
     const { statements } = this.#options;
-    // The metadata entries have a `tag` that changes with them. The server omits them if the cached tag is current.
+    // The server omits what this node has cached, if it is unchanged: the metadata entries, whose version is `tag`, and
+    // the large rows that `cacheParameters` describes.
     const { cachedMetadata } = this.#stateRow;
     const readState = bind(statements.readState, cachedMetadata.tag, seen.version);
-    // With `cacheParameters`, the server omits the records that this node has cached, and `fillInCachedRecords` fills
-    // them in.
     const select = cacheParameters ? statements.rowsUnlessCached : statements.rows;
     const readRows = keys.length > 0 ? [bind(select, byteaArray(keys), ...(cacheParameters ?? []))] : [];
     const [beginResults, results] = await settleAllOrThrow(
@@ -232,8 +236,7 @@ export class PostgresTransactions {
         session.run(...readRows, readState),
       ]),
     );
-    // If the engine reports `durabilitySettings`, such as `fsync`, `beginResults[1]` has their current values. `check`
-    // warns of unsafe ones. They do not matter if the engine stores its data outside the server.
+    // Warn of unsafe settings, such as `fsync = off`. They do not matter if the engine stores its data elsewhere.
     if (beginResults && session.durabilitySettings && !session.hasExternalStorage)
       this.#options.crashSafety.check(beginResults[1] as StatementResult);
     const [stateResult, rowsResult] = results?.toReversed() ?? [];
@@ -242,11 +245,15 @@ export class PostgresTransactions {
     return { state: found.state, found, read: (key) => rows.get(key) };
   }
 
-  /** Begins a transaction, and waits for the store's lock. */
+  /**
+   * Begins a transaction, waits for the store's lock, and returns the result of each statement. If the engine can
+   * report its settings, result 1 has their current values, and `session.durabilitySettings` has their values from when
+   * the session was opened.
+   */
   async #lock(session: Session): Promise<readonly StatementResult[]> {
     const { pinCitusShard, lock } = this.#options.statements;
     // On Citus, the sharding extension, `pinCitusShard` must run before the lock, to keep the locked row's shard from
-    // moving to another worker. `durabilitySettings` are the server's settings as of the opening of the session.
+    // moving to another worker. The settings show whether Citus is loaded.
     const isPinned = isCitus(session.durabilitySettings);
     const beginResults = await session.run(
       ...session.beginStatements,
@@ -254,7 +261,7 @@ export class PostgresTransactions {
       bind(lock),
     );
     // Behind a pooler, a connection outlives a restart of the server, so Citus may have been loaded since this session
-    // was opened. `beginResults[1]`, the current settings, shows that. Failing here retries with a new session.
+    // was opened. The shard is then not pinned, so retry with a new session.
     if (session.durabilitySettings && !isPinned && isCitus(beginResults[1]))
       throw new PostgresFailure(
         'lost',
@@ -264,14 +271,14 @@ export class PostgresTransactions {
   }
 
   async #commit(session: Session, found: ParsedStateRow, changes: CommitChanges): Promise<SharedState> {
-    // Each attempt has its own name, so that a rolled-back attempt is never mistaken for a later attempt with the same version.
+    // Each attempt has its own name, because a retry can get the same version as the attempt that was rolled back.
     const transaction = `${this.#processId}.${(this.#attempts++).toString(36)}`;
     const after: SharedState = { ...changes.after, version: found.state.version + 1, transaction };
     const [written, committed] = await Promise.allSettled(
       session.inOneSocketWrite(() => [this.#write(session, found, after, changes), session.commit()] as const),
     );
-    // If the server rejected a statement, the transaction is rolled back, regardless of the response to the commit. An error of
-    // kind `lost` proves nothing: it may come from a proxy, which does not know the commit's outcome.
+    // If the server rejected a statement, the transaction is rolled back, whatever the response to the commit. An error
+    // of kind `lost` proves nothing: it may come from a proxy, which does not know the commit's outcome.
     const rejection = written.status === 'rejected' ? toPostgresFailure(written.reason) : undefined;
     if (rejection?.isFromServer && rejection.kind !== 'lost') throw rejection;
     if (committed.status === 'fulfilled') {
@@ -291,7 +298,7 @@ export class PostgresTransactions {
     throw new UnknownOutcome(after, failure);
   }
 
-  /** Builds all statements before sending the first. If building a later statement failed, only part of the changes would be committed. */
+  /** Builds all statements before sending any, so that a failure to build one cannot commit part of the changes. */
   #write(session: Session, before: ParsedStateRow, after: SharedState, changes: CommitChanges): Promise<unknown> {
     const { statements, random, transactionsKept } = this.#options;
     const groups = buildWriteStatements(statements, random, { before, after, changes, transactionsKept });
@@ -299,9 +306,9 @@ export class PostgresTransactions {
   }
 
   /**
-   * Determines whether a transaction was committed. Each commit records its number (`version`) and unique name in the
-   * database, so this takes the store's lock and looks for that name. The transaction held the same lock, so it has
-   * ended once the lookup gets the lock. If its connection broke undetected, the server's idle timeout ends it.
+   * Determines whether a transaction has committed, by looking for its name in the log. The lookup first takes the
+   * store's lock, which waits until the transaction has ended. If the server has not noticed the broken connection, its
+   * idle timeout ends the transaction.
    * @throws StoreFailedError with `isDoubtful` (the write may have been applied) if the lookup does not succeed in time
    */
   async #lookUpOutcome({ after, failure }: UnknownOutcome): Promise<boolean> {
@@ -341,7 +348,7 @@ export class PostgresTransactions {
       if (!isCommitted) await session.run(bind(ROLLBACK));
       else if ((await session.commit()) === 'warned') throw NOT_ON_STANDBYS;
       const { state } = this.#stateRow.parse(stateResult as StatementResult, cachedMetadata, after);
-      // The outcome is certain if this version has a row, or was never reached. Otherwise its row was deleted as old.
+      // The outcome is certain if the log has this version, or has not reached it. Otherwise the log has dropped it.
       if (name !== undefined || state.version < version) return isCommitted;
     } catch (error) {
       await this.#rollBack(session, error);

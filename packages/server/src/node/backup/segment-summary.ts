@@ -1,6 +1,8 @@
-// The format of the *summary*: a special row that a store appends to a segment (backup file) whenever its backup has
-// read all rows. It records what the store had received and garbage-collected at that time. With it, a restore can
-// determine whether a key that is missing from the backup was deleted, was lost, or had not arrived.
+// A restore merges the backups of several stores. If store A's backup has a key that B's lacks, the key may have been
+// deleted and its tombstone removed (garbage-collected), B may have lost the key, or B may not have received it yet.
+// To tell these apart, the restore needs to know what B had received, removed and lost. So whenever a backup has read
+// all of a store's rows, it appends a *summary* of these facts to its segment (backup file), as a special row.
+// This file defines the format. `summarize-store.ts` fills it in, and `restore/merge/outdated-rows.ts` uses it.
 
 import { MalformedBytes } from '@meridian/core/base/bytes';
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
@@ -11,16 +13,17 @@ import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
 import type { Hashes } from '../../ports/hash.ts';
 
-/** What a store records about the tombstones that were removed from one namespace: its deleted records or registers. */
+/** Describes the deleted records or registers that a store has removed from one namespace. */
 export interface NamespaceRemovals {
   /**
-   * A version vector of the writes in the removed records. It is capped at `StoreSummary.claims`: with a removed write
-   * (A, 90) and a claim of 80 for store A, it has (A, 80).
+   * A version vector of the writes in the removed records. A restore takes a write that `seen` covers, and that the
+   * backup lacks, as deleted. So `seen` is capped at `StoreSummary.claims`. If the store has removed A's write 90, but
+   * claims A's writes only up to 80, write 85 may simply not have arrived, and `seen` has (A, 80).
    */
   readonly seen: readonly (readonly [StoreId, Sequence])[];
   /**
-   * Whether that cap left `seen` unchanged. It may be false if a delete arrived while the store was being read.
-   * Releases up to 0.9.0 omit this field.
+   * Whether `seen` covers the deletes of all removed records, because the cap has not lowered it. A delete that arrives
+   * while the store is being read can make this false. Releases up to 0.9.0 omit this field.
    */
   readonly coversDeletes?: boolean;
   /** An upper bound on the Paxos rounds of the removed registers. */
@@ -29,7 +32,8 @@ export interface NamespaceRemovals {
   readonly isOwn: boolean;
   /**
    * The most recently removed registers: `keys` has the `shortKeyHash` of every removed register whose round was above
-   * `aboveRound`. Releases up to 0.7.0 omit this field.
+   * `aboveRound`. So a missing register with a higher round that is not listed was never received. The summaries of
+   * incremental backups, of shared stores and of releases up to 0.7.0 omit this field.
    */
   readonly latest?: { readonly aboveRound: number; readonly keys: readonly number[] } | undefined;
 }
@@ -50,16 +54,16 @@ export interface StoreSummary {
   /** By namespace id. */
   readonly removed: Readonly<Record<string, NamespaceRemovals>>;
   /**
-   * The known events in which `stores` lost data of `namespaces`. `mark` is derived from the time of detection, so a
-   * later loss has a higher mark (see `Loss`). Losses caused by rolling disks back to a snapshot are omitted, because
-   * the writes that a rollback undid must stay undone.
+   * The known events in which `stores` lost data of `namespaces`, so that a restore can recover the lost writes from
+   * older backups. `mark` orders the losses by their time of detection. Rollbacks of disks to a snapshot are omitted,
+   * because a restore must not bring back the writes that they undid.
    */
   readonly losses: readonly Pick<Loss, 'stores' | 'namespaces' | 'mark'>[];
 }
 
 /**
- * In a segment, the summary has the form of a catalog definition that is not a namespace. So earlier
- * releases can read such a segment, and ignore that row.
+ * The summary's key is in the catalog, but names no namespace. Releases that do not know summaries therefore ignore
+ * the row, and can still read the segment.
  */
 export const SUMMARY_KEY = definitionKey('_summary');
 /** A record needs a write id. This one is a placeholder, and names no real store. */

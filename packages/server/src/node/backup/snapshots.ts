@@ -1,11 +1,16 @@
-// Cuts: points at which the backups of all stores end together, so that transactions are restored atomically.
-// A store's *copy* is its backup in one *target* (a directory or bucket). A leader makes a cut by sending these steps
-// to the nodes:
-// 1. `prepare`: each copy catches up with its store.
-// 2. `hold`: each store blocks the writes that resolve transactions. A hold expires after `HOLD_MS_MAX`.
-// 3. `copy`: each store reads its remaining rows into memory. These are its *part* of the cut.
+// Each store is backed up on its own: a job, its *copy*, uploads the store's rows in write order to a *target* (a
+// directory or bucket). If the copies ended at different times, a restore could get only half of a transaction. So the
+// nodes end their copies together, in a cluster-wide snapshot called a *cut* (rule 11 of
+// docs/internals/transactions.md).
+//
+// One node leads the cut, and takes all nodes through these steps (`lead-cut.ts`):
+// 1. `prepare`: each copy catches up with its store, so that the next steps are short.
+// 2. `hold`: each store delays the writes that finish committed transactions, for at most `HOLD_MS_MAX`. No transaction
+//    can then be finished and cleaned up between the reads of two stores (`node/store/metadata/backup-holds.ts`).
+// 3. `copy`: each store's remaining rows, its *part* of the cut, are read into memory.
 // 4. `release`, or `abandon` for a store that is left out of the cut: the hold ends.
-// Afterwards, each node tells the others with the step `stored` that it has uploaded its part.
+// The parts are uploaded only afterwards, so a hold never waits for the target. Each node reports its finished upload
+// to the others with the step `stored`.
 
 import { compareKeys, type NodeName } from '@meridian/core/base/ids';
 import { HOLD_MS_MAX } from '@meridian/core/protocol/backup-names';
@@ -25,28 +30,30 @@ import { STORED_ACK, type StoredCuts } from './stored-cuts.ts';
 
 type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'clusterClock' | 'hashes'>;
 
-/** The timeout for asking a leader to make a cut. It allows for a cut that is already running, followed by the requested cut. */
+/** The timeout for asking a leader for a cut. It allows for a cut that is already running, and then the new one. */
 const LEAD_CALL_MS = 25_000;
 /** How many times a manually requested backup asks for a cut, until it gets one that includes this node's store. */
 const ATTEMPTS_MAX = 3;
-/** The minimum time between scheduled cuts, as a fraction of the backup interval. It is below 1 to allow for jitter in the calls. */
+/** A scheduled backup reuses a cut that is younger than this fraction of its interval. Below 1 to allow for jitter. */
 const CUT_INTERVAL_FRACTION_MIN = 0.9;
 
-/** The leader's response if the cut includes a majority of the replicas of every strong key. Nodes of release 0.7.0 rely on it. */
+/** The leader's remark if the cut has a majority of every strong key's replicas. Release 0.7.0 reads it. */
 const ENOUGH = 'enough';
 
-/** A store that has made more writes than this since its copy last read it catches up before a cut, so that the hold is short. */
+/** In `prepare`, a copy catches up if it is more than this many writes behind its store. */
 const WRITES_IN_HOLD_MAX = 500;
 
 /**
- * Whether this store can join a cut. `copying`: its copy has not yet reached the end of the store. `busy`: its part of
- * an earlier cut has not been uploaded yet. `unable`: waiting would not help, for example because the node is stopping.
- * `ready`: the copy has read the store up to the sequence `upTo`. `cut` is the id of the cut that ends there, if any.
+ * Whether this store can join a cut.
+ * - `copying`: not yet, because its copy has not reached the end of the store.
+ * - `busy`: not yet, because its part of an earlier cut is not uploaded.
+ * - `unable`: no, and waiting would not help. For example, the node is stopping.
+ * - `ready`: yes. The store was read up to the sequence `upTo`. `cut` is the id of the cut that ends there, if any.
  */
 export type CutReadiness =
   { readonly state: 'copying' | 'busy' | 'unable' } | ({ readonly state: 'ready' } & ChainReadPosition);
 
-/** The interface through which cuts control the backups of this node's store. */
+/** The interface through which cuts control the copies of this node's store, one per target. */
 export interface CutCopies {
   /** The interval of scheduled backups to the target, or 0 if it has no schedule. */
   backupIntervalMs(target: string): number;
@@ -76,11 +83,10 @@ interface LedCut {
 }
 
 /**
- * Requests cuts, leads them, and performs their steps on this node's store. A hold
- * (`node/store/metadata/backup-holds.ts`) never waits for the target: the rows are uploaded later (`read-ahead.ts`).
+ * Requests cuts, leads them, and performs their steps on this node's store.
  *
- * After its own backup, a node asks the live node whose name sorts first to lead a cut. Nodes need not agree on the leader, because each
- * cut has its own id and its own holds. A cluster that has never run a transaction makes no cuts.
+ * After its own backup, a node asks the live node whose name sorts first to lead a cut. Nodes need not agree on the
+ * leader, because each cut has its own id and its own holds.
  */
 export class BackupSnapshots {
   readonly #context: Dependencies;
@@ -101,12 +107,12 @@ export class BackupSnapshots {
   readonly onTransactionSeen = (): void => {
     const wereNeeded = this.needsCuts;
     this.#hasSeenTransactions = true;
-    // Persist that cuts are needed, because after a restart no copy reads this row again. A failure is
-    // ignored: a store that accepts no writes cannot be held either.
+    // Persist that cuts are needed, because after a restart the copy resumes past this key's row. A failure is ignored:
+    // a store that accepts no writes cannot be held either.
     if (!wereNeeded && this.needsCuts) recordBackupHoldsInUse(this.#context.store).catch(() => undefined);
   };
 
-  /** Cuts are needed once there have been transactions, unless the cluster has a single store, whose backups are consistent anyway. */
+  /** Cuts are needed once there have been transactions. The backup of a cluster's only store is consistent anyway. */
   get needsCuts(): boolean {
     const { store, peers } = this.#context;
     return (this.#hasSeenTransactions || hasEverHadBackupHold(store)) && peers.otherStores().length > 0;
@@ -118,7 +124,8 @@ export class BackupSnapshots {
   }
 
   /**
-   * Asks the leader for a cut, if cuts are needed. A scheduled backup can reuse a recent cut, but one that `isRequested` needs a new cut.
+   * Asks the leader for a cut, if cuts are needed. `isRequested` is set for a manually requested backup, which needs a
+   * new cut (`lead-now`). A scheduled backup can reuse a recent one (`lead`).
    */
   requestCut(target: string, isRequested: boolean): void {
     if (!this.needsCuts) return;
@@ -137,9 +144,8 @@ export class BackupSnapshots {
   }
 
   /**
-   * Performs one step of a cut, or a request to lead one: `lead-now` asks for a new cut, while `lead` accepts a recent
-   * one. The result is `[isDone, remark]`. For these two requests, `isDone` says whether the cut includes the caller's
-   * store. For a step, it says whether the step succeeded.
+   * Handles a request to lead a cut, or one step of a cut. The result is `[isDone, remark]`. For a request to lead,
+   * `isDone` says whether the cut includes the caller's store. For a step, it says whether the step succeeded.
    * @throws StoreFullError, StoreFailedError
    */
   async onCall(from: NodeName, [, step, target, id]: CutCall): Promise<CutResult> {
@@ -216,8 +222,8 @@ export class BackupSnapshots {
   }
 
   /**
-   * Leads a cut, and returns the nodes whose stores are in it. Cuts for one target run one at a time, and all callers that arrive during a
-   * cut share the next one.
+   * Leads a cut, and returns the nodes whose stores are in it. Cuts for one target run one at a time, and all callers
+   * that need a new cut while one is running share the next one.
    */
   async #lead(from: NodeName, target: string, isRequested: boolean): Promise<readonly NodeName[]> {
     const { clock } = this.#context;

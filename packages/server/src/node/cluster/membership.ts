@@ -51,15 +51,15 @@ interface Dependencies {
   readonly layout: KnownLayout;
   readonly isNeverBootstrapped: () => boolean;
   /**
-   * Whether a store adopts the cluster file's name if all other stores are blank (have never joined a
-   * cluster), as in releases before 0.9.0.
+   * Whether blank witnesses are enough to rename an unconfirmed store. If not, a witness that is not blank, or an
+   * operator, must confirm the store first.
    */
   readonly blanksConfirmRename: boolean;
   readonly clock: Clock;
   readonly log: Log;
 }
 
-/** Maintains the identity of the cluster to which this node's store belongs, and compares it with the identities of the connected peers. */
+/** Maintains the cluster identity of this node's store, and compares it with the origins of the connected peers. */
 export class Membership {
   /**
    * The store has recorded a different cluster name than the cluster file has, and no peer has confirmed
@@ -161,9 +161,9 @@ export class Membership {
   /** Records and evaluates the origin that a peer has sent. */
   recordPeerOrigin(node: NodeName, origin: StoreOrigin): void {
     const { store, peers } = this.#dependencies;
-    // The first of `storeIds` is the peer's own. If a peer that should share this store has another id, it is on
-    // another database, and waits to learn whether this node still reaches the original one. Query the database now,
-    // because an idle node would not notice that the database is gone.
+    // A peer that should share this store, but has another store id (`storeIds[0]`), is on another database. Either its
+    // URL is wrong, or the database was replaced. To tell which, it waits to hear whether this node still reaches the
+    // original database. An idle node would not know, so query the database now.
     if (origin.storeIds[0] !== store.id && peers.nodesSharingOwnStore().some((peer) => peer.node === node))
       store.shared?.refresh().catch(() => undefined);
     this.#origins.set(node, origin);
@@ -232,9 +232,9 @@ export class Membership {
   }
 
   /**
-   * Detects a node of another cluster that uses this node's database, having bypassed the database's own check. The
-   * only sign is that it overwrites the stored cluster name. `#save` restores the name, and that node overwrites it
-   * again for as long as it runs.
+   * Detects a node of another cluster that uses this node's database. Such a node normally fails to start
+   * (`adapters/postgres/presence.ts`). If it does start, the only sign is that it overwrites the stored cluster name.
+   * `#save` restores the name, and the foreign node overwrites it again for as long as it runs.
    */
   #checkStoredName(): void {
     const { store, nameInFile, clock, log } = this.#dependencies;
@@ -282,9 +282,9 @@ export class Membership {
   }
 
   /**
-   * Sets `isOutvoted`. One foreign store is enough while no witness has agreed with this store, or while this store's
-   * cluster name differs from the file's. Otherwise the foreign stores must outnumber the agreeing stores plus this
-   * one.
+   * Sets `isOutvoted`. Normally the foreign stores must outnumber this store and the stores that agree with it. But one
+   * foreign store is enough if this store is already in doubt: no witness has agreed with it yet, or its cluster name
+   * differs from the file's.
    */
   #countVotes(): void {
     this.isOutvoted = false;

@@ -14,16 +14,21 @@ import type { DeferredClaims } from '../store/freshness/deferred-claims.ts';
 import { type MergeView, type MissingRecordRules, mergeRows, type RowToMerge } from '../store/rows/merge-rows.ts';
 
 // Computes the commit in which `receiver.ts` merges batches of a replication stream. It does no I/O.
-// The *origin* is the store that sends a replication stream. This store keeps a *position* for each origin: `cursor` is
-// how far it has read the origin's changes, `applied` is its claim, and `isFilled` says that its bootstrap from that
-// origin is done. A batch covers the origin's sequences above `from` and up to `upTo`. It `isWhole` if it reaches the
-// origin's latest write.
+//
+// Another store, the *origin*, sends its rows in write order. A normal stream carries the rows that the origin has
+// written itself. A *bootstrap stream* carries all of its rows, for a store that has yet to copy its data. A batch
+// covers the origin's sequences above `from` and up to `upTo`, and `isWhole` if it reaches the origin's latest write.
+//
+// This store keeps a *position* for each origin:
+// - `cursor` is the sequence up to which it has read the origin's rows.
+// - `applied` is its claim, which advances only with a whole batch (`replication/change-stream.ts` explains why).
+// - `isFilled` says that it has read the origin to the end once, so that its bootstrap from this origin is done.
 
 /** The state of the replication stream that delivered the batches. */
 interface Stream {
   /** The sequence of the origin up to which this node has merged this stream. */
   readonly mergedTo: Sequence;
-  /** Whether the stream carries all records that the origin holds, and not only the origin's own writes. */
+  /** Whether this is a bootstrap stream. */
   readonly isBootstrap: boolean;
 }
 
@@ -31,23 +36,24 @@ interface Stream {
 interface Receiver {
   readonly origin: StoreId;
   readonly stream: Stream;
+  /** Batches without rows advance a position in memory only, which saves a disk sync. This holds those advances. */
   readonly deferredClaims: Pick<DeferredClaims, 'withDeferredClaim'>;
-  /** Whether this store has completed its bootstrap. */
+  /** Whether this store has completed its bootstrap, from all origins. */
   readonly isBootstrapped: boolean;
-  /** Whether this store's bootstrap is in its last step, which removes the records that the peers have garbage-collected. */
+  /** Whether the bootstrap is in its last step, which removes the rows that the peers have garbage-collected. */
   readonly isBootstrapEnding: boolean;
   readonly isHeldHere: (key: RecordKey) => boolean;
-  /** Whether a layout change is still copying this key to this store. If so, this store's claims do not cover the key. */
+  /** Whether a layout change is still copying the key to this store. If so, this store's claims do not cover it. */
   readonly isArriving: (key: RecordKey) => boolean;
   /**
-   * The writes that the sending store made under earlier store ids and that this store lacks: each such id with its last sequence. A normal
-   * stream does not carry those writes. Only a stream of all records does.
+   * The origin's former store ids of which this store lacks writes, each with its last sequence. Only a bootstrap
+   * stream carries those writes.
    */
   readonly missingOfFormerIds: () => readonly (readonly [StoreId, Sequence])[];
   /** Helps to decide whether a record that this store lacks is new to it, or was deleted and garbage-collected. */
   readonly missingRecords: MissingRecordRules;
   readonly wallMs: number;
-  /** Marks a register's accepted value as chosen, if this node knows that only in memory so far. */
+  /** A node can know in memory that a register's value is chosen before the row says so. This marks such a value. */
   readonly addChosen: MarkIfKnownChosen;
   readonly decompress?: Decompress;
 }
@@ -63,9 +69,8 @@ export interface MergedBatches {
 }
 
 /**
- * Decides how to merge batches of a replication stream: which records to write, and where the stream's position moves. The caller commits
- * both in one transaction. Batches that follow a gap are skipped. `view` must hold the local record for each row of the batches, in the
- * same order.
+ * Decides which rows to write, and where the origin's position moves. The caller commits both in one transaction.
+ * `view` is this store's state in that transaction, and must have the local row for each row of the batches, in order.
  */
 export function mergeChanges(
   view: UpdateView,
@@ -75,22 +80,20 @@ export function mergeChanges(
   const { origin, stream, wallMs, addChosen, isBootstrapEnding } = receiver;
   let { mergedTo } = stream;
   const storedPosition = view.position(origin) ?? START_POSITION;
-  // The position may have advanced in memory only, through batches without rows.
   let position = receiver.deferredClaims.withDeferredClaim(origin, storedPosition) ?? storedPosition;
   const positionBefore = position;
-  // Whether this store still needs all of the origin's records. `stream.isBootstrap` says whether the stream has them.
+  // Whether this store still needs a bootstrap stream from this origin.
   const isBootstrap = !positionBefore.isFilled && !receiver.isBootstrapped;
   const rowsToMerge: RowToMerge[] = [];
   const viewIndexes: number[] = [];
   let firstViewIndex = 0;
   for (const [, _origin, _follower, from, upTo, isWhole, rows] of batches) {
     const batch = { from, upTo, isWhole };
-    // A bootstrapping store needs all of the origin's records. Stop if this stream carries only the origin's own writes, because it was
-    // requested before the bootstrap began.
+    // A normal stream may be left over from before the bootstrap began. It would move the position past unsent rows.
     if (isBootstrap && !stream.isBootstrap) break;
-    // Never merge across a gap. A batch must connect both to this stream's last batch and to the cursor on disk, because either check alone
-    // can miss a gap. The cursor may be ahead of this stream, moved by an earlier stream or by another node that shares the store. It may
-    // also be behind, if it was reset or a shared database lost its last commits.
+    // Skip a batch that follows a gap. It must connect both to this stream's last batch and to the cursor, because the
+    // two can differ. The cursor is ahead if an earlier stream, or another node that shares the store, has moved it. It
+    // is behind if it was reset, or if a shared database has lost its last commits.
     if (from <= mergedTo && isContiguous(position, batch)) {
       mergedTo = Math.max(mergedTo, upTo) as Sequence;
       position = positionAfter(position, batch);
@@ -112,8 +115,9 @@ export function mergeChanges(
     'a stream never moves backwards',
   );
   const viewOfMergedRows = viewOfRows(view, viewIndexes);
-  // A merge normally skips a Paxos register that may be older than a tombstone which this store has removed. That
-  // threshold is the *removal floor*. While a bootstrap is copying, the merge keeps such registers too.
+  // The *removal floor* is the highest Paxos round among the deleted registers that this store has garbage-collected.
+  // A merge normally skips an incoming register at or below it, which could resurrect a deleted value. But live keys
+  // have low rounds too, and a bootstrap must copy them all. Its last step then removes the deleted ones.
   const ignoresRemovalFloor = isBootstrap && !isBootstrapEnding;
   const rules = {
     wallMs,
@@ -141,7 +145,7 @@ export function mergeChanges(
 }
 
 /**
- * The positions to commit. When a stream of all records has just been read to its end, this store also has the writes
+ * The positions to commit. When a bootstrap stream has just been read to its end, this store also has the writes
  * that the origin made under its former ids, so the positions of those ids advance too.
  */
 function positionsAfter(

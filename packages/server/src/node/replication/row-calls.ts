@@ -19,8 +19,11 @@ type Dependencies = Pick<
 >;
 
 /**
- * Handles the calls by which peers push (`MERGE`) and fetch (`FETCH`) single rows outside the replication streams, and
- * request the latest commit of a shared store (`LATEST`).
+ * Handles the calls by which peers push (`MERGE`) and fetch (`FETCH`) single rows outside the replication streams. With
+ * `LATEST`, a node that shares this store asks for the latest database transaction that this node knows.
+ *
+ * A large row can travel as a *delta*, as in rsync (`fetch-differences.ts`). The node that wants the row sends a
+ * `FETCH` with checksums of its own version of the row, and the response has only the bytes that differ.
  */
 export function createRowCallHandlers(
   context: Dependencies,
@@ -28,16 +31,16 @@ export function createRowCallHandlers(
   handover: Pick<Handover, 'onAnnounced'>,
 ): CallHandlers<typeof MERGE | typeof FETCH | typeof LATEST> {
   return {
-    // Instead of rows, the peer may send the keys of large records that have changed. This node then fetches the
-    // differences from its own records (*deltas*). The `null` says that no replication stream is waiting for them.
+    // For large rows the peer sends only the keys (`changedKeys`), and this node fetches the deltas from the peer.
+    // That fetch belongs to no replication stream, so its stream number is `null`.
     [MERGE]: ([, rows], from, request) => {
       const changed = readExtraField(request, EXTRA.changedKeys, changedKeys);
       if (!changed) return merge(context, rows);
       return fetchDifferences(context, from, changed, null).then((fetched) => merge(context, fetched));
     },
-    // With `isDeciding`, the peer announces that it is about to commit an atomic update of these keys. Before the
-    // keys are read, `handover` awaits this node's started commits and aborts its competing updates. Otherwise two
-    // replicas could both commit an update from the same value.
+    // `isDeciding` announces that the peer is about to commit a read-modify-write of these keys. This node may be
+    // running one too, and if both incremented the same 5, both would return 6. So `handover` first finishes the
+    // commits that this node has started, which the peer then sees in the rows, and restarts its competing updates.
     [FETCH]: ([, keys], from, request) =>
       readExtraField(request, EXTRA.isDeciding, flag)
         ? handover.onAnnounced(from, keys).then(() => read(context, sender, from, request, keys))
@@ -47,7 +50,8 @@ export function createRowCallHandlers(
 }
 
 async function merge({ catalog, localStore, store }: Dependencies, rows: WireRows): Promise<readonly unknown[]> {
-  // Learn new definitions before writing them. Even if the disk turns out to be full, this node must stop using the old ones.
+  // Some rows may belong to the catalog, such as a namespace's definition. Apply them in memory first, because this
+  // node must stop using the old definitions even if its disk is full and the merge fails.
   catalog.learnRows(rows);
   const replicatedRows = rows.filter(([key]) => catalog.isHeldHere(key));
   if (replicatedRows.length < rows.length)
@@ -73,11 +77,11 @@ async function read(
     // Omit a corrupt record, because the caller would fail to decode it.
     return bytes && isReadable(bytes) ? [[key, bytes] as const] : [];
   });
-  // If the caller has sent checksums of the records that it already holds, respond with deltas against those.
+  // A caller that wants deltas has sent the checksums of its own rows.
   const callerChecksums = readExtraField(request, EXTRA.heldRows, heldRows);
   if (!callerChecksums) return rows;
-  // The second argument is the number of the caller's stream that waits for these rows, or `null`. That stream's later
-  // deltas are computed against them.
+  // The caller may be fetching for a replication stream from this store, whose number it then sends. Tell that stream
+  // that the caller now has these rows, so that it can send later versions as deltas against them.
   sender.onFetched(from, callerChecksums[heldRows.field.stream], rows);
   return buildDeltaResponse(context, keys, callerChecksums, rows);
 }

@@ -1,3 +1,16 @@
+// Copies the keys that an existing store gains in an online layout change. A new store is bootstrapped instead.
+//
+// Replication alone would not bring these keys. Say that a key moves from store A to this store, which claims to have
+// merged A's writes up to 100. That claim covers only the keys that this store held before, so it may lack A's write 80
+// to the moved key, and A will not send that write again.
+//
+// The first two phases of the change close the gap (`cluster/placement/layout-phases.ts` lists all phases):
+// 1. In `announced`, the stores of the old layout, the *sources*, start to stream their new writes of the gained keys.
+// 2. In `copying`, this store copies the earlier writes from every source.
+// No write is missed, because only the old replicas accept clients' writes of these keys meanwhile.
+//
+// Every phase has a new number, its `epoch`. `since` is the epoch in which the change began, and serves as its id.
+
 import { sameBytes } from '@meridian/core/base/bytes';
 import { MeridianError } from '@meridian/core/base/errors';
 import {
@@ -45,18 +58,12 @@ const OPTIONS = { requestId: 'layout', level: 'eventual', timeoutMs: 10_000 } as
 const CONCURRENT_NAMESPACES = 16;
 /** The maximum number of records that one call fetches from a peer. */
 const FETCH_MAX = 256;
-/**
- * Marks that this store has copied all keys that it gains in a layout change. This metadata entry
- * holds the id of that change (`RunningLayout.since`).
- */
+/** The metadata entry with the id of the last layout change for which this store has copied all its gained keys. */
 const METADATA_NAME = 'layout-arrived';
 
 /** The progress of a copy. After a failed call, the copy resumes from here. */
 interface Progress {
-  /**
-   * Combines the phase number with the id of each *source* (a store that is copied from), and how often that source has
-   * reported that it is bootstrapping. If any of these changes, the copy restarts.
-   */
+  /** Changes with the epoch, and whenever a source gets a new id or reports a bootstrap. The copy then restarts. */
   readonly sourceStateKey: string;
   /** The claims of each source when the copy started. */
   readonly claimsAtStart: readonly VersionVector[];
@@ -64,15 +71,7 @@ interface Progress {
   readonly cursors: Map<string, RecordKey>;
 }
 
-/**
- * Copies the keys that an existing store gains in an online layout change. A new store is bootstrapped instead.
- * Say a key moves from store A to this store, which claims to have merged A's writes up to 100. That claim covers only
- * the keys that this store held before, so it may lack A's write 80 to the moved key.
- * Two steps close the gap. First, every old replica starts to stream its new writes of the gained keys to this
- * store. Then this store copies the earlier writes from every old replica. No write is missed, because only the
- * old replicas accept clients' writes of those keys meanwhile.
- * `epoch` is the number of the layout's current phase. `since` is the epoch in which the change began, and is its id.
- */
+/** Copies this store's gained keys, and knows which keys the store may lack until the copy is complete. */
 export class GainedKeys {
   readonly #context: Dependencies;
   readonly #absentRecords: AbsentRecords;
@@ -95,9 +94,8 @@ export class GainedKeys {
   }
 
   /**
-   * Whether this store may still lack keys that it gains in the current layout change. Every store has its gained keys once the
-   * phase `copying` is over. A cancelled change is an exception, because it can jump to a later phase before the copy is
-   * complete.
+   * Whether this store has yet to complete its copy for the current layout change. Normally all copies are complete
+   * once the phase `copying` is over. But a cancelled change can jump to a later phase before then.
    */
   #isCopyPending(): boolean {
     const { catalog, store } = this.#context;
@@ -127,8 +125,8 @@ export class GainedKeys {
   }
 
   /**
-   * Copies the keys that this store gains from all their old replicas, and returns whether the store now has them all. Returns false if the
-   * layout has entered another phase meanwhile, as when the change is cancelled, because the copy may then have skipped some of the keys.
+   * Copies the gained keys from all sources, and returns whether the store now has them all. Returns false if the phase
+   * has changed meanwhile, as when the change is cancelled, because the copy may then have skipped some keys.
    * @throws REPLICA_UNAVAILABLE, CallFailed; the caller must then retry
    */
   async copy({ epoch, since }: RunningLayout): Promise<boolean> {
@@ -147,24 +145,25 @@ export class GainedKeys {
       for (const peer of sources)
         await inParallel(gained, CONCURRENT_NAMESPACES, (id) => this.#copyFrom(peer, id, since, cursors));
       await lowerClaimsOfRetired(this.#context, claimsAtStart);
-      // Start over if a source store began to bootstrap again during the copy. `StreamReceiver` skips the gained keys in the stream of such
-      // a store, so this store may have missed some of their writes.
+      // Start over if a source began to bootstrap again during the copy. `StreamReceiver` skips the gained keys in the
+      // stream of a bootstrapping store, so this store may have missed some of their writes.
       if (sourceStates() !== statesAtStart)
         throw new MeridianError(
           'REPLICA_UNAVAILABLE',
           'A store restarted its bootstrap while keys were being copied from it for a layout change. The copy is retried automatically.',
         );
-      // Adopt the peers' *floors*: summaries of the keys that they have garbage-collected. A floor's version vector
-      // is capped at this store's claims, so this must come after `lowerClaimsOfRetired`.
-      // The local `mayLack` says whether this step may skip some unreachable stores: only if none of them is a source.
+      // Some gained keys were deleted and garbage-collected, so there was no row to copy. A new write of such a key
+      // must still supersede the delete, so adopt the peers' summaries of what they have removed. These are capped at
+      // this store's claims, so the claims must be lowered first. The step may go without the summaries of unreachable
+      // `stores` only if none of them is a source.
       const mayLack = (stores: readonly StoreName[]) => !sources.some(({ storeName }) => stores.includes(storeName));
       await adoptPeerRemovalSummaries(this.#context, gained, mayLack);
       if (catalog.layout.epoch !== epoch) return false;
       await store.setMetadataEntry(METADATA_NAME, String(since));
     }
-    // Remove the copied records that the old replicas have since garbage-collected. If this were done
-    // earlier, a late message could resurrect an old value. At this point this store's claims cover the
-    // gained keys, so such a message is dropped as already seen.
+    // Remove the copied records that the sources have since garbage-collected. This is safe only now that this store's
+    // claims cover the gained keys. A late message with a removed value is then dropped as already seen, and cannot
+    // resurrect the value.
     await inParallel(this.#namespacesWithGainedKeys(), CONCURRENT_NAMESPACES, ({ id }) =>
       this.#removeDeleted(sources, id),
     );
@@ -201,8 +200,8 @@ export class GainedKeys {
   }
 
   /**
-   * Adds the keys of one page from a peer to the reported progress of the copy. Every old replica sends the same keys, so a key is counted
-   * only when it comes from the first of its replicas that is not retired.
+   * Adds one page of a source's keys to the reported progress of the copy. A key comes from each of its old replicas,
+   * so it is counted only for the first replica that is not retired.
    */
   async #countCopied({ storeName }: Peer, page: Fingerprints, since: number): Promise<void> {
     const { catalog, localStore, store } = this.#context;
@@ -241,15 +240,14 @@ export class GainedKeys {
       [FETCH, keys],
       fetchResult,
     );
-    // For Paxos registers, merge only values that are known to be chosen. Values that were merely accepted reach this store later, when the
-    // phase `rewriting` proposes them again.
+    // Of a Paxos register, merge only the value that is known to be chosen. A value that was merely accepted reaches
+    // this store in a later phase, `rewriting`, which proposes every moving register's value again.
     const chosen = rows.flatMap(([key, bytes]) => reduceToChosenValue({ key, bytes }) ?? []);
     // Normally a store ignores an incoming register that may be older than a tombstone that it has garbage-collected,
-    // because a late message could otherwise resurrect a deleted value. Gained keys skip this check: their rows were
-    // read from a replica after garbage collection had stopped. With the check, the store would serve a gained key as
-    // absent until it had read the key through consensus.
+    // because it could be a late message with a deleted value. The rows of gained keys cannot be, because they
+    // were read after the layout change had stopped garbage collection. So they skip the check, which would make the
+    // store serve them as absent until it had read them through consensus.
     const skipsTombstoneCheck = !keys.some(isInCatalog);
-    // `areLost` is only for rows that this store once had and has lost.
     await localStore.merge(chosen, /* areLost */ false, skipsTombstoneCheck);
   }
 

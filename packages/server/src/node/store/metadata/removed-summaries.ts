@@ -1,3 +1,10 @@
+// Garbage collection *removes* the rows of deleted and expired keys. A store keeps one small *summary* per namespace of
+// all the rows that it has removed, for two purposes:
+// - A client may write a removed key again. That write must supersede the tombstone on the replicas that still have it,
+//   so its version vector starts from the summary's, which covers all removed records.
+// - A watcher that resumes must be told if rows were removed before it saw their deletion or expiry.
+// The summary is a metadata entry, which is updated in the transaction that removes the rows.
+
 import { type NamespaceId, namespaceIdOf, type RecordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
 import type { Partition } from '@meridian/core/cluster/placement/partition';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
@@ -14,18 +21,18 @@ import type { UpdateView } from '../../../ports/store.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 
 /**
- * A summary of the deleted and expired records that a store has garbage-collected from a namespace. Of the inherited
- * fields, `seen` is the join of the records' version vectors. The optional `scope` lists, for each store id in `seen`,
- * the partitions whose removed records had that id. New records in other partitions need no entry for the id.
+ * The summary of one namespace. The inherited fields serve new writes, and the fields below serve watchers.
+ * `seen` is the join of the removed records' version vectors. The optional `scope` keeps new vectors small: if store A
+ * occurs only in records removed from partition 7, a new record in partition 8 leaves out A's entry of `seen`.
  */
 export interface RemovalSummary extends RemovedWrites {
-  /** The highest sequence of a removed row. */
+  /** The highest sequence of a removed row. A watcher that has not read this far may have missed a delete. */
   readonly upTo: Sequence;
-  /** The latest time at which a removed row had expired. */
+  /** The latest expiry time of a removed row. A watcher that has not passed this time may have missed an expiry. */
   readonly expiredUpToMs?: number | undefined;
   /**
-   * When the store last removed a register whose deletion was never shown to watchers: its row still had the old value,
-   * and the node knew only in memory that the key was deleted.
+   * When the store last removed a strong key whose deletion no watcher could see. Watchers read the rows, and this row
+   * still showed the old value, because the node knew only in memory that the delete was chosen.
    */
   readonly unshownAtMs?: number | undefined;
 }
@@ -43,19 +50,13 @@ type PartitionLookup = Pick<Catalog, 'byId' | 'hasRegionOfSeveralStores' | 'part
 
 const PREFIX = 'removed/';
 
-/**
- * A key is deleted, this store garbage-collects its tombstone, and a client writes the key again. The new write must
- * supersede the tombstone on replicas that still have it, so it needs the version vector of the removed record.
- * Each namespace therefore has one summary, which joins the version vectors of all its removed records. A write to a
- * key without a record starts from the part of that vector for its partition (`replication/removed-writes.ts`).
- * The summary is a metadata entry, which is updated in the transaction that removes the records.
- */
+/** Reads and updates the summaries of all namespaces in a store's metadata. */
 export class RemovedSummaries {
   /** Caches the name of the last metadata entry, because a newly built string is slow to look up. */
   #lastEntryName = { id: '', name: PREFIX };
   /** Caches the parsed summaries, because every write to a new key reads one. */
   readonly #parsedSummaries = new Map<NamespaceId, ParsedSummary>();
-  /** The per-partition vectors of the most recently used summary. Caching them for every namespace would take a lot of memory. */
+  /** Caches the vector of each partition, but only for the last summary that was used, to save memory. */
   #recentVectors: { readonly removed?: RemovalSummary; readonly byPartition: Map<Partition, VersionVector> } = {
     byPartition: new Map(),
   };
@@ -73,7 +74,7 @@ export class RemovedSummaries {
     return removed;
   }
 
-  /** The removed writes that a new record of this key must supersede. */
+  /** The version vector that a new record of this key starts from: the part of `seen` for the key's partition. */
   removedWritesForKey(
     view: Pick<UpdateView, 'metadataEntry'>,
     key: RecordKey,
@@ -132,7 +133,7 @@ export function untracedRemovalEntry(nowMs: number): readonly [string, string] {
   return [UNTRACED_REMOVAL_ENTRY, String(nowMs)];
 }
 
-/** When this store last removed values without having held their tombstones, by the cluster's clock. 0 if it never did. */
+/** The time of this store's last untraced removal, by the cluster clock. 0 if there was none. */
 export function readUntracedRemovalAtMs(store: Pick<UpdateView, 'metadataEntry'>): number {
   return Number(store.metadataEntry(UNTRACED_REMOVAL_ENTRY) ?? 0);
 }
@@ -145,7 +146,7 @@ interface RemovedRow {
   readonly unshownAtMs?: number | undefined;
 }
 
-/** Summarizes the rows that are being removed, for each namespace. Registers have no version vector, and so need no `catalog`. */
+/** Summarizes `rows` by namespace. `catalog` is needed only for `scope`, so registers, without vectors, need none. */
 export function summarizeRemovedRows(
   rows: readonly RemovedRow[],
   catalog?: PartitionLookup,

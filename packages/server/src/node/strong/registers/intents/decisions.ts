@@ -11,12 +11,14 @@ import type { IntentProposer } from './intent-proposer.ts';
 import type { StatusCache } from './status-cache.ts';
 
 /**
- * Determines whether an *attempt* (one try to commit a transaction) has committed, or is *dropped* (aborted).
- * An attempt proposes an intent for each of its keys, and has committed once all are chosen.
+ * Determines the outcome of an *attempt*: one try to commit a transaction. An attempt proposes an *intent* (provisional
+ * write) for each of its keys, and has committed once all are chosen. Each intent is then applied, and leaves a *commit
+ * marker* until no key has its intent any more. Intents and commit markers are both called *markers*.
  *
- * Suppose that key A has the intent and key B does not. B's intent may still be in flight. So each key is first
- * *fenced*: a value is found or made chosen at or above the attempt's ballot, after which a late intent is rejected.
- * The attempt has committed if every key then has its *marker*: the intent, or the *commit marker* that replaces it.
+ * Suppose that key A has the intent and key B does not. That proves nothing, because B's intent may be in flight. So
+ * each key is first *fenced*: some value must be chosen at or above the ballot of the attempt's intent, so that a late
+ * intent is rejected. If every key then has a marker, or any key has a commit marker, the attempt has committed.
+ * Otherwise it is *dropped*: its intents may be discarded.
  *
  * Any node may do this at any time, without the attempt's coordinator and without waiting for a timeout
  * (rule 4 in docs/internals/transactions.md).
@@ -36,7 +38,7 @@ export class AttemptDecider {
     const { id } = attempt;
     const cachedStatus = this.#statusCache.statusOf(id);
     if (cachedStatus) return Promise.resolve(cachedStatus);
-    // Join a decision that is already running, because two concurrent decisions on one node would preempt each other's fences.
+    // Join a running decision, because the fences of two concurrent decisions would preempt each other's ballots.
     const running = this.#running.get(id);
     if (running) return call.deadline.race(running, () => new Error('late')).catch(() => this.#decide(attempt, call));
     const deciding = this.#decide(attempt, call).finally(() => this.#running.delete(id));
@@ -51,8 +53,8 @@ export class AttemptDecider {
         this.#intentProposer.fenceAndRead({ ...call, key: recordKey(namespace, key) }, intentBallotAt(attempt, at)),
       ),
     );
-    // After an interrupted cleanup, only some commit markers are left, so one marker proves the commit. If
-    // the attempt counted as dropped, nothing would remove those markers.
+    // An interrupted cleanup leaves commit markers on only some keys. The attempt must still count as committed,
+    // because nothing removes the commit markers of a dropped attempt.
     const isProven = values.some((value) => hasCommitMarker(value, attempt.id));
     const status = isProven || values.every((value) => hasMarker(value, attempt.id)) ? 'committed' : 'dropped';
     this.#statusCache.recordStatus(attempt.id, status);

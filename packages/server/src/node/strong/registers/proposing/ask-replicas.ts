@@ -33,22 +33,28 @@ export interface QuestionBatch {
   readonly keys: readonly RecordKey[];
   readonly questions: readonly Question[];
   readonly requestId: string;
-  /** Restarts while the call is in transit. Its `isWanted` returns `false` once nobody needs the replies. */
+  /**
+   * The timer starts again as long as the call or its response may be in transit, so that a large value can cross a
+   * slow link. `isWanted` returns `false` once nobody needs the replies.
+   */
   readonly timeout: SlidingTimeout;
 }
 
 /**
- * Sends a proposer's messages (*questions*: prepare, accept or query) to the acceptor of a replica: by
- * a direct call for this store, and over the network for the others.
- * A batch for another region is *shortened* to save bandwidth. Large accepts are sent as deltas against the previous
- * value, and other questions carry the hash of the value that this node has, so that replies can omit that value.
+ * Sends a proposer's messages (*questions*: prepare, accept or query) to the acceptor of a replica: by a direct call
+ * for this store, and over the network for the others.
+ *
+ * A batch for another region is *shortened* to save bandwidth (`known-values.ts`). This relies on each key's *base*,
+ * the latest value that this node has. A large accept is sent as a delta against the base. A prepare or a query carries
+ * the base's hash, so that the reply can omit an equal value. In a shortened batch (`short`), `known` lists these
+ * deltas and hashes, and `bases` has the values, both by the index of their question.
  */
 export class ReplicaCaller {
   readonly #context: Dependencies;
   readonly #acceptor: DurableAcceptor;
   /** How many Paxos messages to other nodes await a reply, counting one per key. At `CALLS_PENDING_MAX`, calls fail. */
   #pending = 0;
-  /** These two fields cache the encoded and the shortened form of a batch, because the same batch goes to several replicas. */
+  /** These two fields cache a batch's encoded and shortened forms, because one batch goes to several replicas. */
   readonly #encodedBatches = new WeakMap<readonly Question[], Uint8Array>();
   #lastShortened: { readonly of: readonly Question[]; readonly short: ShortenedBatch | undefined } | undefined;
   /** The accepts of large values that are in flight, by key and replica. */
@@ -75,7 +81,7 @@ export class ReplicaCaller {
     const { keys, questions, timeout } = batch;
     const { timeoutMs } = timeout;
     try {
-      // The local call has a timeout too, because a shared store's database can be down. The round then continues without this replica.
+      // The local call has a timeout too, so that the round can go on if a shared store's database is down.
       if (to === this.#context.self.store)
         return await withSharedStoreTimeout(
           this.#context,
@@ -98,9 +104,9 @@ export class ReplicaCaller {
   }
 
   /**
-   * Sends the message only after any large value in flight for the key has arrived. If the message overtook the value,
-   * the value might be sent a second time, because the replica seems to lack it. Or the replica might promise a higher
-   * ballot, and then reject the value when it arrives.
+   * Sends a message that `mustTravelAlone`, once any large value of its key that is in flight to the replica has
+   * arrived. A query that overtook the value would find it missing, and have it sent a second time. A prepare that
+   * overtook it would make the replica promise a higher ballot, and reject the value on arrival.
    */
   async #askAfterTransfer(to: StoreName, batch: QuestionBatch): Promise<Replies | undefined> {
     const key = batch.keys[0] as RecordKey;
@@ -146,7 +152,7 @@ export class ReplicaCaller {
           call,
           registerResultWithReaders,
         ));
-    // A reply's *readers* are the holders of read leases, for which the proposer must wait too.
+    // A reply's *readers* are the stores that hold read leases. The proposer must wait for them as well as a majority.
     const replies = [...decodeReplies(bytes, questions)];
     for (const [at, readers] of readersByReply ?? []) replies[at] &&= withReaders(replies[at], readers);
     // Cache the large values that have arrived, so that later messages can refer to them by a hash or a delta.
@@ -155,16 +161,15 @@ export class ReplicaCaller {
         if (reply && 'accepted' in reply) localStore.recentValues.onReceived(keys[at] as RecordKey, reply.accepted);
     if (!short) return replies;
     for (const at of omittedIndexes ?? []) replies[at] &&= restoreOmittedValue(replies[at], short.bases.get(at));
-    // A delta gets no reply if the replica lacks the value that the delta is based on.
+    // A delta gets no reply if the replica lacks its base.
     const failedDeltas = short.known.flatMap(([at, isDelta]) => (isDelta && !replies[at] ? at : []));
     if (failedDeltas.length === 0) return replies;
     const pick = <Item>(items: readonly Item[]): Item[] => failedDeltas.map((at) => items[at] as Item);
     const fullBatch = { ...batch, keys: pick(keys), questions: pick(questions) };
     const resentReplies = await this.#askPeer(to, fullBatch, undefined).catch((): Replies => []);
-    // An *offer* is an accept that no prepare preceded. It is marked by the field `base`, which is unrelated to the
-    // base of a delta. If a resent offer is rejected, report no reply.
-    // The proposer would conclude from a rejection that the replica never accepted the offer, but the replica may have
-    // accepted the delta that was sent first.
+    // Use the new replies, except for the rejection of an *offer*: an accept that skips the prepare phase, recognized
+    // by its field `base` (`paxos/offer.ts`, unrelated to deltas). The proposer takes a rejection as proof that the
+    // replica never accepted the offer. But this offer was sent twice, and the replica may have accepted the first.
     for (const [index, at] of failedDeltas.entries())
       if (resentReplies[index]?.kind !== 'refused' || !(questions[at] as Accept).base)
         replies[at] = resentReplies[index];
