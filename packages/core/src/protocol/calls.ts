@@ -31,13 +31,16 @@ import {
 } from './message-fields.ts';
 
 /**
- * The remote calls that one node makes to another in a REQUEST message, and their results. Each call is an array whose first
- * field is one of these numbers.
+ * The remote calls that one node makes to another in a REQUEST message, and their results. The file has four parts: the
+ * numbers of the calls, the calls with an explanation of each, their results, and the TypeScript types.
  *
- * Each constant in lower case is a *shape*, which validates a value: `wholeNumber` is a non-negative integer, `flag` a
- * boolean, `vector` a version vector, and `text(n)` and `list(item, n)` have a length of at most n.
- * `withOptionalFields` appends optional fields to a tuple. A constant such as `READ_FIELD` maps a call's field names to
- * their positions in the array.
+ * Calls and results are sent as arrays, and a call's first field is its number. Each constant in lower case is a
+ * *shape*, which validates a received value:
+ * - `tuple` is an array with fixed fields. The names are not sent: a constant such as `READ_FIELD` maps them to
+ *   indexes.
+ * - `withOptionalFields` is a tuple that further fields may follow.
+ * - `text(n)` and `list(item, n)` have a length of at most n.
+ * - `wholeNumber` is a non-negative integer, `flag` a boolean, and `vector` a version vector.
  *
  * These fields occur in several calls or results:
  * - `session`: the client's session token.
@@ -147,8 +150,8 @@ export const CHANGE_FIELD = change.field;
 const consult = tuple({ kind: exactValue(CONSULT) }, { key: recordKey });
 
 /**
- * Asks a node that shares this node's store for the latest database transaction that it knows of. Result:
- * `latestResult`.
+ * Asks a node that uses the same database for the latest transaction that it has seen there. This reveals a database
+ * that has lost commits. Result: `latestResult`.
  */
 const latest = tuple({ kind: exactValue(LATEST) });
 
@@ -229,8 +232,8 @@ const leaseList = tuple(
   },
 );
 /**
- * Equivalent to one LEASE call per group of a lease list. Once the replica has responded to a list, later calls send
- * only its `listId`, and `list` is `null`. Result: `renewLeasesResult`.
+ * Requests or renews many leases: it is equivalent to one LEASE call per group of `list`. The replica remembers the
+ * list, so once it has responded, later calls send only `listId`. Result: `renewLeasesResult`.
  */
 const renewLeases = tuple(
   { kind: exactValue(RENEW_LEASES) },
@@ -261,7 +264,8 @@ const watchOffset = tuple(
   { timeMs: wholeNumber },
   // The watcher has seen all expirations before `timeMs`, and those at exactly that time up to this sequence.
   { expiredUpTo: sequence },
-  // A number that changes whenever the store removes a value without leaving a row that records the removal.
+  // A checksum of the times at which the store last removed values without leaving a row that records the removal. If
+  // it changes, the watcher may have missed a removal, and must start over. `null` if the store is new to the watcher.
   { untracedRemovalTimeSum: nullable(wholeNumber) },
   // The key at which the initial scan of existing rows continues, or `null` once it is complete.
   { initialScanFrom: nullable(text(1025)) },
@@ -321,7 +325,10 @@ export const TRANSACT_FIELD = transact.field;
  */
 const inspect = tuple({ kind: exactValue(INSPECT) }, { key: recordKey }, { isLinearizable: flag });
 export const INSPECT_FIELD = inspect.field;
-/** Asks a replica to propose a register's value again, without the markers that can be removed. */
+/**
+ * Tells a replica the status of a transaction attempt, so that it proposes the register's value again without the
+ * markers that are no longer needed.
+ */
 const resolveMarkers = tuple(
   { kind: exactValue(RESOLVE) },
   { key: recordKey },
@@ -331,8 +338,9 @@ const resolveMarkers = tuple(
 );
 export const RESOLVE_FIELD = resolveMarkers.field;
 /**
- * `lead-now` asks the receiver to coordinate a new cut (see `cut` below), and `lead` also accepts a recent one. The
- * coordinator then sends these steps to each store:
+ * A *cut* is a point at which the backups of all stores end together, so that no transaction is restored in part.
+ * `lead-now` asks the receiver to coordinate a new cut. So does `lead`, unless a recent one exists. The coordinator
+ * sends these steps to each store:
  * 1. `prepare`: let the backup catch up with the store.
  * 2. `hold`: briefly block the writes that complete transactions.
  * 3. `copy`: read the remaining rows into memory. They are the store's *part* of the cut.
@@ -340,16 +348,14 @@ export const RESOLVE_FIELD = resolveMarkers.field;
  * With `stored`, a node then tells the others that it has uploaded its part.
  */
 export type CutStep = 'lead' | 'lead-now' | 'prepare' | 'hold' | 'copy' | 'release' | 'abandon' | 'stored';
-/**
- * One step of a *cut*: a point at which the backups of all stores end together, so that no transaction is restored in
- * part. Result: `cutResult`.
- */
+/** One step of a cut. Result: `cutResult`. */
 const cut = tuple({ kind: exactValue(CUT) }, { step: text<CutStep>(16) }, { target: text(2048) }, { id: text(32) });
 export const CUT_FIELD = cut.field;
 /** Asks a node how many subscriptions it has. Result: `subscribersResult`. */
 const subscribers = tuple(
   { kind: exactValue(SUBSCRIBERS) },
   { namespace: text<NamespaceId>(200) },
+  // Redis's three kinds: by SUBSCRIBE, SSUBSCRIBE and PSUBSCRIBE.
   { subscriptionKind: text<'channel' | 'shard' | 'pattern'>(16) },
   // `null` requests all names.
   { names: nullable(list(text(1024), 10_000)) },
@@ -358,9 +364,9 @@ const subscribers = tuple(
 
 const STEP_KEYS_MAX = 10_000;
 /**
- * Reads a consistent snapshot of eventual keys at their *decider*, the replica that runs atomic operations on them.
- * Such an operation is called a *step* here, and is unrelated to the steps of TRANSACT and CUT. Result:
- * `readStepResult`.
+ * READ_STEP and WRITE_STEP are the two halves of an atomic operation on eventual keys. Both go to the keys' *decider*,
+ * the replica that runs such operations. They are unrelated to the steps of TRANSACT and CUT.
+ * This call reads a consistent snapshot of the keys. Result: `readStepResult`.
  */
 const readStep = tuple(
   { kind: exactValue(READ_STEP) },
@@ -369,8 +375,8 @@ const readStep = tuple(
   { turn: nullable(text(64)) },
 );
 /**
- * Writes and reads keys in one transaction at their decider. Each key is sent as a WRITE call. If `isWritten` is false,
- * the key is only read, and that call's write is not applied. Result: `writeStepResult`.
+ * Writes and reads keys in one transaction at their decider. Each access has the form of a WRITE call, even one that
+ * only reads its key (`isWritten` is false). Result: `writeStepResult`.
  */
 const writeStep = tuple(
   { kind: exactValue(WRITE_STEP) },
@@ -467,7 +473,10 @@ export const shortRegisterResult = tuple(
   { leftOut: list(wholeNumber, REGISTERS_MAX) },
 );
 export type ShortRegisterResult = ValueOf<typeof shortRegisterResult>;
-/** The result of a LEASE call: the lease number per namespace, or `null` if no lease is granted. */
+/**
+ * The result of a LEASE call: per namespace, the *lease number*, or `null` if no lease is granted. The number is a
+ * random id that a renewal keeps, so a different number tells the reader that its lease had lapsed.
+ */
 export const leaseResult = list(nullable(text(64)), 100_000);
 /**
  * The result of a RENEW_LEASES call. It is `null` if the lease numbers are the same as in the response that the call's
@@ -475,7 +484,7 @@ export const leaseResult = list(nullable(text(64)), 100_000);
  */
 export const renewLeasesResult = nullable(tuple({ answerId: nullable(text(32)) }, { numbers: leaseResult }));
 export const endLeaseResult = storeId;
-/** The result of a CHANGE call, a write of a strong key. */
+/** The fields that every result of a CHANGE call has. */
 export const changeResult = tuple(
   { storeId },
   // The outcome of the write, such as `changed` or `condition-failed`.
@@ -533,8 +542,8 @@ export const backupResult = list(storeBackup, 100);
 export const removalSummary = tuple({ floor }, { vector });
 export const removedResult = tuple({ storeId }, { summaries: list(removalSummary, 100_000) });
 /**
- * A `removalSummary`. Since the protocol version `REMOVAL_SCOPES_SINCE`, a *scope* may follow: the partitions in which
- * each store wrote the removed records.
+ * A `removalSummary`. From the protocol version `REMOVAL_SCOPES_SINCE` on, a *scope* may follow, which limits entries
+ * of the vector to the partitions whose removed records had them.
  */
 const scopedSummary = withOptionalFields(removalSummary, encodedScope) as Shape<
   readonly [...ValueOf<typeof removalSummary>, EncodedScope?]
@@ -560,8 +569,9 @@ export type SentTotals = ValueOf<typeof sentTotals>;
 /** The subtotals of the counters in an object's fields. `path` is a digest of the field's path. */
 const sentFieldTotals = list(tuple({ path: wholeNumber }, { totals: sentTotals }), 4096);
 /**
- * The parts of a client's context that concern partial updates: the counters that it saw in fields, and which of an
- * object's conflicting values it replaces (`shownAs`).
+ * The parts of a client's context that concern partial updates. `fieldTotals` has the counters that the client saw in
+ * fields. If the key shows several conflicting values, `shownAs` selects the one that the client replaces
+ * (`Context.valueSelector`).
  */
 export const sentFieldContext = tuple({ fieldTotals: nullable(sentFieldTotals) }, { shownAs: nullable(wholeNumber) });
 export type SentFieldContext = ValueOf<typeof sentFieldContext>;
@@ -581,7 +591,10 @@ export const sentIncarnation = tuple(
   { end: wholeNumber },
 );
 export type SentIncarnation = ValueOf<typeof sentIncarnation>;
-/** A `writeResult`, optionally followed by the results of counters and by the key's incarnation. */
+/**
+ * The result of a WRITE call, whether or not it is an edit: a `writeResult`, optionally followed by the results of
+ * counters and by the key's incarnation.
+ */
 export const editedWriteResult = withOptionalFields(writeResult, counterResultWithFields, sentIncarnation) as Shape<
   readonly [...WriteResult, ValueOf<typeof counterResultWithFields>?, SentIncarnation?]
 >;
@@ -599,6 +612,7 @@ export const writeStepResult = nullable(
   list(tuple({ result: editedWriteResult }, { record: nullable(bytes) }), STEP_KEYS_MAX),
 );
 export type WriteStepResult = ValueOf<typeof writeStepResult>;
+/** The full result of a CHANGE call: a `changeResult`, optionally followed by the result of an increment. */
 export const editedChangeResult = withOptionalFields(changeResult, countedValue) as Shape<
   readonly [...ChangeResult, ValueOf<typeof countedValue>?]
 >;
@@ -622,7 +636,8 @@ export const watchResult = tuple(
   { isComplete: flag },
   // The store's clock.
   { clockMs: wholeNumber },
-  // For each other store, a sequence up to which this store had that store's data before it read the page.
+  // Where the watcher could resume in other stores. {B: 90} means that this store had B's rows up to B's sequence 90
+  // before it read the page.
   { watermark: vector },
   // The store's layout epoch, a counter that rises with each phase of a layout change.
   { epoch: wholeNumber },

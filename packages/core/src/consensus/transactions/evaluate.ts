@@ -1,9 +1,10 @@
-// Computes the outcomes and the writes of transactions from the values of their keys. The result is tentative. A client may be given an
-// outcome only once the writes are committed or, if there are none, once the values are known to form a consistent
-// snapshot.
+// Computes the outcomes and the writes of transactions from the values of their keys. The result is tentative. A client
+// may be given an outcome only once the writes are committed or, if there are none, once the values are known to form a
+// consistent snapshot.
 //
 // A transaction with an idempotency key also writes an *idempotency record*: an extra key that stores the transaction's
-// results for its retries.
+// results. A retry finds the record, and returns those results instead of running again. To keep the record small, it
+// may omit the bodies that `get` steps returned. A retry then gets a body only if its key is still unchanged.
 
 import { invariant } from '../../base/invariant.ts';
 import { EMPTY_VECTOR } from '../../record/causality/version-vector.ts';
@@ -26,17 +27,14 @@ import {
   type TransactionOutcome,
 } from './transaction.ts';
 
-/** An idempotency record stores the values that its transaction read and then replaced, if they fit in this size. */
+/** An idempotency record keeps the bodies that its transaction read and then replaced, if they fit in this size. */
 export const IDEMPOTENCY_RECORD_BYTES_MAX = 64 * 1024;
-/**
- * An idempotency record also stores the values that were only read, if all values fit in this size.
- * Otherwise a retry gets only the values that are still unchanged.
- */
+/** An idempotency record also keeps the bodies that were only read, if all bodies fit in this size. */
 export const READ_VALUES_KEPT_BYTES_MAX = 1024;
 
 /**
- * The values by key. None has an intent (a provisional write of another transaction). A key without a row has a
- * placeholder tombstone, which clients see as never written, and an expired key has a tombstone.
+ * The values by key. None has an intent (a provisional write of another transaction). Every key has a value: an expired
+ * key has a tombstone, and a key without a row has a *placeholder*, a tombstone that clients see as never written.
  */
 export type ValuesByKey = ReadonlyMap<string, RegisterValue>;
 
@@ -103,9 +101,10 @@ function applySteps(
     compression,
     // An expired key already has a tombstone (see `ValuesByKey`).
     isExpired: false,
-    // Without a time that the replicas agree on, no idempotency key is dropped from the register's list.
+    // A register lists recent idempotency keys. `null` means that none of them is dropped for its age here.
     agreedMs: null,
-    // A floor bounds the versions of garbage-collected rows. Here the version of a key's placeholder does that.
+    // The floor keeps a key from reusing the versions of a garbage-collected row. Here the placeholder's version does
+    // that.
     floor: NO_FLOOR,
   };
   const results: StepResult[] = [];
@@ -114,8 +113,8 @@ function applySteps(
   for (const [at, { key, action, condition }] of steps.entries()) {
     const current = valueOfKey(key);
     const existed = !isAbsent(current);
-    // `overflowingIds` is set for a single-key change that runs as a transaction because the register's list of
-    // idempotency keys is full. If the list has one of these ids, an earlier try was applied before the list filled up.
+    // If a register's list of idempotency keys is full, a single-key write runs as a transaction, and has its request
+    // ids in `overflowingIds`. If the list has one of them, an earlier try was applied before the list filled up.
     if (overflowingIds && findByIdempotencyKey(current, overflowingIds)) return { kind: 'listed' };
     // A string action is a `get` or a `check`. Any other action is a write.
     if (typeof action === 'string') {
@@ -132,7 +131,8 @@ function applySteps(
       const result = buildStepResult(value, existed, verdict.counter);
       if (verdict.kind === 'changed') {
         const next = value as RegisterValue;
-        // The mark records in the register that some of its idempotency keys are stored in separate records.
+        // The mark tells later writes that the register's list is incomplete, so they must check the idempotency
+        // records.
         written.set(key, overflowingIds ? withOverflowMark(next, context.wallMs) : next);
         valueBytes += uncompressedSizeOf(next);
       } else if (verdict.kind !== 'unchanged') return { kind: 'failed', at, reason: verdict.kind, result };

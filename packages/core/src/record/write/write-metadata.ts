@@ -1,18 +1,19 @@
-// Computes the causal metadata of a write (causality/causal-metadata.ts): what its client knew, for later merges.
-// - the *incarnation*: the lifetime of the key, from its creation to its deletion or expiry, that the write belongs to;
-// - `seen`: the writes that the client had seen;
-// - `disputedPathDigests`: fields that only look unchanged. A client puts `status` from `new` to `cancelled`, and then
-//   back to `new`. A concurrent field change (CRDT entry) that also started from `new` must still conflict with the
-//   second put;
-// - `winDigests`: field conflicts that earlier puts won. Put 1 sets `status` to `cancelled`, and wins against a
-//   concurrent change to `paid`. Put 2 edits another field, and merely carries `cancelled` over. If a change from
-//   `paid` to `shipped` then arrives, put 2 must lose to it, as put 1 would have. `UNKNOWN_DIGEST` in the list means
-//   that any field may be such a win.
+// Computes the *causal metadata* that is stored with a put or delete: what its client knew.
 //
-// A field change lists in `seenValueDots` the dots of the values that it overwrote, and has in `previousDigest` a
-// digest of the field's previous content. A context's `extraDot` is the dot of the client's previous put, or of the
-// single value that it read. In the second case, the context's `vector` may be empty. `coveringVector` combines both.
-// A value's `sources` are the stored siblings behind it.
+// A put replaces a whole object, while a partial update adds a *change*: a CRDT entry, such as "set `status` from `new`
+// to `paid`". If a put and a change are concurrent, readers decide the field by these rules:
+// 1. If the put still has `new`, its client left the field alone, and the change applies.
+// 2. If the put modified the field, and missed one change of it, the later write wins.
+// 3. If the put modified the field, and missed several changes of it, the put loses.
+// To apply the rules, readers must know which changes the put had seen (`computeSeenWrites`). A put also erases the
+// value that it replaces, so it must pass on two facts about that value (`findDisputedFields`, `collectEarlierWins`).
+// See "Deciding a field" in docs/internals/changes.md.
+//
+// The metadata also names the write's *incarnation*: one lifetime of the key, from creation to deletion or expiry. That
+// keeps the changes of a former lifetime out of the current one.
+//
+// The client's `Context` says what it has read. Besides a `vector`, it may have an `extraDot`, which names one value:
+// the client's previous put, or the one sibling that it wants to replace. In the second case, `vector` may be empty.
 
 import { EMPTY_DIGEST_LIST, type Incarnation } from '../causality/causal-metadata.ts';
 import { type Context, coveringVector, hasSeen, type SeenIncarnation } from '../causality/context.ts';
@@ -30,19 +31,16 @@ import { readStoredFields } from '../values/stored-fields.ts';
 import type { KeyView, VisibleValue } from '../view/shown-key.ts';
 
 /**
- * The maximum number of wins (`CausalMetadata.winDigests`) that a put passes on to the next put, at seven
- * bytes each. The latest wins are the most likely to conflict with another change.
+ * How many wins (see `collectEarlierWins`) a put passes on, at seven bytes each. The latest are kept, because they are
+ * the most likely to matter.
  */
 const WINS_MAX = 8;
-/**
- * The default for a context without an incarnation, which comes from a record without causal metadata. It starts before
- * all others, and never ends: `endMs` is the expiry time that the client read, or 0 if it found the key deleted.
- */
+/** Assumed if the client read a record without causal metadata: it starts before all others, and never ends. */
 const ANY_INCARNATION: SeenIncarnation = { firstMs: 0, endMs: NEVER };
 
 /**
- * The incarnation that follows `former`, even if the wall clock is behind. An incarnation is identified by its creation
- * time. Concurrent creations count as one incarnation, with times from `firstMs` to `lastMs`.
+ * A new incarnation, which starts after `former` even if the wall clock is behind. `firstMs` and `lastMs` are both its
+ * creation time. They differ only in an incarnation that joins concurrent creations of the key.
  */
 export function incarnationAfter(former: Incarnation, wallMs: number): Incarnation {
   const atMs = Math.min(Math.max(Math.floor(wallMs), former.lastMs > 0 ? former.lastMs + 1 : 0), TIME_MS_MAX);
@@ -50,8 +48,9 @@ export function incarnationAfter(former: Incarnation, wallMs: number): Incarnati
 }
 
 /**
- * Say that a client reads a key at store A, and puts it at store B, which has not received the key. B would start a
- * new `incarnation`. This extends it back to the one that the client read, unless that has been deleted or has expired.
+ * Extends `incarnation` back to the start of the one that the client read, unless that one has ended (`endMs`). Say
+ * that a client reads a key at store A, and puts it at store B, which has not received the key. B starts a new
+ * incarnation, although the put continues the old one.
  */
 export function joinReadIncarnation(
   incarnation: Incarnation,
@@ -62,10 +61,8 @@ export function joinReadIncarnation(
 }
 
 /**
- * Computes `CausalMetadata.seen`: the writes that the client has read, and those that their writers had seen. The
- * latter come from `context.inherited` and from the siblings that the client read, because the context's vector may
- * omit them. The result is only ever compared with changes (CRDT entries), so it is left empty if the key has certainly
- * never had any. A context with `totals` has read a counter, and so proves that there were changes.
+ * The writes that the client has seen: directly (its vector), or through the writers of the values that it read.
+ * Readers compare the result only with changes, so it stays empty if the key has certainly never had any.
  */
 export function computeSeenWrites(
   record: VersionedRecord,
@@ -76,9 +73,10 @@ export function computeSeenWrites(
   let seen = context?.inherited ?? EMPTY_VECTOR;
   for (const { dot, causal } of record.siblings)
     if (causal?.seen.size && hasSeen(clientView, dot)) seen = join(seen, causal.seen);
+  // A context has `totals` if its client read a counter, and increments are changes too.
   const hasHadChanges = record.changes || context?.totals || record.siblings.some(({ causal }) => causal?.seen.size);
-  // A store cannot determine whether the key has had changes if it lacks some of what the client has
-  // read, or if a value is from a release that wrote no causal metadata.
+  // Past changes may have left no trace here: this store may lack some of what the client read, or a value may have no
+  // causal metadata.
   const cannotTell =
     context && (!descends(record.vector, clientView.vector) || record.siblings.some(({ causal }) => !causal));
   const mayHaveHadChanges = hasHadChanges || (isPut && cannotTell);
@@ -86,12 +84,16 @@ export function computeSeenWrites(
 }
 
 /**
- * Computes `CausalMetadata.disputedPathDigests`, as digests of paths. A field is disputed if the value that this put
- * replaces had modified it (`new` to `cancelled`), concurrently with a change that the client has not seen (`new` to
- * `paid`).
+ * Finds the *disputed* fields, which count as modified by this put even if they look untouched, and returns the digests
+ * of their paths. For example:
+ * 1. A client puts `status` from `new` to `cancelled`. Concurrently, a change sets it from `new` to `paid`.
+ * 2. Without having seen `paid`, the client puts `new` again, which replaces `cancelled`.
+ * The second put has the content that the change started from, so readers would think that it left the field alone. A
+ * field is therefore disputed if the replaced value had modified it, concurrently with a change that the client has not
+ * seen.
  */
 export function findDisputedFields(key: KeyView, context: Context): readonly number[] {
-  // Each field edit also leaves a *stamp*, an entry with its dot. A client that has seen all stamps has missed no edit.
+  // A shortcut: the *stamps* hold the dots of the latest field changes. A client that has seen them has missed none.
   if (key.parts.stamps.every(({ dot }) => covers(context.vector, dot))) return EMPTY_DIGEST_LIST;
   const { object, sources: [replacedValue] = [] } = findValueClientRead(key, context) ?? {};
   if (!object || !replacedValue) return EMPTY_DIGEST_LIST;
@@ -104,14 +106,15 @@ export function findDisputedFields(key: KeyView, context: Context): readonly num
   );
   const { seen = EMPTY_VECTOR, disputedPathDigests = EMPTY_DIGEST_LIST } = replacedValue.causal ?? {};
   const isDisputed = (change: FieldEntry): boolean => {
-    // If both the value and the change are in the format of release 0.4.0, there is no record of whether
-    // the client has read an earlier change.
+    // If neither write has causal metadata, it is unknown what the client had read.
     if (!change.incarnation && !replacedValue.causal) return false;
-    // A change carries its field's history. This is the oldest change in that history that the client has not seen.
+    // A change lists the earlier changes of its field. The first that the client has not seen started from the content
+    // that the client read, whose digest is its `previousDigest`.
     const firstUnseenChange = firstUnseen(change, context.vector);
-    // The client has read the field again since the replaced value was written.
+    // The client has read the field again since the replaced value was written, so that value no longer matters.
     if (firstUnseenChange !== firstUnseen(change, seen)) return false;
-    // The change was made after that value, not concurrently with it.
+    // The change's writer had seen the replaced value, so the two are not concurrent. An earlier unseen change still
+    // may be, but that is considered only for a context with an `extraDot`.
     if (
       change.seenValueDots.some((dot) => sameDot(dot, replacedValue.dot)) &&
       (firstUnseenChange === change || !context.extraDot)
@@ -126,9 +129,16 @@ export function findDisputedFields(key: KeyView, context: Context): readonly num
 }
 
 /**
- * Computes `CausalMetadata.winDigests`: the result of `knownWins`, plus `UNKNOWN_DIGEST` if that list may be
- * incomplete. It may be if this store lacks some of what the client has read, or if the client has not read all of
- * `hiddenWrites`: the writes that this put supersedes under last-writer-wins.
+ * Lists the *wins* that this put inherits, as digests. A win is a field in which an earlier put beat a concurrent
+ * change. It keeps this put from winning with content that it merely carried over:
+ * 1. Put P sets `status` to `cancelled`, and beats a concurrent change to `paid`, because P is later.
+ * 2. Put Q has read both. It modifies another field, keeps `cancelled`, and replaces P.
+ * 3. A change from `paid` to `shipped` arrives. P has now missed two changes, so `cancelled` must lose.
+ * Q has missed only one change, and could win by being later. The inherited win makes Q lose in P's place.
+ *
+ * If the list may be incomplete, `UNKNOWN_DIGEST` is added, and readers treat every field as an inherited win. That
+ * happens if this store lacks some of what the client read, or if the client has not read all `hiddenWrites`: the
+ * writes that this put supersedes under last writer wins.
  */
 export function collectEarlierWins(
   { vector, changes, siblings }: VersionedRecord,
@@ -140,21 +150,20 @@ export function collectEarlierWins(
     changes || siblings.some(({ causal }) => causal?.winDigests.length)
       ? knownWins(viewOfKey(), context)
       : EMPTY_DIGEST_LIST;
-  // A client that sends the context of its previous put has not read again. If the wins of that put were unknown, so
-  // are this put's wins. With a `valueSelector`, `extraDot` names a value that the client read, not its previous put.
+  // Without a `valueSelector` (which picks one of several values to replace), `extraDot` may be the client's previous
+  // put. The client has not read since that put, so if its list was incomplete, this list is too.
   const { extraDot, valueSelector } = context;
   const previousPut =
     extraDot && valueSelector === undefined ? siblings.find(({ dot }) => sameDot(dot, extraDot)) : undefined;
   const isKnown =
     descends(vector, coveringVector(context)) && !previousPut?.causal?.winDigests.includes(UNKNOWN_DIGEST);
-  // The context of a single value does not show what else its client has read.
+  // An empty vector does not say what the client has read, so assume that it has read this store's record.
   const hasReadHidden = descends(context.vector.size > 0 ? coveringVector(context) : vector, hiddenWrites);
   return isKnown && hasReadHidden ? identifiedWins : [...identifiedWins, UNKNOWN_DIGEST];
 }
 
 /**
- * The `winDigests` of the value that this put replaces, plus one for each field in which that value has itself won
- * against a change that the client has seen.
+ * The wins that the replaced value had inherited, followed by its own wins against changes that the client has seen.
  */
 function knownWins(key: KeyView, context: Context): readonly number[] {
   const { object, sources: [replacedValue] = [] } = findValueClientRead(key, context) ?? {};
@@ -166,8 +175,7 @@ function knownWins(key: KeyView, context: Context): readonly number[] {
     !one.seenValueDots.some((dot) => sameDot(dot, replacedValue.dot));
   const rivals = decodePageChanges(key.parts.table.pagesOfFields(object.root.path)).filter(mayHaveLost);
   if (rivals.length === 0) return inheritedWins;
-  // Serialize the object as readers see it, and collect the conflicting fields that `replacedValue` wins.
-  // `PUT_PARTY` means that the winning content is the stored value's, not a change's.
+  // Serializing the object reports each field in conflict. `PUT_PARTY` means that `replacedValue` wins the field.
   const wonPaths: Path[] = [];
   const visibleJson = object.json((path, [winner]) => {
     if (winner?.party === PUT_PARTY) wonPaths.push(path);
@@ -183,6 +191,10 @@ function knownWins(key: KeyView, context: Context): readonly number[] {
   return [...inheritedWins, ...wins].slice(-WINS_MAX);
 }
 
+/**
+ * The value that the client read, and that this put replaces. It is found even if it has lost under last writer wins.
+ * Its `object` has the changes applied, and its `sources` are the stored siblings that it was built from.
+ */
 function findValueClientRead(key: KeyView, context: Context): VisibleValue | undefined {
   const { record, viewOptions } = key;
   const { values } = viewOptions.isLww && record.siblings.length > 1 ? key.withLosers() : key;

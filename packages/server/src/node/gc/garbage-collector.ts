@@ -1,3 +1,16 @@
+// Removes *dead* rows, those that are deleted or expired, from this node's store.
+//
+// A periodic *pass* reads the dead rows in *pages*: first the deleted rows, then the expired ones. A row is removed
+// once all of the following hold, and never by age alone. Until then it is *waiting*.
+// - Its namespace's retention period, `keepDeletedSeconds`, is over (`RowRetention`).
+// - Any backup that needs the row has copied it (`mayRemoveUpTo`).
+// - Every replica has reported that it has merged all writes of the record (`replication/gc.ts`).
+// - If the record has expired, every replica has promised not to extend its TTL (`replication/expiry-promise.ts`).
+// For Paxos registers, `RegisterGc` replaces the last two conditions by asking all replicas to agree.
+//
+// Some waits are long, such as for the retention period or for a store that is down. Later passes skip a page whose
+// rows all have a long wait ahead (`WaitingPages`).
+
 import type { Sequence, StoreName } from '@meridian/core/base/ids';
 import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
@@ -40,10 +53,7 @@ type Dependencies = ClusterView &
  */
 const REMOVE_EVERY_MS_MAX = 50_000;
 const PASS_SHARE = 0.1;
-/**
- * Passes skip pages in which no row can be removed yet. After this time such pages are scanned again, in case a row
- * arrived there late.
- */
+/** A skipped page is scanned again after this time, in case a row has arrived in its range since. */
 const RESCAN_AFTER_MS = 600_000;
 const PAGE = { rowsMax: 256, bytesMax: 4 * 1024 * 1024 };
 /**
@@ -71,7 +81,7 @@ interface Pass {
   readonly startedAtMs: number;
   /** The rows that cannot be removed yet, for the metrics. */
   readonly waiting: WaitingRowCounts;
-  /** The number of rows that were removed, plus the registers that will be removable within seconds (`onTheirWay`). */
+  /** The number of rows that were removed, plus the registers that will be removable within seconds. */
   usefulRows: number;
   /** The number of rows that were read but not removed, and that the next pass must read again. */
   rowsToReread: number;
@@ -82,8 +92,9 @@ interface Pass {
 interface Collaborators {
   /** Slows the creation of strong keys while their removal cannot keep up. */
   readonly throttle: WriteThrottle;
-  /** Which writes each other store has merged. */
+  /** The other stores' reports of which writes they have merged. */
   readonly reports: ClaimReports;
+  /** This store's promise not to extend the TTLs of expired records. */
   readonly promises: ExpiryPromises;
   /** Remembers the recently removed keys, for the change feed. */
   readonly removedKeys: RemovedKeys;
@@ -99,15 +110,8 @@ interface Collaborators {
 }
 
 /**
- * Garbage-collects tombstones and expired records from this node's store, in periodic passes with pauses
- * for client requests. If several nodes share a store, only one of them does this.
- * Invariants:
- * - A record is removed only when every replica has merged all its writes (`replication/gc.ts`), never by age alone.
- * - An expired record also needs every replica's promise not to extend its TTL (`replication/expiry-promise.ts`).
- * - A row is retained for its namespace's `keepDeletedSeconds` (`RowRetention`).
- * - Nothing is removed while this store is being bootstrapped or the layout is changing.
- * Later passes skip rows with a long wait ahead: for their retention period, for a backup, or for a store that is down
- * (`WaitingPages`).
+ * Runs the passes, with pauses for client requests. It removes nothing while this store is being bootstrapped or the
+ * layout is changing. If several nodes share a store, only one of them removes rows.
  */
 export class GarbageCollector {
   readonly job: Job;
@@ -179,9 +183,10 @@ export class GarbageCollector {
   async #runPass(pass: Pass): Promise<void> {
     const isAssignedHere = this.#collaborators.linkOwner.isTaskAssignedHere(REMOVAL_TASK);
     if (isAssignedHere && this.#mayRemove()) {
+      // Rows have no arrival time, so their age is estimated from these samples of the store's sequence.
       this.#collaborators.retention.sampleSequence();
-      // `store.deadRows` lists deleted rows before expired ones. So scan the deleted rows (time 0) from the beginning
-      // (`undefined`), and continue with the expired rows from there.
+      // Deleted rows count as dead since time 0, so they come before all expired rows. The scan of expired rows
+      // therefore starts at the last page of deleted rows.
       const lastDeletedPageStart = await this.#scanSection(this.#skippedDeletedPages, 0, undefined, pass);
       // Rows that had expired by `expiryCutoffMs` may be removed. It is 0 while the cluster time is unknown.
       const { expiryCutoffMs } = this.#collaborators.promises;
@@ -196,13 +201,11 @@ export class GarbageCollector {
   async #hasDeadRows(): Promise<boolean> {
     const { store, clusterClock } = this.#context;
     const { rows } = await store.deadRows(Math.floor(clusterClock.wallMs()), undefined, PAGE);
+    // Rows of the catalog, such as namespace definitions, are never removed, so they do not count.
     return rows.some(({ key }) => !isInCatalog(key));
   }
 
-  /**
-   * Whether `store` is another store that is down and not retired. Removal must wait for such a store, which cannot
-   * report any progress.
-   */
+  /** Whether `store` is another store that is down, and that removal must wait for because it is not retired. */
   #isDown(store: StoreName): boolean {
     const { peers, catalog, self } = this.#context;
     return store !== self.store && !catalog.layout.isRetiredAndAway(store) && !peers.isStoreLive(store);
@@ -225,8 +228,8 @@ export class GarbageCollector {
       const [startedAtMs, sequenceBefore, usefulBefore] = [clock.monotonicMs(), store.sequence, pass.usefulRows];
       position = skippedPages.skip(position, pass.waiting);
       const page = skippedPages.trim(await this.#readPage(atMs, position, rowsMax));
-      // The scan of expired rows starts at the last page of deleted rows. Filter out the deleted rows, whose
-      // `collectableFromMs` is 0, because this pass has already handled them.
+      // When scanning expired rows, leave out the deleted rows (dead since time 0), which this pass has already
+      // handled.
       const rows = atMs === 0 ? page.rows : page.rows.filter(({ record }) => collectableFromMs(record) !== 0);
       const { waiting, mayBeDue: needsRescan } = await this.#removePage(rows, atMs, pass);
       pass.waiting.addCounts(waiting);
@@ -245,8 +248,8 @@ export class GarbageCollector {
   }
 
   /**
-   * Removes the eligible rows of a page, and counts the rest. If the rest all have a long wait ahead, also returns
-   * `mayBeDue` (the caller's `needsRescan`). Later passes skip the page until that function returns true.
+   * Removes the eligible rows of a page, and counts the waiting ones. If these all have a long wait ahead, it also
+   * returns the function `mayBeDue`. Later passes skip the page until that function returns true.
    */
   async #removePage(
     rows: readonly StoredRow[],
@@ -259,9 +262,8 @@ export class GarbageCollector {
     const byAge = Map.groupBy(rows, (row) => retention.isRetained(row));
     const [retained, old] = [byAge.get(true) ?? [], byAge.get(false) ?? []];
     const backedUp = old.filter(({ sequence }) => sequence <= upTo);
-    // An expired row may be removed only after every replica, this store included, has promised not to extend its TTL.
-    // The other replicas raise their promises to match, and a later pass removes the rows that are waiting for them.
-    // This store's promise so far covers the rows that had expired by `promisedPastMs`.
+    // This store's promise covers the records that had expired by `promisedPastMs`. If one has expired later, raise the
+    // promise. The other replicas then raise theirs to match, and a later pass removes the record.
     const { promisedPastMs } = promises;
     if (backedUp.some(({ record }) => !isRegisterBytes(record) && (collectableFromMs(record) ?? 0) > promisedPastMs))
       await promises.raiseTo(atMs);
@@ -270,7 +272,8 @@ export class GarbageCollector {
     const waiting = new WaitingRowCounts();
     waiting.add([...retained, ...notBackedUp].map((row) => ({ ...row, blockingStores: [] })));
     waiting.add(blockedRows);
-    // The blocked rows have a long wait ahead if each needs a lost disk's write, or a store that is down.
+    // `blockedRows` wait for other replicas. That takes long if a replica is down, or if this store may have missed
+    // writes of a lost disk that the row depends on.
     const isStuck = blockedRows.every(
       (row) => row.needsLostDiskWrite || row.blockingStores.some((name) => this.#isDown(name)),
     );
@@ -292,9 +295,10 @@ export class GarbageCollector {
   }
 
   /**
-   * Returns a test of whether a skipped page must be scanned again, because what its rows waited for may have happened.
-   * The test is also true once the catalog has changed (`catalog.fingerprint`), and after `RESCAN_AFTER_MS` or
-   * `retained.slackMs`, whichever is longer. The latter is how long the rows may outstay their retention period.
+   * Returns a test of whether a skipped page must be scanned again. It becomes true when the catalog changes, or when a
+   * wait may be over: a retention period has ended, a store is back, or the backup has advanced. It also becomes true
+   * after `RESCAN_AFTER_MS`, or after `retained.slackMs` (how long the rows may outstay their retention) if that is
+   * longer.
    * This is a separate method, so that the returned closure does not keep the page's rows in memory.
    */
   #createRescanTest(
@@ -314,9 +318,9 @@ export class GarbageCollector {
   }
 
   /**
-   * Reads the next page of deleted or expired rows. Pages that contain Paxos registers are joined into a
-   * larger page, because removing a page's registers costs a round trip to all replicas. Registers within
-   * their retention period do not enlarge a page, because each pass rereads the last page.
+   * Reads the next page of dead rows. Removing registers costs one round trip to all replicas per page, so a page with
+   * registers is enlarged. Registers within their retention period are no reason to do so: they cannot be removed yet,
+   * and the last page of a scan should stay small, because no pass skips it.
    */
   async #readPage(atMs: number, position: DeadRowCursor | undefined, rowsMax: number): Promise<DeadRowPage> {
     const { store } = this.#context;
@@ -336,8 +340,8 @@ export class GarbageCollector {
   }
 
   /**
-   * Removes the eligible rows. Returns the rows that must wait, and in `isDone` whether every attempted removal
-   * succeeded.
+   * Removes the rows that no replica blocks. Returns the others in `left`. `isDone` is false if a record that seemed
+   * removable was kept after all.
    */
   async #removeEligible(
     rows: readonly StoredRow[],

@@ -1,7 +1,11 @@
-// A *feed* fetches a namespace's changes once, and fans them out to the watchers that have caught up (its *members*).
-// A watcher reads each key from one replica, its *source*, in *pages* (batches of changed rows), and has an *offset*
-// (read position) in each source. A page is *complete* if it reaches the end of the source's changes. A *view* is one
-// choice of sources for a namespace, and has one feed. A *scope* is a watched key or prefix.
+// Lets many watchers of a namespace share one read of its changes.
+//
+// A watcher follows a key or a prefix, its *scope*. It reads each key from one replica, the key's *source*, and a
+// *view* is one choice of sources for the namespace. Changed rows arrive in *pages*. A page is *complete* if it reaches
+// the end of the source's changes. A watcher's *progress* holds its *offset* (read position) in each source.
+//
+// A watcher that is behind fetches its own pages (`catch-up.ts`). Once it has caught up, it becomes a *member* of its
+// view's *feed*, which fetches each page once for all members. The numbered rules are in docs/internals/watch.md.
 
 import { plainKeyOf, type RecordKey, type StoreId } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
@@ -34,8 +38,8 @@ import type { NamespaceView } from './views.ts';
 import type { Watcher } from './watcher.ts';
 
 /**
- * How long a source waits for a change: half the interval of the pings between nodes. After that it reports expired
- * keys and its own staleness.
+ * How long a source holds a request while nothing changes. It then responds anyway, to report expired keys and its own
+ * staleness.
  */
 const WAIT_MS = PING_MS / 2;
 const RETRY_MS = 100;
@@ -47,7 +51,7 @@ export interface FeedDependencies {
   readonly log: Log;
   readonly pages: PageFetcher;
   readonly catchUp: WatcherCatchUp;
-  /** How many watchers are sent a page before the feed yields to other work. */
+  /** The feed yields to other work each time it has sent a page to this many watchers. */
   readonly watchersInTurn: number;
   /** Whether the node still uses this view of the namespace. */
   readonly isCurrent: (view: NamespaceView) => boolean;
@@ -58,35 +62,38 @@ interface Member {
   readonly watcher: Watcher;
   /** The number of watchers that joined before this member. */
   readonly joinIndex: number;
-  /** The member's own progress. `undefined` once it has reached the feed's offsets in all sources, and shares them. */
+  /**
+   * Set while the member is *joining*: until it has reached the feed's offsets in all sources. From then on, it shares
+   * the feed's progress.
+   */
   ownProgress: WatchProgress | undefined;
-  /** The sources from which the member has not yet received a complete page of the feed. */
+  /** The sources from which a joining member still needs a complete page. The feed asks them to respond at once. */
   unservedSources: Set<StoreId> | undefined;
 }
 
 /**
- * Tails each source once for all caught-up watchers of a namespace, and shares the events and the cursor among them.
- * Say the feed is at offset 100, and a watcher joins at 95. The feed reads its next page from 95, and sends the new
- * member the rows after 95, and the others the rows after 100. A watcher may also join ahead of the feed. A watcher
- * whose connection buffer is full leaves, and catches up separately later.
+ * Reads each source in a loop, and delivers each page to the members whose scopes it touches.
+ * A new member may be behind or ahead of the feed. Say that the feed is at offset 100, and a watcher joins at 95. The
+ * feed reads its next page from 95. It sends the rows after 95 to the new member, and those after 100 to the others.
+ * A member whose connection buffer is full leaves the feed, and catches up on its own later.
  */
 export class Feed {
   readonly view: NamespaceView;
   readonly #dependencies: FeedDependencies;
   readonly #members = new Set<Member>();
   readonly #byScope = new ScopeIndex<Member>();
-  /** The members that still track their own progress. */
+  /** The members that have `ownProgress`. */
   readonly #joining = new Set<Member>();
   /** The scopes requested from the sources. They may cover keys of former members. `undefined`: to be recomputed. */
   #scopes: readonly WatchScope[] | undefined;
   #progress: WatchProgress;
-  /**
-   * The last event per register, for deduplication: a register's row is written several times for one value.
-   * `joins` is the number of watchers that had joined when the event was sent.
-   */
+  /** The last event per strong key, for `#firstMemberLacking`. `joins` is `#joinCount` when the event was sent. */
   #lastEvents = new Map<RecordKey, Pick<KeyEvent, 'type' | 'version'> & { readonly joins: number }>();
   #joinCount = 0;
-  /** Pages are delivered one at a time, so that a page's cursor never covers another page that is half delivered. */
+  /**
+   * Pages are delivered one at a time. Otherwise the progress sent with one page could cover another page that is only
+   * half delivered.
+   */
   #lastDelivery: Promise<unknown> = Promise.resolve();
   /** Per source that is waiting for a change, the function that interrupts the wait. */
   readonly #interrupts = new Map<StoreId, () => void>();
@@ -94,9 +101,9 @@ export class Feed {
 
   constructor(view: NamespaceView, progress: WatchProgress, dependencies: FeedDependencies) {
     this.view = view;
-    // The feed starts with its first member's progress, including the *watermark*: where that member could resume in
-    // other stores. A view that has `unrelated` is for watchers of a single partition. There the watermark is dropped,
-    // because it is valid only for the first member's keys, and later members may watch other keys.
+    // The feed starts with its first member's progress. That includes a *watermark*, which says where the member could
+    // resume in other stores. Only views for watchers of a single partition have the field `unrelated`. Their watermark
+    // holds only for the first member's keys, and later members may watch other keys, so it is dropped (rule 11).
     this.#progress = view.unrelated
       ? progressFromCheckpoint({ ...progress.checkpoint, watermark: undefined })
       : progress;
@@ -137,6 +144,7 @@ export class Feed {
     this.#joining.delete(member);
     this.#byScope.delete(watcher.request.scope, member);
     watcher.membership = undefined;
+    // Outside a feed, a watcher holds its progress itself.
     watcher.progressOrReason = progress;
     if (this.#members.size === 0) this.end();
     else if (this.#members.size < (this.#scopes?.length ?? 0)) this.#scopes = undefined;
@@ -191,7 +199,8 @@ export class Feed {
 
   async #deliver(page: FetchedPage, entries: readonly PageEntry[], joining: ReadonlySet<Member>): Promise<void> {
     const { clock, watchersInTurn } = this.#dependencies;
-    // `lastPartialExpiryMs` is the latest time at which part of a delivered key, such as one sibling, expires.
+    // A source's index does not list *partial expiries*, such as that of one sibling. The progress records the latest
+    // one, so that a watcher that resumes before that time has its keys scanned for them (rule 4).
     this.#progress = withPartialExpiry(this.#progress, lastPartialExpiryOf(entries));
     const endProgress = progressAfterPage(this.#progress, page, this.view.epoch);
     let membersServed = 0;
@@ -227,7 +236,7 @@ export class Feed {
     for (const entry of entries) {
       const firstMemberLacking = isRowAfterOffset(entry, offset) ? this.#firstMemberLacking(entry) : this.#joinCount;
       for (const member of this.#byScope.itemsOf(plainKeyOf(entry.key))) {
-        // A joining member is judged by its own offset. For the others, the feed's offset and deduplication decide.
+        // `isNew` applies to members that share the feed's progress. A joining member goes by its own offset instead.
         const isNew = member.joinIndex >= firstMemberLacking;
         if (
           !(member.ownProgress
@@ -244,16 +253,17 @@ export class Feed {
   }
 
   /**
-   * Deduplicates a register's events. Returns the lowest `Member.joinIndex` that may lack this event: 0 for a new
-   * event.
+   * Returns the lowest `joinIndex` of the members that may lack this event: 0 for all members, and `#joinCount` for
+   * none. Paxos writes a strong key's row several times for one value, so the same event can occur in several pages. An
+   * event is a repeat if its version and its type equal those of the key's last event.
    * - A repeated put goes to nobody.
    * - A repeated delete goes to the members that have joined since it was last sent. A tombstone can be removed and
    *   written again, and a member that joined in between has never seen it.
-   * - Events with the same version but different types are not repeats. An expiry has the same version as its value,
-   *   and if the row is rewritten just as it expires, only that write reports the expiry.
+   * The type is compared because an expiry has the same version as its value. If the row is rewritten just as it
+   * expires, only that write reports the expiry.
    */
   #firstMemberLacking({ list, key, event: { type, version } }: PageEntry): number {
-    // Only registers have a `version`. `list` says why the row is in the page: it was `WRITTEN`, or it has expired.
+    // Only strong keys have a `version`. A row that is in the page because it has expired is never taken for a repeat.
     if (version === undefined || list !== WRITTEN) return 0;
     const last = this.#lastEvents.get(key);
     const isRepeated = last?.version === version && last.type === type;
@@ -299,9 +309,8 @@ function covers(outerScope: WatchScope, scope: WatchScope): boolean {
 }
 
 /**
- * Whether the page may show values that have already expired for the feed or member at `progress`, because the source's
- * clock has moved backward. The page's TTLs were evaluated at `ttlEvaluatedAtMs`, and an offset covers all expiries up
- * to its `timeMs - 1`.
+ * Whether the page may show values that have already expired for the feed or member at `progress`, which happens if the
+ * source's clock was set back. An offset covers all expiries before its `timeMs`.
  */
 function mayShowExpiredValues({ source, ttlEvaluatedAtMs }: FetchedPage, progress: WatchProgress): boolean {
   return ttlEvaluatedAtMs < offsetInSource(progress, source).timeMs - 1;

@@ -5,14 +5,18 @@ import type { BackupTarget } from '../../ports/backup-target.ts';
 import { openPack } from './open-pack.ts';
 
 /*
- * Finds restore points in a backup's listing. A store's backup consists of *copies*: a full backup, followed by
- * increments. A copy is stored as objects called *segments*, with these fields:
- * - `after`, `upTo`: the segment has the rows with sequence numbers above `after`, up to `upTo`.
- * - `isEnd`: the segment completes a state of the store, which can be restored.
- * - `copy`: the time at which its full backup began, which identifies the copy.
- * - `store`: the store's id, which changes with the disk. In a `StorePoint`, that is `id`, and `store` is the name.
- * A *pack* is an archive of consecutive segments, and is listed like one segment. Its times run from `firstMsOf(pack)`
- * to `atMs`.
+ * Finds the states to which a backup can be restored, from the listing of its objects.
+ *
+ * Each store is backed up on its own, in *copies* (also called chains): a full backup, followed by increments. A copy
+ * consists of objects called *segments*, with these fields:
+ * - `store`: the id of the store's disk.
+ * - `copy`: the time at which the full backup began, which identifies the copy.
+ * - `after`, `upTo`: the segment has the rows with sequences above `after`, up to `upTo`.
+ * - `isEnd`: the backup had caught up with the store, so the store's state at the segment's `atMs` can be restored.
+ * A *pack* is an archive of consecutive segments, with times from `firstMsOf(pack)` to `atMs`. It is listed like one
+ * segment.
+ *
+ * A restore point of the cluster is a list of `StorePoint`s, one per store.
  */
 
 /** A store's restore point: its state at one time, and the segments that must be read to get that state. */
@@ -65,8 +69,8 @@ const GONE_AFTER_MS = 24 * 3_600_000;
 const CLOSE_MS = 60_000;
 
 /**
- * The results of `lastPointPerStore` that are not much older than the others. `storesMissingFromPoint` names the
- * omitted stores.
+ * The cluster's restore point for this time: the result of `lastPointPerStore`, without the stores whose state is
+ * `GONE_AFTER_MS` older than the newest one. `storesMissingFromPoint` names the omitted stores.
  */
 export function findRestorePointAt(
   segments: readonly Segment[],
@@ -78,20 +82,19 @@ export function findRestorePointAt(
   return points.filter(({ atMs }) => lastMs - atMs < GONE_AFTER_MS);
 }
 
-/** The end of the store's previous copy, which may be of another disk. */
+/** The last state of the store's previous copy, which may be of another disk. */
 export function endOfPreviousCopy(
   { store, segments: [first] }: StorePoint,
   segments: readonly Segment[],
 ): StorePoint | undefined {
   const earlierCopies = segments.filter((one) => storeNameOf(one.store) === store && one.copy < (first?.copy ?? 0));
-  // `true` is `isLatest`: take the copy to its end.
   return lastPointPerStore(earlierCopies, Number.POSITIVE_INFINITY, true)[0];
 }
 
 /**
- * Finds the last complete state of each store at or before this time. `isLatest` means that the latest state is wanted,
- * and not a particular time. Within a copy, the state with the highest sequence is then chosen, because a clock that
- * was ahead may have given an earlier state a later date.
+ * Finds the last restorable state of each store at or before `timeMs`. Set `isLatest` if the newest data is wanted, and
+ * not a particular time. Within a copy, the highest sequence then decides instead of the time, because a clock that was
+ * ahead may have given an earlier state a later time.
  */
 export function lastPointPerStore(
   segments: readonly Segment[],
@@ -112,8 +115,8 @@ export function lastPointPerStore(
     // If the next listed segment does not continue from `end`, the segments in between are missing.
     const next = copy.find(({ upTo }) => upTo > end.upTo);
     const lacksFollowingSegments = next !== undefined && next.after > end.upTo && timeMs - end.atMs > CLOSE_MS;
-    // An idle store adds segments without rows, which do not raise `upTo`. Those from after `timeMs` are left out too,
-    // because their metadata may report a disk loss that had not happened yet.
+    // An idle store adds segments without rows, which do not raise `upTo`, but have metadata. If such a segment is from
+    // after `timeMs`, it is left out too, because it may report a disk loss that had not happened yet.
     const isLater = (one: Segment): boolean =>
       one.upTo > end.upTo || (!isLatest && one.after === end.upTo && one.atMs > timeMs);
     return {
@@ -126,7 +129,7 @@ export function lastPointPerStore(
   });
 }
 
-/** Names the stores in `segments` that `point` lacks: they have no complete state within `GONE_AFTER_MS` before it. */
+/** Names the stores that have segments, but no state in the restore point. */
 export function storesMissingFromPoint(
   point: readonly StorePoint[],
   segments: readonly Segment[],

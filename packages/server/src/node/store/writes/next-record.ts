@@ -1,6 +1,9 @@
-// Computes the next record of an eventual key from a client's write, inside the store's transaction. An *edit* is a
-// partial update: a merge of fields, an increment, or a *touch*, which sets the TTL. An *update* is a
-// read-modify-write, which must start over if the key has changed since its read.
+// Computes the next record of an eventual key from a client's write, inside the store's transaction. `RecordWriter`
+// builds the record. This file checks the write's preconditions and the size limits, and builds the response.
+//
+// A write has one *mutation*: a put, a create, a delete or an *edit*. An edit modifies the value in place: it is a
+// *merge* of fields, an increment, or a *touch*, which sets the TTL.
+// An *update* is a read-modify-write. Its write fails if the key has changed since its read, and it then starts over.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { plainKeyOf, type RecordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
@@ -47,15 +50,18 @@ export interface KeyWrite<MutationType = Mutation> {
   readonly context: Context | undefined;
   /** The writer's session token: the writes of all keys that it had seen. It is stored with the value, for causal order across keys. */
   readonly session: VersionVector;
-  /** Set if the write completes a read-modify-write. `context` is then the context of its read. */
+  /**
+   * Set for an update: whether its read found a value, and edits to apply after `mutation`. `context` is then the
+   * context of that read.
+   */
   readonly update?: UpdateSteps | undefined;
   /** Additional values that a put or create stores as concurrent with its own value. The last one wins. */
   readonly siblings?: readonly Pick<NewValue, 'body' | 'contentType' | 'expiresAtMs'>[] | undefined;
   /**
-   * Which other writes make this one fail, if they arrived after the read that gave it its `context`:
-   * - `true`: puts and deletes that were made in this region;
-   * - `'region'`: those, and also field updates that were made in this region;
-   * - `'all'`: any write that has reached this replica.
+   * Set if the client prefers a rejection to a conflict. It says which writes since the client's read are a reason:
+   * - `true`: puts and deletes that this store made. They reject a put or a delete;
+   * - `'region'`: puts, deletes and field changes that this store made. They reject any write;
+   * - `'all'`: any write that has reached this store. It rejects any write.
    */
   readonly rejectsOverlap?: RejectedOverlap | undefined;
   /** Limits until when the write may be applied. Set if another node has forwarded the write. */
@@ -63,8 +69,8 @@ export interface KeyWrite<MutationType = Mutation> {
 }
 
 /**
- * A write or, without a mutation, a read in the same transaction. With `update`, the read checks that
- * the key is unchanged since the update read it.
+ * A write or, without a mutation, a read in the same transaction. With `update`, such a read fails if the key has
+ * changed since the update read it.
  */
 export type KeyAccess = KeyWrite<Mutation | undefined>;
 
@@ -103,7 +109,7 @@ export interface StoredKey {
 }
 
 /**
- * A field update must decompress and scan the value. That costs about this many times as much as reading it. The cost
+ * An edit of fields decompresses and scans the value, which costs about this many times as much as reading it. The cost
  * is reported as `workBytes`, which counts toward the size limit of a group commit.
  */
 const FIELD_UPDATE_COST_FACTOR = 8;
@@ -111,10 +117,10 @@ const FIELD_UPDATE_COST_FACTOR = 8;
 const READ_AGE_MS_MAX = 1_000;
 
 /**
- * Decides what one client write stores, inside the store's transaction. The TTL of a put counts from `clockMs`,
- * the actual time. Whether a value has expired is judged by `parameters.wallMs`, which is later if the clock was
- * set back.
- * @throws CONDITION_FAILED if a read-modify-write has to restart, REPLICA_UNAVAILABLE, WRONG_TYPE, VALUE_TOO_LARGE
+ * Decides what one client write stores. It uses two times, which differ only after the clock was set back:
+ * - `clockMs` is what the clock shows. Reads use it, and the TTL of a put counts from it.
+ * - `parameters.wallMs` is then later. It decides which values have expired for this write.
+ * @throws CONDITION_FAILED if an update has to restart, REPLICA_UNAVAILABLE, WRONG_TYPE, VALUE_TOO_LARGE
  */
 export function computeNextRecord(
   write: KeyAccess,
@@ -127,8 +133,8 @@ export function computeNextRecord(
   const { store, sequence: firstSequence } = parameters.firstDot;
   const writer = new RecordWriter(baseRecord, parameters);
   const hadValue = writer.hasValue;
-  // After the clock was set back, an update may have read a value that is live at `clockMs` but expired for writes.
-  // Restarting the update would not help, because reads use `clockMs` and keep returning the value.
+  // The update read a value that is live at `clockMs`, but expired at `wallMs`. Restarting would not help, because the
+  // next read would return the same value.
   if (
     update?.hadValue &&
     !hadValue &&
@@ -139,13 +145,14 @@ export function computeNextRecord(
   if (update && (hadValue !== update.hadValue || hasWrittenSince(storedRecord, context, store)))
     throw changedSinceReadError(key);
 
+  // This checks `'region'` and `'all'`. `writer.overwrite` below checks `true`.
   if (context && typeof rejectsOverlap === 'string' && writer.hasInterveningWrite(context, rejectsOverlap))
     throw changedSinceReadError(key);
-  // Whether the client has read writes that have not reached this replica. A delete must then store a tombstone even
-  // if there is no value here, or those writes would survive the delete.
+  // Whether the client has read writes that have not reached this store, whatever the mutation. A delete must then
+  // store a tombstone even if there is no value here, or those writes would survive it.
   const deletesUnseen = context !== undefined && !descends(baseRecord?.vector ?? EMPTY_VECTOR, coveringVector(context));
-  // A delete also replaces an expired value, so that its bytes are removed from all replicas. The result
-  // still reports that there was no value.
+  // A delete also replaces a corrupt record, and an expired value, so that its bytes are removed from all replicas. The
+  // result still reports that there was no value.
   const mustApplyMutation =
     mutation?.kind === 'delete'
       ? deletesUnseen || holdsValue(baseRecord) || (stored.bytes !== undefined && !storedRecord)
@@ -155,15 +162,14 @@ export function computeNextRecord(
     writtenValue = applyEdit(writer, mutation.edit, write, storedRecord, parameters.wallMs);
   else if (mustApplyMutation && mutation) {
     const value = newValue(writtenValueOf(mutation), session, clockMs);
-    // The rejection `overtaken` means that the key has changed since the read. The only other one means that the store
-    // cannot determine which increments the client has seen.
+    // `overtaken`: the key has changed since the read. Otherwise it is unknown which increments the client has seen.
     const rejection = writer.overwrite(context, value, Boolean(rejectsOverlap));
     if (rejection) throw rejection === 'overtaken' ? changedSinceReadError(key) : tooManyCountersError(key);
     if (write.siblings) for (const sibling of write.siblings) writer.overwrite(EMPTY_CONTEXT, { ...sibling, session });
     writtenValue = value;
   }
-  // `touchDeleted`: a touch of a deleted key may still store its TTL, so that concurrent increments that survive the
-  // delete will expire.
+  // An update's edits follow its mutation. Outside an update, an edit that found no value goes to `touchDeleted`: a
+  // touch may still store its TTL, so that concurrent increments that survive the delete will expire.
   if (update)
     for (const edit of update.edits) writtenValue = applyEdit(writer, edit, write, storedRecord, parameters.wallMs);
   else if (!mustApplyMutation && mutation?.kind === 'edit') writer.touchDeleted(mutation.edit);
@@ -180,13 +186,14 @@ export function computeNextRecord(
     mutation?.kind === 'edit' &&
     mutation.edit.kind === 'merge'
   ) {
-    // Keep the field changes that the client had not read. Reject the merge if the client has read writes that have not
-    // arrived here, because a merge cannot replace fields that this store lacks.
+    // A merge with `rejectsOverlap` may replace only what its client has read, so the unread field changes that it
+    // replaced are put back, as conflicts. If that is impossible, or this store lacks writes that the client has read,
+    // the client must use a put.
     record = deletesUnseen ? undefined : keepUnseenChanges(storedRecord, record, context);
     if (!record) throw needsWholeWriteError(key);
   }
-  // Nothing is written. The `false` below keeps the totals of counter fields out of the context, because the client may
-  // lack permission to read the key.
+  // Nothing is written. The client may lack permission to read the key, so its context is built with `mayRead` false,
+  // which hides the amounts of counter fields.
   if (!record || !mutation || dotsUsed === 0) {
     const result = {
       store,
@@ -229,17 +236,17 @@ export function computeNextRecord(
 }
 
 /**
- * Whether the stored record (`held`) has a write of this store that `read` had not seen. Writes of other stores are
- * ignored. They are concurrent anyway, and waiting for a gap between them could starve the update.
+ * Whether `store` has written the stored record (`held`) since the read that returned the context `read`. Writes of
+ * other stores are ignored: they are concurrent anyway, and waiting for a pause in them could starve the update.
  */
 export function hasWrittenSince(held: VersionedRecord | undefined, read: Context | undefined, store: StoreId): boolean {
   return held !== undefined && sequenceIn(held.vector, store) > sequenceIn(read?.vector ?? EMPTY_VECTOR, store);
 }
 
 /**
- * Applies an edit, or throws. For example, an update read a number and sends an increment, but the key now holds text.
- * If the key has changed since the read, or one of its values has just expired, the update is told to read again.
- * Otherwise the edit itself is at fault, and its rejection is thrown.
+ * Applies an edit to the writer, or throws. An update's edit can fail just because its read is outdated: it read a
+ * number and sends an increment, but the key now holds text. So an update is told to restart if the stored record
+ * (`held`) has changed since the read, or a value has just expired. Otherwise the edit's own error is thrown.
  */
 function applyEdit(
   writer: RecordWriter,
@@ -258,12 +265,15 @@ function applyEdit(
   throw isOutdated ? changedSinceReadError(key) : editRejectionError(outcome, plainKeyOf(key));
 }
 
-/** Whether a mutation writes anything. A create needs a key without a value, and a touch or a plain merge needs a key with a value. */
+/**
+ * Whether a mutation writes anything. A create needs a key without a value. A touch, or a merge without its `create`
+ * flag, needs a key with a value.
+ */
 function appliesTo(mutation: Mutation, hasValue: boolean): boolean {
   return !dependsOnPresence(mutation) || hasValue !== (mutation.kind === 'create');
 }
 
-/** Builds the value to store for a write, or a tombstone if `value` is `undefined`. */
+/** Builds the value to store, with a TTL that counts from `wallMs`, or a tombstone if `value` is `undefined`. */
 function newValue(value: ValueToStore | undefined, session: VersionVector, wallMs: number): NewValue {
   if (!value) return { body: null, contentType: '', expiresAtMs: null, session };
   const { body, contentType, ttlMs, expiresAtMs = expiryFromTtl(ttlMs, wallMs) } = value;

@@ -27,16 +27,16 @@ export interface QueuedTransaction {
   readonly transaction: Transaction;
   readonly call: NamespaceCall;
   /**
-   * Whether the transaction stays on this node, or moves to the *meeting node*, to which a hot key's writes are routed.
-   * It stays:
-   * - `unless-hot`: unless its keys are hot (the default).
-   * - `unless-slow`: unless this node is slow or no longer the meeting node. For a transaction sent to it in that role.
-   * - `always`: if forwarding has failed, or another node has forwarded it here without naming a hot key.
+   * Whether the transaction must run on this node. The writes of a hot key are routed to one node, the key's *meeting
+   * node*, so the queue may hand a transaction back to be routed there. The transaction stays:
+   * - `unless-hot`: unless its keys are hot, and their meeting node is another node. This is the default.
+   * - `unless-slow`: its sender chose this node as the meeting node. It stays unless this node is slow or replaced.
+   * - `always`: forwarding it has failed, or another node has forwarded it here without naming a hot key.
    */
   readonly stays: 'unless-hot' | 'unless-slow' | 'always';
 }
 
-/** Runs a batch of transactions in one attempt. Returns an outcome for each, or `undefined` if another node should run the batch. */
+/** Runs a batch in one attempt. Returns an outcome per transaction, or `undefined` to hand the batch back. */
 type Run = (batch: readonly QueuedTransaction[], call: NamespaceCall) => Promise<FinishedAttempt | undefined>;
 
 export interface QueuedResult extends Pick<FinishedAttempt, 'values'> {
@@ -47,7 +47,7 @@ interface Job extends QueuedTransaction, QueuedRequest {
   readonly keys: readonly RecordKey[];
   readonly bytes: number;
   readonly outcome: PromiseWithResolvers<QueuedResult | undefined>;
-  /** Cancels the timer for the job's deadline. Set only once `#start` has left the job waiting. */
+  /** Cancels the timer for the job's deadline. A job gets a timer only once `#start` has left it waiting. */
   cancelTimer?: CancelTimer | undefined;
 }
 
@@ -58,16 +58,15 @@ interface Batch {
 }
 
 /**
- * Queues the transactions at this node, first come, first served on each key. Transactions that share a key are batched into one attempt,
- * because a hot key could otherwise commit only one transaction per round trip. The queue is an optimization: correctness does not depend
- * on it.
+ * Queues the transactions at this node, first come, first served on each key. An *attempt* is one try to commit, and
+ * only one runs per key at a time. A hot key would thus commit only one transaction per round trip, so transactions
+ * that share a key run as a *batch*, in one attempt. The queue is an optimization: correctness does not depend on it.
  */
 export class TransactionQueue {
   readonly #clock: Clock;
   readonly #run: Run;
   /**
-   * Limits the concurrent attempts (tries to commit a batch) to what the CPU can finish. An attempt takes slots in this
-   * window according to its number of keys.
+   * Limits the concurrent attempts to what the CPU can finish. The more keys an attempt has, the more *slots* it takes.
    */
   readonly #window: LoadWindow;
   /** The keys of the running attempts. */
@@ -161,13 +160,16 @@ export class TransactionQueue {
     job.cancelTimer = this.#clock.timer(job.call.deadline.leftMs, () => this.#giveUp(job));
   }
 
-  /** Rejects the waiting transactions that have used up too much of their time in the queue. */
+  /**
+   * Rejects the jobs that have used over two thirds of their time in the queue, in two cases:
+   * - The node is overloaded. Their attempts would time out with an unknown outcome.
+   * - The newest job for one of their keys has much more time left (`hasWaitedTooLong`). Otherwise the queue could keep
+   *   serving only jobs that are about to time out.
+   */
   #rejectOverdue(): void {
     if (!this.#queue.waiters.some(({ cancelTimer }) => cancelTimer)) return;
     const lastJobByKey = new Map(this.#queue.waiters.flatMap((job) => job.keys.map((key) => [key, job] as const)));
     this.#queue.keepOnly((job) => {
-      // On an overloaded node, an attempt that starts with less than a third of the time that the job had left on
-      // arrival would end with an unknown outcome.
       const isLate = this.#wasWindowFull && 3 * job.deadline.leftMs < job.leftOnArrivalMs;
       if (!isLate && !job.keys.some((key) => hasWaitedTooLong(job, lastJobByKey.get(key) as Job))) return true;
       job.cancelTimer?.();
@@ -182,7 +184,10 @@ export class TransactionQueue {
     this.#startSoon();
   }
 
-  /** Fails the forwarded jobs whose senders may have stopped waiting, and puts the rest at the front of the queue. */
+  /**
+   * Handles the jobs of an attempt that was given up without effect (`MustReroute`). Fails the forwarded jobs whose
+   * senders may have stopped waiting, and puts the rest at the front of the queue.
+   */
   #requeue(jobs: readonly Job[]): void {
     for (const job of jobs.toReversed()) {
       job.cancelTimer = undefined;
