@@ -1,16 +1,17 @@
-// Preserves the other values of a key when a write replaces only one of them (rule 8 of docs/internals/changes.md).
+// Plans a write that replaces only one of a key's values, the *target*, so that the other values stay as they read.
+// `RecordWriter` carries out the plan. See "Replacing one of several values" in docs/internals/changes.md.
 //
-// X and Y are siblings, and an edit sets the field `paid`. That change (CRDT entry) shows in both. A client now
-// replaces X, and with it the change, but Y must still show `paid`. So the write either *folds* the change into Y
-// (stores Y with `paid` applied, under Y's dot), or *rewrites* Y under a new dot.
+// A record holds stored values (siblings), and *changes*: CRDT entries from edits, which readers apply to those values.
+// A change sets a field, or is a *count*: the sum of one store's increments. Say that X and Y are siblings, and a
+// change sets the field `paid`, which then shows in both. A write that replaces X also replaces the change, but Y must
+// still show `paid`. So Y is stored again with `paid` applied: either *folded*, under its old dot, or *rewritten*,
+// under a new dot. Folding is preferred, because if two regions each replace X and rewrite Y, the key has Y twice.
 //
-// Changes set fields, or are *counts* (one store's sum of increments) or *marks* (how much of a count was replaced).
-// A field change lists in `seenValueDots` the dots of the stored values whose field it overwrites.
-// If concurrent writes set `size` to 1 and 2, the object is read as two *versions*, one with each of these *rivals*.
-// A *root* is the path prefix shared by all changes that apply to one type of value: JSON object, hash, set or number.
-// A value's `sources` are the stored siblings behind it. A value that edits alone have created has none.
-// A stored sibling's `causal.seen` covers the writes that its writer had seen.
-// The *target* is the value that the client replaces. `RecordWriter` carries out the plans that this file returns.
+// Changes can conflict too. If concurrent changes set `size` to 1 and 2, they are *rivals*, and readers see two
+// *versions* of the object, one with each. The target may be just one version. The other versions are then rewritten.
+//
+// A `VisibleValue` is a value as readers see it. Its `sources` are the siblings behind it: none if edits alone have
+// created it. Its *root* is the path under which its changes lie. JSON objects, hashes, sets and numbers each have one.
 
 import { sameBytes } from '../../base/bytes.ts';
 import { type Context, SELECT_BY_DOT } from '../causality/context.ts';
@@ -41,7 +42,7 @@ export interface FoldedSibling {
 
 /** The plan for preserving the values other than the target. */
 export interface OtherValues {
-  /** Specifies which changes the write replaces. Without a context, it replaces all. */
+  /** Covers the changes that the write replaces. If `undefined`, it replaces all. */
   readonly context: Context | undefined;
   /** Whether the target is still visible. */
   readonly isTargetFound: boolean;
@@ -53,8 +54,8 @@ export interface OtherValues {
 }
 
 /**
- * Whether values can keep their dots. They cannot under last-writer-wins, where they go to the ledger,
- * or in the formats of release 0.3.0, whose siblings hold more than plain values.
+ * Whether the key's values may be folded. They may not under last writer wins, where they go to the ledger, or in the
+ * formats of release 0.3.0, whose siblings hold more than plain values.
  */
 export function canFold({ record, viewOptions }: KeyView): boolean {
   return (
@@ -64,8 +65,8 @@ export function canFold({ record, viewOptions }: KeyView): boolean {
 }
 
 /**
- * Plans a write that replaces all changes. Its target is the value with the digest `shownAs`. There is no target if
- * `shownAs` is unset, or is the constant `SELECT_BY_DOT` instead of a digest. `mayFold` is the result of `canFold`.
+ * Plans a write that replaces all changes. `shownAs` is the digest of the target's bytes. If it is `undefined` or
+ * `SELECT_BY_DOT`, there is no target, and every value is kept. `mayFold` is the result of `canFold`.
  */
 export function planOtherValuesByDigest(key: KeyView, shownAs: number | undefined, mayFold: boolean): OtherValues {
   const versions = new Map(key.values.map((value) => [value, versionsOf(value)]));
@@ -88,9 +89,9 @@ export function planOtherValuesByDigest(key: KeyView, shownAs: number | undefine
 }
 
 /**
- * Plans a write whose context identifies the target by its dot, `context.extraDot` (`SELECT_BY_DOT`). The write
- * replaces the changes that the client has seen, and the remaining changes still apply to all values.
- * Without `extraDot`, the target is the object that edits alone have created. `isPut` is false for a delete.
+ * Plans a write that replaces only the changes that its client has seen. The remaining changes still apply to all
+ * values. The target is the value with the dot `context.extraDot` or, if that is unset, the object that edits alone
+ * have created. `isPut` is false for a delete.
  */
 export function planOtherValuesByDot(currentKey: KeyView, context: Context, isPut: boolean): OtherValues {
   const key = withoutUnseenRivals(currentKey, context);
@@ -98,21 +99,22 @@ export function planOtherValuesByDot(currentKey: KeyView, context: Context, isPu
     context.extraDot ? sameDot(dot, context.extraDot) : object && sources.length === 0,
   );
   const targetValue = matchingValues.length === 1 ? matchingValues[0] : undefined;
+  // The target's other versions. `undefined` if the target is missing or in doubt: then every value is kept.
   const versions =
     targetValue && !mayShowUnreadChanges(key, targetValue, context)
       ? otherVersions(currentKey, key, targetValue, context)
       : undefined;
   const replacedValue = versions && targetValue;
 
-  // `key` has only the increments that the client has seen, so the write replaces all its counts. The context's vector
-  // may not cover them: the client may know a count only from a mark that reached its store before the count did.
+  // Every count in `key` is replaced, because `withoutUnseenRivals` has left only the increments that the client saw.
+  // The context's vector cannot decide that: it may lack the dot of a count whose total the client knows.
   const replacedChanges = decodePageChanges(key.record.changes?.pages ?? []).filter(
     ({ dot, kind }) => kind === 'count' || (kind === 'field' && covers(context.vector, dot)),
   );
   const isUntouched = (value: VisibleValue): boolean =>
     !replacedChanges.some(({ path }) => path.slice(0, 1) === rootOfChanges(key, value));
-  // No other value has to be rewritten to save the changes that apply to these values. Either the write replaces none
-  // of those changes, or it stores them anyway: in the client's new value, or in the target's other versions.
+  // The changes of these values survive the write without a rewrite. Either the write replaces none of them, or they
+  // end up under a new dot anyway: in the client's new value, or in the target's other versions.
   const valuesPreservingChanges = [
     ...key.values.filter(isUntouched),
     ...(replacedValue && (isPut || versions.length > 0) ? [replacedValue] : []),
@@ -153,9 +155,10 @@ function buildValueLists(
 }
 
 /**
- * Selects the values that can be folded, and so keep their dots. Say that `paid` is folded into Y. A concurrent write
- * that has seen only the old Y still replaces Y, and `paid` with it. So under each root, one value must carry the
- * changes under a new dot, and only the rest are folded. `preservedRoots` holds the roots that already have one.
+ * Selects the values to fold. Folding alone could lose a change: if `paid` is folded into Y, a concurrent write that
+ * has seen only the old Y replaces Y, and `paid` with it. So for each root, the first value that shows all the root's
+ * changes is rewritten, which *saves* the changes under a new dot. Only the values after it are folded.
+ * `preservedRoots` holds the roots whose changes are already saved.
  */
 function selectValuesToFold(
   key: KeyView,
@@ -171,8 +174,8 @@ function selectValuesToFold(
 }
 
 /**
- * Whether a value reflects all field changes under its root. It may not if the client that put the value had already
- * read one of those changes at another store: the put supersedes that change.
+ * Whether every field change under a value's root applies to the value. A change does not apply if the client that put
+ * the value had already seen the change (`causal.seen`), because the put then supersedes it.
  */
 function showsAllChanges({ parts }: KeyView, { object, sources: [source] }: VisibleValue): boolean {
   const seen = source?.causal?.seen;
@@ -197,10 +200,12 @@ function foldValue(value: VisibleValue): FoldedSibling {
 }
 
 /**
- * Whether the value may show changes here that the client did not see in it. Say that a put at store A absorbed the
- * change `paid` into a new sibling Y, and the client then read X at A, without `paid`. This store lacks Y, so its X
- * still shows `paid`. Replacing the change along with X would make `paid` invisible until Y arrives.
- * The context's `inherited` covers what the writers of siblings such as Y had seen.
+ * Whether the target may show a change in this store that it did not show where the client read it.
+ * Say that a put at store A replaced the change `paid` with a new sibling Y, which includes `paid`. The client then
+ * read X at A, without `paid`. This store has not received Y, so it still has the change. If the write replaced the
+ * change along with X, no value here would show `paid` until Y arrives.
+ * Such a change has *moved to a sibling*. The context's `inherited` vector reveals that: it covers the writes that the
+ * writers of the other siblings had seen.
  */
 function mayShowUnreadChanges(
   { record, parts }: KeyView,
@@ -209,7 +214,8 @@ function mayShowUnreadChanges(
 ): boolean {
   if (!object || !inherited || descends(record.vector, vector)) return false;
   const isMovedToSibling = (dot: Dot): boolean => covers(inherited, dot) && covers(vector, dot);
-  // A count sums its store's increments from the sequence `start` on. Those up to `markedUpTo` are replaced already.
+  // A sibling may have taken only the first increments of a count. A *mark* says that a store's increments up to the
+  // sequence `upTo` are already replaced here, so only later ones matter.
   const isPartlyMovedToSibling = ({ dot: { store }, start }: Count, group: readonly CrdtEntry[]): boolean => {
     const markedUpTo = lastMarkOf(store, group)?.upTo ?? 0;
     if (markedUpTo < start) return isMovedToSibling({ store, sequence: start });
@@ -224,11 +230,12 @@ function mayShowUnreadChanges(
 }
 
 /**
- * The versions of `value` that must become separate values. Say that the client read one version with `size` 1 and one
- * with `size` 2, and replaces the first. Its write removes both rivals, so the version with 2 must be rewritten.
- * Returns `undefined` if the store cannot find the client's version: the winner here may be a version that had lost at
- * the store where the client read. `key` is `currentKey` after `withoutUnseenRivals`.
- * `versionDigest` identifies the client's version, if it read several. A version's `loser` is unset for the winner.
+ * The versions of the target `value` other than the client's. Say that the client read one version with `size` 1 and
+ * one with `size` 2, and replaces the first. Its write removes both rivals, so the version with 2 must be rewritten.
+ * `versionDigest` identifies the client's version, and is unset if the client read only one. Returns `undefined` if
+ * this store cannot find that version, unless later edits have resolved the conflict. Replacing the local winner
+ * instead would be wrong, because it may be a version that the client means to keep.
+ * `key` is `currentKey` after `withoutUnseenRivals`.
  */
 function otherVersions(
   currentKey: KeyView,
@@ -244,13 +251,15 @@ function otherVersions(
   );
   const clientVersion = readVersions.find(({ digest }) => digest === versionDigest);
   const all = versionsOf(value);
+  // `loser` identifies a losing version, and is unset for the winner.
   if (clientVersion?.loser !== undefined)
     return all.filter((one) => !sameLosingVersion(one.version?.loser, clientVersion.loser));
   if (clientVersion) {
     const losers = all
       .slice(1)
       .filter((one) => readVersions.some(({ loser }) => sameLosingVersion(loser, one.version?.loser)));
-    // The client replaces the winner that it read. But an unseen change may have made a losing version the winner.
+    // The client replaces the version that it saw win. If a version that it saw lose is missing from `losers`, an
+    // unseen change may have made that version the winner, `all[0]`, which must then be kept too.
     const isReversed = losers.length < Math.min(readVersions.length, all.length) - 1;
     return isReversed ? [all[0] as WholeValue, ...losers] : losers;
   }
@@ -259,9 +268,8 @@ function otherVersions(
 
 /**
  * Whether later edits have resolved the conflict that the client read, for example by setting `size` to 3 after seeing
- * both 1 and 2. It is not enough that only one version is left: a put, a delete or a removal may have replaced just
- * one of the rivals, and the remaining version may then be one that the client did not mean to replace.
- * The result is also false for a value that has ever been folded (`foldedMs`).
+ * both 1 and 2. It is not enough that only one version is left: a put, a delete or a removal may have replaced just one
+ * rival, and the remaining version may be one that the client means to keep.
  */
 function isConflictResolved(
   currentKey: KeyView,
@@ -270,6 +278,8 @@ function isConflictResolved(
   readVector: VersionVector,
 ): boolean {
   const { vector, siblings } = key.record;
+  // This store must have all that the client read, and no sibling that the client missed. The value must never have
+  // been folded, because the write that folded it may have replaced a rival.
   if (
     !descends(vector, readVector) ||
     siblings.some(({ dot }) => !covers(readVector, dot)) ||
@@ -286,10 +296,12 @@ function isConflictResolved(
   const edits = decodePageChanges(currentKey.parts.table.pagesOfFields()).filter(
     (one): one is FieldEntry => one.kind === 'field' && !isSeen(one),
   );
-  // The stored value may be one of the rivals.
+  // The stored value's own field may be one of the rivals, so every later edit must have seen that value.
   const [stored] = value.sources;
   if (stored && !edits.every(({ seenValueDots }) => seenValueDots.some((dot) => sameDot(dot, stored.dot))))
     return false;
+  // An edit replaces the changes that it has seen. So if a change that the client saw remains on an overlapping path,
+  // the edit was concurrent with that change, and has not resolved it.
   return (
     versionsOfSameDot(currentKey, value).length === 1 && !hasPathWithin(seen, edits) && !hasPathWithin(edits, seen)
   );
@@ -309,15 +321,18 @@ function versionsOfSameDot(key: KeyView, value: VisibleValue): readonly WholeVal
 }
 
 /**
- * Rewinds the key, as far as possible, to what the client read. This removes unseen increments, and the unseen rivals
- * of changes that the client has seen. Two kinds of unseen field change must stay:
- * - one on a field without seen changes, because the content that it replaced is no longer known;
- * - a rival that alone overwrites a stored value's field, because that field may have been erased to a placeholder.
+ * Rewinds the key, as far as possible, to what the client read. It drops the increments that the client has not seen,
+ * and the unseen rivals of changes that the client has seen. An unseen field change stays if the field's earlier
+ * content cannot be recovered:
+ * - The field has no seen change to fall back on.
+ * - The change overrides the field in a sibling (`seenValueDots`), and no seen change does. Without the change, the
+ *   sibling's own field would show, but the store may have blanked that field when it was overridden.
  */
 function withoutUnseenRivals({ record, parts, viewOptions }: KeyView, context: Context): KeyView {
   const isSeen = ({ dot }: CrdtEntry): boolean => covers(context.vector, dot);
   const unseen = [...groupByPath(decodePageChanges(parts.table.pages))].flatMap((group) => {
     const seen = group.filter((one): one is FieldEntry => one.kind === 'field' && isSeen(one));
+    // Whether the sibling with this dot cannot show its own field: a seen change overrides it, or the sibling is gone.
     const isHidden = (value: Dot): boolean =>
       seen.some(({ seenValueDots }) => seenValueDots.some((dot) => sameDot(dot, value))) ||
       !record.siblings.some(({ dot }) => sameDot(dot, value));

@@ -1,4 +1,5 @@
-// Assembles the PostgreSQL implementation of `SharedDatabase` from its connections, transactions and reads.
+// Opens a PostgreSQL database as a `SharedDatabase`: the database behind a store that several nodes share. This file
+// only assembles the parts, such as connections, transactions and reads. See docs/internals/shared-stores.md.
 
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
@@ -33,7 +34,10 @@ export interface PostgresDatabaseOptions extends Omit<OpeningOptions, 'crashSafe
   readonly retryMs?: number;
   /** How long to wait for a database that cannot be reached when it is opened. */
   readonly openMs?: number;
-  /** How many recent transactions the database keeps a row for. Must be the same for all nodes of a store. */
+  /**
+   * Each transaction leaves a row, from which a node learns the outcome of a commit whose response was lost. This is
+   * how many of those rows are kept. It must be the same for all nodes of a store.
+   */
   readonly transactionsKept?: number;
 }
 
@@ -82,11 +86,12 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
   };
   const transactions = new PostgresTransactions(dependencies);
   const reads = new PostgresReads(dependencies);
+  // Finds the deleted and expired rows for garbage collection.
   const deadRows = new DeadRowIndex(reads, statements.deadIndex);
   const inspection = new ServerSetupMonitor(reads, settings.schema, clock);
   // `Presence` registers this node in the database, so that nodes of other clusters can see that the store is in use.
   const presence = user && new Presence({ connections, reads, clock }, user);
-  // Unless the store's metadata entries (`notes`) already name this node's cluster, fail if another cluster uses it.
+  // Fail if another cluster is using the store, unless the store's metadata (`notes`) says that it is this cluster's.
   if (!user?.isOwnClusterRecorded(opening.state.notes)) await presence?.rejectOtherClusters().catch(abort);
   await presence?.renewIfDue();
   await inspection.runIfDue();
@@ -111,12 +116,14 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
   return {
     ...opening,
     counters,
-    // Each promotion of a standby starts a new PostgreSQL *timeline*.
+    // Each promotion of a standby starts a new PostgreSQL *timeline*. The store's nodes tell each other the newest one
+    // that they know, so that none keeps using a former primary.
     get timeline() {
       return connections.timeline;
     },
     followTimeline: (timeline) => connections.followTimeline(timeline),
-    // Set if the promoted server is gone, so that the nodes could return to the previous primary.
+    // Set if a standby was promoted and then vanished, while the former primary still has every transaction that this
+    // node knows. If all nodes of the store agree on that, they return to the former primary.
     get unusedTimeline() {
       return connections.timelines.unusedTimeline;
     },
@@ -139,9 +146,10 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
     deadRows: (atMs, after, limits) => whileOpen(() => deadRows.page(atMs, after, limits)),
     readState: (seen) =>
       whileOpen(() => {
-        // `seen` is the latest transaction that this node knows. A promoted standby is checked for that transaction.
+        // `seen` is the latest transaction that this node knows. Checks of a failover look for it on each server.
         connections.timelines.recordLatestTransaction(seen);
-        // The store polls its state while it is in use, so these checks need no timer, which would keep an idle database awake.
+        // The store polls its state only while it is in use, so the periodic checks run from here. A timer would keep
+        // an idle database awake.
         void inspection.runIfDue();
         void presence?.renewIfDue();
         connections.checkForPromotionIfDue();

@@ -1,8 +1,15 @@
-// Copies this node's store to a backup *target* (a directory or bucket), as *segments* (files of rows). The segments
-// form a *chain*: one full backup, followed by incremental ones. Each week, a *renewal* starts a new chain while the
-// old one continues. A *cut* is a snapshot that is consistent across stores.
-// A full backup normally scans the store in key order (its segments have `isByKey`). Changes are read in the order of
-// their sequence numbers. A segment has `isEnd` if it has caught up with the store.
+// Copies this node's store to a backup *target* (a directory or bucket). See docs/internals/backups.md.
+//
+// The rows are uploaded in *segments* (files), which form a *chain*: one full backup, followed by incremental ones. The
+// full backup normally scans the store in key order, which is fastest. The chain then follows the store's changes in
+// sequence order. A segment that catches up with the store has `isEnd`. It ends with a *summary* of the store's state,
+// and is a point that can be restored.
+//
+// Each run appends to the previous run's chain if that is safe, and otherwise starts a new chain. `CopyPace` balances
+// the run's speed against the clients' load.
+//
+// Transactions need a *cut*: a snapshot that is consistent across stores. Taking a cut delays transactions, so its
+// segments are read into memory first, and uploaded later.
 
 import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
 import { backupFormatToWrite, chainDirectoryOf, segmentName } from '@meridian/core/protocol/backup-names';
@@ -45,7 +52,7 @@ export interface CopyOptions extends ChainSearch, ReadOptions, Pick<PaceOptions,
   /** The last segment of the previous run, if this process made it. Otherwise the target is listed to find it. */
   readonly lastSegment: OwnSegment | undefined;
   readonly progress: CopyProgress;
-  /** Builds the summary of the store's state with which a complete backup ends. */
+  /** Builds the summary for a segment that has `isEnd`. */
   readonly summarize?: Summarize | undefined;
   /** Called when a segment has been uploaded. */
   readonly onUploaded: () => void;
@@ -84,7 +91,8 @@ export async function copyStore(
   } = options;
   await prepareToRead(context);
   const start = await chooseStart(context, backup.target, options);
-  // `writerWatch` logs in the target which process writes each chain. That reveals a clone that writes as this store.
+  // A cloned disk has this store's id, and could append to the same chain. `writerWatch` detects such a *rival*,
+  // because each process logs in the target which chain it writes.
   await options.writerWatch?.ensureLogEntry(backup.target, start.before ?? { ...start, upTo: NO_SEQUENCE, atMs: 0 });
   if (lastSegment && start.before === lastSegment && !cutBuffer.hasBufferedCut && isUpToDate(lastSegment, context))
     return { end: lastSegment, completeAtMs: context.clusterClock.wallMs() };
@@ -96,8 +104,8 @@ export async function copyStore(
 }
 
 /**
- * Reads the store from `place` to its end for a cut. The read has priority over all writes, and does not contact the
- * target.
+ * Reads the segments of a cut: the store's changes after the chain's position `place`. The read has priority over all
+ * writes, and does not contact the target.
  * @throws the same errors as `copyStore`
  */
 export async function* readForCut(
@@ -133,7 +141,10 @@ async function prepareToRead({ lostKeys, store }: Dependencies): Promise<void> {
   await store.shared?.refresh();
 }
 
-/** Returns a function that reads the next segment. `isFirst` makes the summary list the recently removed registers. */
+/**
+ * Returns a function that reads the next segment. `isFirst` says that the chain may have no summary yet. The first
+ * summary also lists the strong keys that were recently garbage-collected, because the chain lacks their tombstones.
+ */
 function createSegmentReader(
   context: Dependencies,
   from: ReadStart,
@@ -154,7 +165,6 @@ async function chooseStart(context: Dependencies, target: BackupTarget, options:
     lastSegment && target.has(segmentName(lastSegment)),
     writerWatch?.check(target),
   ]);
-  // A *rival* is another machine, such as a clone, that writes to the target as this store.
   const isContinuation =
     lastSegment && lastExists && !writerWatch?.wasUsedByRival(lastSegment) && canBeContinued(lastSegment, context);
   // `latest` ends the store's newest chain. `usable` ends the chain that may be continued, if there is one.
@@ -163,18 +173,18 @@ async function chooseStart(context: Dependencies, target: BackupTarget, options:
     : await findChainToContinue(context, target, options);
   const resumeFrom = usable && (await resumePositionAfter(store, usable));
   if (resumeFrom) return { ...usable, before: usable, from: resumeFrom };
-  // A new chain is numbered by its start time. If a clock was wrong, the number is raised above the previous chain's.
-  // It is also raised above the time of the last *untraced* removal, which drops values without a tombstone, because
-  // such a removal makes all earlier chains unusable.
+  // A new chain is numbered by its start time, but always above the previous chain, in case a clock was wrong. The
+  // number must also be above the time of the last *untraced* removal, which dropped values without tombstones. No
+  // incremental backup can record such a removal, so chains with lower numbers are never continued.
   let copy = Math.max(clusterClock.wallMs(), 1 + (latest?.copy ?? 0), 1 + readUntracedRemovalAtMs(store));
   while (writerWatch?.wasUsedByRival({ store: store.id, copy })) copy += 1;
   const newCopy = { store: store.id, copy, epoch: catalog.layout.epoch, beganAt: store.sequence };
   await writeChainSettings(target, newCopy, options);
-  // If the target's latest segment is unknown to this disk, the store's history has *forked*, as after a rollback to a
-  // snapshot. That is recorded in the target for restores. There are two exceptions:
+  // If this disk has no record of writing the target's latest segment, the store's history has *forked*, as after a
+  // rollback to a snapshot. A file in the target tells restores so. An unknown segment proves no fork in two cases:
   // - Until the cluster has enabled the protocol version `NULL_FIELDS_SINCE`, release 0.6.0 may have written the
   //   segment. That release does not record its segments on the disk.
-  // - During a renewal (`replacedChainNumber` is set), the old chain keeps growing.
+  // - The new chain is the weekly full backup (`replacedChainNumber` is set), during which the old chain keeps growing.
   const mayBeFork = latest && context.upgrade.isEnabled(NULL_FIELDS_SINCE) && options.replacedChainNumber === undefined;
   if (mayBeFork && isAheadOfDisk(store, options.targetName, latest))
     await target.write(forkSidecarName(newCopy), Buffer.from(`${segmentName(latest)}\n`));
@@ -199,7 +209,7 @@ async function addSegments(
   const { target } = backup;
   const { progress, bytesPerSecond, ensureMayContinue, cutBuffer } = options;
   const start = { store: id, copy, upTo: before?.upTo ?? NO_SEQUENCE };
-  // `!before?.isEnd` is `isFirst`: only a segment that had caught up is sure to have ended with a summary.
+  // The chain is sure to have a summary only if its last segment has `isEnd`. Otherwise the next counts as the first.
   const segments = cutBuffer.segments(start, createSegmentReader(context, from, pace, options, !before?.isEnd), pace);
   progress.upTo = before && !before.isByKey ? before.upTo : NO_SEQUENCE;
   // One segment is uploaded while the next is read.
@@ -208,12 +218,12 @@ async function addSegments(
   let recentSegments = before ? [before] : [];
   let oldestSegment = before;
   for await (const { segment, upTo, atMs, isEnd, share, landmarks, cut } of segments) {
-    // The segment starts `after` the sequence at which the previous one ended. `landmarks` are rows from which an
-    // interrupted scan in key order can resume.
     const after = recentSegments.at(-1)?.upTo ?? NO_SEQUENCE;
-    // A segment is normally named by the range of sequences that it covers. Segments read in key order have no such
-    // range, so their `upTo` is a serial number: 1, 2, 3 and so on. It never exceeds `beganAt`: a store at sequence 900
-    // has at most 900 rows, and each numbered segment has at least one row that no later segment repeats.
+    // A segment is named by the sequences that it covers: those above `after`, up to `upTo`. A segment in key order
+    // covers no such range. It gets a serial number as its `upTo` (1, 2, 3 and so on), and has `landmarks`: rows from
+    // which an interrupted scan can resume.
+    // The ranges that follow never run backwards, because they end at or above `beganAt`, and no serial number exceeds
+    // it: a store at sequence 900 has at most 900 rows, and each numbered segment adds at least one.
     const range =
       upTo === undefined ? ({ upTo: (after + 1) as Sequence, isByKey: true, landmarks } as const) : { upTo };
     const name: OwnSegment = { store: id, copy, epoch, beganAt, after, ...range, atMs, isEnd, ...(cut && { cut }) };
@@ -235,7 +245,7 @@ async function addSegments(
     // Abandon the chain if the store has removed tombstones that the chain lacks. Most removals wait for a running
     // backup. The exceptions are removals that started earlier, and those made by anti-entropy repair.
     if (hasRemovedUncopiedTombstones({ copy, beganAt, upTo: after }, context)) return undefined;
-    // Also abandon it if another machine, such as a clone, has written to it.
+    // Also abandon it if a rival has written to it.
     if (options.writerWatch?.wasUsedByRival(name)) return undefined;
     options.writerWatch?.onSegment(name);
     const uploaded = target.write(segmentName(name), encodedBytes).then(() => {

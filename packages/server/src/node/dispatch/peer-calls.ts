@@ -29,10 +29,10 @@ const KEY = rpc.READ_FIELD.key;
 const KEYS = rpc.REGISTER_FIELD.keys;
 
 /**
- * Whether a call must be rejected if its caller follows an incompatible layout. Calls that distribute
- * the layout itself are always served, because they must reach nodes that follow a different layout.
- * So are calls about status, backups and subscribers, inspections of a key (`DESCRIBE`), fetches of stored rows
- * (`FETCH`), and queries for a shared database's latest transaction (`LATEST`).
+ * Whether a call must be rejected if its caller follows an incompatible layout. These calls are always served:
+ * - those that distribute the layout itself, because they must reach nodes that follow a different one;
+ * - those about status, backups and subscribers, inspections of a key (`DESCRIBE`), fetches of stored rows (`FETCH`),
+ *   and queries for a shared database's latest transaction (`LATEST`).
  */
 function dependsOnLayout(call: rpc.Call): boolean {
   if (call[KIND] === rpc.MERGE) {
@@ -65,8 +65,9 @@ export class PeerCalls {
   /** A forwarded write has a `permit`, which expires when its caller may have stopped waiting for it. */
   onCall(from: NodeName, request: Request, permit?: WritePermit): Promise<unknown> {
     const call = request[REQUEST_FIELD.call];
-    // A stopping node serves only calls marked `isDeciding`. They come from the replica that takes over this store's
-    // read-modify-writes, and so needs this store's last commits.
+    // A stopping node serves only fetches marked `isDeciding`. One replica runs a key's read-modify-writes, such as
+    // increments. The replica that takes over that role sends such a fetch, so that it builds on this store's last
+    // commits.
     if (this.#context.lifecycle.isStopping && !readExtraField(request, EXTRA.isDeciding, flag))
       return Promise.reject(
         new MeridianError('SHUTTING_DOWN', `The node ${this.#context.self.node} is stopping. Try another node.`),
@@ -95,8 +96,9 @@ export class PeerCalls {
   }
 
   /**
-   * Whether a forwarded write may have waited so long, while this process was paused or suspended, that its caller has given up.
-   * This applies to writes that carry no send time, such as those before the first ping of a connection.
+   * Whether a forwarded write may have lain unread for so long that its caller has given up. A write normally carries
+   * its send time, and its `permit` settles this. The check is for writes without one, such as those before a
+   * connection's first ping.
    */
   #mayBeAbandoned(from: NodeName, request: Request): boolean {
     const call = request[REQUEST_FIELD.call];
@@ -116,8 +118,8 @@ export class PeerCalls {
    */
   async #onOtherEpoch(from: NodeName, request: Request, epoch: number, permit?: WritePermit): Promise<unknown> {
     const { layoutNews } = this.#collaborators;
-    // If the caller is in a later phase of the layout change, learn that phase first, because this store must know a phase before it makes
-    // Paxos promises or reports anything in that phase.
+    // If the caller is in a later phase, learn that phase first. This store must know a phase before it makes Paxos
+    // promises or reports anything in that phase.
     if (layoutNews.comparePhase(from, epoch) === 'ahead')
       await layoutNews.fetchLayoutFrom(from, request[REQUEST_FIELD.timeoutMs]).catch(() => undefined);
     const fit = layoutNews.comparePhase(from, epoch);
@@ -194,7 +196,7 @@ export class PeerCalls {
     if (call[KIND] === rpc.REGISTER || call[KIND] === rpc.READ_MANY) return !call[KEYS].every(isInCatalog);
     if (call[KIND] === rpc.SCAN_BACK || call[KIND] === rpc.READ_STEP || call[KIND] === rpc.WATCH) return true;
     return (
-      // The catalog (the cluster's definitions) stays readable. So do fingerprints, which contain no values.
+      // The catalog stays readable. So do scans for fingerprints of rows, which contain no values.
       (call[KIND] === rpc.READ && !isInCatalog(call[KEY])) ||
       (call[KIND] === rpc.SCAN && !call[rpc.SCAN_FIELD.isFingerprints])
     );

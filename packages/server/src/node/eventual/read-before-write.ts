@@ -17,10 +17,7 @@ import type { RecordReads } from './record-reads.ts';
 type Dependencies = QuorumContext & Pick<NodeContext, 'appliedSequences' | 'catchUp' | 'lifecycle'>;
 
 export interface PriorRead extends Pick<ReadOutcome, 'rounds' | 'hops'> {
-  /**
-   * The key's version vector as read from a majority. Set only at level strong, for changes such as a create or a delete, whose outcome
-   * depends on whether the key has a value.
-   */
+  /** The key's version vector as read from a majority. Set only if `isDecidedByMajority` holds for the write. */
   readonly majorityVector?: VersionVector | undefined;
 }
 
@@ -33,23 +30,25 @@ export const NOTHING_READ: PriorRead = { rounds: 0, hops: [] };
 const CONTEXT_WAIT_MS = 1_000;
 
 /**
- * Reads a key from other replicas before it is written, and merges their records into this store. There are three
- * kinds of reasons.
+ * A write replaces only what its store knows of. So if this store may lack something that a write depends on, this
+ * class first reads the key from other replicas, and merges their records into this store. There are three kinds of
+ * reasons.
  *
- * This store may lack values that the write replaces or deletes: it is being bootstrapped, has not caught up since its
- * node was down, or is known to have lost rows.
+ * This store may be missing data: it is being bootstrapped, has not caught up since its node was down, or is known to
+ * have lost rows.
  *
- * The consistency level requires it:
+ * The consistency level requires the read:
  * - At level session, a write must follow everything that its session has seen.
  * - At level quorum, a create, a delete or an edit (a partial update) depends on what a majority holds.
  * - At level strong, a write must follow everything that a majority holds (Attiya, Bar-Noy and Dolev, 1995).
  *
- * The client's context includes something that the write must replace, and that this store may lack:
- * - The client's own earlier write.
- * - Values that lost under last writer wins. This store needs them to keep them in the ledger.
- * - An increment of a counter in a field. Without it, the write must leave a placeholder that cancels it on arrival.
- * - Partial updates, if the write replaces only one of several siblings. It can replace only those that this store has.
- * - The fields that the client has read, for an edit that asks to be rejected on a concurrent write (`rejectsOverlap`).
+ * The client has read at another replica, and this store needs some of what the client's context includes:
+ * - The one value that the context names by its dot (`extraDot`), such as the client's own earlier write.
+ * - Under last writer wins, all values, so that the losing ones can go to the ledger.
+ * - Increments of counters in fields, so that the write can replace them directly. Otherwise it must record their
+ *   amount, to be subtracted when they arrive.
+ * - All partial updates, if the write replaces only one of several siblings. It cannot replace those that arrive later.
+ * - The fields that the client has read, if an edit is to be rejected on a concurrent write (`rejectsOverlap`).
  */
 export class ReadBeforeWrite {
   readonly #context: Dependencies;
@@ -64,14 +63,12 @@ export class ReadBeforeWrite {
 
   isNeeded(write: KeyAccess, request: RunningRequest): boolean {
     if (!this.#context.bootstrap.isBootstrapped()) return true;
-    // This store is known to have lost rows.
     if (this.#context.incompleteStores.includesThisStore) return true;
     if (mayHaveMissedWrites(this.#context, write.key)) return true;
     if (mustReadMajority(write, request) || this.#lacksSession(write, request)) return true;
     const { key, mutation, context } = write;
     if (!context || !mutation) return false;
     if (mutation.kind === 'edit') return Boolean(write.rejectsOverlap);
-    // `extraDot` is an earlier write by the same client, which the context's vector does not cover.
     return context.extraDot !== undefined || needsAllPartialUpdates(context) || this.#isLastWriterWins(key);
   }
 
@@ -83,8 +80,8 @@ export class ReadBeforeWrite {
       : undefined;
     const current = await this.#readCurrent(write, request);
     if (current) await this.#merge(key, current, request);
-    // `claimsBeforeRead` is set if a replica had merged these writes and yet has no record, so their values were
-    // deleted.
+    // If the other replica has no record, it sends its claims instead. A local value that those claims cover has
+    // reached that replica, so it must have been deleted since. A bootstrapping store may have missed the delete.
     if (current?.claimsBeforeRead && !this.#context.bootstrap.isBootstrapped())
       await withSharedStoreTimeout(
         this.#context,
@@ -100,8 +97,9 @@ export class ReadBeforeWrite {
   }
 
   /**
-   * For a store that has lost rows: fetches the key's record from another replica, if it is missing here. Without that
-   * record, the write would replace this store's earlier writes of the key on all replicas.
+   * For a store that has lost rows: fetches the key's record from another replica, if it is missing here. Say that the
+   * lost record held this store's write 7, and the new write is number 9. A record built from nothing would have a
+   * vector that covers 7, but not the value, so every replica would drop that value as replaced.
    */
   async #fetchLostRow(key: RecordKey, request: RunningRequest): Promise<ReadOutcome | undefined> {
     const { localStore } = this.#context;
@@ -115,7 +113,7 @@ export class ReadBeforeWrite {
     const found = await readFromBootstrappedReplica(this.#context, { key, token: null, request });
     if (!found?.record) return found;
     const row = { key, bytes: encodeRecord(found.record) };
-    // The key may have been deleted and garbage-collected while the response was in flight. Only a new read can determine that.
+    // If records were removed meanwhile, this key may be among them, and the response would resurrect it. Read again.
     if (localStore.removalSummaryOf(id) !== removedBefore) return this.#fetchLostRow(key, request);
     // `true` marks a lost row, which is stored in full even if this store's claims say that it was merged before.
     await inTime(localStore.merge([row], true));
@@ -125,9 +123,8 @@ export class ReadBeforeWrite {
   async #readCurrent(write: KeyAccess, request: RunningRequest): Promise<ReadOutcome | undefined> {
     const { key, session } = write;
     if (mustReadMajority(write, request)) {
-      // A create or delete may be rejected because of what this read finds, and so reveal it to the client. At level strong,
-      // later reads must not find anything older. So this must be a strong read, which first writes its result back to a
-      // majority.
+      // If this read makes a create or delete fail, the client learns what the read found. At level strong, no later
+      // read may then find anything older. A strong read ensures that, by writing its result back to a majority.
       const level = isDecidedByMajority(write, request) ? 'strong' : 'quorum';
       return readQuorum(this.#context, key, { ...request, level });
     }

@@ -1,4 +1,8 @@
-// The entry file of gc/: garbage collection of deleted and expired keys, and erasure. Other directories import only this file.
+// The entry file of gc/. Other directories import only this file.
+//
+// Garbage collection *removes* the rows of deleted and expired keys. A row may go only when no replica can bring the
+// old value back, and when backups and watchers no longer need the row. The bytes of a removed row can still be in the
+// store's files. An *erasure*, which an operator requests, wipes them from there too.
 
 import type { Sequence } from '@meridian/core/base/ids';
 import { KEEP_DELETED_SECONDS_DEFAULT } from '@meridian/core/cluster/placement/namespace';
@@ -49,11 +53,14 @@ export interface GcOptions {
 
 interface Collaborators {
   /**
-   * `chosenFlags` records that Paxos chose a value. `markerSweep` removes what transactions leave on keys, such as
-   * intents. `knownStores` has the current id of each store.
+   * For strong keys. `chosenFlags` records in a row that Paxos chose its value. `markerSweep` clears what transactions
+   * leave on keys, such as intents. `knownStores` has the current id of each store.
    */
   readonly strong: Pick<Strong, 'proposer' | 'chosenFlags' | 'markerSweep' | 'knownStores'>;
-  /** Anti-entropy. `claimsOfLostStores` tracks the writes of lost disks. */
+  /**
+   * Anti-entropy, which *compares* two stores. The last writes of a lost disk spread only through comparisons, so
+   * removal must know which comparisons are done.
+   */
   readonly repair: Pick<Repair, 'pendingComparisons' | 'claimsOfLostStores' | 'compareInBootstrap'>;
   /** Picks the node that collects garbage, if several nodes share the store. */
   readonly linkOwner: LinkOwner;
@@ -68,14 +75,17 @@ interface Collaborators {
 export interface Gc {
   readonly erasure: Pick<Erasure, 'begin' | 'status'>;
   readonly collector: Pick<GarbageCollector, 'metrics'>;
-  /** Throttles the creation of new keys while garbage collection is behind. Heartbeats carry its reports. */
+  /** Throttles the creation of new keys while garbage collection is behind. Nodes exchange its state in heartbeats. */
   readonly throttle: Pick<
     WriteThrottle,
     'isThrottling' | 'indexesToThrottle' | 'acquireAllowance' | 'refund' | 'report' | 'onReport'
   >;
   /** The recently removed keys, for the change feed. */
   readonly removedKeys: Pick<RemovedKeys, 'nextLogicalTime' | 'listAfter' | 'detectMissedRemovals'>;
-  /** During a bootstrap, removes the keys that the other replicas have already garbage-collected. */
+  /**
+   * Ends a bootstrap: removes this store's copies of the keys that the other replicas have already removed.
+   * `mayFinishWithout` says whether that may be done without the given unreachable stores.
+   */
   readonly removeAbsent: RemoveAbsent;
   readonly calls: CallHandlers<typeof TOMBSTONES | typeof REMOVED>;
   /** `wiring/background-tasks.ts` describes and orders these tasks. */
@@ -88,7 +98,7 @@ export function buildGc(context: Dependencies, collaborators: Collaborators, opt
   const { proposer, chosenFlags, markerSweep, knownStores } = collaborators.strong;
   const { removeEveryMs: everyMs = REMOVE_EVERY_MS, tombstonesKeptMs: keptMs = TOMBSTONES_KEPT_MS } = options;
   const throttle = new WriteThrottle(clock);
-  // This store's promise not to extend the TTL of expired values, which other replicas need before they remove them.
+  // An expired value may be removed only if no replica will extend its TTL. Each store promises that up to some time.
   const promises = new ExpiryPromises(context);
   // Which writes the other stores have merged. A tombstone stays until every replica has it.
   const reports = new ClaimReports(context, {
@@ -118,13 +128,15 @@ export function buildGc(context: Dependencies, collaborators: Collaborators, opt
     throttle,
     removedKeys,
     async removeAbsent(hadDataBefore, mayFinishWithout) {
-      // A store that had data before the bootstrap may hold values that were deleted since, so it runs anti-entropy.
-      // So does a disk that started empty, if it may have copied such values from a retired or rolled-back store.
+      // Anti-entropy finds values that are deleted elsewhere. This store may have such values if it had data before the
+      // bootstrap, or has copied from a retired or rolled-back store, which may have missed the deletes.
       const mayHaveCopiedDeleted =
         [...peers.all()].some(({ storeName }) => catalog.layout.wasRetired(storeName)) ||
         mayHaveReadRolledBackPeer(context.store);
       if (hadDataBefore || mayHaveCopiedDeleted) await repair.compareInBootstrap();
+      // Learn what the peers have removed, so that this store does not bring those keys back.
       await adoptPeerRemovals(context, mayFinishWithout);
+      // This store may replace a lost disk, on whose promise about TTLs the peers have relied.
       await promises.adoptHighestPromise();
     },
     calls: {

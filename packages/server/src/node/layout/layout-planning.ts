@@ -1,3 +1,6 @@
+// Plans a layout change: estimates which data would move, and rejects a change that is unsafe. The namespaces' sizes
+// are measured in this node's store only.
+
 import { runToCompletion } from '@meridian/core/base/coroutine';
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { endOfNamespace, type NamespaceId, recordKey, type StoreName } from '@meridian/core/base/ids';
@@ -23,10 +26,7 @@ import { rejectStranded } from './stranded-namespaces.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'hashes' | 'placement' | 'self' | 'store' | 'storeChunks'>;
 
-/**
- * How many rows are sampled to estimate the fraction of a store's rows for which it is still a replica. The other rows are leftovers of
- * earlier layouts. 512 rows give an error below 5% with 95% confidence.
- */
+/** The sample that `estimateUsage` reads. 512 rows give an error below 5% with 95% confidence. */
 const SAMPLE = { rowsMax: 512, bytesMax: 512 * 1024 };
 /** The time limit for counting recent writes. Enough for about a million new keys. */
 const COUNTING_MS_MAX = 5_000;
@@ -59,7 +59,7 @@ export async function planChange(
   const next = { ...before.layout, regions: requestedRegions ?? (await balancedRegions(context, before, namespaces)) };
   // `deriveTableFor` computes the placement under the next layout.
   const after = await inTimeSlices(clock, before.deriveTableFor(next, hashes.text));
-  // A retired store is one that an operator has declared lost. `isRetiredAndAway` is false once it has come back.
+  // A retired store counts as lost, unless it has come back.
   const isLost = (store: StoreName) => catalog.layout.isRetiredAndAway(store);
   const change = { before, after, namespaces, measuredStore: self.store, isLost };
   const outcome = await inTimeSlices(clock, planLayout(change));
@@ -106,10 +106,11 @@ async function measureNamespaces(context: Dependencies): Promise<readonly Measur
   const namespaces: MeasuredNamespace[] = [];
   for (const namespace of context.catalog.all()) {
     const { id, name, mode, placement, partitionBy } = namespace;
-    // `onlyPartition` is the partition of a namespace that keeps all its keys in one partition.
+    // With `partitionBy: 'namespace'`, all keys are in one partition.
     const onlyPartition =
       partitionBy === 'namespace' ? context.catalog.partitionIn(namespace, recordKey(id, '')) : undefined;
-    // In such a namespace, an atomic operation on arbitrary keys works only if every store of a region holds all keys.
+    // If an eventual namespace spans partitions, atomic operations on several keys work only while each store of a
+    // region holds all keys. The plan checks whether the change would end that.
     const isEventualAcrossPartitions = mode === 'eventual' && onlyPartition === undefined;
     namespaces.push({
       name,
@@ -123,9 +124,10 @@ async function measureNamespaces(context: Dependencies): Promise<readonly Measur
 }
 
 /**
- * Estimates the keys and bytes of a namespace in this store, counting only keys for which the store is a replica. The store may also hold
- * leftovers of keys that have moved to other stores. Their fraction is estimated from the first rows, which are a fair sample because keys
- * are placed by hash. Returns `undefined` if the namespace's size has not been computed yet, or if the store cannot be read.
+ * Estimates the keys and bytes of a namespace for which this store is a replica. The store's totals also include
+ * leftovers of keys that have moved to other stores. Their fraction is estimated from the first rows, which are a fair
+ * sample because keys are placed by hash. Returns `undefined` if the namespace has not been measured yet, or if the
+ * store cannot be read.
  */
 async function estimateUsage(
   { storeChunks, store, catalog }: Dependencies,
@@ -159,8 +161,7 @@ function snapshotPlacement({ placement, hashes }: Dependencies): PlacementTable 
 }
 
 /**
- * Validates the requested regions, and completes them with the current layout's history of added and removed stores
- * (`withStoreHistory`). A region's `formerStores` are those that were removed from it.
+ * Validates the requested regions, and adds the current layout's history of added and removed (*former*) stores.
  * @throws INVALID_BODY, LAYOUT_CONFLICT
  */
 function validateAndCompleteRegions(context: Dependencies, regions: readonly PlacedRegion[]): readonly LayoutRegion[] {

@@ -1,3 +1,6 @@
+// Builds the `NodeContext`: the store, peers, catalog and clocks that nearly every subsystem of the node uses.
+// `store/context.ts` describes each of its members.
+
 import type { RecordKey, StoreId, StoreName } from '@meridian/core/base/ids';
 import { createNodeStatus } from '@meridian/core/cluster/node-status';
 import { layoutFingerprint } from '@meridian/core/cluster/placement/layout';
@@ -39,9 +42,8 @@ import { ValueCompressor } from '../store/writes/value-compressor.ts';
 import type { NodeOptions } from './node-options.ts';
 
 /**
- * Callbacks through which the context notifies and queries the subsystems that are built after it. Of the inherited
- * ones, `addChosen` flags a register's value as chosen by Paxos, if this node knows that only in memory so far.
- * `onOwnWriteMissing` reports that a merged record names a write that this store has made, but no longer has.
+ * The subsystems are built on top of the context, so the context can reach them only through these callbacks.
+ * `LocalStoreHooks` describes the three inherited ones.
  */
 interface Upcalls extends Pick<LocalStoreHooks, 'addChosen' | 'onOwnWriteMissing' | 'onCorrupt'> {
   /** Handles an RPC from a peer. */
@@ -52,16 +54,16 @@ interface Upcalls extends Pick<LocalStoreHooks, 'addChosen' | 'onOwnWriteMissing
   readonly earlyWriteProblems: () => readonly string[];
   /** Whether this node has exchanged hellos with all peers, or has waited for them long enough. */
   readonly hasMetOthers: () => boolean;
-  /** Whether this store may not have the key's record yet, although other replicas do. */
+  /** Whether a layout change has assigned the key to this store, and the key's record may not have arrived yet. */
   readonly mayLack: (key: RecordKey) => boolean;
   /** The stores with which anti-entropy is still due. */
   readonly pendingComparisons: () => readonly StoreName[];
   /**
-   * Whether this store has every surviving write of a retired (permanently lost) disk. Only keys whose replicas all
-   * satisfy the filter `matters` are considered.
+   * Whether this store has every surviving write of the retired disk `id` to the keys that the caller needs. `matters`
+   * must return true for every replica of those keys.
    */
   readonly hasAllOfRetired: (id: StoreId, matters: (store: StoreName) => boolean) => boolean;
-  /** Whether stores may differ in a way that no replication stream will fix, as during an import. */
+  /** Whether replicas may have differences that no replication stream will fix, as during an import. */
   readonly unstreamed: NodeContext['unstreamedDifferences'];
   /** The claims that a bootstrapping store may adopt from the stores that it has copied. */
   readonly inheritedClaims: () => VersionVector;
@@ -71,7 +73,7 @@ interface Upcalls extends Pick<LocalStoreHooks, 'addChosen' | 'onOwnWriteMissing
   readonly removeAbsent: RemoveAbsent;
 }
 
-/** Builds the `NodeContext`: the store, peers, catalog and clocks that nearly every component of the node uses. */
+/** `gate` blocks writes while the store may have been rolled back unnoticed. `above` leads to the subsystems. */
 export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcalls): NodeContext {
   const { node, region, storeName, placement, clock, random, seal, hashes, log } = options;
   const catalog = new Catalog(placement, hashes, storeName, above.mayLack);
@@ -83,6 +85,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
     limits: { ...LINK_LIMITS, ...options.linkLimits },
     isInOtherRegion: (name) => placement.node(name)?.region !== region,
   });
+  // Measures how long the machine was suspended.
   const sleeps = new Sleeps(clock);
   // The first call id is random, so that late responses from before a restart match no new call. Each call carries
   // `epoch`, the layout's version number.
@@ -102,6 +105,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
   // The stores that are known to have lost rows, as after a partial restore of a database.
   const incompleteStores = new IncompleteStores(store);
   const clusterClock = new ClusterClock(clock, peers);
+  // Nodes compare this hash to check that their cluster files place keys in the same way.
   const fingerprint = layoutFingerprint(placement.layout);
   const fileHash = Number(BigInt.asUintN(32, hashes.text(fingerprint)));
   const storeChunks = new StoreChunks({ ...options, catalog, clusterClock, onCorrupt: above.onCorrupt });
@@ -161,10 +165,11 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
     storeChunks,
     appliedSequences: new AppliedSequences(store, catalog, peers, clock, {
       deferredClaims,
+      // A lost disk's last writes spread only through anti-entropy, so that must be done with all but retired stores.
       hasAllOfLostStores: () => bootstrap.isBootstrapped() && above.pendingComparisons().every(isRetired),
       hasAllOfRetired: above.hasAllOfRetired,
-      // *Settled* writes have reached every store. This store is sure to have them only once a store in another region
-      // or zone, or a majority, has confirmed that this disk was not rolled back.
+      // *Settled* writes have reached every store, so this store has them unless its disk was rolled back. Stores on
+      // one machine are rolled back together, so only another region or zone, or a majority, can rule that out.
       hasSettledWrites: () => status.mayVote && hasOutsideWitness({ peers, placement, self }),
     }),
     bootstrap,
@@ -185,8 +190,9 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
       rejections,
       layout: catalog.layout,
       isNeverBootstrapped: () => bootstrap.isNeverBootstrapped,
-      // Whether the store adopts a new cluster name from the cluster file if all other stores are blank (have never
-      // joined a cluster). It does so only without the setting that makes empty nodes wait for their cluster.
+      // Say that the cluster file names another cluster than the store does, and all other stores are *blank* (have
+      // never joined a cluster). If this is true, that counts as a rename. Otherwise an operator or a store that is not
+      // blank must confirm that this is the right store.
       blanksConfirmRename: options.emptyNodesWaitFromMs === undefined,
       clock,
       log,

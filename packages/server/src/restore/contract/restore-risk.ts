@@ -1,6 +1,11 @@
-// The risks of a restore: the reasons why a restored namespace may be wrong. A "copy" is the backup of
-// one store, and a "cut" is a transaction-consistent snapshot across stores. A "loss" means that a majority
-// of some keys' replicas lost their disks, and the cluster continued without their writes.
+// The risks of a restore: the reasons why a restored namespace may be wrong. See docs/internals/backups.md.
+//
+// A restore merges *copies*, each the backup of one store. They are made at different times, so together they can hold
+// half of a transaction. A *cut* prevents that: it is a snapshot that is consistent across stores.
+//
+// In a *loss*, a majority of some keys' replicas lose their disks, and the cluster continues without the last writes.
+// The copies of these *lost disks* may still have those writes. If only a minority lose their disks, the cluster
+// reports no loss, and the disks are called *replaced*.
 
 import type { StoreId } from '@meridian/core/base/ids';
 
@@ -12,13 +17,20 @@ export type RiskReason =
   | 'lost-disk'
   /** The copy of a lost disk is corrupt, so some of its writes cannot be recovered. */
   | 'lost-disk-damaged'
-  /** Only the last copies of replaced disks have certain writes to these eventual keys. Those writes were never replicated. */
+  /** These eventual keys have writes that a replaced disk backed up, but never replicated. */
   | 'replaced-disk'
-  /** Only lost disks have the last writes to these strong keys, and other keys were written without knowledge of those writes. */
+  /**
+   * Only lost disks have the last writes to these strong keys, and clients have written other keys since. Restoring
+   * both may give a state that never existed: if the sale of an item was lost and the item was sold again, it has both
+   * sales.
+   */
   | 'written-since-loss'
-  /** Only lost disks have these keys' last writes from before a loss, and the keys have been written again since. */
+  /**
+   * Only lost disks have the keys' last writes from before a loss. Clients have since overwritten the keys, possibly
+   * without seeing those writes.
+   */
   | 'overwritten-since-loss'
-  /** The keys changed between the last cut and a loss, which may have destroyed the other keys of those transactions. */
+  /** The keys changed between the last cut and a loss. Each change may be part of a transaction whose rest was lost. */
   | 'lost-since-cut'
   /**
    * The namespace has had transactions, and no cut from before a loss covers enough of its stores. The affected keys

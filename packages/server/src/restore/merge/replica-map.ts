@@ -1,3 +1,6 @@
+// A restore merges *copies*: the backups of single stores. To know whether it has all the data, and what it means that
+// a copy lacks a key, it must know which stores were replicas of each key when they were backed up.
+
 import type { NamespaceId, RecordKey, StoreName } from '@meridian/core/base/ids';
 import { effectivePlacement, type LayoutDefinition } from '@meridian/core/cluster/definitions/layout-definition';
 import type { Definition } from '@meridian/core/cluster/definitions/namespace-definition';
@@ -9,7 +12,7 @@ import { PlacementTable } from '@meridian/core/cluster/placement/placement-table
 import { xxh3Hashes } from '../../adapters/system/xxh3-hashes.ts';
 import type { StoreCopy } from './store-copy.ts';
 
-/** The backup copies of the stores that served a key, each with the number of replicas that the key had then. */
+/** The copies of a key's replicas. Each maps to the key's replication factor in the layout that its store knew. */
 export type ReplicaCopies = ReadonlyMap<StoreCopy, number>;
 
 /** Whether every majority of a key's replicas includes one of these copies. */
@@ -34,12 +37,12 @@ export class HashRingCache {
   }
 }
 
-/** One layout, with the namespace's placement in it. During a layout change, there is an old side and a new side. */
+/** A layout, and the namespace's placement in it. A layout change has two sides: the old one and the new one. */
 type Side = readonly [PlacementTable, Placement];
 
 /**
- * Determines which stores' backups (*copies*) are replicas of each key of a namespace. For each copy, it uses the
- * layout that the store knew at the time, which may be an earlier one.
+ * Finds the `ReplicaCopies` of each key of a namespace. The stores were backed up at different times, so each copy is
+ * judged by the layout that its own store knew.
  */
 export class ReplicaMap {
   readonly #definition: Definition;
@@ -49,8 +52,8 @@ export class ReplicaMap {
   readonly #byPartition: ReplicaCopies[] = [];
 
   /**
-   * `definition` has the placement with which the namespace was created. `latest` is the newest layout in the backup.
-   * A layout has `running`, the state of its latest change, only if it has been changed.
+   * `definition` has the placement with which the namespace was created. `latest` is the newest layout in the backup. A
+   * layout's `running` describes its last change, even a finished one, and is unset if it has never changed.
    */
   constructor(
     id: NamespaceId,
@@ -61,8 +64,8 @@ export class ReplicaMap {
   ) {
     this.#definition = definition;
     this.#sides = copies.map((copy) => {
-      // A copy has no layout if it was made before the first layout was agreed. If `latest` records no change, it is
-      // used instead. Otherwise the copy counts as a replica of no key.
+      // A copy has no layout if it was made before the first layout was agreed. If the layout has never changed,
+      // `latest` is that first layout. Otherwise the copy counts as a replica of no key.
       const layout = copy.layout ?? (latest?.running ? undefined : latest);
       return [copy, layout ? servingSides(layout, id, definition.placement, rings) : []];
     });
@@ -75,7 +78,10 @@ export class ReplicaMap {
     return this.#replicasOfPartition(partitionOf(xxh3Hashes.text, key, this.#definition.partitionBy));
   }
 
-  /** Whether each key is in a complete copy. The latest value of a strong key is only on a majority of its replicas. */
+  /**
+   * Whether the complete copies have every key. An eventual key needs one replica. A strong key needs one from every
+   * majority, because only a majority is sure to have its latest value.
+   */
   get hasEveryKey(): boolean {
     return this.#partitions.every((partition) => {
       const replicas = this.#replicasOfPartition(partition);
@@ -87,7 +93,7 @@ export class ReplicaMap {
     });
   }
 
-  /** Whether `isChosen` holds for the replicas of at least one partition. */
+  /** Whether the replicas of at least one partition satisfy the predicate. */
   someReplicaSet(isChosen: (replicas: ReplicaCopies) => boolean): boolean {
     return this.#partitions.some((partition) => isChosen(this.#replicasOfPartition(partition)));
   }
@@ -111,8 +117,8 @@ export class ReplicaMap {
 }
 
 /**
- * The sides whose replicas have all their keys. During a layout change, that is the old side until its replicas clean
- * up, and the new side once its replicas take part in quorums.
+ * The sides whose replicas can be relied on to have all their data. During a layout change, the old side qualifies
+ * until it starts to delete the moved keys. The new side qualifies once it has copied them, and takes part in quorums.
  */
 function servingSides(
   { regions, running }: LayoutDefinition,
@@ -120,16 +126,16 @@ function servingSides(
   initialPlacement: Placement,
   rings: HashRingCache,
 ): readonly Side[] {
-  // `running` is the state of the latest layout change, from the layout `before` to the layout `after`.
   if (!running) return [[rings.placementTableFor(regions), initialPlacement]];
-  // If that change gives the namespace a new `placement`, `movingFrom` is the old one.
+  // If the change also gives the namespace a new `placement`, `movingFrom` is the old one.
   const { placement, movingFrom = placement } = effectivePlacement(running, id, initialPlacement);
   if (running.phase === 'stable') return [[rings.placementTableFor(regions), placement]];
-  // Which layout's replicas keep the data in this phase (`stored`), and which form its quorums (`deciding`).
+  // Which side keeps the data in this phase (`stored`), and which forms quorums (`deciding`): 'before', 'after' or
+  // 'both'.
   const { stored, deciding } = PHASE_RULES[running.phase];
   const sides: Side[] = [];
-  // A cancelled change runs in reverse, so `before` is then the abandoned layout. If only `after` forms quorums, the
-  // stores of `before` may never have received their keys.
+  // Cancelling a change from layout A to B starts a change from B (`before`) back to A (`after`). If A forms quorums
+  // alone, the cancellation may have come before B had copied its keys, so B does not qualify.
   if (stored !== 'after' && !(running.isCancelled && deciding === 'after'))
     sides.push([rings.placementTableFor(running.before), movingFrom]);
   if (deciding !== 'before') sides.push([rings.placementTableFor(running.after), placement]);

@@ -1,3 +1,6 @@
+// Counts how many keys a restore would add, overwrite, remove and keep, for the plan that the operator reviews. It
+// compares the backup with the *live* keys: those in the running cluster.
+
 import { joinByKey } from '../compare/compare-live.ts';
 import { haveSameValues } from '../compare/compare-reads.ts';
 import type { RestoreCluster } from '../contract/dependencies.ts';
@@ -5,8 +8,9 @@ import type { ReturnedValue } from '../contract/live-key.ts';
 import type { PlannedNamespace, RestorePlan } from './restore-plan.ts';
 
 /**
- * A restore's effect on the live keys of a namespace, or on those with its prefix. `kept` includes keys that equal the
- * backup.
+ * The counts for one namespace. If the restore is limited to a key prefix, only keys with that prefix count. A live key
+ * is `kept` if the restore leaves it alone, or writes the same values again. `notCounted` says why there are no counts:
+ * the time ran out, or the keys could not be read.
  */
 export type KeyChanges =
   | Readonly<Record<'added' | 'overwritten' | 'removed' | 'kept', number>>
@@ -15,13 +19,13 @@ export type KeyChanges =
 interface Counting {
   readonly cluster: Pick<RestoreCluster, 'list'>;
   readonly nowMs: number;
-  /** Aborts the counting of all namespaces. */
+  /** Ends the counting when its time is up. All namespaces share that time. */
   readonly signal: AbortSignal;
 }
 
 /**
- * Compares a plan with the live keys, by namespace. It never fails, because an unreadable namespace may be the reason
- * for the restore.
+ * Returns the counts by the name of the live namespace. It never fails, because an unreadable namespace may be the
+ * reason for the restore.
  */
 export async function countKeyChanges(plan: RestorePlan, counting: Counting): Promise<ReadonlyMap<string, KeyChanges>> {
   const changes = new Map<string, KeyChanges>();
@@ -32,6 +36,10 @@ export async function countKeyChanges(plan: RestorePlan, counting: Counting): Pr
   return changes;
 }
 
+/**
+ * Counts for the backup's namespace `from`, which is restored to the live namespace `into`. `keys` is the number of
+ * keys in the backup, of which `expired` have expired since. `wanted` is what the operator asked to restore.
+ */
 async function count(
   { from, into, keys, expired, isIntoEmpty }: PlannedNamespace,
   { wanted, rows }: RestorePlan,
@@ -39,7 +47,8 @@ async function count(
 ): Promise<KeyChanges> {
   const counts = { added: 0, overwritten: 0, removed: 0, kept: 0 };
   if (isIntoEmpty) return { ...counts, added: keys - expired };
-  // A restore of kind `keys` writes into the live namespace, and removes nothing. The other kinds replace it whole.
+  // A restore of kind `keys` removes nothing, and overwrites only with `replace`. The other kinds replace the whole
+  // namespace.
   const { prefix, replace } = wanted.kind === 'keys' ? wanted : { prefix: '', replace: true };
   const isUnexpired = ({ expiresAtMs }: Pick<ReturnedValue, 'expiresAtMs'>): boolean =>
     expiresAtMs === null || expiresAtMs > nowMs;

@@ -1,8 +1,12 @@
-// An *attempt* is one try to commit a transaction. It stores an *intent* (a provisional write) on each of its keys, and
-// has committed once all are chosen. Otherwise it is *dropped*. *Resolving* turns an intent into the key's value, and
-// leaves a commit marker for a while. Both intents and commit markers are called *markers*. An attempt is *cleaned up*
-// once all its markers are gone.
-// Numbered rules are those of docs/internals/transactions.md.
+// Reads strong keys that a transaction may be writing. Numbered rules are those of docs/internals/transactions.md.
+//
+// An *attempt* is one try to commit a transaction. It stores an *intent* (a provisional write) on each of its keys. It
+// has committed once all its intents are chosen, and is *dropped* if that can no longer happen. No single record holds
+// that outcome, so a reader that finds an intent must look at the attempt's other keys.
+//
+// After a commit, each intent is *resolved*: it becomes the key's value, and leaves a commit marker as proof for the
+// other keys. Intents and commit markers are both called *markers*. Finally the attempt is *cleaned up*: all its
+// markers are removed.
 
 import { namespaceIdOf, plainKeyOf, type RecordKey, recordKey } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
@@ -86,9 +90,9 @@ interface Collaborators {
 }
 
 /**
- * Reads registers with their transaction markers, locally or at the nearest replica, and determines which
- * value a reader sees if there is an intent. Only the stores of an attempt's keys are notified of its
- * outcome, so a replica's response includes the outcomes that it knows.
+ * Reads registers locally or at the nearest replica, and determines which value a reader sees if there is an intent. A
+ * known outcome (`statusCache`) saves the reads of the other keys. Only the stores of an attempt's keys are notified of
+ * the outcome, so a replica passes on the outcomes that it knows in its responses.
  */
 export class IntentReads {
   readonly #context: Dependencies;
@@ -100,10 +104,10 @@ export class IntentReads {
   }
 
   /**
-   * A linearizable read of the value that clients see, which takes the outcome of any intent into account.
-   * `droppedId` names an attempt that was judged dropped before the read started. An attempt that has committed and
-   * been cleaned up looks dropped too, but leaves no intent. So if the read finds its intent, the attempt really was
-   * dropped, and the intent is ignored without reading the other keys.
+   * A linearizable read of the value that clients see.
+   * `droppedId` names an attempt that looked dropped before the read started: it either was dropped, or had committed
+   * and been cleaned up. In the second case it has no intent left. So if the read finds its intent, the attempt was
+   * dropped, and the other keys need not be read.
    */
   async read(call: OperationCall, droppedId?: string): Promise<RegisterValue | null> {
     const stored = await this.readStoredValue(call);
@@ -198,7 +202,8 @@ export class IntentReads {
         result: undefined,
       }));
     const count = removalCountOf(store, id);
-    // A store that does not count toward quorums proves nothing. `epoch` is the version number of the layout.
+    // A store that does not count toward quorums may have missed the key, so it gives no stamp. The store's id and the
+    // layout's version (`epoch`) are in the stamp because a new disk or layout can also make a key vanish.
     return count !== undefined && this.#context.status.countsTowardQuorum
       ? `${store.id} ${catalog.layout.epoch} ${count}`
       : null;
