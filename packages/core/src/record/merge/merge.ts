@@ -1,6 +1,6 @@
 // Merges two replicas' records of an eventual key: their siblings, ledgers and *changes* (the CRDT entries of partial
-// updates). Replicas can hold different bytes for one sibling, called *variants*, and the merge picks the same variant
-// on each.
+// updates). Two replicas can hold different bytes for the same sibling, for example if only one has compressed it.
+// Of these *variants*, every replica keeps the same one (`forms.ts`).
 
 import { sameDot } from '../causality/dot.ts';
 import { covers, descends, EMPTY_VECTOR, join, type VectorLookup } from '../causality/version-vector.ts';
@@ -35,12 +35,13 @@ const NO_CHANGES: MergedChanges = {
 };
 
 /**
- * Merges another store's record into the local record. A sibling or a change is kept if the other side has it too, or has not
- * seen its dot. The vectors are joined by maximum. The merge is commutative, associative and idempotent.
- * This store's `claims` (replication watermarks) keep late and duplicate messages from resurrecting old values, even
- * after the record was removed (Gonçalves et al., *DottedDB*, 2017). Suppose that the claim on store A is 20, and A's
- * write 15 arrives. It was merged here before. If the local record lacks it, it has been replaced, so it is not added
- * again. Pass an empty vector to merge only the two records.
+ * Merges another store's record into the local record. A sibling or a change is kept if the other side has it too, or
+ * has not seen its dot. The vectors are joined by maximum. The merge is commutative, associative and idempotent.
+ *
+ * This store's `claims` keep late and duplicate messages from resurrecting old values, even after the record was
+ * garbage-collected (Gonçalves et al., *DottedDB*, 2017). Suppose that the claim on store A is 20, and A's write 15
+ * arrives. It was merged here before. If the local record lacks it, it has been replaced, so it is not added again.
+ * Pass an empty vector to merge only the two records.
  */
 export function mergeRecords(
   local: VersionedRecord | undefined,
@@ -130,10 +131,9 @@ function mergedChangesOf(
 type VariantComparator = (one: Sibling, other: Sibling) => number;
 
 /**
- * A cheaper `compareSiblingVariants` for records without changes. Their variants normally differ only in compression:
- * after an import, one replica may hold the value uncompressed. The compressed variant wins on all replicas.
- * The full comparison is still needed if a write has stored the value again with changes applied (at the time
- * `causal.foldedMs`), or if only one variant has the metadata in `causal`.
+ * A cheaper `compareSiblingVariants` for records without changes, which prefers the compressed variant. That suffices
+ * unless a variant was *folded* (stored again with changes applied, at the time `causal.foldedMs`), or an import has
+ * dropped the `causal` metadata of one variant.
  */
 function compareCompression(one: Sibling, other: Sibling): number {
   if (one.causal?.foldedMs || one.causal?.foldedMs !== other.causal?.foldedMs)

@@ -1,5 +1,8 @@
-// Finds overruled deletes and field removals. A delete or a removal that loses a conflict has no value
-// that could be a sibling, so it is reported to readers separately from the values.
+// Finds the deletes and field removals that were *overruled*: the key or field still shows, because a concurrent write
+// won. They have no value that could be listed as a sibling, so reads report them separately.
+//
+// A key is written by puts, which store a whole value, and by *edits* (partial updates), which add CRDT entries called
+// *changes*. See "Overruled deletes and removals" in docs/internals/changes.md.
 
 import { sameDot } from '../causality/dot.ts';
 import type { CrdtEntry } from '../entries/crdt-entry.ts';
@@ -21,8 +24,9 @@ export function findOverruledRemovals(
   const { siblings } = record;
   const { lostRemovals = NONE } = winner;
   if (lostRemovals.length === 0 && !siblings.some(isTombstone)) return NONE;
-  // If the put that stored `winner` omits a field, `lostRemovals` can list that as a removal, under the put's dot. With
-  // concurrent values, such entries are dropped: the put may lack the field because only another value ever had it.
+  // A put can lose a removal too: a client reads `{a, b}` and puts `{a}`, while an edit sets `b`. `winner` is then that
+  // put with `b` added, and `lostRemovals` lists `b` under the put's dot. But if there are several values, `b` may have
+  // belonged only to another of them, so the put's removals are not reported.
   const hasRivalValues = siblings.filter((one) => !isTombstone(one)).length > 1;
   const removals = hasRivalValues ? lostRemovals.filter(({ dot }) => !sameDot(dot, winner.dot)) : lostRemovals;
   const deletes = lostDeletes(record, viewOptions).map(({ dot, timeMs }) => ({ path: KEY_PATH, dot, timeMs }));
@@ -30,15 +34,15 @@ export function findOverruledRemovals(
 }
 
 /**
- * The tombstones that lost. A put drops the tombstones that it finds, so a tombstone alongside a stored value is
- * concurrent with it, and has lost. An edit (partial update) keeps tombstones, even if it re-creates the key. So
- * without a stored value, a tombstone has lost only if a visible edit was made without knowledge of the delete.
+ * The tombstones that lost. A put replaces the tombstones that it finds, so a tombstone alongside a stored value is
+ * concurrent with that value, and has lost. An edit keeps tombstones, even when it re-creates the key. So if no stored
+ * value is visible, a tombstone has lost only if a visible edit was made without knowledge of the delete.
  */
 function lostDeletes(record: VersionedRecord, viewOptions: ViewOptions): readonly Sibling[] {
   const tombstones = record.siblings.filter(isTombstone);
   const tombstonesOverruledBy = (changes: readonly CrdtEntry[] = NONE) =>
     tombstones.filter((tombstone) => changes.some((change) => isOfDeletedKey(change, tombstone)));
-  // A fast path for a counter or a hash that was deleted and created again.
+  // Avoid building the view for a counter or hash that edits have simply re-created after the delete.
   if (
     tombstones.length === record.siblings.length &&
     tombstonesOverruledBy(record.changes?.keyLevelChanges).length === 0
@@ -53,11 +57,11 @@ function lostDeletes(record: VersionedRecord, viewOptions: ViewOptions): readonl
 }
 
 /**
- * Whether a change (the CRDT entry of an edit) was made to the key that the tombstone deleted, rather than to a
- * re-created key. An edit that found the key deleted has a later timestamp than the tombstone (rule 3 of
- * docs/internals/changes.md), and starts a later incarnation, that is, a new lifetime of the key (rule 9).
- * An incarnation is identified by its start time. If regions created the key concurrently, it has several, from
- * `firstMs` to `lastMs`. The tombstone's incarnation is in its `causal` metadata, which old releases did not write.
+ * Whether a change was made to the key that the tombstone deleted, rather than to a re-created key. An edit that finds
+ * the key deleted gets a later time than the tombstone, and starts a new *incarnation* (lifetime) of the key. So the
+ * change belongs to the deleted key if its time is not later, or if its incarnation did not start later.
+ * An incarnation's start is a range, `firstMs` to `lastMs`, because several regions may create the key concurrently.
+ * Writes of old releases record no incarnation, so only their times are compared.
  */
 function isOfDeletedKey({ kind, timeMs, incarnation }: CrdtEntry, { timeMs: deletedMs, causal }: Sibling): boolean {
   // A mark only records how much of a counter was overwritten. It shows no data, so it cannot overrule a delete.

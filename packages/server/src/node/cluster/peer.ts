@@ -19,8 +19,11 @@ import { NoticeCount } from './notice-count.ts';
 
 /**
  * What this node knows about one other node: its connection, its latency, and the last reported state of its store.
- * A store *decides* a key if it serializes the key's read-modify-writes in its region. A *notice* is the message that
- * tells a replica which value Paxos has chosen. A *grade* rates a disk or link, from healthy to very slow.
+ * The fields use these terms:
+ * - A *grade* rates a disk or link, from healthy to very slow.
+ * - A store *decides* an eventual key if it serializes the key's read-modify-writes in its region.
+ * - A *notice* tells a replica at once which value Paxos has chosen for a strong key. The proposer's replication stream
+ *   delivers the value too, but up to `CHOSEN_VALUE_DELAY_MS_MAX` later.
  */
 export class Peer {
   readonly node: NodeName;
@@ -63,7 +66,10 @@ export class Peer {
   /** The number of the latest write of the peer's store, as last reported. `NO_SEQUENCE` is 0. */
   sequence: Sequence = NO_SEQUENCE;
   isBootstrapped = false;
-  /** The id of the peer's store, if the peer reports that the store was retired and is back with a disk that has never been bootstrapped. */
+  /**
+   * Set if the peer reports that its store was retired, and is back with a disk that has never been bootstrapped. The
+   * report applies only while this id equals `storeId`.
+   */
   neverBootstrappedStoreId: StoreId | undefined;
   /** Whether the peer's last ping reported that its store is being bootstrapped onto an empty disk, or after corruption. */
   lacksFormerData = false;
@@ -81,9 +87,10 @@ export class Peer {
   /** Whether the peer's store is a database, which may have a cache. */
   isStoreShared = false;
   /**
-   * For a peer that shares this node's PostgreSQL store: the timeline that it last confirmed as unused. A failover
-   * starts a new timeline. If the new primary fails and the old one is back, the nodes may return to the old primary,
-   * but only if none of them has used the new timeline. The times are on this node's clock.
+   * Only for a peer that shares this node's PostgreSQL store. A failover starts a new timeline. If the new primary then
+   * fails and the old one is back, the nodes may return to the old primary, but only if none of them has used the new
+   * timeline. This is the peer's report that it has not, with its times (`connectedAtMs`, `learnedAtMs`) converted to
+   * this node's monotonic clock.
    */
   unusedTimeline: (Omit<UnusedTimeline, 'abandon' | 'timeline'> & Pick<Timeline, 'number' | 'system'>) | undefined;
   /** The sequence up to which all other stores have acknowledged the writes of the peer's store (`storeId`). */
@@ -123,20 +130,18 @@ export class Peer {
   /** The monotonic time at which the peer last connected. */
   connectedAtMs = Number.NEGATIVE_INFINITY;
   /**
-   * The monotonic time as of which this store is known to have every chosen register value of the peer's store. It can lag behind
-   * `caughtUpAsOfMs`, the equivalent for other writes, because replication may send a value up to
-   * `CHOSEN_VALUE_DELAY_MS_MAX` after consensus chose it. So a store that has merged the peer's whole replication
-   * stream may still lack the value.
+   * Like `caughtUpAsOfMs`, for the values that the peer's store has had chosen for strong keys. It lags behind
+   * `caughtUpAsOfMs` while notices may have been missed.
    */
   registersCaughtUpAsOfMs: number | undefined;
-  /** Whether, as of the peer's last ping, it could not send a recent notice, or a recent notice was lost on the way. */
+  /** Whether the peer's last ping showed that a recent notice from it was not sent, or was lost on the way. */
   hasUndeliveredNotices = false;
   /**
-   * Set by `hasUndeliveredNotices` and by a new connection, but lasts longer: until replication is known to have made
-   * up for the missed notices. It is not cleared while the peer reports `unstreamed.registers`.
+   * Whether this node may lack a chosen value because it missed the peer's notice. Set with `hasUndeliveredNotices`,
+   * and by each new connection. Cleared once the peer's replication stream is known to have delivered such values.
    */
   mayLackNotices = false;
-  /** Counts the notices of chosen values between the two nodes. Each connection has its own count. */
+  /** Counts the notices on the current connection, to detect lost ones. */
   notices = new NoticeCount();
   /** Whether the peer knows of data that replication does not deliver. */
   unstreamed: Unstreamed = ALL_STREAMED;
@@ -174,8 +179,9 @@ export interface ReportedGrades {
   /** How long a commit takes on the peer's store. */
   readonly commitMs: number;
   readonly disk: Grade;
-  /** The grade of most of the peer's links, or of its CPU. `link` rates only the peer's link to this node. */
+  /** The grade that most of the peer's links have, or that of its CPU if worse, because CPU delays slow all links. */
   readonly links: Grade;
+  /** The grade of the peer's link to this node. */
   readonly link: Grade;
   /** Whether the problem that `link` shows has lasted long enough to be reported to operators. */
   readonly isLasting: boolean;

@@ -21,16 +21,19 @@ type Dependencies = Pick<
 >;
 
 /**
- * When a majority of a strong key's replicas has lost its data, the key is not served until an operator accepts that
- * *loss*. Until then the loss is *open*. This function implements `meridian layout accept-loss`: it accepts the open
- * losses known to this node. The affected keys are then served again, with raised versions: if versions 8 and 9 of a
- * key were lost, its next write must not get version 8 again.
+ * Implements `meridian layout accept-loss`. When a majority of a strong key's replicas has lost its data, the nodes
+ * record a *loss*, and stop serving the key. The loss is *open* until an operator accepts it.
  *
- * In these cases it assumes that all stores were rolled back to a snapshot, and raises the versions of all strong
- * namespaces:
- * - No loss is open. Disks that were all rolled back together cannot detect that, so they report no loss.
+ * If versions 8 and 9 of a key were lost, its next write must not get version 8 again. So each loss has a `mark`, a
+ * number derived from the clock that exceeds all earlier versions. To accept a loss is to make each affected namespace
+ * issue only versions above the mark. A node serves the keys again as soon as it sees that change.
+ *
+ * This function accepts the open losses known to this node. In three cases it also assumes that all stores were rolled
+ * back to a snapshot, and so raises the versions of all strong namespaces, which the result lists in `raised`:
+ * - No loss is open. Disks that were all rolled back together cannot detect their loss.
  * - An open loss is a rollback, which may have affected more stores than it names.
- * - This node runs on a fenced disk. Returning to that disk discards the writes to the disk that replaced it.
+ * - This node runs on a fenced disk, which lacks the writes made to its replacement. If the cluster has no other store,
+ *   `reinstateOnlyStore` lifts the fence. Otherwise it throws.
  *
  * When this resolves, all connected nodes know of the acceptance. If it fails partway, the remaining losses stay open,
  * and are still reported.
@@ -48,10 +51,8 @@ export async function acceptLoss(
   const assumedRollbacks =
     unaccepted.length === 0 || unaccepted.some(({ isRollback }) => isRollback) ? [describeRollbackOfAll(context)] : [];
   const lossesToAccept = [...unaccepted, ...assumedRollbacks];
-  // Record each open loss again (`learn`), now with the ids of the disks to fence (`shutOut`).
+  // Fence the lost disks, by recording each open loss again with their ids in `shutOut`.
   await losses.learn(unaccepted.map((loss) => ({ ...loss, shutOut: replacedIds(context, loss.stores) })));
-  // A loss's `mark` is a version number, derived from the time of its detection. The loss counts as accepted in a
-  // namespace once the namespace's definition requires all new versions to be above the mark.
   const mark = Math.max(...lossesToAccept.map((loss) => loss.mark));
   try {
     await Promise.all(
@@ -61,8 +62,7 @@ export async function acceptLoss(
         ),
       ),
     );
-    // The cluster's definitions are stored in `CATALOG_NAMESPACE`. Its loss is accepted in the agreed layout instead:
-    // `lossesAcceptedBelow` covers all losses with a lower mark.
+    // `CATALOG_NAMESPACE`, which stores the definitions, has none itself. The layout records its acceptance.
     if (lossesToAccept.some(({ namespaces }) => namespaces.includes(CATALOG_NAMESPACE))) {
       const agreed = await agreement.ensureAgreedLayout(options);
       await agreement.change(options, (current = agreed) => ({
@@ -78,8 +78,8 @@ export async function acceptLoss(
   } catch (error) {
     throw withAdvice(error);
   }
-  // A recorded loss blocks strong keys on every node that has not learned the raised versions. So record the assumed
-  // rollback only now, when that affects just the nodes that were unreachable.
+  // Record the assumed rollback last. A loss blocks strong keys on each node that has not yet seen the raised versions.
+  // Recorded earlier, it would have blocked all nodes. Now it blocks only those that were unreachable.
   if (assumedRollbacks.length > 0) await losses.learn(assumedRollbacks);
   const accepted = {
     stores: storesNamedInLosses(unaccepted),
@@ -93,7 +93,7 @@ export async function acceptLoss(
   return accepted;
 }
 
-/** Replaces the usual advice to retry later, because a store that was rolled back may be waiting for a node that has not been started. */
+/** Replaces the advice to retry later, which does not help if a rolled-back store is waiting for a stopped node. */
 function withAdvice(error: unknown): unknown {
   if (!(error instanceof MeridianError) || error.code !== 'QUORUM_UNAVAILABLE') return error;
   const { required, reached, missingRegions } = error.figures;

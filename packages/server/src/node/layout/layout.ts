@@ -1,8 +1,9 @@
 // The entry file of layout/: the layout that the nodes agree on, retired stores, and rebalancing.
 // Other directories import only this file.
-// A store is *retired* when an operator declares it lost. Rebalancing is an online layout change. It runs in phases,
-// which are numbered by an `epoch`. Each phase starts once all stores have finished their work for the previous phase.
-// `running` describes such a change: the old layout, the new layout and the current phase.
+//
+// Rebalancing takes the running cluster from one layout to another, in phases that are numbered by an `epoch`. Each
+// phase starts once all stores have finished their work for the previous one. A `RunningLayout` describes such a
+// change: the old layout, the new layout and the current phase. docs/internals/placement.md explains the phases.
 
 import { LAYOUT_DEFINITION_NAME, type RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
 import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
@@ -35,8 +36,9 @@ import { StorePhaseRunner } from './rebalance/store-steps.ts';
 import { cancelIfStranding } from './rebalance/stranded-check.ts';
 import { ReturnedStore } from './returned-store.ts';
 
-// Exported separately, because they are needed before `buildLayout` can run. `buildStrandingGuard` makes Paxos
-// acceptors reject a namespace that a running layout change would leave without replicas.
+// These are needed before `buildLayout` can run. `leaveFormerCluster` lets a copy of a store start as a separate
+// cluster. `buildStrandingGuard` makes Paxos acceptors reject a namespace that a running layout change would *strand*:
+// leave without replicas.
 export { leaveFormerCluster } from './former-cluster.ts';
 export { buildStrandingGuard } from './stranded-namespaces.ts';
 
@@ -124,15 +126,15 @@ export function buildLayout(context: Dependencies, collaborators: Collaborators)
     linkOwner,
     identity,
     // This store's work in each phase. Each function resolves to whether the work is done.
-    // - `announced`: checks that the change leaves no namespace without replicas, and cancels it otherwise.
+    // - `announced`: cancels the change if it would strand a namespace.
     // - `copying`: copies the keys that this store gains from their old replicas.
     // - `rewriting`: merges the other stores' earlier writes, and proposes moved strong keys to their new replicas.
     // - `switched` (only the new replicas form quorums now): merges the other stores' earlier writes again. Also waits
     //   until this store's own Paxos proposals for moved keys are finished at the new replicas (`hasHandedOver`).
     // - `cleaning`: deletes the keys that have moved to other stores.
     workByPhase: {
-      // A read lease lets a node read strong keys locally. The change stays in its first phase until all such leases
-      // have expired, because they were granted by majorities of the old layout.
+      // First wait for the read leases (`grants`) to expire. They let nodes read strong keys locally, and were granted
+      // by majorities of the old layout.
       announced: (running) =>
         grants.haveLeasesExpiredBefore(running.epoch)
           ? cancelIfStranding(context, agreement, definitions, running)
@@ -150,8 +152,8 @@ export function buildLayout(context: Dependencies, collaborators: Collaborators)
       },
     },
     saveChosenLayout: () => {
-      // Record on disk immediately that consensus has chosen this layout. The chosen flag would otherwise stay in
-      // memory for some seconds, and delay every phase of the layout change by that long.
+      // Flag the layout's row on disk as chosen by Paxos right away. The flag is normally written some seconds later,
+      // which would delay every phase.
       const saving = learner.writeFlagNow(LAYOUT_KEY);
       if (saving) inBackground(log, 'saving the layout', saving);
     },

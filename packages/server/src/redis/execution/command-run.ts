@@ -1,8 +1,11 @@
-// Executes a *run*: consecutive commands of one Redis connection, committed together as one atomic step. Unlike a
-// transaction, a run must behave as if each command had run separately. If `SET a`, `SET b` is rejected because the
-// client may not write `b`, then `a` must still be set. So a rejected run is split (`cut`) and retried, until each
-// command has the outcome that it would have had alone.
-// A `plain` command is a `GET`, an unconditional `SET` or a single-key `DEL`: one node operation on one key.
+// Executes a *run*: consecutive commands of one Redis connection, batched into one atomic read or commit (a *step*).
+// Unlike a transaction, a run must behave as if each command had run separately. If `SET a`, `SET b` is rejected
+// because the client may not write `b`, then `a` must still be set. So the caller splits a rejected run and retries
+// the parts, until each command has the outcome that it would have had alone.
+//
+// A `plain` command (`GET`, unconditional `SET`, single-key `DEL`) maps directly to one operation of a step. Other
+// commands need `readAndWrite`, which runs them on in-memory copies of their keys.
+// Each command is given as a `CommandWork`, whose `readOnlyKeyspace` is set only if the command is read-only.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { KeyMap } from '@meridian/core/base/key-map';
@@ -20,13 +23,10 @@ export type CommandRunOutcome =
   | { readonly kind: 'answered'; readonly replies: readonly SingleReply[] }
   /** Nothing was done. The run must be split before the command at each of these indexes. */
   | { readonly kind: 'cut'; readonly splitIndexes: readonly number[] }
-  /** Nothing was done, and a shorter run could not be one atomic step either. */
+  /** Nothing was done, because this node's store lacks some of the keys. The commands must run separately. */
   | { readonly kind: 'no-steps' };
 
-/**
- * The most attempts of a run while other writes keep intervening between its read and its commit. After that, the run
- * is retried with all keys locked, or is split into single commands.
- */
+/** How often a run is attempted while other writes keep changing its keys between its read and its commit. */
 const ATTEMPTS_MAX = 3;
 const CONTENDED = new RedisError('ERR There is too much contention on these keys. Try again later.');
 const READ_NOT_EXECUTED = rejection(
@@ -49,7 +49,7 @@ const keysOf = ({ keys }: CommandWork): readonly string[] => keys as readonly st
 
 const onlyKeyOf = (work: CommandWork): string => keysOf(work)[0] as string;
 
-/** The number of leading commands that can form a run. */
+/** How many leading commands form the next run. A command that cannot run on in-memory copies runs alone. */
 export function nextRunLength(works: readonly CommandWork[]): number {
   let keys = 0;
   for (let at = 0; at < works.length; at++) {
@@ -89,8 +89,8 @@ function run(client: Client, works: readonly CommandWork[], replies: SingleReply
         replies.push(client.toErrorReply(thrown));
       }
     });
-  // A run of only `GET`s reads its keys directly. In a strong namespace, it is worth deduplicating the keys first,
-  // which `toPlainRun` does.
+  // A run of only `GET`s skips `toPlainRun`, unless the namespace is strong. Reads cost more there, so it pays to
+  // remove duplicate keys.
   if (!space.seemsStrong && works.every(({ readOnlyKeyspace }) => readOnlyKeyspace))
     return space.getAll(works.map(onlyKeyOf), addReplies);
   const plain = toPlainRun(works);
@@ -178,8 +178,8 @@ async function readAndWrite(client: Client, works: readonly CommandWork[], repli
   const replaced = findOverwrittenKeys(works);
   const read = keys.filter((key) => !replaced.has(key));
   const step = async (unlocked: readonly string[]): Promise<void> => {
-    // The attempts are limited wherever other writers could force retries without end: if some keys are read without a
-    // lock (`unlocked`), or if there is a single key, which unlike a transaction's keys gets no reservation.
+    // A step that locks several keys also reserves them under contention, so it eventually commits. With `unlocked`
+    // keys, or with a single key, which gets no reservation, other writers could force retries without end.
     let attemptsLeft = unlocked.length > 0 || keys.length === 1 ? ATTEMPTS_MAX : Number.POSITIVE_INFINITY;
     // Counts the replies' bytes against the size and memory limits.
     let replySize = new ReplySizeTracker(client);
@@ -192,6 +192,7 @@ async function readAndWrite(client: Client, works: readonly CommandWork[], repli
         ? runWithWrites(client, works, copies, replySize, replies)
         : runEachOnCopies(client, works, copies, replySize, replies);
     };
+    // `isTentative` keeps a rejection out of the metrics, because the run is then retried in parts.
     await runAtomicStep(client, read, onCopies, {
       replaced: [...replaced],
       isReadOnly: writtenKeys.size === 0,
@@ -217,8 +218,8 @@ function findOverwrittenKeys(works: readonly CommandWork[]): ReadonlySet<string>
 }
 
 /**
- * Runs commands of which some write. A step writes only the net result, so after `DEL k`, `SET k`, or the reverse,
- * `WATCH` and other regions would miss the delete.
+ * Runs commands of which some write. Only their net result is committed. So `DEL k`, `SET k` must not share a run, in
+ * either order: `WATCH` and other regions would miss the first of the two writes.
  * @throws MustSplit if the commands both create and delete a key
  */
 async function runWithWrites(

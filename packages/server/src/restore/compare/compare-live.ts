@@ -13,9 +13,7 @@ const PENDING_BYTES_MAX = 64 * 1024 * 1024;
 const DIFFERENCE_BYTES = 500;
 const EXAMPLES_MAX = 3;
 
-/**
- * One namespace's result. `counts` has the number of keys per *finding*, such as `equal` or `missing` (in the backup).
- */
+/** One namespace's result. `counts` has the number of keys per *finding*, the verdict on a key. */
 export interface ComparedNamespace {
   readonly namespace: string;
   readonly counts: Record<DifferenceFinding, number>;
@@ -30,9 +28,11 @@ export interface LiveComparison {
 }
 
 /**
- * Compares all keys of a backup with those of the running cluster, while clients continue writing. It changes neither.
- * `judge-differences.ts` distinguishes a key that is wrong in the backup from a key that has changed since.
- * In `plan`, each `from` is a namespace of the backup, and `rows` reads the backup's keys, merged across its stores.
+ * Verifies a backup by comparing all its keys with those of the running cluster. It changes neither.
+ * Clients continue writing meanwhile, so a key that differs may simply have changed since the backup. If timestamps do
+ * not explain a difference, it is *pending* until `classifyDifferences` has asked the stores about the key.
+ *
+ * `plan.namespaces` lists the backup's namespaces, each as `from`. `plan.rows` reads their keys, merged across stores.
  */
 export async function compareWithLiveCluster(
   plan: ComparedBackup,
@@ -49,8 +49,8 @@ export async function compareWithLiveCluster(
   try {
     for (const name of new Set([...backedUpByName.keys(), ...(await cluster.namespaceNames())])) {
       const from = backedUpByName.get(name);
-      // A namespace that the backup has never heard of is compared as if it were empty there, because it may be missing
-      // by mistake. One that the backup knows, but that is not in the plan, gets no `id`, and is not compared.
+      // If the plan lacks a live namespace, there are two cases. If the backup has its definition, it is skipped (no
+      // `id`). Otherwise it may be missing by mistake, so it is compared as if it were empty in the backup.
       const id = from?.id ?? ((await plan.rows.hasDefinition(name)) ? undefined : await cluster.namespaceId(name));
       const isSameNamespaceLive = async (): Promise<boolean> =>
         id !== undefined && id === (await cluster.namespaceId(name));
@@ -90,8 +90,8 @@ async function compareNamespace(
     if (++counts[finding] > EXAMPLES_MAX || finding === 'equal' || finding === 'changed') return;
     examples[finding] = [...(examples[finding] ?? []), key];
   };
-  // `source` is where `rows` takes this namespace from: normally `rows` itself, but for a namespace with transactions
-  // an earlier, transaction-consistent snapshot. Its `storePoints` say where each store's backup ends.
+  // A namespace with transactions may be read from an earlier, transaction-consistent snapshot of the backup. "Since
+  // the backup" must then refer to that snapshot: to its time (`atMs`), and its position in each store (`storePoints`).
   const source = from ? rows.rowsForNamespace(from.id) : rows;
   const mayBeStrong = from?.definition.mode !== 'eventual';
   const backup = { namespace, mayBeStrong, point: source.storePoints, layoutVersion: (await source.layout())?.version };
