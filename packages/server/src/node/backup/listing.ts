@@ -1,6 +1,8 @@
-// Lists the objects of a backup, and classifies them by name as *segments* (files of rows), *packs* (tar files of
-// segments) and *sidecars* (all other objects). A *chain* is one store's series of segments: a full backup, followed by
-// incremental ones. Each segment covers the store's sequences from `after` to `upTo`.
+// Derives the structure of a backup from the names of its objects, without reading them.
+//
+// A *segment* is a file with one store's rows, for the sequences above `after`, up to `upTo`. A *chain* is a series of
+// segments: a full backup, followed by incremental ones. Older segments are combined into tar files, called *packs*,
+// and then deleted. All other objects are *sidecars*.
 
 import {
   chainDirectoryOf,
@@ -13,13 +15,13 @@ import type { BackupObject, BackupTarget } from '../../ports/backup-target.ts';
 /** A segment, or a pack if `pack` is set. `pack.segments` is the number of segments in the pack. */
 export interface Segment extends SegmentName {
   readonly object: BackupObject;
-  /** The segment's bytes, if they were extracted from a pack. In that case no object with its name needs to exist. */
+  /** The bytes of a segment that was extracted from a pack. Its own object may no longer exist. */
   readonly stored?: Uint8Array;
   /**
-   * Set on a pack, and on the segments extracted from it: the separate files that lie within the pack's range of
-   * sequences and times. Most are in the pack too, and have not been removed yet. But suppose that nodes A and B of a
-   * shared store wrote concurrently, and A's files were packed. B's files then lie in that range but are not in the
-   * pack, and B's later segments need them.
+   * Set on a pack, and on the segments extracted from it: the objects that still exist separately within the pack's
+   * range of sequences and times. Most are duplicates that await deletion, but some may not be in the pack. If nodes A
+   * and B of a shared store backed up concurrently and only A's segments were packed, B's lie in the same range, and
+   * B's later segments need them.
    */
   readonly originals?: readonly Segment[];
 }

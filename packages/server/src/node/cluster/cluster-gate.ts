@@ -13,7 +13,7 @@ import { WrappedTransport } from './wrapped-transport.ts';
  */
 const BUFFERED_MAX = 256;
 
-/** A connection whose incoming messages are not delivered to the node. */
+/** A connection to a peer that awaits its verdict, or was rejected. Its messages are not delivered to the node. */
 interface Unadmitted {
   /** The buffered messages, which are delivered if the peer is admitted. */
   readonly bufferedMessages: Message[];
@@ -21,17 +21,23 @@ interface Unadmitted {
   isUp: boolean;
 }
 
-/** What a peer reported before this node finished starting: its store's id, and whether it can reach that store. */
+/**
+ * What a peer reported before this node started: its store's id, and whether it can reach that store. A node whose
+ * database is empty uses this to detect that it has the wrong database (`store/identity/empty-database.ts`).
+ */
 interface EarlyReport {
   readonly storeId: StoreId | undefined;
   readonly reachesStore: boolean;
 }
 
 /**
- * A transport that drops all messages from a peer whose store belongs to another cluster. Each connection starts with
- * an ORIGIN message in both directions. A store's *origin* is the id and name of its cluster, and the store ids that it
- * knows. `Membership` compares the origins, and the peer is *admitted* if they match. A node may send before that
- * verdict, because the gate at the other end buffers its messages. So the check adds no round trip.
+ * Keeps the data of two clusters from mixing, as when a node is started with the wrong disk. It wraps the transport,
+ * and drops all messages from a peer whose store belongs to another cluster.
+ *
+ * Each connection starts with an ORIGIN message in both directions. A store's *origin* is the id and name of its
+ * cluster, and the store ids that it knows. `Membership` compares the origins and gives a *verdict*: the peer is
+ * *admitted* if its cluster is the `same`. Until then, the peer's messages are buffered. So a node may send without
+ * waiting for the verdict, and the check adds no round trip.
  */
 export class ClusterGate extends WrappedTransport {
   /**
@@ -67,7 +73,7 @@ export class ClusterGate extends WrappedTransport {
         if (this.#handler) this.#handler.onRejected?.(node, rejection);
         else this.#membership.onRejected(node, rejection);
       },
-      // A grade rates a peer as a relay. 0 is the best, and applies to all peers until the node has started.
+      // The transport prefers relays with a low grade. Until the node has started, all peers get the best grade.
       gradeOf: (node) => this.#handler?.gradeOf?.(node) ?? 0,
       onPartialMessage: (from) => {
         if (!this.#unadmitted.has(from)) this.#handler?.onPartialMessage?.(from);
@@ -87,7 +93,7 @@ export class ClusterGate extends WrappedTransport {
   /** Requests the origin again from peers whose ORIGIN message may have been lost. */
   onTick(): void {
     this.#applyVerdicts();
-    // `true` asks the peer to reply with its own origin. All other callers pass `false`.
+    // `true` asks the peer to reply with its own origin.
     for (const node of this.#unadmitted.keys()) this.#sendOrigin(node, true);
   }
 
@@ -105,7 +111,8 @@ export class ClusterGate extends WrappedTransport {
   }
 
   #onUp(node: NodeName, version: number): void {
-    // If the cluster's name in this store differs from the cluster file's, send only the origin until the verdict.
+    // Normally the node may send at once. But if its store and its cluster file name different clusters, it may have
+    // the wrong store, and sends only its origin until the verdict.
     const isUp = this.#handler !== undefined && !this.#membership.hasNameMismatch;
     this.#versions.set(node, version);
     this.#unadmitted.set(node, { bufferedMessages: [], isUp });
@@ -158,7 +165,6 @@ export class ClusterGate extends WrappedTransport {
     if (this.#membership.update()) for (const node of this.#versions.keys()) this.#sendOrigin(node, false);
     for (const [node, version] of this.#versions) {
       const verdict = this.#membership.verdictOn(node);
-      // The verdict says whether the peer belongs to the same cluster or to another.
       if (verdict === 'same') this.#admit(node, version);
       if (verdict === 'other') this.#reject(node);
     }

@@ -26,8 +26,8 @@ type Dependencies = Pick<
 >;
 
 /**
- * The keys for which a store has no record, and the store's claims (replication watermarks) from
- * before the lookup. The claims are empty if the store cannot vouch for its data.
+ * A peer's report of the keys that it lacks. `claims` are its claims from before it looked the keys up, and are empty
+ * if it cannot vouch for its data.
  */
 export interface Absence {
   readonly id: StoreId;
@@ -36,12 +36,12 @@ export interface Absence {
 }
 
 /**
- * Removes local records that another store has already deleted and garbage-collected. A store that was down, or
- * was restored from a snapshot, still has these records, and would resurrect deleted values.
+ * Removes local values whose deletion this store has missed, for example while it was retired, or because its disk was
+ * rolled back. The other replicas have garbage-collected the tombstones, so the values would be resurrected.
  *
- * For example, this store has write 7 of store A. A fully bootstrapped peer has merged A's writes up to 9, yet has no
- * record of the key. So the peer once had the value, and has either deleted it or lost the row. Callers assume a
- * delete only if this store may have missed the tombstone. `repair/missing-rows.ts` handles lost rows.
+ * The evidence is a key's absence at a peer. Say that this store has write 7 of store A. A peer claims A's writes up to
+ * 9, yet has no record of the key. The peer therefore once had the value, and has either deleted it or lost the row.
+ * The caller must decide which: a store that cannot have missed a tombstone keeps its value (`repair/missing-rows.ts`).
  */
 export class AbsentRecords {
   readonly #context: Dependencies;
@@ -51,14 +51,14 @@ export class AbsentRecords {
   }
 
   /**
-   * Reports to a peer which of the given keys this store should hold but has no record of. Such a key was either removed or has
-   * not arrived yet. So that the peer can distinguish the two cases, the response includes this store's claims from before the
-   * lookup. They are left empty if this store is being bootstrapped or may have lost writes.
+   * Tells a peer which of the given keys this store should hold, but lacks. The claims in the response let the peer
+   * distinguish a removed key from one that has not arrived yet. They are read before the lookup, or they could cover a
+   * write that arrived just after it.
    */
   async onCall([, keys]: AbsentCall): Promise<AbsentResult> {
     const { store, catalog, localStore, appliedSequences } = this.#context;
     const { id } = store;
-    // A store is *counted* (in quorums) if it is bootstrapped and known to have lost no writes.
+    // This store can vouch for its data if it is bootstrapped and has lost no writes, both before and after the lookup.
     const wasCounted = this.#context.status.countsTowardQuorum;
     const claims = appliedSequences.claimsIncludingOwn();
     // A key that this store gains in a layout change may be missing although the claims cover its writes.
@@ -88,9 +88,9 @@ export class AbsentRecords {
   }
 
   /**
-   * Call this after this store has copied data from `sources`. Removes a key if every source that is a replica of it
-   * has garbage-collected it. A single replica is not enough, because it may have lost the row. A replica that still
-   * has a tombstone has sent it with the copied data.
+   * Call this after this store has copied data from `sources`. Removes the keys that are absent at every source that is
+   * a replica and vouches for its data. One such source is not enough if another has the key, because the first may
+   * have lost the row. A source that still has a tombstone has sent it with the copied data.
    * @throws CallFailed, MeridianError
    */
   async removeIfGoneAtSources(
@@ -121,9 +121,8 @@ export class AbsentRecords {
   }
 
   /**
-   * Removes local values that a peer has already deleted and garbage-collected. The caller must have found that
-   * the peer has no record of `keys`, although it had merged all writes up to `claims`. Returns the keys that were
-   * handled: their record is gone, or only awaits regular garbage collection.
+   * Removes the local values of `keys` that `claims` cover. The keys must be absent at the peer that made the claims.
+   * Returns the keys whose record is now gone, or only awaits regular garbage collection.
    */
   async remove(keys: readonly RecordKey[], claims: VersionVector): Promise<ReadonlySet<RecordKey>> {
     if (keys.length === 0 || claims.size === 0) return new Set();
@@ -156,10 +155,11 @@ export class AbsentRecords {
         return [];
       }
       writes.push({ key, record: remainder ? encodeRecord(remainder) : null });
+      // The removal is dated at the store's latest sequence, so that every watcher behind it learns of a missed delete.
       return remainder ? [] : [{ key, sequence: (view.nextSequence - 1) as Sequence, vector: record.vector }];
     });
-    // Update the store's summary of what it has removed. Also record the time of this *untraced* removal, one without a
-    // tombstone, which incremental backups cannot see.
+    // Update the store's summary of removed rows. A removal without a tombstone is *untraced*: an incremental backup
+    // cannot see it. So its time is recorded too, which makes the next backup a full one.
     const metadata = new Map(
       localStore.removedSummaries.entriesAfterRemoval(view, summarizeRemovedRows(removed, catalog)),
     );
@@ -168,9 +168,8 @@ export class AbsentRecords {
   }
 
   /**
-   * Returns a local record without the values that a peer has deleted, and changes nothing on disk. The peer must be
-   * fully bootstrapped and have no record of the key. Each value that the peer's `claims` cover then counts as deleted.
-   * Without `claims`, nothing is dropped.
+   * For reads: returns the record without the values that `claims` cover, and changes nothing on disk. The key must be
+   * absent at the bootstrapped peer that made the claims.
    */
   withoutDeleted(
     key: RecordKey,
@@ -181,8 +180,8 @@ export class AbsentRecords {
     const isEventual = namespace !== undefined && namespace !== 'dropped' && namespace.mode === 'eventual';
     if (!record || !isEventual || claims.size === 0) return record;
     const remainder = withoutCollectedByPeer(record, claims);
-    // If partial updates (`changes`) remain of a deleted or expired record, leave the record unchanged. Without the TTL
-    // that expired it, they could become visible again.
+    // Dropping a part of a deleted or expired record could revive it. Say that `claims` cover the write that set its
+    // TTL, but not a later increment (one of its `changes`). Without the TTL, the increment would be visible again.
     return remainder?.changes && remainder !== record && isDeadAt(record, this.#context.clusterClock.wallMs())
       ? record
       : remainder;
@@ -190,9 +189,9 @@ export class AbsentRecords {
 }
 
 /**
- * Whether this store reports to a peer that it has nothing for a key: it has no row, or a register that has accepted no value.
- * That includes a register that only records that another replica has proposed a value. The proposal
- * may have come from the requesting peer itself, before that peer noticed that the key was deleted.
+ * Whether a key counts as absent: it has no row, or its register has accepted no value. Such a register may still show
+ * that another replica has proposed a value, but that does not prove that the key exists. The proposer may be the
+ * asking peer itself, which had not yet noticed the delete.
  */
 function holdsNothing(bytes: Uint8Array | undefined): boolean {
   return bytes === undefined || (isRegisterBytes(bytes) && decodeBallots(bytes).accepted === undefined);

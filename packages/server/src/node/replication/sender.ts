@@ -33,18 +33,23 @@ import { decodeLastWriteSequence } from './row-sources.ts';
 import { SendAhead } from './send-ahead.ts';
 import { RowShortener, type ShortenDependencies } from './shorten-rows.ts';
 
-// A *follower* is a node that replicates from this store. The store's *index of changes* lists its rows by the sequence
-// of their last write, and a follower's *cursor* is its position in that index. A batch is *whole* (`isWhole`) if it
-// reaches the end of the index. Only a whole batch advances the follower's claim, which messages call `applied`.
-// `NO_SEQUENCE` is 0, the position before the first write.
+// The sending side of replication. A *follower* is a node that asks for a stream of this store's writes.
+//
+// The store's *index* lists its rows by the sequence of their last change, and the stream reads it in that order. The
+// follower's *cursor* says how far it has got in the index. Its *claim* (`applied` in messages) says up to which
+// sequence it has all of this store's writes. The two differ because a changed row moves to the end of the index: if
+// the row of write 5 has moved to 20, a follower whose cursor is 10 still lacks write 5. So only a *whole* batch, one
+// that reaches the end of the index, advances the claim. See docs/internals/replication.md.
+//
+// Two optimizations concern slow links. `RowShortener` replaces rows with *deltas*: differences from *bases*, which the
+// follower can find in its own region. `SendAhead` and `Overtaker` send small writes past a stream that is held up.
 
 type Dependencies = Pick<NodeContext, 'calls' | 'clock' | 'log' | 'placement' | 'self' | 'status'> &
   ShortenDependencies;
 
 /**
- * The maximum time without a message to a follower while this store scans its index of changes and finds
- * nothing to send. After this time the follower gets an empty batch that reports the progress. It is well
- * below `STREAM_STALL_MS`, after which the follower would request the stream again.
+ * A long stretch of the index may have no row for a follower. After this much silence, the follower gets an empty
+ * batch. This is well below `STREAM_STALL_MS`, after which it would request the stream again.
  */
 const SILENCE_MS_MAX = 500;
 
@@ -54,12 +59,12 @@ const SILENCE_MS_MAX = 500;
  */
 const PACE_MS = 5;
 /**
- * The stores of a region divide a stream among them. So the pacing interval to another region is multiplied by its
- * number of stores, up to this limit, which keeps the batches as full as with one store.
+ * Each store of a region with many stores needs only a part of this store's writes. To keep the batches full, the
+ * pacing interval to another region is multiplied by its number of stores, up to this limit.
  */
 const PACE_MS_MAX = 50;
 
-/** With more followers than this, the rows of a commit are first grouped by replica, so that each follower sees only its own rows. */
+/** With more followers than this, a commit's rows are grouped by replica once, instead of filtered per follower. */
 const FEW_FOLLOWERS = 2;
 
 /** A follower that lags by more than this has a backlog, even if it was sent everything. See `#hasBacklog`. */
@@ -74,7 +79,7 @@ interface SentBatch {
   readonly transfer: Transfer;
 }
 
-/** This node's state for a follower: a node that reads this store's changes for its own store. */
+/** The state of the stream to one follower. */
 interface Follower {
   readonly node: NodeName;
   readonly storeName: StoreName;
@@ -85,10 +90,7 @@ interface Follower {
   readonly paceMs: number;
   /** The sequence up to which this store's index of changes has been read for the follower. */
   readTo: Sequence;
-  /**
-   * Whether the last read for this follower reached the end of the index of changes. Only then has it seen every write up to `readTo`,
-   * because a row moves to the end of the index when its key is written again.
-   */
+  /** Whether `readTo` was the end of the index when it was reached, so that a batch up to it is whole. */
   isWhole: boolean;
   /** The follower's cursor once everything that was sent has arrived. The next batch begins at this sequence. */
   sentTo: Sequence;
@@ -96,29 +98,29 @@ interface Follower {
   claim: Sequence;
   /** Whether the follower needs all records, and not only this store's own writes. */
   isBootstrap: boolean;
-  /** The last sequence of the latest batch that reached the end of the index. Only such a batch advances the follower's claim. */
+  /** The end of the latest whole batch: the follower's claim once everything that was sent has been merged. */
   lastWholeBatchTo: Sequence;
   /**
-   * Determines whether the follower is lagging: it lags while its claim is below this sequence. This is
-   * the end of the latest commit or index page that had a row for the follower.
+   * The end of the latest commit or index page with a row that the follower needs (*wants*). The follower lags while
+   * its claim is below this sequence.
    */
   wantedTo: Sequence;
   /**
-   * The sequence from which the follower's replication lag is measured. The writes between the follower's claim and this sequence do not
-   * count, because none of them has to be sent to the follower.
+   * Where the current lag began. If the claim is 10 and the first write that the follower needs is 51, this is 50, so
+   * that the age of writes 11 to 50 does not count as lag.
    */
   wantedFrom: Sequence;
   /**
-   * For measuring lag after a restart, because `CommitTimes` knows only the times of commits since startup. While its
-   * claim is below `upTo`, the follower lacks an older write, which was made at the monotonic time `atMs`.
+   * Set if the follower needed a write from before this process started, whose time `CommitTimes` does not know. While
+   * the claim is below `upTo`, the lag is measured from that write's monotonic time, `atMs`.
    */
   writeFromBeforeStart: { readonly upTo: Sequence; readonly atMs: number } | undefined;
   /** Batches that were sent and not acknowledged, in order. */
   readonly inFlight: SentBatch[];
   inFlightBytes: number;
   /**
-   * The end of the latest batch in which large rows were replaced by *deltas*: differences from other rows, the
-   * *bases*. The follower may have to wait for those bases, or fetch the rows.
+   * The end of the latest batch in which deltas saved at least `LARGE_BYTES`. Such a batch may hold up the stream,
+   * because the follower may have to wait for the bases, or fetch the rows.
    */
   largeDeltasTo: Sequence;
   /** The end of the latest batch with a large row, whether sent in full or as a delta. */
@@ -139,9 +141,8 @@ interface Follower {
 interface Collaborators {
   readonly limits: StreamLimits;
   /**
-   * Called if a follower has seen writes of this store that the disk may lack, as after a rollback to a snapshot.
-   * `isSurelyBehind` is `true` if the loss is proven, and `false` if this node may just not know the latest commits of
-   * its shared store yet.
+   * Called if a follower has seen writes of this store that the disk seems to lack, as after a rollback to a snapshot.
+   * `isSurelyBehind` is `false` for a shared store, where another node may just have committed those writes.
    */
   readonly onOwnWriteMissing: (seenByFollower: Sequence, isSurelyBehind: boolean) => void;
   /** Records on this store's disk the id of a peer that is about to be bootstrapped from this store. */
@@ -151,9 +152,8 @@ interface Collaborators {
 }
 
 /**
- * The sending side of replication: streams this store's changes to its followers. A follower that keeps
- * up gets each commit immediately, or under load within its pacing interval. A follower that is behind
- * gets batches from the store's index of changes, in sequence order.
+ * Streams this store's changes to its followers. A follower that keeps up gets each commit as it is made, at most one
+ * pacing interval later. A follower that is behind is served from the index.
  * Invariants:
  * - Only durable commits are sent.
  * - Each batch starts where the previous one ended, so the follower can detect a gap.
@@ -165,8 +165,8 @@ export class StreamSender {
   readonly #collaborators: Collaborators;
   readonly #followers = new Map<NodeName, Follower>();
   /**
-   * The stores that have requested a stream since this process started. They are tracked by store and not by node, because another node of
-   * the same store may resume the stream.
+   * The stores that may rightly know writes above `#startSequence`, and so are exempt from the rollback check in
+   * `onFollow`. They have requested a stream, through any of their nodes, or have joined since this process started.
    */
   readonly #served = new Set<StoreName>();
   readonly #commitTimes: CommitTimes;
@@ -189,9 +189,8 @@ export class StreamSender {
   }
 
   /**
-   * Keeps newly joined stores from raising a false alarm that this disk was rolled back to a snapshot. `onFollow`
-   * raises that alarm if a follower's first request claims more of this store's writes than the disk held at startup. A
-   * follower that joined since startup may rightly claim more, because it has adopted the claims of its peers.
+   * Exempts stores that have just joined the cluster from the rollback check. A new store adopts the claims of its
+   * peers, so even its first request may name writes that this store has made since startup.
    */
   onJoined(stores: Iterable<StoreName>): void {
     for (const store of stores) this.#served.add(store);
@@ -210,8 +209,9 @@ export class StreamSender {
   }
 
   /**
-   * The sequence up to which every other store has acknowledged all of this store's writes that concern it. It advances
-   * even if a follower has yet to acknowledge empty batches, or is down while nothing is written for it.
+   * The sequence up to which every other store has acknowledged the writes that it needs from this store. This can
+   * exceed the claims: a follower with claim 10 that needs none of the writes 11 to 50 counts as 50, even if it is
+   * down.
    */
   deliveredTo(): Sequence {
     const { catalog, peers, store } = this.#context;
@@ -232,9 +232,8 @@ export class StreamSender {
   }
 
   /**
-   * Sends each connected follower the batch that raises its claim to `sequence`, without waiting for a tick. Returns whether all have
-   * received it. A follower may postpone committing and acknowledging an empty batch, so the link confirms its arrival
-   * instead.
+   * For shutdown: sends each connected follower a whole batch that covers `sequence`, and returns whether all have
+   * received one. A follower may postpone acknowledging an empty batch, so the link is asked to confirm its arrival.
    */
   sendClaims(sequence: Sequence): boolean {
     const { links } = this.#context;
@@ -298,19 +297,17 @@ export class StreamSender {
     [, origin, followerId, cursor, applied, isBootstrap, stream]: Follow,
   ): void {
     if (origin !== this.#context.store.id || this.#isStopped) return;
-    // Ignore the request if the follower's store id does not match the store that the layout lists for its node, because it is then unknown
-    // which keys the follower should get.
+    // If the follower is not the store that the layout lists for its node, it is unknown which keys it should get.
     if (storeNameOf(followerId) !== storeName) return;
-    // A retired store (one that was declared lost) gets no stream. It may have missed deletes whose tombstones this store has since
-    // removed, and at the end of the stream it would wrongly report that it has merged those deletes.
+    // A retired store gets no stream. It may have missed deletes whose tombstones this store has since removed, and a
+    // whole batch would make it claim those deletes.
     if (this.#context.catalog.layout.isRetired(followerId)) return;
     const previousFollower = this.#followers.get(node);
     // Ignore a duplicate of the request. A second stream with the same number would be mixed up with the one that is running.
     if (previousFollower?.storeId === followerId && previousFollower.stream === stream) return;
-    // Detect that this store was rolled back to a snapshot: the follower has then seen writes that this store no longer
-    // has. On the follower's first request to this process, compare with the sequence that the disk held at startup.
-    // For a shared store, compare with the current sequence on every request, because another node may have sent the
-    // follower newer writes.
+    // The rollback check. If this disk started at sequence 80, and a store that this process has never served has seen
+    // 100, the disk has lost writes. A shared store also advances through its other nodes, so there every request is
+    // compared with the current sequence instead.
     const seenByFollower = Math.max(cursor, applied) as Sequence;
     if (!this.#served.has(storeName) && seenByFollower > this.#startSequence && !this.#context.store.shared)
       this.#collaborators.onOwnWriteMissing(seenByFollower, true);
@@ -482,8 +479,8 @@ export class StreamSender {
   }
 
   /**
-   * The rows of a commit that may contain a write of this store, grouped by the stores that hold them. `mustSend` is
-   * asked about a follower that has claimed nothing (`NO_SEQUENCE`) and is not bootstrapping (`false`).
+   * The rows of a commit that this store may have to send, grouped by the stores that hold them. The arguments of
+   * `mustSend` make it accept every record that has any write of this store.
    */
   #ownRowsByStore({ rows }: StoreCommit): ReadonlyMap<StoreName, readonly StoredRow[]> {
     const { catalog, store } = this.#context;
@@ -509,20 +506,19 @@ export class StreamSender {
 
   #maySendAhead({ isBootstrap }: Follower): boolean {
     const { catalog, status } = this.#context;
-    // Rows may bypass a backlogged stream (`SendAhead`, `Overtaker`), but not during a bootstrap or a layout change.
-    // Only the streams can then determine which rows a store may accept. `mayVote` is not about Paxos here: it says
-    // that this store is bootstrapped and verified, so that others may rely on its data.
+    // During a bootstrap or a layout change, only the streams can determine which rows a store may accept. This store's
+    // own data must also be bootstrapped and verified, which is the same condition as for a Paxos vote.
     return !isBootstrap && !catalog.layout.isChanging && status.mayVote;
   }
 
   /**
-   * If a large row is in flight to a follower in another region, returns the follower's acknowledged cursor, for the
-   * `Overtaker`. Otherwise returns `undefined`.
+   * The cursor at which a follower in another region is waiting for a large row to arrive, or `undefined` if it is not.
+   * If it stays the same for a tick, the `Overtaker` sends the small writes behind that row.
    */
   #heldUpAt(follower: Follower): Sequence | undefined {
     const cursor = follower.inFlight[0]?.from;
     if (cursor === undefined || cursor >= follower.largeRowsTo) return undefined;
-    // A measured window means that the follower is in another region, because only such links are measured.
+    // Only links to other regions have a measured window.
     return this.#context.links.measuredWindowBytes(follower.node) > 0 && this.#maySendAhead(follower)
       ? cursor
       : undefined;
@@ -627,8 +623,8 @@ export class StreamSender {
   }
 
   /**
-   * Records the age of a write from before startup that the follower lacks. Skips a new store: it lacks
-   * all records, so their age does not reflect its lag.
+   * Sets `writeFromBeforeStart` from the buffered rows. Skips a bootstrapping follower: it lacks all records, so their
+   * age says nothing about its lag.
    */
   #recordOldWrite(follower: Follower): void {
     const wallMs =
@@ -696,9 +692,9 @@ export class StreamSender {
   }
 
   /**
-   * Whether a record can be skipped because it has changed only through writes merged from other stores. This store's
-   * own writes in it are covered by an earlier whole batch, which the follower may not have acknowledged yet. Small
-   * records are not worth the check.
+   * Whether an earlier whole batch has already carried all of this store's writes in the record. `#isWantedBy` would
+   * send the record again if a merge moves its row before that batch is acknowledged. Small records are not worth the
+   * check.
    */
   #hasNoNewOwnWrite({ isBootstrap, lastWholeBatchTo }: Follower, { record }: StoredRow): boolean {
     if (isBootstrap || record.length < this.#context.links.limits.deltaBytesMin || isRegisterBytes(record))
@@ -706,11 +702,7 @@ export class StreamSender {
     return decodeLastWriteSequence(record, this.#context.store.id) <= lastWholeBatchTo;
   }
 
-  /**
-   * Whether this store is the one that must replicate a Paxos register: it proposed the value, and knows that the value was chosen.
-   *
-   * The caller need not check rows at or below the follower's claim, because every change of a register gives its row a new sequence.
-   */
+  /** Whether this store must replicate a Paxos register: it proposed the value, and knows that the value was chosen. */
   #isChosenOwnProposal(record: Uint8Array): boolean {
     if (!isLastAcceptedChosen(record)) return false;
     const { committed } = decodeBallots(record);
@@ -724,7 +716,6 @@ export class StreamSender {
     follower.bufferedBytes = 0;
     const { links, store } = this.#context;
     const { node, storeId, sentTo, stream } = follower;
-    // Replace rows by deltas where the follower can reconstruct them.
     const shortened = this.#shortener.shorten(follower, rows);
     const batch: ReplicationBatch = [
       REPLICATION_BATCH,

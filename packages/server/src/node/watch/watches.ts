@@ -1,6 +1,13 @@
-// The entry file of watch/: watchers and long polls. Other directories import only this file. A watcher reads *pages*
-// (batches of changed rows) from one replica per key. A *view* is one choice of these replicas for a namespace. A
-// node's *reach* is the fraction of a namespace's replicas that it can contact.
+// The entry file of watch/, which serves watches and long polls. See docs/internals/watch.md for the rules.
+//
+// A watcher reads each key from one replica, the key's *source*, in *pages* (batches of changed rows). A *view* is one
+// choice of sources for a namespace. A new watcher reads its own pages until it has caught up (`WatcherCatchUp`). It
+// then joins the `Feed` of its view, which fetches each page once for all its watchers.
+//
+// The watcher's positions in its sources are its *checkpoint*, which the client holds as a signed *cursor*. Each store
+// numbers its rows differently, so to *move* to another source, a watcher needs a matching position there
+// (`Watermarks`). Without one it is *reset*, and gets the full state again. To avoid resets, `Moves` may keep a watcher
+// on a *detour*: a view whose sources are not the nearest replicas.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { recordKey } from '@meridian/core/base/ids';
@@ -59,7 +66,7 @@ type Dependencies = ViewDependencies &
 
 interface WatchCollaborators extends StrongStalenessDependencies {
   readonly namespaces: Namespaces;
-  /** Watchers see a strong value once its row is flagged as chosen. `promptFlags` writes those flags without delay. */
+  /** Watchers see a strong value only once its row is flagged as chosen. `promptFlags` speeds up that flagging. */
   readonly strong: StrongStalenessDependencies['strong'] & Pick<Strong, 'promptFlags' | 'requests'>;
   /** Used only to release a client's reservation in an eventual namespace. */
   readonly decidedReads: DeciderReads;
@@ -67,11 +74,7 @@ interface WatchCollaborators extends StrongStalenessDependencies {
   readonly tokens: Tokens;
 }
 
-/**
- * The watchers of this node. A new watcher reads its own pages until it has caught up (`WatcherCatchUp`), and then
- * joins the `Feed` of its view, which fetches each page once for all its watchers. The pages come from a `WatchSource`,
- * on this node or another. See docs/internals/watch.md for the rules.
- */
+/** The watchers of this node. Its `WatchSource` also serves this store's pages to the watchers of other nodes. */
 export class Watches implements WatchService {
   readonly calls: CallHandlers<typeof WATCH> = {
     [WATCH]: async (call, _from, request) => encodePage(await this.#source.readPage(decodePageRequest(call, request))),
@@ -140,12 +143,11 @@ export class Watches implements WatchService {
     return { watchers: this.#watcherLimit.slotsInUse, resets: this.#resets };
   }
 
-  /** Opens a client's watch, with `takesDetours` set (see `#open`). */
+  /** Opens a client's watch, which may take detours. */
   open(namespace: string, watchRequest: WatchRequest, sink: WatchSink, options: RequestOptions): Promise<Watch> {
     return this.#open(namespace, watchRequest, sink, options, true);
   }
 
-  /** With `takesDetours`, the watcher may read other replicas than the nearest, to avoid refetching the full state. */
   async #open(
     namespace: string,
     watchRequest: WatchRequest,
@@ -162,7 +164,7 @@ export class Watches implements WatchService {
         : undefined;
     // Throws if the keys cannot be watched from this node at the moment.
     this.#views.nearestView(namespace, watchRequest.scope);
-    // A client that seeks a better-connected node sends its current node's reach as `reachableFractionAbove`.
+    // A client that seeks a better-connected node sends the reach of its current node, which this node must exceed.
     if (
       watchRequest.reachableFractionAbove !== undefined &&
       this.#reachIn(namespace) <= watchRequest.reachableFractionAbove
@@ -172,8 +174,8 @@ export class Watches implements WatchService {
         "The watch was not moved to this node, because this node cannot reach more replicas than the watcher's current node. Keep the current connection.",
       );
     this.#ensureRunning();
-    // `now`: send only future changes. The other two are reasons to send the full state: the client's cursor is
-    // unusable (`cursor`), or it has none (`start`).
+    // Without a checkpoint, the watcher gets only future changes (`now`), or the full state. In that case the value
+    // says why: the client's cursor is unusable (`cursor`), or it sent none (`start`).
     const startWithoutCheckpoint = cursor === 'now' ? 'now' : cursor ? 'cursor' : 'start';
     const watcher = new Watcher(
       namespace,
@@ -190,10 +192,11 @@ export class Watches implements WatchService {
   }
 
   /**
-   * A long poll: a read that waits until the key changes. `reservationName`, if given, names the client's reservation:
-   * - In an eventual namespace, the reservation is released, and an ordinary long poll follows.
-   * - In a strong namespace, the client waits in the queue of those who want to create the key, as for a lock, and then
-   *   reads it. If that queue cannot be used, an ordinary long poll follows.
+   * A long poll: a read that waits until the key changes. A client that waits for a lock also sends a
+   * `reservationName`.
+   * - In a strong namespace, the client then queues for a reservation to create the key, and reads the key once that
+   *   wait is over. If the queue cannot be used, an ordinary long poll follows.
+   * - In an eventual namespace, the client's reservation is released, and an ordinary long poll follows.
    */
   async readWhenChanged(
     namespace: string,
@@ -213,11 +216,13 @@ export class Watches implements WatchService {
         reservationName,
       });
     this.#ensureRunning();
+    // The waiting request has no watcher, but counts toward the limit on watchers.
     const slot = this.#watcherLimit.addPolling(namespace);
     // `true`: the wait in the queue is over. `false`: the queue cannot be used. `undefined`: the request has ended.
     const hasWaited = await Promise.race([waitInQueue(waiting.waitMs), waiting.ended]).finally(() => slot.close());
     // The client has disconnected, and must not block the clients behind it. A wait of 0 gives up its queue position.
     if (hasWaited === undefined) await waitInQueue(0);
+    // Authenticate the client again, because its token may have expired during the wait.
     (await waiting.reidentify()).checkAhead({ verb: 'read', namespace, key }, options);
     return this.#readWhenChanged(
       namespace,
@@ -244,8 +249,10 @@ export class Watches implements WatchService {
         client?.checkAhead({ verb: 'read', namespace, key }, options);
         return this.#collaborators.keyValues.get(namespace, key, { ...options, level });
       },
-      // `false`: no detours. Events trigger reads of the nearest replica, so they should come from that replica too.
+      // `false`: no detours. An event triggers a read of the nearest replica, and an event from another replica could
+      // arrive before the nearest has the write.
       watch: (sink) => this.#open(namespace, watchRequest, sink, options, false),
+      // If the key cannot be watched, it is reread periodically, which counts toward the limit on watchers too.
       poll: () => {
         this.#ensureRunning();
         return this.#watcherLimit.addPolling(namespace);
@@ -253,6 +260,7 @@ export class Watches implements WatchService {
     });
   }
 
+  /** This node's *reach*: the fraction of the namespace's replicas that it can contact. */
   #reachIn(name: string): number {
     const namespace = this.#context.catalog.get(name);
     return namespace ? reachableReplicaFraction(this.#context, namespace) : 1;

@@ -42,16 +42,19 @@ import {
 import { flagReplacedDisks } from './replaced-disks.ts';
 
 /*
- * Reads a backup at a restore point. The rule: a restore uses the latest consistent state of one
- * history, lists the writes that it omits, and fails only if the backup has no such state. Each reading
- * step, and each *risk* (a recorded reason why the result may be wrong), serves one part of this rule:
- * - **Latest**: each store's last backup (its *copy*) is merged (`points/restore-point.ts`,
- * `read/merge-copies.ts`), except for keys that later copies show to be deleted (`merge/outdated-rows.ts`).
- * - **Consistent**: each key is in enough intact copies (`merge/replica-map.ts`), and the keys of
- * transactions come from one *cut*, a snapshot across stores (`read/cut-points.ts`).
- * - **One history**: the history with which the cluster continued. Copies that the cluster has abandoned are not
- * merged (`read/chosen-copies.ts`), and the copies of lost disks add only writes that cannot contradict that
- * history (`losses/lost-disks.ts`, `losses/before-loss.ts`, `read/replaced-disks.ts`).
+ * Turns a backup into the rows to restore. Each store is backed up separately, to a *target* such as a bucket. A
+ * store's *copy* is a full backup and its increments, stored as objects called *segments*. A *restore point* selects
+ * the state of one copy per store. The result must be the latest consistent state of one history:
+ * 1. **Latest**: the copies are merged, as replicas merge rows. A key that only older copies have is dropped if a newer
+ *    copy shows that it was deleted.
+ * 2. **One history**: the one with which the cluster continued. Copies that it has abandoned are left out. After a
+ *    *loss*, in which a majority of some keys' replicas lost their disks, the last copies of those disks add only
+ *    writes that cannot contradict that history.
+ * 3. **Consistent**: each key must be in enough intact copies. Copies from different times could hold half of a
+ *    transaction, so a namespace with transactions is read from a *cut*, a snapshot that the stores took together.
+ *
+ * Where the backup leaves the result in doubt, these steps record a *risk*. The checks in `BackupContents` turn each
+ * risk into a warning or a rejection. See "Reading" in docs/internals/backups.md.
  */
 
 /** A store whose copy is this much older than the newest gets a warning. Continuous backups are closer together. */
@@ -65,7 +68,7 @@ const TRANSACTION_RISKS = new Set<RiskReason>(['no-cut', 'no-cut-before-loss', '
 export interface BackupSource {
   readonly backup: Backup;
   readonly nowMs: number;
-  /** The restore point, in milliseconds since 1970. `undefined`: the latest. */
+  /** The time to restore, in milliseconds since 1970. `undefined`: the latest. */
   readonly atMs?: number | undefined;
   /**
    * Which of the clusters that have written to the backup location is read. The default is the cluster
@@ -87,7 +90,7 @@ export interface BackupSource {
 }
 
 export interface BackupContents {
-  /** The caller closes them. */
+  /** The merged rows, which the caller must close. */
   readonly rows: MergedRows;
   /** @throws RestoreRejected if the backup has no such namespace at the restore point */
   readonly findNamespace: (name: string) => Promise<BackupNamespace>;
@@ -97,10 +100,10 @@ export interface BackupContents {
    */
   readonly isCoveredByTarget: (namespace: BackupNamespace) => boolean;
   /**
-   * Whether the backup is conclusive for each wanted key of the namespace. Warns of the effects of a disk loss on those
-   * keys.
-   * @throws RestoreRejected if the target never held the namespace, or if the backup is inconclusive and
-   * `allowsMissing` is not set
+   * Whether the backup has all wanted keys of the namespace, without an unresolved risk. Also warns of lost rows and
+   * omitted writes.
+   * @throws RestoreRejected if the target never held the namespace. Unless the operator has accepted missing data, it
+   * is also thrown instead of returning `false`.
    */
   readonly checkNamespace: (namespace: BackupNamespace) => Promise<boolean>;
   /**
@@ -128,8 +131,7 @@ export async function readBackup(
     await observer.warn({ kind: 'one-of-several', number });
   // `incompleteStores` are the stores that the cluster has found to have lost rows.
   const source = { ...requestedSource, backup, incompleteStores: findIncompleteStores(fullListing) };
-  // If a clone has backed up as the same store, `keepOneWriterPerStore` keeps the backup objects (segments) of only one
-  // machine.
+  // If a machine and its clone have both backed up as the same store, only the segments of one of them are read.
   const listing = {
     ...fullListing,
     segments: await keepOneWriterPerStore(
@@ -142,7 +144,8 @@ export async function readBackup(
   };
   let segments = await selectSegments(source, listing, observer);
   const omittedStores = new Set<StoreName>();
-  // Which copies must be omitted is known only after reading them. The merge is then repeated without those copies.
+  // Only the merged rows show which copies the cluster has abandoned. If there are any, the merge is repeated without
+  // them. `reading` is the state that the steps share, and `read` is the result, or `undefined` to repeat.
   for (;;) {
     const reading = {
       ...source,
@@ -152,8 +155,8 @@ export async function readBackup(
     };
     const chosen = segments.filter(({ store }) => !omittedStores.has(storeNameOf(store)));
     const read = await withMergedRows(reading, chooseRestorePoint(chosen, source), async (rows) => {
-      // `addOldCopies` adds stores that the restore point lacks. `addEarlierCopies` adds the previous copy of each
-      // store that was backed up during its bootstrap.
+      // Two kinds of older copies may fill gaps. `addOldCopies` adds stores that were last backed up long ago.
+      // `addEarlierCopies` adds the previous copy of each store that was backed up while still bootstrapping.
       await addOldCopies(reading, rows, lastPointPerStore(chosen, restoreTimeOf(source), source.atMs === undefined));
       await addEarlierCopies(reading, rows);
       const layout = await rows.layout();
@@ -196,7 +199,10 @@ export async function ensureRestorePointExists(requestedSource: BackupSource, ob
   chooseRestorePoint(await selectSegments({ ...requestedSource, backup }, listing, observer), requestedSource);
 }
 
-/** Adds the layout's stores that were last backed up long ago, if the other stores lack keys without them. */
+/**
+ * A restore point omits a store that was last backed up long before the others, because it has probably left the
+ * cluster. This adds such stores after all, if they are still in the layout and keys are missing without them.
+ */
 async function addOldCopies(reading: BackupReadContext, rows: MergedRows, all: readonly StorePoint[]): Promise<void> {
   const stores = storeNamesInLayout(await rows.layout());
   const oldCopies = all.filter(
@@ -207,7 +213,10 @@ async function addOldCopies(reading: BackupReadContext, rows: MergedRows, all: r
     if (!(await rows.hasEveryKey(id))) return addCopies(reading, rows, oldCopies);
 }
 
-/** Completes the merged rows: removes deleted keys, recovers lost writes, switches to cuts, and records rollbacks. */
+/**
+ * Completes the merged rows: drops deleted keys, recovers writes from lost disks, replaces the rows of namespaces that
+ * have had transactions with those of a cut, and records the risks of rolled-back disks. Returns the warnings.
+ */
 async function finishMerge(
   reading: BackupReadContext,
   rows: MergedRows,
@@ -240,8 +249,9 @@ async function finishMerge(
   if (rolledBack.length > 0)
     for (const { id } of [...(await rows.namespaces()), { id: CATALOG_NAMESPACE }])
       rows.rowsForNamespace(id).risks.add(id, 'disks-put-back', rolledBack);
-  // `lossWarnings` say that writes were recovered from lost disks, into `recoveredNamespaces`. A namespace may have
-  // dropped those writes again, for lack of a cut before the loss. If all have, the warnings no longer apply.
+  // `lossWarnings` report that writes from lost disks were added to `recoveredNamespaces`. Those writes could be parts
+  // of transactions, so a namespace that has no cut from before the loss may have omitted them again. If all have, the
+  // warnings are no longer true.
   const usesLostDiskWrites = (id: NamespaceId): boolean =>
     !rows.rowsForNamespace(id).risks.areWritesOmitted(id, 'no-cut-before-loss');
   return [
@@ -270,7 +280,7 @@ async function selectSegments(
   const futureSegment = chosen.findLast(({ atMs }) => atMs > nowMs + AHEAD_MS_MAX);
   if (futureSegment)
     await observer.warn({ kind: 'dated-ahead', store: storeNameOf(futureSegment.store), atMs: futureSegment.atMs });
-  // Unpack the archives that span the restore time, so that their later segments can be left out.
+  // A *pack* is an archive of segments. Open those that span the restore time, to leave out their later segments.
   return unpackPacksSpanning(backup.target, chosen, restoreTimeOf(source));
 }
 
@@ -279,7 +289,7 @@ function chooseRestorePoint(segments: readonly Segment[], source: BackupSource):
   const point = findRestorePointAt(segments, atMs, source.atMs === undefined);
   if (point.length > 0) return point;
   const firstMs = restorePointRange(segments).fromMs ?? undefined;
-  // Other restore points that may work.
+  // Other times to try, so that the error can suggest one that works.
   const leads = {
     earlierMs: [],
     laterMs: candidateTimesAfter(atMs, segments),
@@ -357,8 +367,8 @@ async function attachChecks(
     }
     if (hasEveryKey) await warnOfLostRows(source, rows, from);
     const all = rows.rowsForNamespace(id).risks.forNamespace(id);
-    // `risks` reject the restore, unless `allowsMissing` is set. For `warningRisks`, the restore omits the doubtful
-    // writes, so it only warns (`left-out`).
+    // A risk is resolved if the restore omits the doubtful writes, and then only causes a warning. The other risks,
+    // which errors call `doubts`, reject the restore unless `allowsMissing` is set.
     const risks = all.filter(
       ({ reason, areWritesOmitted }) => !areWritesOmitted && !(isOneKey && TRANSACTION_RISKS.has(reason)),
     );
@@ -378,7 +388,8 @@ async function attachChecks(
     await observer.warn({ kind: 'in-doubt', namespace, risks });
     return false;
   };
-  // Whether the latest changes of the catalog (namespace definitions, roles and tokens) may be in no complete copy.
+  // A change of the catalog (namespace definitions, roles and tokens) may have reached only a majority of the stores.
+  // If that many have no complete copy, the backup may lack the change.
   const hasTooFewCopies = layout
     ? storesWithoutCompleteCopy.length >= majoritySize(stores.length)
     : rows.storesWithCorruptCopy.size > 0;

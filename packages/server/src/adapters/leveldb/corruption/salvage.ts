@@ -1,6 +1,11 @@
 // Salvages a corrupt store at startup: copies its intact data into a new store, and records which key ranges (*spans*)
-// may have lost rows, so that other replicas can repair them. A store's *head* is the LevelDB entry with its id, its
-// format version, and how much of its write-ahead log has been flushed.
+// may have lost rows, so that other replicas can repair them. If the loss cannot be located, all keys count as lost.
+//
+// A valid checksum does not prove an entry intact: a LevelDB compaction may have copied it from a corrupt block into a
+// new block, with a new checksum.
+//
+// A store's *head* is the LevelDB entry with its id, its format version, and how much of its write-ahead log has been
+// flushed. `notes` are the store's metadata entries.
 
 import { mkdir, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
@@ -65,10 +70,8 @@ export interface SalvageResult {
 }
 
 /**
- * Builds a new store from the intact data of a corrupt store. Copies the rows of all blocks and log entries with a
- * valid checksum, and the named metadata entries. The new store is durable when this resolves.
- * The replication positions are not copied. A position says "this store has all of store X's writes up to sequence N",
- * which may be false once rows are missing. The new store makes no such claim even about the corrupt store's writes.
+ * Builds a new store from the intact rows and metadata entries of a corrupt store, and resolves once it is durable. The
+ * new store has no claims, even on the corrupt store's own writes: a claim may be false once rows are missing.
  * @throws NoRoomForRows, UnknownFormat, or the disk's error
  */
 export async function salvage(options: SalvageOptions): Promise<SalvageResult> {
@@ -88,7 +91,6 @@ export async function salvage(options: SalvageOptions): Promise<SalvageResult> {
     await database.raiseFormat(state.format ?? formatWithoutHead(state, options));
     const sequence = await copyRows(source, state, new RowWriter(database, hasRoomFor));
     const files = [...new Set([...surveyResult.corruptNames, ...state.corruptLogs])];
-    // `notes` are the store's named metadata entries.
     const earlierSalvage = parseSalvage(state.notes.get(SALVAGE_METADATA));
     // Keep the lost ranges of an earlier salvage too, because they may not have been repaired yet.
     const lost = [...(earlierSalvage?.lost ?? []), ...source.lostKeyRanges()];
@@ -143,13 +145,12 @@ class CorruptStoreReader {
   readonly #survey: CorruptionSurvey;
   #mayHaveLostAnyKey: boolean;
   #recordsExpected: number | undefined;
-  /** Whether any entry of an intact block was skipped, because a compaction may have copied it from a corrupt block. */
+  /** Whether an entry was skipped as corrupt although its block has a valid checksum. */
   hasSkippedEntries = false;
 
   constructor(surveyResult: CorruptionSurvey) {
     this.#survey = surveyResult;
-    // `lostSpans` are the key ranges whose entries may be missing or outdated. If the head is in one of them, it is
-    // unknown which commits are missing, so every key counts as possibly lost.
+    // If the head may be missing or outdated, it is unknown which commits are missing, so any key may be lost.
     this.#mayHaveLostAnyKey = surveyResult.lostSpans.some((span) => spanContains(span, HEAD_KEY));
   }
 
@@ -210,8 +211,8 @@ class CorruptStoreReader {
       // block, and may have dropped that block's other rows.
       else this.#mayHaveLostAnyKey = this.hasSkippedEntries = true;
     }
-    // Suppose that the stored count is 100 records, but 90 were read. A known corrupt range of records explains the
-    // difference, if LevelDB's manifest, its list of SSTables, is usable. Otherwise the missing 10 could be any keys.
+    // If the store counted 100 records and 90 were read, the missing 10 are taken to lie in the spans known to be lost.
+    // Without such a span, or without LevelDB's list of SSTables (the manifest), they could be any keys.
     const isExplained =
       this.#survey.hasTrustedManifest && this.#survey.lostSpans.some((span) => spansOverlap(span, RECORDS_SPAN));
     if (count !== this.#recordsExpected && !isExplained) this.#mayHaveLostAnyKey = true;
