@@ -1,23 +1,22 @@
-// The names of the objects in a backup target, and the rules for which objects are obsolete. In this file, `copy`
-// identifies a backup chain: a full backup of one store and its increments. A *cut* is a point at which the backups of
-// all stores end together, so that no transaction is restored in part.
+// The names of the objects in a backup target, and the rules for which objects are obsolete.
+//
+// Each store is backed up separately, as a *chain*: a full backup, followed by increments. A chain consists of
+// immutable objects, called *segments*, each with rows of that store. A segment's name describes its rows, so listing
+// the names is enough to know what can be restored. `SegmentName` describes the parts, of which `copy` names the chain:
+//   stores/<store id>/<copy>.<epoch>/<after>-<up to>-<time>-<kind>
+// The kinds are:
+// - `keys`: rows read in key order, at the start of a full backup.
+// - `part`: rows read in write order. The chain has not caught up with the store yet.
+// - `end`: the chain has caught up with the store.
+// - `cut.<id>`: an `end` in a *cut*, a point at which all stores' chains end together, without a partial transaction.
+//
+// A *pack* is a tar file of consecutive segments of the kinds `end` and `cut`. It is listed like one long segment:
+//   stores/<store id>/<copy>.<epoch>/<after>-<up to>-<time of the last>-<time of the first>-<number of segments>.tar
 
 import { type Sequence, type StoreId, storeNameOf } from '../base/ids.ts';
 import { NULL_FIELDS_SINCE, RETRYABLE_WRITES_SINCE } from './protocol.ts';
 
-/**
- * The version of the backup format. A backup consists of immutable objects, called segments, each with rows of one store. A
- * segment's name describes its rows, so listing the names is enough to know what can be restored:
- * `stores/<store id>/<copy>.<epoch>/<after>-<up to>-<time>-<kind>`
- * `SegmentName` describes the parts. The kinds are:
- * - `keys`: rows read in key order, at the start of a full backup.
- * - `part`: rows read in write order. The backup has not caught up with the store yet.
- * - `end`: the backup has caught up with the store.
- * - `cut.<id>`: an `end` that belongs to a cut.
- *
- * A *pack* is a tar file of consecutive segments of the kinds `end` and `cut`. It is listed like one long segment:
- * `stores/<store id>/<copy>.<epoch>/<after>-<up to>-<time of the last>-<time of the first>-<number of segments>.tar`
- */
+/** The latest version of the backup format. */
 export const BACKUP_FORMAT = 5;
 
 /**
@@ -41,10 +40,7 @@ export const BACKUP_MARKER = 'meridian-backup.json';
 
 export interface SegmentName {
   readonly store: StoreId;
-  /**
-   * Identifies the backup chain that this segment belongs to, by the chain's start time. A chain is a
-   * full backup of the store, followed by incremental segments.
-   */
+  /** The start time of the chain that this segment belongs to, which identifies the chain. */
   readonly copy: number;
   /**
    * The layout's epoch, a counter that rises with each phase of a layout change, when the full backup began. A layout
@@ -57,18 +53,15 @@ export interface SegmentName {
   readonly upTo: Sequence;
   /** The cluster time when the rows were read. */
   readonly atMs: number;
-  /** Whether the backup had caught up with the store at the end of this segment, so that the store's state at `atMs` can be restored. */
+  /** Whether the chain had caught up with the store here, so that the store's state at `atMs` can be restored. */
   readonly isEnd: boolean;
   /**
-   * Set if the segment's rows were read in key order, as at the start of a full backup. Its `upTo` is then only a
-   * serial number. Later segments are read in sequence order. If the first of those has an `upTo` of 900, the chain
-   * then has all rows up to sequence 900.
+   * Set if the segment's rows were read in key order. Such a segment covers no range of sequences, so its `upTo` is
+   * only a serial number: 1, 2, 3. If the next segment is in write order and ends at sequence 900, it is named 3-900,
+   * and the four segments together have all rows up to 900.
    */
   readonly isByKey?: true;
-  /**
-   * Set if this end segment belongs to a cut, a consistent snapshot across stores: together, the end
-   * segments with the same id contain no partial transaction.
-   */
+  /** The id of the cut that this end segment belongs to, if any. */
   readonly cut?: string;
   /** Set if this is a pack. `fromMs` is the time of its first segment, and `atMs` the time of its last. */
   readonly pack?: { readonly fromMs: number; readonly segments: number };
@@ -129,8 +122,8 @@ export function parseSegmentName(name: string): SegmentName | undefined {
 }
 
 /**
- * The backup segments that are not needed to restore any point in time since `fromMs`. Delete them in the order returned, which
- * is last first, so that an interrupted deletion leaves no gap in the remaining segments of a backup.
+ * The segments that are not needed to restore any point in time since `fromMs`. Delete them in the order returned,
+ * which is last first, so that an interrupted deletion leaves no gap in the rest of a chain.
  */
 export function obsoleteSegments<Segment extends SegmentName>(
   segments: readonly Segment[],
@@ -144,8 +137,8 @@ export function obsoleteSegments<Segment extends SegmentName>(
     const baselinePoint = restorePoints.findLast(({ atMs }) => atMs <= fromMs);
     // The last restore point at or before `fromMs` is needed to restore the state at `fromMs`.
     if (baselinePoint) neededChains.add(chainOf(baselinePoint));
-    // Keep every backup that has a segment newer than `fromMs`, because a node may still be adding to it. Several backups of one store can
-    // grow at once, if nodes share a database but cannot reach each other.
+    // Keep every chain that has a segment newer than `fromMs`, because a node may still be adding to it. Several chains
+    // of one store can grow at once, if nodes share a database but cannot reach each other.
     for (const segment of storeSegments) if (segment.atMs > fromMs) neededChains.add(chainOf(segment));
     // Always keep the store's newest chain.
     neededChains.add(chainOf(storeSegments.reduce((one, other) => (other.copy > one.copy ? other : one))));

@@ -1,12 +1,16 @@
-// Finds hidden values: values that have lost a conflict under last-writer-wins, and that no write has moved to the ledger yet.
-// There are three kinds:
-// - Losing siblings.
-// - Losing *versions* of an object. If A sets `size` to 1 and B concurrently sets it to 2 and wins, the whole object
-//   with `size` 1 is A's losing version.
-// - Values produced by *late changes*: field changes (CRDT entries) that arrived after the write that replaced them.
-// A `WholeValue` is a value serialized with its changes applied. A value's `sources` are the stored siblings behind it.
-// If an object has several versions, each has a `version`, whose `baseDot` identifies the object, and the winning one
-// lists the conflicting fields in `conflicts`. A `KeyView` has the visible `values`, and the decoded record in `parts`.
+// Under last-writer-wins, readers see only the winner of a conflict. The losers stay in the record, *hidden*, until a
+// write moves them to the ledger. This file finds them, so that they can be listed or moved.
+//
+// A put stores a value as a sibling. An edit of a field leaves the sibling alone, and adds a *change* (CRDT entry).
+// A `KeyView` applies the changes to the siblings, and a `WholeValue` is one serialized result. There are three kinds
+// of hidden value:
+// - Losing siblings, from concurrent puts.
+// - Losing *versions* of an object, from concurrent writes of a field. Stores A and B set `size` to 1 and 2, and B
+//   wins. The whole object with `size` 1 is then A's losing version, and has the dot of A's change.
+// - Values made by *late changes*, which arrived after the write that replaced them (`late-changes.ts`).
+//
+// The ledger keeps one value per dot, but a version is computed, and may share its dot with other content. Much of this
+// file makes sure that each loser still enters the ledger, and only once.
 
 import { sameBytes } from '../../base/bytes.ts';
 import { sameDot } from '../causality/dot.ts';
@@ -28,8 +32,8 @@ export function hiddenValues(key: KeyView): readonly WholeValue[] {
 }
 
 /**
- * The subset of `hiddenValues` produced by late changes. The store that made the replacing write did not have those
- * changes yet, so it could not move their values to the ledger.
+ * The values that the key would have if its late changes were applied, and that have the dot of such a change. The
+ * write that replaced the changes could not move these values to the ledger, because its store did not have them yet.
  */
 export function valuesFromLateChanges(key: KeyView): readonly WholeValue[] {
   const { lateChanges } = key.parts;
@@ -38,13 +42,15 @@ export function valuesFromLateChanges(key: KeyView): readonly WholeValue[] {
   const values = [...winnerWithLateChanges(key, allValues), ...allValues].filter(({ dot }) =>
     lateChanges.some((change) => sameDot(change.dot, dot)),
   );
-  // The ledger keeps one value per dot. Of values that share a dot, keep the last: the loser, which no client has read.
+  // A winning and a losing version can share a dot, and only one fits in the ledger. Keep the losing version, which
+  // comes later in the list, because no client can have read it.
   return values.filter((value) => value === values.findLast(({ dot }) => sameDot(dot, value.dot)));
 }
 
 /**
- * The winning value as it would be with the late changes applied, under the dot of one such change. Empty if they make
- * no difference. The ledger needs this value because the changes may have lost a conflict before any client read them.
+ * The winner with the late changes applied, or nothing if they make no difference or no put stored it (`sources`).
+ * `withLate` has this value under the put's dot, so it is given the dot of a late change that no other value uses. The
+ * ledger needs it because the changes may have lost a conflict before any client read them.
  */
 function winnerWithLateChanges(
   { values: [winner], parts }: KeyView,
@@ -59,21 +65,21 @@ function winnerWithLateChanges(
 }
 
 /**
- * All values of the view except the winner, such as the losing versions of an object. A last-writer-wins view omits
- * losing siblings: `hiddenSiblings` finds those. A loser that `needsNewDot` is left out if the ledger already has it.
- * Otherwise each write would add it again, under another dot.
+ * The values of the view after the winner, such as the losing versions of an object. Losing siblings are not part of a
+ * last-writer-wins view: see `hiddenSiblings`. A loser that `needsNewDot` is left out if the ledger has its content
+ * already, or each write would add it again under yet another dot.
  */
 export function losersOf(key: KeyView, allValues = wholeValuesOf(key)): readonly WholeValue[] {
   return allValues.slice(1).filter((loser) => !needsNewDot(key, loser) || !isInLedger(key, loser, allValues));
 }
 
 /**
- * Whether a losing version needs a new dot to enter the ledger, which keeps one value per dot. It does if other content
- * can have the same dot:
- * - The version shows the fields that a put lost. Such a version borrows the dot of the change that the put lost to.
- * - Its store has several losing versions, and this is not the *main* one, but one for a conflict in a nested object.
- * - It contains a losing nested object (`hasLostObject`), whose members can come from several writes.
- * - The ledger has another write under this dot. Releases up to 0.5.0 may have filed a put under a change's dot.
+ * Whether a losing version must enter the ledger under a new dot, because its own may also stand for other content:
+ * - It is a put's version: the put wrote `size` 1, and lost to a change. The put's dot identifies the winning version,
+ *   so the losing one has borrowed the dot of that change.
+ * - It is not the *main* version of its store, but an extra one for a conflict in a nested object (`losing-party.ts`).
+ * - One of its losing fields is a nested object (`hasLostObject`), whose members can come from several writes.
+ * - The ledger has a different write under this dot, as in records that releases up to 0.5.0 wrote.
  */
 export function needsNewDot({ record }: KeyView, { version, dot, timeMs }: WholeValue): boolean {
   if (!version) return false;
@@ -81,7 +87,9 @@ export function needsNewDot({ record }: KeyView, { version, dot, timeMs }: Whole
   return record.ledger.some(({ sibling }) => sameDot(sibling.dot, dot) && sibling.timeMs !== timeMs);
 }
 
+/** Whether an earlier write has copied this losing version to the ledger, judged by the fields in conflict. */
 function isInLedger(key: KeyView, loser: WholeValue, allValues: readonly WholeValue[]): boolean {
+  // All versions of one object have the same `baseDot`, and the winning one comes first.
   const winner = allValues.find(
     ({ version }) => version && loser.version && sameDot(version.baseDot, loser.version.baseDot),
   );
@@ -125,9 +133,13 @@ function digestsOfFields(key: KeyView, value: StoredValue, fields: Fields): read
   return paths.map((path) => digestOfJson(jsonByPath.get(path)));
 }
 
-/** The subset of `hiddenValues` stored as siblings of the winner, each with the changes applied and with the timestamp of its put. */
+/**
+ * The losing siblings, with their changes applied. Each stands for its put: it has the put's timestamp, and the put's
+ * content in any field where a change conflicts with the put.
+ */
 export function hiddenSiblings(key: KeyView): readonly WholeValue[] {
   if (key.parts.siblings.length < 2) return [];
+  // The `sources` of a value are the siblings that it is built from. `withLosers` also has values for the losing ones.
   const visibleSiblings = key.values.flatMap(({ sources }) => sources);
   const isHidden = ({ sources: [source] }: VisibleValue): boolean =>
     source !== undefined && !visibleSiblings.some(({ dot }) => sameDot(dot, source.dot));

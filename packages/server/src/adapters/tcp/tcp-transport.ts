@@ -58,9 +58,12 @@ export interface TcpTransport extends Transport {
 /**
  * Sends messages over TCP, in msgpack frames. Both ends prove that they know the cluster secret (`handshake.ts`).
  * Without TLS, messages are neither encrypted nor signed, so an untrusted network needs a tunnel.
- * Each pair of nodes has a main connection and a bulk data connection, both dialed by the node with the smaller name. If a peer
- * reconnects while its old connection still appears open, the new connection replaces it. The exception is an old connection that
- * is alive and belongs to another process: then a second node is using the peer's name, and is rejected.
+ *
+ * The *link* between two nodes has a main connection and a bulk data connection, both dialed by the node with the
+ * smaller name. If the direct route fails, a third node may *relay* them, by forwarding their bytes.
+ *
+ * If a peer reconnects while its old connection still appears open, the new connection replaces it. But if the old one
+ * is alive and belongs to another process, a second node is using the peer's name, and is rejected.
  * `start` rejects if it cannot listen on its address. Handlers must not throw.
  */
 export function tcpTransport(options: TcpOptions): TcpTransport {
@@ -82,7 +85,7 @@ class TcpNode implements TcpTransport {
   readonly #liveLinks = new Map<NodeName, PeerLink>();
   readonly #inbound: Inbound;
   readonly #outbound: Outbound;
-  /** The connections that this node *relays*: it forwards the bytes between two peers whose direct link has failed. */
+  /** The connections that this node relays for other nodes. */
   readonly #relays: Relays;
   readonly #peersEverUp = new Set<NodeName>();
   readonly #openConnections = new Set<PeerConnection>();
@@ -251,8 +254,9 @@ class TcpNode implements TcpTransport {
   }
 
   /**
-   * The remote address of the connection that this node dialed to `node`, if that connection is older than the
-   * handshake timeout. A connected peer does not dial, so a handshake under its name reveals a duplicate node name.
+   * Lets the handshake detect two nodes with the same name. A peer stops dialing once this node has connected to it, so
+   * a later handshake under its name comes from another process. Returns the remote address of the connection that this
+   * node dialed to `node`, but only once it is older than the handshake timeout, so that earlier dials have ended.
    */
   #establishedPeerAddress(node: NodeName): string | undefined {
     const sinceMs = this.#outbound.dialers.get(node)?.authenticatedAtMs ?? Number.POSITIVE_INFINITY;
@@ -307,7 +311,7 @@ class TcpNode implements TcpTransport {
 
   /**
    * Counts and logs a closed connection, schedules the redial, and reports the peer as down if it was up. `peerFault`
-   * is a code for what the peer did wrong, if anything. Unless it is excused below, it is reported as a `rejection`.
+   * is a code for what the peer did wrong, if anything.
    */
   #onClosed(connection: PeerConnection, reason: string, peerFault: PeerFault | undefined): void {
     this.#inbound.onHandshakeEnded(connection);
@@ -322,9 +326,10 @@ class TcpNode implements TcpTransport {
       if (link?.bulk === connection) link.main.closeAfterGracePeriod(reason, peerFault);
       return;
     }
-    // The node with the larger name dials only to learn whether it would be accepted (a *passive* dial). The peer then
-    // ends the handshake with `wrong-direction`, which is not an error. A timeout on a connection that this node dialed
-    // is not blamed on the peer either.
+    // A `peerFault` is reported as a `rejection`, except in these cases:
+    // - The dial was *passive*. The node with the larger name dials only to learn why its peer has not connected. If
+    //   nothing is wrong, the peer ends that handshake with `wrong-direction`. If the link is up, any end is fine.
+    // - A connection that this node dialed has timed out.
     const isExpectedClose =
       peerFault === 'wrong-direction' || (dialer?.isPassive === true && this.#liveLinks.has(dialer.node));
     const rejection = isExpectedClose || (dialer && peerFault === 'timeout') ? undefined : peerFault;

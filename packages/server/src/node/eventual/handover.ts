@@ -27,9 +27,14 @@ import {
 type Dependencies = DeciderContext &
   Pick<NodeContext, 'calls' | 'clock' | 'clusterClock' | 'lifecycle' | 'localStore' | 'sleeps'>;
 
-// In each region, one replica of a key is its *decider*, which serializes the key's read-modify-writes (*updates*). The
-// key's other replicas in the region are its *neighbours*. During a handover, two stores may both act as the decider.
-// So each *announces* an update to its neighbours before committing it.
+// In each region, one replica of a key is its *decider* (`deciders.ts`), which serializes the key's read-modify-writes
+// (*updates*). The key's other replicas in the region are its *neighbours*. In a restart or a layout change, the role
+// passes from store A to store B. Nodes learn of that at different times, so for a while both stores receive updates.
+//
+// So a store that may not be the only decider *announces* each update to its neighbours before committing it. When A
+// announces, B finishes the commits that it has started, aborts the updates of the same keys that it has only
+// announced, and responds with its records. Of two concurrent updates, at least one thus sees the other or is aborted,
+// and restarts. Stores that cannot reach each other still both decide.
 
 /** An update between its announcement and its commit. */
 interface AnnouncedUpdate {
@@ -44,12 +49,8 @@ const SHORT_FETCH_TIMEOUT_MS = 50;
 const REANNOUNCE_MS = 5;
 
 /**
- * Keeps updates, creates and edits such as `INCR` correct while the decider role (`deciders.ts`) passes from store A to
- * store B, in a restart or a layout change. Nodes learn of the change at different times, so both stores receive
- * updates for a while.
- * When A announces an update, B finishes the commits that it has started, aborts the updates of the same keys that it
- * has only announced, and responds with its records. So of two updates, at least one sees the other or is aborted, and
- * restarts. Stores that cannot reach each other still both decide.
+ * Sends and handles announcements. They are needed for updates, and also for creates and ordered edits
+ * (`isOrderedEdit`), whose results depend on the key's current state too.
  */
 export class Handover {
   readonly #context: Dependencies;
@@ -70,7 +71,9 @@ export class Handover {
   }
 
   /**
-   * Runs `commitWrite`, which commits a write for which `isNeeded` holds.
+   * Commits a write for which `isNeeded` holds, by calling `commitWrite`. The write is announced first only if a
+   * neighbour may have decided something that this store lacks (`mayLagNeighbours`). The key's usual decider in a
+   * stable, healthy region therefore commits at once.
    * @throws CONDITION_FAILED if the write's keys must be read again. A write that has read no key gets
    * SHUTTING_DOWN or RATE_LIMITED instead.
    */
@@ -93,11 +96,12 @@ export class Handover {
       }
       if (!announced.mustRestart) break;
       if (accessWithRead) throw changedSinceReadError(accessWithRead.key);
-      // Any other write has nothing to reread, so it is only announced again. The delay keeps two such writes from colliding every time.
+      // Any other write has nothing to reread, so it is only announced again. Each store waits for a different time, or
+      // two such writes would abort each other every time.
       await sleep(clock, REANNOUNCE_MS * this.#rankAmongNeighbours(keys));
       if (request.deadline.leftMs < request.timeoutMs / 4) throw announcementFailedError();
     }
-    // The next decider may have taken over as soon as this node announced its shutdown.
+    // The next decider may have taken over as soon as this node told its peers that it is stopping.
     if (lifecycle.isStopping && this.#neighboursOf(keys).length > 0)
       throw accessWithRead ? changedSinceReadError(accessWithRead.key) : stoppingError();
     const committing = commitWrite();
@@ -105,7 +109,7 @@ export class Handover {
     return await committing.finally(() => this.#committing.delete(committing));
   }
 
-  /** This store's position by name, from 1. It gives each neighbour a different delay before it announces again. */
+  /** This store's position among its neighbours, in the order of their names, from 1. */
   #rankAmongNeighbours(keys: readonly RecordKey[]): number {
     return 1 + this.#neighboursOf(keys).filter(({ storeName }) => storeName < this.#context.self.store).length;
   }
@@ -123,9 +127,10 @@ export class Handover {
   }
 
   /**
-   * Records that a peer is deciding keys, so that it is not left out of announcements even if it is slow. If this store
-   * is the first choice as their decider, the peer also becomes a *rival*, which makes this store announce its own
-   * updates for a while. If any store could have rivals, two stores would make each other announce forever.
+   * Records that a peer is deciding keys, so that announcements go to it even if it is slow. If this store should be
+   * the decider of one of those keys, the peer is also a *rival*: for a while, `mayLagNeighbours` makes this store
+   * announce its own updates. An announcement of other keys makes no rival. Otherwise A's announcements would make B
+   * announce, and B's would make A announce, forever.
    */
   #recordRival(from: NodeName, keys: readonly RecordKey[]): void {
     const { clock, peers, self } = this.#context;
@@ -143,7 +148,10 @@ export class Handover {
       .filter((peer) => peers.isLive(peer) && !peers.isPingOverdue(peer) && !peers.isRetired(peer));
   }
 
-  /** Returns whether every neighbour that may be deciding has responded. If a neighbour is down, the next attempt skips it. */
+  /**
+   * Announces the keys, and merges the neighbours' records into this store. Returns whether every neighbour that may be
+   * deciding has responded. If a neighbour is down, the next attempt skips it.
+   */
   async #announce(keys: readonly RecordKey[], request: RunningRequest): Promise<boolean> {
     const { calls, clock } = this.#context;
     let haveAllResponded = true;
@@ -166,6 +174,7 @@ export class Handover {
     const possibleDeciders = withoutSlowNeighbours(this.#context, neighbours, keys);
     const responses = neighbours.flatMap((peer) => {
       const { isServing, isShuttingDown, connectedAtMs } = peer;
+      // Await a peer that can reach its store (`isServing`), or that is stopping and may still be finishing commits.
       if (possibleDeciders.includes(peer)) return ask(peer, isServing || isShuttingDown);
       // A reconnected neighbour may have decided alone while it was cut off. But a bad link reconnects all
       // the time, so use the short timeout.

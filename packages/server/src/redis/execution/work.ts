@@ -1,5 +1,10 @@
-// The planned work of a Redis command (`CommandWork`), and helpers that build it and run it, atomically or key by key.
-// An atomic step reads some keys, runs commands on in-memory working copies of them, and commits all changes together.
+// A Redis command is first turned into a plan, its `CommandWork`. This file has the helpers that build and run plans.
+//
+// Work can run in two ways. `run` executes it by itself. `onCopies` executes it as part of an *atomic step*, as for a
+// script or a transaction: the step reads some keys into in-memory *working copies*, runs commands on the copies, and
+// commits all changes together. A command such as `MSET` tries one atomic step, and may fall back to one call per key.
+//
+// Long work is a coroutine, which `client.budget.queue` runs in time slices, so that it does not block other clients.
 
 import { type Coroutine, eachWithPauses, toCoroutine } from '@meridian/core/base/coroutine';
 import type { KeyReadResult, KeyWriteResult } from '../../node/service/key-values.ts';
@@ -27,7 +32,7 @@ import type { WorkingCopy } from './working-copy.ts';
 /** Marks work that runs alone: it waits for all earlier commands, and all later commands wait for it. */
 export const EXCLUSIVE = Symbol('alone');
 
-/** Work on one working copy. Potentially long work is a coroutine, so that it can yield. */
+/** Work on one working copy. */
 export type CopyWork = (copy: WorkingCopy) => Reply | Coroutine<Reply>;
 
 /** What a command does, once its arguments are checked. */
@@ -35,10 +40,7 @@ export interface CommandWork {
   /** The keys that the command uses. With an empty list, it does not wait for earlier commands. */
   readonly keys: readonly string[] | typeof EXCLUSIVE;
   readonly run: () => CommandReply;
-  /**
-   * The equivalent of `run` on in-memory working copies. Without it, the command cannot be part of a
-   * script, or of a transaction that is one atomic step.
-   */
+  /** Without this, the command cannot be part of a script, or of a transaction that is one atomic step. */
   readonly onCopies?: OnCopies | undefined;
   /** Set only if the command is read-only: the keyspace that it reads. */
   readonly readOnlyKeyspace?: Keyspace | undefined;
@@ -186,8 +188,9 @@ export function atomicallyOr(
 }
 
 /**
- * Runs a multi-key command non-atomically. `obstacle` is the error that prevented one atomic step, if any.
- * Does nothing unless the client has permission on all keys. If a key fails later, that failure is the reply.
+ * Runs a multi-key command non-atomically. `obstacle` is the error that prevented one atomic step, if any, and is
+ * thrown if the namespace forbids this fallback. The client's permission on all keys is checked first (`checkAhead`),
+ * so a forbidden key stops the whole command. If a key fails later, that failure is the reply.
  */
 export async function runKeyByKey(
   client: Client,

@@ -6,36 +6,44 @@ import { lossesKnownTo } from './lost-disks.ts';
 import { flagLostWrites, flagWritesSinceCut } from './mixed-histories.ts';
 
 /*
- * A transaction writes keys A and B, and then a majority of B's replicas lose their disks. The cluster now has half of
- * the transaction. The last backups (*copies*) of the lost disks do not repair that, because they may predate it.
- * This file chooses what to restore for a strong namespace after such a loss (a *break* in its history):
- * - If clients have written since the loss: the state that survived in the cluster.
- * - Otherwise: the last consistent state from before the loss.
- * - If the backup has no such state: the state that survived, and the restore reports that.
+ * Chooses the state to restore for a strong namespace that has had transactions and a *loss*: a majority of some keys'
+ * replicas lost their disks. See "Lost disks" in docs/internals/backups.md.
+ *
+ * Say that a transaction writes keys A and B, and B's disks are lost. The cluster goes on with half of the transaction.
+ * Each disk has its own backup, a *copy*, but the last copies of B's disks may predate the transaction. What is sure to
+ * have no partial transaction is a *cut* from before the loss: a snapshot that the stores took together. The choice is:
+ * 1. If clients have written since the loss: the *surviving state*, with which the cluster went on.
+ * 2. Otherwise: the last consistent state from before the loss, usually a cut.
+ * 3. If the backup has no such state: the surviving state, with a list of the lost writes.
+ *
+ * Each state is a `MergedRows`, the merge of several copies. Its `risks` tell the operator why the result may be wrong.
+ * `contract/restore-risk.ts` explains each kind of risk.
  */
 
-/** The stores finish their parts of a cut (a transaction-consistent snapshot across stores) within this time. */
+/** The stores finish their parts of one cut within this time. */
 const CUT_MS_MAX = 60_000;
 
-/** A restore point. Each `StorePoint` is the backup of one disk (`id`) up to a time (`atMs`). */
+/** A restore point. Each `StorePoint` is the copy of one disk (`id`) up to a time (`atMs`). */
 type Point = readonly StorePoint[];
 
-/** Reads other states of one namespace. Each method returns `undefined` if the state would lack keys. The caller closes the rows. */
+/**
+ * Reads the namespace at other restore points. `isChosen` filters the points. Each method returns `undefined` if no
+ * point passes, or if its copies do not cover all keys. The caller closes the result.
+ */
 export interface StateReader {
-  /** The latest cut up to `untilMs` for which `isChosen` holds. */
+  /** The latest cut up to `untilMs`. */
   readLatestCut(isChosen: (cut: Point) => boolean, untilMs: number): Promise<MergedRows | undefined>;
-  /** The last copies up to this time, if `isChosen` holds for them. */
+  /** Each store's last copy up to `atMs`. */
   readAtTime(atMs: number, isChosen: (point: Point) => boolean): Promise<MergedRows | undefined>;
-  /** These copies, without any writes added from lost disks. */
+  /** The copies of `point` alone. The other two methods add the writes recovered from lost disks. */
   readWithoutLostDisks(point: Point): Promise<MergedRows | undefined>;
 }
 
 /**
- * `rows` are the merged copies at a restore point after a loss, plus the writes recovered from the lost disks. If they
- * may have partial transactions, this switches the namespace to one of the three states listed at the top, and records
- * the risks (reasons why the result may be wrong). With `allowsPartialTransactions`, it only records the risks.
- * After a switch, `rows.rowsForNamespace(id)` returns the other state, instead of `rows` itself.
- * Returns whether the namespace is restored with the state that survived a loss.
+ * Makes the choice described at the top. `rows` is the state at the restore point, with the writes recovered from lost
+ * disks. To choose another state, this *switches* the namespace: `rows.rowsForNamespace(id)` then returns that state.
+ * With `allowsPartialTransactions`, it never switches, and only records the risks.
+ * Returns whether the namespace is restored with the surviving state.
  */
 export async function chooseStateAfterLoss(
   rows: MergedRows,
@@ -44,9 +52,9 @@ export async function chooseStateAfterLoss(
   allowsPartialTransactions: boolean,
 ): Promise<boolean> {
   const { id } = namespace;
-  // The namespace's latest break. Its `disks` are the last copies of the lost disks.
+  // The namespace's latest loss. Its `disks` are the last copies of the lost disks.
   const found = rows.historyBreaks.get(id);
-  // No break is found once the lost disks' backups have been pruned. The other stores still remember the loss.
+  // None is found once those copies have been pruned, but the copies of the other disks still record the loss.
   if (!found) return lossesKnownTo(rows.copies).some(({ namespaces }) => namespaces.includes(id));
   if (found.isWrittenSinceLoss) return true;
   const before = await consistentStateBefore(rows, id, found.disks, states);
@@ -57,7 +65,7 @@ export async function chooseStateAfterLoss(
     return survivingState !== undefined;
   }
   try {
-    // Records the risk `lost-since-cut` for each key that differs between `rows` and the state before the loss.
+    // Records the risk `lost-since-cut` for each key that differs between `rows` and `before`.
     await flagWritesSinceCut(id, rows, before, found.disks);
     // The state before this loss may itself follow an earlier loss.
     const usesSurvivingState =
@@ -76,8 +84,9 @@ export async function chooseStateAfterLoss(
 }
 
 /**
- * Reads the last cut in which a lost disk took part. Without one, it reads the stores' last copies from before the
- * loss, which are consistent too if the namespace had no transaction until then.
+ * Reads the last cut in which a lost disk took part, which must predate the loss. A disk that never finished its
+ * bootstrap does not count. Without such a cut, this reads the stores' last copies from before the loss, which are
+ * consistent too if the namespace had no transaction until then.
  */
 async function consistentStateBefore(
   rows: MergedRows,
@@ -90,11 +99,12 @@ async function consistentStateBefore(
   const isBeforeLoss = (point: Point): boolean =>
     point.some(isOfLostDisk) && point.every(({ atMs }) => atMs < rows.atMs);
   const lostAtMs = Math.max(...disks.map(({ point }) => point.atMs));
-  // The search opens only a few archives of older backups. Bound it by time, or it would open those since the loss.
+  // Old parts of a copy are packed into archives, and the search opens only the newest few. Without the time limit, it
+  // could spend them all on the time since the loss.
   const atCut = await states.readLatestCut(isBeforeLoss, lostAtMs + CUT_MS_MAX);
   if (atCut) return atCut;
-  // The other stores may have finished their copies a little after the lost disks. `HOLD_MS_MAX`, the longest time for
-  // which a store delays transactions during a cut, bounds that difference.
+  // The other stores may have finished the same round of backups up to `HOLD_MS_MAX` after the lost disks, so try that
+  // later time first.
   for (const atMs of [lostAtMs + HOLD_MS_MAX, lostAtMs]) {
     const stateAtLoss = await states.readAtTime(atMs, isBeforeLoss);
     if (stateAtLoss && !stateAtLoss.hasTransactions(id)) return stateAtLoss;
@@ -103,7 +113,10 @@ async function consistentStateBefore(
   return undefined;
 }
 
-/** Takes the namespace from the state `before` the loss of `disks`, and records that the later writes are omitted. */
+/**
+ * Switches the namespace to `before`. Only the risks of the chosen state are reported, so that state takes over the
+ * list of keys that changed between it and the loss, marked as omitted writes.
+ */
 function useStateBeforeLoss(rows: MergedRows, before: MergedRows, id: NamespaceId, disks: HistoryBreak['disks']): void {
   rows.switchNamespaceTo(before, id);
   // `recoveredNamespaces` lists the namespaces that include writes from lost disks.
@@ -115,7 +128,10 @@ function useStateBeforeLoss(rows: MergedRows, before: MergedRows, id: NamespaceI
   if (rows.recoveredNamespaces.has(id)) recoveredNamespaces.add(id);
 }
 
-/** Takes the namespace from the state that survived the loss, and records that the lost disks' writes are omitted. */
+/**
+ * Switches the namespace to the surviving state, and lists the writes of the lost disks as omitted. If a lost disk's
+ * copy is corrupt (`lost-disk-damaged`), that list may be incomplete, so this risk is carried over.
+ */
 async function useSurvivingState(
   rows: MergedRows,
   survivingState: MergedRows,

@@ -2,8 +2,9 @@ import type { ClusterCondition, RestoreCluster, Warning } from '../contract/depe
 import type { BackupNamespace } from '../merge/merged-rows.ts';
 
 /*
- * Warns of a restore's effects on clients that keep running. No restore can prevent them, so the
- * operator is warned before the first change.
+ * Warnings about a restore's effects on clients that keep running: they may lose locks, go on using the old data in an
+ * unreachable region, or have a retry applied twice. No restore can prevent that, so the operator is warned before the
+ * first change.
  */
 
 /**
@@ -15,14 +16,18 @@ type RestoreMode =
 /** `from` is the namespace as the backup has it. */
 type Namespaces = readonly { readonly from: BackupNamespace }[];
 
-/** Without a `condition`, the result has only the warnings that follow from the backup alone. */
+/**
+ * The warnings that follow from the cluster's current health and releases (`condition`). There are none if the restore
+ * is planned without a cluster, in which case `condition` is `undefined`.
+ */
 export function clusterConditionWarnings(
   mode: RestoreMode,
   namespaces: Namespaces,
   condition: ClusterCondition | undefined,
 ): readonly Warning[] {
   const warnings = [...unreachableWarnings(mode, namespaces, condition?.unreachable ?? [])];
-  // These nodes run an older release, which restores values without their metadata, such as idempotency keys.
+  // Nodes of an older release restore values without their metadata. A retried request may then be applied again, and
+  // the increments of an unreachable region may count twice.
   const nodes = condition?.olderReleaseNodes ?? [];
   if (nodes.length > 0 && (namespaces.some(isStrong) || mode.kind === 'keys'))
     warnings.push({ kind: 'earlier-nodes', nodes });
@@ -42,7 +47,7 @@ export async function lockWarnings(
   const withLiveLocks: string[] = [];
   for (const name of mode.kind !== 'keys' || mode.replace ? namesOf(namespaces) : []) {
     if ((await cluster?.settingsOf(name))?.mode !== 'strong') continue;
-    // A namespace that cannot be listed may be the very reason for the restore.
+    // If the listing fails, assume that there are locks, and go on: the failure may be the reason for the restore.
     if (await cluster?.hasKeysWithTtl(name, mode.kind === 'keys' ? mode.prefix : '').catch(() => true))
       withLiveLocks.push(name);
   }
@@ -56,8 +61,9 @@ export async function lockWarnings(
 }
 
 /**
- * Warns that unreachable regions or nodes (`away`) keep their current data until they return. A restore into a new
- * namespace (`copy`) needs no warning, because their clients do not use that namespace.
+ * Warns that unreachable regions or nodes (`away`) keep serving their current data until they return. The mode `copy`
+ * needs no warning, because no client there uses the new namespace. `isReplaced` means that whole namespaces are
+ * replaced, rather than single keys.
  */
 export function unreachableWarnings(
   mode: RestoreMode,
