@@ -1,8 +1,10 @@
 // The event stream of a watch: connects, detects dead connections, and reconnects from the last cursor.
-// A node's *reach* is the fraction of the namespace's replicas that it can contact. If the watch goes stale because
-// its node's reach is low, `BetterNode` searches for a node with a higher reach, and the stream moves there.
-// Besides changes of keys, a node sends `ready` when the watch has caught up, `progress` periodically, and `reset` when
-// it cannot resume from the cursor. A `SentEvent` is a raw server-sent event, whose data is not parsed yet.
+// The stream consists of server-sent events (`SentEvent`, with unparsed data). Besides changes of keys, a node sends
+// `ready` when the watch has caught up, `progress` periodically, and `reset` when it cannot resume from the cursor.
+//
+// `ready` and `progress` report the node's *freshness*: how stale the watch is, and the node's *reach*, the fraction of
+// the namespace's replicas that it can contact. If the watch goes stale because the reach is low, `BetterNode` searches
+// for a node with a higher reach, and the stream moves there.
 
 import { backoffMs } from '../../../core/src/base/backoff.ts';
 import { ensureSuccess } from '../answers.ts';
@@ -93,7 +95,6 @@ export async function* sentEvents(
           yield event;
           signal.throwIfAborted();
           cursor = event.id ?? cursor;
-          // `freshness` is the node's report of its staleness and reach. Only `ready` and `progress` have one.
           if (!freshness || !isReady) continue;
           problemReporter.onFreshness(freshness, endpoint);
           nodeSearch.onFreshness(freshness);
@@ -103,8 +104,8 @@ export async function* sentEvents(
         // Finding a better node aborts the current connection. That is no failure, so switch without a pause.
         if (nodeSearch.isFound) continue;
         nodeSearch.end();
-        // `isPassing` means transient. Any other error is final if it prevents a connection. In an open stream it gets
-        // one more try: the token may have expired, and the next connection may send a new one.
+        // An error that is not transient (`isPassing`) is final if it prevents a connection. If it ends an open stream,
+        // reconnect once: the token may have expired, and the next connection may send a new one.
         const isFinal = !isPassing(error) && (!isConnected || wasRejected);
         if (!hasEverConnected || (isFinal && !(options.neverGivesUp && wasReady))) throw error;
         wasRejected ||= !isPassing(error);

@@ -1,8 +1,10 @@
-// The linearizable read of a register. It takes one round if a majority agrees. Otherwise a second round, called settling, writes
-// the highest proposal back to a majority. A replica's successful reply to a query has the kind `held`, and reports the
-// state that it holds: its `accepted` proposal, its `promised` ballot, and `committed`, the last ballot that it knows
-// to be chosen. `reportsState` tests for such a reply. A `Tally` collects the replies to one message.
-// Each function returns a `Transition`, which tells the caller to send, wait, retry or end.
+// The linearizable read of a register, in one or two rounds:
+// 1. `query` asks the replicas for their state. A successful reply (kind `held`, tested by `reportsState`) has the
+//    replica's `accepted` proposal, its `promised` ballot, and `committed`, the last ballot that it knows to be chosen.
+//    If a majority agrees, the read is done.
+// 2. Otherwise the *write-back* (phase `settle`) has a majority accept the highest proposal seen.
+// A `Tally` collects the replies of one round. Each step returns a `Transition`, which tells the caller to send, wait,
+// retry or end.
 
 import type { StoreName } from '../../base/ids.ts';
 import { hasMarkers } from '../transactions/markers.ts';
@@ -97,21 +99,23 @@ export function startWriteBack(operation: Operation, queries: Tally<QueryReply>)
       });
     else replicasToAsk.push(member);
   }
-  // This accept asks for no advance promise (`next`), and reports no ballot as `chosen`. One reply may be decisive.
+  // Unlike a write's accept, this one carries no ballot for the proposer's `next` write, and no notice of a `chosen`
+  // one. The `1` makes the caller deliver replies from the first one on, since the tally may lack only one vote.
   const message = { kind: 'accept', ...proposal, next: null, members, chosen: null } as const;
   return sendTransition(operation, { kind: 'settle', queries, proposal, accepts }, replicasToAsk, message, 1);
 }
 
 export function afterWriteBack(operation: Operation, phase: Phase & { kind: 'settle' }): Transition {
   const { queries, proposal, accepts } = phase;
-  // An acceptance is a vote only once all holders of that acceptor's read leases (`readers`) have the value too.
+  // A store with a read lease (a *reader*) serves reads from its own row, and could still return the older value. So an
+  // acceptance counts only once all readers with a lease from that acceptor have accepted the proposal too.
   const countsAsVote = (reply: AcceptReply): boolean =>
     isAcceptance(reply) && haveReadersAccepted(reply, proposal.ballot, accepts, queries);
   if (isQuorum(accepts, countsAsVote)) return endRead(operation, queries, proposal);
   const chosen = findChosenProposal(queries);
   if (chosen) return endRead(operation, queries, chosen.proposal);
-  // A replica without a row rejects all ballots up to its floor, a bound on the ballots of the deleted registers that
-  // it has removed. It would reject this proposal again, so the retry must prepare a new ballot.
+  // A replica without a row rejects all ballots up to its *floor*, an upper bound on the ballots of the registers that
+  // it has garbage-collected. It would reject this proposal again, so the retry must prepare a new ballot.
   return waitOrRetryAccept(isRejectedByFloor(accepts) ? { ...operation, mustPrepare: true } : operation, accepts);
 }
 

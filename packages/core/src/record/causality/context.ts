@@ -8,9 +8,8 @@ import { covers, EMPTY_VECTOR, meet, type VersionVector, withDot } from './versi
 /**
  * The causal context of a key: the writes that a client has seen, which its next write replaces.
  *
- * Usually a version vector is enough. But suppose that a client's write became a sibling of values that the client had not read. The client
- * has then seen its own write, but perhaps not earlier writes of the same store. A vector cannot express such a gap, so
- * `extraDot` names that one write.
+ * Usually a version vector is enough. But say that the client's write 7 at store A became a sibling of A's write 5,
+ * which the client never read. A vector that covers 7 would cover 5 too, so `extraDot` names write 7 alone.
  */
 export interface Context {
   readonly vector: VersionVector;
@@ -34,12 +33,13 @@ export interface Context {
    */
   readonly versionDigest?: number | undefined;
   /**
-   * The writes that the client has seen only indirectly, if `vector` lacks some of them. For example, the client read a
-   * value whose writer had seen write W, at a replica that has not received W. The client's write records that it has
-   * seen W (`CausalMetadata.seen`), but neither waits for W nor replaces it.
-   * If the client replaces only sibling X (`SELECT_BY_DOT`), this also lists what the writers of the other siblings had
-   * seen beyond X's writer. Those writers may have replaced changes that X does not include, and this list lets a store
-   * that lacks their siblings detect that.
+   * Writes that the writers of the key's values had seen, and that the client has thus seen indirectly. Two uses:
+   * - The client read a value whose writer had seen write W, at a replica that lacks W. The client's write records that
+   *   it comes after W (`CausalMetadata.seen`), but neither waits for W nor replaces it.
+   * - The client replaces only sibling X (`SELECT_BY_DOT`). Sibling Y's writer had seen the change `paid`, so `paid` is
+   *   now part of Y, and the client read X without it. A store that lacks Y still shows `paid` in X. Finding the change
+   *   listed here, the store keeps it, or no value would show `paid` until Y arrives. See "Replacing one of several
+   *   values" in docs/internals/changes.md.
    */
   readonly inherited?: VersionVector | undefined;
   /**
@@ -65,11 +65,11 @@ export interface SeenIncarnation {
 export const SELECT_BY_DOT = 1;
 
 /**
- * Added to a path's digest in `fieldTotals`, to flag a counter that is not part of the value that the client replaces.
- * There are two such cases:
+ * Added to a path's digest in `fieldTotals`, to flag increments that belong to a value which the client keeps:
  * - The client replaces a Redis set, and the counter is a field of a conflicting Redis hash.
  * - The client replaces sibling X, but the increments are part of sibling Y, because only Y's writer had seen them.
- * A store that has not received the flagged increments must not record them as replaced, or no value would keep them.
+ * Normally, if a write reaches a store before the increments that it replaces, the store notes their total, and
+ * subtracts it when they arrive. It skips flagged totals, because the kept value would lose those increments.
  */
 export const OTHER_VALUE_DIGEST_OFFSET = 2 ** 42;
 
@@ -82,9 +82,8 @@ export function hasSeen({ vector, extraDot }: Context, dot: Dot): boolean {
 /**
  * The context of a client that was shown only one of several siblings. The client's write replaces that sibling and
  * keeps the others. Pass `totals` if the value shown was a number that included the increments of a counter.
- * The context names only that sibling, and its vector is empty on purpose. A vector for just a part of the key's
- * history could cover a write, but miss the older value which that write replaced. The older value would then come
- * back.
+ * The vector is empty on purpose. A vector for just a part of the key's history could cover a write W, but not the
+ * older value V that W replaced. At a store that still has V, W would then count as merged, and V would come back.
  */
 export function contextOfOneSibling({ dot }: { readonly dot: Dot }, totals?: Totals): Context {
   return totals ? { vector: EMPTY_VECTOR, extraDot: dot, totals } : { vector: EMPTY_VECTOR, extraDot: dot };

@@ -1,6 +1,8 @@
 // Validates an edit (a partial update) of an object's fields, and flattens it into one step per field. The edit is a
 // merge patch or a field increment. For example, merging `{"a":{"x":1}}` into `{}` takes two steps: set `a` to `{}`,
 // and set `a.x` to 1. The caller applies the steps.
+// The object is a JSON object or a *collection*: a Redis hash, whose fields are strings, or a Redis set, whose members
+// are fields with the value `true`. An edit that would put anything else into a collection is rejected as `no-entry`.
 
 import { textOfUtf8 } from '../../base/texts.ts';
 import { hasMoreEntriesThan } from '../objects/collection-size.ts';
@@ -44,8 +46,9 @@ const QUOTE = 0x22;
 const LETTER_T = 0x74;
 
 /**
- * Computes what a merge or a field increment does to an object, or why it is rejected. An edit that
- * specifies a type comes from the Redis front end, which has its own limits.
+ * Computes what an edit does to an object, or why it is rejected. Both kinds of edit carry a JSON object: a merge has
+ * the new values in `patch`, where `null` (or the string `removeWith`, if set) removes a field. An increment has the
+ * amounts to add in `steps`. An edit with a `type` comes from the Redis front end, which has its own size limits.
  * @throws JsonError if the edit's JSON is not an object
  */
 export function planFields(object: ResolvedObject, edit: Merge | FieldIncrement): FieldPlan | EditRejection {
@@ -81,7 +84,7 @@ class Planner {
   /** Whether the edit is a field increment rather than a merge. */
   readonly #isIncrement: boolean;
   #pathsLength = 0;
-  /** The net number of fields that the edit adds. Used only for collections (hashes and sets), which are flat. */
+  /** The net number of fields that the edit adds. Used only for collections, which are flat. */
   #netFieldsAdded = 0;
 
   constructor(object: ResolvedObject, isIncrement: boolean) {
@@ -134,7 +137,7 @@ class Planner {
       this.mayGrow = true;
     this.#netFieldsAdded += Number(value !== null) - Number(before !== undefined);
     if (this.#isIncrement) return type === 'set' ? 'no-entry' : this.#addIncrement(path, value, before);
-    // A hash accepts only strings, and a set only `true`. The first byte of the JSON shows which it is.
+    // The first byte of the JSON shows whether it is a string or `true`.
     if (value && type !== 'json' && value[0] !== (type === 'hash' ? QUOTE : LETTER_T)) return 'no-entry';
     this.#push({ kind: 'set', path, value, before });
     return undefined;

@@ -43,8 +43,8 @@ const parsedCache = new Memo<MembersBase | UnreadableReason>(32 * 1024 * 1024, (
 /**
  * Parses a collection. `versions` normally has one stored value. Only in the format of release 0.3.0 can it have
  * several concurrently written siblings, which are then merged field by field.
- * From `collectionsFromBytes` up, the result is cached. The bytes are copied first, so that the cache does not keep
- * their whole record in memory.
+ * The result for a large collection is cached. Its bytes are copied first, because they are a view into the record,
+ * which the cache would otherwise keep in memory.
  */
 export function parseCollectionBase(
   versions: readonly StoredCollection[],
@@ -81,9 +81,10 @@ function parseCollection(
 }
 
 /**
- * A large collection that is searched and modified as bytes, whereas `MembersBase` has a `Map` of all members. In a
- * strong namespace each write creates a new collection, and a string per member name would cost several times as much
- * as the write. So the `Map` is built only for a reader of all members.
+ * A large collection that is searched and modified directly in its JSON bytes, through an index of offsets.
+ * In a strong namespace each write stores a new value, which must be parsed anew. Building the `Map` of a
+ * `MembersBase`, with a string per member name, would take several times as long as the write itself. So this class
+ * builds the `Map` only when a caller needs all members.
  */
 class IndexedBase extends MembersBase {
   readonly json: Uint8Array;

@@ -1,6 +1,7 @@
-// Builds the summary that ends each complete backup of a store (see `segment-summary.ts`). It records which writes the
-// store had merged, which tombstones it had removed, and which losses of data it knew of. From these, a restore
-// determines whether a key that is missing from the backup was deleted, was lost, or had not arrived.
+// If a key is missing from a store's backup, a restore must decide why: the key had not arrived yet, it was deleted and
+// its tombstone *removed* (garbage-collected), or it was lost. So each complete backup ends with a *summary* of what
+// the store had merged, what it had removed, and which data losses it knew of. This file builds the summary, and
+// `segment-summary.ts` defines its fields.
 
 import type { NamespaceId } from '@meridian/core/base/ids';
 import { rollbackMarks } from '@meridian/core/cluster/definitions/loss';
@@ -15,9 +16,9 @@ type Dependencies = Pick<
 >;
 
 /**
- * Call this before a backup reads its first page, and call the returned function after the last page. A full backup and
- * the incremental backups that follow it each write a summary. Only the first summary (`isFirst`) lists the recently
- * removed registers. A register that is removed later needs no entry, because the backup has copied its tombstone.
+ * Call this before a backup reads its first page, and call the returned function after the last page.
+ * A full backup and each of its increments get a summary. Only one that may be the first of them (`isFirst`) lists the
+ * recently removed registers. A register that is removed later needs no entry: its tombstone is in the backup.
  */
 export type Summarize = (isFirst: boolean) => () => StoreSummary;
 
@@ -31,16 +32,16 @@ export function createSummarizer(context: Dependencies): Summarize {
     return () => {
       const removed: Record<string, NamespaceRemovals> = {};
       for (const namespace of catalog.retainedNamespaces()) {
-        // `seen` is a version vector of the writes in the removed records, which may be inherited from peers. `upTo` is
-        // the highest sequence of a tombstone that this disk has removed itself, or 0.
+        // `seen` is the join of the version vectors of all removed records. A new disk starts with its peers' `seen`.
+        // `upTo` is the highest sequence of a tombstone that this disk has removed itself, or 0.
         const { seen = EMPTY_VECTOR, upTo = 0 } = localStore.removalSummaryOf(namespace.id) ?? {};
         // An upper bound on the Paxos rounds of the removed registers, or 0 if none was removed.
         const { round } = readNamespaceFloor(store, namespace.id);
         if (seen.size === 0 && round === 0) continue;
         const latest = isFirst ? latestRemovals(context, namespace.id) : undefined;
         removed[namespace.id] = {
-          // `meet` takes the minimum per store, which caps `seen` at the claims. `descends` says whether the claims
-          // already covered all of `seen`, so that the cap changed nothing.
+          // A restore takes a missing write as deleted if `seen` covers it. But a write beyond the claims may simply
+          // not have arrived, so `meet` caps `seen` at the claims. `coversDeletes` says that the cap changed nothing.
           seen: [...meet(seen, claims)],
           coversDeletes: descends(claims, seen),
           round,
@@ -50,8 +51,9 @@ export function createSummarizer(context: Dependencies): Summarize {
       }
       return {
         isBootstrapped: wasBootstrapped && bootstrap.isBootstrapped(),
-        // The node's start time is known in two ways: from the wall clock at the start, and as the current time minus
-        // the uptime. They differ if the clock was adjusted since. The earlier one is safe.
+        // A restore suspects a rollback of the disk if a backup from before the start has later writes than `sequence`.
+        // A start time that is too late would cause a false alarm. So, in case the clock was adjusted, take the earlier
+        // of the time noted at the start, and the current time minus the uptime.
         start: {
           id,
           sequence,
@@ -59,7 +61,8 @@ export function createSummarizer(context: Dependencies): Summarize {
         },
         claims: Object.fromEntries(claims),
         removed,
-        // Omit the losses that were rollbacks, recognized by their `mark`. The writes that they undid must stay undone.
+        // A restore recovers the writes of these losses from older backups. The writes that a rollback undid must stay
+        // undone, so omit each loss that has the same `mark` (time of detection) as a rollback.
         losses: losses.known
           .filter(({ mark }) => !rollbackMarks(losses.known).includes(mark))
           .map(({ stores, namespaces, mark }) => ({ stores, namespaces, mark })),

@@ -16,7 +16,8 @@ import { CACHE_LIMITS, type CacheLimits } from '../runtime/limits.ts';
 import type { SessionService, WithSession } from '../service/key-values.ts';
 import type { ShortStoreIds } from './short-store-ids.ts';
 
-// Encodes, signs and verifies the tokens that clients get with each result and send back in later requests.
+// Encodes, signs and verifies the tokens that clients get with each result and send back in later requests: contexts
+// (what a client has seen of one key) and session tokens (the writes that it has seen across all keys).
 
 const writer = new ByteWriter();
 /** A session token's cache key is its last characters, which are part of its signature. This is their number. */
@@ -43,8 +44,8 @@ const MISSES_PER_INSERT = 8;
 //   (WITH_VERSION versionDigest)  valueSelector  fieldTotals
 
 /**
- * The selector that is written instead of `SELECT_BY_DOT` if `fieldTotals` is undefined. Without it, that would decode
- * as an empty `fieldTotals`, which means that the client saw more counter fields than a context can hold.
+ * Written instead of `SELECT_BY_DOT` if `fieldTotals` is undefined (the client saw no counter fields). An empty
+ * `fieldTotals` (it saw too many to list) takes no bytes either, so the selector must tell the two apart.
  */
 const BY_DOT_WITHOUT_FIELD_TOTALS = 2;
 /** Marks that `Context.versionDigest` follows, and then `valueSelector`. */
@@ -69,8 +70,7 @@ interface Session {
 }
 
 /**
- * Handles both kinds of tokens: contexts (the versions of one key that a client has seen) and session tokens (the
- * writes that it has seen across all keys). The signature, which `Seal` makes and checks, prevents a client from
+ * Issues and verifies both kinds of token. The signature, which `Seal` makes and checks, prevents a client from
  * claiming to have seen writes that were not made yet.
  */
 export class Tokens implements SessionService {
@@ -96,11 +96,11 @@ export class Tokens implements SessionService {
 
   /**
    * Returns the cached signed tokens of a frequently read key, or `undefined` if the caller must sign them itself.
-   * Writes need no invalidation, because they change the vector. A context that carries more than its vector and its
-   * incarnation is never cached.
+   * An entry is used only while the key's vector is unchanged, so writes need not invalidate it.
    */
   cachedReadTokens(key: RecordKey, context: Context): SignedReadTokens | undefined {
-    // A read's context that carries more always has a `totals` property. `in` detects it without running its getter.
+    // Cache only contexts with nothing but a vector and an incarnation. A read returns any other as a `LazyContext`
+    // (`record/view/contexts.ts`), which `in` recognizes by its `totals` getter without computing the totals.
     if ('totals' in context) return undefined;
     const { vector } = context;
     const known = this.#readTokenCache.get(key);

@@ -5,12 +5,12 @@ import type { Traffic } from '../service/status.ts';
 import { SendWindow } from './send-window.ts';
 import { FLOW, FLOWS, type Flow } from './traffic.ts';
 
-// A connection to a peer has an urgent lane, and a low-priority *bulk lane* for replication data and large messages.
-// A *flow* is one class of bulk traffic: the replication stream, pub/sub, requests or responses. The *send window*
-// limits the bytes in flight. A *mark* is a probe that the peer echoes, which acknowledges everything that was sent
-// before it.
-// A *tick* is one ping interval. `Traffic` is the category under which metrics count a message's bytes. The lane's own
-// control messages use the category `heartbeat`.
+// Replication data and large messages must not delay urgent messages to the same peer. So they use a low-priority *bulk
+// lane*, whose *send window* limits the bytes in flight. To learn what has arrived, the sender inserts *marks*: the
+// peer echoes each mark, which acknowledges everything sent before it.
+// The lane is shared by four *flows*: the replication stream, pub/sub, requests and responses.
+// A *tick* is one ping interval. `Traffic` only labels bytes for the metrics, where the lane's own control messages
+// count as `heartbeat`.
 
 const KIB = 1024;
 /** The maximum number of queued bytes per flow. It is checked before a message is added, so one message can exceed it. */
@@ -187,7 +187,7 @@ export class BulkSender {
     this.#sendQueuedAndNotify();
   }
 
-  /** Sends a mark for unacknowledged data, which also replaces a lost mark, and notifies the peer of the flows that have a backlog. */
+  /** Tells the peer which flows have a backlog. Sends a mark if data is unacknowledged, as the last one may be lost. */
   onTick(): void {
     const flows = FLOWS.filter((flow) => this.#hasBacklog(flow));
     if (flows.length > 0) this.#dependencies.send([BACKLOG, flows], 'urgent', 'heartbeat');

@@ -24,12 +24,15 @@ interface MissingKeysResult {
 }
 
 /**
- * Handles a record that anti-entropy finds in store A but not in store B, although B claims to have merged it.
- * Either the key was deleted and B has garbage-collected the tombstone, or B has lost the row.
- * - Normally A is *current*: it has missed no tombstone, because none is removed before all replicas have merged it.
- *   If A has a live value, the key was not deleted. The value is kept, and B is reported as *incomplete*.
- * - If A was retired (declared lost) or rolled back, it may have missed the delete. Then A removes its value.
- * An `Absence` is B's response: its store `id`, the `keys` that it lacks, and its `claims`.
+ * Handles a record that anti-entropy finds in store A but not in store B. B sends an `Absence`: its store `id`, the
+ * `keys` that it lacks, and its `claims`. If the claims do not cover the record, A simply sends it. If they do, B once
+ * had the record. Either the key was deleted and B has garbage-collected the tombstone, or B has lost the row.
+ * - Normally A is *current*: it has missed no delete, because a tombstone is kept until all replicas have merged it.
+ *   A live value at A then proves that B has lost the row. A keeps the value, and reports B as *incomplete*. An
+ *   operator repairs B with a *refill*, a bootstrap that keeps B's rows and copies the missing ones.
+ * - If A was retired or rolled back, it may have missed the delete, and so it removes its value. A's bootstrap checks
+ *   for such deletes with every peer. A peer that it could not check stays a *witness* until anti-entropy has done so.
+ * See "Incomplete stores" in docs/internals/replication.md.
  */
 export class MissingRows {
   readonly #context: Dependencies;
@@ -59,9 +62,8 @@ export class MissingRows {
   }
 
   /**
-   * The reverse case, in which this store is B: it lacks these rows of the peer, although it claims to have merged
-   * them. Only the peer knows whether it has always been current, so it is asked to run `onMissingAtPeer`. That is
-   * needless if this store is already known to be incomplete (`includesThisStore`).
+   * The reverse case: this store is B, and lacks rows of the peer that its claims cover. Only A knows whether A is
+   * current, so the peer is asked to run `onMissingAtPeer`, unless this store is already known to be incomplete.
    * @throws CallFailed, MeridianError
    */
   async onMissingHere(
@@ -89,17 +91,17 @@ export class MissingRows {
    */
   async #removeDeleted({ storeName }: Peer, { keys, claims }: Absence): Promise<ReadonlySet<RecordKey>> {
     const { bootstrap, catalog, localStore, missedDeletes } = this.#context;
-    // In any bootstrap except a refill, every delete may have been missed. `remove` takes a value as deleted if the
-    // given claims cover its write.
+    // `remove` drops each value whose write the given vector covers. A store that is being bootstrapped may have missed
+    // any delete, unless the bootstrap is a refill.
     if (bootstrap.mayHaveMissedDeletes) return this.#absentRecords.remove(keys, claims);
     const localRecords = await localStore.readAllBytes(keys);
-    // Two kinds of rows are *exempt* from the rule that a current store keeps its value, because no tombstone need have
-    // reached it: leftovers of an earlier layout, and values that the peer may have removed as expired.
+    // Even a current store removes two kinds of rows, because the peer's garbage collection may not have waited for it:
+    // rows of keys that it no longer holds, and values that may have expired at the peer.
     const isExempt = (key: RecordKey, at: number): boolean =>
       !catalog.isHeldHere(key) || this.#mayHaveExpired(localRecords[at]);
     const removedExemptKeys = await this.#absentRecords.remove(keys.filter(isExempt), claims);
-    // Any other value is removed only if both vectors cover its write (`meet` is their minimum): the peer has merged
-    // the write, and this store may have missed its deletion (`possiblyDeletedWrites`).
+    // If the peer is a witness, also remove the values that the bootstrap could not check with it. `meet` limits these
+    // to the writes that the peer has merged.
     const removedOutdatedKeys = await this.#absentRecords.remove(
       keys,
       meet(claims, missedDeletes.possiblyDeletedWrites(storeName)),
@@ -108,8 +110,8 @@ export class MissingRows {
   }
 
   /**
-   * During a refill (a bootstrap that restores lost rows), removes the newly copied records that no other replica still
-   * has. A refill ignores the store's claims, so a late message can resurrect a deleted value.
+   * During a refill of this store, removes the newly copied records that no other replica still has. A refill accepts
+   * even records that this store's claims cover, so a delayed message can bring back a value that was deleted since.
    */
   async #removeCopiedInRefill(keys: readonly RecordKey[], options: RequestOptions): Promise<void> {
     const { bootstrap, peers, store } = this.#context;
@@ -155,13 +157,12 @@ export class MissingRows {
     );
   }
 
-  /** The keys in `merged` that the peer must have lost: they are live here, and this store has missed no delete. */
+  /** Filters the result of `#recordsClaimedButAbsent` to the live keys for which this store is current. */
   #keysLostByPeer(merged: ReadonlyMap<RecordKey, Uint8Array>, peer: Peer): readonly RecordKey[] {
     const { catalog, missedDeletes, status } = this.#context;
     // A store that does not count in quorums, as during a bootstrap, cannot judge its peers.
     if (!status.countsTowardQuorum) return [];
-    // The witnesses are the stores that may have removed tombstones which this store never saw.
-    // `mayLackAfterLayoutChange` is true while a layout change is still copying the key to this store.
+    // This store is not current for a key that a witness holds, or that a layout change is still copying here.
     const witnesses = missedDeletes.witnesses().filter((name) => !catalog.layout.isRetiredAndAway(name));
     const isCurrent = (key: RecordKey): boolean =>
       catalog.isReplicaHere(key) &&
@@ -184,10 +185,9 @@ export class MissingRows {
   }
 
   /**
-   * Reports the peer as incomplete if it has really lost rows.
-   * This store may have missed a delete without knowing it. If it was retired, it lacks the peer's latest writes. If it
-   * was rolled back, it lacks some writes that it made itself. So it first waits until its claims about the peer and
-   * about itself have reached the peer's claims (`ofBoth`).
+   * Reports the peer as incomplete, after ruling out that this store was retired or rolled back without knowing it yet.
+   * A retired store is no longer sent the peer's writes, and a rolled-back store lacks some of its own. So this store
+   * first waits until it has every write of either store that the peer has (`ofBoth`), and then checks the keys again.
    */
   async #reportIfLost(peer: Peer, absence: Absence, { timeoutMs }: RequestOptions): Promise<void> {
     const { appliedSequences, incompleteStores, log, self, store } = this.#context;

@@ -1,5 +1,11 @@
-// The entry file of strong/: consensus for the keys of strong namespaces, and for the cluster's
-// definitions (such as its namespaces). Other directories import only this file.
+// The entry file of strong/: consensus for the keys of strong namespaces, and for the cluster's definitions (such as
+// its namespaces). Other directories import only this file. It assembles four parts:
+// - Paxos per key. A replica first accepts a value and later learns that it is chosen. It keeps this fact in memory as
+//   a *flag*, and writes it to the row after a delay.
+// - Read leases, which let a store read strong keys locally.
+// - Transactions, which leave *markers* in rows: an *intent* (a provisional write), and then a proof of the commit.
+// - Queues and reservations for *hot* keys, on which requests have recently conflicted.
+// See docs/internals/registers.md and docs/internals/transactions.md.
 
 import type { RecordKey } from '@meridian/core/base/ids';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
@@ -85,16 +91,18 @@ interface Collaborators {
 export interface Strong {
   // Client requests. Each is routed to the node that should run it, which may be this node.
 
-  /** Linearizable reads of one key, and reservations of a hot key. */
+  /** Linearizable reads of one key. `waitToCreate` queues a client for a lock, which is taken by creating a key. */
   readonly requests: Pick<RegisterRequests, 'read' | 'waitToCreate'>;
-  /** Writes of one key. A write runs as a transaction if the register has no room for its idempotency key. */
+  /**
+   * Writes of one key. A register lists recent idempotency keys, to detect retries. When that list is full, a write
+   * runs as a transaction, which stores its idempotency key separately.
+   */
   readonly changes: Pick<OverflowingChanges, 'change'>;
   readonly transactions: Pick<TransactionRouting, 'run'>;
   /** Reads that do not contact a majority. */
   readonly relaxedReads: Pick<RelaxedReads, 'read' | 'readFresh'>;
   /** Optimistic reads for an update, which the update's commit validates. */
   readonly optimisticReads: Pick<OptimisticReads, 'tryReadAll'>;
-  /** The keys on which requests have recently conflicted. */
   readonly hotKeys: Pick<HotKeys, 'isHot'>;
   /** The chosen value of a row, which is what listings and eventual reads see. */
   readonly visibleRegister: Pick<VisibleRegister, 'visibleBytes' | 'isDeleted'>;
@@ -105,18 +113,21 @@ export interface Strong {
   readonly proposer: Pick<Proposer, 'read' | 'change' | 'ensureAcceptedByQuorum' | 'onLayoutChange'>;
   /** Finds out which accepted values are chosen. */
   readonly learner: Pick<Learner, 'isOverdue' | 'writeFlagNow'>;
-  /** The values that are known to be chosen, although their rows are not marked as chosen yet. */
+  /** The unwritten flags. `trackCurrentBacklog` lets a caller poll until those that exist now are written. */
   readonly chosenFlags: Pick<
     ChosenFlags,
     'get' | 'withChosen' | 'onRow' | 'trackCurrentBacklog' | 'stopDelayingWrites' | 'count'
   >;
-  /** Writes `chosenFlags` to their rows without the usual delay, in namespaces that have watchers. */
+  /** Writes flags without the usual delay, in namespaces that have watchers. */
   readonly promptFlags: Pick<WatchedFlagWriter, 'watch'>;
   /** Notifies the other replicas of chosen values. */
   readonly notices: Pick<ChosenNotices, 'onPeerReconnected'>;
-  /** The values that this store has accepted, and that are not known to be chosen. */
+  /**
+   * The values that this store has accepted, and that are not known to be chosen. If a layout change takes their keys
+   * from this store, it waits until the store has passed its own proposals to the new replicas (`hasHandedOver`).
+   */
   readonly unfinishedProposals: Pick<UnfinishedProposals, 'hasHandedOver' | 'count'>;
-  /** The rows in which transactions have left *markers*: intents, or the proofs of commit that replace them. */
+  /** Tracks the rows that have markers. */
   readonly markerSweep: Pick<MarkerSweep, 'trackCurrentBacklog' | 'count'>;
   /** The keys whose rows may not reflect an acknowledged write yet. A key can appear twice. */
   pendingKeys(): Iterable<RecordKey>;
@@ -160,8 +171,8 @@ export interface Strong {
 export function buildStrong(context: Dependencies, { random, mayAccept }: Collaborators): Strong {
   const { catalog, clock, localStore } = context;
 
-  // Read leases, which let a store read strong keys locally. `leaseLists` serves the peers' renewals, `confirmed` has
-  // the keys that were verified as current under this store's leases, and `leaseEnds` revokes a silent holder's lease.
+  // Read leases. `leaseLists` handles the peers' requests to renew their leases. `confirmed` has the keys that this
+  // store may read locally under its own leases. `leaseEnds` revokes the lease of a holder that does not respond.
   const { knownStores, grants, leaseLists, heldLeases, confirmed, leaseEnds } = buildLeases(context, random);
   // The three Paxos roles. Their dependencies form a cycle: the acceptor stores what the learner knows, the learner
   // has the proposer finish other proposers' proposals, and the proposer calls the acceptor and notifies the learner.
@@ -190,8 +201,8 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Collab
     onConflict: (key, rival) => hotKeys.onConflictLost(key, rival, true),
   });
 
-  // Reads, which may encounter the intents (provisional writes) of transactions. `decisions` finds out whether an
-  // intent's transaction has committed, and `statusCache` remembers such outcomes.
+  // Reads. If one encounters an intent, `decisions` finds out whether its transaction has committed, and `statusCache`
+  // remembers the outcome.
   const { intentProposer, decisions, statusCache } = proposer;
   const reads = new LeasedReads(context, { proposer, acceptor, heldLeases, confirmed });
   const intentReads = new IntentReads(context, { reads, acceptor, intentProposer, decisions, statusCache });

@@ -20,10 +20,12 @@ import { flagMixedHistories } from './mixed-histories.ts';
 /*
  * If a key's only replica loses its disk, or a majority does, the next backups lack writes that were never deleted.
  * This file recovers those writes from the last backups of the lost disks. But the cluster has continued without them,
- * and its history wins: a lost write is added only if nothing that clients have done since can contradict it.
- * A *copy* is one store's backup, and consists of *segments*. Its *summary* records the losses that the store knew of,
- * and its tombstone removals. A *risk* is a reported reason why the restored data may be wrong.
- * `rows` are the merged copies at the restore point, and `lostRows` the merged copies of the lost disks.
+ * so a lost write may contradict what clients have done since. Such a write is reported to the operator as a *risk*,
+ * and is omitted where that is safe. See "Lost disks" in docs/internals/backups.md.
+ *
+ * A *copy* is one store's full backup and its increments, in files called *segments*. A *point* is the copy's state at
+ * one time. Each of these backups ends with a *summary* of the losses that the store knew of, and the tombstones that
+ * it had removed. `rows` merges the copies at the restore point, and `lostRows` merges the copies of the lost disks.
  */
 
 /**
@@ -44,18 +46,18 @@ export const lossMayAffect = ({ stores, namespaces }: KnownLoss, id: NamespaceId
   stores.length > 1 || namespaces.includes(id);
 
 /**
- * Whether the lost stores may have been a majority of a key's replicas. `replicas` maps each replica's copy to the
- * key's replication factor at the time of that copy.
+ * Whether enough stores were lost to form a majority of a key's replicas. Copies may disagree on the key's replication
+ * factor, so `replicas` has one count per copy, and any of them is enough.
  */
 export const mayHaveLostMajority = ({ stores }: KnownLoss, replicas: ReplicaCopies): boolean =>
   [...replicas.values()].some((count) => majoritySize(count) <= stores.length);
 
-/** The stores' last copies from before the loss was detected. */
+/** The last point of each lost store from before the loss was detected. */
 export function lastPointsBeforeLoss({ stores, mark }: KnownLoss, segments: readonly Segment[]): readonly StorePoint[] {
   const segmentsBeforeLoss = segments.filter(
     ({ store, atMs }) => stores.includes(storeNameOf(store)) && versionByClock(atMs) < mark,
   );
-  // No time limit. `true`: take each copy to its end, even if a wrong clock gave an earlier segment a later date.
+  // `true`: within a copy, choose the last point by sequence instead of by time, because the clock may have been wrong.
   return lastPointPerStore(segmentsBeforeLoss, Number.POSITIVE_INFINITY, true);
 }
 
@@ -122,17 +124,18 @@ export async function recoverLostWrites(
     const isLost = (key: RecordKey): boolean => wereLost(replicasBeforeLoss.replicasOf(key));
     const existedBeforeLoss =
       loss.namespaces.includes(id) || lostRows.copies.some(({ namespaces }) => namespaces.has(id));
-    // Whether this store has removed tombstones since the lost disks' backup, so that a key it lacks may be deleted.
-    // Only `firstSummary` matters, because tombstones that the store removed after that summary are still in the copy.
+    // Whether a key may be missing from this copy because it was deleted after the lost disks' backup. The tombstone
+    // must then have been removed before the copy's first summary, because any later tombstone stays in the copy.
     const mayHaveDeleted = (copy: StoreCopy): boolean => {
       if (!copy.summary) return true;
       const removed =
         copy.firstSummary && copy.firstSummary.atMs > lostRows.earliestAtMs ? copy.firstSummary.removed[id] : undefined;
-      // A new disk inherits its peers' removal stats, which concern other keys. So only its own removals count.
+      // The disk that replaces a lost one starts with its peers' summary of removals, which concerns other keys. So for
+      // such a disk, only its own removals count.
       return removed !== undefined && (removed.isOwn || !loss.stores.includes(copy.point.store));
     };
-    // Histories are *mixed* if lost writes are combined with writes that clients have made since, unaware of them.
-    // `flagMixedHistories` records the risk `written-since-loss` for the keys of such lost writes.
+    // Say that the sale of the last item was lost, and a client has since bought the item again. Restoring both sales
+    // would *mix histories*. So if clients have written since, the lost writes get the risk `written-since-loss`.
     if (definition.mode === 'strong' && existedBeforeLoss && replicasBeforeLoss.someReplicaSet(wereLost))
       await flagMixedHistories(id, rows, lostRows, loss.mark, isLost);
     // `corruptUpTo` is 0 for an intact copy.

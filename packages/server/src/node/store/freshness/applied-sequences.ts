@@ -14,6 +14,12 @@ import type { Peers } from '../../cluster/peers.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 import type { DeferredClaims } from './deferred-claims.ts';
 
+// A session token is a version vector of the writes that a client has seen. A store may serve the session once its
+// claims *cover* the token, and until then the request waits. Two cases need more than comparing sequences:
+// - A write that had reached every store is *settled*. To stay small, a token replaces all its settled writes with the
+//   single entry `SETTLED`, at sequence 1.
+// - A write that was lost with its disk never arrives, so a session must stop waiting for it.
+
 interface Dependencies {
   readonly deferredClaims: Pick<DeferredClaims, 'positionOf'>;
   /**
@@ -22,15 +28,13 @@ interface Dependencies {
    */
   readonly hasAllOfLostStores: () => boolean;
   /**
-   * Like `hasAllOfLostStores`, for the retired (declared lost) store `id`, and only for keys whose replicas all
+   * Like `hasAllOfLostStores`, for the retired store `id`, and only for keys whose replicas all
    * satisfy `isRelevant`. False if `id` is not retired.
    */
   readonly hasAllOfRetired: (id: StoreId, isRelevant: (store: StoreName) => boolean) => boolean;
   /**
-   * Whether this store is bootstrapped, and its peers have confirmed that its disk was not rolled back.
-   * Such a store has all *settled* writes: those that had reached every store. To stay small, a session token lists the
-   * single entry `SETTLED` instead of those writes. `appliedSequenceOf(SETTLED)` is 1 if this store has them, and
-   * otherwise 0.
+   * Whether this store has all settled writes: it is bootstrapped, and its peers have confirmed that its disk was not
+   * rolled back.
    */
   readonly hasSettledWrites: () => boolean;
 }
@@ -117,9 +121,8 @@ export class AppliedSequences {
   }
 
   /**
-   * The general form of `isCovered`, for any set of keys, such as a listing. Returns whether this store has every write
-   * that the session has seen, except those that are permanently lost. Only writes of the stores for which `isRelevant`
-   * is true are considered.
+   * The general form of `isCovered`, for any set of keys, such as a listing. Checks the token's writes of the stores
+   * that satisfy `isRelevant`, except writes that are permanently lost.
    */
   isListingCovered(token: SessionToken, isRelevant: (store: StoreName) => boolean): boolean {
     if (coversSession(this.appliedSequenceOf, token, isRelevant)) return true;
@@ -130,10 +133,9 @@ export class AppliedSequences {
   }
 
   /**
-   * Whether the writes of the store `id` up to `sequence` are permanently lost. Sessions do not wait for such writes,
-   * because no replica could ever serve them. For example, a client saw write 90 of a disk that died after replicating
-   * up to 85. Writes of an earlier cluster with the same store names count as lost too. Only records that were imported
-   * from that cluster still name them.
+   * Whether write `sequence` of the store `id` is permanently lost. For example, a client saw write 90 of a disk that
+   * died after replicating up to 85. A write of an earlier cluster with the same store names counts as lost too, though
+   * records imported from that cluster still name it.
    *
    * As proof, every other node that is not retired must report that its store is not `id`, and has not merged the
    * writes of `id` up to `sequence`. Only reports made after a session first named the writes count, because a store
