@@ -68,8 +68,8 @@ export class MeridianNode {
       // `closedAccess` is the access control. It is absent if access control is off.
       onAccessChange: (definition) => this.#components.closedAccess?.setApiTokensAndRoles(definition),
     });
-    // Listen for commits before the catalog is read, because another node that shares this store may commit meanwhile.
-    // `storeChunks` keeps the digests and sizes of the store's key ranges.
+    // Both of these listen for commits: the first to keep the digests and sizes of the store's key ranges current. They
+    // start before the catalog is read, because another node that shares this store may commit meanwhile.
     context.storeChunks.start();
     store.onCommit(this.#onCommit);
     await catalog.load(store);
@@ -82,7 +82,7 @@ export class MeridianNode {
     this.#cancelTick = clock.timer(PING_MS, () => this.#tick());
   }
 
-  /** Finishes a start that has waited for a peer to confirm the store. No caller could handle a failure, so it retries. */
+  /** Finishes the start once a peer has confirmed the store. No caller could handle a failure, so it retries. */
   async #finishStartWithRetries(): Promise<void> {
     const { clock, lifecycle, log } = this.#components.context;
     while (!lifecycle.isStarted && !lifecycle.isStopping)
@@ -102,8 +102,8 @@ export class MeridianNode {
     const { bootstrap, lifecycle } = context;
     // Fail if the cluster file would leave a namespace without replicas.
     layout.rejectStrandingFile();
-    // If a shared database turns out to have lost commits, the store takes a new id and bootstraps again.
-    // `true`: the loss is proven, so do that even if the store's sequence has since passed `seen`.
+    // A shared database can lose commits, as in a failover to a lagging standby. The store then takes a new id and
+    // bootstraps again. `seen` is its sequence before the loss, and `true` says that the loss needs no further proof.
     store.shared?.onRegressed((seen) => identity.takeNewIdIfBehind(seen, true));
     // Notify the other nodes of a shared database of this node's commits.
     shareCommits(context);
@@ -111,9 +111,9 @@ export class MeridianNode {
     identity.start();
     await repair.corruptStore.beginBootstrap();
     await bootstrap.start();
-    // A new store records its id, to find the writes that it accepts before its first contact with the cluster
-    // (`EarlyWrites`). Startup need not wait for that metadata entry. If the store cannot write it, the store accepts
-    // no client writes either, and a background job tries again.
+    // Before its first contact with the cluster, a new store may accept writes into a namespace that the cluster has
+    // replaced. `EarlyWrites` later finds and moves them by the store id that is saved here. Startup need not wait: a
+    // store that cannot save the id accepts no client writes either, and a background job tries again.
     inBackground(context.log, 'recording that the store is new', this.#components.earlyWrites.recordWriter());
     inBackground(
       context.log,
@@ -146,17 +146,18 @@ export class MeridianNode {
     this.drain();
     const { context, replication, heartbeat } = this.#components;
     context.lifecycle.isStopping = true;
-    // Reject blocked writes, and ask peers to send new requests elsewhere. Requests in flight still get a response.
+    // Fail the writes that are still waiting for the store's id to be verified.
     replication.identity.stop();
+    // Ask the peers to send new requests elsewhere. Requests in flight still get a response.
     heartbeat.announceShutdown();
     for (const task of this.#tasks.toReversed()) {
       const stopping = task.stop?.();
-      // Await only the tasks that stop asynchronously. A needless `await` would let other work run while the node is half stopped.
+      // A needless `await` would let other work run while the node is half stopped.
       if (stopping) await stopping;
     }
     this.#cancelTick();
     await context.links.close();
-    // If the disk rejects this write, the next start scans the store again.
+    // A failure is harmless: the next start recomputes the digests by scanning the store.
     if (!context.membership.isUnconfirmed) await context.storeChunks.saveDigests().catch(() => undefined);
     await this.#options.store.close();
   }
@@ -192,7 +193,7 @@ export class MeridianNode {
     if (this.#components.context.lifecycle.isStarted) for (const task of this.#tasks) task.onTick?.();
   }
 
-  /** Changes the layout while the cluster runs. The simulator calls this, without the checks of `LayoutRequests.change`. */
+  /** For the simulator: changes the layout while the cluster runs, without the checks of `LayoutRequests.change`. */
   applyLayout(regions: readonly LayoutRegion[], version: number, options: RequestOptions): Promise<LayoutDefinition> {
     return this.#components.layout.changes.apply(regions, version, options);
   }
@@ -241,7 +242,7 @@ export class MeridianNode {
       callsPending: context.calls.pendingCount,
       stalenessMs: stalenessMs(context),
       isMember,
-      // Report no peers while this node is outside the layout. They reject its connections, and would wrongly appear to be down.
+      // Peers reject the connections of a node that is outside the layout, so they would wrongly appear to be down.
       peers: isMember ? service.status.peersHealth() : [],
       sequence: this.#options.store.sequence,
       // Paxos values that this store has accepted, and does not know to be chosen.

@@ -16,8 +16,8 @@ const CALLS_MAX = 100;
 /** Far below the body size limits of proxies, the lowest of which is commonly 1 MB. A character takes up to three bytes. */
 const BATCH_LENGTH_MAX = 128 * 1024;
 /**
- * The limit on full batches in flight. Further batches wait in the client, or a burst would overload
- * the node. A full batch has `CALLS_MAX` calls. After `SLOW_MS` in flight, it stops counting toward the limit.
+ * The most batches of `CALLS_MAX` calls that may be in flight. Further ones wait in the client, so that a burst does
+ * not overload the node. A batch stops counting after `SLOW_MS` in flight.
  */
 const FULL_BATCHES_MAX = 16;
 
@@ -44,7 +44,7 @@ export interface BatchableCall extends BatchProperties {
   readonly serializeOperation: () => Json;
 }
 
-/** The call has had no effect and must be sent individually. Its caller sends it, so that traces have the caller's context. */
+/** The call has had no effect, and its caller must send it individually. That keeps the caller's trace context. */
 interface SendIndividually {
   /** What remains of the call's timeout. */
   readonly leftMs: number;
@@ -64,7 +64,7 @@ export class Batcher {
   readonly #fullBatches: Slots;
   #waiting: WaitingCall[] = [];
   #hasWrites = false;
-  /** Set by `flushBefore` for one microtask, in which any calls to be sent individually send their requests. */
+  /** Set for one microtask after `flushBefore` has flushed. See its result. */
   #isFlushing = false;
 
   constructor(endpoint: string) {
@@ -84,8 +84,8 @@ export class Batcher {
 
   /**
    * Call before a request that is not batched. Sends the waiting calls first, unless they and the request are all reads.
-   * @returns whether the caller must wait for one microtask. Otherwise its request could overtake a flushed call that
-   * is sent individually, which happens only after that call's promise has resolved.
+   * @returns whether the caller must wait for one microtask. A flushed call that got `SendIndividually` is sent by its
+   * own caller, one microtask later, and the new request must not overtake it.
    */
   flushBefore(isRead: boolean): boolean {
     if (this.#waiting.length === 0 || (isRead && !this.#hasWrites)) return this.#isFlushing;
@@ -101,7 +101,7 @@ export class Batcher {
     const contendedKeys = hasWrites && waiting.length > 1 ? findContendedKeys(waiting) : undefined;
     const groups: WaitingCall[][] = [];
     for (const waiter of waiting) {
-      // Calls on a contended key are sent individually, in order. In a batch, each would wait for the previous call's disk sync.
+      // Send calls on a contended key individually, in order. In a batch, each would wait for the previous disk sync.
       if (contendedKeys?.has(waiter.call.keyPath)) waiter.resolve({ leftMs: waiter.call.timeoutMs });
       else {
         const group = groups.findLast(([first]) => canShareBatch((first as WaitingCall).call, waiter.call));
@@ -138,10 +138,9 @@ export class Batcher {
         (group[at] as WaitingCall).resolve(decideCallOutcome(response, isRead, leftMs));
       return;
     }
-    // The batch failed as a whole. From the class of the failure (its `ending`), the retry policy decides whether the
-    // calls are resent individually, and whether batching pauses in this namespace.
-    // - `'plain'` classifies the error as for a request that is unsafe to resend.
-    // - `'declined'`, used for an overloaded node, is the ending for a node that did nothing.
+    // The batch failed as a whole. The retry policy decides what follows from the class of the failure, its `ending`.
+    // The batch counts as unsafe to resend (`'plain'`). An overloaded node counts as unavailable (`'declined'`),
+    // because resending the calls individually would only add to its load.
     const ending =
       'status' in batchOutcome ? classifyResponse(batchOutcome) : classifySendError(batchOutcome.error, 'plain');
     const { resendsIndividually, pausesBatching } = decideAfterFailedBatch(

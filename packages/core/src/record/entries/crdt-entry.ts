@@ -1,5 +1,11 @@
-// A CRDT entry, also called a *change*: what an edit (partial update) adds to a record of an eventual namespace.
-// docs/internals/changes.md has the rules. An *end* (`endMs`) is an expiry time in milliseconds since 1970, or `NEVER`.
+// In an eventual namespace, a put stores a whole value. An *edit* (setting a field, an increment, a new TTL) does not,
+// because whole values conflict. It adds CRDT entries, called *changes*, which readers apply on top of the values.
+// After a put of `{"a":1}` and an edit that sets `a` to 2, the record holds both, and readers see `{"a":2}`.
+// docs/internals/changes.md has the rules.
+//
+// Several kinds of change have these properties:
+// - `endMs`: an expiry time in milliseconds since 1970, or `NEVER`.
+// - `session`: the writer's session token. A reader's session adds it, and so also sees what the writer had seen.
 
 import type { Sequence, StoreId } from '../../base/ids.ts';
 import type { Incarnation } from '../causality/causal-metadata.ts';
@@ -24,25 +30,19 @@ interface EntryBase {
   readonly incarnation?: Incarnation | undefined;
 }
 
-/**
- * Sets a field, or removes it. A put stores a whole object, and a later edit of one field is a separate change. After a
- * put of `{"a":1}` and an edit that sets `a` to 2, the record holds both, and readers see `{"a":2}`.
- */
+/** Sets a field, or removes it. */
 export interface FieldEntry extends EntryBase {
   readonly kind: 'field';
   /** JSON, or `null` for a removal. The only object stored here is `{}`: an object's members are separate changes. */
   readonly value: Uint8Array | null;
-  /** The field's position in insertion order. Readers see fields in this order, unless a put has stored the field. */
+  /** The field's position in insertion order. It orders the fields that edits have added to a value. */
   readonly place: number;
   /**
-   * The digest of the field's content as the writer saw it. A concurrent put that has the same content
-   * in this field has left the field unchanged.
+   * The digest of the content that this change overwrote. A put does not say which fields its client has changed. If an
+   * edit sets `a` from 1 to 2, and a concurrent put still has 1, this digest shows that the put left `a` unchanged.
    */
   readonly previousDigest: number;
-  /**
-   * The field's previous changes, each with its `previousDigest`, oldest first. A put may have read the field before
-   * any of them.
-   */
+  /** The field's previous changes, oldest first. A put that missed several is compared with the first it missed. */
   readonly earlier: readonly { readonly dot: Dot; readonly previousDigest: number }[];
   /** The dots of the stored values (puts) that the writer had seen. This change overrides the field in those values. */
   readonly seenValueDots: readonly Dot[];
@@ -61,15 +61,15 @@ export interface Count extends EntryBase {
   /** The sum of the store's increments since `start`. */
   readonly total: Amount;
   /**
-   * The values that `total` had before the last few increments, oldest first. They show how much a client had seen when
-   * its context cannot say so. They are therefore kept only if the object has had more counts than a context can carry.
+   * The last few values of `total`, oldest first. A `Mark` needs the total that a client read, which is normally in the
+   * client's context. This list is kept only once the object has had too many counts for a context to carry them.
    */
   readonly earlier: readonly Total[];
   /** The field's position in insertion order, as in a `FieldEntry`. */
   readonly place: number;
   /** The key's expiry time as the writer saw it. Only a key-level count has one. */
   readonly endMs: number;
-  /** The writer's session token. Only a key-level count has one. */
+  /** Empty unless this is a key-level count. */
   readonly session: VersionVector;
 }
 
@@ -84,8 +84,8 @@ export interface Mark extends EntryBase {
   readonly upTo: Sequence;
   readonly total: Amount;
   /**
-   * Set if the count's total at `upTo` was unknown. `total` is then a later total, which may hide increments that the
-   * client never saw, so the field shows the count as a conflict.
+   * Set if the count's total at `upTo` was unknown. `total` is then a later total, so subtracting it may hide
+   * increments that the client never saw. Readers therefore also get the whole count, as a conflicting value.
    */
   readonly isInexact?: boolean | undefined;
 }

@@ -1,11 +1,12 @@
-// A *count* is one store's share of a counter. A write that replaces a count leaves a *mark* at the count's path, with
-// the amount that readers must subtract. If store A has added 5 and the client saw 3, the mark is 3, so 2 survive.
-// A mark names the count's store (`countStore`), and the sequence of the last increment that it covers (`upTo`).
+// Cancels increments that reach a store after the write that replaced them (rule 4 of docs/internals/changes.md).
 //
-// A client can read counter fields in one region, and write the object back in another region that has not received
-// those counts yet. The store there cannot write ordinary marks, because the client's context has only the digests of
-// the paths. It writes *early marks* instead, whose paths consist of those digests. Readers apply early marks to the
-// counts once the counts arrive (rule 4 of docs/internals/changes.md).
+// A *count* is the sum of one store's increments of a counter. Say a client reads field `n` while store A's count is 3.
+// Its context then carries that *total*, under a digest of the field's path. When the client overwrites the object, the
+// write leaves a *mark* of 3 at that path, up to the sequence of A's last increment in the total (`upTo`). Readers
+// subtract the mark, so if A has meanwhile counted to 5, they see the 2 increments that the client missed.
+//
+// If the write goes to a store that lacks the count, that store knows only the digest, and not the path. It leaves an
+// *early mark* at the path `#<digest>`. Once the count has arrived, readers move the mark to the count's path.
 
 import { covers } from '../causality/version-vector.ts';
 import { digestOfText, NO_DIGEST } from '../values/digests.ts';
@@ -20,8 +21,8 @@ const EARLY_ROOT = '#';
 const NONE: readonly Mark[] = [];
 
 /**
- * Used in place of a digest, for an early mark that applies to every field. The client has seen all counts of a store
- * up to some write, but its context has no totals for them.
+ * Stands in for the digest if the context omits the totals, as it does when there are too many. Such an early mark has
+ * no total. It replaces a store's increments up to `upTo`, in every field.
  */
 export const ALL_FIELDS = NO_DIGEST;
 
@@ -40,8 +41,7 @@ export function digestOfPath(path: Path): number {
 
 /** Resolves a table's early marks to ordinary marks, at the paths of the counts that have arrived since. */
 export function resolveEarlyMarks(table: CrdtTable): readonly Mark[] {
-  // The table's changes (CRDT entries) are sorted by path and split into pages. Early marks sort before all fields, so
-  // if there are any, they begin the first page after the page of key-level changes.
+  // The table's pages are sorted by path: one page for the key itself (if it has changes), early marks, and fields.
   if (!table.pages[table.keyLevelChanges.length > 0 ? 1 : 0]?.firstPath.startsWith(EARLY_ROOT)) return NONE;
   const pages = table.pagesOfFields().filter(({ summary }) => summary.countsAndMarks > 0);
   return [...groupByPath(decodePageChanges(pages))].flatMap((group) =>
@@ -50,18 +50,17 @@ export function resolveEarlyMarks(table: CrdtTable): readonly Mark[] {
 }
 
 /**
- * Under last-writer-wins, derives a mark for each count that a sibling's writer had seen (`causal.seen`), so that the
- * count is treated as fully replaced. This is needed because a put or delete in that mode replaces only the counts that
- * its store has:
+ * For last-writer-wins namespaces: derives a mark that cancels each count that a sibling's writer had seen in full.
+ * In that mode, a put or delete may have stored no mark for such a count:
  * 1. A client reads at A, where a count was already replaced, so its context has no total for the count.
- * 2. It puts at B, which never had the count. B writes neither an ordinary nor an early mark.
- * 3. An older record brings the count to B. Without a derived mark, the count would become visible.
+ * 2. It puts at B, which never had the count. Without a total, B writes neither an ordinary nor an early mark.
+ * 3. An older record brings the count to B, where it would become visible.
  */
 export function impliedMarks(siblings: readonly Sibling[], table: CrdtTable): readonly Mark[] {
   const findSiblingThatSaw = ({ dot }: CrdtEntry): Sibling | undefined =>
     siblings.find(({ causal }) => causal && covers(causal.seen, dot));
-  // Every partial update also leaves a change at the key's own path. If no sibling's writer had seen one of those, no
-  // count has arrived late, and the pages of the fields need not be decoded.
+  // An increment of a field also leaves a change at the key's own path, and arrives together with it. So the fields
+  // need decoding only if a sibling's writer had seen a change at that path.
   if (!table.keyLevelChanges.some((change) => change.kind !== 'mark' && findSiblingThatSaw(change))) return NONE;
   const counterChanges = decodePageChanges(table.pagesOfFields().filter(({ summary }) => summary.countsAndMarks > 0));
   return [table.keyLevelChanges, ...groupByPath(counterChanges)]
@@ -95,8 +94,8 @@ function findEarlyMarkFor(count: Count, group: readonly CrdtEntry[], table: Crdt
 }
 
 /**
- * Fills in the total of an `ALL_FIELDS` mark from the count's last few totals (`earlier`). If they do not reach back to
- * the mark, uses the current total and flags the mark as inexact.
+ * Gives an `ALL_FIELDS` mark the total that the count had at `upTo`. A count may remember its last few totals
+ * (`earlier`). If they do not reach back to `upTo`, the mark gets the current total, and is flagged as inexact.
  */
 function fillInMarkTotal({ dot, total, earlier }: Count, mark: Mark): Mark {
   if (dot.sequence <= mark.upTo) return { ...mark, upTo: dot.sequence, total };

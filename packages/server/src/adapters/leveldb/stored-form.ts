@@ -6,7 +6,8 @@ import { CorruptReadError } from './corruption/corrupt-file.ts';
 import { SEQUENCE_BYTES, writeSequence } from './key-codec.ts';
 import { ALL_KEYS, spansOverlap, type TableSpan } from './sstable/table-file.ts';
 
-/** The layout of a store in LevelDB: its keys and the encoding of their values. Existing stores depend on all of it. */
+// The on-disk format of a store in LevelDB: its keys, and the encoding of their values. Existing stores depend on all
+// of it. Commits go to Meridian's own write-ahead log first, and a *flush* later writes them to LevelDB in bulk.
 
 /** The name of LevelDB's own directory, which is next to the files of Meridian's write-ahead log. */
 export const LEVELDB_FILES_DIRECTORY = 'rows';
@@ -23,9 +24,9 @@ export const LEVELDB_FILES_DIRECTORY = 'rows';
 export const KEY_PREFIX = { record: 'r', index: 'i', dead: 'd', position: 'p', metadataEntry: 'n', head: 'h' } as const;
 type Kind = (typeof KEY_PREFIX)[keyof typeof KEY_PREFIX];
 export const HEAD_KEY = KEY_PREFIX.head;
-/** The key of the store's `MigrationOrigin`. It exists only if the store was migrated from an earlier release. */
+/** The key of the store's `MigrationOrigin`. It exists only if the store was migrated from LMDB. */
 export const ORIGIN_KEY = 'o';
-/** This key exists once the migration from LMDB to LevelDB is final, which means that earlier releases can no longer open the store. */
+/** This key exists once the migration from LMDB is final: releases that use LMDB can no longer open the store. */
 export const MIGRATION_FINAL_KEY = 'f';
 /** The key of the record count. Every batch updates the count, so that it is correct even after an interrupted flush. */
 export const RECORD_COUNT_KEY = 'c';
@@ -47,16 +48,16 @@ export const FIRST_KEY = '\0';
 export const LAST_KEY = '\u{10ffff}';
 export const EMPTY_VALUE = Buffer.alloc(0);
 
-/** The first version of this layout. Versions 1 to 3 were those of earlier releases, which used LMDB. */
+/** The first format number of a LevelDB store. Formats 1 to 3 are LMDB stores. */
 export const FIRST_FORMAT = 4;
 export const NEWEST_FORMAT = 10;
 /** From this format on, each row is written with a checksum of its own. */
 export const CHECKSUM_FORMAT = 6;
 
 /**
- * Returns the format number for a store whose cluster requires `version` of the protocol between nodes. A release
- * rejects formats that it does not know, so raising the number prevents rollback: 6 locks out 0.4.0, 7 locks out 0.5.0,
- * 8 locks out 0.6.0, 9 locks out 0.7.0, and 10 locks out 0.8.0. Formats 6 to 10 differ only in their number.
+ * Once a cluster requires `version` of the protocol between nodes, no node may roll back to a release without it.
+ * Returns the format number that enforces this, since a release refuses to open a format that it does not know.
+ * Formats 6 to 10 differ only in their number, and are the first that 0.4.0 to 0.8.0, respectively, cannot open.
  */
 export function formatForProtocol(version: number): number {
   if (version >= 17) return 10;
@@ -86,10 +87,9 @@ export interface Head {
   /** The minimum length of each log segment. A shorter file is corrupt. */
   readonly logBytes: number;
   /**
-   * Under releases up to 0.5.0, a bug in LevelDB's snapshots could resurrect old rows. This flag lets startup skip the
-   * check for such rows: the store was repaired, or only ever written by later releases, which avoid the bug (see
-   * `LevelHandle`, their wrapper around LevelDB).
-   * Those releases drop the flag with their first flush, so the store is checked again after a rollback.
+   * Releases up to 0.5.0 can trigger a bug in LevelDB's snapshots that resurrects old rows (see `LevelHandle`). Startup
+   * looks for such rows unless this flag says that there are none. The affected releases do not know the flag, and drop
+   * it with their first flush. So the store is checked again after a rollback to one of them.
    */
   readonly isSound?: true;
 }
@@ -99,16 +99,16 @@ export interface StoredHead extends Head {
   readonly format: number;
 }
 
-/** Describes the LMDB store of an earlier release from which this store was migrated. */
+/** Describes the LMDB store from which this store was migrated. The field names are stored on disk. */
 export interface MigrationOrigin {
-  /** Identifies the last commit of the old store, so that later writes to it are noticed. The field's name is stored on disk. */
+  /** Identifies the LMDB store's last commit, so that later writes to that store are noticed. */
   readonly mark: string;
-  /** The modification times of the old store's log files at the migration. They reveal later writes even if that store cannot be opened. */
+  /** When the LMDB store's log files were last modified. This reveals later writes even if it cannot be opened. */
   readonly lastWrite: string | undefined;
   /**
-   * File creation times: `formerBirth` of the old LMDB file, and `birth` of the first log segment that the migration
-   * created. A node takes a changed creation time to mean that it runs on a copy of its disk. So the store keeps
-   * reporting `formerBirth` for as long as the segment's creation time is `birth`.
+   * File creation times: `formerBirth` of the LMDB file, and `birth` of the first log segment. A node detects that it
+   * runs on a copy of its disk by a change in `Store.fileCreationTime`. The migration's new files must not look like a
+   * copy, so that property stays `formerBirth` for as long as the segment's creation time is `birth`.
    */
   readonly formerBirth: string | undefined;
   readonly birth: string | undefined;

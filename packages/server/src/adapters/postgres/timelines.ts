@@ -6,16 +6,16 @@ import { isNewerTimeline, isSameTimeline, type ServerIdentity } from './server-i
 export const ABANDON_AFTER_MS = 10_000;
 
 /**
- * Tracks a database's newest PostgreSQL timeline, and whether this process could return to the previous one.
- * Say server A is the primary on timeline 1. Standby B is promoted, which starts timeline 2, and then disappears.
- * If A still responds and has every known transaction, the nodes can *return* to A, and B is *abandoned*.
- * Timeline 2 is then *unused*: this process knows of no commit that exists only on B.
+ * Each promotion of a PostgreSQL standby starts a new timeline. This tracks the newest one, and whether its promotion
+ * can be undone. Say server A is the primary on timeline 1. Standby B is promoted to timeline 2, and then disappears.
+ * If A still responds, and has every transaction that this process knows of, timeline 2 is *unused*. If all nodes of
+ * the store find the same, they *return* to A, and B is *abandoned*.
  */
 export class Timelines {
   newest: Timeline | undefined;
   /**
-   * Set when the newest timeline is unused: its primary is gone, and the previous primary has `latestTransaction`.
-   * Calling its `abandon` returns to the previous primary, but is allowed only if no node has used the timeline.
+   * Set while this process finds the newest timeline unused. Its `abandon` returns to the previous primary, and may be
+   * called only once the store's other nodes agree.
    */
   unusedTimeline: UnusedTimeline | undefined;
   /** The latest transaction known to this process. */
@@ -31,7 +31,7 @@ export class Timelines {
   #learnedAtMs = 0;
   /** The time since which only the previous primary has responded. */
   #unreachableSinceMs: number | undefined;
-  /** Set after a return: the timeline returned to, the transaction version then, and the first commit after it. */
+  /** The last return. `atVersion` numbers the last transaction before it, and `firstCommit` is the first after it. */
   #lastReturn: { readonly to: Timeline; readonly atVersion: number; firstCommit?: TransactionRef } | undefined;
 
   constructor(clock: Clock, onReturn: (server: ServerIdentity) => void) {
@@ -40,8 +40,8 @@ export class Timelines {
   }
 
   /**
-   * The transactions that a server must have, or else it has lost commits. `lastMissingTransaction` is among them until
-   * the store accepts that loss by taking a new id. A transaction's `id` is the store's id when it was committed.
+   * The transactions that a server must have, or else it has lost commits. A transaction's `id` is the id of the store
+   * that committed it. A store accepts a loss by taking a new id, so a missing transaction counts only until then.
    */
   get expectedTransactions(): readonly TransactionRef[] {
     const { latestTransaction, lastMissingTransaction } = this;

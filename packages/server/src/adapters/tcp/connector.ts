@@ -1,5 +1,6 @@
-// Opens outgoing connections to peers, and runs the handshake on them. A *relay* is a third node that forwards a
-// connection between two nodes whose direct link is down.
+// Opens outgoing connections to peers, and runs the handshake on them. If the direct link to a peer is down, a third
+// node can *relay* the connection. That takes two handshakes on one socket: the first with the relay, which from then
+// on forwards all bytes, and the second with the peer.
 
 import { connect, type Socket } from 'node:net';
 import type { PeerTls } from '../tls/peer-tls.ts';
@@ -19,6 +20,7 @@ export interface DialTarget {
   readonly usesTls: boolean;
 }
 
+/** One attempt to connect to a peer. As a `DialTarget`, it is that peer. */
 export interface DialAttempt extends DialTarget {
   /** The node that relays the connection, if any. */
   readonly relay?: DialTarget | undefined;
@@ -51,10 +53,10 @@ export function dial(
 }
 
 /**
- * Opens a node's additional connections to a peer: for bulk data, to test a route, to replace a connection on which
- * nothing arrives any more, and through a relay. The regular, direct connection is dialed and retried in outbound.ts.
- * A failure here is not reported to operators, because those retries find the same cause. Once a connection is
- * authenticated, the transport owns it like any other.
+ * `outbound.ts` dials and retries the regular, direct connection to a peer. This class opens all others: a connection
+ * for bulk data, a relayed one, a probe that tests whether a route to the peer works, and a replacement for a
+ * connection that has gone silent. It hands each to the transport once it is authenticated. Failures are not reported
+ * to operators, because the retries in `outbound.ts` run into the same cause.
  */
 export class Connector {
   readonly #dependencies: ConnectionDependencies;
@@ -63,6 +65,7 @@ export class Connector {
   readonly #unauthenticated = new Set<PeerConnection>();
   #isStopped = false;
 
+  /** `self` builds this node's description of itself for one handshake. */
   constructor(
     dependencies: ConnectionDependencies,
     self: (isSecure: boolean) => LocalHandshakeInfo,
@@ -80,7 +83,7 @@ export class Connector {
       this.#connect(attempt, attempt, intent);
       return;
     }
-    // First connect to the relay. `relayOrDestination` names the node to which it should forward the connection.
+    // Ask the relay to forward this connection to the peer. `onRelay` continues from there.
     const purpose = { ...intent.purpose, kind: 'relay', relayOrDestination: address.node } as const;
     this.#connect(attempt, relay, { ...intent, purpose });
   }
@@ -90,7 +93,7 @@ export class Connector {
     for (const connection of this.#unauthenticated) connection.close('this node is stopping');
   }
 
-  /** The second parameter is the node to shake hands with: the relay, or the peer, for which `attempt` is passed. */
+  /** Runs one handshake of `attempt`, with the node in the second argument: `attempt.relay`, or the peer itself. */
   #connect(attempt: DialAttempt, { address, usesTls }: DialTarget, intent: DialIntent, relaySocket?: Socket): void {
     if (this.#isStopped) return;
     const transportOwner = this.#dependencies.owner;
@@ -98,13 +101,13 @@ export class Connector {
     let isHandedOver = false;
     const owner: ConnectionOwner = {
       ...transportOwner,
-      // `decideAdmission` could still reject the authenticated peer. Calling `decide` without a rejection admits it.
+      // Admit any peer that has authenticated.
       decideAdmission: (_connection, _peer, decide) => decide(),
       onAuthenticated: (connection, _peer, version) => {
         isHandedOver = this.#unauthenticated.delete(connection);
         attempt.onAuthenticated(connection, version);
       },
-      // The relay has agreed to forward this socket. A second handshake, with the peer itself, now runs through it.
+      // The relay now forwards this socket, so the handshake with the peer can begin.
       onRelay: (connection, socket) => {
         this.#unauthenticated.delete(connection);
         this.#connect(attempt, attempt, attempt.intent, socket);

@@ -1,3 +1,7 @@
+// While a node's database is down, full or *stalled* (serving reads, but taking seconds per commit), the node *diverts*
+// writes to other stores. They reach the database later, by replication. Until they have, the node must not write to
+// the database again, or local readers would see a client's later write before an earlier one.
+
 import { type Sequence, type StoreId, storeNameOf } from '@meridian/core/base/ids';
 import type { WriteOutcome } from '../routing/outcomes.ts';
 import type { Deadline } from '../runtime/deadline.ts';
@@ -9,9 +13,8 @@ import { isDatabaseStalled } from './stalled-database.ts';
 type Dependencies = Pick<NodeContext, 'appliedSequences' | 'clock' | 'peers' | 'status' | 'store'>;
 
 /**
- * A write is *diverted* if it is sent to another region instead of this node's database. Once the database is back, a
- * new write waits this long for the diverted writes to be replicated to it, and is otherwise diverted too. Without that
- * wait, the database would never catch up with a busy client.
+ * Once the database is back, a new write waits this long for the diverted writes, and only then is diverted too. If it
+ * were diverted at once, a busy client would always have a write on its way, and never return to the database.
  */
 const WAIT_MS = 1_000;
 /**
@@ -21,11 +24,7 @@ const WAIT_MS = 1_000;
 const DIVERT_MS_MAX = 10_000;
 const POLL_MS = 10;
 
-/**
- * Tracks the writes that this node has sent to other regions while its database was unavailable, stalled or
- * full. When the database is back, this node writes nothing to it until those writes have been replicated to
- * it. Otherwise local readers would see a client's writes in the wrong order.
- */
+/** Tracks which diverted writes the database still lacks, and lets new writes wait for them. */
 export class DivertedWrites {
   readonly #context: Dependencies;
   /** For each store that has received diverted writes, the sequence of the last of them. */
@@ -33,7 +32,7 @@ export class DivertedWrites {
   #runningPoll: Promise<void> | undefined;
   /** When this node stops waiting for the diverted writes. `undefined` until a write waits for them. */
   #givesUpAtMs: number | undefined;
-  /** Whether some were diverted because the database was *stalled*: serving reads, but taking seconds per commit. */
+  /** Whether some of the writes in `#last` were diverted because of a stall. */
   #isAfterStall = false;
 
   constructor(context: Dependencies) {
@@ -44,7 +43,7 @@ export class DivertedWrites {
   get areMissingLocally(): boolean {
     if (this.#last.size === 0) return false;
     const { clock, appliedSequences, peers } = this.#context;
-    // The time limit is meant for a slow link, so it restarts after another stall.
+    // `DIVERT_MS_MAX` limits the wait for a slow link, not for the database. So a stall resets that limit.
     if (isDatabaseStalled(this.#context)) this.#givesUpAtMs = undefined;
     const isLate = this.#givesUpAtMs !== undefined && clock.monotonicMs() > this.#givesUpAtMs;
     for (const [store, lastSequence] of this.#last) {
@@ -63,8 +62,8 @@ export class DivertedWrites {
   }
 
   /**
-   * Records a diverted write. Does nothing if this node has an embedded store instead of a database (`store.shared`),
-   * because it then diverts only writes at the levels quorum and strong.
+   * Records a diverted write, if this node's store is a database (`store.shared`). An embedded store's node diverts
+   * only at the levels quorum and strong, whose reads ask a majority instead of relying on the local store.
    */
   record({ served: { store }, sequence }: WriteOutcome): void {
     if (!this.#context.store.shared) return;

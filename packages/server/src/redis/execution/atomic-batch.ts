@@ -1,7 +1,9 @@
-// Runs a Redis transaction, script or multi-key command as one atomic step: read the keys, compute on
-// in-memory working copies, commit, and retry on conflict. A script may also use keys that it did not name in advance:
-// it reads 7 from `next-id`, and then uses `order:7`. The attempt is then discarded, and repeated with `order:7` read
-// too. Repeating until no key is missing is called *key discovery*.
+// Runs a Redis transaction, script or multi-key command atomically. Such a unit of work is a *step* (`AtomicBatch`).
+// An *attempt* runs the step's commands on in-memory *working copies* of the keys that were read for it. The node then
+// commits the changed copies together, or starts another attempt if a key has changed meanwhile.
+//
+// A script may also use keys that it did not name in advance: it reads 7 from `next-id`, and then uses `order:7`. That
+// attempt is discarded, and the next one reads `order:7` too. Repeating until no key is missing is *key discovery*.
 
 import { type Coroutine, isCoroutine } from '@meridian/core/base/coroutine';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
@@ -24,8 +26,8 @@ import { AttemptAborted, MissingKey, WorkingCopies } from './working-copies.ts';
 import type { WorkingCopy } from './working-copy.ts';
 
 /**
- * Operates on in-memory working copies of keys. It is called again for each attempt, so it must have
- * no other side effects (see `WorkingCopies.afterCommit`).
+ * The commands of a step: changes the working copies, and returns the reply. It is called for each attempt, so it must
+ * defer any other side effect with `WorkingCopies.afterCommit`.
  */
 export type OnCopies = (copies: WorkingCopies) => Reply | Coroutine<Reply> | Promise<Reply>;
 
@@ -36,7 +38,7 @@ export interface StepOptions {
   readonly replaced?: readonly string[] | undefined;
   /** Keys that are read without being locked. The step is still retried if one of them changes. */
   readonly unlocked?: readonly string[] | undefined;
-  /** Set if the caller retries a rejected step in smaller parts. The metrics then omit the rejection. */
+  /** Set if the caller retries a rejected step in smaller parts. No client sees the rejection, so metrics omit it. */
   readonly isTentative?: boolean | undefined;
 }
 
@@ -44,9 +46,7 @@ export interface StepOptions {
 export const KEY_DISCOVERY_RETRIES_MAX = 100;
 
 /**
- * Runs a transaction, a script or a multi-key command: a function from the values of some keys to
- * changes and a reply. The node reads the keys, applies all changes atomically, and calls the function
- * again if a value has changed meanwhile (`node/service/several-keys.ts`).
+ * Runs `onCopies` as one step, in the client's namespace. `keys` are the keys that the step names in advance.
  * @throws NotAtomic, or any error that `onCopies` throws. Nothing is written then.
  */
 export async function runAtomicStep(
@@ -97,8 +97,8 @@ const QUEUE_TIMEOUT = rejection(
 
 /** Retries a step until it has read all keys that it uses. */
 async function discoverKeys(step: AtomicBatch): Promise<Reply> {
+  // From the second retry on, a script's `KEYS` and `SCAN` results are cached, or they could keep yielding new keys.
   const stepWithCachedListings = { ...step, listings: new KeyListingCache() };
-  // From the second retry on, the results of a script's `KEYS` and `SCAN` are cached, so that they stop changing.
   for (let count = 0; count < KEY_DISCOVERY_RETRIES_MAX; count++) {
     try {
       return await runAndCommit(count === 0 ? step : stepWithCachedListings);
@@ -141,7 +141,7 @@ export function canFallBackToKeyByKey(thrown: unknown): boolean {
   return thrown instanceof NotAtomic || hasCode(thrown, 'STORE_UNAVAILABLE', 'STORE_FULL');
 }
 
-/** One atomic step, with the state that it keeps across attempts. */
+/** A step, with the state that it keeps across attempts. */
 interface AtomicBatch {
   readonly space: Keyspace;
   /** The keys to read: at first, those that the command names. Each attempt adds the keys that it was missing. */
@@ -173,7 +173,7 @@ async function callNode(step: AtomicBatch, reserve: Reserve): Promise<Outcome> {
     acceptsFields: true,
     onDecompress: reserve,
     scheduleDecode,
-    // A step that has discovered keys cannot be split, so in an eventual namespace it gets a higher key limit.
+    // A client cannot split up keys that its script discovers, so an eventual namespace allows such a step more keys.
     isLargeStep: read.length > step.declaredKeyCount,
     isRetriedInParts: step.options.isTentative,
   };
@@ -205,9 +205,9 @@ async function runAttempt(
   if (options.isReadOnly) for (const { values } of readResults) space.frontEnd.statistics.countRead(values.length > 0);
   // All keys of a step see the same time, as in Redis.
   const nowMs = space.nowMs();
-  // An attempt treats unread keys as empty and continues, to discover several at once. But that wrong value can lead
-  // the script to keys that it does not really need. So the number of new keys per attempt only doubles (1, 1, 2, 4),
-  // and stops at each key limit: first that of a strong namespace, and then the higher one of an eventual namespace.
+  // To discover several keys at once, an attempt treats an unread key as empty and continues. That wrong value can lead
+  // the script to keys that it does not really need. So successive attempts may add only 1, 1, 2, 4, ... keys. Nor may
+  // one attempt jump past a limit on a step's keys: that of a strong namespace, or the higher one of an eventual one.
   const keysUntilLimit =
     (read.length < TRANSACTION_KEYS_MAX ? TRANSACTION_KEYS_MAX : LARGE_STEP_KEYS_MAX) - read.length;
   const missingMax = Math.max(1, Math.min(read.length - declaredKeyCount, keysUntilLimit));

@@ -1,6 +1,10 @@
-// Proposes candidate restore points to try when the requested restore is rejected or omits writes.
-// A *copy* is one store's backup, and consists of objects called *segments*. A *cut* is a transaction-consistent
-// snapshot across stores. The stores finish their parts of one cut within `HOLD_MS_MAX` of each other.
+// When a restore is rejected or omits writes, this guesses what may work instead: restoring to another time, or
+// excluding some disks. `alternatives.ts` tries the guesses, and suggests to the operator only those that work.
+//
+// A *copy* is a full backup of one store's disk, and its increments. It consists of objects called *segments*, whose
+// `store` is the disk's id. A segment with `isEnd` is an *end*: the store can be restored to its state at that `atMs`.
+// A restore to a given time takes each store's last end up to that time. A *cut* is a set of ends, one per store, that
+// splits no transaction. The time of any of its ends plus `HOLD_MS_MAX` is late enough to include the whole cut.
 
 import { type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { firstMsOf, HOLD_MS_MAX } from '@meridian/core/protocol/backup-names';
@@ -25,12 +29,11 @@ const ROUND_MS_MAX = 24 * 3_600_000;
 const SAMPLES_MAX = 6;
 
 /**
- * Estimates the next working restore points after `afterMs`: when each store had finished another
- * copy, and when the stores had finished a cut after that.
+ * Proposes two times after `afterMs`: when every store had reached another end, and when the next cut from then on was
+ * complete.
  */
 export function candidateTimesAfter(afterMs: number, segments: readonly Segment[]): readonly number[] {
-  // A segment with `isEnd` completes a restore point. An archive of segments is listed as one segment, and spans the
-  // times from `firstMsOf` to `atMs`. Its first time is used if that is late enough.
+  // Old ends are packed into one listed segment, with times from `firstMsOf` to `atMs`. Prefer the first of the two.
   const ends = segments
     .filter(({ isEnd, atMs }) => isEnd && atMs > afterMs)
     .map((end) => ({ ...end, atMs: firstMsOf(end) > afterMs ? firstMsOf(end) : end.atMs }))
@@ -45,8 +48,8 @@ export function candidateTimesAfter(afterMs: number, segments: readonly Segment[
 }
 
 /**
- * The end times of the backups before the latest one, newest first. If there are many, it returns an evenly spaced
- * sample.
+ * An evenly spaced sample of the times of all ends, newest first and without the latest. Ends within `HOLD_MS_MAX` of
+ * each other count as one.
  */
 export function sampleBackupTimes(segments: readonly Segment[]): readonly number[] {
   const ends: number[] = [];
@@ -58,8 +61,9 @@ export function sampleBackupTimes(segments: readonly Segment[]): readonly number
 }
 
 /**
- * Proposes other restore points than the one that was read into `rows`, for `alternatives.ts` to try. `risks` are the
- * reasons why `rows` may be wrong. `storesWithoutCopy` are the stores whose missing keys caused the rejection.
+ * `rows` is what the requested restore has read: the end that it took for each store (`storePoints`), the oldest and
+ * newest of their times (`earliestAtMs`, `atMs`), and the state of each copy. `risks` are the reasons why that data may
+ * be wrong. `storesWithoutCopy` are the stores whose lack of a complete copy caused the rejection.
  */
 export function proposeRestorePoints(
   rows: MergedRows,
@@ -67,25 +71,22 @@ export function proposeRestorePoints(
   segments: readonly Segment[],
   storesWithoutCopy: readonly StoreName[] = [],
 ): CandidateRestorePoints {
-  // For each risk: the time of a cut without that risk (`cutAtMs`), or else the time of the copies that cause the risk
-  // (`copiedAtMs`, 0 if none). The other stores may have finished their part of the same cut a little later, so
-  // `copiedAtMs + HOLD_MS_MAX` is tried first.
+  // For each risk: an earlier cut without that risk (`cutAtMs`), or else the last backup of the stores that cause it
+  // (`copiedAtMs`, 0 if none). That backup may belong to a cut, so a time after the whole cut is tried first.
   const timesBeforeRisks = risks.flatMap(
     ({ cutAtMs, copiedAtMs }) => cutAtMs ?? (copiedAtMs > 0 ? [copiedAtMs + HOLD_MS_MAX, copiedAtMs] : []),
   );
-  // `corruptUpTo` is 0 for an intact copy. `intactUntilMs` is a copy's last restore point before its corruption, or 0.
+  // `corruptUpTo` is 0 for an intact copy. `intactUntilMs` is a copy's last end before its corruption, or 0.
   const beforeCorruption = rows.copies.flatMap(
     ({ intactUntilMs, corruptUpTo }) => (corruptUpTo > 0 && intactUntilMs) || [],
   );
   const beginningOf = ({ segments: [first] }: StorePoint) => (first ? firstMsOf(first) : []);
   const beginnings = rows.storePoints.flatMap(beginningOf);
-  // If a copy is corrupt from its start, none of its restore points works, so stepping back within it would waste an
-  // attempt.
+  // If a copy is corrupt from its start, none of its ends works. Only a time before the whole copy can help.
   const startsOfUnusableCopies = rows.copies.flatMap(({ intactUntilMs, corruptUpTo, point }) =>
     corruptUpTo > 0 && intactUntilMs === 0 ? beginningOf(point) : [],
   );
-  // The most promising come first. A copy's start time minus 1 ms selects the store's previous copy. `earliestAtMs` and
-  // `atMs` are the times of the oldest and the newest copy in `rows`.
+  // The most promising come first. A copy's start time minus 1 ms selects the store's previous copy.
   const times = [
     ...timesBeforeRisks,
     ...beforeCorruption,
@@ -94,8 +95,8 @@ export function proposeRestorePoints(
     Math.min(...beginnings) - 1,
     Math.max(...beginnings) - 1,
   ];
-  // `lostDisks` proposes to exclude all former disks of the stores that lost a disk. If only the lost disk were
-  // excluded, an even older disk would be taken for the lost one.
+  // A restore recovers lost writes from a store's last copy before the loss. Say a store had disks 1, 2 and 3, and lost
+  // disk 2. With only disk 2 excluded, it would recover from disk 1. So `lostDisks` lists both former disks.
   const lostStores = risks
     .filter(({ reason }) => DISK_LOSS_RISKS.has(reason))
     .flatMap(({ stores }) => [...stores].map(storeNameOf));
