@@ -11,7 +11,7 @@ import { EXACT, NODES, onStrongCluster } from '../strong/registers/strong-cluste
 import { CorruptStore } from './corrupt-store.ts';
 
 const EVERYTHING = { from: '' as RecordKey, to: '\u{10ffff}' as RecordKey };
-const REPLACE_IT = 'its disk has returned corrupt data: replace it soon';
+const REPLACE_IT = 'its disk has returned corrupt data (other bytes than were written): replace it soon';
 
 /** The keys that begin with `lost`. */
 function lostIn(namespace: string): KeySpan {

@@ -50,7 +50,7 @@ export function listNodeProblems(context: ProblemSources): readonly string[] {
       : [`its clock is ${formatDuration(aheadMs)} ${aheadMs > 0 ? 'ahead of' : 'behind'} the cluster's`]),
     ...(metrics.recordsCorruptRecently + metrics.filesCorrupt === 0
       ? []
-      : ['its disk has returned corrupt data: replace it soon']),
+      : ['its disk has returned corrupt data (other bytes than were written): replace it soon']),
     ...(cacheProblem ? [cacheProblem] : []),
     ...adapterProblems(),
   ];
