@@ -1,5 +1,10 @@
-// Converts version vectors, causal contexts and counter totals to and from the tuples that peer messages carry.
-// A counter's *totals* say how much each store had added to it when a client read it.
+// Converts version vectors and causal contexts to and from the tuples that peer messages carry.
+//
+// A context (`record/causality/context.ts`) says what a client had read when it wrote. Its parts travel separately:
+// - the writes that the client saw (`contextToWire`);
+// - for a counter, how much each store had added to it (`totalsToWire`);
+// - the same for counters in fields, and which conflicting value the client replaces (`fieldContextToWire`);
+// - which lifetime of the key the client read, as a key can be deleted and created again (`incarnationToWire`).
 
 import type { Sequence, StoreId } from '../base/ids.ts';
 import { type Context, SELECT_BY_DOT, type SeenIncarnation } from '../record/causality/context.ts';
@@ -40,6 +45,7 @@ export function contextToWire({ vector, extraDot }: Context): WireContext {
   return [vectorToWire(vector), extraDot ? [extraDot.store, extraDot.sequence] : null];
 }
 
+/** `own` is the `extraDot` as a tuple, and `dot.field` has the indexes of that tuple's elements. */
 export function contextFromWire([vector, own]: WireContext): Context {
   if (!own) return { vector: vectorFromWire(vector) };
   return {
@@ -62,16 +68,17 @@ export function totalsFromWire(entries: SentTotals): Totals {
 }
 
 /**
- * A client that has read several conflicting values of a key may replace just one. Two fields of its context say which:
- * - `valueSelector`: that value's digest, or the constant `SELECT_BY_DOT` if a dot identifies the value.
- * - `versionDigest`: set only with `SELECT_BY_DOT`. If concurrent writes set a field to 1 and to 2, readers get the
- *   object in two versions, one with each. This is the digest of one of them.
- * On the wire they share one number: `VERSION_OFFSET + versionDigest` if there is a version, and otherwise
- * `valueSelector`.
+ * A client that has read several conflicting values of a key may replace just one. On the wire, one number (`shownAs`)
+ * says which. It is one of:
+ * - The value's digest. This is the context's `valueSelector`.
+ * - The constant `SELECT_BY_DOT`, also a `valueSelector`: the value is the one with the context's `extraDot`.
+ * - `VERSION_OFFSET + versionDigest`: like `SELECT_BY_DOT`, but for one *version* of that value. If concurrent writes
+ *   set a field to 1 and to 2, readers get the object in two versions, one with each, and a digest tells them apart.
+ * The offset is larger than any digest, so the cases cannot be confused.
  */
 const VERSION_OFFSET = 2 ** 43;
 
-/** Encodes the parts of a context that concern partial updates of fields. Returns `undefined` if there are none. */
+/** Encodes the totals of counters in fields, and the choice of a value. `undefined` if the context has neither. */
 export function fieldContextToWire({
   fieldTotals,
   valueSelector,
@@ -94,7 +101,7 @@ export function fieldContextFromWire([fields, shownAs]: SentFieldContext): Pick<
   return { fieldTotals, valueSelector: shownAs ?? undefined };
 }
 
-/** Encodes the start and end of one lifetime (incarnation) of a key. The end is sent plus one, and 0 means never. */
+/** Encodes the start and end of a key's lifetime. 0 stands for "never ends", so any real end is sent as `endMs + 1`. */
 export function incarnationToWire({ firstMs, endMs }: SeenIncarnation): SentIncarnation {
   return [firstMs, endMs === NEVER ? 0 : endMs + 1];
 }

@@ -1,13 +1,15 @@
-// Turns the steps of an edit into field changes (CRDT entries), and keeps their number bounded (docs/internals/changes.md, "Size").
+// Writes an edit of an object's fields into a record. docs/internals/changes.md has the rules.
 //
-// A put stores a whole object, say `{"a":1,"b":2}`. A later edit that sets `a` to 3 is stored beside it as a separate
-// change, and readers see `{"a":3,"b":2}`. The change lists in `seenValueDots` the dots of the puts whose `a` it
-// overrides. If the edit removes the field, or the old content is large, the write also *blanks* that content: replaces
-// it with a placeholder in the stored object, to free its space.
+// A put stores a whole object, say `{"a":1,"b":2}`: a *stored value*. An edit that sets `a` to 3 does not replace that
+// value, because it would then conflict with a concurrent edit of `b`. It adds a *change* (a CRDT entry) for the field
+// `a`, and readers see `{"a":3,"b":2}`. Concurrent puts leave several stored values, of which one is the *winner*.
+// A change lists in `seenValueDots` the stored values whose field it overrides.
 //
-// An increment is stored as a *count*, one store's sum of increments. A *mark* records how much of a count a later
-// write has overwritten. A record stores its changes in a *table*, which is divided into *pages*.
-// `key.values` are the key's live values, winner first. A value's `sources` are the stored siblings behind it.
+// Three things keep a record from growing with every edit:
+// - A change replaces the earlier changes of its field, and keeps only a bounded history of them.
+// - The old content of a removed field, or of a large overwritten one, is *blanked*: the stored value gets a short
+//   placeholder instead. The change must hide that placeholder from then on.
+// - Old removals that hide nothing are dropped.
 
 import { compareDots, sameDot } from '../causality/dot.ts';
 import { EMPTY_VECTOR } from '../causality/version-vector.ts';
@@ -38,7 +40,7 @@ import type { Draft } from './draft.ts';
 export const SPARE_REMOVALS_KEPT: Readonly<Record<ObjectType, number>> = { json: 256, hash: 32, set: 32 };
 /**
  * The length of the history (`buildFieldHistory`) that a field of a JSON object retains, at about ten bytes per entry.
- * `EARLIER_MAX_IF_LARGE` applies instead if the record's changes take `SMALL_TABLE_BYTES` or more.
+ * `EARLIER_MAX_IF_LARGE` applies instead if the record's table of changes takes `SMALL_TABLE_BYTES` or more.
  */
 const EARLIER_MAX = 64;
 const EARLIER_MAX_IF_LARGE = 3;
@@ -57,9 +59,10 @@ const LEDGER_RECORD_BYTES_MAX = 32 * 1024;
 type SetStep = Extract<FieldStep, { kind: 'set' }>;
 
 /**
- * Writes the steps as field changes. A `count` step increments a field. A `set` step writes `value`, or removes the
- * field if it has no `value`; its `before` is the field's previous content. `object` is the key's winning value, on
- * which the steps were planned. The changes also apply to sibling values of the same type.
+ * Adds the changes for an edit's steps to `draft`, the key's next record. The steps were planned on `object`, the
+ * winner, but also apply to the key's other objects of the same type (`others`). Each step concerns one field:
+ * - A `count` step increments the field.
+ * - A `set` step replaces the field's content, `before`, with `value`. Without a `value`, it removes the field.
  */
 export function writeFields(draft: Draft, object: ResolvedObject, steps: readonly FieldStep[]): void {
   const { key } = draft;
@@ -76,7 +79,8 @@ export function writeFields(draft: Draft, object: ResolvedObject, steps: readonl
   const storedDots = key.values.flatMap(({ sources }) => sources.map(({ dot }) => dot));
 
   const pages = key.parts.table.pagesOfFields();
-  // A client's context can carry the sums of only so many counters. Beyond that, counts remember their own recent sums.
+  // A put replaces only the increments that its client saw, so a context carries the totals that the client read. If
+  // the object has too many counters for a context, `addCount` keeps their recent totals in the record instead.
   const hasManyCountsAndMarks = sumPageStat(pages, 'countsAndMarks') > CONTEXT_TALLIES_MAX;
   const historyLengthMax =
     object.type !== 'json' ? 0 : key.parts.table.bytes < SMALL_TABLE_BYTES ? EARLIER_MAX : EARLIER_MAX_IF_LARGE;
@@ -113,8 +117,8 @@ export function writeFields(draft: Draft, object: ResolvedObject, steps: readonl
     // already has `a: {y: 1}` must keep `y`, so the change does not list that sibling in `seenValueDots`.
     const valuesWithObject =
       step.value === EMPTY_OBJECT ? others.filter((other) => other.object.hasObjectAt(path)) : [];
-    // If `a` was missing, the new object may merge with the `a` of a concurrent put. An earlier removal of `a.y` must
-    // therefore stay, to hide that put's `y`.
+    // Writing `a` normally drops the changes `below` it, such as those of `a.y`. But if `a` was missing, the new object
+    // may merge with the `a` of a concurrent put. An earlier removal of `a.y` must then stay, to hide that put's `y`.
     const isNewObject = step.value === EMPTY_OBJECT && step.before === undefined;
     const mustStay = (one: CrdtEntry): boolean => isNewObject && one.kind === 'field' && !one.value;
     const below =
@@ -178,11 +182,14 @@ function isLarge(before: SetStep['before']): boolean {
 }
 
 /**
- * Builds the field's history (`earlier`) for a new change. Each entry has a previous change's dot, and in
- * `previousDigest` the digest of the content that this previous change overwrote. So if a field went from 1 to 2 to 3,
- * and a concurrent put has 1 there, the history shows that the put left the field unchanged.
- * At most `countMax` entries keep their digests: the first, which overwrote the stored value's content, and the latest
- * ones. Of all other changes, only the last dot per store is kept, which reveals whether a put has missed any.
+ * Builds a new change's history (`earlier`): for each change that it replaces, oldest first, the dot and a digest of
+ * the content that was overwritten. A put does not say which fields its client has changed, and the history reveals it.
+ * Say that edits take a field from 1 to 2 to 3, and a put that has seen neither edit has 1 there. The first edit
+ * overwrote a 1, so the put has left the field unchanged, and 3 stays.
+ *
+ * A history longer than `countMax` is shortened in the middle: it keeps its first entry and its latest ones. Of the
+ * entries in between, only the last dot per store remains, which still reveals whether a put has missed any of them.
+ * Concurrent changes, counts, and the changes `below` the field are always reduced to such dots.
  */
 function buildFieldHistory(
   changesAtPath: readonly CrdtEntry[],
@@ -214,16 +221,17 @@ function positionAmong(changes: readonly CrdtEntry[]): number | undefined {
 }
 
 /**
- * Returns the values that these steps would destroy, and that must therefore go to the ledger under last-writer-wins.
- * Say that `size` 1 has lost a conflict to `size` 2, and a step now sets `size` to 3. The result has the whole object
- * with `size` 1. The same applies if a step overwrites a member of a nested object that has lost a conflict.
+ * Under last-writer-wins, returns the conflict losers that must be saved to the ledger before these steps destroy them.
+ * Say that `size` 1 has lost a conflict to `size` 2, and a step now sets `size` to 3. That drops both earlier changes,
+ * so this returns the loser: the whole object with `size` 1. A step can also destroy just a part of a loser, by setting
+ * `a.x` while `a` is in conflict. The loser is then returned only if its content for `a.x` survives nowhere else.
  */
 export function findOverwrittenLosers(
   key: KeyView,
   type: ObjectType,
   steps: readonly FieldStep[],
 ): readonly WholeValue[] {
-  // Each field edit leaves a *stamp*. Without one, no fields can be in conflict.
+  // Every edit of fields leaves a *stamp* in the record. Without one, no fields can be in conflict.
   if (!key.viewOptions.isLww || key.parts.stamps.length === 0) return [];
   const setSteps = steps.filter(({ kind }) => kind === 'set');
   if (setSteps.length === 0 || uncompressedRecordSize({ ...key.record, ledger: [] }) > LEDGER_RECORD_BYTES_MAX)

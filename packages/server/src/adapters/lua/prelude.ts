@@ -1,12 +1,19 @@
 /**
- * Lua code that runs once before any script, while the globals are still writable. It makes the library behave like Valkey where the two
- * differ, and defines `__compile` and `__run`, which `interpreter.ts` calls. "The library" is `lua-redis-wasm`, a
- * WebAssembly build of Lua. Names that end in 32 keep its original functions, whose integers have only 32 bits.
- * The parts, in order:
- * 1. The `redis.*` API. `resp` is the RESP version in which the script gets the replies to its commands.
- * 2. 64-bit integers for `string.format`, `tonumber` and `struct`. `whole` truncates toward zero.
- * 3. `encode`, which converts the script's result to RESP. `isResp3` says whether the client uses version 3.
- * 4. Error handling. `located` pairs an error with its line in the script. `protected` is the original `pcall`.
+ * Scripts run in `lua-redis-wasm` ("the library"), a WebAssembly build of Lua that differs from Valkey in places. This
+ * Lua code corrects the differences. It runs once before any script, while the globals are still writable, and saves
+ * the library's functions in locals before it replaces them: `pcall` as `protected`, `tonumber` as `tonumber32`, etc.
+ *
+ * 1. The `redis.*` API, with Valkey's argument checks and messages. `resp` is the RESP version in which the script gets
+ *    the replies to its commands. In version 3, a null reply must be `nil`, where the library gives `false`.
+ * 2. 64-bit integers, because the functions named `...32` handle only 32 bits. `whole` truncates toward zero.
+ *    - `string.format` rewrites the pattern: a wide `%d` becomes `%.0f`, and a wide `%x`, `%o` or `%u` becomes `%s`,
+ *      with digits from `inBase`. (`number - number ~= 0` detects infinity and NaN.)
+ *    - `tonumber` parses the text again if the result is 2^32 - 1, which in bases other than 10 may mean an overflow.
+ *    - `struct` packs and unpacks wide integers as byte strings.
+ * 3. `encode` converts the script's result to RESP, in the client's version (`isResp3`), which may differ from `resp`.
+ * 4. `located` turns an error into `{ message, line }`. It rewords an error from this prelude as if the script had
+ *    caused it directly: with the script's line number, and without the "32" in a function's name.
+ * 5. `__compile` and `__run` are the entry points for `interpreter.ts`.
  */
 export const PRELUDE = String.raw`
 local type, select, unpack, error, tostring, rawget, next = type, select, unpack, error, tostring, rawget, next

@@ -21,22 +21,20 @@ import type { LedgerResult, LedgerService } from '../service/namespaces.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 
-// Lists and restores the values that lost a conflict under last writer wins.
+// A key's ledger lists the values that lost a conflict under last writer wins, so that a client can restore one.
 //
-// Stores A and B write a key concurrently, and B wins. A's value stays in the record, *hidden* behind the winner, until
-// a later write moves it to the record's stored ledger. Clients see both hidden and stored values as ledger entries.
+// Stores A and B write a key concurrently, and B wins. A's value is first *hidden*: it stays in the record, behind the
+// winner. A later write moves it to `record.ledger`, where it is *stored*. Clients get both kinds as ledger entries.
+// They refer to an entry by its id. That is normally the value's dot, which the move does not change.
 //
-// Suppose instead that A sets only the field `size` of an object to 1, and B sets it to 2. A's losing value is then a
-// *version* of that object: the whole object with `size` 1. A version is computed on each read, and may share its dot
-// with another value. Such a version gets a new dot (`needsNewDot`) when it moves to the stored ledger.
+// Conflicts in fields complicate the ids. If A sets the field `size` of an object to 1, and B sets it to 2 and wins,
+// A's losing value is a *version* of the object: the whole object with `size` 1. Nobody has written that version as a
+// whole, so it borrows a dot, which other values may have too. In that case (`needsNewDot`), the hidden version has a
+// longer id (`hiddenValueId`), and gets a new dot, and thus a new id, when it is stored (see `findMovedEntry`).
 
 type Dependencies = ValueReader & Pick<NodeContext, 'clock'>;
 
 interface Entry {
-  /**
-   * The value's dot, as text. For a version with a shared dot, the id is `dot~timestamp`. A client may still send
-   * that id after the version has moved and changed its dot, so `findMovedEntry` then finds it by the timestamp.
-   */
   readonly id: string;
   /** The losing value. */
   readonly sibling: WholeValue;
@@ -52,10 +50,7 @@ interface FoundLedger {
   readonly vector?: VersionVector;
 }
 
-/**
- * Serves the *ledger* of a key in a last-writer-wins namespace: the values that lost against a concurrent write. Clients can list them,
- * and restore one as a new write.
- */
+/** Lists a key's ledger entries, and restores an entry by putting its value as a new write. */
 export class Ledger implements LedgerService {
   readonly #context: Dependencies;
   readonly #namespaces: Namespaces;
@@ -73,12 +68,11 @@ export class Ledger implements LedgerService {
 
   async list(namespaceName: string, key: string, options: RequestOptions): Promise<LedgerResult> {
     const { entries: allEntries, token } = await this.#readLedger(namespaceName, key, options);
-    // Remove duplicates: stores that concurrently moved the same version of an object to the ledger have each given it their own dot.
+    // Remove duplicates: if two stores have stored the same version concurrently, each may have given it a new dot.
     const entries = allEntries.filter(
       (entry) => entry === allEntries.find((other) => isSameValue(entry.sibling, other.sibling)),
     );
-    // The last argument is the store whose region the client is shown: for a version of an object, the store that
-    // last changed it, and otherwise the store in the dot.
+    // Each value reports its writer's region. A version's dot is borrowed, so its `writer` takes precedence if set.
     const storedValues = entries.map(({ sibling }) =>
       toSeenValue(this.#context, sibling, (sibling.version && sibling.writer) ?? sibling.dot.store),
     );
@@ -159,11 +153,15 @@ export class Ledger implements LedgerService {
 
 /**
  * The id of a hidden value: its dot, or `dot~timestamp` for a version that may share its dot with another value.
- * A writer normally has one losing version, its *main* one. Nested conflicts can give it more, whose ids get suffixes:
- * - `~within` if the conflict is inside a nested object that has itself lost a conflict;
- * - `~1`, `~2` and so on for the number of enclosing fields in which the same writer has also lost.
- * `version.loser` says whose losing fields a version shows: a store's, or those of the put that stored the object
- * (`PUT_PARTY`). The id of the put's main version uses the put's own dot, `version.baseDot`.
+ *
+ * A version shows the losing fields of one writer (`loser`). The writer is a store that edited fields, or the put that
+ * wrote the whole object (`PUT_PARTY`). One version per writer, its *main* one, is normally enough. The id of the put's
+ * main version starts with the put's own dot (`baseDot`), instead of the borrowed one.
+ *
+ * Conflicts in nested fields can give a writer further versions, whose ids get suffixes:
+ * - `~within`, for a conflict inside a nested object that has itself lost a conflict.
+ * - `~1`, `~2` and so on, if the writer has also lost that many enclosing fields. Say that A's `a = 5` and A's
+ *   `a.x = 1` both lose to `a = {x: 2}`. One version cannot show both, so `a.x = 1` is in a second one, with `~1`.
  */
 function hiddenValueId(key: KeyView, value: WholeValue): string {
   const { dot, version, timeMs } = value;
@@ -176,7 +174,8 @@ function hiddenValueId(key: KeyView, value: WholeValue): string {
 }
 
 /**
- * Finds a value that was moved to the stored ledger, by the timestamp in its old id, `store:sequence~timestamp`.
+ * Finds a version that a client listed while it was hidden, and that has since been stored under a new dot. Its
+ * timestamp is unchanged, and is part of the client's old id, `store:sequence~timestamp`.
  * Returns `undefined` if the record's `vector` does not cover the old dot, or if different values have that timestamp.
  */
 function findMovedEntry(id: string, entries: readonly Entry[], vector = EMPTY_VECTOR): Entry | undefined {

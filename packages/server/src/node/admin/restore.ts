@@ -64,10 +64,12 @@ interface UnexpiredRecord extends Omit<RestoredRecord, 'values'> {
 type Outcome = 'written' | 'kept' | 'postponed';
 
 /**
- * Restores the values of a backup as new writes. The values cannot keep their original dots, because the stores have already seen
- * those writes and would drop them as superseded. Several nodes can restore concurrently, each with a share of the backup.
- * The destination is either a *live* namespace, which clients use, or a *prepared* one, which `prepare` creates and
- * which stays hidden from clients during the restore.
+ * The node's side of a restore: receives a backup's values in batches, and writes them as new writes. Under their
+ * original dots, the stores would drop them as superseded. Several nodes can restore different batches concurrently.
+ *
+ * The destination is one of:
+ * - a *live* namespace, which clients are using. `write` gets its name.
+ * - a *prepared* namespace, which `prepare` creates, and which is hidden during the restore. `write` gets its id.
  */
 export class Restore implements RestoreService {
   readonly #context: Dependencies;
@@ -93,8 +95,7 @@ export class Restore implements RestoreService {
     const definition = await this.#collaborators.definitions.change(name, options, (found) => {
       const previousDefinition = found ?? (name === DEFAULT_NAMESPACE ? DEFAULT_DEFINITION : undefined);
       const changed = withRestoreTarget(previousDefinition, settings, inBackup, nowMs, RESTORE_MS_MAX);
-      // A definition's `kept` (unrelated to the outcome `kept`) lists the hidden namespaces of this name. The last one
-      // is the namespace just prepared.
+      // A definition keeps the hidden namespaces of its name in `kept`. The last one is the namespace just prepared.
       const { placement } = changed.kept?.at(-1) ?? changed;
       ensureWillHaveReplicas(placement, this.#context);
       return changed;
@@ -110,8 +111,6 @@ export class Restore implements RestoreService {
     options: RequestOptions,
   ): Promise<RestoreCounts> {
     const { catalog } = this.#context;
-    // `into` is the id of a hidden namespace that was prepared for this restore, or the name of a live
-    // namespace. `'dropped'` means that the namespace's data is to be deleted.
     const namespace = catalog.byId(into as NamespaceId) ?? catalog.get(into);
     if (!namespace || namespace === 'dropped') throw namespaceNotFound(into, catalog.restorable());
     if (new Set(records.map(({ key }) => key)).size < records.length)
@@ -126,25 +125,28 @@ export class Restore implements RestoreService {
       const [first, ...others] = keepsOnlyWinner ? alive.slice(0, 1) : alive.toReversed();
       return first ? { ...record, first, others } : [];
     });
-    // True for a live namespace, because only that is addressed by its name. `#restoreEventualKeys` has the reason.
+    // True if the namespace is addressed by its name, and so is live. See `#restoreEventualKeys`.
     const writesValuesTogether = into === namespace.name;
     const outcomes =
       namespace.mode === 'strong'
         ? await this.#restoreStrongKeys(namespace, records, unexpired, restoreOptions, options)
         : await this.#restoreEventualKeys(namespace, unexpired, restoreOptions, writesValuesTogether, options);
     const count = (wanted: Outcome): number => outcomes.filter((outcome) => outcome === wanted).length;
-    // A record that has only a strong key's history (`past`), and no value, must not be reported as `expired`.
+    // Count the keys to restore. A record with only a strong key's history (`past`) is not one, and has not `expired`.
     const keys = records.filter(({ values, past }) => values.length > 0 || !past).length;
     const counts = { written: count('written'), kept: count('kept'), expired: keys - unexpired.length };
     return outcomes.includes('postponed') ? { ...counts, postponed: count('postponed') } : counts;
   }
 
   /**
-   * Restores keys into an eventual namespace, and returns the outcome per key. A key may have several concurrent
-   * values. The first is written by a put with `replace`, and otherwise by a create, which keeps an existing key.
-   * - In a live namespace (`writesValuesTogether`), the other values are part of that write. A later restore could not
-   *   distinguish a partially restored key from a key whose conflict a client has resolved.
-   * - In a prepared namespace, they follow one by one, with an empty context, so that they become siblings.
+   * Restores keys into an eventual namespace, and returns the outcome per key. With `replace`, a key's first value is
+   * written by a put. Otherwise it is written by a create, which keeps an existing key.
+   *
+   * A key may have further, concurrent values, which must become siblings of the first:
+   * - In a prepared namespace, they follow one by one, each with an empty context, so that it replaces nothing.
+   * - In a live namespace, all values go into one write (`writesValuesTogether`). Otherwise a crash could leave a key
+   *   with only X of its values X and Y. A new restore could not safely add Y, because the key would look the same if
+   *   a client had resolved the conflict by choosing X.
    */
   async #restoreEventualKeys(
     namespace: Namespace,
@@ -171,11 +173,11 @@ export class Restore implements RestoreService {
       firstValueWrites.push(siblings.length > 0 ? { ...write, siblings } : write);
     }
     const outcomes = await this.#writeFirstValues(namespace, records, firstValueWrites, options);
-    // An interrupted earlier attempt may have written only some of a key's values. A retry (`repeated`) adds the rest.
+    // A retry (`repeated`) does not assume that the interrupted attempt wrote each key whole. It checks the kept keys.
     const mayBePartlyWritten = repeated && this.#isLive(namespace);
     const addOthers = async (record: UnexpiredRecord, at: number): Promise<void> => {
       const isWritten = outcomes[at] === 'written';
-      // Values are missing in two cases: this call wrote only the first, or it kept a key that may be partly written.
+      // Continue in two cases: this call wrote only the key's first value, or it kept a key that may be partly written.
       if (isWritten ? writesValuesTogether : !(mayBePartlyWritten && outcomes[at] === 'kept')) return;
       for (const value of isWritten ? record.others : await this.#unwrittenValues(namespace, record, options)) {
         const stored = await this.#context.valueCompressor.compress(value);
@@ -199,8 +201,8 @@ export class Restore implements RestoreService {
   }
 
   /**
-   * Writes the first value of each record. In a live namespace, a value that includes partial updates (`includes`)
-   * waits for them, in `#writeOnceReplicaHas`. It need not wait in a prepared namespace, where no old write can arrive.
+   * Writes the first value of each record. In a live namespace, a value that includes partial updates must wait until
+   * the replica has those updates (`#writeOnceReplicaHas`). A prepared namespace is new, so it never receives them.
    */
   async #writeFirstValues(
     namespace: Namespace,

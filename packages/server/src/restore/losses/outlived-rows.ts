@@ -15,20 +15,26 @@ import {
 } from './lost-disks.ts';
 
 /*
- * Keeps a lost disk's backup from resurrecting deleted keys. Example: the lost disk's backup has key K, and Friday's
- * backup of another disk has neither K nor its tombstone. Was K lost, or deleted? If that disk's backup from Wednesday
- * has the same write of K, or a newer one, then K survived the loss and was deleted later.
- * A *copy* is one store's backup. `rows` are the merged copies at the restore point (Friday), `lost` those of the lost
- * disks, and `between` those from the time in between (Wednesday).
- * A loss's `mark` is a clock-based version number that separates the writes before the loss from those after it.
+ * A restore recovers the writes of lost disks from those disks' last backups (`lost-disks.ts`). This file keeps that
+ * recovery from resurrecting keys that outlived the loss, and were deleted afterwards.
+ *
+ * Example: a disk is lost on Monday, and its last *copy* (backup of one store) has key K. We restore to Friday, whose
+ * copy of another disk has neither K nor a tombstone. Either K was lost on Monday, or it was deleted and its tombstone
+ * garbage collected. That other disk's copy from Wednesday can tell: if it has Monday's write of K, or a newer one, K
+ * was deleted.
+ *
+ * The functions work on three sets of merged copies: `lost` (Monday), `between` (Wednesday) and `rows` (Friday), which
+ * becomes the result of the restore. A loss's `mark` is the time at which it was detected, converted to a key version
+ * (`versionByClock`). All writes from before the loss have lower versions.
  */
 
 /**
- * Finds the "Wednesday" copies for the "Friday" `copy`: the earlier copies of the same disk, oldest first.
- * - If the disk replaced a lost one: all its copies since the loss.
- * - If the disk survived: its last copy that is older than all the lost disks' backups, and the copies after that.
- * `segments` lists the backup's objects. In a segment, `store` is the disk's id. In `copy.point`, `id` is the disk's id
- * and `store` is the store's name.
+ * Finds the "Wednesday" copies for the "Friday" `copy`: earlier copies of the same disk, oldest first.
+ * - If the disk replaced a lost one, these are its copies since the loss.
+ * - If the disk survived, a write that it had before the loss has survived too. So the search goes further back, and
+ *   ends with the disk's last copy that is older than all copies in `lost`.
+ * `segments` lists the backup's objects. A segment's `store` is a store id, which identifies a disk. A point's `store`
+ * is a store name.
  */
 export function findCopiesSinceLoss(
   lost: MergedRows,
@@ -57,7 +63,10 @@ function wasRolledBack(earlier: StorePoint, { summary }: StoreCopy): boolean {
   return start !== undefined && start.atMs > earlier.atMs && earlier.segments.some(({ upTo }) => upTo > start.sequence);
 }
 
-/** Pages of the values that only the lost disks have, among the keys for which `copy` is a replica. */
+/**
+ * Yields pages of the keys in doubt, with their rows from `lost`: keys that have a value in `lost` and nothing in
+ * `rows`, although `copy` is one of their replicas. A committed transaction's pending write (intent) counts as a value.
+ */
 export async function* rowsOnlyOnLostDisks(
   rows: MergedRows,
   lost: MergedRows,
@@ -80,7 +89,7 @@ export async function* rowsOnlyOnLostDisks(
   }
 }
 
-/** `page` has rows that only the lost disks have. Each key stays deleted if `between` has that write or a newer one. */
+/** Takes a page from `rowsOnlyOnLostDisks`, and excludes its deleted keys from the recovery. */
 export async function preventResurrection(
   [id, page]: readonly [NamespaceId, readonly KeyedRow[]],
   { rows, lost, between }: Readonly<Record<'rows' | 'lost' | 'between', MergedRows>>,
@@ -93,8 +102,8 @@ export async function preventResurrection(
     const betweenRow = storedRow && (await withIntentApplied(id, between, storedRow));
     // Skip the key unless `between` has the lost write or a newer one.
     if (!betweenRow || newerRowAcrossLoss(betweenRow, row, lost.atMs) !== betweenRow) continue;
-    // An eventual key is removed from `lost`. A strong key gets a tombstone in `rows` instead, because its lost row may
-    // prove that a transaction on other keys committed.
+    // An eventual key is simply removed from `lost`. A strong key's row must stay there, because a transaction counts
+    // as committed only if the rows of all its keys record it. A tombstone in `rows` overrides the row instead.
     if (isRegisterBytes(betweenRow)) tombstones.set(key, tombstoneAfter(betweenRow, mark));
     else droppedRows.set(key, undefined);
   }

@@ -10,9 +10,11 @@ import { type ListedCluster, listClusters } from '../points/listed-clusters.ts';
 import { readSegments } from '../points/read-segments.ts';
 import { restorePointRange } from '../points/restore-point.ts';
 
-/**
- * A corrupt or incomplete *copy*: a full backup of one store, and the incremental objects (*segments*) that follow it.
- */
+// A backup consists of *segments*: objects that hold rows of one store. A *copy*, also called a chain, is the series of
+// segments that make up one full backup of a store and its increments. Each segment names its copy in the field `copy`,
+// by the time at which the full backup began. So any one segment can identify a whole copy.
+
+/** A copy with a segment that is missing or unreadable. */
 export interface CorruptCopy {
   readonly store: StoreName;
   /** The first unreadable object. `undefined` if an object is missing from the listing. */
@@ -60,13 +62,12 @@ async function verifyCluster(
   laterClusterSegments: readonly Segment[],
   observer: Observer,
 ): Promise<VerificationResult> {
-  // The earliest corruption in each copy, by the copy's directory. An entry's `copy` is one segment, which stands for
-  // the whole copy. That segment's own field (`copy.copy`) is the time at which the full backup began.
+  // The earliest corruption in each copy, by the copy's directory. An entry's `copy` is a segment that identifies it.
   const corruptionByCopy = new Map<
     string,
     { readonly copy: Segment; readonly fromMs: number; readonly object?: string }
   >();
-  // First find the gaps in the listing. A *chain* is another word for a copy, so this `copy` is a list of segments.
+  // First pass: find missing segments, which leave a gap in a copy's sequence numbers.
   for (const copy of groupByChain(segments)) {
     const next = firstAfterGap(copy);
     // When the missing segments were written is unknown, but it was after the preceding segment.
@@ -80,8 +81,9 @@ async function verifyCluster(
   const progress = observer.progress('read', bytes);
   let [bytesRead, records, corruptRecords] = [0, 0, 0];
   try {
-    // A pack is an archive of segments. A corrupt pack is reported even if its original segments still exist and could
-    // replace it, because a lifecycle rule of the bucket may remove them first.
+    // Second pass: read every segment. Nodes archive segments in *packs*, and `readSegments` would fall back from a
+    // corrupt pack to the `originals`, if they still exist. A lifecycle rule of the bucket may remove the originals,
+    // so the fallback is disabled here, and the pack is reported.
     const withoutOriginals = segments.map((segment) => ({ ...segment, originals: [] }));
     for await (const { segment, rows, bytes: segmentBytes } of readSegments(backup, withoutOriginals)) {
       // `rows` is `undefined` if the segment is missing or corrupt.
@@ -100,6 +102,7 @@ async function verifyCluster(
   const corruptCopies: CorruptCopy[] = [];
   for (const { copy, object, fromMs } of corruptionByCopy.values()) {
     const store = storeNameOf(copy.store);
+    // The corruption's effect ends at the first restore point of a copy that began later, or of a later cluster.
     const laterCopySegments = segments.filter((one) => storeNameOf(one.store) === store && one.copy > copy.copy);
     const untilMs = restorePointRange([...laterCopySegments, ...laterClusterSegments]).fromMs ?? undefined;
     corruptCopies.push({ store, object, fromMs, untilMs, isReported: await writeCorruptionMarker(backup, copy) });
@@ -107,7 +110,10 @@ async function verifyCluster(
   return { objects: segments.length, records, bytes, corruptCopies };
 }
 
-/** Writes the corruption marker. This may fail, because whoever verifies a backup may have only read permission. */
+/**
+ * Writes the marker that asks the store's node for a new copy. Returns `false` if that fails, as it does if whoever
+ * verifies the backup has only read permission.
+ */
 async function writeCorruptionMarker({ target }: Backup, copy: Segment): Promise<boolean> {
   try {
     await target.write(

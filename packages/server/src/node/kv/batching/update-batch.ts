@@ -18,7 +18,10 @@ import type { ValueReader } from '../seen-values.ts';
 import { collapseToPutOrDelete } from '../whole-mutation.ts';
 import { simulateReadAfter } from './uncommitted-result.ts';
 
-/** The callbacks of an update. `decide` computes its writes. `schedule` lets the caller choose when a read starts. */
+/**
+ * The callbacks of an update. `decide` computes its writes. `schedule` lets the caller delay each read, so that it can
+ * share the CPU fairly among its clients.
+ */
 export interface ScheduledUpdater<Result> extends KeysUpdater<Result>, Pick<Updater<Result>, 'schedule'> {
   /** Called before each read of the keys. */
   readonly onRead?: () => void;
@@ -74,11 +77,13 @@ const WRITTEN_BYTES_MAX = 1024 * 1024;
 const SHORT_LIFE_MS = 50;
 
 /**
- * Combines updates (read-modify-writes) that share a strong key into one update of all their keys. An *attempt* reads
- * the keys, lets each update *decide* what to write, and commits. Each update runs on the values left by
- * the previous updates, and only the final values are committed, on the condition that no key has changed
- * since it was read. So all updates take effect at that moment, in order.
- * Example: three increments of a key with the value 5 see 5, 6 and 7, and one commit writes 8.
+ * Combines updates (read-modify-writes) that share a strong key into one update of all their keys, so that they need
+ * only one commit. Example: three increments of a key with the value 5 see 5, 6 and 7, and the commit writes 8.
+ *
+ * An *attempt* reads the keys, and lets each update *decide* what to write, given the values that the previous updates
+ * have left. It then commits the final values, on the condition that no key has changed since the read. So all updates
+ * take effect at the commit, in order.
+ *
  * No update joins a running batch, but one can be *deferred*: it has then had no effect, and runs in a later batch.
  */
 export class UpdateBatch implements ScheduledUpdater<undefined> {
@@ -145,7 +150,7 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
       if (!isFirst && (deciding.isOver || writtenBytes > WRITTEN_BYTES_MAX)) break;
       if ([...lastWrites.keys()].some((key) => this.#expiresSoon(found.get(key) as KeyReadResult))) break;
       const outcome = await this.#run(update, found, isFirst, isOptimistic);
-      // The update will not decide on an optimistic read. If it is the first, throwing brings a linearizable read.
+      // The update insists on a linearizable read. For the first update, rethrow, so that the batch gets such a read.
       if ('error' in outcome && outcome.error instanceof OptimisticReadDeclined) {
         if (isFirst) throw outcome.error;
         break;
@@ -220,9 +225,10 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
   }
 
   /**
-   * Runs one update on the values in `found`. The updater checks its own caller's permissions. Every update but the
-   * first is told that the values come from an optimistic read. A Lua script then has a shorter time limit, so a slow
-   * one throws `OptimisticReadDeclined` instead of delaying the commit of the updates before it.
+   * Runs one update on the values in `found`. The updater checks its own caller's permissions.
+   * A slow Lua script must not delay the commit of the updates before it. So every update but the first is told that
+   * its values come from an optimistic read. A script then has a shorter time limit, at which it throws
+   * `OptimisticReadDeclined` and is deferred.
    */
   async #run(
     update: QueuedUpdate,
@@ -233,7 +239,7 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
     const { namespace, readKeys, updater, options } = update;
     const readResults = readKeys.map((key) => found.get(key) as KeyReadResult);
     try {
-      // A later update reads nothing itself, but still waits until its caller would let it read.
+      // The batch's read used only the first update's `schedule`. The other updates wait for theirs here.
       if (!isFirst) await updater.schedule?.(() => readResults[0] as KeyReadResult);
       const decided = await updater.decide(readResults, namespace, isOptimistic || !isFirst);
       const writes = decided.writes.flatMap((write) => this.#asPutOrDelete(write, found));

@@ -3,13 +3,13 @@ import { START_POSITION } from '@meridian/core/replication/change-stream';
 import type { Store } from '../../../ports/store.ts';
 import { updateStreamPositions } from '../metadata/positions.ts';
 
-// A store is bootstrapped by reading all records of its peers. This file tracks which peers were still bootstrapping
-// themselves when they were read, because they may have more records once their own bootstrap is complete.
+// A store is bootstrapped by reading all records of its peers. A peer that is itself still bootstrapping may gain more
+// records after it was read. Such a peer is therefore *marked* on this store's disk. If the peer finishes while this
+// store is still bootstrapping, it is read again from the beginning, and its mark is cleared.
 
 /**
- * Prefix of the metadata entries that mark a peer as read too early: this store bootstrapped from it while the peer
- * itself was still bootstrapping. There is one entry per peer. Its value is the peer's store id, or empty once the mark
- * is cleared.
+ * A mark is a metadata entry, named by this prefix and the peer's store name. Its value is the peer's store id.
+ * Clearing the mark leaves the entry with an empty value.
  */
 const READ_INCOMPLETE_PREFIX = 'taken-in-unfilled/';
 
@@ -17,18 +17,15 @@ function readIncompleteEntry(id: StoreId): string {
   return READ_INCOMPLETE_PREFIX + storeNameOf(id);
 }
 
-/**
- * Whether this store started to bootstrap from the peer `id` while that peer itself was still
- * bootstrapping. If so, the peer may have more records by now.
- */
+/** Whether the peer `id` is marked, and so may have records that this store has not read. */
 export function wasReadWhileBootstrapping(store: Store, id: StoreId): boolean {
   return store.metadataEntry(readIncompleteEntry(id)) === id;
 }
 
 /**
- * Whether this store has read a peer that was bootstrapping under a new id: the peer has a metadata entry here, and is
- * known under several ids. That peer's disk may have been rolled back to a snapshot, so it may have sent values that
- * were deleted since.
+ * Whether this store may have copied deleted values from a peer whose disk was rolled back to a snapshot. Such a peer
+ * takes a new id and bootstraps again, and until then has the snapshot's old values. So the suspects are the peers
+ * that were ever marked, and that have replication positions here under several ids.
  */
 export function mayHaveReadRolledBackPeer(store: Store): boolean {
   const idsByStore = Map.groupBy(store.positions.keys(), readIncompleteEntry);
@@ -36,9 +33,8 @@ export function mayHaveReadRolledBackPeer(store: Store): boolean {
 }
 
 /**
- * Marks on disk a peer that is itself still bootstrapping, so that this store reads it again once it has all its records. Call this before
- * asking the peer `id` for all its records. The mark is cleared only when the peer has finished, and is about to be read from the
- * beginning.
+ * Call this before asking the peer `id` for all its records. Marks the peer if it is still bootstrapping. Clears the
+ * mark if the peer has finished, and is about to be read from the beginning.
  *
  * The promise resolves when the change is durable. Returns `undefined` if nothing has to change.
  */
@@ -56,8 +52,8 @@ export function recordSourceBootstrapState(
 }
 
 /**
- * Resets the replication cursor for the store `id`, so that its next stream starts from the beginning. This store's claim about `id` is
- * kept, because the writes that it covers are still merged here.
+ * Resets the replication cursor for the store `id`, so that its next stream starts from the beginning. This store's
+ * claim about `id` (`applied`) is kept, because the writes that the claim covers are still merged here.
  */
 export function resetStreamCursor(store: Store, id: StoreId): Promise<void> {
   return updateStreamPositions(store, (view) => [

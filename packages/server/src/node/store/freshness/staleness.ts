@@ -7,18 +7,20 @@ import { CHOSEN_VALUE_DELAY_MS_MAX } from '../../runtime/limits.ts';
 import { replicasPerRegion } from '../catalog/catalog.ts';
 import type { NodeContext } from '../context.ts';
 
-// Computes how stale a local read can be, from the progress that peers report in their pings.
-// In a strong namespace, a proposer sends the replicas a *notice* once consensus has chosen a value. The notice can
-// arrive before the value itself, which arrives by replication within `CHOSEN_VALUE_DELAY_MS_MAX` at the latest.
-// A peer's `caughtUpAsOfMs` is the last time at which this store is known to have had all of that peer's writes. Its
-// `registersCaughtUpAsOfMs` is the equivalent for strong keys, where a notice counts as having the value.
+// Computes how stale a local read can be. Peers report their progress in pings, so this node knows for each peer a time
+// up to which this store has all of the peer's writes (`caughtUpAsOfMs`). The staleness is the age of the oldest such
+// time, among the peers that can write the data.
+//
+// In a strong namespace, a proposer sends the replicas a *notice* once consensus has chosen a value. A replica that
+// lacks the value gets it by replication, within `CHOSEN_VALUE_DELAY_MS_MAX`. The peer's time for strong keys
+// (`registersCaughtUpAsOfMs`) only promises that this store has the value or the notice of every earlier write.
 
 type Dependencies = Pick<NodeContext, 'peers' | 'clock' | 'sleeps' | 'catalog'>;
 type RowDependencies = Dependencies & Pick<NodeContext, 'bootstrap'>;
 
 /**
- * An upper bound on this store's replication lag: how long ago it was last known to hold everything that the namespace's other
- * replicas held. `null` if one of those replicas has not reported yet. Without a namespace, all stores count.
+ * An upper bound on this store's lag behind the namespace's other replicas. `null` if one of them has not reported yet.
+ * Without a namespace, all stores count.
  */
 export function stalenessMs(context: Dependencies, id?: NamespaceId): number | null {
   return namespaceStalenessMs(context, namespaceOf(context, id));

@@ -16,7 +16,7 @@ interface StoredLease {
   readonly reader: StoreId;
   /** Which values the reader may serve locally. Release 0.7.0 stored no scope, and its leases cover all keys. */
   readonly scope?: LeaseScope;
-  /** A random id of the lease. It stays the same across renewals. */
+  /** The *lease number*: a random id, which stays the same across renewals. */
   readonly number: string;
   /** Rises with each renewal, which is how the other processes notice one. */
   readonly renewals: number;
@@ -27,15 +27,16 @@ interface StoredLease {
 type Leases = readonly StoredLease[];
 
 /**
- * The read leases that a shared store (one database behind several nodes) has granted. Any number of processes may act for the
- * store, even two under one node name, so the list of leases is kept in the database. The list holds no times, because the
- * processes share no clock. Instead, each process measures from when it first saw a lease or a renewal.
- * A lease lets its holder (the *reader*) serve strong reads locally, so proposers must be told to wait for the holder.
+ * Grants read leases for a shared store: one database behind several nodes. A lease lets another store, the *reader*,
+ * serve strong reads locally. In return, whenever this store accepts a value, it tells the proposer to wait for the
+ * reader. Any process of this store may accept a value, even two under one node name, so all must know every lease.
+ *
+ * The list of leases is therefore kept in the database. It holds no times, because the processes share no clock.
+ * Instead, each process starts its own *countdown* of `LEASE_GRANTOR_MS` (2.5 s) when it first sees an event.
  * Invariants:
- * 1. Every process knows of a lease before it takes effect. A process may use a cached list for as long as a holder
- * relies on a lease (`LEASE_HOLDER_MS`). So a new lease is granted only after it has been in the list for the longer
- * time that a grantor honours a lease (`LEASE_GRANTOR_MS`).
- * 2. Each renewal is a transaction. A lease has expired once it has not been renewed for `LEASE_GRANTOR_MS`.
+ * 1. A new lease takes effect only a countdown after it was added to the list. Every process knows of the lease by
+ *    then, because an acceptor uses a cached list for at most `LEASE_HOLDER_MS` (2 s).
+ * 2. Each renewal is a transaction on the list. A lease expires a countdown after its last renewal.
  */
 export class SharedGrants implements Grantor {
   readonly #context: Dependencies;
@@ -43,9 +44,9 @@ export class SharedGrants implements Grantor {
   readonly #view: LeaseEligibility;
   readonly #random: Random;
   #cachedEntry: { readonly text: string | undefined; readonly leases: Leases } = { text: undefined, leases: [] };
-  /** When this process first saw each lease, and each renewal of a lease. */
+  /** The starts of the countdowns for new leases (by lease number) and for renewals (by `renewalIdOf`). */
   readonly #leasesSeenAtMs = new Map<string, number>();
-  /** When this process first saw each id of another store, and each epoch (version number) of the layout. */
+  /** The starts of the countdowns for changes of the cluster: a peer's new store id, or a new layout (`epoch N`). */
   readonly #changesSeenAtMs = new Map<string, number>();
   /** Until when a reader gets no lease in a namespace, keyed by `pairOf`. */
   readonly #pausedUntilMs = new Map<string, number>();
@@ -76,11 +77,12 @@ export class SharedGrants implements Grantor {
   /**
    * Renews the leases of the store `reader`, and adds its new ones to the list. Returns a lease number per namespace,
    * or `null` where the lease is denied or not in effect yet. An empty result denies all of them.
-   * The call's `view` is the reader's hash of the layout and the store ids, which must equal this store's hash.
+   * `view` is the reader's hash of the layout and the store ids. `mayGrant` requires it to equal this store's hash.
    */
   async onLease(from: NodeName, [, reader, , view, namespaces]: LeaseCall, scope: LeaseScope): Promise<LeaseResult> {
     const nowMs = this.#context.clock.monotonicMs();
-    // A reader that asks to renew a lease that has blocked a write gets no lease in that namespace for a while.
+    // A proposer ends a lease if the reader does not acknowledge its write. If that reader still asks for leases, a new
+    // one would block writes again. So it gets none in that namespace for a while.
     for (const lease of this.#leases)
       if (lease.reader === reader && lease.isEnding) this.#pausedUntilMs.set(pairOf(lease), nowMs + LEASE_DENIAL_MS);
     const unpausedNamespaces = namespaces.filter(
@@ -114,15 +116,15 @@ export class SharedGrants implements Grantor {
     return namespaces.map((namespace) => {
       const lease = byNamespace.get(namespace);
       if (!lease) return null;
-      // Start the renewal's countdown to expiry now; the result is not needed. Otherwise it would start only at the next heartbeat, and a
-      // write that waits for the lease to expire would wait longer.
+      // This call only starts the renewal's countdown (invariant 2). If the next tick started it instead, a write that
+      // waits for the lease to expire would wait longer.
       this.#countdownLeftMs(this.#leasesSeenAtMs, renewalIdOf(lease));
-      // A second countdown, under the lease's number, is the time until a new lease takes effect (invariant 1).
+      // A new lease is withheld until its own countdown has ended (invariant 1).
       return isRenewable(lease) && this.#countdownLeftMs(this.#leasesSeenAtMs, lease.number) <= 0 ? lease.number : null;
     });
   }
 
-  /** Stops renewing a lease whose holder blocks a proposer. Resolves once the lease has expired. */
+  /** Stops renewing a lease whose reader blocks a proposer. Resolves once the lease has expired. */
   async onEndLease([, reader, namespace]: EndLeaseCall): Promise<StoreId> {
     const isLeaseToEnd = (lease: StoredLease): boolean => lease.namespace === namespace && lease.reader === reader;
     const { id } = this.#context.store;
@@ -174,18 +176,15 @@ export class SharedGrants implements Grantor {
   }
 
   /**
-   * How long to wait until all read leases from before a change of the cluster have expired. `change` names a new layout or a new store
-   * id, which must already be saved in the database. Returns 0 if this store has never granted or requested a lease.
+   * The time left until all leases from before a `change` of the cluster have expired. The change, a new layout or
+   * store id, must already be saved in the database. Returns 0 if this store has never granted or requested a lease.
    */
   #leftAfterMs(change: string): number {
     const leftMs = this.#countdownLeftMs(this.#changesSeenAtMs, change);
     return this.#context.store.metadataEntry(SHARED_LEASES_ENTRY) === undefined ? 0 : leftMs;
   }
 
-  /**
-   * Counts down `LEASE_GRANTOR_MS` from the first call with this `name`, and returns the time left. The name is that of
-   * a lease, a renewal, a layout's epoch or a store id.
-   */
+  /** The time left in the countdown `name`. The first call with a name starts its countdown. */
   #countdownLeftMs(seenAtMs: Map<string, number>, name: string): number {
     const nowMs = this.#context.clock.monotonicMs();
     if (!seenAtMs.has(name)) seenAtMs.set(name, nowMs);
