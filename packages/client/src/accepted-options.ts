@@ -1,6 +1,10 @@
-// Lists the options that each client call accepts, with advice for unsupported options that users bring from other
-// clients. Most exported constants are named after their call: `PUT` describes `put`, and `CLIENT` the constructor.
-// Each call checks its options against its constant, through `given-options.ts`.
+// Lists the options that each client call accepts. `given-options.ts` checks a call's options against these lists at
+// runtime. Most constants are named after their call: `PUT` is for `put`, and `CLIENT` for the constructor.
+//
+// Users often pass options from other databases' clients, such as Redis's `nx`. Ignoring `nx` would overwrite a value,
+// so such an option is rejected, with advice on what to use instead. A harmless unknown option is ignored with a
+// warning. `optionsForRead` and `writing` build a call's entry from its accepted names, followed by the options that it
+// rejects.
 
 import type { OptionName } from './option-kinds.ts';
 import type * as Options from './options.ts';
@@ -8,10 +12,10 @@ import type * as Transactions from './transaction/types.ts';
 import type { ListRange } from './types.ts';
 import type { LockOptions, MirrorOptions, WatchOptions } from './watch/types.ts';
 
-/** Pairs of a pattern for unsupported option names and what to use instead. Names are matched in lower case, without `_` and `-`. */
+/** Pairs of a pattern for unsupported options, and the advice for them. Names are lowercased, and lose `_` and `-`. */
 export type Advice = readonly (readonly [names: RegExp, instead: string])[];
 
-/** The options that a call accepts. Any other option is ignored with a warning, unless ignoring it could change the call's outcome. */
+/** How one call treats its options. An option that is in neither `names` nor `refused` is ignored with a warning. */
 export interface Accepted {
   readonly names: readonly OptionName[];
   /** Whether the call modifies anything. */
@@ -28,7 +32,7 @@ function namesOf<Given>(names: Record<keyof Given, true>): readonly (keyof Given
   return Object.keys(names) as (keyof Given)[];
 }
 
-// Patterns and advice that several calls share. `KEY_SPACE[1]` reuses a pair's advice text for another pattern.
+// Patterns, and [pattern, advice] pairs, that several calls share.
 const TTL =
   /^ttl|ttl(?:in)?(?:s|ms|secs?|seconds|millis)?$|^(?:expir|maxage|life(?:time|span)|timetolive|valid(?:for|until)|(?:delete|evict)(?:after|at))|^(?:[ep]x(?:at)?|exp|lease)$/;
 const CONDITION = /^(?:ifmatch|ifnonematch|context|etag|version|versionstamp|cas|condition)$/;
@@ -77,16 +81,17 @@ export const HINTS: Advice = [
   [/^metadata$/, 'Meridian stores no custom metadata. Put the metadata into the value.'],
 ];
 
-/** The accepted options of a call that modifies nothing. */
+/** The entry for a call that modifies nothing. It also rejects `KEY_SPACE` and `SCHEMA`, unless `names` has them. */
 function optionsForRead(names: readonly OptionName[], ...rejected: Advice): Accepted {
   return { names, isWrite: false, refused: [...rejected, KEY_SPACE, SCHEMA] };
 }
 
-/** The accepted options of a write call. `rejected` is matched before the options that all write calls reject. */
+/** The entry for a write call. Its own `rejected` patterns take precedence over those that all writes share. */
 export function writing(names: readonly OptionName[], ...rejected: Advice): Accepted {
   return { names, isWrite: true, refused: [...rejected, ...REJECTED_BY_WRITES] };
 }
 
+// Groups of option names that several calls share, in the form that `namesOf` takes.
 const requestFields = { namespace: true, consistency: true, timeoutMs: true, signal: true } as const;
 const ttlFields = { ttlSeconds: true, ttl: true } as const;
 const conditionFields = { context: true, ifMatch: true, ifNoneMatch: true, idempotencyKey: true } as const;
@@ -258,7 +263,7 @@ export const TRANSACTION = writing(
   READ_INSTEAD,
 );
 
-/** The accepted options of a buffered write inside a transaction callback. */
+/** The entry for a write inside a transaction callback, such as `tx.put`, which is buffered until the commit. */
 function optionsForBufferedWrite(names: readonly OptionName[]): Accepted {
   return writing(
     names,

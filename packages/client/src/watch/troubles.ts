@@ -1,17 +1,17 @@
-// Tells the application when a watch or mirror is not up to date, although it keeps running: because its connections
-// fail, or because a network partition has cut its node off from most replicas.
+// A watch or mirror keeps running when its connections fail, or when a network partition cuts its node off from most
+// replicas. Its data then goes stale without any exception. This file reports both problems to the application.
 
 import { MeridianRequestError, MeridianUnreachableError } from '../errors.ts';
 import { warnOnce } from '../given-options.ts';
 import { isLeftBehind } from './better-node.ts';
 import type { Freshness } from './delays.ts';
 
-/** Failures that persist for this long are logged, even if each is transient. A restart takes less time. */
+/** Transient failures become persistent once they have continued for this long. A node restart takes less time. */
 const PERSISTENT_AFTER_MS = 30_000;
 
 /**
- * Reports the problems of one watch. The application's `onError` receives all of them. Without that callback, only
- * persistent problems are logged.
+ * Reports the problems of one watch. The application's `onError` receives every problem. Without `onError`, only
+ * *persistent* problems are logged: a failure that is not transient, a long series of failures, or a cut-off node.
  */
 export class Troubles {
   readonly #onError: ((error: Error) => void) | undefined;
@@ -22,25 +22,23 @@ export class Troubles {
     this.#onError = onError;
   }
 
-  /** Reports a failed connection. It is persistent if it is not transient (`isPassing`), or failures have gone on. */
   onFailure(error: Error): void {
     this.#failingSinceMs ??= performance.now();
     this.#report(error, !isPassing(error) || performance.now() - this.#failingSinceMs >= PERSISTENT_AFTER_MS);
   }
 
   /**
-   * Handles a node's periodic report of its staleness and its `reach`, the fraction of replicas that it can contact.
-   * A report ends a series of failures. If the node is cut off from the majority, the application is told once.
+   * Handles a node's periodic report on how up to date it is. A report proves that the connection works, so it ends a
+   * series of failures. The node is *cut off* if it reaches at most half of the replicas (`reach`), and also lags by
+   * seconds or by an unknown time (`isLeftBehind`). The application is told once each time the node becomes cut off.
    */
   onFreshness(freshness: Freshness, endpoint: string): void {
     this.#failingSinceMs = undefined;
     const { reach = 1 } = freshness;
     const wasCutOff = this.#isCutOff;
-    // `isLeftBehind`: the node cannot reach some replicas, and the watch's staleness is high or unknown.
     this.#isCutOff = reach <= 0.5 && isLeftBehind(freshness);
     if (!this.#isCutOff || wasCutOff) return;
     const detail = `${endpoint} cannot reach a majority of the replicas, so the watch is missing changes made at other nodes until they are reachable again. Check "meridian status".`;
-    // `true`: this counts as persistent, so it is logged if there is no `onError`.
     this.#report(new MeridianRequestError(503, 'REPLICA_UNAVAILABLE', detail, { reach }), true);
   }
 
@@ -52,9 +50,9 @@ export class Troubles {
 }
 
 /**
- * Whether the error is transient: the node was unreachable, or the error advises a retry, either immediately (`retry`)
- * or after a delay (`later`). All 5xx errors count too, whatever they advise: a node with a new disk may reject a new
- * feature only because it has not yet learned that the cluster's upgrade is finished.
+ * Whether the error is transient ("passing"): the node was unreachable, or its response advises a retry, now or later.
+ * Every 5xx response is transient too, whatever it advises. For example, a node with a new disk rejects a new feature
+ * only until it learns that the cluster's upgrade is finished.
  */
 export function isPassing(error: unknown): boolean {
   if (error instanceof MeridianRequestError)

@@ -3,16 +3,18 @@ import { layoutFingerprint } from '../placement/layout.ts';
 import { findRetirement, type LayoutDefinition, type RetiredStore, type RunningLayout } from './layout-definition.ts';
 
 /**
- * The cluster's layout as this node knows it, in two versions: the latest that it has received, and the latest on its own disk.
- * A store that was retired (declared lost) is *away* until it *returns* with a new store id (`returnedAs`). The two
- * versions may disagree about this. A restart reverts the node to the version on disk, so the safer result is used:
- * - Tombstone removal waits for a store until both versions mark it as retired.
- * - A store that has returned is treated as retired until both versions mark it as returned.
+ * The cluster's layout as this node knows it, in two versions: the *latest* that it has received, and the one *saved*
+ * on its disk, to which a restart would revert it.
+ *
+ * The layout lists the retired stores. A retired store is *away* until it *returns* with a new id (`returnedAs`). Where
+ * the two versions disagree about a store, the node makes the choice that is safe under both:
+ * - It removes tombstones without waiting for the store only if both versions say that the store is away.
+ * - It shuts a store id out if either version says that the id is retired.
  */
 export class KnownLayout {
   /**
-   * The cluster's id, once it is agreed. It is not read from `latest`, which may never get it: setting the id does not
-   * raise the layout's version, and `learn` replaces `latest` only with a higher version.
+   * The cluster's id, once it is agreed. It is kept apart from `latest`, because setting the id does not raise the
+   * layout's version, so `learn` would ignore the definition that brings it.
    */
   clusterId: string | undefined;
   #latest: LayoutDefinition | undefined;
@@ -30,9 +32,9 @@ export class KnownLayout {
   }
 
   /**
-   * The number of the current phase, counted over all *online* layout changes: those that move data in phases while the
-   * cluster runs. A definition's `running` field describes the latest of them. Until the first, that field is unset,
-   * the epoch is 0, and the cluster file gives the layout.
+   * An *online* layout change moves data in phases while the cluster runs, and the layout's `running` field describes
+   * the latest such change. The epoch counts the phases of all online changes so far. While it is 0, nodes place keys
+   * by their cluster files.
    */
   get epoch(): number {
     return this.#latest?.running?.epoch ?? 0;
@@ -79,9 +81,8 @@ export class KnownLayout {
 
   /**
    * Whether this store id is retired, so that the other stores must treat it as down. That holds for any id of a store
-   * that is away, and for the old ids of one that has returned. A retired store may have missed deletes whose
-   * tombstones the others have since removed. If it rejoined, it would serve deleted data. After merging the others'
-   * changes, it would also wrongly report that it has seen those deletes.
+   * that is away, and for the old ids of one that has returned. Such a disk may have missed deletes whose tombstones
+   * are gone by now. If it rejoined, it would serve the deleted values while appearing to be up to date.
    */
   isRetired(id: StoreId): boolean {
     return findRetirement(this.#latest, id) !== undefined || findRetirement(this.#saved, id) !== undefined;

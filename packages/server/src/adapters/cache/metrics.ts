@@ -1,19 +1,24 @@
-// The counters of the Redis cache in front of a store, and the names under which they are exported as metrics.
+// Exports the statistics of the Redis cache in front of a store as metrics. `CachedStore` counts events in
+// `CacheCounters`. It reports the counts, together with the state of its circuit breaker, as `CacheMetrics`
+// (ports/cache.ts, which defines each statistic). `COUNTERS` gives each statistic its metric names and help text.
 
 import type { AdapterMetric } from '../../ports/adapter-metric.ts';
 import type { CacheMetrics } from '../../ports/cache.ts';
 import type { CacheReads } from '../../ports/machine.ts';
 
-/** The counters of a `CachedStore`. `CacheMetrics` documents each counter. */
 export class CacheCounters {
   hits = 0;
   misses = 0;
   staleRejections = 0;
+  /** Reads that skipped the cache, because the circuit breaker was open. */
   bypasses = 0;
+  /** Reads that shared another read's query to the store. `CacheMetrics.savedReads` is `hits` plus this. */
   joinedReads = 0;
+  /** Records that were cached after being read from the store. */
   fills = 0;
   fillsRejected = 0;
   writeThroughs = 0;
+  /** Written keys whose cache entries may not have been updated. */
   writesMissed = 0;
   errors = 0;
   timeouts = 0;

@@ -1,3 +1,7 @@
+// A store's backup is a growing series of files, called *segments*, in a backup target such as a bucket. Maintenance
+// keeps the cost of a restore from growing with the backup's age. It removes expired segments, and combines consecutive
+// older ones into *packs* (tar files). The store can keep writing new segments meanwhile.
+
 import type { StoreName } from '@meridian/core/base/ids';
 import { segmentPrefixFor } from '@meridian/core/protocol/backup-names';
 import type { BackupTarget } from '../../ports/backup-target.ts';
@@ -13,7 +17,7 @@ type Dependencies = Pick<NodeContext, 'clusterClock' | 'peers' | 'self' | 'store
 export interface MaintenanceOptions {
   /** How long restore points are retained. */
   readonly keepMs: number;
-  /** The time spans, such as an hour and a day, whose files are combined into one pack. */
+  /** The time spans, such as an hour and a day, whose segments are combined into one pack. */
   readonly periods: PackPeriods;
   /**
    * Called between steps.
@@ -23,9 +27,8 @@ export interface MaintenanceOptions {
 }
 
 /**
- * Prunes the expired backup objects of this node's store and its former disks, and combines the rest into *packs* (tar
- * files), so that the cost of a restore does not grow with the age of the backup. Copying continues meanwhile. Packs
- * are made even if the target rejects removals.
+ * Prunes and packs the backups of this node's store and of its former disks. After a failed removal, nothing more is
+ * removed, but packing continues, and the error is thrown at the end.
  * @throws BackupTargetError, and whatever `ensureMayContinue` throws
  */
 export async function maintainBackup(
@@ -37,8 +40,8 @@ export async function maintainBackup(
   const nowMs = context.clusterClock.wallMs();
   // A store's id is `<name>.<random>`, so this prefix also matches its former disks.
   const listing = await listBackup(target, `stores/${context.self.store}.`);
-  // `nowMs` is the median of the nodes' clocks, but only once a majority of them is known. Do not prune before that: if
-  // this node's own clock is far ahead, all objects look expired.
+  // Until a majority of the nodes' clocks is known, `nowMs` may be just this node's clock. Prune nothing until then: if
+  // that clock is far ahead, everything looks expired.
   const pruned = new Set(context.clusterClock.knowsMajorityOfClocks ? namesToPrune(listing, nowMs - keepMs) : []);
   const isKept = ({ object }: Segment): boolean => !pruned.has(object.name);
   let removalError: unknown;
@@ -56,12 +59,11 @@ export async function maintainBackup(
         removeAll(target, log.namesToPrune(listing.segments.filter(isKept), nowMs - keepMs), ensureMayContinue),
       )
       .catch(ignoreAccessDenied);
-  // A pack's `originals` are the separate files in its range, such as those that an interrupted pass has not removed.
-  // Remove those that the pack really contains.
+  // Interrupted maintenance can leave a pack next to the segments that it was made from (its `originals`). Remove each
+  // original that the pack really contains.
   for (const pack of listing.segments)
     if (pack.originals && !removalError && isKept(pack)) await remove(namesOf(await redundantOriginals(target, pack)));
-  // A *run* is a series of consecutive backup files (segments) that become one pack. `writePack` returns true once it
-  // has written and verified the pack.
+  // Each `run` of consecutive segments becomes one pack. Its segments are removed only after the pack is verified.
   for (const run of runsToPack(listing.segments.filter(isKept), nowMs, periods).toReversed()) {
     ensureMayContinue();
     if (await writePack(target, run)) await remove(namesOf(run));
@@ -71,7 +73,10 @@ export async function maintainBackup(
 
 const namesOf = (segments: readonly Segment[]): readonly string[] => segments.map(({ object }) => object.name);
 
-/** The live stores that have no object in the target. Their nodes either do not copy to it, or resolve its URL to a different location. */
+/**
+ * The live stores that have no segment in the target. Either their nodes do not back up to the target, or its URL means
+ * a different location there.
+ */
 export async function findStoresMissingFrom(
   target: BackupTarget,
   { peers, store }: Dependencies,

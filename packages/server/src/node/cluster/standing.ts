@@ -4,31 +4,31 @@ import { type Grade, GradeTracker, SLOW, VERY_SLOW, WELL, worseGrade } from './g
 import { LATE_MS } from './link-monitor.ts';
 import type { Peer } from './peer.ts';
 
-// A *grade* rates a disk, a CPU or a link: `WELL`, `SLOW` or `VERY_SLOW`. A link is *bad* if its grade is not `WELL`.
+// How a node judges its own health, its *standing*. Its pings report the result, so that all nodes route around the
+// same slow node. If each relied on its own observations, they would disagree.
+//
+// Twice per second (a *tick*), the node grades its disk, its CPU and its links as `WELL`, `SLOW` or `VERY_SLOW`. A link
+// is *bad* if it is not `WELL`. Either end may be the cause. A node assumes that it is the cause, and *blames itself*,
+// if most of its links are bad or its CPU is slow. See docs/internals/slow-parts.md.
 
 /** A commit is late if it takes this much longer than `MEDIAN_FACTOR` times the other stores' median commit time. */
 const LATE_COMMIT_MS = 40;
 const MEDIAN_FACTOR = 3;
 
-/** The grade of the link to a peer. It is the worse of the grades measured at its two ends, so both ends agree on it. */
+/** The grade of the link to a peer: the worse of the grades measured at its two ends, so that both ends agree. */
 export function linkGradeOf({ link, reportedGrades, isUp }: Peer): Grade {
-  // In a peer's report, `link` grades only its link to this node. `links` is its own `OwnHealth.links`.
   return worseGrade(link.grading.grade, isUp ? reportedGrades.link : WELL);
 }
 
-/**
- * This node's own health compared with the other nodes, which its pings report. All nodes then route around
- * the same node, which they would not if each relied only on its own observations.
- */
 export class OwnHealth {
   readonly disk = new GradeTracker(LATE_COMMIT_MS);
-  /** Grades the CPU. `LATE_MS` is the delay that suggests a lost packet or a CPU-starved process. */
+  /** Grades the CPU, by how late timers fire. */
   readonly processor = new GradeTracker(LATE_MS);
-  /** Whether the latest commits were late. Probe writes then check whether that continues. */
+  /** Whether the latest commits were late. If so, test writes keep measuring the disk. */
   isCommitLate = false;
   /**
    * The grade of most of this node's links, or the grade of its CPU if that is worse, since CPU delays affect all
-   * links. If this is not `WELL`, the node *blames itself* for its bad links.
+   * links. The node blames itself unless this is `WELL`. Peers receive it as `reportedGrades.links`.
    */
   links: Grade = WELL;
   /**
@@ -41,16 +41,16 @@ export class OwnHealth {
    * because this node's writes would have to wait for those lease holders.
    */
   slowLinks: readonly NodeName[] = [];
-  /** Until when other nodes may believe that this node responds slowly. Infinite while it actually does. */
+  /** Until when peers may believe that this node blames itself. Infinite while it does. */
   mayAppearSlowUntilMs = Number.NEGATIVE_INFINITY;
-  /** Like `mayAppearSlowUntilMs`, but for any reason that another node may have to route around this node. */
+  /** Until when peers may route around this node for any reason, including a slow disk or a single bad link. */
   mayBeAvoidedUntilMs = Number.NEGATIVE_INFINITY;
 
   get grade(): Grade {
     return worseGrade(this.disk.grade, this.links);
   }
 
-  /** Grades this store's disk on each tick, relative to the other stores. If all are equally slow, none is avoided. */
+  /** Grades the disk by its commit time relative to the other stores. If all are equally slow, none is avoided. */
   gradeDisk(commitMs: number | undefined, othersMs: readonly number[]): void {
     const medianMs = othersMs.toSorted((one, other) => one - other)[othersMs.length >> 1];
     const delayMs = commitMs === undefined || medianMs === undefined ? 0 : commitMs - MEDIAN_FACTOR * medianMs;
@@ -59,9 +59,8 @@ export class OwnHealth {
   }
 
   /**
-   * Decides whether this node is itself the cause of its bad links, which it assumes if most of its links are bad. Each
-   * region has the same weight. Otherwise a large region with a bad uplink would make the small regions blame
-   * themselves.
+   * Decides whether this node blames itself. In counting "most links", each region has the same weight. Otherwise one
+   * large region with a bad uplink would make the nodes of all small regions blame themselves.
    */
   gradeLinks(peers: readonly Peer[], nowMs: number, processor: Grade): void {
     const regions = [...Map.groupBy(peers, ({ region }) => region).values()];
@@ -69,8 +68,8 @@ export class OwnHealth {
       const shares = regions.map((all) => all.filter((peer) => linkGradeOf(peer) >= grade).length / all.length);
       return 2 * shares.reduce((sum, share) => sum + share, 0) > regions.length;
     };
-    // This node's links recover one by one. It keeps blaming itself until the last has recovered. Otherwise it would
-    // blame that link's peer, and disagree with all other nodes. Links to peers that blame themselves are ignored.
+    // Links recover one by one. If this node stopped blaming itself while one link was still bad, it would blame that
+    // link's peer, unlike all other nodes. So it waits for every link, except to peers that blame themselves.
     const isRecovering =
       this.links !== WELL && peers.some((peer) => linkGradeOf(peer) !== WELL && peer.reportedGrades.links === WELL);
     if (areMostLinksAtLeast(VERY_SLOW)) this.links = VERY_SLOW;

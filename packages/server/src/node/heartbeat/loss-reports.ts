@@ -1,7 +1,8 @@
-// Builds and reads the ping fields that tell all nodes about lost data. A *loss* says that keys may be gone with the
-// disks of some stores. Once an operator accepts the loss, the affected namespaces issue key versions above its `mark`.
-// Its `placedBy` identifies the key placement at that time, and `shutOut` lists the ids of the fenced disks.
-// An *incomplete* store has lost some rows, so a key that it lacks has not necessarily been deleted.
+// Every node must know where data has been lost, so nodes pass this on in optional fields of their pings. This file
+// builds and reads those fields, for two kinds of report:
+// - A *loss*: a majority of some keys' replicas lost their disks, so acknowledged writes may be gone. The fields of a
+//   `Loss` are only copied here, and are explained in cluster/definitions/loss.ts.
+// - An *incomplete* store: one that has lost some of its rows. A key that it lacks must not be taken as deleted.
 
 import { type StoreId, storeNameOf } from '@meridian/core/base/ids';
 import { type Loss, rollbackMarks } from '@meridian/core/cluster/definitions/loss';
@@ -25,7 +26,7 @@ export function lossFields(losses: readonly Loss[]): Extras {
     placedBy,
     fenced,
   ]);
-  // A separate field lists the `mark` of each loss that was caused by rolling disks back to a snapshot.
+  // The entries have no place for `isRollback`. A second field lists the losses that have it, each by its `mark`.
   const marks = rollbackMarks(losses);
   return [
     ...(lossEntries.length === 0 ? [] : [[EXTRA.losses, lossEntries] as const]),
@@ -34,8 +35,9 @@ export function lossFields(losses: readonly Loss[]): Extras {
 }
 
 /**
- * Builds the ping field that lists the ids of incomplete stores. Omits ids that a new id has replaced, with one
- * exception: this store lists its own former id until it has copied its data from the other replicas again.
+ * Builds the ping field that lists the incomplete stores. A store is repaired by a *refill*: it takes a new id, and
+ * copies its data from the other replicas again. An id is listed while it may still be in use. A store also keeps
+ * listing its own former id while its refill is running (`isRefilled`), because the rows are not back yet.
  */
 export function incompleteStoreFields({
   bootstrap,
@@ -45,7 +47,6 @@ export function incompleteStoreFields({
 }: Pick<NodeContext, 'bootstrap' | 'incompleteStores' | 'peers' | 'store'>): Extras {
   const mayBeInUse = (id: StoreId): boolean =>
     id === store.id || peers.nodesOf(storeNameOf(id)).some(({ storeId = id }) => storeId === id);
-  // `refillStartSequence` is set only while this store is copying its data again (a refill).
   const isRefilled = (id: StoreId): boolean =>
     storeNameOf(id) === storeNameOf(store.id) && bootstrap.refillStartSequence !== undefined;
   const ids = incompleteStores.ids().filter((id) => mayBeInUse(id) || isRefilled(id));

@@ -1,3 +1,14 @@
+// The "prepare" stage of a write. It validates a commit's operations against their namespace, applies default TTLs,
+// compresses values and checks the quota. In a commit of kind `each`, the operations succeed or fail independently. All
+// other commits are *atomic*: one invalid operation fails them all.
+//
+// Two cases need extra care:
+// - An *update* is a read-modify-write. Its commit carries `checks`: the result of its read of each key. The commit
+//   applies only if all these keys are unchanged.
+// - A retry of an applied write must get its original result, even if the quota has since filled up or the value's
+//   expiry time has passed. Whether a request is a retry shows only at a later stage. So if it may be one, these two
+//   errors are not raised here, but passed on as the operation's `pendingRejection`.
+
 import { MeridianError } from '@meridian/core/base/errors';
 import { recordKey } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
@@ -27,11 +38,6 @@ interface CommitScope {
   readonly request: RunningRequest;
 }
 
-/**
- * Validates the operations of a commit against their namespace, and converts them to the form in which replicas store
- * them. The commit of a read-modify-write (an *update*) has `checks`: what it read of each key, which must still be
- * unchanged. In a commit of kind `each`, the operations succeed or fail independently. The other kinds are *atomic*.
- */
 export class CommitPreparer {
   readonly #context: Dependencies;
   readonly #tokens: Tokens;
@@ -76,7 +82,7 @@ export class CommitPreparer {
 
   #prepare(scope: CommitScope, clientOperation: CommitOperation): PreparedOperation | Promise<PreparedOperation> {
     const { namespace, checks, request } = scope;
-    // `found` is what a read-modify-write read of this key. `asked` is the operation before its value is compressed.
+    // Only an update has `found`, the result of its read of this key.
     const found = checks?.get(clientOperation.key);
     const asked =
       found && namespace.mode === 'strong' ? this.#asPutOrDelete(namespace, clientOperation, found) : clientOperation;
@@ -84,15 +90,14 @@ export class CommitPreparer {
     // The actions 'get' and 'check' write nothing, so they have neither a mutation nor a rejection.
     if (typeof action === 'string') return this.#buildOperation(scope, asked, found, undefined, undefined);
 
-    // With `rejectsOverlap`, the write must fail if the key was written after the client's read.
+    // The client wants the write to fail if the key has changed since its read. Only a context identifies that read.
     if (request.rejectsOverlap && asked.context === undefined) throw overlapNeedsContext();
     if (namespace.mode !== 'strong') rejectInEventual(action, asked.context, request.conditions);
     const value = writtenValueOf(action);
     const rejection = value && rejectionIfExpired(value, this.#context.clusterClock);
-    // A read-modify-write has kept the expiry time that it read, and that time has since passed. Report a conflict, so
-    // that the update runs again and finds the key without a value.
+    // The value has expired between the update's read and now. A conflict makes the update run again, and find the key
+    // without a value.
     if (rejection && checks) throw new Conflict();
-    // If this may be a retry, the rejection is kept as `pendingRejection`, and applies only if the write is new.
     if (rejection && !mayBeRetry(request)) throw rejection;
     const mutation = this.#toStoredMutation(namespace, action);
     return mutation instanceof Promise
@@ -108,7 +113,7 @@ export class CommitPreparer {
     rejection: MeridianError | undefined,
   ): PreparedOperation {
     const key = recordKey(namespace.id, uncompressed.key);
-    // An update uses the context of its own read, from that result's metadata (`head`). Other writes use the client's.
+    // An update's context comes from its own read on this node. Other writes bring a signed token from the client.
     const context = found ? found.head.unsignedContext : this.#tokens.decodeContext(key, uncompressed.context);
     const update = found && {
       hadValue: found.values.length > 0,
@@ -127,8 +132,8 @@ export class CommitPreparer {
   }
 
   /**
-   * Collapses an update's action and its edits (partial updates) into one put or delete. That is safe for a strong key,
-   * because the commit fails if the key has changed since the read.
+   * Computes the result of an update's action and edits (partial updates), as one put or delete. That is safe for a
+   * strong key, because the commit fails if the key has changed since the read.
    */
   #asPutOrDelete(namespace: Namespace, operation: CommitOperation, { values }: KeyReadResult): CommitOperation {
     const { key, action, edits = [] } = operation;
@@ -151,7 +156,7 @@ export class CommitPreparer {
       : { kind, value: withTtl(compressed, value, namespace, clusterClock) };
   }
 
-  /** Checks the quota. The operations of an atomic commit must fit together, and can use the space freed by its deletes. */
+  /** Checks the quota. The operations of an atomic commit must fit together, and can use the space that it frees. */
   async #withQuotaCheck(
     { namespace, request }: CommitScope,
     commit: ClientCommit,
@@ -179,8 +184,7 @@ function withCheckOperations({ operations, checks }: ClientCommit): readonly Com
 }
 
 /**
- * Replaces each operation that has a pending rejection with that error. If the request may be a retry, the
- * rejection stays pending, because a retry of an applied write must still get its original result.
+ * Turns each pending rejection into its operation's failure, unless the request may be a retry.
  * @throws the first failure of an atomic commit
  */
 function withRejectionsApplied(
@@ -205,8 +209,8 @@ function isAccepted(operation: Outcome<PreparedOperation>): boolean {
 }
 
 /**
- * Rejects what an eventual namespace cannot do. Preconditions, idempotency keys and counter bounds are rejected because only one
- * replica would check them. A delete whose context saw no value is rejected because it has nothing to delete.
+ * Rejects what an eventual namespace cannot do: preconditions, idempotency keys and counter bounds, which only one
+ * replica would check. Also rejects a delete with an empty context, which has seen no value to delete.
  */
 function rejectInEventual(
   mutation: Mutation<PutValue>,

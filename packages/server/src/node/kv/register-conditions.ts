@@ -1,4 +1,8 @@
-// Builds the preconditions, ETags and idempotency ids of writes to strong namespaces.
+// Translates a client's write to a strong key into two things that the key's register checks:
+// - A `Condition` on the key's version. A client can name a version in two ways: by an ETag in `If-Match`, or by the
+//   context token from its earlier read. If it sends both, both must hold.
+// - A *request id*, by which the register recognizes a retry. It is a hash of the idempotency key, followed by a
+//   *fingerprint*: a hash of the request's content. The fingerprint detects a reused idempotency key.
 
 import { parseEtags, versionTagOf } from '@meridian/core/base/entity-tags';
 import { MeridianError } from '@meridian/core/base/errors';
@@ -20,10 +24,7 @@ import type { WriteConditions } from '../service/request.ts';
 /** The maximum number of entity tags in one `If-Match` header. */
 const TAGS_MAX = 64;
 const IDEMPOTENCY_KEY_BYTES_MAX = 256;
-/**
- * A request id is a hash of the idempotency key (`IDEMPOTENCY_KEY_LENGTH` characters), followed by a hash of the
- * request's content. This is the length of the second hash: 12 characters, or 72 bits in base 64.
- */
+/** The length of a fingerprint: 12 characters. */
 const FINGERPRINT_LENGTH = REQUEST_ID_LENGTH_MAX - IDEMPOTENCY_KEY_LENGTH;
 /** The length, in characters, of the MAC at the end of a string that `Seal.seal` returns. */
 const MAC_LENGTH = 22;
@@ -38,17 +39,18 @@ export function formatRegisterEtag({ id, name }: Namespace, version: number): st
 }
 
 /**
- * Marks a client's context token as coming from a read that found no value. The mark is an extra entry in the token's version vector. It
- * keeps the context valid after the key's tombstone was removed and its version forgotten.
+ * A strong key's context is a version vector with one real entry, which maps the key's last writer to its version. If
+ * the read found a tombstone, the vector has a second entry under this id. The context then stays valid after the
+ * tombstone, and with it the version, has been garbage-collected (`orRemoved` in the condition).
  */
 export const ABSENT_MARKER_ID = '-' as StoreId;
 
-/** Stands for the context of a client that knows only that the key has no value, and not whether it had one before. */
+/** Stands for an empty context token. It says that the key had no value, but names no version. */
 export const SAW_NO_VALUE = Symbol('no value');
 
 /**
- * Builds the precondition of a write from its `If-Match` and `If-None-Match` headers and its context token (`seen`). The context names
- * the version that the client has read, and the write must not overwrite a later one.
+ * Builds a write's condition from its `If-Match` and `If-None-Match` headers, and from its context (`seen`). The write
+ * must not overwrite a later version than the one in the context.
  * @throws INVALID_PARAMETER
  */
 export function buildCondition(
@@ -62,11 +64,10 @@ export function buildCondition(
       'INVALID_PARAMETER',
       'A write can have "If-Match" or "If-None-Match", not both. Remove one of them.',
     );
-  // An empty list of `versions` is a condition that no version meets. Version 0 means that the client saw no version.
+  // `If-Match` requires a value, which contradicts the empty context. The empty list makes the condition fail.
   if (seen === SAW_NO_VALUE) return ifMatch === undefined ? { kind: 'absent' } : { kind: 'versions', versions: [] };
-  // A strong key's context is a vector with one entry, from the value's writer to its version, plus perhaps the marker.
+  // The version that the client has read: 0 if the key was never written, and `undefined` without a context.
   const version = seen && Math.max(0, ...seen.values());
-  // `orRemoved`: the condition also holds if the key's tombstone has been garbage-collected since the client's read.
   const orIfRemoved = seen?.has(ABSENT_MARKER_ID) ? { orRemoved: true } : undefined;
   if (isCreate) return { ...conditionForNoValue(version), ...orIfRemoved };
   if (ifNoneMatch !== undefined) {
@@ -87,18 +88,15 @@ function conditionForNoValue(version: number | undefined): Condition & { readonl
   return version === undefined ? { kind: 'absent' } : { kind: 'absent', seen: version };
 }
 
-/**
- * The condition for `If-Match: *`. Any live value matches, unless the client's context names a version. Then only that version does, so
- * that the client cannot overwrite a value that it has not seen.
- */
+/** The condition for `If-Match: *`. Any live value matches, unless a context restricts the write to one `version`. */
 function conditionForAnyValue(version: number | undefined): Condition {
   if (version === undefined) return { kind: 'present' };
   return { kind: 'versions', versions: version === 0 ? [] : [version] };
 }
 
 /**
- * The condition for an `If-Match` header with a list of entity tags. Tags of other namespaces match nothing. If the client also sent a
- * context, only the version that it names (`seen`) can match.
+ * The condition for `If-Match` with a list of ETags. A tag from another generation of the namespace matches nothing.
+ * `seen` is the version in the client's context, if it sent one. No other version can then match.
  */
 function conditionFromTags(namespace: Namespace, header: string, seen: number | undefined): Condition {
   const versions: number[] = [];
@@ -114,10 +112,7 @@ function conditionFromTags(namespace: Namespace, header: string, seen: number | 
   return { kind: 'versions', versions: seen === undefined ? versions : versions.filter((version) => version === seen) };
 }
 
-/**
- * The content of a client's write request. Its hash shows whether a request with a known idempotency
- * key is a retry or a different request.
- */
+/** The content of a write request, from which its fingerprint is computed. */
 export interface WriteContent {
   readonly mutation: Mutation<PutValue>;
   readonly condition: Condition;
@@ -129,11 +124,10 @@ interface Hashing {
 }
 
 /**
- * Computes the ids by which a register recognizes retries of a request. `idempotencyId` is the id to store.
- * An earlier attempt may have been stored in the older format (`computeLegacyRequestId`), which depends on the
- * namespace's id and the cluster's secret. Both can change, so `otherIds` has one such id per combination: the
- * namespace's id or one of its `formerIds`, with the current secret (`seal`) or, during a rotation, another one
- * (`seal.others`).
+ * Computes the id to store for a request (`idempotencyId`), and the legacy ids under which an earlier attempt may have
+ * been stored (`otherIds`). A legacy id depends on the namespace's id, which a restore changes, and on the cluster's
+ * secret, which a rotation changes. So there is one for each pair of a namespace id and a secret (a `Seal`), current or
+ * former.
  * @throws INVALID_PARAMETER
  */
 export function computeRequestIds(
@@ -156,8 +150,8 @@ export function computeRequestIds(
 }
 
 /**
- * A request id that stays the same in a restored namespace, and in a cluster with another secret. It needs no secret: a register
- * compares it only with its own few requests, and anyone who could make two of them collide may write the key anyway.
+ * A request id that survives both a restore and a change of the cluster's secret. Unkeyed hashes suffice: a register
+ * compares the id only with its own requests, and anyone who could cause a collision there may write the key anyway.
  */
 function computeStableId(hashes: Hashes, idempotencyKey: string, content: WriteContent): string {
   const digits = (text: string, length: number): string =>
@@ -168,8 +162,9 @@ function computeStableId(hashes: Hashes, idempotencyKey: string, content: WriteC
 }
 
 /**
- * The condition as the client sent it, for recognizing a retry. Example: a request has `If-Match` for version 7, and
- * the namespace is then restored. The tag now matches no version, but the retry must still be hashed with version 7.
+ * The condition to use for the fingerprint, which must be the same on every retry. Suppose that a request has
+ * `If-Match: "v7.1"`, and a restore then starts generation 2 of the namespace. For the retry, `buildCondition` drops
+ * the outdated tag, and lists no versions. This function puts version 7 back.
  */
 export function conditionAsSent(condition: Condition, { ifMatch }: WriteConditions = {}): Condition {
   if (condition.kind !== 'versions' || condition.versions.length > 0 || ifMatch === undefined) return condition;
@@ -182,8 +177,8 @@ function parseTagVersion(tag: string): number | undefined {
 }
 
 /**
- * The id of a request up to release 0.4.0: a hash of its idempotency key, followed by a hash of its content, both keyed with the
- * cluster's secret. The second hash detects a key that is reused for a different request. Returns `null` without an idempotency key.
+ * The request id in the legacy format (release 0.4.0 and earlier), whose two hashes are keyed with the cluster's
+ * secret. Returns `null` without an idempotency key.
  * @throws INVALID_PARAMETER
  */
 export function computeLegacyRequestId(
@@ -215,9 +210,9 @@ export interface RequestedStep {
 }
 
 /**
- * Locates a transaction's idempotency record, by which a retry is recognized. Returns the record's `key`, and a hash of
- * the transaction's content as `id`. The key must not depend on the cluster's secret, or a retry during a secret
- * rotation would look up a different key. It contains the whole idempotency key, so no two of those share a record.
+ * A transaction's retry is recognized by an *idempotency record*, which is stored under a hidden key. Returns that
+ * `key`, and the transaction's fingerprint as `id`. The hidden key contains the idempotency key unhashed, so it can
+ * neither collide with another nor change with the cluster's secret.
  * @throws INVALID_PARAMETER
  */
 export function locateIdempotencyRecord(
@@ -242,8 +237,8 @@ function macOf(seal: Seal, purpose: string, payload: Uint8Array): string {
 }
 
 /**
- * Serializes a request for hashing. Registers store the hash, so the text must be the same for every retry, on every node and in every
- * release.
+ * The text from which a fingerprint is computed. Registers store fingerprints, so the text must be the same for every
+ * retry, on every node and in every release.
  */
 function serializeRequest(hashes: Hashes, { mutation, condition }: WriteContent): string {
   const commonParts = [
@@ -258,8 +253,8 @@ function serializeRequest(hashes: Hashes, { mutation, condition }: WriteContent)
 }
 
 /**
- * The parts of an edit (a partial update) that go into the request's hash. An edit that release 0.3.0 supported
- * (`isLegacyEdit`) is hashed as that release hashed it, because registers may still store such ids.
+ * The parts of an edit (a partial update) that go into the fingerprint. An edit that release 0.3.0 supported
+ * (`isLegacyEdit`) keeps the format of that release, because registers may still store such fingerprints.
  */
 function editPartsToHash(hashes: Hashes, edit: Edit): readonly (number | string | null | undefined)[] {
   const ttl = edit.ttlMs === null ? 'for ever' : edit.ttlMs;
@@ -273,7 +268,7 @@ function editPartsToHash(hashes: Hashes, edit: Edit): readonly (number | string 
   return isLegacyEdit(edit) ? [patch] : [patch, ttl, Number(edit.create === true), ...marker];
 }
 
-/** The TTL that a put asks for, in the form that goes into the request's hash. `null` if the request names none. */
+/** A put's TTL, as it goes into the fingerprint. `null` if the request names none. */
 function ttlToHash({ ttlSeconds, expiresAtMs }: PutValue): number | string | null {
   if (expiresAtMs !== undefined) return `until ${expiresAtMs}`;
   return ttlSeconds === null ? 'for ever' : (ttlSeconds ?? null);

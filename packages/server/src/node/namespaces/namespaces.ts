@@ -35,19 +35,18 @@ const READS_PER_TURN = 64;
 export type MoveNamespace = (namespace: Namespace, placement: Placement, options: RequestOptions) => Promise<void>;
 
 /**
- * Finds, creates and changes namespaces. `NamespaceDrops` drops and restores them.
- * Moving a namespace does not change its definition: the layout records the new placement, and
- * `catalog.withEffectivePlacement` applies it.
+ * Finds, creates and changes namespaces. (`NamespaceDrops` drops and restores them.)
+ *
+ * A namespace's *definition* holds its settings. It is stored in a Paxos register (`#definitions`), and cached in each
+ * node's catalog. The definition has the placement with which the namespace was created. A later *move* to another
+ * placement is recorded in the layout instead, and `catalog.withEffectivePlacement` combines the two.
  */
 export class Namespaces implements NamespaceService {
   readonly #context: Dependencies;
   readonly #definitions: DefinitionRegisters;
   readonly #defaultNamespace: DefaultNamespace;
   readonly #move: MoveNamespace;
-  /**
-   * The running lookups of `learnNamespaceOfKey`, by namespace name, so that concurrent requests for one unknown
-   * namespace share a lookup.
-   */
+  /** The running lookups of `learnNamespaceOfKey`, by namespace name. Concurrent requests share one lookup. */
   readonly #runningLookups = new Map<string, Promise<void>>();
   /** How often each command has run non-atomically, by namespace and command. See `permitNonAtomic`. */
   readonly #nonAtomic = new Map<string, NonAtomicCount>();
@@ -70,18 +69,18 @@ export class Namespaces implements NamespaceService {
   }
 
   /**
-   * Reads the definition from a majority if this node does not know the name.
+   * Returns the namespace from the catalog, or else reads its definition from a quorum.
    * @throws NAMESPACE_NOT_FOUND, QUORUM_UNAVAILABLE
    */
   async find(name: string, options: RequestOptions): Promise<Namespace> {
-    // `default` is withheld (not served) while a node with a new disk has yet to learn its definition.
+    // A node with a new disk may have to learn the definition of `default` before it can serve that namespace.
     if (name === DEFAULT_NAMESPACE && this.#context.catalog.isDefaultWithheld)
       await this.#defaultNamespace.untilServed(options);
     const known = this.#context.catalog.get(name);
     if (known) return known;
     if (isNamespaceName(name)) {
-      // A miss is never cached, because the namespace may have been created since. The read fails without a quorum, since only a quorum can
-      // show that a namespace does not exist.
+      // Only a quorum can show that a namespace does not exist. A miss is never cached, because another node may create
+      // the namespace at any time.
       await this.#definitions.refresh(name, options);
       const found = this.#context.catalog.get(name);
       if (found) return found;
@@ -90,9 +89,10 @@ export class Namespaces implements NamespaceService {
   }
 
   /**
-   * Called before a command runs as separate operations, because the error `obstacle` keeps it from running atomically.
-   * Throws that error if the namespace is `atomicOnly`. Otherwise counts the command, and logs its first occurrence.
-   * The commands are those of the Redis protocol, and `atomicOnly` is a setting of the namespace.
+   * Decides whether a multi-key Redis command that cannot run atomically may run as separate operations instead.
+   * `obstacle` is the error that says why it cannot, for example that it has too many keys. A permitted command is
+   * counted, and logged the first time.
+   * @throws `obstacle` if the namespace has the setting `atomicOnly`
    */
   permitNonAtomic(
     name: string,
@@ -106,7 +106,8 @@ export class Namespaces implements NamespaceService {
     const count = (this.#nonAtomic.get(`${name} ${command}`)?.count ?? 0) + 1;
     this.#nonAtomic.set(`${name} ${command}`, { namespace: name, command, count });
     if (count > 1) return;
-    // The error's message is omitted, because it may quote a key.
+    // Log only the kind of obstacle, because its message may quote a key. An obstacle that is not a `MeridianError`
+    // comes from a MULTI with a command that names no keys.
     const code = obstacle instanceof MeridianError ? obstacle.code : 'unnamed keys';
     const cause = obstacle instanceof NotAtomic ? obstacle.obstacle : code;
     this.#context.log.warn(
@@ -126,7 +127,10 @@ export class Namespaces implements NamespaceService {
     return [...this.#nonAtomic.values()];
   }
 
-  /** Rereads from a quorum the definitions of all known namespaces, the tokens and roles, and the layout. @throws QUORUM_UNAVAILABLE */
+  /**
+   * Rereads from a quorum the definitions of all known namespaces, the tokens and roles, and the layout.
+   * @throws QUORUM_UNAVAILABLE
+   */
   async refreshAll(options: RequestOptions): Promise<void> {
     const names = [
       ...this.#context.catalog.all().map(({ name }) => name),
@@ -135,11 +139,11 @@ export class Namespaces implements NamespaceService {
     ];
     const slices: Promise<unknown>[] = [];
     for (let at = 0; at < names.length; at += READS_PER_TURN) {
-      // Yield only to the event loop. Waiting for the responses would cost writers a round trip per slice.
+      // Do not await the previous slice: that would add a round trip per slice, and writes may wait for this refresh.
       if (at > 0) await yieldToOthers(this.#context.clock);
       const reads = names.slice(at, at + READS_PER_TURN).map((name) => this.#definitions.refresh(name, options));
       const slice = Promise.all(reads);
-      // Awaited below.
+      // Prevents an unhandled rejection during the loop. The `await` below still throws the error.
       slice.catch(() => undefined);
       slices.push(slice);
     }
@@ -147,8 +151,8 @@ export class Namespaces implements NamespaceService {
   }
 
   /**
-   * Reads the definition of a namespace that this node does not know, because a peer has asked for one of its keys. Never rejects:
-   * without a majority the namespace stays unknown.
+   * Reads the definition of an unknown namespace, because a peer has asked for one of its keys. Never rejects: without
+   * a quorum, the namespace stays unknown.
    */
   learnNamespaceOfKey(key: RecordKey, requestId: string, timeoutMs: number): Promise<void> {
     const name = namespaceNameOf(namespaceIdOf(key));
@@ -183,6 +187,7 @@ export class Namespaces implements NamespaceService {
   ): Promise<{ namespace: Namespace; isNew: boolean }> {
     const { catalog } = this.#context;
     await this.#check(name, change, options);
+    // The cluster must agree on the initial definition of `default` before that definition can be changed.
     if (name === DEFAULT_NAMESPACE) await this.#defaultNamespace.settle(options);
     if (change.placement !== undefined) await this.#movePlacement(name, change, options);
     let isNew = false;
@@ -218,13 +223,14 @@ export class Namespaces implements NamespaceService {
   }
 
   /**
-   * Sets `versionBase`, the number at which the key versions of a new strong namespace start. Clients use versions as
-   * fencing tokens: if "locks" is dropped and created again, its new versions must be above all its old ones. So the
-   * new base must exceed:
-   * - the base in `former`, the definition of the dropped namespace;
-   * - the `mark` of each data loss that hit the stored definitions (`CATALOG_NAMESPACE`), because `former` may be among
-   *   the lost ones. A mark is an upper bound on all version bases at the time of the loss;
-   * - `lossesAcceptedBelow`, an upper bound on the marks of the losses that an operator has accepted.
+   * Sets a new strong namespace's `versionBase`, which all its key versions will exceed. Clients use versions as
+   * fencing tokens, so if "locks" is dropped and created again, its versions must not start over. The new base is
+   * therefore derived from the clock, and is above any base that the name has had before.
+   *
+   * Normally `former`, the definition of the dropped namespace, has the previous base. But `former` may have been lost
+   * with the disks that stored the definitions (`CATALOG_NAMESPACE`). Each such loss has a `mark`, an upper bound on
+   * all bases at that time, so the new base exceeds the marks too. For the losses that an operator has already
+   * accepted, the layout keeps one bound on their marks, `lossesAcceptedBelow`.
    */
   #withVersionBase(definition: Definition, former: Definition | undefined): Definition {
     const { catalog, losses, clusterClock } = this.#context;
@@ -247,9 +253,9 @@ export class Namespaces implements NamespaceService {
     const { catalog } = this.#context;
     const { placement } = change;
     if (placement === undefined) return;
-    // Read the current placement from a quorum, because another node may have moved the namespace while this node was disconnected.
+    // Another node may have moved the namespace while this node was disconnected, so ask a quorum.
     await this.#definitions.refresh(name, options);
-    // Moves are recorded in the layout. Its `epoch` is 0 until the first move or other online layout change.
+    // Moves are recorded in the layout. At epoch 0, this node knows of no move or other online layout change.
     if (catalog.layout.epoch > 0) await this.#definitions.refresh(LAYOUT_DEFINITION_NAME, options);
     const namespace = catalog.get(name);
     if (!namespace || isSamePlacement(namespace.placement, placement)) return;

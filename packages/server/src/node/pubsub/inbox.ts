@@ -12,16 +12,19 @@ export interface ReceivedBatch {
   readonly deliver: () => void;
 }
 
-/** The waiting batches from one node. At its `untilMs`, a batch is delivered even if writes are still missing. */
+/** The waiting batches from one node, oldest first, each with its deadline. */
 interface Queue {
   readonly arrivals: (ReceivedBatch & { readonly untilMs: number })[];
   bytes: number;
 }
 
 /**
- * Delays published messages until this store has the writes that preceded them. Otherwise a subscriber
- * that is notified of a change would read the old value. The messages from one node keep their order. If
- * replication lags far behind, they are delivered without those writes.
+ * Delays published messages until this store has the writes that preceded them. Suppose that a client in us-east writes
+ * a key, and then publishes "key changed". If the message overtook the write, a subscriber in eu-central would read the
+ * old value.
+ *
+ * Each sending node has its own queue, so its messages keep their order. The delay is limited: a batch is delivered
+ * without its preceding writes once its deadline has passed, or while its queue is full.
  */
 export class Inbox {
   readonly #appliedSequences: AppliedSequences;
@@ -43,7 +46,7 @@ export class Inbox {
     queue.arrivals.push({ ...arrival, untilMs: this.#clock.monotonicMs() + CHANNEL_LIMITS.waitingMsMax });
     queue.bytes += arrival.bytes;
     if (!existingQueue) void this.#drain(from, queue);
-    // `onProgress` makes `waitUntilCovered` in `#drain` test its condition again, which a full queue satisfies.
+    // A full queue ends the wait in `#drain`. `onProgress` wakes that wait, so that it notices.
     else if (isFull(queue)) this.#appliedSequences.onProgress();
   }
 
@@ -61,9 +64,11 @@ export class Inbox {
     this.#queues.delete(from);
   }
 
+  /**
+   * Whether this store has the batch's preceding writes, apart from any that are lost for good. This is the same test
+   * as for a session that lists keys. The writes may be to any keys, so all stores are relevant (`() => true`).
+   */
   #hasWritesOf({ precedingWrites }: ReceivedBatch): boolean {
-    // `isListingCovered`, written for key listings, checks that this store has all these writes, except those that are
-    // lost for good. `() => true` applies the check to the writes of every store.
     return this.#appliedSequences.isListingCovered(precedingWrites, () => true);
   }
 }

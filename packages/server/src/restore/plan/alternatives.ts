@@ -14,19 +14,21 @@ import { planRestore } from './plan-restore.ts';
 import type { PlanContext, RestorePlan, WantedRestore } from './restore-plan.ts';
 
 /*
- * Finds alternatives to a rejected or incomplete restore. A rejection or warning suggests only what was
- * tried: the backup is read again with the flags that the operator would add.
- * A *copy* is one store's backup, and a *cut* is a transaction-consistent snapshot across stores.
- * `leads` and `candidatePoints` are the same thing: untried times and disks, which a rejection or warning proposes.
- * A `way` is an alternative that was tried and works. A *risk* is a reason why the restored data may be wrong.
+ * When a restore is rejected, or would omit some writes that the backup has, the operator needs to know which restore
+ * would work instead. An *alternative* restores another time, or ignores the backups of some disks.
+ *
+ * The rejection, or the warning about omitted writes (`left-out`), comes with *candidates*: times and disks that look
+ * promising (`leads` in the code). Each candidate gets a *trial*, which silently reads the backup again with the flags
+ * that the operator would add. A failed trial can yield further candidates. Only an alternative whose trial has
+ * succeeded (a `way`) is suggested.
+ *
+ * Stores are backed up at different times, so their backups may hold half of a transaction. A *cut* is a restore point
+ * that is consistent across stores. contract/restore-risk.ts explains cuts, and lost and replaced disks.
  */
 
-/** The most attempts at earlier times, at later times, and without lost disks. Each attempt reads the backup again. */
+/** The most candidates to try: earlier times, later times, and sets of lost disks. */
 const [TIMES_MAX, LATER_TIMES_MAX, LOSSES_MAX] = [6, 4, 3];
-/**
- * These warnings describe the restored data, so they are shown only if the attempt succeeds. `Warning` explains each
- * kind. This file looks into only `left-out`, which says that the restore omits some writes that the backup has.
- */
+/** The warnings that describe the restored data. They are held back, and shown only if the restore is not rejected. */
 const WARNINGS_ABOUT_RESULT = new Set<Warning['kind']>([
   'cut-behind',
   'no-cut',
@@ -36,14 +38,14 @@ const WARNINGS_ABOUT_RESULT = new Set<Warning['kind']>([
   'may-split',
   'store-behind',
 ]);
-/** The backup is conclusive about these rejections, but another restore point may have the wanted data. */
+/** The rejections that say that the wanted data is absent at this restore point. Another point may have it. */
 const ABSENT_DATA_REJECTIONS = new Set<RestoreRejection['kind']>(['no-complete-copy', 'not-in-backup']);
 
 /** Reads the backup with the options in `source`. It throws `RestoreRejected` if that restore is not possible. */
 type Attempt<Result> = (source: BackupSource, observer: Observer) => Promise<Result>;
 type Read = { readonly rows: MergedRows; readonly namespaces?: readonly Pick<NamespaceSize, 'keys'>[] };
 type Rejected = Partial<Pick<RestoreRejected, 'candidatePoints' | 'rejection'>>;
-/** Returns the rejection, or `undefined` if this source works. `{}` is a rejection without further candidates. */
+/** Returns `undefined` if the restore works, and otherwise why not. `{}` is a failure without further candidates. */
 type Trial = (source: BackupSource) => Promise<Rejected | undefined>;
 
 /** Like `planRestore`, but a rejection includes its `alternatives`. */
@@ -52,20 +54,17 @@ export async function planOrSuggestAlternatives(
   wanted: WantedRestore,
   context: PlanContext,
 ): Promise<RestorePlan> {
-  // Has each store record in the backup whether a clone backs up under its name, so that the plan can detect that.
+  // A cloned disk can make two machines back up as one store. Have the stores record that now, so the plan sees it.
   await context.cluster?.checkForSecondWriters?.();
-  // A full restore is rejected if the cluster has keys. That says nothing about another restore point, so the trials
-  // plan to replace those keys. If the operator then runs the alternative, that run reports the keys.
+  // A full restore is rejected if the cluster has keys, whatever the restore point. That would fail every trial, so
+  // trials plan to replace the keys. The operator still gets that rejection when running the alternative.
   const wantedAtOtherTime = wanted.kind === 'all' && !wanted.resumes ? { ...wanted, replaces: true } : wanted;
   return readOrSuggestAlternatives(source, context.observer, (from, observer) =>
     planRestore(from, from === source ? wanted : wantedAtOtherTime, { ...context, observer }),
   );
 }
 
-/**
- * Runs `attempt`. If the backup is inconclusive for that restore point, the rejection includes its
- * `alternatives`. A warning about omitted writes (`left-out`) gets `alternatives` too.
- */
+/** Runs `attempt`, and adds `alternatives` to its rejection or to its `left-out` warnings. */
 export async function readOrSuggestAlternatives<Result extends Read>(
   source: BackupSource,
   observer: Observer,
@@ -99,10 +98,10 @@ export async function readOrSuggestAlternatives<Result extends Read>(
 }
 
 /**
- * Finds restores that include the writes that this restore omits after a disk loss. What is tried depends on the risk:
- * - `replaced-disk` (one disk's unreplicated writes are omitted): see `findRestoresWithReplacedDisk`.
- * - `lost-since-cut` (the writes since the last cut are omitted): the surviving state, without the lost disks.
- * - Otherwise (the lost disks' writes are omitted): an earlier time, with `seeksLostWrites` set to `true`.
+ * Finds alternatives for a `left-out` warning. The search depends on why writes are omitted (the `risks`):
+ * - `replaced-disk`: a disk was replaced before it had replicated them. See `findRestoresWithReplacedDisk`.
+ * - `lost-since-cut`: they came after the last cut before disks were lost. Tries the surviving disks alone.
+ * - Any other reason: only lost disks have them. Tries earlier times.
  */
 async function findRestoresWithOmittedWrites(
   source: BackupSource,
@@ -126,9 +125,10 @@ async function findRestoresWithOmittedWrites(
 }
 
 /**
- * Finds restores that include the unreplicated writes of a replaced disk: without the new disks, or at the time of the
- * old disk's last copy. If several disks were replaced, an alternative must read the last copy of the most recent one.
- * The alternative's own plan warns about the others.
+ * Finds restores that include the unreplicated writes of a replaced disk. The new disk's backup hides the old disk's,
+ * so this tries ignoring the new disks, and going back to the old disk's last backup (`copiedAtMs`). A trial counts
+ * only if it really reads that backup. Of several replaced `disks`, only the one backed up last is required. The
+ * alternative's own plan warns about the others.
  */
 async function findRestoresWithReplacedDisk(
   source: BackupSource,
@@ -137,7 +137,6 @@ async function findRestoresWithReplacedDisk(
   attempt: Attempt<Read>,
   observer: Observer,
 ): Promise<readonly RestoreAlternative[]> {
-  // `disks` are the replaced disks, and `copiedAtMs` is the time of the latest copy among them.
   const works = async (flags: Partial<BackupSource>): Promise<boolean> => {
     let readsReplacedDisk = false;
     const checkedAttempt: Attempt<Read> = async (...args) => {
@@ -151,13 +150,13 @@ async function findRestoresWithReplacedDisk(
   const ways: RestoreAlternative[] = (await works({ withoutStores: stores }))
     ? [{ kind: 'without-new-disks', stores }]
     : [];
-  // The other stores may have finished their part of the same cut up to `HOLD_MS_MAX` later.
+  // The stores finish their backups for one cut up to `HOLD_MS_MAX` apart, so also try the end of that interval.
   for (const atMs of [copiedAtMs, copiedAtMs + HOLD_MS_MAX])
     if (await works({ atMs })) return [...ways, { kind: 'earlier', atMs }];
   return ways;
 }
 
-/** Wraps `attempt` as a silent trial. A warning for which `candidatesOf` returns candidates counts as a rejection. */
+/** Wraps `attempt` as a trial. The trial also fails on a warning for which `candidatesOf` returns candidates. */
 function createTrial(
   attempt: Attempt<Read>,
   observer: Observer,
@@ -213,9 +212,9 @@ async function trySampledTimes(
 }
 
 /**
- * Searches backwards for a restore point that works. With `seeksLostWrites`, a point that was rejected for lack of a
- * cut is tried again with `allowsMissing`, which accepts that risk. Such a restore (`earlier-in-part`) may have parts
- * of some transactions, but an even earlier restore would have nothing of them.
+ * Searches backwards for a restore point that works. Set `seeksLostWrites` if the aim is to recover omitted writes. A
+ * point that fails for lack of a cut is then tried again with `allowsMissing`, which accepts partial transactions
+ * (`earlier-in-part`). Going further back would recover no part of those transactions.
  */
 async function tryEarlierTimes(
   source: BackupSource,

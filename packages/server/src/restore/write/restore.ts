@@ -9,21 +9,22 @@ import { withOwnOverflowRecords } from './overflowed-records.ts';
 import { sendKeys } from './send-keys.ts';
 
 /*
- * The stages of every restore. `plan/plan-restore.ts` runs the first three, which change nothing:
+ * A restore fills a new, hidden namespace from the backup, and then swaps it with the live namespace. So clients never
+ * see a partly filled namespace, and a restore that fails before the swap can simply be run again.
+ *
+ * `plan/plan-restore.ts` runs the first three stages, which change nothing:
  * 1. **Check** that the cluster can accept the requested restore.
- * 2. **Read** the backup: `read-backup.ts` merges what the stores held at the restore point, as replicas would.
- * 3. **Plan** which namespace goes where, with how many keys, which settings change, and what is
- * omitted. `plan/consequences.ts` warns of what clients will notice.
- * `restore` runs the other stages, and repeats the last three per namespace:
+ * 2. **Read** the backup, and merge what the stores held at the restore point, as replicas would.
+ * 3. **Plan** which namespace goes where, with how many keys, which settings change, and what is omitted.
+ * This file runs the rest, and repeats stages 5 to 7 for each namespace:
  * 4. **Confirm**: the store must have enough free space, and the caller must agree.
- * 5. **Prepare** a new namespace with the old settings, which no client sees yet.
- * 6. **Fill** it with the keys, in the chunks that `send-keys.ts` builds. The node that gets a chunk stores its
- * values as new writes, in `node/admin/restore.ts`, and responds once they are durable.
- * 7. **Swap** it with the live namespace, in `node/namespaces/namespace-drops.ts`. The previous live
- * namespace is dropped, but the cluster retains it for a while, so that the drop can be undone.
+ * 5. **Prepare** the hidden namespace, with the settings from the backup.
+ * 6. **Fill** it in chunks. A node stores each chunk durably, as new writes (`node/admin/restore.ts`).
+ * 7. **Swap** it in. The previous live namespace is dropped, but retained for a while, so the drop can be undone.
  * Roles and tokens come last, so that clients find their data. After a full restore, the cluster resumes its backups.
- * So clients never see a partly filled namespace, and a restore that fails before the swap can simply be run again. The
- * exception is a restore of some keys into a live namespace: it skips stages 5 and 7, and its writes are kept.
+ *
+ * A restore of only some keys writes directly into the live namespace. It skips stages 5 and 7, and if it fails, the
+ * keys written so far remain.
  */
 
 /** The backoff between this many attempts adds up to about a minute, which is enough for a node to restart. */
@@ -96,9 +97,9 @@ export async function restore(plan: RestorePlan, context: RestoreContext): Retur
 }
 
 /**
- * Adapts a warning about lost writes, so that it can be repeated after the restore. A `left-out` warning suggests
- * alternatives: other restores that would include the omitted writes. The backup's latest restore point will now have
- * the restored namespace, so only the alternatives at earlier times remain valid.
+ * Adapts a warning about lost writes, so that it can be repeated after the restore. A `left-out` warning suggests other
+ * restores that would include the omitted writes. Only those of an earlier time remain valid, because the cluster will
+ * now back up the restored namespace as its latest state.
  */
 function caveatAfterRestore(caveat: DataLossCaveat): DataLossCaveat {
   if (caveat.kind !== 'left-out') return caveat;
@@ -126,8 +127,8 @@ async function fill(
     return retrying(time, () => cluster.write(nameOrId, records, { replace, repeated: attempts++ > 0 }));
   };
   const read = () => rows.records(from);
-  // Overflow records hold idempotency data that did not fit in a key's register. With a prefix, only the overflow
-  // records of the restored keys are written.
+  // A strong key's idempotency data can overflow into separate records. With a prefix, write only the overflow records
+  // that belong to the restored keys.
   const records = 'prefix' in wanted && wanted.prefix !== '' ? withOwnOverflowRecords(read) : read();
   const progress = observer.progress('restored', keys);
   try {

@@ -1,6 +1,5 @@
-// Earlier releases kept a store in LMDB. This file migrates such a store to LevelDB: it copies the rows, and then
-// replays the old store's write-ahead log. Crash recovery, and the salvage of a corrupt store, also use the first two
-// functions.
+// Migrates a store from LMDB, which earlier releases used, to LevelDB. It copies the rows, and then replays the old
+// store's write-ahead log. `emptyState` and `buildMemtableFromLog` are also used to open or salvage a store.
 
 import { NO_SEQUENCE, type StoreId } from '@meridian/core/base/ids';
 import type { StoreState } from '../../commit-batch.ts';
@@ -11,16 +10,17 @@ import { Memtable } from '../memtable/pending-rows.ts';
 import type { MigrationOrigin } from '../stored-form.ts';
 import { type DiskSpaceCheck, type LogCheckpoint, RowWriter, writeRows } from '../write-rows.ts';
 
-/** The metadata of a store without commits: no replication positions, and no named metadata entries (`notes`). */
+/** The metadata of a store without commits. */
 export function emptyState(id: StoreId): StoreState {
   return { id, sequence: NO_SEQUENCE, positions: new Map(), notes: new Map() };
 }
 
 /**
- * Builds a memtable from log entries, so that they can be replayed into LevelDB. The log does not record
- * which older rows the entries replaced, so the flush must look those rows up in LevelDB.
- * `state` is the store's metadata before the entries. `stateInLevelDb` is the metadata that LevelDB holds. The
- * two differ only in a migration from LMDB, when LevelDB has no metadata yet.
+ * Builds a memtable from log entries, so that flushing it replays them into LevelDB. The log does not record which rows
+ * the entries replaced, so the flush must look those rows up.
+ *
+ * `state` is the store's metadata before the entries. A flush writes only what differs from the metadata already in
+ * LevelDB, `stateInLevelDb`. That is the same as `state`, except in a migration, where LevelDB has no metadata yet.
  */
 export function buildMemtableFromLog(
   entries: readonly LogEntry[],
@@ -28,7 +28,7 @@ export function buildMemtableFromLog(
   stateInLevelDb = state,
 ): Memtable {
   const rows = new Memtable(stateInLevelDb);
-  // An empty commit advances the memtable's metadata to `state`, so that the flush also writes that difference.
+  // This empty commit makes the flush include the difference between `stateInLevelDb` and `state`.
   rows.addCommit({ rows: [], removed: [], after: state });
   for (const entry of entries)
     rows.addCommit({

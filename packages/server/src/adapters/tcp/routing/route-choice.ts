@@ -3,19 +3,28 @@ import type { PeerLink } from '../peer-link.ts';
 import { LinkTrust, STABLE_TICKS } from './link-trust.ts';
 import type { RouteProbe } from './route-probe.ts';
 
-// A *route* to a peer is either the direct link, or a *relay*: a third node that forwards the bytes. A *probe* tests a
-// route on a connection of its own, by sending *echoes*, which the peer returns. A route *delivers* if they come back
-// in time, and its probe is *stable* after several such ticks in a row (`goodTicks`). The direct link is *avoided*
-// after it has failed repeatedly. A peer has a *main* connection for urgent messages, and one for *bulk* data.
-// Time is counted in ticks, two per second.
+// When the direct link to a peer is broken, a third node, a *relay*, can forward the traffic. This file chooses the
+// *route* to one peer: the direct link, or one of the relays. Time is counted in ticks, two per second.
+//
+// The peer's two connections, *main* for urgent messages and *bulk* for large data, say little about a route. Their
+// handshakes succeed even on a link that drops large packets, and they also stall when the link is saturated or the
+// peer is busy. So a stall only starts *probes*. A probe opens its own connection on one route, and sends a large
+// *echo* on each tick. The route *delivers* while the peer returns the echoes in time (`goodTicks` above 0).
+//
+// Traffic moves to a relay if the relay delivers while the current route does not. It returns when the direct link is
+// *stable*: has delivered for several ticks in a row. A direct link that keeps failing is *avoided* for longer
+// (link-trust.ts).
 
-/** A connection is *stuck*, or stalled, after this many ticks without a response. Its route is then probed. */
+/** A connection is *stuck* after this many ticks without a response. */
 const STUCK_TICKS = 2;
-/** Probing continues for this many ticks after its last trigger. Two connection failures within that time also trigger it. */
+/** Once started, probing continues for this many ticks. Two disconnects within as many ticks also start it. */
 const PROBING_TICKS = 20;
-/** A relay takes over once it has delivered for this many ticks in which the current route has not. A slow peer is slow on both routes. */
+/**
+ * A relay takes over once it has delivered for this many ticks in which the current route has not. A peer that is
+ * merely slow causes no switch, because it is slow on both routes.
+ */
 const LEAD_TICKS = 4;
-/** A bulk connection that has stalled for this many ticks is replaced as soon as its route delivers. */
+/** A bulk connection that has had no response for this many ticks is replaced, provided that its route works. */
 const REPLACE_TICKS = 8;
 
 /** The node that relays a connection, or `undefined` for the direct link. */
@@ -27,19 +36,13 @@ export interface RouteChoiceDependencies {
   newProbe(via: Via): RouteProbe;
 }
 
-/**
- * Chooses the route to one peer, based on which route actually delivers data. A handshake proves little: it also
- * succeeds on a link that drops large packets, loses a third of all packets, or is up only briefly. A stalled
- * connection proves little too, because the link may be saturated or the peer busy. A stall therefore only starts
- * probes of the current route and of a relay, and the probe results decide.
- */
 export class RouteChoice {
   readonly #dependencies: RouteChoiceDependencies;
   readonly #probes = new Map<Via, RouteProbe>();
   /** The outage history of the direct link. */
   readonly #directLinkTrust = new LinkTrust();
   #ticks = 0;
-  /** The open connections to the peer on any route, not only on the direct link. `undefined` while disconnected. */
+  /** The peer's main and bulk connection, whichever route they take. `undefined` while disconnected. */
   #link: PeerLink | undefined;
   /** The current route or, while the peer is disconnected, the last one. */
   #via: Via;
@@ -53,8 +56,8 @@ export class RouteChoice {
   #relayLeadTicks = 0;
   /**
    * How often the current route's probe has failed.
-   * - `all`: the probe's `failures` at the previous tick, kept to detect a new failure.
-   * - `whileReceiving`: only the failures during which the main connection still worked. A stable probe resets it.
+   * - `all`: the count at the previous tick. A higher count now means a new failure.
+   * - `whileReceiving`: the failures while the main connection was not stuck. Reset when the route works again.
    */
   readonly #probeFailures = { all: 0, whileReceiving: 0 };
 
@@ -68,20 +71,21 @@ export class RouteChoice {
   }
 
   /**
-   * Returns the route on which a new connection should replace the current one: `{ via: undefined }` for the direct
-   * link, or `undefined` to keep the connection. `mainStuckTicks` is how long the peer has not responded on the main
-   * connection.
+   * Advances by one tick. Returns the route on which to reconnect (`{ via: undefined }` is the direct link), or
+   * `undefined` to change nothing. `mainStuckTicks` is how long the main connection has had no response.
    */
   tick(link: PeerLink | undefined, mainStuckTicks: number): { readonly via: Via } | undefined {
     this.#ticks += 1;
     if (link !== this.#link) this.#onLinkChange(link);
     if (link) this.#watchForStalls(link, mainStuckTicks);
+    // If the direct link is in use and likely to fail again, probe in advance: a short outage would be over before new
+    // probes had connected.
     const isSuspect = !this.#via && this.#directLinkTrust.isOutageLikely && this.#dependencies.relays().length > 0;
     const shouldProbe = isSuspect || this.#ticks < this.#probeUntilTick;
     const relays = shouldProbe ? this.#dependencies.relays().filter((relay) => relay !== this.#via) : [];
     const relay = relays[this.#relaysTried % relays.length];
-    // With `shouldProbe`, probe the direct link (`undefined`), the current route and one other relay. Otherwise probe
-    // only the direct link, and only while traffic is relayed.
+    // Probe the direct link (`undefined`), the current route and one other relay. Without a reason to probe, relayed
+    // traffic still needs a probe of the direct link, to find out when it can return.
     this.#runProbes(shouldProbe ? [undefined, this.#via, relay] : link?.via ? [undefined] : []);
     const currentProbe = this.#probes.get(this.#via);
     const isCurrentRouteFine = !currentProbe || isStable(currentProbe);
@@ -107,7 +111,10 @@ export class RouteChoice {
     this.#runProbes([]);
   }
 
-  /** Tells `#directLinkTrust` whether the direct link, and a relay, worked during this tick. */
+  /**
+   * Tells `#directLinkTrust` whether the direct link worked during this tick (first argument), and whether a relay did
+   * (second argument). The route in use is judged by its traffic, and the other route by its probe.
+   */
   #recordDirectLinkHealth(mainStuckTicks: number, relayProbe: RouteProbe | undefined): void {
     const directProbe = this.#probes.get(undefined);
     const isFlowing = this.#link !== undefined && Math.max(mainStuckTicks, this.#bulkStuckTicks) < STUCK_TICKS;
@@ -147,9 +154,9 @@ export class RouteChoice {
   }
 
   /**
-   * Starts probing if either connection is stuck. The bulk connection is stuck while no echo returns on it. An echo is
-   * requested on every tick, even while earlier ones are outstanding, so echoes keep arriving through a send queue of
-   * any length, as long as the queue moves.
+   * Starts probing if either connection is stuck. The bulk connection is tested with echoes of its own. One is
+   * requested on every tick, without waiting for earlier ones. So even behind a long send queue, echoes keep returning
+   * for as long as the queue moves.
    */
   #watchForStalls({ bulk }: PeerLink, mainStuckTicks: number): void {
     this.#bulkStuckTicks = bulk && bulk.echoesReturned === this.#bulkEchoesAtLastTick ? this.#bulkStuckTicks + 1 : 0;

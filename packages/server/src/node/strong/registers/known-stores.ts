@@ -8,26 +8,27 @@ const ENTRY_PREFIX = 'known-store/';
 interface KnownStore {
   /** The name of the metadata entry that holds the other store's id. */
   readonly entryName: string;
-  /** The other store's id, as it was last read from this store's disk. */
+  /** The saved id that was last read from that entry. */
   id: StoreId | undefined;
-  /** The other store's earlier ids, which this process has seen replaced by a newer one. */
+  /** The ids that this process has seen in that entry before. They belong to replaced disks. */
   readonly formerIds: Set<StoreId>;
 }
 
 /**
- * Called before this store sends any data to the store `id`, which may be the replacement of a lost disk. It waits until earlier read
- * leases have expired (`Grantor.admitStoreAfterLeasesExpire`). `write` saves the id on disk, and is `undefined` if the
- * id is already saved.
+ * Runs `write`, which saves the id, and then waits until the read leases from before the id was saved have expired
+ * (`Grantor.admitStoreAfterLeasesExpire`). `write` is `undefined` if the id is already saved.
  */
 type BeforeNewStore = (id: StoreId, write: (() => Promise<void>) | undefined) => Promise<void>;
 
 /**
- * Tracks the current id of every peer store, so that the votes of lost disks are not counted. A store
- * gets a new id when its disk is replaced.
- * A lost disk's promises are gone, so a quorum that counted them could choose a second value.
- * Invariant: once this store has learned of a replaced disk, its acceptor never again joins a quorum that counts promises
- * of the lost disk. The ids are saved on disk, so that this holds after a restart too. If several nodes share this store,
- * it also holds for the nodes that have had no contact with the replacement themselves.
+ * Tracks the current id of every other store, so that Paxos never counts the promises of a lost disk.
+ *
+ * Suppose that store B promises a ballot, loses its disk, and returns with a new id. The new B does not know of the
+ * promise, so a quorum that still counted it could choose a second value. To prevent that, each Paxos message lists the
+ * replicas' ids, and an acceptor rejects a message whose ids differ from those that `idOf` returns.
+ *
+ * The ids are saved in metadata entries. So they survive a restart, and nodes that share a store see each other's
+ * updates, even without any contact with the new B.
  */
 export class KnownStores {
   readonly #store: Store;
@@ -70,13 +71,13 @@ export class KnownStores {
       if (knownStore.id !== undefined) knownStore.formerIds.add(knownStore.id);
       knownStore.id = id;
     }
-    // Prefer the id that the peer reports over the saved one, unless its disk is fenced or that id was replaced since.
+    // The id that the peer itself reports wins over the saved id, unless it belongs to a fenced or replaced disk.
     const peer = this.#peers.bestNodeOfStore(name);
     const reportedId = peer?.isFenced ? undefined : peer?.storeId;
     return reportedId === undefined || knownStore.formerIds.has(reportedId) ? id : reportedId;
   };
 
-  /** Records the id of another store. It is durable when the promise resolves. */
+  /** Saves another store's id durably. This must finish before that store is sent any data for its bootstrap. */
   async recordStoreId(id: StoreId): Promise<void> {
     const entryName = ENTRY_PREFIX + storeNameOf(id);
     await this.#beforeNewStore(
@@ -86,9 +87,9 @@ export class KnownStores {
   }
 
   /**
-   * Whether this process is certain to use the latest id of every peer store. Another node that shares this database may
-   * have saved a newer id. So a saved id that differs from the id in use makes this `false`, unless the saved id is known
-   * to be older. It is older if the peer reports having merged writes made under that id (its `claims`).
+   * Whether `idOf` is certain to return every store's latest id. If the saved id differs from what `idOf` returns,
+   * another node of this store may have saved a newer id than the peer last reported here. That is ruled out if the
+   * peer has a claim for the saved id: it has then merged that id's writes, so the saved id is its predecessor.
    */
   get areIdsCurrent(): boolean {
     return this.#peers.otherStores().every(([name]) => {

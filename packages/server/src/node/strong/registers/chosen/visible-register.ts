@@ -15,42 +15,47 @@ import type { ChosenFlag, ChosenFlags } from './chosen-flags.ts';
 import { ReturnedValueCache } from './shown-values.ts';
 
 /**
- * Decides which value of a register this node returns when it does not ask other replicas. This applies to eventual reads, including
- * those forwarded by nodes without a replica, and to listings. The node returns the latest value that it knows to be chosen, and never
- * an older one than it has returned before.
+ * Decides which value of a register this node returns without asking other replicas: for eventual reads, also forwarded
+ * ones, and for listings. It returns the latest value that it knows to be chosen, and never an older one than it has
+ * returned before.
  *
- * A register's state has the last proposal that it has `accepted`, and the last one known to be chosen (`committed`).
- * `isHearsay` means that `accepted` was only copied from other replicas after a disk loss, and so is not a Paxos vote.
- * It is cleared once that proposal is known to be chosen.
+ * A register's row holds the last `accepted` proposal, and the last one marked as chosen (`committed`). The mark is
+ * written late, so the node also consults two things in memory:
+ * - `#flags`: the ballots that are known to be chosen, but not yet marked in their rows.
+ * - `#returnedValues`: the values that were returned because of such a flag. Say that the row has `committed` 1 and
+ *   `accepted` 2, and a read returns 2 because it is flagged. If proposal 3 then overwrites `accepted`, the row has
+ *   only 1 and 3, but reads must still return 2.
  */
 export class VisibleRegister {
-  /** The ballots that this node knows to be chosen, but whose rows do not say so yet. */
   readonly #flags: ChosenFlags;
   readonly #returnedValues = new ReturnedValueCache();
 
   readonly #floorRound: (key: RecordKey) => number;
 
-  /** `floorRound` returns the highest round among the namespace's deleted keys whose rows this store has removed. */
+  /** `floorRound` returns an upper bound on the ballot rounds of the rows garbage-collected in the key's namespace. */
   constructor(flags: ChosenFlags, floorRound: (key: RecordKey) => number) {
     this.#flags = flags;
     this.#floorRound = floorRound;
   }
 
   /**
-   * Returns the register's state with `committed` set to the chosen proposal that a read may return. `flagBefore` is what the node knew
-   * in memory about the key's chosen ballot before it read the row (see `ChosenFlags.isChosen`).
+   * Returns `state` with `committed` set to the proposal that a read may return. `flagBefore` is the key's flag from
+   * before the caller read the row. It is needed because a flag leaves memory once it is written: if that happens just
+   * after the row was read, neither `state` nor `#flags` has it.
    */
   visibleState(key: RecordKey, state: RegisterState, flagBefore?: ChosenFlag): RegisterState {
     const { accepted, committed } = state;
     if (!accepted || accepted === committed) return state;
     if (this.#flags.isChosen(key, accepted.ballot, flagBefore)) {
       this.#returnedValues.put(key, accepted);
+      // `isHearsay` marks an `accepted` that was only copied from other replicas. That is moot once it is chosen.
       return { ...state, committed: accepted, isHearsay: false };
     }
     const latest = this.#returnedValues.latest(key, committed);
     if (latest === undefined || latest === committed) return state;
-    // The value that was last returned may be from before the key was deleted and its row removed. Ignore it if the row
-    // has no chosen value, and this store has removed registers with that round or a higher one.
+    // `latest` is from `#returnedValues`, and may predate a delete of the key. That is possible if the row has no
+    // chosen value, as when it was garbage-collected and created again, and `latest` is old enough to be among the
+    // collected rows. Returning it could revive a deleted value.
     if (!committed && latest.ballot.round <= this.#floorRound(key)) return state;
     return withCommitted(state, accepted, latest);
   }
@@ -64,9 +69,8 @@ export class VisibleRegister {
   }
 
   /**
-   * Whether a listing may skip this row because it holds a chosen tombstone. The tombstone may be marked as chosen in
-   * the row, or only in this node's memory.
-   * `mayOmitFromListing` (replication/quorums/listing-proof.ts) explains why skipping is safe.
+   * Whether a listing may skip this row, because it holds a tombstone that is marked or flagged as chosen.
+   * replication/quorums/listing-proof.ts explains why skipping is safe.
    */
   isDeleted(key: RecordKey, bytes: Uint8Array): boolean {
     if (!isRegisterBytes(bytes)) return false;
@@ -82,8 +86,8 @@ export class VisibleRegister {
 }
 
 /**
- * Sets a state's chosen proposal, `committed`. If the database was restored from a backup, that proposal can be later than `accepted`. It
- * then replaces `accepted` too, to keep the state's invariants.
+ * Sets a state's chosen proposal. If the database was restored from a backup, the row can be older than that proposal.
+ * `accepted` and `promised` are then raised too, because neither may be below `committed`.
  */
 function withCommitted(state: RegisterState, accepted: Proposal, committed: Proposal): RegisterState {
   if (sameBallot(accepted.ballot, committed.ballot)) return { ...state, committed: accepted, isHearsay: false };
