@@ -5,7 +5,7 @@ import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { RecordKey } from '@meridian/core/base/ids';
-import { readManifest } from '@meridian/server/adapters/leveldb/file-list';
+import { readManifest } from '@meridian/server/adapters/leveldb/manifest';
 import { openEmbeddedStore } from '@meridian/server/adapters/leveldb/open-store';
 import { tableFileName } from '@meridian/server/adapters/leveldb/sstable/table-file';
 import { KEY_PREFIX, rangeOfPrefix } from '@meridian/server/adapters/leveldb/stored-form';

@@ -6,14 +6,14 @@ import type { ComponentChildren, VNode } from 'preact';
 import { useCallback, useMemo, useState } from 'preact/hooks';
 import { Backups } from './backups.tsx';
 import { Connection } from './connection.ts';
+import { VIEWS, type View } from './console-location.ts';
 import { failureText, isForbiddenOrUnsupported, needsToken } from './failure.ts';
 import { HotKeys } from './hot-keys.tsx';
 import { KeysView } from './keys/keys.tsx';
 import { Login } from './login.tsx';
 import { Overview } from './overview/overview.tsx';
-import { VIEWS, type View } from './place.ts';
 import { SlowRequests } from './slow-requests.tsx';
-import { useConsoleLocation } from './use-place.ts';
+import { useConsoleLocation } from './use-console-location.ts';
 import { usePolling } from './use-polling.ts';
 import { type UserPermissions, userPermissionsOf } from './user-permissions.ts';
 

@@ -5,7 +5,7 @@ import { temporaryDirectory } from '@meridian/server/adapters/temporary-director
 import { WanNetwork } from '@meridian/server/adapters/wan/wan-network';
 import { type ControlChannelInfo, readControlFile } from '@meridian/server/cli/demo/control';
 import { formatImportRow, parseRow } from '@meridian/server/cli/transfer/row';
-import { CheckpointFile, type ImportCheckpoint } from '@meridian/server/cli/transfer/servers/bookmark';
+import { CheckpointFile, type ImportCheckpoint } from '@meridian/server/cli/transfer/servers/checkpoint-file';
 import { expect, it } from 'vitest';
 import { complete, expectText, textOf } from './fixtures.ts';
 

@@ -120,7 +120,7 @@ fixtures:
 
   # Files of commands, and messages.
   import-bookmark:
-    parsedIn: [server/src/cli/transfer/servers/bookmark.ts]
+    parsedIn: [server/src/cli/transfer/servers/checkpoint-file.ts]
     json: '{"place":"17","written":40}'
   demo-control:
     parsedIn: [server/src/cli/demo/control.ts]
@@ -134,7 +134,7 @@ exempt:
   arrays without property names:
     - server/src/adapters/postgres/state-row.ts
     - server/src/node/backup/writer-watch.ts
-    - server/src/node/gc/kept-rows.ts
+    - server/src/node/gc/row-retention.ts
     - server/src/node/store/chunks/saved-sizes.ts
     - server/src/node/store/losses/missed-deletes.ts
     - server/src/node/store/metadata/backup-holds.ts
@@ -165,6 +165,6 @@ exempt:
     - server/src/cli/transfer/servers/etcd-source.ts
     - server/src/main.ts
   read only by the process that wrote it:
-    - server/src/adapters/postgres/inspection.ts
+    - server/src/adapters/postgres/server-setup-monitor.ts
     - server/src/observability/log.ts
     - server/src/restore/merge/row-table.ts

@@ -9,8 +9,8 @@ import { NO_COMPRESSION } from '@meridian/core/record/values/compressed-value.te
 import { parseFieldPath } from '@meridian/core/record/values/paths';
 import { contextAfterWrite, contextOfValue, contextOfWholeRecord } from '@meridian/core/record/view/contexts';
 import { hiddenValues } from '@meridian/core/record/view/hidden-values';
+import { KeyView } from '@meridian/core/record/view/key-view';
 import { findOverruledRemovals } from '@meridian/core/record/view/overruled';
-import { KeyView } from '@meridian/core/record/view/shown-key';
 import { shownValues, type WholeValue } from '@meridian/core/record/view/whole-values';
 import { RecordWriter } from '@meridian/core/record/write/record-writer';
 import { baseRecordForNewKey } from '@meridian/core/replication/gc';

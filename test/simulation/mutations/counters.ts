@@ -17,7 +17,7 @@ export const COUNTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'subtotals are added to the number that was written',
     edits: [
       {
-        file: 'packages/core/src/record/view/shown-key.ts',
+        file: 'packages/core/src/record/view/key-view.ts',
         find: 'bodyOfAmount(amount + sum)',
         replacement: 'bodyOfAmount(sum)',
       },

@@ -33,7 +33,7 @@ export const LAW_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'the first change that a put has not seen tells what its client had read',
     edits: [
       {
-        file: 'packages/core/src/record/objects/shown-object.ts',
+        file: 'packages/core/src/record/objects/resolved-object.ts',
         find: 'firstUnseen(change, seen)?.previousDigest',
         replacement: 'change.previousDigest',
       },
@@ -99,7 +99,7 @@ export const LAW_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a read lists the removals that have lost',
     edits: [
       {
-        file: 'packages/core/src/record/objects/shown-object.ts',
+        file: 'packages/core/src/record/objects/resolved-object.ts',
         find: 'if (lost && value)',
         replacement: 'if (false)',
       },

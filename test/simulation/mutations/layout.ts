@@ -17,7 +17,7 @@ export const LAYOUT_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a store serves all strong keys that it has gained',
     edits: [
       {
-        file: 'packages/server/src/node/layout/rebalance/arrivals.ts',
+        file: 'packages/server/src/node/layout/rebalance/gained-keys.ts',
         find: '!keys.some(isInCatalog)',
         replacement: 'false',
       },

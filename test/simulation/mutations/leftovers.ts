@@ -8,7 +8,7 @@ export const LEFTOVER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a count of pending work falls by as much as it has risen',
     edits: [
       {
-        file: `${NODE}/strong/registers/proposing/ask-replicas.ts`,
+        file: `${NODE}/strong/registers/proposing/replica-caller.ts`,
         find: 'this.#pending -= keys.length',
         replacement: 'this.#pending -= 1',
       },

@@ -168,7 +168,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a set wins over a concurrent removal',
     edits: [
       {
-        file: 'packages/core/src/record/objects/shown-object.ts',
+        file: 'packages/core/src/record/objects/resolved-object.ts',
         find: 'if (rivals.length === 0) rivals.push(rivalOf(latest, undefined));',
         replacement:
           'if (rivals.length === 0 || fields[0]?.value === null) rivals.unshift(rivalOf(latest, undefined));',
@@ -178,14 +178,14 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'untouched-field-competes': {
     rule: 'a put competes only for the fields that it has changed',
-    edits: [{ file: 'packages/core/src/record/objects/shown-object.ts', find: 'isUnchanged || ', replacement: '' }],
+    edits: [{ file: 'packages/core/src/record/objects/resolved-object.ts', find: 'isUnchanged || ', replacement: '' }],
     foundBy: seeds('mixed+usual-faults+long-splits'),
   },
   'put-never-competes': {
     rule: 'a put that has changed a field competes with a concurrent change of it',
     edits: [
       {
-        file: 'packages/core/src/record/objects/shown-object.ts',
+        file: 'packages/core/src/record/objects/resolved-object.ts',
         find: 'if (isPutChanged && !isShared) {',
         replacement: 'if (isPutChanged && !isShared && fields.length === 0) {',
       },

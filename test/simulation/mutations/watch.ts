@@ -294,7 +294,7 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a hot key gets fresher with each version that its row shows',
     edits: [
       {
-        file: 'packages/server/src/node/watch/unshown-values.ts',
+        file: 'packages/server/src/node/watch/strong-watch-staleness.ts',
         find: 'keyAtLastScan && this.#reads < READS_MAX',
         replacement: 'keyAtLastScan && this.#reads < 0',
       },
@@ -356,7 +356,7 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'deleted keys stay long enough for a watcher that keeps up',
     edits: [
       {
-        file: 'packages/server/src/node/gc/kept-rows.ts',
+        file: 'packages/server/src/node/gc/row-retention.ts',
         find: 'if (keepMs === 0) return false;',
         replacement: 'if (keepMs >= 0) return false;',
       },

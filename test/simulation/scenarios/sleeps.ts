@@ -3,7 +3,7 @@
 import { deepStrictEqual, ok } from 'node:assert';
 import { onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '@meridian/server/node/cluster.testing';
 import { LEASE_HOLDER_MS } from '@meridian/server/node/runtime/limits';
-import { SHARED_LEASES_ENTRY } from '@meridian/server/node/strong/registers/leases/lease-view';
+import { SHARED_LEASES_ENTRY } from '@meridian/server/node/strong/registers/leases/lease-eligibility';
 import { createNamespace, until, withoutStream } from './staging.testing.ts';
 import { Watcher } from './watcher.testing.ts';
 

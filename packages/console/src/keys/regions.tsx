@@ -3,7 +3,7 @@
 import type { VNode } from 'preact';
 import { useCallback } from 'preact/hooks';
 import type { Connection } from '../connection.ts';
-import { type ConsoleLocation, formatUrlFragment } from '../place.ts';
+import { type ConsoleLocation, formatUrlFragment } from '../console-location.ts';
 import { usePolling } from '../use-polling.ts';
 
 const POLL_INTERVAL_MS = 30_000;

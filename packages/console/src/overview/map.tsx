@@ -4,7 +4,7 @@ import { durationText } from '@meridian/client/reports/figures';
 import type { RegionStatus } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { COASTLINES_PATH } from './land.ts';
+import { COASTLINES_PATH } from './coastlines.ts';
 import { isRelayed, isRelaying, type Link } from './links.ts';
 import { MapPart } from './map-part.tsx';
 import {

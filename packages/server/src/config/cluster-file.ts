@@ -11,12 +11,12 @@ import { ClusterDocument } from './cluster-schema.ts';
 import { parseEmptyNodesWait } from './empty-nodes.ts';
 import { computeFileDigests, type FileDigests } from './file-digests.ts';
 import { parseLimitsSection } from './limits-section.ts';
+import { estimatedRttMs, indexByLinkName, linkName, measuredRttMs } from './measured-regions.ts';
 import { readConfiguredFile } from './read-file.ts';
 import { findSchemaViolation } from './schema-problem.ts';
 import { SettingError } from './setting-error.ts';
 import { checkStoreHistory } from './store-history.ts';
 import { databaseIdentityOf } from './store-location.ts';
-import { estimatedRttMs, indexByLinkName, linkName, measuredRttMs } from './wan-places.ts';
 import { parseYaml } from './yaml-text.ts';
 
 export interface ClusterNode {

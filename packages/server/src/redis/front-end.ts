@@ -6,7 +6,7 @@ import type { Log } from '../ports/log.ts';
 import type { Random } from '../ports/random.ts';
 import type { ScriptEngine } from '../ports/scripts.ts';
 import type { ByteSemaphore } from './byte-semaphore.ts';
-import type { PerKeySerializer } from './execution/key-order.ts';
+import type { PerKeySerializer } from './execution/per-key-serializer.ts';
 import type { FairLruCache } from './fair-lru-cache.ts';
 import type { RespLimits } from './limits.ts';
 import type { Statistics } from './statistics.ts';

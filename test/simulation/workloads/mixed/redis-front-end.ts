@@ -9,7 +9,7 @@ import type { Random } from '@meridian/server/ports/random';
 import { ByteSemaphore } from '@meridian/server/redis/byte-semaphore';
 import { Client } from '@meridian/server/redis/client';
 import { dispatch } from '@meridian/server/redis/dispatch';
-import { PerKeySerializer } from '@meridian/server/redis/execution/key-order';
+import { PerKeySerializer } from '@meridian/server/redis/execution/per-key-serializer';
 import { Pipeline } from '@meridian/server/redis/execution/pipeline';
 import { runAndEncodeReply } from '@meridian/server/redis/execution/work';
 import { FairLruCache } from '@meridian/server/redis/fair-lru-cache';

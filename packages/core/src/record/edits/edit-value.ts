@@ -12,7 +12,7 @@ import { asciiBytesOf, textOfUtf8 } from '../../base/texts.ts';
 import { TIME_MS_MAX } from '../causality/hybrid-clock.ts';
 import { CrdtTable } from '../entries/crdt-table.ts';
 import { parseCollectionBase } from '../objects/collection-base.ts';
-import { ResolvedObject } from '../objects/shown-object.ts';
+import { ResolvedObject } from '../objects/resolved-object.ts';
 import {
   AMOUNT_LENGTH_MAX,
   type Amount,

@@ -6,7 +6,7 @@
 
 import { textOfUtf8 } from '../../base/texts.ts';
 import { hasMoreEntriesThan } from '../objects/collection-size.ts';
-import type { FieldValue, ObjectNode, ResolvedObject } from '../objects/shown-object.ts';
+import type { FieldValue, ObjectNode, ResolvedObject } from '../objects/resolved-object.ts';
 import { type Amount, isAmountInRange, parseAmount } from '../values/amount.ts';
 import { parseFieldAmount } from '../values/field-amounts.ts';
 import { EMPTY_OBJECT } from '../values/json-members.ts';

@@ -22,7 +22,7 @@ import { type LedgerPolicy, mergeLedgers } from '../merge/ledger.ts';
 import { effectiveContext, ledgerEntriesForWrite, type NewValue, type WriteStamp } from '../merge/update.ts';
 import type { Amount } from '../values/amount.ts';
 import { keyCounterTotals } from '../view/contexts.ts';
-import { collectLegacyMarks, decodeLegacySiblings } from './held-values.ts';
+import { collectLegacyMarks, decodeLegacySiblings } from './legacy-siblings.ts';
 import {
   decodeLifetimeTargets,
   decodeSubtotal,

@@ -5,7 +5,7 @@ import { type Collection, contentTypeFor } from '../values/object-types.ts';
 import type { QuotedName } from '../values/paths.ts';
 import type { StoredCollection } from './collection-base.ts';
 import { hasMoreEntriesThan, sizeOf } from './collection-size.ts';
-import type { ResolvedObject } from './shown-object.ts';
+import type { ResolvedObject } from './resolved-object.ts';
 
 /**
  * A hash or set as Redis's commands see it: names and values are binary strings, with one character per byte. It is

@@ -6,7 +6,7 @@
 
 import { sumPageStat } from '../entries/crdt-table.ts';
 import type { MembersBase } from '../values/object-base.ts';
-import type { ResolvedObject } from './shown-object.ts';
+import type { ResolvedObject } from './resolved-object.ts';
 
 export function sizeOf(collection: ResolvedObject): number {
   const { path, base } = collection.root;

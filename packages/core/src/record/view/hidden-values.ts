@@ -19,8 +19,8 @@ import { isLive, type LedgerEntry } from '../entries/record.ts';
 import { digestOfJson, NO_DIGEST } from '../values/digests.ts';
 import { buildFieldPath } from '../values/paths.ts';
 import { readStoredFields } from '../values/stored-fields.ts';
-import { isMainLosingVersionOf } from './losing-party.ts';
-import type { KeyView, StoredValue, VisibleValue } from './shown-key.ts';
+import type { KeyView, StoredValue, VisibleValue } from './key-view.ts';
+import { isMainLosingVersionOf } from './losing-version.ts';
 import { versionPreferringPut, type WholeValue, wholeValuesOf, winningVersionOf } from './whole-values.ts';
 
 /** A list of fields, each as the names that lead to it, such as `['address', 'city']`. */
@@ -77,7 +77,7 @@ export function losersOf(key: KeyView, allValues = wholeValuesOf(key)): readonly
  * Whether a losing version must enter the ledger under a new dot, because its own may also stand for other content:
  * - It is a put's version: the put wrote `size` 1, and lost to a change. The put's dot identifies the winning version,
  *   so the losing one has borrowed the dot of that change.
- * - It is not the *main* version of its store, but an extra one for a conflict in a nested object (`losing-party.ts`).
+ * - It is not the *main* version of its store, but an extra one for a conflict in a nested object (`losing-version.ts`).
  * - One of its losing fields is a nested object (`hasLostObject`), whose members can come from several writes.
  * - The ledger has a different write under this dot, as in records that releases up to 0.5.0 wrote.
  */

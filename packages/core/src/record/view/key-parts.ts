@@ -37,7 +37,7 @@ import type { CrdtPage } from '../entries/crdt-page.ts';
 import { CrdtTable, decodePageChanges } from '../entries/crdt-table.ts';
 import { impliedMarks, resolveEarlyMarks } from '../entries/early-marks.ts';
 import type { Sibling, VersionedRecord } from '../entries/record.ts';
-import { decodeLegacySiblings } from '../legacy/held-values.ts';
+import { decodeLegacySiblings } from '../legacy/legacy-siblings.ts';
 import { decodeOverwrite, isOrdinarySibling, OVERWRITE, unwrapOverwrite } from '../legacy/sibling-kinds.ts';
 import { uncompressedSizeOf } from '../values/compressed-value.ts';
 import { KEY_PATH, rootPathOf } from '../values/paths.ts';

@@ -21,12 +21,12 @@ import {
   type Removal,
   type ResolvedObject,
   type Rival,
-} from '../objects/shown-object.ts';
+} from '../objects/resolved-object.ts';
 import { uncompressedSizeOf } from '../values/compressed-value.ts';
 import { digestOfJson, digestOfText, NO_DIGEST } from '../values/digests.ts';
 import { type Path, parseFieldPath } from '../values/paths.ts';
-import { isMainLosingVersionOf, type LosingVersionId, mainVersionsFirst } from './losing-party.ts';
-import type { VisibleValue } from './shown-key.ts';
+import type { VisibleValue } from './key-view.ts';
+import { isMainLosingVersionOf, type LosingVersionId, mainVersionsFirst } from './losing-version.ts';
 
 /** An object with its changes applied, serialized as JSON. */
 export interface ObjectVersions {

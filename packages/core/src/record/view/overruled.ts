@@ -7,10 +7,10 @@
 import { sameDot } from '../causality/dot.ts';
 import type { CrdtEntry } from '../entries/crdt-entry.ts';
 import type { Sibling, VersionedRecord } from '../entries/record.ts';
-import type { Removal } from '../objects/shown-object.ts';
+import type { Removal } from '../objects/resolved-object.ts';
 import { KEY_PATH } from '../values/paths.ts';
+import { KeyView, type ViewOptions } from './key-view.ts';
 import { CONFLICTS_LISTED_MAX } from './object-versions.ts';
-import { KeyView, type ViewOptions } from './shown-key.ts';
 import type { WholeValue } from './whole-values.ts';
 
 const NONE: readonly never[] = [];

@@ -11,13 +11,13 @@
 import type { StoreId } from '../../base/ids.ts';
 import type { Dot } from '../causality/dot.ts';
 import { isLive, type Sibling, type VersionedRecord } from '../entries/record.ts';
-import { PREFER_PUT, type Removal, type ResolvedObject } from '../objects/shown-object.ts';
+import { PREFER_PUT, type Removal, type ResolvedObject } from '../objects/resolved-object.ts';
 import { originalContentType } from '../values/compressed-value.ts';
 import { contentTypeFor, legacyCollectionTypeOf } from '../values/object-types.ts';
 import { isPlainRecord } from './key-parts.ts';
-import type { LosingVersionId } from './losing-party.ts';
+import { KeyView, type StoredValue, type ViewOptions, type VisibleValue } from './key-view.ts';
+import type { LosingVersionId } from './losing-version.ts';
 import { type ObjectVersions, serializedVersions } from './object-versions.ts';
-import { KeyView, type StoredValue, type ViewOptions, type VisibleValue } from './shown-key.ts';
 
 /** Identifies one of the versions of an object whose fields are in conflict. */
 export interface Version {

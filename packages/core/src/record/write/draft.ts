@@ -33,8 +33,8 @@ import { COMPRESSED, type Compression } from '../values/compressed-value.ts';
 import { KEY_PATH, type Path, rootPathOf } from '../values/paths.ts';
 import { hiddenSiblings, needsNewDot, valuesFromLateChanges } from '../view/hidden-values.ts';
 import { isLegacyChange } from '../view/key-parts.ts';
+import type { KeyView } from '../view/key-view.ts';
 import { awaitsLateChanges } from '../view/late-changes.ts';
-import type { KeyView } from '../view/shown-key.ts';
 import type { WholeValue } from '../view/whole-values.ts';
 
 /** The namespace and node settings that a write needs. */

@@ -4,7 +4,7 @@ import { encodeRecord } from '../codec/record-codec.ts';
 import { NO_COMPRESSION } from '../values/compressed-value.testing.ts';
 import { contentTypeFor } from '../values/object-types.ts';
 import { contextOfValue } from '../view/contexts.ts';
-import { KeyView } from '../view/shown-key.ts';
+import { KeyView } from '../view/key-view.ts';
 import { blankReplacedFields, mayHaveHiddenData } from './erase-replaced.ts';
 import { hset, merge, put, Replicas, remove, sadd, srem } from './replicas.testing.ts';
 

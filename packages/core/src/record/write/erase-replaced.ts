@@ -18,7 +18,7 @@ import { legacyCollectionTypeOf, type ObjectType } from '../values/object-types.
 import { OBJECT_TYPES, rootPathOf } from '../values/paths.ts';
 import { BLANK, blankFields, readStoredFields } from '../values/stored-fields.ts';
 import { hiddenValues } from '../view/hidden-values.ts';
-import type { KeyView, StoredValue } from '../view/shown-key.ts';
+import type { KeyView, StoredValue } from '../view/key-view.ts';
 
 /**
  * Blanks the replaced fields in all stored values that allow it. Returns `undefined` if that changes nothing. An edit

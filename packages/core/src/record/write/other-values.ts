@@ -27,8 +27,8 @@ import { EMPTY_OBJECT, isObject } from '../values/json-members.ts';
 import { collectionTypeOf, legacyCollectionTypeOf } from '../values/object-types.ts';
 import { KEY_PATH, type Path } from '../values/paths.ts';
 import { digestOfValue } from '../view/contexts.ts';
-import { sameLosingVersion } from '../view/losing-party.ts';
-import { KeyView, type VisibleValue } from '../view/shown-key.ts';
+import { KeyView, type VisibleValue } from '../view/key-view.ts';
+import { sameLosingVersion } from '../view/losing-version.ts';
 import { versionPreferringPut, versionsOf, type WholeValue } from '../view/whole-values.ts';
 import { seenTotalOf } from './seen-counts.ts';
 

@@ -40,7 +40,7 @@ import { EMPTY_RECORD, type VersionedRecord } from '../entries/record.ts';
 import { hasNewerWriteAt, type NewValue, updateRecord, type WriteStamp } from '../merge/update.ts';
 import { indirectlySeenWrites } from '../view/contexts.ts';
 import { isPlainRecord } from '../view/key-parts.ts';
-import { KeyView, type ViewOptions } from '../view/shown-key.ts';
+import { KeyView, type ViewOptions } from '../view/key-view.ts';
 import { isShown } from '../view/whole-values.ts';
 import { storedFormOf, type WriteRules, type WrittenRecord } from './draft.ts';
 import { type EditedRecord, editRecord } from './edit-record.ts';

@@ -11,7 +11,7 @@ import { type Compression, decompressed } from '../values/compressed-value.ts';
 import type { ObjectType } from '../values/object-types.ts';
 import { contextOfWholeRecord } from '../view/contexts.ts';
 import { hiddenValues } from '../view/hidden-values.ts';
-import { KeyView } from '../view/shown-key.ts';
+import { KeyView } from '../view/key-view.ts';
 import { shownValues, type WholeValue } from '../view/whole-values.ts';
 import { RecordWriter } from './record-writer.ts';
 

@@ -7,7 +7,7 @@ import { explicitExpiryOf } from '../edits/edit-value.ts';
 import type { Sibling } from '../entries/record.ts';
 import type { WriteStamp } from '../merge/update.ts';
 import { KEY_PATH } from '../values/paths.ts';
-import type { KeyView } from '../view/shown-key.ts';
+import type { KeyView } from '../view/key-view.ts';
 import { Draft, type WriteRules } from './draft.ts';
 import type { EditedRecord } from './edit-record.ts';
 

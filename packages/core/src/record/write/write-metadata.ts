@@ -23,12 +23,12 @@ import { covers, descends, EMPTY_VECTOR, join, type VersionVector } from '../cau
 import { type CrdtEntry, type FieldEntry, NEVER } from '../entries/crdt-entry.ts';
 import { decodePageChanges } from '../entries/crdt-table.ts';
 import type { VersionedRecord } from '../entries/record.ts';
-import { digestOfWin, firstUnseen, PUT_PARTY, type Rival } from '../objects/shown-object.ts';
+import { digestOfWin, firstUnseen, PUT_PARTY, type Rival } from '../objects/resolved-object.ts';
 import { digestOfJson, digestOfText, UNKNOWN_DIGEST } from '../values/digests.ts';
 import { JsonBase } from '../values/object-base.ts';
 import type { Path } from '../values/paths.ts';
 import { readStoredFields } from '../values/stored-fields.ts';
-import type { KeyView, VisibleValue } from '../view/shown-key.ts';
+import type { KeyView, VisibleValue } from '../view/key-view.ts';
 
 /**
  * How many wins (see `collectEarlierWins`) a put passes on, at seven bytes each. The latest are kept, because they are

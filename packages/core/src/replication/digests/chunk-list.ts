@@ -2,7 +2,7 @@
 // anti-entropy repair, and with key counts and sizes for usage stats.
 
 import { compareKeys, endOfNamespace, type NamespaceId, type RecordKey, recordKey } from '../../base/ids.ts';
-import type { ChunkScanProgress } from './chunk-reading.ts';
+import type { ChunkScanProgress } from './chunk-scan-progress.ts';
 
 /**
  * A range of adjacent keys of one namespace, with the digests and sizes of this store's rows in it. Anti-entropy repair compares two stores

@@ -2,7 +2,7 @@ import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import { collectableFromMs } from '@meridian/core/replication/stored-record';
 import type { StoreState } from '../commit-batch.ts';
 import type { LevelBatch } from './level-handle.ts';
-import type { MemtableRow } from './memtable/pending-rows.ts';
+import type { MemtableRow } from './memtable/memtable.ts';
 import {
   encodeKeyNumber,
   encodeRow,

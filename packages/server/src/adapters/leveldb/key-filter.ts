@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { RecordKey } from '@meridian/core/base/ids';
+import { KeyBloomFilter } from './key-bloom-filter.ts';
 import { keyOffsetInIndexValue } from './stored-form.ts';
-import { KeyBloomFilter } from './stored-keys.ts';
 
 /** The scan that builds the filter pauses after each page, which takes about 1 ms to process. This leaves most of the time to requests. */
 const KEY_PAGE = { keys: 512, restMs: 10 };

@@ -49,10 +49,10 @@ import {
 } from './directory/store-directory.ts';
 import { lockStore } from './directory/store-lock.ts';
 import { DISK_FULL_CODES, EmbeddedStore, type EmbeddedStoreOptions, STORE_ID_RANDOM_LENGTH } from './embedded-store.ts';
-import { liveTableSpans, readManifest, truncateLevelDbLogs } from './file-list.ts';
 import { CommitLog, removeEmptyLog, SEGMENT_FILES } from './log/commit-log.ts';
 import { FLUSH_LIMITS } from './logged-database.ts';
-import { Memtable } from './memtable/pending-rows.ts';
+import { liveTableSpans, readManifest, truncateLevelDbLogs } from './manifest.ts';
+import { Memtable } from './memtable/memtable.ts';
 import { messageOf } from './message-of.ts';
 import { buildMemtableFromLog, emptyState, migrateFromLmdb } from './migration/migrate-from-lmdb.ts';
 import { inspectTables } from './repair/inspect-tables.ts';

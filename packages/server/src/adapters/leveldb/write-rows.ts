@@ -6,7 +6,7 @@ import { collectableFromMs } from '@meridian/core/replication/stored-record';
 import type { Batch } from './batch.ts';
 import type { Database } from './database.ts';
 import { estimateFlushBytes } from './directory/disk-space.ts';
-import type { Memtable, MemtableRow } from './memtable/pending-rows.ts';
+import type { Memtable, MemtableRow } from './memtable/memtable.ts';
 import type { Head } from './stored-form.ts';
 
 const BATCH = { rows: 16_384, bytes: 4 * 1024 * 1024 };

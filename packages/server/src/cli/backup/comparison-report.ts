@@ -1,6 +1,6 @@
 import { plural } from '@meridian/client/reports/figures';
+import type { DifferenceFinding } from '../../restore/compare/classify-differences.ts';
 import type { ComparedNamespace, LiveComparison } from '../../restore/compare/compare-live.ts';
-import type { DifferenceFinding } from '../../restore/compare/judge-differences.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 
 const FINDINGS: readonly (readonly [DifferenceFinding, string])[] = [

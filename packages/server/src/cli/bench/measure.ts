@@ -4,7 +4,7 @@ import { setMaxListeners } from 'node:events';
 import { countText } from '@meridian/client/reports/figures';
 import type { Output } from '../dependencies.ts';
 import { type ConnectionOptions, Connections } from './connections.ts';
-import { generateLoad, type Load } from './drive.ts';
+import { generateLoad, type Load } from './generate-load.ts';
 import { type OperationOptions, OperationRunner } from './operations.ts';
 import { type BenchProcessLoad, measureProcessLoad } from './own-load.ts';
 import { withProgress } from './progress.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { measuredRegions } from '../../config/wan-places.ts';
+import { measuredRegions } from '../../config/measured-regions.ts';
 import { generateClusterFileText } from './cluster-text.ts';
 import type { DemoSettings } from './settings.ts';
 

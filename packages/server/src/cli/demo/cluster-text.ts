@@ -4,12 +4,12 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { type Document, isMap, isSeq, parseDocument } from 'yaml';
 import type { ClusterDocument } from '../../config/cluster-schema.ts';
+import { indexByLinkName, linkName, type MeasuredRegion, measuredRttMs } from '../../config/measured-regions.ts';
 import { SettingError } from '../../config/setting-error.ts';
-import { indexByLinkName, linkName, type MeasuredRegion, measuredRttMs } from '../../config/wan-places.ts';
 import { SUPERUSER } from '../postgres/postgres-server.ts';
 import { cacheAddress } from './cache-server.ts';
+import { TOKEN_FILES } from './demo-security.ts';
 import { initialNodesOf, type PlannedNode } from './nodes.ts';
-import { TOKEN_FILES } from './protection.ts';
 import { PASSWORD_FILE } from './region-database.ts';
 import type { DemoSettings } from './settings.ts';
 

@@ -14,6 +14,7 @@ import { adviceOnPorts, withAdviceOnFlags } from './advice.ts';
 import { cacheAddress, findCacheProgram } from './cache-server.ts';
 import { CONTROL_FILE, serveControlChannel } from './control.ts';
 import { chooseDataDir } from './data-dir.ts';
+import { NO_SECURITY, setUpSecurity } from './demo-security.ts';
 import { checkFetchAllowsPorts, checkPortsAreFree } from './free-ports.ts';
 import { addNodeToDemo, joinLateNodes, type RunningDemo } from './growth.ts';
 import { nodesOf } from './nodes.ts';
@@ -27,7 +28,6 @@ import {
   resetDemo,
 } from './plan.ts';
 import { DemoProcesses, type NodeFlags } from './processes.ts';
-import { NO_SECURITY, setUpSecurity } from './protection.ts';
 import { chooseRedisAddresses } from './redis-ports.ts';
 import { deleteOrphanedDatabase, hasPasswordFile } from './region-database.ts';
 import type { DemoSettings, Engine } from './settings.ts';

@@ -1,7 +1,7 @@
 // Assigns names and ports to the nodes of `meridian demo`. The first node's HTTP port is the demo's base port.
 
 import type { ClusterFile, ClusterNode, ClusterRegion } from '../../config/cluster-file.ts';
-import type { MeasuredRegion } from '../../config/wan-places.ts';
+import type { MeasuredRegion } from '../../config/measured-regions.ts';
 
 type Regions = Pick<ClusterFile, 'regions'>;
 

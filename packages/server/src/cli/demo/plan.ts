@@ -6,15 +6,15 @@ import { didYouMeanSuffix } from '@meridian/core/base/nearest';
 import { orUndefined } from '@meridian/core/base/or-undefined';
 import { parseDocument } from 'yaml';
 import { type ClusterFile, type ClusterNode, parseClusterFile } from '../../config/cluster-file.ts';
+import { findMeasuredRegion, type MeasuredRegion, measuredRegions } from '../../config/measured-regions.ts';
 import { createSecretFile } from '../../config/secret-file.ts';
 import { SettingError } from '../../config/setting-error.ts';
-import { findMeasuredRegion, type MeasuredRegion, measuredRegions } from '../../config/wan-places.ts';
 import { CACHE_FILES } from './cache-server.ts';
 import { DEMO_CLUSTER_NAME, generateClusterFileText, HEADING_START, SECRET_FILE } from './cluster-text.ts';
 import { CONTROL_FILE } from './control.ts';
+import { certificateFiles, makeTokens, TOKEN_FILES } from './demo-security.ts';
 import { basePortOf, initialNodesOf, nodesOf, planNodes } from './nodes.ts';
 import { DemoFileRegistry, filesOfNode, foreignFileError } from './own-files.ts';
-import { certificateFiles, makeTokens, TOKEN_FILES } from './protection.ts';
 import { ensurePasswordFile, PASSWORD_FILE } from './region-database.ts';
 import type { DemoSettings, Engine } from './settings.ts';
 

@@ -3,8 +3,8 @@ import type { ClusterNode } from '../../config/cluster-file.ts';
 import { stub } from '../../node/store/context.testing.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { directoryWith } from '../fixtures.testing.ts';
+import { NO_SECURITY } from './demo-security.ts';
 import { DemoProcesses, type NodeFlags } from './processes.ts';
-import { NO_SECURITY } from './protection.ts';
 import { RegionDatabase } from './region-database.ts';
 import type { DemoSettings } from './settings.ts';
 

@@ -5,13 +5,13 @@ import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { styles } from '../output/print.ts';
 import { CACHE_PROCESS_NAME, CACHE_READY_PATTERN, prepareCache } from './cache-server.ts';
+import type { DemoSecurity } from './demo-security.ts';
 import { formatLogLine } from './log-line.ts';
 import { nodesOf, portOf } from './nodes.ts';
 import { isFirstNodeOfDatabase } from './plan.ts';
-import type { DemoSecurity } from './protection.ts';
 import { RegionDatabase } from './region-database.ts';
-import { RESTART_DELAY_MS, SupervisedProcess } from './region-process.ts';
 import type { DemoSettings } from './settings.ts';
+import { RESTART_DELAY_MS, SupervisedProcess } from './supervised-process.ts';
 import { waitUntilReady } from './wait-for-regions.ts';
 
 /** The flags with which all nodes of a demo are started. */

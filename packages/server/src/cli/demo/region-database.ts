@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { createWriteStream, existsSync, readFileSync, type WriteStream, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { deleteFallbackDirectory, PostgresServer } from '../postgres/postgres-server.ts';
-import { RESTART_DELAY_MS } from './region-process.ts';
+import { RESTART_DELAY_MS } from './supervised-process.ts';
 
 export const PASSWORD_FILE = 'postgres.password';
 

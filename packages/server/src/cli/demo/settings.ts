@@ -1,4 +1,4 @@
-import type { MeasuredRegion } from '../../config/wan-places.ts';
+import type { MeasuredRegion } from '../../config/measured-regions.ts';
 
 /** The settings that determine a demo's cluster file. */
 export interface DemoSettings {

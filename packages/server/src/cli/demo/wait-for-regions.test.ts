@@ -1,7 +1,7 @@
 import type { MeridianClient } from '@meridian/client/client';
 import { describe, expect, it, vi } from 'vitest';
 import { stopTime } from '../fixtures.testing.ts';
-import type { SupervisedProcess } from './region-process.ts';
+import type { SupervisedProcess } from './supervised-process.ts';
 import { waitUntilHealthy, waitUntilReady } from './wait-for-regions.ts';
 
 const { signal: NEVER } = new AbortController();

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MeridianClient } from '@meridian/client/client';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
-import type { SupervisedProcess } from './region-process.ts';
+import type { SupervisedProcess } from './supervised-process.ts';
 
 const READY_MS_MAX = 60_000;
 const HEALTHY_MS_MAX = 10_000;

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import type { ClusterFile } from '../../config/cluster-file.ts';
 import { stub } from '../../node/store/context.testing.ts';
 import { PLAIN } from '../fixtures.testing.ts';
-import { NO_SECURITY } from './protection.ts';
+import { NO_SECURITY } from './demo-security.ts';
 import { suggestionLines, welcomeLines } from './welcome.ts';
 
 /** The welcome of a demo in `/home/demo`, whose regions have these numbers of nodes. */

@@ -3,14 +3,14 @@
 import { dirname, join, relative } from 'node:path';
 import { durationText } from '@meridian/client/reports/figures';
 import { type ClusterFile, linkRttMs } from '../../config/cluster-file.ts';
-import { findMeasuredRegion } from '../../config/wan-places.ts';
+import { findMeasuredRegion } from '../../config/measured-regions.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { quoteForShell } from '../output/printable.ts';
 import type { Style } from '../output/style.ts';
 import { table } from '../output/table.ts';
 import { SUPERUSER } from '../postgres/postgres-server.ts';
+import type { Credentials, DemoSecurity } from './demo-security.ts';
 import { nodesOf } from './nodes.ts';
-import type { Credentials, DemoSecurity } from './protection.ts';
 import { PASSWORD_FILE } from './region-database.ts';
 
 interface DemoFeatures {

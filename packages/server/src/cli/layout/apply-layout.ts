@@ -16,10 +16,10 @@ import { confirm } from '../input/confirm.ts';
 import { beforeSignalExit } from '../input/stop-signals.ts';
 import { printLine, printNotice, styles } from '../output/print.ts';
 import { printOutcome } from '../output/results.ts';
+import { assessFaultTolerance, missingZoneWarnings } from './fault-tolerance.ts';
 import { fetchLatency, type LatencyEstimate, latencyLines } from './latency.ts';
 import { planLines } from './layout-plan.ts';
 import { startLayoutProgress } from './layout-progress.ts';
-import { assessFaultTolerance, missingZoneWarnings } from './survival.ts';
 
 /** A region of a cluster file. */
 type LayoutRegion = ReturnType<typeof layoutFromClusterFile>['regions'][number];

@@ -5,7 +5,7 @@ import { bytesText, countText, durationText, namesText, plural } from '@meridian
 import type { LayoutPlan } from '@meridian/client/types';
 import type { Style } from '../output/style.ts';
 import { type Column, table } from '../output/table.ts';
-import type { FaultTolerance } from './survival.ts';
+import type { FaultTolerance } from './fault-tolerance.ts';
 
 /** Longer lists are truncated, so that the plan fits on one screen. `--json` prints everything. */
 const LINES_MAX = 8;

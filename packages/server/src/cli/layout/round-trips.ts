@@ -3,7 +3,7 @@
 import type { MeridianClient } from '@meridian/client/client';
 import type { Health } from '@meridian/client/types';
 import type { RoundTrips } from '@meridian/core/cluster/placement/placement-cost';
-import { linkName } from '../../config/wan-places.ts';
+import { linkName } from '../../config/measured-regions.ts';
 import { type ClientFlags, clientAt } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 

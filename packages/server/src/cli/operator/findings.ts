@@ -5,9 +5,9 @@ import { bytesText, countText, durationText, namesText, plural } from '@meridian
 import type { Health, LayoutInfo, MachineFigures, NamespaceInfo } from '@meridian/client/types';
 import { mayColocateReplicas } from '@meridian/core/cluster/placement/machines';
 import type { FileDigests } from '../../config/file-digests.ts';
+import { assessFaultTolerance, missingZoneWarnings } from '../layout/fault-tolerance.ts';
 import { estimateLatency, type LatencyEstimate, latencyText, placementAdviceLines } from '../layout/latency.ts';
 import { extractRoundTrips } from '../layout/round-trips.ts';
-import { assessFaultTolerance, missingZoneWarnings } from '../layout/survival.ts';
 import { adviceOnIdleCores } from './idle-cores.ts';
 
 /** One node's responses, or the reason why it did not respond. */

@@ -11,7 +11,7 @@ import {
 } from '@meridian/client/reports/attention';
 import { bytesText, coordinatesText, countText, durationText } from '@meridian/client/reports/figures';
 import type { BackupStatus, Health, NodeStatus, RegionStatus, RingAnswer, Standing } from '@meridian/client/types';
-import { findMeasuredRegion } from '../../config/wan-places.ts';
+import { findMeasuredRegion } from '../../config/measured-regions.ts';
 import type { Style } from '../output/style.ts';
 import { type Column, table } from '../output/table.ts';
 import { jobLines } from './job-lines.ts';

@@ -1,6 +1,6 @@
 // Estimates a new region's coordinates from its name, so that it appears in a plausible place on the map.
 
-import { type Coordinates, findMeasuredRegion } from '../../config/wan-places.ts';
+import { type Coordinates, findMeasuredRegion } from '../../config/measured-regions.ts';
 
 /** Maps common region names to a location that `findMeasuredRegion` knows, or that is listed in `OTHER_PLACES`. */
 const ALIASES: readonly (readonly [name: RegExp, place: string])[] = [

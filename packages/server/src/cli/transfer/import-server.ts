@@ -10,7 +10,7 @@ import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { type ConfirmFlags, confirm } from '../input/confirm.ts';
 import { printLine, printNotice } from '../output/print.ts';
 import { startProgress } from './progress.ts';
-import { CheckpointFile } from './servers/bookmark.ts';
+import { CheckpointFile } from './servers/checkpoint-file.ts';
 import {
   type CopyContext,
   compareWithSource,

@@ -9,8 +9,8 @@ import type { Backup, BackupDestination, BackupSchedule } from '../../ports/back
 import type { Random } from '../../ports/random.ts';
 import type { PassResult } from '../runtime/job.ts';
 import type { CopyProgress } from './copy-store.ts';
+import { CutBuffer } from './cut-buffer.ts';
 import type { OwnSegment } from './own-segments.ts';
-import { CutBuffer } from './read-ahead.ts';
 import { StoredCuts } from './stored-cuts.ts';
 import { WriterWatch } from './writer-watch.ts';
 

@@ -8,9 +8,9 @@ import { newMetrics } from '../store/context.ts';
 import { onStore, type StoreAlone } from '../store/store.testing.ts';
 import { findForkedChains } from './copy-sidecars.ts';
 import { type CopyOptions, copyStore } from './copy-store.ts';
+import { CutBuffer } from './cut-buffer.ts';
 import { groupByChain, listBackup } from './listing.ts';
 import { CommitThrottle } from './pace.ts';
-import { CutBuffer } from './read-ahead.ts';
 import { type BackupRow, decodeSegmentRows } from './segment.ts';
 
 const HOUR_MS = 3_600_000;

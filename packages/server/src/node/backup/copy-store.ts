@@ -19,6 +19,7 @@ import { sleep } from '../runtime/timing.ts';
 import type { Clocks, NodeContext } from '../store/context.ts';
 import { readUntracedRemovalAtMs } from '../store/metadata/removed-summaries.ts';
 import { forkSidecarName, writeChainSettings } from './copy-sidecars.ts';
+import type { ChainReadPosition, CutBuffer } from './cut-buffer.ts';
 import {
   type ChainSearch,
   canBeContinued,
@@ -30,7 +31,6 @@ import { hasNoGaps, listBackup } from './listing.ts';
 import { isAheadOfDisk, type OwnSegment, recordSegments } from './own-segments.ts';
 import { type CommitThrottle, CopyPace, type PaceOptions } from './pace.ts';
 import { fullBackupStart, pagesToCopy, type ReadStart, resumePositionAfter } from './pages-to-copy.ts';
-import type { ChainReadPosition, CutBuffer } from './read-ahead.ts';
 import { type ReadOptions, type ReadSegment, readSegment, SEGMENT_LIMITS } from './read-segment.ts';
 import type { Summarize } from './summarize-store.ts';
 

@@ -1,9 +1,9 @@
 import { NO_SEQUENCE } from '@meridian/core/base/ids';
 import type { Backup } from '../../ports/backup-target.ts';
 import { type CopyOptions, type CopyProgress, copyStore } from './copy-store.ts';
+import { CutBuffer } from './cut-buffer.ts';
 import { canBeContinued } from './find-copy.ts';
 import type { OwnSegment } from './own-segments.ts';
-import { CutBuffer } from './read-ahead.ts';
 
 /**
  * The weekly full backup of a store to a scheduled target. It starts a new *chain*: a full backup, followed by

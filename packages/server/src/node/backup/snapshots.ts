@@ -23,9 +23,9 @@ import {
   recordBackupHoldsInUse,
   releaseBackupHold,
 } from '../store/metadata/backup-holds.ts';
+import type { ChainReadPosition, OnReadToEnd } from './cut-buffer.ts';
 import { filterStrongNamespaces, storesCoverNamespaces } from './enough-stores.ts';
 import { BUSY_REMARK, type CallStep, leadCut, PREPARE_MS } from './lead-cut.ts';
-import type { ChainReadPosition, OnReadToEnd } from './read-ahead.ts';
 import { STORED_ACK, type StoredCuts } from './stored-cuts.ts';
 
 type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'clusterClock' | 'hashes'>;

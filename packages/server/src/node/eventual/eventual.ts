@@ -7,7 +7,7 @@ import type { CallHandlers } from '../cluster/handlers.ts';
 import type { NodeContext } from '../store/context.ts';
 import { AbsentRecords } from './absent-records.ts';
 import type { AwaitedClaims } from './awaited-claims.ts';
-import { DeciderReads } from './decided-reads.ts';
+import { DeciderReads } from './decider-reads.ts';
 import { DivertedWrites } from './diverted-writes.ts';
 import { KeyReservations } from './key-reservations.ts';
 import { ReadBeforeWrite } from './read-before-write.ts';

@@ -5,7 +5,7 @@ import { plainKeyOf, type Sequence } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
-import { KeyView } from '@meridian/core/record/view/shown-key';
+import { KeyView } from '@meridian/core/record/view/key-view';
 import { blankReplacedFields, mayHaveHiddenData } from '@meridian/core/record/write/erase-replaced';
 import { collectableFromMs, isReadable } from '@meridian/core/replication/stored-record';
 import type { StoredRow } from '../../ports/store.ts';

@@ -14,7 +14,7 @@ import type { ErasureService, ErasureStatus, ErasureStep } from '../service/eras
 import type { NodeContext } from '../store/context.ts';
 import { eraseHiddenDataInLiveRows } from './erase-live-rows.ts';
 import type { GarbageCollector } from './garbage-collector.ts';
-import type { RowRetention } from './kept-rows.ts';
+import type { RowRetention } from './row-retention.ts';
 
 type Dependencies = Pick<
   NodeContext,

@@ -21,11 +21,11 @@ import { ClaimReports } from './claim-reports.ts';
 import { Erasure } from './erasure.ts';
 import { ExpiryPromises } from './expiry-promises.ts';
 import { GarbageCollector } from './garbage-collector.ts';
-import { RowRetention } from './kept-rows.ts';
 import { RegisterGc } from './register-gc.ts';
 import { adoptPeerRemovals, handleRemovedCall } from './removed-elsewhere.ts';
 import { RemovedKeys } from './removed-keys.ts';
-import { TombstoneRemovalProtocol } from './tombstone-questions.ts';
+import { RowRetention } from './row-retention.ts';
+import { TombstoneRemovalProtocol } from './tombstone-removal-protocol.ts';
 import { WriteThrottle } from './write-throttle.ts';
 
 export { adoptPeerRemovalSummaries } from './removed-elsewhere.ts';

@@ -30,7 +30,7 @@ import { summarizeRemovedRows } from '../store/metadata/removed-summaries.ts';
 import type { Strong } from '../strong/strong.ts';
 import type { WaitingRow } from './dead-rows.ts';
 import type { RemovedKeys } from './removed-keys.ts';
-import type { TombstoneRemovalProtocol } from './tombstone-questions.ts';
+import type { TombstoneRemovalProtocol } from './tombstone-removal-protocol.ts';
 import type { WriteThrottle } from './write-throttle.ts';
 
 type Dependencies = ClusterView & Pick<NodeContext, 'clock' | 'clusterClock' | 'links' | 'localStore' | 'storeChunks'>;

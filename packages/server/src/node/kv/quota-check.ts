@@ -8,7 +8,7 @@ import { addedBytesMax, applyEditsInOrder, type PlainValue } from '@meridian/cor
 import { isLive, type Sibling } from '@meridian/core/record/entries/record';
 import { editsOf, writtenValueOf } from '@meridian/core/record/mutation';
 import { type TypedBytes, uncompressedSizeOf } from '@meridian/core/record/values/compressed-value';
-import { KeyView } from '@meridian/core/record/view/shown-key';
+import { KeyView } from '@meridian/core/record/view/key-view';
 import { shownValues, winningVersionOf } from '@meridian/core/record/view/whole-values';
 import { NO_TOKEN, type RecordReads } from '../eventual/record-reads.ts';
 import { type RunningRequest, startRequest } from '../runtime/deadline.ts';

@@ -4,7 +4,7 @@ import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { VersionedRecord } from '@meridian/core/record/entries/record';
 import { isPlainRecord, uncompressedRecordSize } from '@meridian/core/record/view/key-parts';
 import type { SessionToken } from '@meridian/core/replication/quorums/session';
-import type { DeciderReads } from '../eventual/decided-reads.ts';
+import type { DeciderReads } from '../eventual/decider-reads.ts';
 import type { RecordReads } from '../eventual/record-reads.ts';
 import { countsAllRegions } from '../eventual/record-writes.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';

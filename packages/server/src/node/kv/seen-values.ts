@@ -14,8 +14,8 @@ import { collectionTypeOf, contentTypeFor } from '@meridian/core/record/values/o
 import { parseFieldPath } from '@meridian/core/record/values/paths';
 import { contextOfValue } from '@meridian/core/record/view/contexts';
 import { isPlainRecord } from '@meridian/core/record/view/key-parts';
+import { KeyView, type ViewOptions } from '@meridian/core/record/view/key-view';
 import { findOverruledRemovals } from '@meridian/core/record/view/overruled';
-import { KeyView, type ViewOptions } from '@meridian/core/record/view/shown-key';
 import { liveSiblings, shownValues, winningVersionOf } from '@meridian/core/record/view/whole-values';
 import type { ReturnedValue } from '../service/key-values.ts';
 import type { NodeContext } from '../store/context.ts';

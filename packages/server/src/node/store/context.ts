@@ -30,7 +30,7 @@ import type { NamespaceQuotas } from './chunks/namespace-quotas.ts';
 import type { StoreChunks } from './chunks/store-chunks.ts';
 import type { AppliedSequences } from './freshness/applied-sequences.ts';
 import type { CatchUp } from './freshness/catch-up.ts';
-import type { DatabaseMismatchDetector } from './identity/split-store.ts';
+import type { DatabaseMismatchDetector } from './identity/database-mismatch.ts';
 import type { LocalStore } from './local-store.ts';
 import type { IncompleteStores } from './losses/incomplete-stores.ts';
 import type { Losses } from './losses/losses.ts';

@@ -25,6 +25,7 @@ import { yieldToOthers } from '../runtime/timing.ts';
 import type { Moves } from './moves.ts';
 import type { WantedKeys } from './page.ts';
 import { type FetchedPage, lastPartialExpiryOf, type PageEntry, type PageFetcher } from './pages.ts';
+import { PartialExpiryScan } from './partial-expiry-scan.ts';
 import {
   offsetInSource,
   progressAfterPage,
@@ -33,7 +34,6 @@ import {
   withOffset,
   withPartialExpiry,
 } from './progress.ts';
-import { PartialExpiryScan } from './review.ts';
 import type { NamespaceView, Views } from './views.ts';
 import type { Watcher } from './watcher.ts';
 

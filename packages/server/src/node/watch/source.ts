@@ -28,7 +28,7 @@ import type { Strong } from '../strong/strong.ts';
 import type { PageRequest, PageRow, WatchPage } from './page.ts';
 import { PartialExpiries } from './partial-expiries.ts';
 import { isWatchedKey, keyRangeOfScope, SourceRows } from './source-rows.ts';
-import type { StrongWatchStaleness } from './unshown-values.ts';
+import type { StrongWatchStaleness } from './strong-watch-staleness.ts';
 import type { Watermarks } from './watermarks.ts';
 
 type Dependencies = Clocks &

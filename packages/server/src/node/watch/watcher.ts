@@ -19,8 +19,8 @@ import {
 } from '../service/watch.ts';
 import type { Cursors } from './cursors.ts';
 import type { PageEntry } from './pages.ts';
+import type { PartialExpiryScan } from './partial-expiry-scan.ts';
 import { stalenessOf, type WatchProgress } from './progress.ts';
-import type { PartialExpiryScan } from './review.ts';
 import type { NamespaceView } from './views.ts';
 
 export interface WatcherDependencies {

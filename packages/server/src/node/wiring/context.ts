@@ -31,7 +31,7 @@ import { CatchUp } from '../store/freshness/catch-up.ts';
 import { hasOutsideWitness } from '../store/freshness/outside-witness.ts';
 import { LiveFacts } from '../store/health/live-facts.ts';
 import { untilWritable } from '../store/health/readiness.ts';
-import { DatabaseMismatchDetector } from '../store/identity/split-store.ts';
+import { DatabaseMismatchDetector } from '../store/identity/database-mismatch.ts';
 import type { WriteGate } from '../store/identity/write-gate.ts';
 import { LocalStore, type LocalStoreHooks } from '../store/local-store.ts';
 import { IncompleteStores } from '../store/losses/incomplete-stores.ts';

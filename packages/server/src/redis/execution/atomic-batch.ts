@@ -20,7 +20,7 @@ import type { Reserve } from '../budget.ts';
 import type { Client } from '../client.ts';
 import { type Keyspace, writtenBytesOf } from '../keyspace.ts';
 import { hasCode, type Reply, rejection } from '../protocol/replies.ts';
-import { KeyListingCache } from './kept-listings.ts';
+import { KeyListingCache } from './key-listing-cache.ts';
 import { SeededRandom } from './seeded-random.ts';
 import { AttemptAborted, MissingKey, WorkingCopies } from './working-copies.ts';
 import type { WorkingCopy } from './working-copy.ts';

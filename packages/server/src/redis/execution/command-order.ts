@@ -3,7 +3,7 @@ import { OVERDUE, overloadedError } from '../../admission/request-queue.ts';
 import type { Client } from '../client.ts';
 import type { SingleReply } from '../protocol/replies.ts';
 import { type CommandRunOutcome, executeRun, nextRunLength } from './command-run.ts';
-import { PerKeySerializer } from './key-order.ts';
+import { PerKeySerializer } from './per-key-serializer.ts';
 import { type CommandWork, type EncodedReply, runAndEncodeReply } from './work.ts';
 
 /** A command that waits for earlier commands to finish, or for later commands with which it can be batched. */

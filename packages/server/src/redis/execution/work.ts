@@ -25,7 +25,7 @@ import {
 } from '../protocol/replies.ts';
 import { canFallBackToKeyByKey, type OnCopies, runAtomicStep } from './atomic-batch.ts';
 import { encodeListReply, ReplySizeTracker } from './gathering.ts';
-import { PerKeySerializer } from './key-order.ts';
+import { PerKeySerializer } from './per-key-serializer.ts';
 import { AttemptAborted, type WorkingCopies } from './working-copies.ts';
 import type { WorkingCopy } from './working-copy.ts';
 

@@ -1,5 +1,5 @@
 import type { KeyReadResult, ResultHead } from '../../node/service/key-values.ts';
-import type { KeyListingCache } from './kept-listings.ts';
+import type { KeyListingCache } from './key-listing-cache.ts';
 import type { Uint32Source } from './seeded-random.ts';
 import type { WorkingCopy } from './working-copy.ts';
 

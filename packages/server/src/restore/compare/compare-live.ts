@@ -1,8 +1,8 @@
 import type { Observer } from '../contract/dependencies.ts';
 import type { LiveKey } from '../contract/live-key.ts';
 import type { BackupKey, BackupNamespace, MergedRows } from '../merge/merged-rows.ts';
+import { classifyDifferences, type Difference, type DifferenceFinding } from './classify-differences.ts';
 import { type ComparedBackup, haveSameValues } from './compare-reads.ts';
-import { classifyDifferences, type Difference, type DifferenceFinding } from './judge-differences.ts';
 import type { RunningCluster } from './running-cluster.ts';
 
 /** Values that expire within this time are ignored on both sides, because the cluster's clock may differ from the local clock. */

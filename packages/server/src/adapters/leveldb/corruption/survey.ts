@@ -2,7 +2,7 @@
 
 import { open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type Manifest, readManifest } from '../file-list.ts';
+import { type Manifest, readManifest } from '../manifest.ts';
 import {
   ALL_KEYS,
   isFileLostError,

@@ -24,8 +24,8 @@ import type {
 import type { KeylessRow } from '../../commit-batch.ts';
 import type { Database } from '../database.ts';
 import { RowPageBuilder } from '../row-page.ts';
+import type { Memtable, MemtableRow } from './memtable.ts';
 import { overlaySorted } from './overlaid.ts';
-import type { Memtable, MemtableRow } from './pending-rows.ts';
 
 const ROWS_AT_ONCE = 512;
 /**

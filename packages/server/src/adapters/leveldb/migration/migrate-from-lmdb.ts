@@ -6,7 +6,7 @@ import type { StoreState } from '../../commit-batch.ts';
 import type { LegacyLmdbStore } from '../../lmdb/legacy-lmdb-store.ts';
 import type { Database } from '../database.ts';
 import { applyEntryToState, type LogEntry } from '../log/log-entry.ts';
-import { Memtable } from '../memtable/pending-rows.ts';
+import { Memtable } from '../memtable/memtable.ts';
 import type { MigrationOrigin } from '../stored-form.ts';
 import { type DiskSpaceCheck, type LogCheckpoint, RowWriter, writeRows } from '../write-rows.ts';
 

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import { CorruptReadError } from '../corruption/corrupt-file.ts';
 import { type NewestEntry, type ReadableTable, readNewestEntries } from '../corruption/intact-entries.ts';
-import { readManifest } from '../file-list.ts';
+import { readManifest } from '../manifest.ts';
 import { type TableSpan, tableFileName } from '../sstable/table-file.ts';
 import {
   decodeIndexEntry,

@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { ClassicLevel } from 'classic-level';
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { CorruptReadError } from '../corruption/corrupt-file.ts';
-import { liveTableSpans, readManifest } from '../file-list.ts';
+import { liveTableSpans, readManifest } from '../manifest.ts';
 import { readIndex, type TableIndex, tableFileName } from '../sstable/table-file.ts';
 import { type KnownTables, VerifiedTables } from './verified-tables.ts';
 

@@ -5,7 +5,7 @@ import { pipeline } from 'node:stream/promises';
 import * as zlib from 'node:zlib';
 import { CommandFailure, EXIT } from '../../exit-codes.ts';
 import { type PeekedInput, peek } from '../peek.ts';
-import { tryParseJsonObject } from './format-of.ts';
+import { tryParseJsonObject } from './detect-format.ts';
 import { splitAtFrames } from './zstd-frames.ts';
 
 /**

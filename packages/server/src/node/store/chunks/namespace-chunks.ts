@@ -1,8 +1,8 @@
 import { MalformedBytes } from '@meridian/core/base/bytes';
 import { endOfNamespace, type NamespaceId, type RecordKey } from '@meridian/core/base/ids';
 import { type Chunk, ChunkList, type ChunkWithStatus, emptyChunk } from '@meridian/core/replication/digests/chunk-list';
-import { ChunkScanProgress } from '@meridian/core/replication/digests/chunk-reading';
 import { applyRowToChunk, endsChunk, type ScanRules } from '@meridian/core/replication/digests/chunk-scan';
+import { ChunkScanProgress } from '@meridian/core/replication/digests/chunk-scan-progress';
 import type { Clock } from '../../../ports/clock.ts';
 import type { RowChange, Store } from '../../../ports/store.ts';
 import { yieldToOthers } from '../../runtime/timing.ts';

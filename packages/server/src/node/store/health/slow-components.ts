@@ -9,8 +9,8 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import { EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
 import { WELL } from '../../cluster/grade.ts';
+import { linkGradeOf } from '../../cluster/own-health.ts';
 import type { Peer } from '../../cluster/peer.ts';
-import { linkGradeOf } from '../../cluster/standing.ts';
 import type { NodeContext } from '../context.ts';
 
 type Dependencies = Pick<NodeContext, 'localStore' | 'peers'>;

@@ -4,8 +4,8 @@ import { statusWith } from '@meridian/core/cluster/node-status.testing';
 import type { ProposerId } from '@meridian/core/consensus/paxos/ballot';
 import { expect, it, vi } from 'vitest';
 import { UNAVAILABLE, WELL } from '../../cluster/grade.ts';
+import { OwnHealth } from '../../cluster/own-health.ts';
 import type { Peer } from '../../cluster/peer.ts';
-import { OwnHealth } from '../../cluster/standing.ts';
 import { HotKeys } from './hot-keys.ts';
 
 const SHOP = 'shop.1' as NamespaceId;

@@ -31,8 +31,7 @@ import type { StatusCache } from './intents/status-cache.ts';
 import type { KnownStores } from './known-stores.ts';
 import type { ConfirmedKeys } from './leases/confirmed-keys.ts';
 import type { Lease } from './leases/held-leases.ts';
-import type { LeaseRevoker } from './leases/lease-ends.ts';
-import { ReplicaCaller } from './proposing/ask-replicas.ts';
+import type { LeaseRevoker } from './leases/lease-revoker.ts';
 import { BallotCache } from './proposing/ballot-cache.ts';
 import { Distances } from './proposing/distances.ts';
 import { KeyQueues } from './proposing/key-queues.ts';
@@ -44,9 +43,10 @@ import {
   type RunOutcome,
 } from './proposing/operation-run.ts';
 import { ProposerIdentity } from './proposing/proposer-identity.ts';
+import { ReplicaCaller } from './proposing/replica-caller.ts';
 import { ReplicaSet } from './proposing/replica-set.ts';
+import { RivalWrites } from './proposing/rival-writes.ts';
 import { Rounds } from './proposing/rounds.ts';
-import { RivalWrites } from './proposing/winners.ts';
 
 type Dependencies = ClusterView &
   Clocks &

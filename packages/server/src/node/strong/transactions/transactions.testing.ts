@@ -1,4 +1,4 @@
-import { measuredRttMs } from '../../../config/wan-places.ts';
+import { measuredRttMs } from '../../../config/measured-regions.ts';
 import { onCluster, optionsOf, type TestCluster, THREE_REGIONS, valuesOf } from '../../cluster.testing.ts';
 import type { KeyOperation } from '../../service/key-values.ts';
 import type { RequestOptions } from '../../service/request.ts';

@@ -4,9 +4,9 @@ import { readFloorForKey } from '../../../store/metadata/register-floors.ts';
 import type { DurableAcceptor } from '../durable-acceptor.ts';
 import { ChosenFlags } from './chosen-flags.ts';
 import { ChosenNotices } from './chosen-notices.ts';
-import { WatchedFlagWriter } from './prompt-flags.ts';
 import { type FinishingCollaborators, UnfinishedProposals } from './unfinished-proposals.ts';
 import { VisibleRegister } from './visible-register.ts';
+import { WatchedFlagWriter } from './watched-flag-writer.ts';
 
 type Dependencies = Pick<
   NodeContext,

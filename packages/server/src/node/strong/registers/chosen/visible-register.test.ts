@@ -4,7 +4,7 @@ import type { Proposal } from '@meridian/core/consensus/paxos/register';
 import { describe, expect, it } from 'vitest';
 import { writtenValue } from '../registers.testing.ts';
 import type { ChosenFlags } from './chosen-flags.ts';
-import { ReturnedValueCache } from './shown-values.ts';
+import { ReturnedValueCache } from './returned-value-cache.ts';
 import { VisibleRegister } from './visible-register.ts';
 
 const proposer = proposerIdFor('us-1.aaaa' as StoreId, 'life');

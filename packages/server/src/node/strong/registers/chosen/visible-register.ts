@@ -12,7 +12,7 @@ import { type Ballot, compareBallots, higherBallot, sameBallot } from '@meridian
 import type { Proposal, RegisterState } from '@meridian/core/consensus/paxos/register';
 import { mayOmitFromListing } from '@meridian/core/replication/quorums/listing-proof';
 import type { ChosenFlag, ChosenFlags } from './chosen-flags.ts';
-import { ReturnedValueCache } from './shown-values.ts';
+import { ReturnedValueCache } from './returned-value-cache.ts';
 
 /**
  * Decides which value of a register this node returns without asking other replicas: for eventual reads, also forwarded

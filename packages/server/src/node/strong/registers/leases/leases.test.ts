@@ -11,7 +11,7 @@ import { beginChange, untilPhase, untilStable } from '../../../layout/rebalance/
 import { LEASE_GRANTOR_MS, LEASE_HOLDER_MS, PING_MS } from '../../../runtime/limits.ts';
 import type { NamespaceChange } from '../../../service/namespaces.ts';
 import { EXACT, NODES, onStrongCluster, type StrongClients } from '../strong-cluster.testing.ts';
-import { SHARED_LEASES_ENTRY } from './lease-view.ts';
+import { SHARED_LEASES_ENTRY } from './lease-eligibility.ts';
 
 const ALL = { localReads: 'all' } as const;
 /** The longest round trip between the simulated regions, twice. */

@@ -5,9 +5,9 @@ import { ConfirmedKeys } from './confirmed-keys.ts';
 import type { Grantor } from './grantor.ts';
 import { Grants } from './grants.ts';
 import { HeldLeases } from './held-leases.ts';
-import { LeaseRevoker } from './lease-ends.ts';
+import { LeaseEligibility } from './lease-eligibility.ts';
 import { LeaseLists } from './lease-lists.ts';
-import { LeaseEligibility } from './lease-view.ts';
+import { LeaseRevoker } from './lease-revoker.ts';
 import { SharedGrants } from './shared-grants.ts';
 
 type Dependencies = Pick<

@@ -7,7 +7,7 @@ import { inBackground, sleep } from '../../../runtime/timing.ts';
 import type { NodeContext } from '../../../store/context.ts';
 import { rethrowAsMeridianError } from '../../../store/store-errors.ts';
 import { type Grantor, LEASE_DENIAL_MS } from './grantor.ts';
-import { type LeaseEligibility, SHARED_LEASES_ENTRY } from './lease-view.ts';
+import { type LeaseEligibility, SHARED_LEASES_ENTRY } from './lease-eligibility.ts';
 
 type Dependencies = Pick<NodeContext, 'clock' | 'log' | 'store'>;
 

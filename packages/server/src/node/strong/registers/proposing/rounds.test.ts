@@ -13,13 +13,13 @@ import { Deadline } from '../../../runtime/deadline.ts';
 import type { NodeContext } from '../../../store/context.ts';
 import { StatusCache } from '../intents/status-cache.ts';
 import { writtenValue } from '../registers.testing.ts';
-import type { QuestionBatch, ReplicaCaller } from './ask-replicas.ts';
 import type { Distances } from './distances.ts';
 import { OperationRun, type RunContext } from './operation-run.ts';
 import type { ProposerIdentity } from './proposer-identity.ts';
+import type { QuestionBatch, ReplicaCaller } from './replica-caller.ts';
 import { ReplicaSet } from './replica-set.ts';
+import { RivalWrites } from './rival-writes.ts';
 import { Rounds } from './rounds.ts';
-import { RivalWrites } from './winners.ts';
 
 const member = (name: string, id = `${name}.id`): Member => ({ name: name as StoreName, id: id as StoreId });
 const [HERE, NEAR, FAR] = [member('us-1'), member('eu-1'), member('ap-1')];

@@ -1,0 +1,59 @@
+import { expect, it } from 'vitest';
+import { assessFaultTolerance } from './fault-tolerance.ts';
+
+/** Each letter is a store in that zone, and a dash is one without a zone. */
+function regionsOf(zones: Record<string, string>) {
+  return Object.entries(zones).map(([name, letters]) => ({
+    name,
+    stores: Array.from(letters, (zone, at) => ({ name: `${name}-${at + 1}`, zone: zone === '-' ? undefined : zone })),
+  }));
+}
+
+it.each([
+  [{ us: 'abc' }, 'strong', 'all', 'losing the store us-1, us-2 or us-3 loses data', true],
+  [
+    { us: 'abc' },
+    'strong',
+    { us: 3 },
+    'it survives the loss of any one store or zone, but losing the region us loses data',
+    false,
+  ],
+  [
+    { us: 'aab' },
+    'eventual',
+    { us: 3 },
+    'losing the zone us/a makes it unavailable, and may lose its last writes; losing the region us loses data',
+    true,
+  ],
+  [{ us: '-', eu: '-' }, 'strong', 'all', 'losing the store us-1 or eu-1 makes it unavailable', true],
+  [{ us: '-', eu: '-' }, 'eventual', 'all', 'it survives the loss of any one store, zone or region', false],
+  [
+    { us: '--', eu: '--' },
+    'strong',
+    { us: 2, eu: 2 },
+    'it survives the loss of any one store or zone, but losing the region us or eu makes it unavailable',
+    true,
+  ],
+  [
+    { us: '--', eu: '-' },
+    'strong',
+    { us: 2, eu: 1 },
+    'it survives the loss of any one store or zone, but losing the region us makes it unavailable, and may lose its last writes',
+    true,
+  ],
+  [{ us: 'ab', eu: '-', ap: '-' }, 'strong', 'all', 'it survives the loss of any one store, zone or region', false],
+] as const)(
+  'says what the stores %j survive of a namespace that is %s and placed %j',
+  (zones, mode, placement, text, isAvoidable) => {
+    expect(assessFaultTolerance(regionsOf(zones), [{ name: 'shop', mode, placement }])).toEqual([
+      { line: `shop: ${text}`, hasAvoidableRisk: isAvoidable },
+    ]);
+  },
+);
+
+it('gives namespaces that fare alike one line', () => {
+  const namespaces = [{ name: 'carts' }, { name: 'names', mode: 'strong' }];
+  expect(assessFaultTolerance(regionsOf({ us: '-' }), namespaces).map(({ line }) => line)).toEqual([
+    'carts, names: losing the store us-1 loses data',
+  ]);
+});
