@@ -1,4 +1,7 @@
 // Converts edits (partial updates) to and from the tuples that peer calls carry.
+//
+// An edit is sent in a *detailed form*, whose first element is a *short form* with the basic fields. They are nested
+// only for wire compatibility: the short form is an older format, and is never sent alone.
 
 import type { Edit } from '../record/edits/edit.ts';
 import type { DetailedEdit, WireEdit } from '../record/edits/edit-fields.ts';
@@ -10,7 +13,9 @@ const NO_BYTES = new Uint8Array(0);
  * - `merge`: the JSON is a merge patch. The `min` position holds `removeWith`, the string that removes a field in it.
  * - `increment-fields`: the JSON has the amount to add to each field.
  * - `touch`: only sets the TTL.
- * - `increment`: without a TTL of its own, it carries the namespace's default, for which this form has no position.
+ * - `increment`: the TTL is the edit's own, or else the namespace's default.
+ *
+ * The decoder ignores this TTL, and reads those of the detailed form.
  */
 function encodeShortForm(edit: Edit): WireEdit {
   if (edit.kind === 'merge') return [edit.kind, '0', edit.removeWith ?? null, null, null, edit.patch];
@@ -22,8 +27,9 @@ function encodeShortForm(edit: Edit): WireEdit {
 }
 
 /**
- * Encodes an edit with all its options: [short form, own TTL, default TTL, a touch's expiry time, object type, flag].
+ * Encodes the detailed form: [short form, own TTL, default TTL, a touch's expiry time, object type, flag].
  * - Each TTL is wrapped in a list, which is empty if the TTL is unset, because `null` means no expiry.
+ * - The object type is what the key's value must be, if the edit changes fields: `json`, `hash` or `set`.
  * - The flag makes an increment reject a current value that is not an integer, and lets a merge create the key.
  */
 export function encodeDetailedEdit(edit: Edit): DetailedEdit {

@@ -45,8 +45,8 @@ export class RowWriter {
   #rowsWaitingAtLastPause = 0;
 
   /**
-   * `rowsWaiting` returns how many rows wait for the next flush. The more rows wait, the less often the writer yields to the event loop, so
-   * that flushes keep up with commits.
+   * `rowsWaiting` returns how many rows wait for the next flush. The more rows wait, the less often the writer
+   * yields to the event loop, so that flushes keep up with commits.
    */
   constructor(database: Database, hasRoomFor: DiskSpaceCheck, rowsWaiting = () => 0) {
     this.#database = database;
@@ -97,7 +97,7 @@ export class RowWriter {
 
 /**
  * Flushes a memtable to LevelDB. The metadata is written last, because it records that the flush is complete. Set
- * `mayBePartlyFlushed` if an earlier attempt, interrupted by a crash or a failure, may have written some of the rows already.
+ * `mayBePartlyFlushed` if an earlier attempt, which crashed or failed, may have written some of the rows.
  * @throws NoRoomForRows, or the error of LevelDB
  */
 export async function writeRows(
@@ -108,8 +108,8 @@ export async function writeRows(
   mayBePartlyFlushed: boolean,
   runningStore?: RunningStore,
 ): Promise<void> {
-  // `flushToTables` moves written batches from LevelDB's own memtable to its SSTables, where `database.read` can see
-  // them.
+  // A retry must read the rows that the earlier attempt wrote. `database.read` bypasses LevelDB and reads the SSTable
+  // files directly, so it misses rows that are still in LevelDB's own memtable. `flushToTables` moves them to SSTables.
   if (mayBePartlyFlushed && !database.isFlushedToTables) await database.flushToTables();
   const writer = new RowWriter(database, hasRoomFor, runningStore?.rowsWaiting);
   try {

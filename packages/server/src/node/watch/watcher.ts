@@ -2,6 +2,11 @@
 // *source*, in *pages* (batches of changed rows). A *view* says which replica is the source of each key.
 // The watcher's *checkpoint* holds its read position in each source. The client receives the checkpoint as a signed
 // *cursor*, from which it can resume. A watcher that cannot resume is *reset*: it sends the full state again.
+//
+// In a *partial expiry*, one sibling of a key expires while another remains, which must cause an event. No index lists
+// partial expiries. A source notes them in memory as it serves rows, so a new or restarted source must rescan the
+// watched keys. The checkpoint holds the time of the last partial expiry, after which no rescan is needed.
+//
 // The invariants cite the numbered rules of docs/internals/watch.md.
 
 import { invariant } from '@meridian/core/base/invariant';
@@ -68,13 +73,11 @@ export class Watcher {
    */
   allowsDetours = true;
   /**
-   * In a *partial expiry*, one sibling of a key expires while another remains, which must cause an event. No index
-   * lists these times: a source notes them in memory as it serves rows, so a new or restarted source lacks them.
-   * This field identifies the processes that have noted them for this watcher. It is a copy of `view.sourceProcesses`,
-   * so a different value there means that the sources may have to scan the watched keys again.
+   * The `sourceProcesses` of the view whose sources have noted this watcher's partial expiries. If the current view has
+   * another value, a source has changed or may have restarted.
    */
   expiriesKnownTo: string | undefined;
-  /** The scan that makes the sources note the partial expiries, while it runs. */
+  /** The rescan for partial expiries, while it runs. */
   partialExpiryScan: PartialExpiryScan | undefined;
   readonly #sink: WatchSink;
   readonly #options: RequestOptions;
@@ -87,7 +90,7 @@ export class Watcher {
   #progressDueAtMs: number;
   #firstSentAtMs: number | undefined;
 
-  /** `asked` is the client's request, and `own` the initial `progressOrReason`. */
+  /** `asked` is the client's request. `own` is where the watcher starts: its own progress, or how to start afresh. */
   constructor(
     namespace: string,
     asked: WatchRequest,
@@ -136,7 +139,7 @@ export class Watcher {
     return false;
   }
 
-  /** Throws unless the client may watch these keys. */
+  /** Throws unless the client may watch these keys. `checkAhead` checks a permission ahead of its use: here, a send. */
   #check(client: PermissionCheck): true {
     if (client !== this.#checked)
       for (const permission of permissionsToWatch(this.namespace, this.request))
@@ -161,6 +164,7 @@ export class Watcher {
       const events: WatchEvent[] = [];
       for (let bytes = 0; at < entries.length && bytes < batchBytesMax; at++) {
         const entry = entries[at] as PageEntry;
+        // With too early a time in its cursor, a resumed watcher could skip the rescan, and miss this row's expiry.
         invariant(
           entry.lastPartialExpiryMs <= (end.lastPartialExpiryMs ?? 0),
           'rule 4 of watch: a cursor has the last partial expiry of the rows that it covers',

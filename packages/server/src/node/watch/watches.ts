@@ -59,16 +59,24 @@ type Dependencies = ViewDependencies &
     | 'lifecycle'
     | 'sleeps'
     | 'log'
+    // Signs cursors.
     | 'seal'
+    // Tells `Watermarks` whether stores may differ in ways that replication does not fix, as during an import.
     | 'unstreamedDifferences'
     | 'valueCompressor'
   >;
 
 interface WatchCollaborators extends StrongStalenessDependencies {
   readonly namespaces: Namespaces;
-  /** Watchers see a strong value only once its row is flagged as chosen. `promptFlags` speeds up that flagging. */
+  /**
+   * Watchers see a strong value only once its row has a flag which says that Paxos chose it. Flags are normally written
+   * after a few seconds. `promptFlags` writes those of watched namespaces at once.
+   */
   readonly strong: StrongStalenessDependencies['strong'] & Pick<Strong, 'promptFlags' | 'requests'>;
-  /** Used only to release a client's reservation in an eventual namespace. */
+  /**
+   * Used only to release a reservation of an eventual key. The key's *decider*, the replica that orders its
+   * read-modify-writes in this region, holds the reservation.
+   */
   readonly decidedReads: DeciderReads;
   readonly keyValues: KeyValues;
   readonly tokens: Tokens;
@@ -133,6 +141,7 @@ export class Watches implements WatchService {
       log,
       pages,
       catchUp,
+      // A feed yields to other work each time it has sent a page to this many watchers.
       watchersInTurn: limits.watchersPerTimeSlice,
       isCurrent: (view) => views.isCurrent(view),
       onEnd: (feed) => this.#feeds.delete(feed.view),
@@ -192,11 +201,11 @@ export class Watches implements WatchService {
   }
 
   /**
-   * A long poll: a read that waits until the key changes. A client that waits for a lock also sends a
-   * `reservationName`.
-   * - In a strong namespace, the client then queues for a reservation to create the key, and reads the key once that
+   * A long poll: a read that waits until the key changes. The meaning of a `reservationName` depends on the mode:
+   * - Strong: the client waits for a lock. It queues for a reservation to create the key, and reads the key once that
    *   wait is over. If the queue cannot be used, an ordinary long poll follows.
-   * - In an eventual namespace, the client's reservation is released, and an ordinary long poll follows.
+   * - Eventual: the client reserved the key in an earlier read, so that other writes wait for its own. It now gives up
+   *   the reservation without writing, and an ordinary long poll follows.
    */
   async readWhenChanged(
     namespace: string,
@@ -222,7 +231,8 @@ export class Watches implements WatchService {
     const hasWaited = await Promise.race([waitInQueue(waiting.waitMs), waiting.ended]).finally(() => slot.close());
     // The client has disconnected, and must not block the clients behind it. A wait of 0 gives up its queue position.
     if (hasWaited === undefined) await waitInQueue(0);
-    // Authenticate the client again, because its token may have expired during the wait.
+    // The client's token may have expired during the wait. So authenticate it again, and check its permission ahead of
+    // the read. `checkAhead` throws if the permission is missing.
     (await waiting.reidentify()).checkAhead({ verb: 'read', namespace, key }, options);
     return this.#readWhenChanged(
       namespace,

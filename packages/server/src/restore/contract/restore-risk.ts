@@ -3,9 +3,11 @@
 // A restore merges *copies*, each the backup of one store. They are made at different times, so together they can hold
 // half of a transaction. A *cut* prevents that: it is a snapshot that is consistent across stores.
 //
-// In a *loss*, a majority of some keys' replicas lose their disks, and the cluster continues without the last writes.
-// The copies of these *lost disks* may still have those writes. If only a minority lose their disks, the cluster
-// reports no loss, and the disks are called *replaced*.
+// The copy of a disk that is gone may have writes that no other disk has. Such a disk is one of two kinds:
+// - *Lost*: a majority of some keys' replicas went, such as 2 of 3. The cluster reports a *loss*, and continues without
+//   the last writes to these keys.
+// - *Replaced*: only a minority went, such as 1 of 3. The cluster reports no loss, and lacks only the writes that the
+//   disk had not yet replicated.
 
 import type { StoreId } from '@meridian/core/base/ids';
 
@@ -21,8 +23,8 @@ export type RiskReason =
   | 'replaced-disk'
   /**
    * Only lost disks have the last writes to these strong keys, and clients have written other keys since. Restoring
-   * both may give a state that never existed: if the sale of an item was lost and the item was sold again, it has both
-   * sales.
+   * both may give a state that never existed. Say `order/1` bought the last ticket, and was lost. The ticket then
+   * looked unsold, so `order/2` bought it. A restore of both orders would have sold one ticket twice.
    */
   | 'written-since-loss'
   /**
@@ -30,7 +32,10 @@ export type RiskReason =
    * without seeing those writes.
    */
   | 'overwritten-since-loss'
-  /** The keys changed between the last cut and a loss. Each change may be part of a transaction whose rest was lost. */
+  /**
+   * The keys changed between the last cut and a loss. No cut covers these changes, so the copies may have only half of
+   * a transaction: the debit of a transfer, say, while its credit was on a lost disk and not yet backed up.
+   */
   | 'lost-since-cut'
   /**
    * The namespace has had transactions, and no cut from before a loss covers enough of its stores. The affected keys
@@ -42,7 +47,10 @@ export type RiskReason =
    * since to determine the state with which the cluster continued.
    */
   | 'disks-put-back'
-  /** These stores were last backed up before the namespace was restored or created, and the other stores do not have every key. */
+  /**
+   * Keys may be missing. These stores were last backed up before the namespace was created, or filled by an earlier
+   * restore. So their copies lack even its oldest keys, and the other stores' copies do not cover all keys.
+   */
   | 'copied-before'
   /** The keys' last rows were corrupt on the disk, and no other replica has them. */
   | 'damaged-records'

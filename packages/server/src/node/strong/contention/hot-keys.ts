@@ -1,9 +1,12 @@
 // Paxos proposers that write the same key preempt each other. So a key is *hot* for a few seconds after a conflict, and
-// all its writes then go to one node, the *meeting node*, which orders them.
+// all its writes then go to one node, the *meeting node*, which orders them. A hot key has two independent properties:
+// - Its users. A region *uses* the key if its clients have written or reserved it in the last few seconds. A key that
+//   several regions use is *shared*. Some rules below also declare a key shared for a time, whoever uses it.
+// - Whether it is *recently written* (`isChanging` in parameters). A key that transactions only read can be hot too.
 //
 // Each node chooses the meeting node by itself, from what the nodes report. It prefers, in this order:
 // 1. The lowest *grade*, which rates a node's disk and links: from `WELL`, through `SLOW`, to `UNAVAILABLE`.
-// 2. A node in the only region that uses the key. A key that several regions use is *shared*, and has no such region.
+// 2. A node in the only region that uses the key, unless the key is shared.
 // 3. The lowest *distance*: the node's round trip to a majority of the replicas, plus its round trip to the farthest.
 //
 // See "Contention" in docs/internals/registers.md.
@@ -43,8 +46,8 @@ const KEYS_MAX = 10_000;
 /** Distances are compared in buckets of this width, so that jitter rarely changes the meeting node. */
 const DISTANCE_STEP_MS = 20;
 /**
- * The bucket width for nodes in the only region that uses a key. It is so wide that it only separates the nodes with a
- * bad link, which add a large penalty to their distance, from the others.
+ * Replaces `DISTANCE_STEP_MS` for nodes in the only region that uses a key. Real distances all fall in the first
+ * bucket, so these nodes tie. Only a node with a bad link ranks lower, because it adds 10 s (`BAD_LINK_MS`) to its own.
  */
 const BAD_STEP_MS = 5_000;
 const NEVER = Number.NEGATIVE_INFINITY;
@@ -90,10 +93,7 @@ export class HotKeys {
     this.#reservations = reservations;
   }
 
-  /**
-   * Makes a key hot after a conflict, and notifies the other nodes. `isChanging` says whether the key is being written.
-   * It is false if transactions conflict on a key that they only read.
-   */
+  /** Makes a key hot after a conflict, and notifies the other nodes. `isChanging` also marks it as recently written. */
   markHot(key: RecordKey, isChanging = false): void {
     if (isIdempotencyRecordKey(key) || isInCatalog(key)) return;
     const isNewlyChanging = isChanging && !this.isRecentlyWritten(key);
@@ -128,8 +128,9 @@ export class HotKeys {
    * Records that a request in this region uses the hot keys among `keys`, and notifies the other nodes, if the
    * cluster's protocol version has such notices.
    *
-   * The keys become shared for at least `sharedMsMin`, and for as long as any one of them is. For example, a
-   * transaction on a shared key x and a key y runs entirely at x's meeting node, so y's other writes must go there too.
+   * If one of these hot keys is shared for another 3 s, all become shared for 3 s, or for `sharedMsMin` if that is
+   * longer. The reason: a transaction on a shared key x and a key y runs entirely at x's meeting node, so y's other
+   * writes must go there too.
    */
   onUsed(keys: readonly RecordKey[], sharedMsMin = 0): void {
     const { catalog, clock, self, upgrade } = this.#context;
@@ -166,9 +167,9 @@ export class HotKeys {
   }
 
   /**
-   * Records a notice that `region` uses a key, and considers it shared for another `sharedMs`. If this node knows that
-   * the key stays shared for much longer, it announces that. Otherwise the sender would choose a meeting node in its
-   * own region, which would compete with the one that the other regions use.
+   * Records a notice that `region` uses a key, and considers it shared for another `sharedMs`. If the time that this
+   * node knows is much longer than `sharedMs`, the sender has missed another user, so this node announces its own time.
+   * Otherwise the sender would choose a meeting node in its region, which would compete with that of the other regions.
    */
   onUsedNotice(key: RecordKey, region: RegionName, sharedMs: number): void {
     const [heat, nowMs] = [this.#stateIfHot(key), this.#context.clock.monotonicMs()];
@@ -237,7 +238,7 @@ export class HotKeys {
     return atMs !== undefined && this.#context.clock.monotonicMs() - atMs < HOT_MS;
   }
 
-  /** Records that node `by` has sent a request on a hot key here. The key stays hot for as long as different nodes keep using it. */
+  /** Records a request from node `by` on a hot key. The key stays hot while different nodes keep sending requests. */
   onRequestFrom(key: RecordKey, by: NodeName, isWrite: boolean): void {
     if (this.#keys.get(key)?.lastRequester !== by) this.markHot(key, isWrite);
     const heat = this.#keys.get(key);
@@ -265,9 +266,10 @@ export class HotKeys {
   }
 
   /**
-   * Returns the meeting node, chosen among the key's replicas, or `undefined` if it is this node. The meeting node sees
-   * the values of other nodes' clients, so it must be in one of the namespace's regions. A node outside those regions
-   * gets `undefined` only if it knows no candidate.
+   * Returns the meeting node, chosen among the key's replicas, or `undefined` if it is this node.
+   *
+   * For data residency, a node outside the namespace's regions should handle only its own clients' values. A meeting
+   * node handles everyone's, so it must be inside. A node outside gets `undefined` only if it knows no candidate.
    */
   meetingPeer(namespace: NamespaceId, key: RecordKey): Peer | undefined {
     return this.#bestPeer(namespace, this.#soleRegionOf([key]), key);
