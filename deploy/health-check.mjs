@@ -5,7 +5,7 @@ import { checkHealth } from '../packages/server/dist/health-check.js';
 
 const [probe = 'live'] = process.argv.slice(2);
 try {
-  await checkHealth(probe, { env: process.env, folder: process.cwd() });
+  await checkHealth(probe, { env: process.env, workingDirectory: process.cwd() });
 } catch (error) {
   const { message, cause } = error;
   console.error(`health-check: ${cause?.message ?? message}`);

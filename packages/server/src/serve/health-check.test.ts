@@ -1,3 +1,4 @@
+import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import http, { type RequestListener } from 'node:http';
@@ -5,6 +6,7 @@ import https from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { Authority } from '../../../../test/support/certificates.ts';
 import { checkHealth } from './health-check.ts';
@@ -37,6 +39,14 @@ describe('the health check of a container', () => {
     await expect(check({ MERIDIAN_NODE: 'us-2' }, 'ready')).rejects.toThrow('/health/ready responded with status 503');
     await expect(check({ MERIDIAN_NODE: 'us-3' })).rejects.toThrow("has no node 'us-3'");
     await expect(check({})).rejects.toThrow('Set MERIDIAN_NODE');
+  });
+
+  it('runs as the script in deploy/, which is not type-checked', async () => {
+    writeCluster(await portOf(http.createServer(liveButNotReady)));
+    const script = join(import.meta.dirname, '../../../../deploy/health-check.mjs');
+    const run = (probe: string) => promisify(execFile)(process.execPath, [script, probe], { cwd: directory, env: {} });
+    await run('live');
+    await expect(run('ready')).rejects.toMatchObject({ code: 1, stderr: expect.stringContaining('status 503') });
   });
 
   it('needs no name for the only node, and asks where that listens', async () => {
