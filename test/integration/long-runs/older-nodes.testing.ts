@@ -20,12 +20,12 @@ const VALUES = [
 
 /** Asks a server that never responds, while garbage is collected. */
 const UNANSWERED_CALL = `
-  const { receiverAt } = await import(process.argv[1]);
+  const { createReceiverCaller } = await import(process.argv[1]);
   const server = (await import('node:net')).createServer().listen(0, '127.0.0.1');
   await new Promise((resolve) => server.on('listening', resolve));
   setInterval(gc, 20);
   setTimeout(() => process.exit(), 20_000);
-  const call = receiverAt('http://127.0.0.1:' + server.address().port, 500);
+  const call = createReceiverCaller('http://127.0.0.1:' + server.address().port, 500);
   await call(new AbortController().signal).catch(({ message }) => console.log(message));
   process.exit();`;
 
