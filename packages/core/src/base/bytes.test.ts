@@ -132,3 +132,9 @@ describe('a writer', () => {
     );
   });
 });
+
+it('explains a decoding error and what to check, and keeps the bare detail for callers', () => {
+  const error = new MalformedBytes('a ballot is out of range');
+  expect(error.message).toMatch(/cannot be decoded \(a ballot is out of range\).*meridian status --nodes/);
+  expect(error.detail).toBe('a ballot is out of range');
+});
