@@ -125,7 +125,7 @@ export function sendsDuplicates({ kind, nodeCount }: Call): boolean {
 
 /**
  * The call's next step. Call this again after each step, and whenever an attempt changes.
- * @param progressAt returns the `KeyProgress` of the node at this index, if it has any
+ * @param progressAt returns the `KeyProgress` of the node at this index, or `undefined` if none is recorded
  */
 export function nextStep(
   call: Call,

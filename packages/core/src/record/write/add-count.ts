@@ -22,8 +22,8 @@ const EARLIER_TOTALS_MAX = 8;
  *
  * Say that a client reads the count at 3, the count grows to 5, and the client then puts a new value. The put must
  * replace only the 3, so the client's context normally carries that total. If an object has too many counters for a
- * context, pass `keepsEarlier`: the count then remembers its own last totals in `earlier`. Once it has any, it goes
- * on doing so even without the flag, because clients may still hold contexts without totals.
+ * context, pass `keepsEarlier`: the count then remembers its own last totals in `earlier`. Once `earlier` is in use,
+ * it is maintained even without the flag, because clients may still hold contexts without totals.
  *
  * `properties` has the field's position in its object (`place`), the key's expiry time, and the writer's session token.
  * A count's `start` is the sequence number of its first increment. A *legacy* count, which release 0.3.0 stored as a

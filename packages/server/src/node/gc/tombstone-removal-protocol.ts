@@ -29,7 +29,7 @@ export interface TombstoneToRemove extends Proposal {
 }
 
 /**
- * `undefined` if a removal is rejected. Otherwise a round (a ballot's number) at least as high as any that the agreeing
+ * `undefined` if a removal is rejected. Otherwise an upper bound on the rounds (ballot numbers) that the agreeing
  * replicas have promised for the key. The asking store raises its floor to this round when it removes the row.
  */
 type Agreement = number | undefined;
