@@ -25,9 +25,11 @@ describe('a key that a reset does not name', () => {
     expect(take('ready', { stalenessMs: 9_000 })).toEqual(['delete flag', 'ready']);
   });
 
-  it('is gone at once if its namespace was replaced', () => {
-    take('reset', { reason: 'namespace' });
-    expect(take('ready', { stalenessMs: null })).toEqual(['delete flag', 'ready']);
+  // The reason `namespace` also follows a change of the conflict rule, which keeps all keys.
+  it.each(['removed', 'namespace'])('stays while the node lags, if the reason was %s', (reason) => {
+    take('reset', { reason });
+    expect(take('ready', { stalenessMs: 11_000 })).toEqual(['progress']);
+    expect(take('progress', { stalenessMs: 2_000 })).toEqual(['delete flag', 'ready']);
   });
 
   it.each([null, 11_000])('stays if it arrives late at a node whose staleness is %s', (stalenessMs) => {

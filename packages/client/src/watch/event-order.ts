@@ -35,8 +35,6 @@ export class EventOrder<Value = unknown> {
    * yet, with the time of their last event.
    */
   #notYetResent: Map<string, number> | undefined;
-  /** Whether the last reset had the reason `namespace`: it was recreated, restored, or given another conflict rule. */
-  #isNewNamespace = false;
   /** When the node sent `ready`, if that event is still being withheld from the consumer. */
   #readyWithheldSinceMs: number | undefined;
   /** The position from which the consumer can resume. `undefined` during a reset, which cannot be resumed halfway. */
@@ -62,7 +60,7 @@ export class EventOrder<Value = unknown> {
   /** Processes one raw event, and returns the events to pass on to the consumer. */
   take(rawEvent: SentEvent): readonly WatchEvent<Value>[] {
     const { type, data, id } = this.#withholdEarlyReady(rawEvent);
-    if (type === 'reset') this.#reset(JSON.parse(data).reason);
+    if (type === 'reset') this.#reset();
     const deletesOfMissingKeys = type === 'ready' ? this.#finishReset() : [];
     this.#cursor = this.#notYetResent ? undefined : (id ?? this.#cursor);
     const isKeyEvent = type === 'put' || type === 'delete';
@@ -88,7 +86,7 @@ export class EventOrder<Value = unknown> {
   #withholdEarlyReady(rawEvent: SentEvent): SentEvent {
     const mayBecomeReady =
       rawEvent.type === 'ready' || (rawEvent.type === 'progress' && this.#readyWithheldSinceMs !== undefined);
-    if (!mayBecomeReady || !this.#notYetResent || this.#isNewNamespace) return rawEvent;
+    if (!mayBecomeReady || !this.#notYetResent) return rawEvent;
     const [freshness, nowMs] = [JSON.parse(rawEvent.data) as Freshness, this.#nowMs()];
     const freshAtMs = nowMs - (freshness.stalenessMs ?? Number.POSITIVE_INFINITY);
     const mayLackKeys = [...this.#notYetResent.values()].some((seenAtMs) => seenAtMs > freshAtMs);
@@ -97,13 +95,12 @@ export class EventOrder<Value = unknown> {
     return { ...rawEvent, type: 'progress', data: JSON.stringify({ ...freshness, stalenessMs: null }) };
   }
 
-  #reset(reason: string): void {
+  #reset(): void {
     this.#notYetResent ??= new Map();
     for (const [key, { seenAtMs }] of this.#live) this.#notYetResent.set(key, seenAtMs);
     this.#live = new Map();
     this.#deleted = new Map();
     this.#isReady = false;
-    this.#isNewNamespace = reason === 'namespace';
     this.#readyWithheldSinceMs = undefined;
   }
 
