@@ -128,7 +128,7 @@ export class DemoProcesses {
     const { out } = styles(this.#dependencies);
     const say = (text: string) => void this.#dependencies.stdout.write(`${out('yellow', name)} ${text}\n`);
     return {
-      onDeath: (how: string) => say(`ended (${how}), restarting in ${RESTART_DELAY_MS / 1_000} s`),
+      onUnexpectedExit: (how: string) => say(`ended (${how}), restarting in ${RESTART_DELAY_MS / 1_000} s`),
       onRestart: (pid: number | undefined) => say(`restarted as process ${pid}`),
     };
   }

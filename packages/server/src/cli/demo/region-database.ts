@@ -13,7 +13,7 @@ export interface RegionDatabaseOptions {
   readonly demoDirectory: string;
   readonly port: number;
   /** Called with the reason if the server exits before `stop`, or a restart fails. */
-  readonly onDeath: (how: string) => void;
+  readonly onUnexpectedExit: (how: string) => void;
   readonly onRestart: (pid: number | undefined) => void;
 }
 
@@ -45,7 +45,7 @@ export class RegionDatabase {
 
   #handleEnd(how: string): void {
     if (this.#isStopping) return;
-    this.#options.onDeath(how);
+    this.#options.onUnexpectedExit(how);
     this.#restartTimer = setTimeout(() => {
       this.#server.start().then(
         () => this.#options.onRestart(this.#server.pid),

@@ -7,7 +7,7 @@ import { RESTART_DELAY_MS, SupervisedProcess } from './supervised-process.ts';
 it.each(['stop', 'kill'] as const)('starts a node again after each end, until %s', async (end) => {
   stopTime();
   const [directory, events, onRestart] = [directoryWith(), new EventEmitter(), vi.fn()];
-  const onDeath = (how: string) => events.emit('death', how);
+  const onUnexpectedExit = (how: string) => events.emit('death', how);
   const command = [join(directory, 'missing')];
   const region = new SupervisedProcess({
     node: 'us-1',
@@ -15,7 +15,7 @@ it.each(['stop', 'kill'] as const)('starts a node again after each end, until %s
     command,
     env: {},
     onLine: () => undefined,
-    onDeath,
+    onUnexpectedExit,
     onRestart,
   });
   region.start();

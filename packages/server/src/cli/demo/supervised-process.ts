@@ -13,7 +13,7 @@ export interface SupervisedProcessOptions {
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly onLine: (line: string) => void;
   /** Called if the process exits before `stop`. It is restarted after `RESTART_DELAY_MS`. */
-  readonly onDeath: (how: string) => void;
+  readonly onUnexpectedExit: (how: string) => void;
   readonly onRestart: (pid: number | undefined) => void;
 }
 
@@ -109,7 +109,7 @@ export class SupervisedProcess {
     if (this.#isStopping) return;
     this.unexpectedExitCount++;
     this.#wakeWaiter();
-    this.#options.onDeath(how);
+    this.#options.onUnexpectedExit(how);
     this.#restartTimer = setTimeout(() => {
       this.start();
       this.#options.onRestart(this.pid);

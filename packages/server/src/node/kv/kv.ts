@@ -98,7 +98,7 @@ export function buildKv(context: Dependencies, collaborators: Collaborators): Kv
   const reads = new Reads(context, {
     namespaces,
     recordReads,
-    decidedReads: deciderReads,
+    deciderReads,
     strong,
     tokens,
     operationRecords,
@@ -125,7 +125,7 @@ export function buildKv(context: Dependencies, collaborators: Collaborators): Kv
     locks,
     registerRequests,
     hotKeys,
-    decidedReads: deciderReads,
+    deciderReads,
     quotaCheck,
     random,
   });

@@ -35,7 +35,7 @@ const QUICK_BYTES_MAX = 1024;
 export interface ReadCollaborators {
   readonly namespaces: Namespaces;
   readonly recordReads: RecordReads;
-  readonly decidedReads: DeciderReads;
+  readonly deciderReads: DeciderReads;
   readonly strong: StrongKeyValues;
   readonly tokens: Tokens;
   readonly operationRecords: OperationRecorder;
@@ -103,7 +103,7 @@ export class Reads {
         request.scheduleDecode?.(() => build(outcome, at)) ?? build(outcome, at);
       const toReadResult = (outcome: ReadOutcome, at: number): KeyReadResult | Promise<KeyReadResult> =>
         mayTakeLong(outcome.record) ? buildInTimeSlice(outcome, at) : build(outcome, at);
-      const fetched = this.#collaborators.decidedReads.readTogether(keys, request, checkReadBytes);
+      const fetched = this.#collaborators.deciderReads.readTogether(keys, request, checkReadBytes);
       if (!(fetched instanceof Promise)) return mapMaybeAsync(fetched, toReadResult);
       return fetched.then((resolved) => {
         ensureMayRead(this.#context);
@@ -195,12 +195,12 @@ export class Reads {
     token: SessionToken,
     request: RunningRequest,
   ): KeyReadResult | Promise<KeyReadResult> {
-    const { recordReads, decidedReads } = this.#collaborators;
-    // A read with a staleness bound uses `readFresh`. Any other read goes to the key's decider (`decidedReads`) if it
+    const { recordReads, deciderReads } = this.#collaborators;
+    // A read with a staleness bound uses `readFresh`. Any other read goes to the key's decider (`deciderReads`) if it
     // must be ordered with the key's read-modify-writes, or asks for a reservation.
     const fetched =
       request.maxStalenessMs === undefined
-        ? (request.isOrderedWithUpdates || request.reservationName !== undefined ? decidedReads : recordReads).read(
+        ? (request.isOrderedWithUpdates || request.reservationName !== undefined ? deciderReads : recordReads).read(
             key,
             token,
             request,

@@ -119,7 +119,7 @@ export interface Strong {
     'get' | 'withChosen' | 'onRow' | 'trackCurrentBacklog' | 'stopDelayingWrites' | 'count'
   >;
   /** Writes flags without the usual delay, in namespaces that have watchers. */
-  readonly promptFlags: Pick<WatchedFlagWriter, 'watch'>;
+  readonly watchedFlagWriter: Pick<WatchedFlagWriter, 'watch'>;
   /** Notifies the other replicas of chosen values. */
   readonly notices: Pick<ChosenNotices, 'onPeerReconnected'>;
   /**
@@ -189,7 +189,7 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Collab
     shouldDeferBackgroundWork: (key) => hotKeys.shouldDeferBackgroundWork(key),
     onScanned: (rows) => markerSweep.onRows(rows),
   });
-  const { flags: chosenFlags, promptFlags, notices, unfinished: unfinishedProposals, visibleRegister } = learner;
+  const { flags: chosenFlags, watchedFlagWriter, notices, unfinished: unfinishedProposals, visibleRegister } = learner;
   const proposer: Proposer = new Proposer(context, {
     acceptor,
     knownStores,
@@ -241,7 +241,7 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Collab
     proposer,
     learner,
     chosenFlags,
-    promptFlags,
+    watchedFlagWriter,
     notices,
     unfinishedProposals,
     markerSweep,

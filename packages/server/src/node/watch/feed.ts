@@ -52,7 +52,7 @@ export interface FeedDependencies {
   readonly pages: PageFetcher;
   readonly catchUp: WatcherCatchUp;
   /** The feed yields to other work each time it has sent a page to this many watchers. */
-  readonly watchersInTurn: number;
+  readonly watchersPerTimeSlice: number;
   /** Whether the node still uses this view of the namespace. */
   readonly isCurrent: (view: NamespaceView) => boolean;
   readonly onEnd: (feed: Feed) => void;
@@ -198,14 +198,14 @@ export class Feed {
   }
 
   async #deliver(page: FetchedPage, entries: readonly PageEntry[], joining: ReadonlySet<Member>): Promise<void> {
-    const { clock, watchersInTurn } = this.#dependencies;
+    const { clock, watchersPerTimeSlice } = this.#dependencies;
     // A source's index does not list *partial expiries*, such as that of one sibling. The progress records the latest
     // one, so that a watcher that resumes before that time has its keys scanned for them (rule 4).
     this.#progress = withPartialExpiry(this.#progress, lastPartialExpiryOf(entries));
     const endProgress = progressAfterPage(this.#progress, page, this.view.epoch);
     let membersServed = 0;
     for (const [member, memberEntries] of this.#entriesByMember(page, entries, joining)) {
-      if (++membersServed % watchersInTurn === 0) await yieldToOthers(clock);
+      if (++membersServed % watchersPerTimeSlice === 0) await yieldToOthers(clock);
       if (this.#members.has(member)) this.#deliverToMember(member, page, memberEntries, endProgress);
     }
     this.#progress = endProgress;

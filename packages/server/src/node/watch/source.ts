@@ -49,7 +49,7 @@ interface Waiter {
 export class WatchSource {
   readonly #context: Dependencies;
   readonly #watermarks: Watermarks;
-  readonly #chosenFlagWriter: Strong['promptFlags'];
+  readonly #watchedFlagWriter: Strong['watchedFlagWriter'];
   readonly #limits: WatchLimits;
   readonly #strongStaleness: StrongWatchStaleness;
   readonly #partialExpiries: PartialExpiries;
@@ -59,13 +59,13 @@ export class WatchSource {
   constructor(
     context: Dependencies,
     watermarks: Watermarks,
-    flags: Strong['promptFlags'],
+    flags: Strong['watchedFlagWriter'],
     strongStaleness: StrongWatchStaleness,
     limits: WatchLimits,
   ) {
     this.#context = context;
     this.#watermarks = watermarks;
-    this.#chosenFlagWriter = flags;
+    this.#watchedFlagWriter = flags;
     this.#strongStaleness = strongStaleness;
     this.#limits = limits;
     this.#partialExpiries = new PartialExpiries(limits.partialExpiriesMax);
@@ -85,7 +85,7 @@ export class WatchSource {
     const beganAtMs = clock.monotonicMs();
     const namespace = this.#ensureServing(request);
     // Watchers see a strong value only once its row is flagged as chosen. Request that these flags be written at once.
-    const flagsWritten = namespace.mode === 'strong' ? this.#chosenFlagWriter.watch(namespace.id) : undefined;
+    const flagsWritten = namespace.mode === 'strong' ? this.#watchedFlagWriter.watch(namespace.id) : undefined;
     // A watcher that catches up must see a write that this node has just acknowledged.
     if (request.waitMs === 0) await flagsWritten;
     try {

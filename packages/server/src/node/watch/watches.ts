@@ -70,14 +70,14 @@ interface WatchCollaborators extends StrongStalenessDependencies {
   readonly namespaces: Namespaces;
   /**
    * Watchers see a strong value only once its row has a flag which says that Paxos chose it. Flags are normally written
-   * after a few seconds. `promptFlags` writes those of watched namespaces at once.
+   * after a few seconds. `watchedFlagWriter` writes those of watched namespaces at once.
    */
-  readonly strong: StrongStalenessDependencies['strong'] & Pick<Strong, 'promptFlags' | 'requests'>;
+  readonly strong: StrongStalenessDependencies['strong'] & Pick<Strong, 'watchedFlagWriter' | 'requests'>;
   /**
    * Used only to release a reservation of an eventual key. The key's *decider*, the replica that orders its
    * read-modify-writes in this region, holds the reservation.
    */
-  readonly decidedReads: DeciderReads;
+  readonly deciderReads: DeciderReads;
   readonly keyValues: KeyValues;
   readonly tokens: Tokens;
 }
@@ -111,7 +111,7 @@ export class Watches implements WatchService {
     this.#source = new WatchSource(
       context,
       this.#watermarks,
-      collaborators.strong.promptFlags,
+      collaborators.strong.watchedFlagWriter,
       new StrongWatchStaleness(context, collaborators),
       limits,
     );
@@ -142,7 +142,7 @@ export class Watches implements WatchService {
       pages,
       catchUp,
       // A feed yields to other work each time it has sent a page to this many watchers.
-      watchersInTurn: limits.watchersPerTimeSlice,
+      watchersPerTimeSlice: limits.watchersPerTimeSlice,
       isCurrent: (view) => views.isCurrent(view),
       onEnd: (feed) => this.#feeds.delete(feed.view),
     };
@@ -216,7 +216,7 @@ export class Watches implements WatchService {
     const { catalog, clock } = this.#context;
     const definition = reservationName === undefined ? undefined : catalog.get(namespace);
     if (reservationName !== undefined && definition?.mode === 'eventual')
-      this.#collaborators.decidedReads.endReservation([recordKey(definition.id, key)], reservationName, options);
+      this.#collaborators.deciderReads.endReservation([recordKey(definition.id, key)], reservationName, options);
     if (definition?.mode !== 'strong') return this.#readWhenChanged(namespace, key, waiting, options);
     const deadline = new Deadline(clock, waiting.waitMs);
     const waitInQueue = (ms: number) =>

@@ -133,7 +133,7 @@ export function connectComponents(options: NodeOptions, jobs: () => readonly Job
   const { keyValues, tokens } = kv;
   const watches = new Watches(
     context,
-    { namespaces, keyValues, strong, decidedReads: deciderReads, tokens, storeComparison: repair.comparison },
+    { namespaces, keyValues, strong, deciderReads, tokens, storeComparison: repair.comparison },
     { ...WATCH_LIMITS, ...options.watchLimits },
   );
   const channels = new Channels(context, namespaces, new Relay(context.links, clock, random));

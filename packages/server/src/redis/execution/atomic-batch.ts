@@ -39,7 +39,7 @@ export interface StepOptions {
   /** Keys that are read without being locked. The step is still retried if one of them changes. */
   readonly unlocked?: readonly string[] | undefined;
   /** Set if the caller retries a rejected step in smaller parts. No client sees the rejection, so metrics omit it. */
-  readonly isTentative?: boolean | undefined;
+  readonly isRetriedInParts?: boolean | undefined;
 }
 
 /** The most times that a step is retried to discover keys that it did not name. */
@@ -175,7 +175,7 @@ async function callNode(step: AtomicBatch, reserve: Reserve): Promise<Outcome> {
     scheduleDecode,
     // A client cannot split up keys that its script discovers, so an eventual namespace allows such a step more keys.
     isLargeStep: read.length > step.declaredKeyCount,
-    isRetriedInParts: step.options.isTentative,
+    isRetriedInParts: step.options.isRetriedInParts,
   };
   if (isReadOnly) return runAttempt(step, await severalKeys.get(space.name, read, options), reserve);
   const decide = async (

@@ -192,12 +192,12 @@ async function readAndWrite(client: Client, works: readonly CommandWork[], repli
         ? runWithWrites(client, works, copies, replySize, replies)
         : runEachOnCopies(client, works, copies, replySize, replies);
     };
-    // `isTentative` keeps a rejection out of the metrics, because the run is then retried in parts.
+    // `isRetriedInParts` keeps a rejection out of the metrics, because the run is then retried in parts.
     await runAtomicStep(client, read, onCopies, {
       replaced: [...replaced],
       isReadOnly: writtenKeys.size === 0,
       unlocked,
-      isTentative: true,
+      isRetriedInParts: true,
     }).finally(() => replySize.release());
   };
   // Read-only keys stay unlocked at first. With a lock on a key that all connections read, their runs would wait for

@@ -23,7 +23,7 @@ type Dependencies = Pick<
 export class Learner {
   readonly flags: ChosenFlags;
   /** Flags normally reach their rows after a few seconds. This writes those of watched namespaces immediately. */
-  readonly promptFlags: WatchedFlagWriter;
+  readonly watchedFlagWriter: WatchedFlagWriter;
   readonly notices: ChosenNotices;
   readonly unfinished: UnfinishedProposals;
   /** Decides which value a read returns if it asks no other replica. */
@@ -41,9 +41,9 @@ export class Learner {
       (key, ballot) => this.unfinished.forget(key, ballot),
       // The ballot is chosen, but this store may lack its value (`true`), which must be read from other replicas.
       (key, ballot) => this.unfinished.trackDiscovered(key, ballot, true),
-      (key) => this.promptFlags.onUnwrittenFlag(key),
+      (key) => this.watchedFlagWriter.onUnwrittenFlag(key),
     );
-    this.promptFlags = new WatchedFlagWriter(this.flags, acceptor, clock);
+    this.watchedFlagWriter = new WatchedFlagWriter(this.flags, acceptor, clock);
     this.notices = new ChosenNotices(context, this.flags);
     this.unfinished = new UnfinishedProposals(context, this.flags, finishing);
     this.visibleRegister = new VisibleRegister(this.flags, (key) => readFloorForKey(store, key).round);
