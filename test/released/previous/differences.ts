@@ -80,4 +80,15 @@ export const DIFFERENCES: readonly Difference[] = [
       ],
     ],
   },
+  {
+    reason: 'A reset for the reason `namespace` can keep all keys, so its deletes wait for a lagging node too.',
+    failingTest: ['packages/client/src/watch/event-order.test.ts', 'if its namespace was replaced'],
+    edits: [
+      [
+        'packages/client/src/watch/event-order.test.ts',
+        "'namespace' });\n    expect(take('ready', { stalenessMs: null }))",
+        "'namespace' });\n    expect(take('ready', { stalenessMs: 0 }))",
+      ],
+    ],
+  },
 ];
