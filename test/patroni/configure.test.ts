@@ -61,6 +61,31 @@ it.each([
   expect(apiSettings()).toEqual(SETTINGS[expected]);
 });
 
+it('makes Patroni rewind through the guard with v3', () => {
+  configure('v3');
+  const env = parseEnv(readFileSync(join(root, 'etc/patroni_env.conf'), 'utf8'));
+  const scripts = {
+    pg_controldata: 'echo "Latest checkpoint\'s TimeLineID: 9"; echo "Min recovery ending loc\'s timeline: 10"',
+    psql: 'echo $TIMELINE',
+    pg_rewind: 'echo rewound "$@"',
+  };
+  for (const [name, script] of Object.entries(scripts))
+    writeFileSync(join(root, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+  const rewindTo = (timeline: string) =>
+    spawnSync(env.PATRONI_POSTGRESQL_BIN_PG_REWIND as string, ['-D', 'data', '--source-server', 'host=a port=1'], {
+      env: { ...env, PATH: process.env.PATH, TIMELINE: timeline },
+      encoding: 'utf8',
+    });
+  for (const timeline of ['10', '11'])
+    expect(rewindTo(timeline)).toMatchObject({ status: 0, stdout: 'rewound -D data --source-server host=a port=1\n' });
+  for (const timeline of ['9', ''])
+    expect(rewindTo(timeline)).toMatchObject({
+      status: 1,
+      stdout: '',
+      stderr: expect.stringContaining('Not rewinding'),
+    });
+});
+
 it.each([
   ['3', '3.5.16', '4.0.7', 'must be v2 or v3'],
   [undefined, '3.6.0', '4.0.7', 'ETCD_API=v3'],

@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'vitest';
 import { NAMESPACES } from '../chaos/workload.ts';
 import type { World } from '../chaos/world.ts';
+import { eventually } from '../support/eventually.ts';
 import { ask } from '../support/http.ts';
 import type { PatroniCluster, Role, Roles } from './patroni-cluster.ts';
 import { Writer } from './writer.ts';
@@ -10,7 +11,9 @@ export interface Fault {
   readonly name: string;
   /** The role to which Patroni must promote another member. */
   readonly role: Role;
-  readonly inject: (roles: Roles, cluster: PatroniCluster) => Promise<void> | void;
+  /** Whether `inject` includes an operator's repair. Writes then need to resume only after it. */
+  readonly needsOperator?: boolean;
+  readonly inject: (roles: Roles, cluster: PatroniCluster, writeSteadily: () => Promise<void>) => Promise<void> | void;
 }
 
 export const FAULTS: readonly Fault[] = [
@@ -21,6 +24,41 @@ export const FAULTS: readonly Fault[] = [
   // PostgreSQL keeps running and serving reads, beside the new primary.
   { name: 'killed Patroni', role: 'primary', inject: ({ primary }) => primary.machine.kill('patroni') },
 ];
+
+/**
+ * With etcd's v3 API, a frozen primary that resumes can win its leader key back: see `deploy/patroni/guarded-pg-rewind`.
+ * That race is rare, so this fault sets the key itself. It then follows the manual's steps.
+ */
+export const RETURNING_PRIMARY: Fault = {
+  name: 'a former primary takes the leader key back',
+  role: 'primary',
+  needsOperator: true,
+  async inject({ primary, sync }, cluster, writeSteadily) {
+    primary.machine.signal('SIGSTOP');
+    await cluster.waitForSuccessor('primary', primary);
+    await writeSteadily();
+    const rewindCounts = () =>
+      cluster
+        .membersOtherThan(primary)
+        .map(({ machine }) => machine.log('patroni').split('pg_rewind exit code').length);
+    const before = rewindCounts();
+    // A new Patroni process sees only the final value of the key, so it does not demote its server.
+    primary.machine.kill('patroni');
+    await cluster.setLeaderKey(primary, sync);
+    primary.machine.signal('SIGCONT');
+    const patroniToExit = () =>
+      eventually(async () => !primary.machine.isRunning('patroni'), { what: 'the exit of Patroni' });
+    await patroniToExit();
+    primary.machine.start('patroni');
+    const haveTriedRewind = async () => rewindCounts().every((count, at) => count > (before[at] as number));
+    await eventually(haveTriedRewind, { what: 'a rewind on both other members', withinMs: GIVE_UP_MS });
+
+    primary.machine.kill('patroni', 'SIGTERM');
+    await patroniToExit();
+    await eventually(() => cluster.failOver(sync).then(() => true), { what: 'a failover', withinMs: GIVE_UP_MS });
+    await cluster.waitForSuccessor('primary', primary);
+  },
+};
 
 /** How soon after a promotion writes must resume. */
 const RESUME_MS_MAX = 15_000;
@@ -62,7 +100,8 @@ async function expectShortPauses(cluster: PatroniCluster, writers: readonly Writ
   const roles = await cluster.heal();
   const faultMs = performance.now();
   const promotion = cluster.waitForSuccessor(fault.role, roles[fault.role]).then(() => performance.now());
-  const [promotedMs] = await Promise.all([promotion, fault.inject(roles, cluster)]);
+  const [firstPromotionMs] = await Promise.all([promotion, fault.inject(roles, cluster, writeSteadily)]);
+  const promotedMs = fault.needsOperator ? performance.now() : firstPromotionMs;
   // Writes must resume while the member is still faulty.
   await writeSteadily();
   await cluster.heal();

@@ -37,8 +37,16 @@ export class Machine {
     }
   }
 
-  kill(service: Service): void {
-    this.#running.get(service)?.kill('SIGKILL');
+  kill(service: Service, signal: 'SIGKILL' | 'SIGTERM' = 'SIGKILL'): void {
+    this.#running.get(service)?.kill(signal);
+  }
+
+  log(service: Service): string {
+    return readFileSync(join(this.#root, `${service}.log`), 'utf8');
+  }
+
+  isRunning(service: Service): boolean {
+    return this.#running.has(service);
   }
 
   /** Signals all services and PostgreSQL. */

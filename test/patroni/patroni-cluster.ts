@@ -92,6 +92,32 @@ export class PatroniCluster {
     await promisify(execFile)(...command);
   }
 
+  /** The operator's promotion of a member while there is no primary. */
+  async failOver(candidate: Member): Promise<void> {
+    const command = candidate.machine.patroniCommand(
+      'patronictl',
+      'failover',
+      '--candidate',
+      candidate.name,
+      '--force',
+    );
+    await promisify(execFile)(...command);
+  }
+
+  /** Overwrites Patroni's leader key through the v3 API of the etcd on `via`. */
+  async setLeaderKey({ name }: Member, via: Member): Promise<void> {
+    const body = JSON.stringify({ key: btoa('/service/meridian/leader'), value: btoa(name) });
+    const response = await fetch(`http://${via.address}:${this.#port('ETCD_PORT')}/v3/kv/put`, {
+      method: 'POST',
+      body,
+    });
+    if (!response.ok) throw new Error(`etcd rejected the leader key: ${await response.text()}`);
+  }
+
+  membersOtherThan(member: Member): readonly Member[] {
+    return this.#members.filter((other) => other !== member);
+  }
+
   async waitForSuccessor(role: Role, former: Member): Promise<void> {
     await eventually(() => this.#find(role, former), { what: `a successor of ${former.name}`, everyMs: POLL_MS });
   }

@@ -10,7 +10,7 @@ import { violationsOf } from '../chaos/report.ts';
 import { runMix } from '../chaos/run-mix.ts';
 import { freeBasePort } from '../support/free-ports.ts';
 import { ROOT } from '../tiers/tiers.ts';
-import { expectRecovery, FAULTS } from './faults.ts';
+import { expectRecovery, FAULTS, RETURNING_PRIMARY } from './faults.ts';
 import { PatroniCluster, PORTS, ROUTES } from './patroni-cluster.ts';
 import type { EtcdApi } from './programs.ts';
 
@@ -37,6 +37,9 @@ describe("with etcd's v2 API", () => {
 describe("with etcd's v3 API", () => {
   useCluster('v3');
   itSurvives(CASES.filter(({ name }) => name.endsWith('primary, multi-host URL')));
+
+  it(`loses nothing, and recovers by the manual's steps: ${RETURNING_PRIMARY.name}`, () =>
+    expectNoLoss({ ...RETURNING_PRIMARY, route: 'multi-host URL' }));
 });
 
 function useCluster(api: EtcdApi): void {
@@ -64,21 +67,23 @@ function useCluster(api: EtcdApi): void {
 }
 
 function itSurvives(cases: typeof CASES): void {
-  it.each(cases)('loses nothing, stays linearizable and recovers without an operator: $name', async (fault) => {
-    const name = fault.name.toLowerCase().replaceAll(/\W+/g, '_');
-    const result = await runMix({
-      mix: { name, description: fault.name, round: ({ world }) => expectRecovery(cluster, world, fault) },
-      // Replicas in other regions would hide a lost write or a stale read.
-      regions: 1,
-      storeUrl: cluster.storeUrl(fault.route, name),
-      // Exactly one round, which takes as long as it needs.
-      seconds: 1,
-      seed: 1,
-      clients: 10,
-      requestsPerSecond: 50,
-      keep: join(directory, name),
-    });
-    expect(violationsOf(result)).toEqual([]);
-    expect(result.counts.ok).toBeGreaterThan(100);
+  it.each(cases)('loses nothing, stays linearizable and recovers without an operator: $name', expectNoLoss);
+}
+
+async function expectNoLoss(fault: (typeof CASES)[number]): Promise<void> {
+  const name = fault.name.toLowerCase().replaceAll(/\W+/g, '_');
+  const result = await runMix({
+    mix: { name, description: fault.name, round: ({ world }) => expectRecovery(cluster, world, fault) },
+    // Replicas in other regions would hide a lost write or a stale read.
+    regions: 1,
+    storeUrl: cluster.storeUrl(fault.route, name),
+    // Exactly one round, which takes as long as it needs.
+    seconds: 1,
+    seed: 1,
+    clients: 10,
+    requestsPerSecond: 50,
+    keep: join(directory, name),
   });
+  expect(violationsOf(result)).toEqual([]);
+  expect(result.counts.ok).toBeGreaterThan(100);
 }
