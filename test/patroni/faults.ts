@@ -25,9 +25,19 @@ export const FAULTS: readonly Fault[] = [
   { name: 'killed Patroni', role: 'primary', inject: ({ primary }) => primary.machine.kill('patroni') },
 ];
 
+/** With etcd's v3 API, recovery is automatic only if the primary's etcd keeps running. `RETURNING_PRIMARY` freezes it too. */
+export const FROZEN_PRIMARY_WITHOUT_ETCD: Fault = {
+  name: 'frozen primary whose etcd keeps running',
+  role: 'primary',
+  inject({ primary }) {
+    primary.machine.signal('SIGSTOP');
+    primary.machine.kill('etcd', 'SIGCONT');
+  },
+};
+
 /**
  * With etcd's v3 API, a frozen primary that resumes can win its leader key back: see `deploy/patroni/guarded-pg-rewind`.
- * That race is rare, so this fault sets the key itself. It then follows the manual's steps.
+ * That depends on a race, so this fault sets the key itself. It then follows the manual's steps.
  */
 export const RETURNING_PRIMARY: Fault = {
   name: 'a former primary takes the leader key back',

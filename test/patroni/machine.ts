@@ -37,7 +37,7 @@ export class Machine {
     }
   }
 
-  kill(service: Service, signal: 'SIGKILL' | 'SIGTERM' = 'SIGKILL'): void {
+  kill(service: Service, signal: 'SIGKILL' | 'SIGTERM' | 'SIGCONT' = 'SIGKILL'): void {
     this.#running.get(service)?.kill(signal);
   }
 

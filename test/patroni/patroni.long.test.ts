@@ -10,7 +10,7 @@ import { violationsOf } from '../chaos/report.ts';
 import { runMix } from '../chaos/run-mix.ts';
 import { freeBasePort } from '../support/free-ports.ts';
 import { ROOT } from '../tiers/tiers.ts';
-import { expectRecovery, FAULTS, RETURNING_PRIMARY } from './faults.ts';
+import { expectRecovery, FAULTS, FROZEN_PRIMARY_WITHOUT_ETCD, RETURNING_PRIMARY } from './faults.ts';
 import { PatroniCluster, PORTS, ROUTES } from './patroni-cluster.ts';
 import type { EtcdApi } from './programs.ts';
 
@@ -36,7 +36,10 @@ describe("with etcd's v2 API", () => {
 // The API matters when the leader's lease expires, and not for the route to the primary.
 describe("with etcd's v3 API", () => {
   useCluster('v3');
-  itSurvives(CASES.filter(({ name }) => name.endsWith('primary, multi-host URL')));
+  itSurvives([
+    ...CASES.filter(({ name }) => name === 'killed primary, multi-host URL'),
+    { ...FROZEN_PRIMARY_WITHOUT_ETCD, route: 'multi-host URL' },
+  ]);
 
   it(`loses nothing, and recovers by the manual's steps: ${RETURNING_PRIMARY.name}`, () =>
     expectNoLoss({ ...RETURNING_PRIMARY, route: 'multi-host URL' }));
