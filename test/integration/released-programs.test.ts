@@ -24,6 +24,8 @@ import { CLIENT_PROGRAM as eighthClient } from '../released/0.8.0/client-program
 import { HTTP_PROGRAM as eighthHttp } from '../released/0.8.0/http-program.ts';
 import { CLIENT_PROGRAM as ninthClient } from '../released/0.9.0/client-program.ts';
 import { HTTP_PROGRAM as ninthHttp } from '../released/0.9.0/http-program.ts';
+import { CLIENT_PROGRAM as tenthClient } from '../released/0.10.0/client-program.ts';
+import { HTTP_PROGRAM as tenthHttp } from '../released/0.10.0/http-program.ts';
 import { playRedisSession } from '../released/redis-session.ts';
 import { releasedText } from '../released/releases.ts';
 import { sessionSteps } from '../released/shell-session.ts';
@@ -43,6 +45,7 @@ const PROGRAMS = [
   { release: '0.7.0', overHttp: seventhHttp, withClient: seventhClient, files: ['export.ndjson'] },
   { release: '0.8.0', overHttp: eighthHttp, withClient: eighthClient, files: ['export.ndjson'] },
   { release: '0.9.0', overHttp: ninthHttp, withClient: ninthClient, files: ['export.ndjson'] },
+  { release: '0.10.0', overHttp: tenthHttp, withClient: tenthClient, files: ['export.ndjson'] },
 ];
 
 let cluster: Cluster;

@@ -5,6 +5,7 @@ import { goOnFromOverruled, type OverruledTokens } from '../released/0.6.0/going
 import { goOnFromNullFields, type NullFieldTokens } from '../released/0.7.0/going-on.ts';
 import { goOnFromHomes } from '../released/0.8.0/going-on.ts';
 import { goOnFromWriteIds } from '../released/0.9.0/going-on.ts';
+import { goOnFromRefill } from '../released/0.10.0/going-on.ts';
 import { type Contents, contentsAt } from '../released/contents.ts';
 import { metricChanges, metricsInPlainForm } from '../released/metrics.ts';
 import { playRedisSession } from '../released/redis-session.ts';
@@ -55,6 +56,7 @@ export function itOpensStoresOf(releases: readonly Release[]): void {
         if (release === '0.7.0') await goOnFromNullFields(clients, tokens as NullFieldTokens);
         if (release === '0.8.0') await goOnFromHomes(clients, tokens as NullFieldTokens);
         if (release === '0.9.0') await goOnFromWriteIds(clients, tokens as NullFieldTokens);
+        if (release === '0.10.0') await goOnFromRefill(clients, tokens as NullFieldTokens);
         if (ports[0]) await playRedisSession(ports[0], releasedText(release, 'redis-changes.txt'));
         const metrics = await (await fetch(`${url}/metrics`)).text();
         const released = releasedText(

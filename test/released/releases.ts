@@ -12,6 +12,7 @@ export const COMMITS = {
   '0.7.0': '0425e26f',
   '0.8.0': '3b5259a1',
   '0.9.0': 'c3d4c06c',
+  '0.10.0': '777cd4b08',
 } as const;
 
 export type Release = keyof typeof COMMITS;
@@ -21,7 +22,7 @@ export const RELEASES = Object.keys(COMMITS) as readonly Release[];
 export const FIRST = '0.1.0';
 
 /** It offered all that earlier releases did, so only its directory says what was offered. */
-export const NEWEST = '0.9.0';
+export const NEWEST = '0.10.0';
 
 /** The oldest release that today's nodes talk to. */
 export const OLDEST_PEER = '0.6.0';
@@ -33,7 +34,13 @@ export const OLDEST_SERVER = '0.4.0';
 export const PEERS = RELEASES.slice(RELEASES.indexOf(OLDEST_PEER));
 
 /** The newest protocol version of each of `PEERS`. */
-const PROTOCOLS: Partial<Record<Release, number>> = { '0.6.0': 14, '0.7.0': 15, '0.8.0': 16, '0.9.0': 17 };
+const PROTOCOLS: Partial<Record<Release, number>> = {
+  '0.6.0': 14,
+  '0.7.0': 15,
+  '0.8.0': 16,
+  '0.9.0': 17,
+  '0.10.0': 17,
+};
 
 /** Whether `meridian upgrade finish` has an effect after an upgrade from this peer, and so prevents a rollback to it. */
 export function hasOlderProtocol(peer: Release): boolean {
