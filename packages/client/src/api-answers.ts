@@ -102,6 +102,8 @@ export interface HealthAnswer {
     readonly differingNodes: readonly string[];
     /** Retired stores that have not rejoined. */
     readonly retired: readonly string[];
+    /** Stores that may still have copies of keys that have moved to other stores. */
+    readonly oldCopies?: readonly string[];
   };
   /** Deleted and expired keys that are retained until these stores have seen the deletion. */
   readonly removal: {

@@ -14,6 +14,10 @@ fixtures:
   own-writes-suspected:
     note: own-writes
     json: '{"rollback":"suspected","held":[]}'
+  former-layout:
+    parsedIn: [server/src/node/store/old-copies.ts]
+    note: former-layout
+    json: '[{"name":"us","stores":[{"name":"us-1","region":"us","capacity":2,"correction":1.5,"joined":2,"zone":"a"}],"formerStores":[{"name":"us-2","region":"us","capacity":1,"left":2}]}]'
   removed:
     parsedIn: [server/src/node/store/metadata/removed-summaries.ts]
     note: removed/shop.1

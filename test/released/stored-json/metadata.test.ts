@@ -1,5 +1,6 @@
 import type { NamespaceId, NodeName, Sequence, StoreId, StoreName } from '@meridian/core/base/ids';
 import { type Loss, rollbackMarks } from '@meridian/core/cluster/definitions/loss';
+import type { PlacedRegion } from '@meridian/core/cluster/placement/layout';
 import type { SegmentName } from '@meridian/core/protocol/backup-names';
 import { END_LEASE, LEASE, type LeaseCall } from '@meridian/core/protocol/calls';
 import {
@@ -12,9 +13,11 @@ import {
 import { Upgrade } from '@meridian/server/node/cluster/upgrade';
 import { loadOwnWrites, recordOwnWrites } from '@meridian/server/node/store/bootstrap/own-writes';
 import { loadSavedChunks, type SavedNamespace, saveChunks } from '@meridian/server/node/store/chunks/saved-chunks';
+import type { NodeContext } from '@meridian/server/node/store/context';
 import { SILENT_LOG, storedKey, stub } from '@meridian/server/node/store/context.testing';
 import { isFenced, Losses } from '@meridian/server/node/store/losses/losses';
 import { type RemovalSummary, RemovedSummaries } from '@meridian/server/node/store/metadata/removed-summaries';
+import { OldCopies } from '@meridian/server/node/store/old-copies';
 import { onStore } from '@meridian/server/node/store/store.testing';
 import { SharedGrants } from '@meridian/server/node/strong/registers/leases/shared-grants';
 import { parseSalvage, SALVAGE_METADATA, type Salvage, type Store } from '@meridian/server/ports/store';
@@ -76,6 +79,20 @@ it('the evidence of a rollback is read and written', () =>
     expectNote(store, 'own-writes-suspected');
     await recordOwnWrites(store, own);
     expectNote(store, 'own-writes');
+  }));
+
+it('the layout before an offline change is read and written', () =>
+  onStore(async ({ store }) => {
+    const context = stub<NodeContext>({ bootstrap: { isBootstrappedUnder: () => true } });
+    const oldCopies = new OldCopies({ ...context, store });
+    const region = stub<PlacedRegion>({
+      name: 'us',
+      stores: [{ name: 'us-1', region: 'us', capacity: 2, correction: 1.5, joined: 2, zone: 'a' }],
+      formerStores: [{ name: 'us-2', region: 'us', capacity: 1, left: 2 }],
+    });
+    await oldCopies.recordFormerLayout([region]);
+    expectNote(store, 'former-layout');
+    expect(oldCopies.formerLayout).toEqual([region]);
   }));
 
 it('the summary of removed records is read and written', () =>

@@ -147,7 +147,7 @@ function upgradeConcerns({ upgrade, version }: Health): Concern[] {
 
 function layoutConcerns(health: Health): Concern[] {
   if (!health.layout) return [];
-  const { differingNodes, retired } = health.layout;
+  const { differingNodes, retired, oldCopies = [] } = health.layout;
   const change = healthChangeText(health);
   return [
     ...(change ? [concern('warning', `the layout is changing, ${change}`)] : []),
@@ -160,6 +160,14 @@ function layoutConcerns(health: Health): Concern[] {
         ]
       : []),
     ...(retired.length > 0 ? [concern('warning', `retired: ${retired.join(', ')}`)] : []),
+    ...(oldCopies.length > 0
+      ? [
+          concern(
+            'warning',
+            `old copies of moved keys may remain on ${oldCopies.join(', ')}; wait for their removal before an offline layout change`,
+          ),
+        ]
+      : []),
   ];
 }
 

@@ -110,6 +110,9 @@ export class MeridianNode {
     await context.upgrade.start();
     identity.start();
     await repair.corruptStore.beginBootstrap();
+    // The other stores will ask this one what it held under the layout that a changed cluster file replaces.
+    if (bootstrap.isClusterFileDisputed && context.catalog.layout.latest)
+      await context.oldCopies.recordFormerLayout(context.catalog.layout.latest.regions);
     await bootstrap.start();
     // Before its first contact with the cluster, a new store may accept writes into a namespace that the cluster has
     // replaced. `EarlyWrites` later finds and moves them by the store id that is saved here. Startup need not wait: a

@@ -56,6 +56,7 @@ type Dependencies = ProblemSources &
     | 'clock'
     | 'hashes'
     | 'lifecycle'
+    | 'oldCopies'
     | 'placement'
     | 'processLoad'
     | 'quotas'
@@ -270,7 +271,18 @@ export class Status implements StatusService {
       ...this.#sources.layoutChange(),
       differingNodes: this.#sources.layoutAgreement.differingNodes(),
       retired: layout.absentRetiredStores().map(({ store }) => store),
+      oldCopies: this.#storesWithOldCopies(),
     };
+  }
+
+  #storesWithOldCopies(): LayoutHealth['oldCopies'] {
+    const { catalog, oldCopies, peers, self } = this.#context;
+    const { layout } = catalog;
+    // No key has moved in a cluster's first layout, and an online change cleans every store at its end.
+    if ((layout.latest?.version ?? 1) === 1 || layout.isChanging) return [];
+    const others = peers.otherStores().filter(([name]) => !peers.bestNodeOfStore(name)?.isClean);
+    const stores = [...(oldCopies.isClean ? [] : [self.store]), ...others.map(([name]) => name)];
+    return stores.filter((name) => !layout.isRetiredAndAway(name)).sort();
   }
 
   /** The store's statistics. `undefined` if the store does not respond in time, such as when its database is down. */

@@ -73,6 +73,8 @@ export class Peer {
   neverBootstrappedStoreId: StoreId | undefined;
   /** Whether the peer's last ping reported that its store is being bootstrapped onto an empty disk, or after corruption. */
   lacksFormerData = false;
+  /** Whether the peer's last ping reported that its store has no old copies. */
+  isClean = false;
   /** Set while the peer's store is being bootstrapped because its disk may have been rolled back to a snapshot. */
   rollback: AnnouncedRollback | undefined;
   /**

@@ -1,6 +1,7 @@
-import { namespaceIdOf, type RecordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
+import { type NamespaceId, namespaceIdOf, type RecordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
 import { decodeBallots, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { ABSENT, type AbsentCall, type AbsentResult, absentResult } from '@meridian/core/protocol/calls';
+import type { Extras } from '@meridian/core/protocol/extra-fields';
 import { vectorFromWire, vectorToWire } from '@meridian/core/protocol/vector-entries';
 import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { decodeRecord, encodeRecord, isDeadAt } from '@meridian/core/record/codec/record-codec';
@@ -9,21 +10,31 @@ import { collectableFromMs } from '@meridian/core/replication/stored-record';
 import type { RecordWrite, UpdateDecision, UpdateView } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { RequestOptions } from '../service/request.ts';
+import { fingerprintOfRegions } from '../store/catalog/layout-fingerprint.ts';
 import type { NodeContext } from '../store/context.ts';
+import { isBootstrappingWithoutData } from '../store/health/readiness.ts';
 import { summarizeRemovedRows, untracedRemovalEntry } from '../store/metadata/removed-summaries.ts';
+import { scanNamespacePages } from '../store/rows/pages.ts';
 
 type Dependencies = Pick<
   NodeContext,
   | 'appliedSequences'
+  | 'bootstrap'
   | 'calls'
   | 'catalog'
+  | 'clock'
   | 'clusterClock'
+  | 'hashes'
   | 'incompleteStores'
   | 'localStore'
+  | 'lostKeys'
+  | 'oldCopies'
   | 'status'
   | 'store'
   | 'storeChunks'
 >;
+
+const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
 
 /**
  * A peer's report of the keys that it lacks. `claims` are its claims from before it looked the keys up, and are empty
@@ -71,11 +82,32 @@ export class AbsentRecords {
     return [id, canVouch ? vectorToWire(claims) : [], areAbsent];
   }
 
+  /**
+   * Like `onCall`, during an offline change, for keys of one namespace that this store held under the layout with this
+   * `fingerprint`. The change has reset the claims, so the summary of removed records takes their place.
+   */
+  async onCallForFormerLayout([, keys]: AbsentCall, fingerprint: number): Promise<AbsentResult> {
+    const { bootstrap, hashes, incompleteStores, localStore, oldCopies, store } = this.#context;
+    const areAbsent = (await localStore.readAllBytes(keys)).map(holdsNothing);
+    await store.shared?.refresh();
+    const { formerLayout } = oldCopies;
+    const wasComplete = formerLayout !== undefined && fingerprintOfRegions(formerLayout, hashes) === fingerprint;
+    const hasLostRows =
+      incompleteStores.includesThisStore ||
+      bootstrap.refillStartSequence !== undefined ||
+      isBootstrappingWithoutData(this.#context);
+    // Once it is bootstrapped, the store may erase the keys that it has handed over.
+    if (!wasComplete || hasLostRows || bootstrap.isBootstrapped()) return [store.id, [], areAbsent];
+    const removed = keys[0] === undefined ? undefined : localStore.removalSummaryOf(namespaceIdOf(keys[0]));
+    return [store.id, vectorToWire(new Map([...(removed?.seen ?? []), [store.id, store.sequence]])), areAbsent];
+  }
+
   /** Asks a peer which of these keys it lacks. @throws CallFailed, MeridianError */
   async queryAbsentKeys(
     { node }: Peer,
     keys: readonly RecordKey[],
     { requestId, timeoutMs }: RequestOptions,
+    extras?: Extras,
   ): Promise<Absence> {
     const [id, entries, areAbsent] = await this.#context.calls.call(
       node,
@@ -83,6 +115,7 @@ export class AbsentRecords {
       timeoutMs,
       [ABSENT, keys],
       absentResult,
+      extras,
     );
     return { id, claims: vectorFromWire(entries), keys: keys.filter((_key, at) => areAbsent[at] === true) };
   }
@@ -118,6 +151,17 @@ export class AbsentRecords {
         absent.filter((key) => removableKeys.has(key)),
         claims,
       );
+  }
+
+  /** Runs `removeIfGoneAtSources` for this store's keys in a namespace that pass `isChecked`. */
+  async removeAllGoneAtSources(
+    sources: readonly Peer[],
+    id: NamespaceId,
+    isChecked: (key: RecordKey) => boolean,
+    options: RequestOptions,
+  ): Promise<void> {
+    for await (const rows of scanNamespacePages(this.#context.store, id, PAGE, this.#context.clock))
+      await this.removeIfGoneAtSources(sources, rows.map(({ key }) => key).filter(isChecked), options);
   }
 
   /**

@@ -8,6 +8,7 @@ import type { Sequence } from '@meridian/core/base/ids';
 import { KEEP_DELETED_SECONDS_DEFAULT } from '@meridian/core/cluster/placement/namespace';
 import { REMOVED, TOMBSTONES } from '@meridian/core/protocol/calls';
 import type { CallHandlers } from '../cluster/handlers.ts';
+import type { AbsentRecords } from '../eventual/absent-records.ts';
 import type { Purge } from '../namespaces/purge.ts';
 import type { Repair } from '../repair/repair.ts';
 import type { LinkOwner } from '../replication/link-owner.ts';
@@ -22,20 +23,25 @@ import { Erasure } from './erasure.ts';
 import { ExpiryPromises } from './expiry-promises.ts';
 import { GarbageCollector } from './garbage-collector.ts';
 import { RegisterGc } from './register-gc.ts';
-import { adoptPeerRemovals, handleRemovedCall } from './removed-elsewhere.ts';
+import { adoptPeerRemovals, handleRemovedCall, removeCopiedOldRecords } from './removed-elsewhere.ts';
 import { RemovedKeys } from './removed-keys.ts';
 import { RowRetention } from './row-retention.ts';
 import { TombstoneRemovalProtocol } from './tombstone-removal-protocol.ts';
 import { WriteThrottle } from './write-throttle.ts';
 
-export { adoptPeerRemovalSummaries } from './removed-elsewhere.ts';
+export {
+  adoptPeerRemovalSummaries,
+  type Dependencies as RegisterRemovalSources,
+  removeRegistersBelowPeerFloors,
+  removeStaleGainedRegisters,
+} from './removed-elsewhere.ts';
 export type { KeyEffect } from './throttle-period.ts';
 
 type Dependencies = Pick<
   NodeContext,
   // The store, and the state that tracks which data it may be missing.
   | ('store' | 'localStore' | 'storeChunks' | 'valueCompressor')
-  | ('appliedSequences' | 'bootstrap' | 'losses' | 'lostKeys' | 'incompleteStores' | 'status')
+  | ('appliedSequences' | 'bootstrap' | 'losses' | 'lostKeys' | 'incompleteStores' | 'oldCopies' | 'status')
   // The other replicas.
   | ('self' | 'catalog' | 'peers' | 'links' | 'calls')
   // The process.
@@ -63,6 +69,7 @@ interface Collaborators {
    */
   readonly repair: Pick<Repair, 'pendingComparisons' | 'claimsOfLostStores' | 'compareInBootstrap'>;
   /** Picks the node that collects garbage, if several nodes share the store. */
+  readonly absentRecords: AbsentRecords;
   readonly linkOwner: LinkOwner;
   /** The sequence up to which all backups have copied the store. They need the later tombstones. */
   readonly backedUpTo: () => Sequence;
@@ -134,6 +141,7 @@ export function buildGc(context: Dependencies, collaborators: Collaborators, opt
         [...peers.all()].some(({ storeName }) => catalog.layout.wasRetired(storeName)) ||
         mayHaveReadRolledBackPeer(context.store);
       if (hadDataBefore || mayHaveCopiedDeleted) await repair.compareInBootstrap();
+      else await removeCopiedOldRecords(context, collaborators.absentRecords);
       // Learn what the peers have removed, so that this store does not bring those keys back.
       await adoptPeerRemovals(context, mayFinishWithout);
       // This store may replace a lost disk, on whose promise about TTLs the peers have relied.

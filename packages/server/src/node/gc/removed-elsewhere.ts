@@ -21,6 +21,7 @@ import {
   type RecordKey,
   recordKey,
   type StoreName,
+  storeNameOf,
 } from '@meridian/core/base/ids';
 import { satisfiesQuorum } from '@meridian/core/cluster/placement/quorum';
 import { decodeBallots, decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
@@ -37,20 +38,30 @@ import {
 } from '@meridian/core/protocol/calls';
 import { REMOVAL_SCOPES_SINCE } from '@meridian/core/protocol/protocol';
 import { vectorFromWire, vectorToWire } from '@meridian/core/protocol/vector-entries';
-import { EMPTY_VECTOR, meet } from '@meridian/core/record/causality/version-vector';
+import { EMPTY_VECTOR, join, meet, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { decodeScope, encodeScope, mergeRemovedWrites } from '@meridian/core/replication/removed-writes';
 import type { StoredRow } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
+import type { AbsentRecords } from '../eventual/absent-records.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
 import { isBootstrappingWithoutData } from '../store/health/readiness.ts';
+import { updateStreamPositions } from '../store/metadata/positions.ts';
 import { entriesToRaiseFloor, readNamespaceFloor } from '../store/metadata/register-floors.ts';
 import { type RemovalSummary, untracedRemovalEntry } from '../store/metadata/removed-summaries.ts';
 import { scanNamespacePages } from '../store/rows/pages.ts';
 
-type Dependencies = ClusterView &
+export type Dependencies = ClusterView &
   Pick<
     NodeContext,
-    'bootstrap' | 'calls' | 'clusterClock' | 'incompleteStores' | 'localStore' | 'losses' | 'lostKeys' | 'storeChunks'
+    | 'bootstrap'
+    | 'calls'
+    | 'clusterClock'
+    | 'incompleteStores'
+    | 'localStore'
+    | 'losses'
+    | 'lostKeys'
+    | 'oldCopies'
+    | 'storeChunks'
   >;
 
 const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
@@ -95,6 +106,26 @@ export async function adoptPeerRemovals(
 }
 
 /**
+ * A peer that is not clean may have supplied old copies of deleted keys. Removes the records that all their
+ * bootstrapped replicas lack. Such a peer is still not clean by now, because it erases a key only once the key's replicas
+ * are bootstrapped.
+ * @throws CallFailed, MeridianError; the caller must then retry
+ */
+export async function removeCopiedOldRecords(
+  { catalog, peers }: Dependencies,
+  absentRecords: AbsentRecords,
+): Promise<void> {
+  const others = peers.otherStores().flatMap(([name]) => peers.bestNodeOfStore(name) ?? []);
+  const sources = others.filter((peer) => peer.isBootstrapped && peers.isLive(peer));
+  if (sources.length === 0 || others.every(({ isClean }) => isClean)) return;
+  // Nearly all keys exist, and the first replica that has a key settles it.
+  sources.sort((one, other) => (one.rttMs ?? 0) - (other.rttMs ?? 0));
+  const options = { requestId: 'fill', level: 'eventual', timeoutMs: TIMEOUT_MS } as const;
+  for (const { id, mode } of catalog.retainedNamespaces())
+    if (mode === 'eventual') await absentRecords.removeAllGoneAtSources(sources, id, () => true, options);
+}
+
+/**
  * Fetches the peers' floors and vectors of removed records for the namespaces `ids`, and saves them on disk.
  * Peers that are still bootstrapping are asked too, because after a change to the cluster file all stores bootstrap
  * simultaneously. `mayFinishWithout` returns whether it is safe to continue without the unreachable peers.
@@ -124,6 +155,13 @@ export async function adoptPeerRemovalSummaries(
   const responses = await Promise.all(
     nodesToAsk.map((node) => calls.call(node, 'fill', TIMEOUT_MS, call, scopedRemovedResult)),
   );
+  if (unreachable.length === 0 && context.oldCopies.isCopyingForOfflineChange) {
+    const ofPeers = responses.flatMap(([, removed]) => removed.map(([, seen]) => vectorFromWire(seen)));
+    await claimRemovedWrites(context, [
+      ...ofPeers,
+      ...ids.flatMap((id) => localStore.removalSummaryOf(id)?.seen ?? []),
+    ]);
+  }
   await store.update([], (view) => {
     const metadata = new Map<string, string>();
     const removedByNamespace = new Map<NamespaceId, RemovalSummary>();
@@ -147,6 +185,21 @@ export async function adoptPeerRemovalSummaries(
       metadata.set(name, text);
     return { writes: [], metadataEntries: metadata, result: undefined };
   });
+}
+
+/**
+ * An offline change resets the claims of all stores, and no stream rebuilds those about ids that are gone. Without them,
+ * a deleted value of such an id would count as new when a snapshot brings it back. The summaries of `removed` records
+ * tell how far the stores had merged each id, and this store has now read all stores. A store that is named in a loss is
+ * left out, because it may return with writes that no other store ever had.
+ */
+function claimRemovedWrites({ losses, store }: Dependencies, removed: readonly VersionVector[]): Promise<void> {
+  const lostStores = losses.known.flatMap(({ stores }) => stores);
+  return updateStreamPositions(store, (view) =>
+    [...removed.reduce(join, EMPTY_VECTOR)]
+      .filter(([id]) => id !== store.id && !view.position(id) && !lostStores.includes(storeNameOf(id)))
+      .map(([id, sequence]) => [id, { cursor: sequence, applied: sequence, isFilled: true }]),
+  );
 }
 
 /**
@@ -177,8 +230,6 @@ async function removeStaleRegisters(context: Dependencies, id: NamespaceId): Pro
   // keys.
   if (lostKeys.isUnrecoverable(recordKey(id, ''), endOfNamespace(id))) return;
   for await (const page of scanNamespacePages(store, id, PAGE)) {
-    // True for a tombstone too. A register without an accepted value holds only a Paxos promise.
-    const hasValue = ({ record }: StoredRow) => decodeBallots(record).accepted !== undefined;
     // A *refill* is a bootstrap of a store that lost some rows but missed no delete. The values that the store had
     // before the refill are therefore current, and may be the only copy.
     const isCurrent = (row: StoredRow) => row.sequence <= (context.bootstrap.refillStartSequence ?? 0) && hasValue(row);
@@ -199,6 +250,46 @@ async function removeStaleRegisters(context: Dependencies, id: NamespaceId): Pro
     const probablyRemoved = await filterBelowPeerFloors(context, id, suspects, absentFrom);
     if (probablyRemoved.length > 0) await removeAndRecordLoss(context, id, probablyRemoved, absentFrom);
   }
+}
+
+/**
+ * The same check for the keys that this store gains in the phase `copying`, whose number is `epoch`. Until the store had
+ * adopted the floors, it merged any register of such a key. It votes on these keys only in later phases.
+ */
+export async function removeStaleGainedRegisters(
+  context: Dependencies,
+  id: NamespaceId,
+  isGained: (key: RecordKey) => boolean,
+  epoch: number,
+): Promise<void> {
+  const { catalog, store } = context;
+  if (readNamespaceFloor(store, id).round === 0) return;
+  for await (const page of scanNamespacePages(store, id, PAGE)) {
+    const rows = page.filter((row) => isGained(row.key) && hasValue(row));
+    const absentFrom = await askWhichStoresLackKeys(
+      context,
+      rows.map(({ key }) => key),
+    );
+    const removable = rows.filter(({ key }) => isRemovedByPeers(context, key, absentFrom.get(key)));
+    if (removable.length > 0) await removeRegisters(context, id, removable, () => catalog.layout.epoch !== epoch);
+  }
+}
+
+/** During a bootstrap: removes the registers that some stores lack, and that those stores can have garbage-collected. */
+export async function removeRegistersBelowPeerFloors(
+  context: Dependencies,
+  id: NamespaceId,
+  rows: readonly StoredRow[],
+  absentFrom: ReadonlyMap<RecordKey, ReadonlySet<StoreName>>,
+): Promise<void> {
+  const absent = rows.filter((row) => absentFrom.get(row.key)?.size && hasValue(row));
+  const removable = await filterBelowPeerFloors(context, id, absent, absentFrom);
+  if (removable.length > 0) await removeRegisters(context, id, removable);
+}
+
+/** True for a tombstone too. A register without an accepted value holds only a Paxos promise. */
+function hasValue({ record }: StoredRow): boolean {
+  return isRegisterBytes(record) && decodeBallots(record).accepted !== undefined;
 }
 
 /**
@@ -256,13 +347,18 @@ async function removeAndRecordLoss(
   await removeRegisters(context, id, rows);
 }
 
-async function removeRegisters(context: Dependencies, id: NamespaceId, removable: readonly StoredRow[]): Promise<void> {
-  const { bootstrap, store, localStore, storeChunks, clusterClock } = context;
+async function removeRegisters(
+  context: Dependencies,
+  id: NamespaceId,
+  removable: readonly StoredRow[],
+  mayHaveVoted: () => boolean = context.bootstrap.isBootstrapped,
+): Promise<void> {
+  const { store, localStore, storeChunks, clusterClock } = context;
   const keys = removable.map(({ key }) => key);
   await store.update(keys, (view) => {
-    // Another node of a shared store may have finished the bootstrap. The store has accepted values since, which its
-    // peers may still lack.
-    if (bootstrap.isBootstrapped()) return { writes: [], result: undefined };
+    // The phase may be over, or another node of a shared store may have finished the bootstrap. The store has accepted
+    // values since, which its peers may still lack.
+    if (mayHaveVoted()) return { writes: [], result: undefined };
     const unchanged = removable.filter(({ record }, at) => {
       const currentBytes = view.record(at);
       return currentBytes !== undefined && sameBytes(currentBytes, record);
@@ -295,7 +391,9 @@ async function askWhichStoresLackKeys(
   const absentFrom = new Map<RecordKey, Set<StoreName>>(keys.map((key) => [key, new Set()]));
   for (const [name] of peers.otherStores()) {
     const peer = peers.bestNodeOfStore(name);
-    const sharedKeys = keys.filter((key) => absentFrom.has(key) && catalog.isHeldBy(name, key));
+    // A store that is only gaining a key has no say. It confirms no absence, and may have a stale register itself.
+    const isReplica = (key: RecordKey): boolean => catalog.replicas(key).some(({ store }) => store === name);
+    const sharedKeys = keys.filter((key) => absentFrom.has(key) && isReplica(key));
     if (!peer?.isBootstrapped || !peers.isStoreServing(name) || sharedKeys.length === 0) continue;
     const [id, claims, areAbsent] = await calls.call(
       peer.node,

@@ -25,6 +25,7 @@ export type StateSources = ProblemSources &
     | 'catalog'
     | 'clock'
     | 'layoutFingerprint'
+    | 'oldCopies'
     | 'self'
     | 'unstreamedDifferences'
     | 'upgrade'
@@ -84,6 +85,7 @@ export function buildOwnStateFields(
     // The store is being bootstrapped because its disk was, or may have been, rolled back to a snapshot.
     ...(rollback ? [[EXTRA.rollback, rollback] as const] : []),
     ...(isBackWithNewDisk ? [[EXTRA.neverBootstrapped, true] as const] : []),
+    ...(context.oldCopies.isClean ? [[EXTRA.isClean, true] as const] : []),
   ];
   // The *epoch* is the version of the agreed layout, or 0 if there is none. Each phase of a layout change raises it.
   if (catalog.layout.epoch === 0) return commonFields;

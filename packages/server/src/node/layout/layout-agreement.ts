@@ -7,14 +7,13 @@ import {
   type LayoutDefinition,
 } from '@meridian/core/cluster/definitions/layout-definition';
 import { majoritySize } from '@meridian/core/cluster/placement/by-distance';
-import { layoutFingerprint, type PlacedRegion } from '@meridian/core/cluster/placement/layout';
-import type { Hashes } from '../../ports/hash.ts';
 import type { DefaultNamespace } from '../namespaces/default-namespace.ts';
 import type { DefinitionRegisters } from '../namespaces/definition-registers.ts';
 import { startRequest } from '../runtime/deadline.ts';
 import { Job, type PassResult } from '../runtime/job.ts';
 import { pollUntil } from '../runtime/timing.ts';
 import type { RequestOptions } from '../service/request.ts';
+import { fingerprintOfRegions } from '../store/catalog/layout-fingerprint.ts';
 import type { NodeContext } from '../store/context.ts';
 
 type Dependencies = Pick<
@@ -28,20 +27,6 @@ const AGREE_AGAIN_MS = 5_000;
 const LAYOUT_EXCHANGE_MS_MAX = 2_000;
 /** How long the cluster file may differ from the agreed layout before that is logged. After a start, the nodes need time to agree. */
 const DIFFERENCE_UNREPORTED_MS = 10_000;
-
-/** Caches the fingerprint of each list of regions, because the same fingerprints are needed on every tick. */
-const fingerprints = new WeakMap<readonly PlacedRegion[], number>();
-
-/**
- * A 32-bit hash of the way in which these regions place keys. The same hash of a node's cluster file is called
- * `fileFingerprint` below. For this node, it is `Dependencies.layoutFingerprint`.
- */
-export function fingerprintOfRegions(regions: readonly PlacedRegion[], hashes: Hashes): number {
-  const fingerprint =
-    fingerprints.get(regions) ?? Number(BigInt.asUintN(32, hashes.text(layoutFingerprint({ regions }))));
-  fingerprints.set(regions, fingerprint);
-  return fingerprint;
-}
 
 /**
  * Maintains the layout that the nodes have agreed on by consensus. Proposes the cluster file's layout as

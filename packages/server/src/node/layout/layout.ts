@@ -22,6 +22,8 @@ import type { Strong } from '../strong/strong.ts';
 import { clusterIdJob } from './cluster-id.ts';
 import { LayoutAgreement } from './layout-agreement.ts';
 import { buildClusterFileChecks, type ClusterFileChecks } from './offline-change.ts';
+import { OfflineHandover } from './offline-handover.ts';
+import { oldCopyRemovalJob } from './old-copy-removal.ts';
 import { CatchUpBarrier } from './rebalance/catch-up-barrier.ts';
 import { deleteMovedRows } from './rebalance/cleaning.ts';
 import { copiedHere } from './rebalance/copied-data.ts';
@@ -55,6 +57,7 @@ type Dependencies = Pick<
       | 'localStore'
       | 'losses'
       | 'lostKeys'
+      | 'oldCopies'
       | 'store'
       | 'storeChunks'
     )
@@ -97,7 +100,16 @@ export interface LayoutManager extends ClusterFileChecks {
    */
   readonly tasks: Readonly<
     Record<
-      'leftoverBytes' | 'agreement' | 'clusterId' | 'storeReturn' | 'news' | 'connections' | 'rebalancing' | 'phases',
+      | 'leftoverBytes'
+      | 'handover'
+      | 'oldCopies'
+      | 'agreement'
+      | 'clusterId'
+      | 'storeReturn'
+      | 'news'
+      | 'connections'
+      | 'rebalancing'
+      | 'phases',
       BackgroundTask
     >
   >;
@@ -105,7 +117,7 @@ export interface LayoutManager extends ClusterFileChecks {
 
 export function buildLayout(context: Dependencies, collaborators: Collaborators): LayoutManager {
   const { bootstrap, catalog, lifecycle, log, peers, self, storeChunks } = context;
-  const { placement, definitions } = collaborators;
+  const { placement, definitions, absentRecords } = collaborators;
   const { proposer, learner, unfinishedProposals, grants, knownStores } = collaborators.strong;
   const { sender, receiver, identity, linkOwner } = collaborators.replication;
   const agreement = new LayoutAgreement(
@@ -117,11 +129,13 @@ export function buildLayout(context: Dependencies, collaborators: Collaborators)
   const followAllAgain = () => receiver.followAllAgain();
   const returnedStore = new ReturnedStore(context, { identity, agreement, linkOwner, followAllAgain });
   const caughtUp = new CatchUpBarrier(context);
-  const gainedKeys = new GainedKeys(context, collaborators.absentRecords);
+  const gainedKeys = new GainedKeys(context, absentRecords);
   const leftoverBytes = new LeftoverBytes(context);
   const changes = new LayoutChanges(context, agreement);
   const propagation = new LayoutPropagation(context);
   const connections = new LayoutConnections(context, collaborators.transport, propagation);
+  const handover = new OfflineHandover(context, { absentRecords, linkOwner, propagation, followAllAgain });
+  const clean = () => context.oldCopies.cleanWith(() => deleteMovedRows(context, leftoverBytes));
   const storeSteps = new StorePhaseRunner(context, {
     linkOwner,
     identity,
@@ -147,7 +161,7 @@ export function buildLayout(context: Dependencies, collaborators: Collaborators)
       },
       switched: ({ epoch }) => Promise.resolve(caughtUp.isCaughtUpSince(epoch) && unfinishedProposals.hasHandedOver),
       cleaning: async () => {
-        await deleteMovedRows(context, leftoverBytes);
+        await clean();
         return true;
       },
     },
@@ -183,6 +197,8 @@ export function buildLayout(context: Dependencies, collaborators: Collaborators)
     },
     tasks: {
       leftoverBytes: leftoverBytes.job,
+      handover: handover.job,
+      oldCopies: oldCopyRemovalJob(context, linkOwner, clean),
       agreement: agreement.job,
       clusterId: clusterIdJob(context, agreement),
       storeReturn: returnedStore.job,

@@ -7,13 +7,13 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { recordKey, type StoreName } from '@meridian/core/base/ids';
 import { isSameLayout } from '@meridian/core/cluster/definitions/layout-definition';
-import { hasReplicas } from '@meridian/core/cluster/placement/layout';
+import { hasReplicas, type PlacedRegion } from '@meridian/core/cluster/placement/layout';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { ALL_PARTITIONS } from '@meridian/core/cluster/placement/partition';
 import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
 import { CLUSTER_ENTRY } from '../cluster/membership.ts';
+import { fingerprintOfRegions } from '../store/catalog/layout-fingerprint.ts';
 import type { NodeContext } from '../store/context.ts';
-import { fingerprintOfRegions } from './layout-agreement.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'hashes' | 'log' | 'losses' | 'placement' | 'store'>;
 
@@ -98,7 +98,15 @@ async function recordStrandedKeys(context: Dependencies): Promise<void> {
 function placementBeingReplaced({ catalog, hashes, placement }: Dependencies): PlacementTable | undefined {
   const { latest } = catalog.layout;
   if (!latest || latest.running || isSameLayout(placement.layout, latest)) return undefined;
-  const regions = latest.regions.map((region) => ({ ...region, latitude: 0, longitude: 0, nodes: [] }));
+  return placementTableOf({ hashes, placement }, latest.regions);
+}
+
+/** The placement of keys under an agreed layout, which lists no nodes. */
+export function placementTableOf(
+  { hashes, placement }: Pick<Dependencies, 'hashes' | 'placement'>,
+  placedRegions: readonly PlacedRegion[],
+): PlacementTable {
+  const regions = placedRegions.map((region) => ({ ...region, latitude: 0, longitude: 0, nodes: [] }));
   return new PlacementTable({ ...placement.layout, regions }, hashes.text);
 }
 

@@ -36,6 +36,7 @@ import type { IncompleteStores } from './losses/incomplete-stores.ts';
 import type { Losses } from './losses/losses.ts';
 import type { LostKeys } from './losses/lost-keys.ts';
 import type { MissedDeletes } from './losses/missed-deletes.ts';
+import type { OldCopies } from './old-copies.ts';
 import type { ValueCompressor } from './writes/value-compressor.ts';
 
 /** This node's name, region and store. */
@@ -107,6 +108,8 @@ export interface NodeContext {
   readonly incompleteStores: IncompleteStores;
   /** Tracks whether this store may still hold values that were deleted elsewhere. */
   readonly missedDeletes: MissedDeletes;
+  /** Tracks whether this store may have rows of keys that it no longer holds. */
+  readonly oldCopies: OldCopies;
   readonly valueCompressor: ValueCompressor;
   readonly catalog: Catalog;
   /** Digests, key counts and sizes of the store's key ranges, for anti-entropy repair and for quotas. */

@@ -81,6 +81,8 @@ export function backgroundTasks(components: NodeComponents): readonly Background
     layout.tasks.connections, // Disconnects from nodes that have left.
     layout.tasks.rebalancing, // Does this store's share of rebalancing in a layout change.
     layout.tasks.phases, // Starts the next phase of a layout change.
+    layout.tasks.handover, // Checks this store's rows before an offline change copies them.
+    layout.tasks.oldCopies, // Erases the rows of keys that this store no longer holds.
 
     // Replication.
     { onTick: () => replication.identity.onTick() }, // Writes the metadata that detects a rolled-back disk.

@@ -150,11 +150,9 @@ export class LocalPages {
 
   async #read(range: PageRange, kind: PageKind): Promise<Pick<ListingPage, 'rows' | 'nextEdge' | 'omittedWrites'>> {
     const { store, catalog, clusterClock } = this.#context;
-    // After a layout change, this store may still have rows of keys that it does not serve. At epoch 0, no layout has
-    // been agreed yet, so none has changed.
+    // After a layout change, this store may still have rows of keys that it does not serve.
     const isVisible = (key: RecordKey) =>
-      kind === 'for comparison' ||
-      (!isIdempotencyRecordKey(key) && (catalog.layout.epoch === 0 || catalog.isReplicaHere(key)));
+      kind === 'for comparison' || (!isIdempotencyRecordKey(key) && catalog.isReplicaHere(key));
     const toListedRow = ({ key, record }: StoredRow) => [key, this.#view.visibleBytes(key, record)] as const;
     if (kind !== 'without deleted') {
       const { rows, isComplete } = await store.scan(range.from, range.to, range);

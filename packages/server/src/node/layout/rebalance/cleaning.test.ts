@@ -21,7 +21,12 @@ it('rests between pages, so that requests are served in a large store', async ()
   let nowMs = 0;
   const context = {
     self: { region: 'us' },
-    catalog: { retainedNamespaces: () => [{ id: 'default.1', placement: 'all' }], isHeldHere: () => true, layout: {} },
+    catalog: {
+      retainedNamespaces: () => [{ id: 'default.1', placement: 'all' }],
+      isHeldHere: () => true,
+      isPartitionHeldBy: () => false,
+      layout: {},
+    },
     store: {
       scan: async () => {
         nowMs += 7;
@@ -63,9 +68,14 @@ it('also deletes a register that changes just before it is deleted', async () =>
     self: { region: 'us', store: 'us-1' },
     catalog: {
       retainedNamespaces: () => [{ id: 'default.1', placement: 'all' }],
+      replicas: () => [{ store: 'us-2' }],
       isHeldHere: () => false,
-      layout: {},
+      isHeldBy: () => true,
+      isPartitionHeldBy: () => false,
+      layout: { isRetiredAndAway: () => false },
     },
+    peers: { bestNodeOfStore: () => ({ isBootstrapped: true }), isLive: () => true },
+    incompleteStores: { has: () => false },
     store,
     storeChunks: { onRemoved: () => {} },
     clock: { monotonicMs: () => 0, timer: (_ms: number, done: () => void) => void setImmediate(done) },
@@ -81,6 +91,7 @@ describe('a record that has moved from us-1 to eu-1', () => {
     isLive: true,
     isBootstrapped: true,
     isRetired: false,
+    isIncomplete: false,
     isFull: false,
     copy: record,
     placement: { us: 1, eu: 1 },
@@ -93,10 +104,11 @@ describe('a record that has moved from us-1 to eu-1', () => {
     ['stays if eu-1 cannot take it', { copy: Uint8Array.of(0, 2), isFull: true }, ['STORE_FULL']],
     ['stays if eu-1 is down', { isLive: false }, ['REPLICA_UNAVAILABLE']],
     ['stays if eu-1 is being bootstrapped', { isBootstrapped: false }, ['REPLICA_UNAVAILABLE']],
+    ['stays if eu-1 has lost rows', { isIncomplete: true }, ['REPLICA_UNAVAILABLE']],
     ['stays if eu-1 is retired', { isRetired: true }, ['REPLICA_UNAVAILABLE']],
   ])('%s', (_title, changes, expected) =>
     onStore(async ({ store, clock }) => {
-      const { isLive, isBootstrapped, isRetired, isFull, copy, placement } = { ...USUAL, ...changes };
+      const { isLive, isBootstrapped, isRetired, isIncomplete, isFull, copy, placement } = { ...USUAL, ...changes };
       const events: string[] = [];
       const call = async (_node: string, _id: string, _timeout: unknown, [kind]: readonly unknown[]) => {
         if (kind === SCAN) return ['eu-1.a', [[key, fingerprintOf(copy, xxh3Hashes)]], true];
@@ -111,6 +123,7 @@ describe('a record that has moved from us-1 to eu-1', () => {
           replicas: () => [{ store: 'eu-1' }],
           isHeldHere: () => false,
           isHeldBy: () => true,
+          isPartitionHeldBy: () => false,
           layout: {
             isRetiredAndAway: () => isRetired,
             latest: { running: { after: layoutOf({ us: 2, eu: 1 }).regions } },
@@ -119,6 +132,7 @@ describe('a record that has moved from us-1 to eu-1', () => {
         peers: { bestNodeOfStore: () => ({ storeName: 'eu-1', region: 'eu', isBootstrapped }), isLive: () => isLive },
         store: Object.assign(store, { eraseRemoved: async () => events.push('erased') }),
         storeChunks: { onRemoved: () => {} },
+        incompleteStores: { has: () => isIncomplete },
         calls: { call },
         clock,
         hashes: xxh3Hashes,

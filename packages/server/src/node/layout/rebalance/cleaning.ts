@@ -1,8 +1,9 @@
-// The `cleaning` phase of a layout change: deletes the rows that have moved to other stores.
+// Deletes the rows that have moved to other stores, in the phase `cleaning` or after a bootstrap.
 
 import { sameBytes } from '@meridian/core/base/bytes';
 import { MeridianError } from '@meridian/core/base/errors';
 import type { NamespaceId, StoreName } from '@meridian/core/base/ids';
+import { filterByAnyPartition } from '@meridian/core/cluster/placement/by-placement';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { descends, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { decodeRowAsRecord, isReadable } from '@meridian/core/replication/stored-record';
@@ -18,7 +19,7 @@ import { scanPeerFingerprints } from './fingerprints.ts';
 import type { LeftoverBytes } from './leftover-bytes.ts';
 import { requireLivePeers } from './reachable-stores.ts';
 
-type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'hashes' | 'storeChunks'>;
+type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'hashes' | 'incompleteStores' | 'storeChunks'>;
 
 const PAGE = { rowsMax: 2_000, bytesMax: 4 * 1024 * 1024 };
 const CONCURRENT_NAMESPACES = 4;
@@ -31,21 +32,25 @@ type Row = Pick<StoredRow, 'key' | 'record'>;
 
 /**
  * Deletes the rows for which this store is no longer a replica, including leftovers of earlier layouts. A record is deleted only after each
- * new replica is known to have it, or has been sent it.
+ * new replica is known to have it, or has been sent it. Namespaces that the store holds completely are not read.
  * @throws REPLICA_UNAVAILABLE, CallFailed; the caller must then retry
  */
 export async function deleteMovedRows(context: Dependencies, leftoverBytes: LeftoverBytes): Promise<void> {
   const { catalog, self } = context;
   // `running.after` lists the regions of the new layout.
-  const staysInCluster = catalog.layout.latest?.running?.after.some(({ stores }) =>
-    stores.some(({ name }) => name === self.store),
+  const isLeaving = catalog.layout.latest?.running?.after.every(({ stores }) =>
+    stores.every(({ name }) => name !== self.store),
   );
   // A deleted row leaves its bytes in the store's files. `leftoverBytes.markErasureDue` records that they must be
   // erased too, and `leftoverBytes.eraseIfDue` erases them.
   // A store that leaves the cluster always erases its data.
-  if (!staysInCluster) await leftoverBytes.markErasureDue();
+  if (isLeaving) await leftoverBytes.markErasureDue();
   // The retained namespaces are the live ones, and dropped ones that can still be restored.
-  await inParallel(catalog.retainedNamespaces(), CONCURRENT_NAMESPACES, ({ id, placement }) =>
+  const namespaces = filterByAnyPartition(
+    catalog.retainedNamespaces(),
+    (namespace, partition) => !catalog.isPartitionHeldBy(self.store, namespace, partition),
+  );
+  await inParallel(namespaces, CONCURRENT_NAMESPACES, ({ id, placement }) =>
     cleanNamespace(context, id, replicasPerRegion({ placement }, self.region) > 0 ? undefined : leftoverBytes),
   );
   await leftoverBytes.eraseIfDue();
@@ -65,8 +70,9 @@ async function cleanNamespace(context: Dependencies, id: NamespaceId, leftoverBy
 async function cleanPage(context: Dependencies, rows: readonly Row[], leftoverBytes?: LeftoverBytes): Promise<void> {
   let remainingRows: readonly Row[] = rows.filter(({ key }) => !context.catalog.isHeldHere(key));
   while (remainingRows.length > 0) {
-    // Check only ordinary records with the new replicas. Paxos registers need no check, because the earlier phase `rewriting` has already
-    // proposed their values to the new replicas.
+    requireReplicas(context, remainingRows);
+    // Only ordinary records are checked one by one. A register has reached its bootstrapped replicas in the phase
+    // `rewriting`, or by their bootstrap.
     const records = remainingRows.filter(({ record }) => !isRegisterBytes(record));
     if (records.length > 0) await confirm(context, records);
     await leftoverBytes?.markErasureDue();
@@ -74,9 +80,13 @@ async function cleanPage(context: Dependencies, rows: readonly Row[], leftoverBy
   }
 }
 
-/** Makes sure that every new replica of these rows has them, unless that replica is retired (declared lost). */
-async function confirm(context: Dependencies, rows: readonly Row[]): Promise<void> {
-  const { catalog, self } = context;
+/**
+ * Returns the replicas of these rows that are not retired. Each must be bootstrapped and have lost no rows, because the
+ * rows here may otherwise be the last copies.
+ * @throws REPLICA_UNAVAILABLE
+ */
+function requireReplicas(context: Dependencies, rows: readonly Row[]): readonly Peer[] {
+  const { catalog, incompleteStores } = context;
   const stores = new Set<StoreName>(rows.flatMap(({ key }) => catalog.replicas(key).map(({ store }) => store)));
   const peers = requireLivePeers(context, stores);
   if (!rows.every(({ key }) => peers.some(({ storeName }) => catalog.isHeldBy(storeName, key))))
@@ -84,6 +94,19 @@ async function confirm(context: Dependencies, rows: readonly Row[]): Promise<voi
       'REPLICA_UNAVAILABLE',
       'Some keys cannot be moved, because all their destination stores were retired. This store keeps the keys until one of those stores is back.',
     );
+  const incomplete = peers.find(({ storeId }) => incompleteStores.has(storeId))?.storeName;
+  if (incomplete)
+    throw new MeridianError(
+      'REPLICA_UNAVAILABLE',
+      `The store ${incomplete} has lost rows, so this store keeps its copies of the keys that have moved there. See "meridian status".`,
+    );
+  return peers;
+}
+
+/** Makes sure that every new replica of these rows has them, unless that replica is retired (declared lost). */
+async function confirm(context: Dependencies, rows: readonly Row[]): Promise<void> {
+  const { catalog, self } = context;
+  const peers = requireReplicas(context, rows);
   const peersInRegion = peers.filter(({ region }) => region === self.region);
   // Replicas in this region are always asked whether they have a row. A replica in another region is skipped if the row
   // also has a replica in this region, and the remote replica's claims cover the row's version vector. That saves a

@@ -9,7 +9,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { xxh3Hashes } from '../../../adapters/system/xxh3-hashes.ts';
 import type { AbsentRecords } from '../../eventual/absent-records.ts';
 import { replicasOn } from '../../store/catalog/replicas.testing.ts';
-import { putRow, storedKey, stub } from '../../store/context.testing.ts';
+import { storedKey, stub } from '../../store/context.testing.ts';
 import type { NodeContext } from '../../store/context.ts';
 import { updateStreamPositions } from '../../store/metadata/positions.ts';
 import { readFloorForKey } from '../../store/metadata/register-floors.ts';
@@ -20,9 +20,9 @@ const KEY = storedKey('cart');
 const BYTES = encodeRecord(record([sibling(dot('eu.a', 1), 1)]));
 
 /** A store that gains a key from eu, while ap is retired. */
-function gaining({ store, clock }: StoreAlone, { phase = 'copying', isCancelled = false, mode = 'eventual' } = {}) {
+function gaining({ store, clock }: StoreAlone, { phase = 'copying', isCancelled = false } = {}) {
   const running = stub<RunningLayout>({ epoch: 2, since: 1, phase, isCancelled });
-  const namespace = { id: namespaceIdOf(KEY), mode, partitionBy: 'key' };
+  const namespace = { id: namespaceIdOf(KEY), mode: 'eventual', partitionBy: 'key' };
   const eu = {
     storeName: 'eu',
     isBootstrapped: true,
@@ -36,9 +36,10 @@ function gaining({ store, clock }: StoreAlone, { phase = 'copying', isCancelled 
     absentRetiredStores: vi.fn().mockReturnValue(['ap']),
     isRetiredAndAway: (name: string) => name === 'ap',
   };
-  const [merge, removeIfGoneAtSources] = [vi.fn(), vi.fn()];
+  const merge = vi.fn();
   const context = stub<NodeContext>({
     self: { store: 'us' },
+    oldCopies: {},
     bootstrap: { isBootstrapped: () => true },
     localStore: {
       merge,
@@ -68,13 +69,12 @@ function gaining({ store, clock }: StoreAlone, { phase = 'copying', isCancelled 
   });
   const arrivals = new GainedKeys(
     { ...context, store, clock, hashes: xxh3Hashes },
-    stub<AbsentRecords>({ removeIfGoneAtSources }),
+    stub<AbsentRecords>({ removeAllGoneAtSources: async () => {} }),
   );
   return {
     eu,
     layout,
     merge,
-    removeIfGoneAtSources: removeIfGoneAtSources,
     copy: () => arrivals.copy(running),
     mayLack: () => arrivals.mayLack(KEY),
   };
@@ -124,16 +124,4 @@ describe('a store that gains keys', () => {
         [4, 9, 9].map((at) => ({ cursor: at, applied: at })),
       );
     }));
-
-  it.each([
-    [{}, 1],
-    [{ mode: 'strong' }, 0],
-  ])('takes only records for removed: %j', (situation, times) =>
-    onStore(async (alone) => {
-      const { copy, removeIfGoneAtSources } = gaining(alone, situation);
-      await putRow(alone.store, KEY, BYTES);
-      await copy();
-      expect(removeIfGoneAtSources).toHaveBeenCalledTimes(times);
-    }),
-  );
 });

@@ -33,13 +33,13 @@ import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
 import { sequenceIn, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { Peer } from '../../cluster/peer.ts';
 import type { AbsentRecords } from '../../eventual/absent-records.ts';
-import { adoptPeerRemovalSummaries } from '../../gc/gc.ts';
+import { adoptPeerRemovalSummaries, removeStaleGainedRegisters } from '../../gc/gc.ts';
 import { reduceToChosenValue } from '../../namespaces/chosen-rows.ts';
 import { inParallel } from '../../runtime/timing.ts';
 import type { Clocks, ClusterView, NodeContext } from '../../store/context.ts';
 import { updateStreamPositions } from '../../store/metadata/positions.ts';
 import { fingerprintOf } from '../../store/rows/fingerprint.ts';
-import { scanNamespacePages, smallestKeyAfter } from '../../store/rows/pages.ts';
+import { smallestKeyAfter } from '../../store/rows/pages.ts';
 import { recordCopied } from './copied-data.ts';
 import { type Fingerprints, scanPeerFingerprints } from './fingerprints.ts';
 import { requireLivePeers } from './reachable-stores.ts';
@@ -49,10 +49,17 @@ type Dependencies = ClusterView &
   Clocks &
   Pick<
     NodeContext,
-    'calls' | 'bootstrap' | 'hashes' | 'incompleteStores' | 'localStore' | 'losses' | 'lostKeys' | 'storeChunks'
+    | 'calls'
+    | 'bootstrap'
+    | 'hashes'
+    | 'incompleteStores'
+    | 'localStore'
+    | 'losses'
+    | 'lostKeys'
+    | 'oldCopies'
+    | 'storeChunks'
   >;
 
-const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
 const OPTIONS = { requestId: 'layout', level: 'eventual', timeoutMs: 10_000 } as const;
 /** How many namespaces are copied concurrently. Even an empty namespace takes a round trip. */
 const CONCURRENT_NAMESPACES = 16;
@@ -161,11 +168,14 @@ export class GainedKeys {
       if (catalog.layout.epoch !== epoch) return false;
       await store.setMetadataEntry(METADATA_NAME, String(since));
     }
-    // Remove the copied records that the sources have since garbage-collected. This is safe only now that this store's
+    // Remove the rows that the sources have garbage-collected: old copies here, or what a returning store has sent. This is safe only now that this store's
     // claims cover the gained keys. A late message with a removed value is then dropped as already seen, and cannot
     // resurrect the value.
-    await inParallel(this.#namespacesWithGainedKeys(), CONCURRENT_NAMESPACES, ({ id }) =>
-      this.#removeDeleted(sources, id),
+    const isGained = (key: RecordKey): boolean => this.#isGained(key);
+    await inParallel(this.#namespacesWithGainedKeys(), CONCURRENT_NAMESPACES, ({ id, mode }) =>
+      mode === 'strong'
+        ? removeStaleGainedRegisters(this.#context, id, isGained, epoch)
+        : this.#absentRecords.removeAllGoneAtSources(sources, id, isGained, OPTIONS),
     );
     return true;
   }
@@ -249,16 +259,6 @@ export class GainedKeys {
     // store serve them as absent until it had read them through consensus.
     const skipsTombstoneCheck = !keys.some(isInCatalog);
     await localStore.merge(chosen, /* areLost */ false, skipsTombstoneCheck);
-  }
-
-  async #removeDeleted(sources: readonly Peer[], id: NamespaceId): Promise<void> {
-    const { store, catalog, clock } = this.#context;
-    const namespace = catalog.byId(id);
-    if (!namespace || namespace === 'dropped' || namespace.mode === 'strong') return;
-    for await (const rows of scanNamespacePages(store, id, PAGE, clock)) {
-      const gained = rows.map(({ key }) => key).filter((key) => this.#isGained(key));
-      await this.#absentRecords.removeIfGoneAtSources(sources, gained, OPTIONS);
-    }
   }
 }
 

@@ -5,9 +5,9 @@ import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
 import { reduceToChosenValue } from '../../namespaces/chosen-rows.ts';
 import { PING_MS } from '../../runtime/limits.ts';
 import { inBackground } from '../../runtime/timing.ts';
+import { fingerprintOfRegions } from '../../store/catalog/layout-fingerprint.ts';
 import type { NodeContext } from '../../store/context.ts';
 import { sendRows } from '../../store/rows/send-rows.ts';
-import { fingerprintOfRegions } from '../layout-agreement.ts';
 
 type Dependencies = Pick<
   NodeContext,
@@ -101,6 +101,11 @@ export class LayoutPropagation {
     // The layout is stored in a Paxos register. Send only its chosen value, without this store's voting state.
     const row = bytes && reduceToChosenValue({ key: LAYOUT_KEY, bytes });
     if (row) await sendRows(calls, node, [row], options);
+  }
+
+  /** When this resolves, both nodes know the newer of their layouts. @throws CallFailed, MeridianError */
+  async exchangeLayoutWith(node: NodeName): Promise<void> {
+    await Promise.all([this.#send(node), this.fetchLayoutFrom(node, CALL_TIMEOUT_MS)]);
   }
 
   /** Fetches the layout from a node that is in a later phase than this one. */

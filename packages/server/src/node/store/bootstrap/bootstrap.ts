@@ -11,6 +11,7 @@ import type { Store } from '../../../ports/store.ts';
 import type { Peers } from '../../cluster/peers.ts';
 import { FULL_SCAN_BEHIND_AFTER_MS, Job } from '../../runtime/job.ts';
 import type { Catalog } from '../catalog/catalog.ts';
+import { CLEAN_ENTRY } from '../metadata/layout-metadata.ts';
 import { updateStreamPositions } from '../metadata/positions.ts';
 import { loadOwnWrites, moreCertainOf, type RollbackCertainty, recordOwnWrites } from './own-writes.ts';
 import { SkippedStores } from './skipped-stores.ts';
@@ -149,6 +150,11 @@ export class Bootstrap {
     );
   };
 
+  /** Whether the store has completed its latest bootstrap under the cluster file with this layout fingerprint. */
+  isBootstrappedUnder(fingerprint: string): boolean {
+    return !this.#mustResetPositions && this.#dependencies.store.metadataEntry(BOOTSTRAPPED_ENTRY) === fingerprint;
+  }
+
   /** Whether this disk has yet to complete its first bootstrap. If so, it has never been part of a quorum. */
   get isNeverBootstrapped(): boolean {
     const { store } = this.#dependencies;
@@ -259,6 +265,8 @@ export class Bootstrap {
       const neverBootstrapped = this.isNeverBootstrapped ? 'yes' : '';
       if ((this.#dependencies.store.metadataEntry(NEVER_BOOTSTRAPPED_ENTRY) ?? '') !== neverBootstrapped)
         await this.#dependencies.store.setMetadataEntry(NEVER_BOOTSTRAPPED_ENTRY, neverBootstrapped);
+      if (this.#dependencies.store.metadataEntry(CLEAN_ENTRY))
+        await this.#dependencies.store.setMetadataEntry(CLEAN_ENTRY, '');
       const refill = String(this.#currentUpTo ?? '');
       if ((this.#dependencies.store.metadataEntry(REFILL_ENTRY) ?? '') !== refill)
         await this.#dependencies.store.setMetadataEntry(REFILL_ENTRY, refill);

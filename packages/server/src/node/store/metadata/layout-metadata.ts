@@ -12,6 +12,8 @@ import type { LayoutProgress } from '../../cluster/peer.ts';
 const EPOCH_ENTRY = 'layout-epoch';
 /** The name of the metadata entry with the last layout epoch (phase of a layout change) whose work this store has completed. */
 const DONE_ENTRY = 'layout-done';
+/** The name of the metadata entry behind `OldCopies.isClean`. Every bootstrap clears it. */
+export const CLEAN_ENTRY = 'clean';
 
 export function readLayoutEpoch(store: Pick<Store, 'metadataEntry'>): number {
   return Number(store.metadataEntry(EPOCH_ENTRY) ?? 0);
