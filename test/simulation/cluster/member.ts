@@ -21,7 +21,7 @@ export interface Member {
   /** The release that it announces, from its next start on. */
   release?: string;
   /** The cluster file of a node that has joined later. The others keep theirs. */
-  readonly file?: Layout;
+  file?: Layout | undefined;
   /** The running process, if there is one. */
   process: Process | undefined;
 }

@@ -16,6 +16,7 @@ import { MISTAKE_MUTATIONS } from './mistakes.ts';
 import { MIXED_MUTATIONS } from './mixed.ts';
 import type { Mutation } from './mutation.ts';
 import { OFFER_MUTATIONS } from './offers.ts';
+import { OLD_COPY_MUTATIONS } from './old-copies.ts';
 import { GUESS_MUTATIONS } from './optimistic-reads.ts';
 import { RIGHTS_MUTATIONS } from './permissions.ts';
 import { PROMOTION_MUTATIONS } from './promotions.ts';
@@ -55,6 +56,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...LEASE_MUTATIONS,
   ...HOME_MUTATIONS,
   ...LAYOUT_MUTATIONS,
+  ...OLD_COPY_MUTATIONS,
   ...MISTAKE_MUTATIONS,
   ...LOSS_MUTATIONS,
   ...LOST_ROW_MUTATIONS,

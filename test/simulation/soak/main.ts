@@ -21,6 +21,7 @@ const KINDS = [
   'restores',
   'operators',
   'recoveries',
+  'cluster-changes',
   'large-cluster+outages',
   'large-cluster+availability',
   'promotions',

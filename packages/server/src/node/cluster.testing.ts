@@ -29,12 +29,13 @@ export type Passes = (from: string, to: string, message: Message) => boolean;
 
 /** A cluster of real nodes on simulated adapters, with the actions that tests need. */
 export class TestCluster {
-  readonly time = new VirtualTime();
+  readonly time: VirtualTime;
   readonly simulated: SimulatedCluster;
   passes: Passes = () => true;
 
-  constructor(regions: Regions) {
-    this.simulated = new SimulatedCluster(layoutOf(regions), this.time, new SeededRandom(1), new Trace(0));
+  constructor(regions: Regions, random = new SeededRandom(1), time = new VirtualTime()) {
+    this.time = time;
+    this.simulated = new SimulatedCluster(layoutOf(regions), time, random, new Trace(0));
     const { network } = this.simulated;
     const send = network.send.bind(network);
     network.send = (from, to, message) =>

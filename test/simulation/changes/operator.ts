@@ -1,0 +1,311 @@
+import type { Layout, LayoutNode, Placement } from '@meridian/core/cluster/placement/layout';
+import type { LayoutPhase } from '@meridian/core/cluster/placement/layout-phases';
+import { withStoreHistory } from '@meridian/core/cluster/placement/plan/continued-layout';
+import { layoutOf, optionsOf, type Regions, TestCluster } from '@meridian/server/node/cluster.testing';
+import type { MeridianNode } from '@meridian/server/node/node';
+import type { LayoutAction } from '@meridian/server/node/service/layout';
+import type { NodeComponents } from '@meridian/server/node/wiring/connect-components';
+import { InvariantBroken } from '../cluster/invariant-broken.ts';
+import type { Member } from '../cluster/member.ts';
+import { until } from '../cluster/waits.ts';
+import { BAD_REPLICA_HARMS_NONE } from '../ending/false-alarms.ts';
+import { withPrivateFields } from '../ending/private-fields.ts';
+import { SeededRandom } from '../ports/seeded-random.ts';
+import type { SimulatedDisk } from '../ports/simulated-store.ts';
+import { VirtualTime } from '../ports/virtual-time.ts';
+import { Application, insist, MODES, type Mode } from './application.ts';
+
+/** A run lasts many minutes, in which idle nodes ping each other. */
+const EVENTS_MAX = 20_000_000;
+const STEP_MS_MAX = 90_000;
+/** A healthy cluster has garbage-collected its tombstones by then. */
+const COLLECTED_MS = 12_000;
+/** The others consider a store down by then, and accept its retirement. */
+const NOTICED_MS = 5_000;
+/** Time for a store that has started to find out that it must bootstrap, and for the last writes to replicate. */
+const QUIET_MS = 4_000;
+
+/** A replica that has missed a strong write gets it within this time. */
+const REPLICATED_MS = 8_000;
+
+/** The edit of a cluster file. */
+export interface Edit {
+  readonly add?: string | undefined;
+  readonly remove?: string | undefined;
+  /** The disk of the added store. By default an empty one. */
+  readonly disk?: SimulatedDisk | undefined;
+  /** The file to install, instead of one that continues the revisions. */
+  readonly file?: Layout | undefined;
+}
+
+/** Follows the procedures of the manual on a cluster with one node per store, while an application uses it. */
+export class Operator {
+  readonly cluster: TestCluster;
+  readonly random: SeededRandom;
+  readonly application: Application;
+  readonly story: string[] = [];
+  /** Nodes that are joining, leaving or returning. Clients do not use them. */
+  readonly drained = new Set<string>();
+
+  constructor(regions: Regions, seed = 1) {
+    this.random = new SeededRandom(seed);
+    this.cluster = new TestCluster(regions, this.random.fork(), new VirtualTime(EVENTS_MAX));
+    this.cluster.simulated.removeEveryMs = 1_000;
+    this.cluster.simulated.tombstonesKeptMs = 300;
+    this.application = new Application(this.cluster, this.random.fork(), () => this.#inUse);
+  }
+
+  get #inUse(): readonly Member[] {
+    return this.cluster.simulated.alive.filter(({ name }) => !this.drained.has(name));
+  }
+
+  /** The node that gets the operator's commands. */
+  get node(): MeridianNode {
+    return this.#inUse[0]!.process!.node;
+  }
+
+  /** Starts the cluster, creates both namespaces, and runs `history` in virtual time. */
+  async play(placement: Placement, history: () => Promise<void>): Promise<void> {
+    const { cluster } = this;
+    const { promise: played, resolve, reject } = Promise.withResolvers<void>();
+    cluster.simulated.onBrokenInvariant = (line) => reject(new Error(line));
+    const begin = async (): Promise<void> => {
+      await cluster.startAll();
+      for (const mode of MODES) await this.node.service.namespaces.put(mode, { placement, mode }, optionsOf());
+      await this.wait(1_000);
+    };
+    begin().then(history).then(resolve, reject);
+    let isOver = false;
+    played.catch(() => undefined).finally(() => (isOver = true));
+    await cluster.time.run(() => isOver);
+    await played;
+  }
+
+  tell(line: string): void {
+    this.story.push(`${Math.round(this.cluster.time.nowMs)} ${line}`);
+  }
+
+  wait(ms: number): Promise<void> {
+    return this.cluster.time.sleep(Math.max(0, ms));
+  }
+
+  until(what: string, isSo: () => boolean): Promise<void> {
+    const states = () =>
+      this.cluster.simulated.alive
+        .flatMap(({ name, process }) => {
+          const jobs = process!.node.metrics().jobs();
+          return jobs.flatMap((job) => (job.state === 'idle' ? [] : `${name} ${job.name}: ${job.lastError}`));
+        })
+        .join(', ');
+    return until(this.cluster.time, `${what}:`, STEP_MS_MAX, isSo, states);
+  }
+
+  /** Waits until every running node is bootstrapped and ready, and knows which of its registers' values are chosen. */
+  async settle(): Promise<void> {
+    const isServing = ({ process }: Member): boolean =>
+      process!.node.isBootstrapped && process!.node.service.status.isReady() && process!.node.metrics().unsettled === 0;
+    const areAllServing = (): boolean => this.cluster.simulated.alive.every(isServing);
+    do {
+      await this.until('the bootstraps', areAllServing);
+      await this.wait(QUIET_MS);
+    } while (!areAllServing());
+  }
+
+  /** Deletes keys, and leaves time to garbage-collect their tombstones. */
+  async deleteForGood(keys: readonly string[]): Promise<void> {
+    this.tell(`delete ${keys.length} keys`);
+    await this.application.delete(keys);
+    await this.wait(COLLECTED_MS);
+  }
+
+  async retire(store: string): Promise<void> {
+    this.tell(`retire ${store}`);
+    this.drained.add(store);
+    await this.wait(NOTICED_MS);
+    await this.#insist('retire', () => this.node.service.layout.retire(store, optionsOf()));
+  }
+
+  /** Starts a node on this disk, by default its own, and waits until it has its data. */
+  async restart(store: string, disk = this.cluster.member(store).disk): Promise<void> {
+    this.cluster.crash(store);
+    this.cluster.member(store).disk = disk;
+    await this.cluster.start(store);
+    await this.welcomeBack(store);
+  }
+
+  async welcomeBack(store: string): Promise<void> {
+    await this.wait(QUIET_MS);
+    await this.settle();
+    this.drained.delete(store);
+  }
+
+  async refill(store: string): Promise<void> {
+    this.tell(`refill ${store}`);
+    // A refill lists the store's former id as incomplete.
+    this.cluster.simulated.withLostRows.add(this.cluster.member(store).storeName);
+    await this.#insist('refill', () => this.node.service.refills.start(store, optionsOf()));
+    await this.settle();
+  }
+
+  /** Changes the cluster file of a quiet cluster, and waits until all stores have their keys. */
+  async changeOffline(edit: Edit): Promise<void> {
+    await this.settle();
+    await this.restartAll(edit);
+    await this.settle();
+  }
+
+  /** Like nodes of 0.10.0 and earlier, the nodes then erase no old copies by themselves. Each does so after its next start. */
+  async changeOfflineKeepingOldCopies(edit: Edit): Promise<void> {
+    await this.settle();
+    await this.restartAll(edit);
+    this.tell('the stores keep their old copies');
+    withPrivateFields((read) => {
+      for (const { process } of this.cluster.simulated.alive)
+        (read(process!.node, '#components') as NodeComponents).layout.tasks.oldCopies.stop?.();
+    });
+    await this.settle();
+  }
+
+  /** Stops all nodes, and starts those of the edited cluster file, some of them late. */
+  async restartAll(edit: Edit = { file: this.cluster.simulated.layout }): Promise<void> {
+    const { simulated } = this.cluster;
+    this.tell(`restart all nodes: ${describe(edit)}`);
+    for (const member of simulated.members) simulated.crash(member);
+    const file = this.fileAfter(edit);
+    for (const node of file.regions.flatMap(({ nodes }) => nodes))
+      if (!simulated.members.some(({ name }) => name === node.name))
+        simulated.addMember(node, file, node.name === edit.add ? edit.disk : undefined);
+    this.#install(file);
+    for (const member of this.random.shuffled(simulated.members)) {
+      await this.wait(this.random.chance(0.3) ? this.random.between(0, 3_000) : 0);
+      await simulated.start(member);
+    }
+  }
+
+  /** Each store reports its share of a loss at the end of its bootstrap. */
+  async acceptLoss(): Promise<void> {
+    await this.until('the bootstraps', () =>
+      this.cluster.simulated.alive.every(({ process }) => process!.node.isBootstrapped),
+    );
+    await this.wait(QUIET_MS);
+    this.tell('accept the loss');
+    await this.#insist('accept-loss', () => this.node.service.layout.acceptLoss(optionsOf()));
+    await this.settle();
+  }
+
+  /** Runs `layout apply`. `meanwhile` runs as soon as the change has begun, and may cancel it. */
+  async changeOnline(edit: Edit, meanwhile?: () => Promise<void>): Promise<void> {
+    const { simulated } = this.cluster;
+    this.tell(`online change: ${describe(edit)}`);
+    const [before, file] = [simulated.layout, this.fileAfter(edit)];
+    for (const store of [edit.add, edit.remove]) if (store) this.drained.add(store);
+    if (edit.add) await simulated.start(simulated.addMember(nodeOf(edit.add), file, edit.disk));
+    await this.#insist('layout apply', async () => {
+      const { version } = await this.node.service.layout.agreed(optionsOf());
+      await this.node.applyLayout(file.regions, version, optionsOf());
+    });
+    await meanwhile?.();
+    const isCancelled = this.node.service.layout.status(optionsOf()).isCancelled;
+    await this.#untilChanged();
+    this.#install(isCancelled ? before : file);
+    await this.settle();
+    const stayed = isCancelled ? edit.remove : edit.add;
+    if (stayed && this.cluster.member(stayed).process) this.drained.delete(stayed);
+  }
+
+  /** Moves both namespaces, one after the other. `meanwhile` runs as soon as each move has begun. */
+  async move(
+    placement: Placement,
+    meanwhile?: () => Promise<void>,
+    order: readonly Mode[] = this.random.shuffled(MODES),
+  ): Promise<void> {
+    for (const mode of order) {
+      this.tell(`move ${mode} to ${JSON.stringify(placement)}`);
+      await this.#insist('a move', () => this.node.service.namespaces.put(mode, { placement }, optionsOf()));
+      if (this.node.layoutProgress.phase !== 'stable') await meanwhile?.();
+      await this.#untilChanged();
+    }
+    await this.settle();
+  }
+
+  /** Pauses the running change in a phase, and resumes or cancels it after `work`. */
+  async pauseIn(phase: LayoutPhase, work: () => Promise<void>, then: LayoutAction = 'resume'): Promise<void> {
+    await this.until(phase, () => this.node.layoutProgress.phase === phase);
+    await this.#steer('pause');
+    await work();
+    await this.#steer(then);
+  }
+
+  /** Compares all stores, and checks what the application sees before and afterwards, and that no store is accused. */
+  async check(): Promise<void> {
+    await this.wait(this.application.lastWriteAtMs + REPLICATED_MS - this.cluster.time.nowMs);
+    this.tell('check');
+    await this.application.check();
+    for (const { process } of this.#inUse)
+      await process!.node.service.storeComparison
+        .compareRegions(undefined, undefined, optionsOf())
+        .catch(ifAllAreUp(this));
+    await this.wait(1_000);
+    const accused = this.#inUse.find(({ process }) => process!.node.metrics().isIncomplete);
+    if (accused) throw new InvariantBroken(BAD_REPLICA_HARMS_NONE, `${accused.name} is accused of having lost rows`);
+    await this.application.check();
+  }
+
+  async #steer(action: LayoutAction): Promise<void> {
+    this.tell(`${action} in ${this.node.layoutProgress.phase}`);
+    await this.#insist(action, () => this.node.service.layout.steer(action, optionsOf()));
+  }
+
+  #untilChanged(): Promise<void> {
+    return this.until('the change', () => {
+      const { phase, unfinishedStores } = this.node.layoutProgress;
+      return phase === 'stable' && unfinishedStores.length === 0;
+    });
+  }
+
+  fileAfter({ add, remove, file }: Edit, layout = this.cluster.simulated.layout): Layout {
+    const added = add === undefined ? [] : [nodeOf(add)];
+    const regions = layout.regions.map((region) => {
+      const nodes = [...region.nodes, ...added].filter((node) => node.region === region.name && node.name !== remove);
+      return {
+        ...region,
+        nodes,
+        stores: nodes.map(({ store }) => ({ name: store, region: region.name, capacity: 1 })),
+      };
+    });
+    return file ?? { ...layout, regions: withStoreHistory(layout.regions, regions) };
+  }
+
+  /** Gives every node this file for its next start, and ends the nodes that it does not list for good. */
+  #install(file: Layout): void {
+    const { simulated } = this.cluster;
+    simulated.endChange(file);
+    for (const member of [...simulated.members]) {
+      member.file = undefined;
+      if (file.regions.some(({ nodes }) => nodes.some(({ name }) => name === member.name))) continue;
+      simulated.remove(member);
+      this.drained.delete(member.name);
+    }
+  }
+
+  #insist<Result>(what: string, call: () => Promise<Result>): Promise<Result> {
+    return insist(this.cluster, what, call);
+  }
+}
+
+/** A comparison reports the stores that are down, after it has compared the others. */
+function ifAllAreUp({ cluster }: Operator): (error: Error) => void {
+  return ({ message }) => {
+    if (cluster.simulated.members.every(({ process }) => process)) throw new InvariantBroken(11, message);
+  };
+}
+
+function nodeOf(name: string): LayoutNode {
+  const [region = '', number] = name.split('-');
+  return layoutOf({ [region]: Number(number) }).regions[0]!.nodes.at(-1)!;
+}
+
+function describe({ add, remove, disk, file }: Edit): string {
+  const added = add && `add ${add}${disk ? ' with its old disk' : ''}`;
+  return [added, remove && `remove ${remove}`, file && 'with a given file'].filter(Boolean).join(', ');
+}

@@ -1,0 +1,255 @@
+// The steps of a random history. Each is what the manual allows in the cluster's present state, so none may lose or revive a key.
+
+import { majoritySize } from '@meridian/core/cluster/placement/by-distance';
+import type { Layout, Placement } from '@meridian/core/cluster/placement/layout';
+import { CHANGE_PHASES } from '@meridian/core/cluster/placement/layout-phases';
+import { optionsOf } from '@meridian/server/node/cluster.testing';
+import { ownDisk } from '../cluster/member.ts';
+import { SimulatedDisk } from '../ports/simulated-store.ts';
+import type { Edit, Operator } from './operator.ts';
+
+const STORES_MAX = 6;
+const KEYS = Array.from({ length: 40 }, (_none, at) => `key-${at}`);
+const PAUSABLE_PHASES = CHANGE_PHASES.filter((phase) => phase !== 'cleaning');
+
+export interface Step {
+  readonly name: string;
+  readonly weight: number;
+  readonly isPossible: () => boolean;
+  readonly take: () => Promise<void>;
+}
+
+/** A store that an offline change has removed, with its disk, and the cluster files before and after that change. */
+interface Removed {
+  readonly store: string;
+  /** The store that the same change has added. */
+  readonly successor: string | undefined;
+  readonly disk: SimulatedDisk;
+  readonly before: Layout;
+  readonly after: Layout;
+}
+
+export class Steps {
+  /** Copies of the disks, by store. */
+  readonly #snapshots = new Map<string, SimulatedDisk>();
+  readonly #operator: Operator;
+  readonly #placements: readonly Placement[];
+  #retired: string | undefined;
+  #removed: Removed | undefined;
+  /** A store that has returned during a layout change, and has no clients yet. */
+  #returning: string | undefined;
+  #storesNamed = STORES_MAX;
+
+  /** The namespaces are moved among `placements`. Either all have three replicas or more, or all have one. */
+  constructor(operator: Operator, placements: readonly Placement[]) {
+    this.#operator = operator;
+    this.#placements = placements;
+  }
+
+  /** Chooses one of the steps that are possible now. */
+  draw(): Step {
+    const isWhole = (): boolean => this.#retired === undefined;
+    const maySpareOne = (): boolean => isWhole() && this.#isReplicated;
+    const steps: readonly Step[] = [
+      step('offline change', 8, () => this.#isOffline && (isWhole() || this.#isSpare(this.#retired)), this.#offline),
+      step(
+        'old copies',
+        4,
+        () => this.#isOffline && isWhole() && this.#stores.length < STORES_MAX,
+        this.#leaveOldCopies,
+      ),
+      step('online change', this.#isOffline && isWhole() ? 1 : 5, () => true, this.#online),
+      step('move', this.#isOffline ? 1 : 2, () => true, this.#move),
+      step('retirement', 4, maySpareOne, this.#retire),
+      step('return', 2, () => !isWhole(), this.bringBack),
+      step('rollback', 2, () => maySpareOne() && this.#storesWithSnapshot.length > 0, this.#rollBack),
+      step('new disk', 1, maySpareOne, this.#replaceDisk),
+      step('refill', 1, maySpareOne, () => this.#operator.refill(this.#anyStore())),
+    ];
+    const possible = steps.filter(({ isPossible }) => isPossible());
+    return this.#operator.random.pick(possible.flatMap((one) => Array.from({ length: one.weight }, () => one)));
+  }
+
+  /** The application writes and deletes keys, and a snapshot may be taken in between. */
+  async work(share = 0.3): Promise<void> {
+    const operator = this.#operator;
+    const { random, application } = operator;
+    await application.put(KEYS.filter(() => random.chance(share)));
+    await operator.wait(1_000);
+    for (const member of operator.cluster.simulated.alive)
+      if (!this.#snapshots.has(member.name) || random.chance(0.2))
+        this.#snapshots.set(member.name, ownDisk(member).copy());
+    const deleted = KEYS.filter(() => random.chance(0.3));
+    if (random.chance(0.85)) await operator.deleteForGood(deleted);
+    else await application.delete(deleted);
+    await operator.wait(1_000);
+  }
+
+  /** Starts the retired store, if there is one. */
+  readonly bringBack = async (): Promise<void> => {
+    const store = this.#retired;
+    if (store === undefined) return;
+    this.#retired = undefined;
+    const hasNewDisk = this.#operator.random.chance(0.15);
+    this.#operator.tell(`${store} returns${hasNewDisk ? ' with a new disk' : ''}`);
+    await this.#operator.restart(store, hasNewDisk ? new SimulatedDisk() : undefined);
+  };
+
+  readonly #offline = async (): Promise<void> => {
+    const operator = this.#operator;
+    const { simulated } = operator.cluster;
+    // An offline change must copy from every store in the file, so it takes a retired one out.
+    const edit = this.#retired === undefined ? this.#drawEdit(this.#isReplicated) : { remove: this.#retired };
+    const mayReturn = edit.remove !== undefined && this.#retired === undefined;
+    const [before, disk] = [simulated.layout, mayReturn && operator.cluster.disk(edit.remove)];
+    const isReverted = edit.disk && this.#removed?.after === before && operator.random.chance(0.5);
+    const taken = isReverted ? { ...edit, remove: this.#removed?.successor, file: this.#removed?.before } : edit;
+    await operator.changeOffline(taken);
+    this.#forget(taken);
+    if (disk) this.#removed = { store: edit.remove!, successor: edit.add, disk, before, after: simulated.layout };
+  };
+
+  /** Later steps meet the old copies that an earlier release has left. */
+  readonly #leaveOldCopies = async (): Promise<void> => {
+    const edit = this.#drawEdit(false);
+    await this.#operator.changeOfflineKeepingOldCopies(edit);
+    this.#forget(edit);
+  };
+
+  readonly #online = async (): Promise<void> => {
+    const isRetiredRemoved = this.#isSpare(this.#retired) && this.#operator.random.chance(0.6);
+    const edit = isRetiredRemoved ? { remove: this.#retired } : this.#drawEdit(true);
+    await this.#operator.changeOnline(edit, () => this.#interrupt(edit.remove));
+    this.#forget(edit);
+  };
+
+  readonly #move = (): Promise<void> =>
+    this.#operator.move(this.#operator.random.pick(this.#placements.filter(this.#fits)), () => this.#interrupt());
+
+  /** Pauses the running change in some phase, for deletes or for the retired store's return. */
+  async #interrupt(leaving?: string): Promise<void> {
+    const operator = this.#operator;
+    const { random } = operator;
+    if (random.chance(this.#retired === undefined ? 0.7 : 0.25)) return;
+    const work = async (): Promise<void> => {
+      if (this.#retired === undefined || random.chance(0.3)) await this.work(0.1);
+      const store = this.#retired;
+      if (store === undefined) return;
+      this.#retired = undefined;
+      operator.tell(`${store} returns`);
+      await operator.cluster.start(store);
+      await operator.wait(random.between(0, 15_000));
+      if (store !== leaving) this.#returning = store;
+    };
+    // The earlier phases last longer, or would be over before they are noticed.
+    const phase = random.chance(0.4) ? 'announced' : random.pick(PAUSABLE_PHASES);
+    await operator.pauseIn(phase, work, random.chance(0.15) && phase !== 'switched' ? 'cancel' : 'resume');
+  }
+
+  /** Call it after each step. */
+  async settle(): Promise<void> {
+    if (this.#returning !== undefined) await this.#operator.welcomeBack(this.#returning);
+    this.#returning = undefined;
+  }
+
+  readonly #retire = async (): Promise<void> => {
+    this.#retired = this.#anyStore();
+    this.#operator.cluster.crash(this.#retired);
+    await this.#operator.retire(this.#retired);
+  };
+
+  readonly #rollBack = (): Promise<void> => {
+    const store = this.#operator.random.pick(this.#storesWithSnapshot);
+    this.#operator.tell(`roll ${store} back to a snapshot`);
+    return this.#operator.restart(store, this.#snapshots.get(store)!.copy());
+  };
+
+  /**
+   * Rolls most stores back together, which loses acknowledged writes. A store that has seen later writes is reachable,
+   * so the loss must be reported. No key can be judged afterwards.
+   */
+  async rollBackMajority(): Promise<void> {
+    const operator = this.#operator;
+    const { cluster, random } = operator;
+    const stores = random.shuffled(this.#stores).slice(0, majoritySize(this.#stores.length));
+    const disks = stores.map((store) => cluster.disk(store).copy());
+    await this.work(1);
+    // Every store takes part in this write, even one that holds none of the keys.
+    await operator.node.service.namespaces.put('later', {}, optionsOf());
+    await operator.wait(2_000);
+    operator.tell(`roll ${stores.join(', ')} back to snapshots`);
+    for (const store of stores) cluster.crash(store);
+    for (const [at, store] of stores.entries()) {
+      cluster.member(store).disk = disks[at]!;
+      await cluster.start(store);
+    }
+    await operator.until('a report of the loss', () =>
+      cluster.simulated.alive.every(({ process }) => process!.node.metrics().openLosses > 0),
+    );
+    await operator.acceptLoss();
+  }
+
+  readonly #replaceDisk = (): Promise<void> => {
+    const store = this.#anyStore();
+    this.#operator.tell(`${store} gets a new disk`);
+    return this.#operator.restart(store, new SimulatedDisk());
+  };
+
+  /** Adds a store, removes one, or does both. An added store may be one that was removed, with its old disk. */
+  #drawEdit(mayRemove: boolean): Edit {
+    const { random, cluster } = this.#operator;
+    if (this.#removed && random.chance(0.6)) return { add: this.#removed.store, disk: this.#removed.disk };
+    const spare = mayRemove ? this.#stores.filter((store) => store !== this.#retired && this.#isSpare(store)) : [];
+    const isFull = this.#stores.length >= STORES_MAX;
+    const remove = spare.length > 0 && (isFull || random.chance(0.4)) ? random.pick(spare) : undefined;
+    const region = random.pick(cluster.simulated.layout.regions).name;
+    return { remove, add: remove && random.chance(0.8) ? undefined : `${region}-${++this.#storesNamed}` };
+  }
+
+  #forget({ add, remove }: Edit): void {
+    if (add === this.#removed?.store) this.#removed = undefined;
+    if (remove !== undefined && !this.#stores.includes(remove)) this.#snapshots.delete(remove);
+    if (!this.#stores.includes(this.#retired ?? '')) this.#retired = undefined;
+  }
+
+  get #stores(): readonly string[] {
+    return this.#operator.cluster.simulated.members.map(({ name }) => name);
+  }
+
+  get #storesWithSnapshot(): readonly string[] {
+    return this.#stores.filter((store) => this.#snapshots.has(store));
+  }
+
+  #anyStore(): string {
+    return this.#operator.random.pick(this.#stores);
+  }
+
+  get #isOffline(): boolean {
+    return this.#operator.node.layoutProgress.epoch === 0;
+  }
+
+  get #isReplicated(): boolean {
+    return Object.values(this.#placements[0]!).reduce((sum: number, count) => sum + Number(count), 0) > 1;
+  }
+
+  /** Whether the store's region keeps enough stores without it for the replicas of all namespaces. */
+  #isSpare(store: string | undefined): boolean {
+    if (store === undefined) return false;
+    const { region } = this.#operator.cluster.member(store);
+    const counts = this.#operator.node.service.namespaces
+      .all()
+      .map(({ placement }) => (placement === 'all' ? 1 : (placement[region] ?? 0)));
+    return this.#stores.length > 3 && this.#countIn(region) > Math.max(1, ...counts);
+  }
+
+  readonly #fits = (placement: Placement): boolean =>
+    Object.entries(placement).every(([region, count]) => this.#countIn(region) >= Number(count));
+
+  #countIn(region: string): number {
+    return this.#operator.cluster.simulated.members.filter((member) => member.region === region).length;
+  }
+}
+
+function step(name: string, weight: number, isPossible: () => boolean, take: () => Promise<void>): Step {
+  return { name, weight, isPossible, take };
+}

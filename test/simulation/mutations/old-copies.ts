@@ -1,0 +1,157 @@
+import { type Mutation, scenario, seeds } from './mutation.ts';
+
+const NODE = 'packages/server/src/node';
+
+/** Bugs that bring a deleted key back from an old copy, or erase the last copy of a live key. */
+export const OLD_COPY_MUTATIONS: Readonly<Record<string, Mutation>> = {
+  'old-copies-listed': {
+    rule: 'a listing shows only the keys that a store serves',
+    edits: [{ file: `${NODE}/kv/listing/local-pages.ts`, find: ' && catalog.isReplicaHere(key)', replacement: '' }],
+    foundBy: seeds('cluster-changes'),
+  },
+  'old-copies-kept': {
+    rule: 'a store erases its old copies without an online change',
+    edits: [
+      { file: `${NODE}/layout/old-copy-removal.ts`, find: 'isDue: () => ', replacement: 'isDue: () => false && ' },
+    ],
+    foundBy: scenario('old-copies', 'upgradeErasesOldCopies'),
+  },
+  'clean-after-bootstrap': {
+    rule: 'a store cleans again after each bootstrap',
+    edits: [
+      {
+        file: `${NODE}/store/bootstrap/bootstrap.ts`,
+        find: 'if (this.#dependencies.store.metadataEntry(CLEAN_ENTRY))',
+        replacement: 'if (false)',
+      },
+    ],
+    foundBy: scenario('old-copies', 'changeIsRevertedAfterCopying'),
+  },
+  'erased-under-disputed-file': {
+    rule: 'a file that the cluster has not agreed on erases nothing',
+    edits: [{ file: `${NODE}/layout/old-copy-removal.ts`, find: 'return isAgreed && ', replacement: 'return ' }],
+    foundBy: scenario('last-copies', 'fileIsRevertedBeforeAgreement'),
+  },
+  'clean-during-change': {
+    rule: 'a store does not count as clean while it may be gaining the keys of its old copies',
+    edits: [{ file: `${NODE}/layout/old-copy-removal.ts`, find: ' && !layout.isChanging', replacement: '' }],
+    foundBy: scenario('old-copies', 'newDiskReadsOldCopiesDuringChange'),
+  },
+  'erased-despite-loss': {
+    rule: 'an open loss keeps all old copies',
+    edits: [{ file: `${NODE}/layout/old-copy-removal.ts`, find: ' && !hasOpenLoss', replacement: '' }],
+    foundBy: scenario('last-copies', 'fileIsRevertedAfterLoss'),
+  },
+  'erased-before-replica-has-it': {
+    rule: 'a row is erased only once its replicas are bootstrapped',
+    edits: [
+      {
+        file: `${NODE}/layout/rebalance/cleaning.ts`,
+        find: '    requireReplicas(context, remainingRows);\n',
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('last-copies', 'newReplicaIsSlow'),
+  },
+  'erased-for-incomplete-replica': {
+    rule: 'a row is not erased while one of its replicas has lost rows',
+    edits: [{ file: `${NODE}/layout/rebalance/cleaning.ts`, find: 'if (incomplete)', replacement: 'if (false)' }],
+    foundBy: scenario('last-copies', 'newReplicaHasLostRows'),
+  },
+  'old-copies-bootstrapped': {
+    rule: 'a bootstrap checks what it has copied from a store that is not clean',
+    edits: [
+      { file: `${NODE}/gc/removed-elsewhere.ts`, find: 'others.every(({ isClean }) => isClean)', replacement: 'true' },
+    ],
+    foundBy: scenario('old-copies', 'newDiskReadsOldCopies'),
+  },
+  'stale-register-gained': {
+    rule: 'a store that gains strong keys drops those that their replicas have removed',
+    edits: [
+      {
+        file: `${NODE}/layout/rebalance/gained-keys.ts`,
+        find: 'removeStaleGainedRegisters(this.#context, id, isGained, epoch)',
+        replacement: 'Promise.resolve()',
+      },
+    ],
+    foundBy: scenario('old-copies', 'storeRegainsItsOldCopiesOnline'),
+  },
+  'gaining-store-has-a-say': {
+    rule: 'only the replicas that decide are asked whether a register was removed',
+    edits: [
+      {
+        file: `${NODE}/gc/removed-elsewhere.ts`,
+        find: 'absentFrom.has(key) && isReplica(key)',
+        replacement: 'absentFrom.has(key) && catalog.isHeldBy(name, key)',
+      },
+    ],
+    foundBy: scenario('old-copies', 'retiredStoreReturnsInAnnounced'),
+  },
+  'claims-of-gone-ids-forgotten': {
+    rule: 'an offline change keeps the claims that prove deletes',
+    edits: [
+      {
+        file: `${NODE}/gc/removed-elsewhere.ts`,
+        find: 'context.oldCopies.isCopyingForOfflineChange',
+        replacement: 'false',
+      },
+    ],
+    foundBy: scenario('old-copies', 'snapshotFromBeforeOfflineRemoval'),
+  },
+  'returned-disk-unchecked': {
+    rule: 'a store that has missed a layout checks its rows before an offline change',
+    edits: [
+      {
+        file: `${NODE}/layout/offline-handover.ts`,
+        find: 'await this.#removeDeleted(agreed.regions);',
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('old-copies', 'removedStoreIsAddedAgainOffline'),
+  },
+  'streamed-before-check': {
+    rule: 'a store supplies no row before it has checked it',
+    edits: [
+      { file: `${NODE}/replication/sender.ts`, find: '!this.#context.oldCopies.isCheckPending &&', replacement: '' },
+    ],
+    foundBy: scenario('old-copies', 'removedStoreChecksSlowly'),
+  },
+  'missed-layout-untold': {
+    rule: 'stores exchange their agreed layouts before they copy from each other',
+    edits: [
+      {
+        file: `${NODE}/layout/offline-handover.ts`,
+        find: 'this.#collaborators.propagation.exchangeLayoutWith(node)',
+        replacement: 'node',
+      },
+    ],
+    foundBy: scenario('old-copies', 'removedStoreReturnsWithPreviousFile'),
+  },
+  'stranded-keys-checked': {
+    rule: 'a returning store keeps the keys that had no other replica',
+    edits: [
+      {
+        file: `${NODE}/layout/offline-handover.ts`,
+        find: 'replicasIn(former, key).some((name) => name !== self.store && hasStayed(name))',
+        replacement: 'true',
+      },
+    ],
+    foundBy: scenario('last-copies', 'strandedKeysReturnAfterLossWasAccepted'),
+  },
+  'unfinished-store-proves-delete': {
+    rule: 'only a store that had all its keys proves a delete by lacking one',
+    edits: [{ file: `${NODE}/eventual/absent-records.ts`, find: '!wasComplete || ', replacement: '' }],
+    foundBy: scenario('last-copies', 'secondChangeBeforeFirstIsComplete'),
+  },
+  'bootstrap-continued-under-other-file': {
+    rule: 'a bootstrap starts over when the file changes again',
+    edits: [
+      {
+        file: `${NODE}/layout/offline-handover.ts`,
+        find: 'else if (oldCopies.isCopyingForOfflineChange)',
+        replacement: 'else if (false)',
+      },
+    ],
+    foundBy: scenario('last-copies', 'fileIsChangedAgainDuringBootstrap'),
+  },
+};

@@ -1,0 +1,64 @@
+import { fail } from 'node:assert';
+import type { Layout, Placement } from '@meridian/core/cluster/placement/layout';
+import { withStoreHistory } from '@meridian/core/cluster/placement/plan/continued-layout';
+import { REGISTER } from '@meridian/core/protocol/calls';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import { type Message, REQUEST, REQUEST_FIELD } from '@meridian/core/protocol/messages';
+import type { Passes, Regions } from '@meridian/server/node/cluster.testing';
+import { Operator } from '../changes/operator.ts';
+import { InvariantBroken } from '../cluster/invariant-broken.ts';
+
+const keysCalled = (prefix: string): readonly string[] => Array.from({ length: 20 }, (_none, at) => `${prefix}-${at}`);
+
+/** The keys that a scenario deletes. */
+export const GONE = keysCalled('gone');
+export const LATE = keysCalled('late');
+
+/**
+ * Fills an eventual and a strong namespace, and runs `history`. The application must then see all its keys, and none
+ * that it has deleted.
+ */
+export async function afterHistory(
+  regions: Regions,
+  placement: Placement,
+  history: (operator: Operator) => Promise<void>,
+): Promise<void> {
+  const operator = new Operator(regions);
+  const play = async (): Promise<void> => {
+    await operator.application.put([...GONE, ...keysCalled('kept')]);
+    await operator.wait(8_000);
+    await history(operator);
+    await operator.check();
+  };
+  // The search for planted bugs counts only assertions.
+  await operator.play(placement, play).catch((error: unknown) => {
+    if (error instanceof InvariantBroken) fail(error.message);
+    throw error;
+  });
+}
+
+/** Long enough for every store that is not held up to bootstrap and to clean. */
+export const CHANGE_MS = 20_000;
+
+export function isCall(message: Message, kind: number): boolean {
+  return message[KIND] === REQUEST && message[REQUEST_FIELD.call][KIND] === kind;
+}
+
+export const withoutConsensus: Passes = (_from, _to, message) => !isCall(message, REGISTER);
+
+/** Restarts all nodes with a file, and delivers only some messages for a while. */
+export async function changeHampered(operator: Operator, file: Layout, passes: Passes): Promise<void> {
+  operator.cluster.passes = passes;
+  await operator.restartAll({ file });
+  await operator.wait(CHANGE_MS);
+  operator.cluster.passes = () => true;
+}
+
+export function withCapacity({ cluster }: Operator, store: string, capacity: number): Layout {
+  const { layout } = cluster.simulated;
+  const regions = layout.regions.map((region) => ({
+    ...region,
+    stores: region.stores.map((one) => (one.name === store ? { ...one, capacity } : one)),
+  }));
+  return { ...layout, regions: withStoreHistory(layout.regions, regions) };
+}

@@ -1,0 +1,219 @@
+// A store has rows of keys that it no longer holds, and the keys are deleted. They must stay deleted.
+
+import { deepStrictEqual } from 'node:assert';
+import type { Layout } from '@meridian/core/cluster/placement/layout';
+import type { LayoutPhase } from '@meridian/core/cluster/placement/layout-phases';
+import { ABSENT } from '@meridian/core/protocol/calls';
+import { THREE_REGIONS } from '@meridian/server/node/cluster.testing';
+import type { Operator } from '../changes/operator.ts';
+import { SimulatedDisk } from '../ports/simulated-store.ts';
+import { afterHistory, changeHampered, GONE, isCall, withCapacity, withoutConsensus } from './old-copies.testing.ts';
+import { isolate } from './staging.testing.ts';
+
+const ONE_EACH = { us: 1, eu: 1, ap: 1 };
+
+/** Under an earlier release, us-3 has taken over keys from its neighbours, and some of them were then deleted. */
+function afterEarlierRelease(history: (operator: Operator) => Promise<void>): Promise<void> {
+  return afterHistory({ us: 2, eu: 1, ap: 1 }, ONE_EACH, async (operator) => {
+    await operator.changeOfflineKeepingOldCopies({ add: 'us-3' });
+    await operator.deleteForGood(GONE);
+    await history(operator);
+  });
+}
+
+async function storesWithOldCopies({ node }: Operator): Promise<readonly string[]> {
+  return (await node.service.status.health()).layout.oldCopies;
+}
+
+function rowsOfDeletedKeys({ cluster }: Operator): readonly string[] {
+  const keys = cluster.simulated.members.flatMap(({ disk }) => [...disk.durableRows()].map(([key]) => key));
+  return keys.filter((key) => key.includes('gone'));
+}
+
+export function oldCopiesAreNotListed(): Promise<void> {
+  return afterHistory({ us: 3 }, { us: 3 }, async (operator) => {
+    await operator.changeOfflineKeepingOldCopies({ add: 'us-4' });
+    await operator.deleteForGood(GONE);
+  });
+}
+
+export function twoOfflineChanges(): Promise<void> {
+  return afterHistory(THREE_REGIONS, ONE_EACH, async (operator) => {
+    await operator.changeOffline({ add: 'us-2' });
+    await operator.deleteForGood(GONE);
+    deepStrictEqual(rowsOfDeletedKeys(operator), []);
+    await operator.changeOffline({ add: 'eu-2' });
+  });
+}
+
+/** The stores were clean under the first file, but have copied other keys since. */
+export function changeIsRevertedAfterCopying(): Promise<void> {
+  return afterHistory({ us: 3 }, { us: 1 }, async (operator) => {
+    const file = operator.cluster.simulated.layout;
+    await changeHampered(operator, withCapacity(operator, 'us-2', 4), withoutConsensus);
+    await operator.restartAll({ file });
+    await operator.settle();
+    await operator.deleteForGood(GONE);
+    deepStrictEqual(rowsOfDeletedKeys(operator), []);
+  });
+}
+
+export function newDiskAfterOfflineChange(): Promise<void> {
+  return afterHistory(THREE_REGIONS, ONE_EACH, async (operator) => {
+    await operator.changeOffline({ add: 'us-2' });
+    await operator.deleteForGood(GONE);
+    await operator.restart('eu-1', new SimulatedDisk());
+  });
+}
+
+export function upgradeErasesOldCopies(): Promise<void> {
+  return afterEarlierRelease(async (operator) => {
+    deepStrictEqual(await storesWithOldCopies(operator), ['ap-1', 'eu-1', 'us-1', 'us-2', 'us-3']);
+    for (const { name } of operator.cluster.simulated.members) await operator.restart(name);
+    deepStrictEqual([await storesWithOldCopies(operator), rowsOfDeletedKeys(operator)], [[], []]);
+    await operator.changeOffline({ add: 'eu-2' });
+  });
+}
+
+export function upgradeAndOfflineChangeInOneStop(): Promise<void> {
+  return afterEarlierRelease((operator) => operator.changeOffline({ add: 'eu-2' }));
+}
+
+export function storeRegainsItsOldCopiesOnline(): Promise<void> {
+  return afterEarlierRelease((operator) => operator.changeOnline({ remove: 'us-3' }));
+}
+
+export function newDiskReadsOldCopies(): Promise<void> {
+  return afterEarlierRelease((operator) => operator.restart('us-3', new SimulatedDisk()));
+}
+
+/** While a store is gaining the keys, it does not take their rows for old copies, but it is not clean either. */
+export function newDiskReadsOldCopiesDuringChange(): Promise<void> {
+  return afterEarlierRelease((operator) =>
+    operator.changeOnline({ remove: 'us-3' }, () =>
+      operator.pauseIn('announced', async () => {
+        await operator.restartAll();
+        await operator.settle();
+        await operator.restart('eu-1', new SimulatedDisk());
+      }),
+    ),
+  );
+}
+
+export function snapshotFromBeforeOnlineChange(): Promise<void> {
+  return afterHistory({ us: 3 }, { us: 3 }, async (operator) => {
+    const snapshot = operator.cluster.disk('us-3').copy();
+    await operator.changeOnline({ add: 'us-4' });
+    await operator.restart('us-3', snapshot);
+    await operator.deleteForGood(GONE);
+    deepStrictEqual(rowsOfDeletedKeys(operator), []);
+    await operator.changeOnline({ remove: 'us-4' });
+  });
+}
+
+/** The snapshot has values that us-4 wrote, of which the offline change has made all stores forget their claims. */
+export function snapshotFromBeforeOfflineRemoval(): Promise<void> {
+  return afterHistory({ us: 4 }, { us: 3 }, async (operator) => {
+    await operator.application.put(GONE, 'us-4');
+    await operator.wait(1_000);
+    const snapshot = operator.cluster.disk('us-3').copy();
+    await operator.deleteForGood(GONE);
+    await operator.changeOffline({ remove: 'us-4' });
+    await operator.restart('us-3', snapshot);
+  });
+}
+
+async function retire(operator: Operator, store: string): Promise<void> {
+  operator.cluster.crash(store);
+  await operator.retire(store);
+}
+
+export function retiredStoreMissesChangeAndRegainsKeys(): Promise<void> {
+  return afterHistory({ us: 4 }, { us: 3 }, async (operator) => {
+    await retire(operator, 'us-4');
+    await operator.changeOnline({ add: 'us-5' });
+    await operator.restart('us-4');
+    await operator.deleteForGood(GONE);
+    await operator.changeOnline({ remove: 'us-5' });
+  });
+}
+
+function returnWhileRemoved(phase: LayoutPhase): Promise<void> {
+  return afterHistory({ us: 4 }, { us: 3 }, async (operator) => {
+    await retire(operator, 'us-4');
+    await operator.deleteForGood(GONE);
+    await operator.changeOnline({ remove: 'us-4' }, () =>
+      operator.pauseIn(phase, () => operator.cluster.start('us-4').then(() => operator.wait(15_000))),
+    );
+  });
+}
+
+export const retiredStoreReturnsInAnnounced = (): Promise<void> => returnWhileRemoved('announced');
+export const retiredStoreReturnsInCopying = (): Promise<void> => returnWhileRemoved('copying');
+export const retiredStoreReturnsInBoth = (): Promise<void> => returnWhileRemoved('both');
+export const retiredStoreReturnsInRewriting = (): Promise<void> => returnWhileRemoved('rewriting');
+export const retiredStoreReturnsInSwitched = (): Promise<void> => returnWhileRemoved('switched');
+
+export function retiredStoreReturnsInCancelledMove(): Promise<void> {
+  return afterHistory({ us: 4 }, { us: 3 }, async (operator) => {
+    await retire(operator, 'us-4');
+    await operator.deleteForGood(GONE);
+    const comeBack = async (): Promise<void> => {
+      if (!operator.cluster.member('us-4').process) await operator.cluster.start('us-4');
+      await operator.wait(10_000);
+    };
+    await operator.move({ us: 4 }, () => operator.pauseIn('announced', comeBack, 'cancel'), ['strong', 'eventual']);
+    await operator.welcomeBack('us-4');
+  });
+}
+
+/** us-3 keeps running, and streams its own strong writes to a store that gains their keys before it learns of its retirement. */
+export function storeReturnsUnawareOfItsRetirement(): Promise<void> {
+  return afterHistory({ us: 3, eu: 1 }, { us: 3 }, async (operator) => {
+    await operator.application.put(GONE, 'us-3');
+    isolate(operator.cluster, 'us-3');
+    await operator.retire('us-3');
+    await operator.deleteForGood(GONE);
+    const reconnect = (): Promise<void> => {
+      operator.cluster.heal();
+      return operator.wait(15_000);
+    };
+    await operator.move({ us: 3, eu: 1 }, () => operator.pauseIn('announced', reconnect), ['strong', 'eventual']);
+    await operator.welcomeBack('us-3');
+  });
+}
+
+/** `comeBack` gets the store's disk, and the cluster file from before its removal. */
+function afterOfflineRemoval(
+  comeBack: (operator: Operator, disk: SimulatedDisk, file: Layout) => Promise<void>,
+): Promise<void> {
+  return afterHistory({ us: 4 }, { us: 3 }, async (operator) => {
+    const [disk, file] = [operator.cluster.disk('us-4'), operator.cluster.simulated.layout];
+    await operator.changeOffline({ remove: 'us-4' });
+    await operator.deleteForGood(GONE);
+    await comeBack(operator, disk, file);
+  });
+}
+
+export function removedStoreIsAddedAgainOffline(): Promise<void> {
+  return afterOfflineRemoval((operator, disk) => operator.changeOffline({ add: 'us-4', disk }));
+}
+
+export function removedStoreReturnsWithPreviousFile(): Promise<void> {
+  return afterOfflineRemoval((operator, disk, file) => operator.changeOffline({ add: 'us-4', disk, file }));
+}
+
+/** The other stores have long been waiting for its rows by the time it has read them. */
+export function removedStoreChecksSlowly(): Promise<void> {
+  return afterOfflineRemoval(async (operator, disk) => {
+    operator.cluster.passes = (from, _to, message) => from !== 'us-4' || !isCall(message, ABSENT);
+    await operator.restartAll({ add: 'us-4', disk });
+    await operator.wait(20_000);
+    operator.cluster.passes = () => true;
+    await operator.settle();
+  });
+}
+
+export function removedStoreIsAddedAgainOnline(): Promise<void> {
+  return afterOfflineRemoval((operator, disk) => operator.changeOnline({ add: 'us-4', disk }));
+}
