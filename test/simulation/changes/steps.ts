@@ -34,6 +34,8 @@ export class Steps {
   readonly #snapshots = new Map<string, SimulatedDisk>();
   readonly #operator: Operator;
   readonly #placements: readonly Placement[];
+  /** Whether this operator ever changes the layout offline. */
+  readonly #mayStopAll: boolean;
   #retired: string | undefined;
   #removed: Removed | undefined;
   /** A store that has returned during a layout change, and has no clients yet. */
@@ -44,6 +46,7 @@ export class Steps {
   constructor(operator: Operator, placements: readonly Placement[]) {
     this.#operator = operator;
     this.#placements = placements;
+    this.#mayStopAll = operator.random.chance(0.6);
   }
 
   /** Chooses one of the steps that are possible now. */
@@ -58,9 +61,9 @@ export class Steps {
         () => this.#isOffline && isWhole() && this.#stores.length < STORES_MAX,
         this.#leaveOldCopies,
       ),
-      step('online change', this.#isOffline && isWhole() ? 1 : 5, () => true, this.#online),
+      step('online change', this.#isOffline && isWhole() ? 1 : isWhole() ? 4 : 10, () => true, this.#online),
       step('move', this.#isOffline ? 1 : 2, () => true, this.#move),
-      step('retirement', 4, maySpareOne, this.#retire),
+      step('retirement', this.#isOffline ? 4 : 8, maySpareOne, this.#retire),
       step('return', 2, () => !isWhole(), this.bringBack),
       step('rollback', 2, () => maySpareOne() && this.#storesWithSnapshot.length > 0, this.#rollBack),
       step('new disk', 1, maySpareOne, this.#replaceDisk),
@@ -225,7 +228,7 @@ export class Steps {
   }
 
   get #isOffline(): boolean {
-    return this.#operator.node.layoutProgress.epoch === 0;
+    return this.#mayStopAll && this.#operator.node.layoutProgress.epoch === 0;
   }
 
   get #isReplicated(): boolean {
