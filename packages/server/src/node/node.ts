@@ -110,9 +110,11 @@ export class MeridianNode {
     await context.upgrade.start();
     identity.start();
     await repair.corruptStore.beginBootstrap();
-    // The other stores will ask this one what it held under the layout that a changed cluster file replaces.
-    if (bootstrap.isClusterFileDisputed && context.catalog.layout.latest)
-      await context.oldCopies.recordFormerLayout(context.catalog.layout.latest.regions);
+    // An offline change needs this entry, and resets the bootstrap that proves it. With an unchanged cluster file, a full
+    // disk must not keep the node from starting.
+    const layoutRecorded = context.oldCopies.recordAgreedLayout();
+    if (bootstrap.isClusterFileDisputed) await layoutRecorded;
+    else inBackground(context.log, 'recording the layout', layoutRecorded);
     await bootstrap.start();
     // Before its first contact with the cluster, a new store may accept writes into a namespace that the cluster has
     // replaced. `EarlyWrites` later finds and moves them by the store id that is saved here. Startup need not wait: a

@@ -1,3 +1,4 @@
+import { MeridianError } from '@meridian/core/base/errors';
 import { type NamespaceId, namespaceIdOf, type RecordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
 import { decodeBallots, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { ABSENT, type AbsentCall, type AbsentResult, absentResult } from '@meridian/core/protocol/calls';
@@ -7,7 +8,7 @@ import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causalit
 import { decodeRecord, encodeRecord, isDeadAt } from '@meridian/core/record/codec/record-codec';
 import { withoutCollectedByPeer } from '@meridian/core/replication/gc';
 import { collectableFromMs } from '@meridian/core/replication/stored-record';
-import type { RecordWrite, UpdateDecision, UpdateView } from '../../ports/store.ts';
+import type { RecordWrite, StoredRow, UpdateDecision, UpdateView } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { RequestOptions } from '../service/request.ts';
 import { fingerprintOfRegions } from '../store/catalog/layout-fingerprint.ts';
@@ -140,6 +141,11 @@ export class AbsentRecords {
       );
       if (askedKeys.length === 0) continue;
       const absence = await this.queryAbsentKeys(peer, askedKeys, options);
+      if (absence.claims.size === 0 && peer.isBootstrapped && absence.keys.length > 0)
+        throw new MeridianError(
+          'REPLICA_UNAVAILABLE',
+          `The store ${peer.storeName} cannot confirm yet which keys were deleted.`,
+        );
       if (absence.claims.size === 0) continue;
       const absent = new Set(absence.keys);
       for (const key of askedKeys) if (!absent.has(key)) removableKeys.delete(key);
@@ -153,15 +159,19 @@ export class AbsentRecords {
       );
   }
 
-  /** Runs `removeIfGoneAtSources` for this store's keys in a namespace that pass `isChecked`. */
+  /** Runs `removeIfGoneAtSources` for this store's rows in a namespace that pass `isChecked`. */
   async removeAllGoneAtSources(
     sources: readonly Peer[],
     id: NamespaceId,
-    isChecked: (key: RecordKey) => boolean,
+    isChecked: (row: StoredRow) => boolean,
     options: RequestOptions,
   ): Promise<void> {
     for await (const rows of scanNamespacePages(this.#context.store, id, PAGE, this.#context.clock))
-      await this.removeIfGoneAtSources(sources, rows.map(({ key }) => key).filter(isChecked), options);
+      await this.removeIfGoneAtSources(
+        sources,
+        rows.filter(isChecked).map(({ key }) => key),
+        options,
+      );
   }
 
   /**

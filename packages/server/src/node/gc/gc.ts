@@ -141,7 +141,8 @@ export function buildGc(context: Dependencies, collaborators: Collaborators, opt
         [...peers.all()].some(({ storeName }) => catalog.layout.wasRetired(storeName)) ||
         mayHaveReadRolledBackPeer(context.store);
       if (hadDataBefore || mayHaveCopiedDeleted) await repair.compareInBootstrap();
-      else await removeCopiedOldRecords(context, collaborators.absentRecords);
+      // This comes second, because the comparison may fetch an old copy from a store that is gaining its key.
+      await removeCopiedOldRecords(context, collaborators.absentRecords);
       // Learn what the peers have removed, so that this store does not bring those keys back.
       await adoptPeerRemovals(context, mayFinishWithout);
       // This store may replace a lost disk, on whose promise about TTLs the peers have relied.

@@ -90,7 +90,6 @@ describe('a store at the end of its bootstrap', () => {
 
   it.each<[string, Situation]>([
     ['another replica holds', { ap: 'holds', wasRetired: true }],
-    ['a replica without claims lacks', { ap: 'claims nothing' }],
     ['a bootstrapping replica lacks', { ap: 'bootstraps' }],
     ['has no other replica', { isOnlyReplica: true }],
     ['was written meanwhile', { writtenMeanwhile: register(13) }],
@@ -126,10 +125,11 @@ describe('a store at the end of its bootstrap', () => {
     }),
   );
 
-  it.each([
-    [false, 'cannot reach ap'],
-    [true, 'until it reaches ap'],
-  ])('waits for an absent replica whose reply decides (may do without its floor: %s)', (mayLack, reason) =>
-    onStore(({ store }) => expect(learn(store, { ap: 'is away', mayLack })).rejects.toThrow(reason)),
+  it.each<[Situation, string]>([
+    [{ ap: 'is away', mayLack: false }, 'cannot reach ap'],
+    [{ ap: 'is away' }, 'until it reaches ap'],
+    [{ ap: 'claims nothing' }, 'until it reaches ap'],
+  ])('waits for a replica whose reply decides: %j', (situation, reason) =>
+    onStore(({ store }) => expect(learn(store, situation)).rejects.toThrow(reason)),
   );
 });

@@ -112,7 +112,7 @@ export async function adoptPeerRemovals(
  * @throws CallFailed, MeridianError; the caller must then retry
  */
 export async function removeCopiedOldRecords(
-  { catalog, peers }: Dependencies,
+  { bootstrap, catalog, peers }: Dependencies,
   absentRecords: AbsentRecords,
 ): Promise<void> {
   const others = peers.otherStores().flatMap(([name]) => peers.bestNodeOfStore(name) ?? []);
@@ -120,9 +120,11 @@ export async function removeCopiedOldRecords(
   if (sources.length === 0 || others.every(({ isClean }) => isClean)) return;
   // Nearly all keys exist, and the first replica that has a key settles it.
   sources.sort((one, other) => (one.rttMs ?? 0) - (other.rttMs ?? 0));
+  // A refill keeps the rows that the store had before.
+  const mayBeCopied = ({ sequence }: StoredRow): boolean => sequence > (bootstrap.refillStartSequence ?? 0);
   const options = { requestId: 'fill', level: 'eventual', timeoutMs: TIMEOUT_MS } as const;
   for (const { id, mode } of catalog.retainedNamespaces())
-    if (mode === 'eventual') await absentRecords.removeAllGoneAtSources(sources, id, () => true, options);
+    if (mode === 'eventual') await absentRecords.removeAllGoneAtSources(sources, id, mayBeCopied, options);
 }
 
 /**
@@ -259,13 +261,13 @@ async function removeStaleRegisters(context: Dependencies, id: NamespaceId): Pro
 export async function removeStaleGainedRegisters(
   context: Dependencies,
   id: NamespaceId,
-  isGained: (key: RecordKey) => boolean,
+  isGained: (row: StoredRow) => boolean,
   epoch: number,
 ): Promise<void> {
   const { catalog, store } = context;
   if (readNamespaceFloor(store, id).round === 0) return;
   for await (const page of scanNamespacePages(store, id, PAGE)) {
-    const rows = page.filter((row) => isGained(row.key) && hasValue(row));
+    const rows = page.filter((row) => isGained(row) && hasValue(row));
     const absentFrom = await askWhichStoresLackKeys(
       context,
       rows.map(({ key }) => key),
@@ -424,16 +426,20 @@ function isRemovedByPeers(
   key: RecordKey,
   absentFrom: ReadonlySet<StoreName> | undefined,
 ): boolean {
-  const { catalog, self } = context;
+  const { catalog, incompleteStores, peers, self } = context;
   if (!absentFrom || absentFrom.size === 0) return false;
   const replicas = catalog.replicas(key);
   const others = replicas.filter(({ store }) => !absentFrom.has(store)).map(({ store }) => store);
   if (!satisfiesQuorum(catalog.quorum(replicas), new Set(others))) return true;
-  const unreachable = replicas.filter(({ store }) => store !== self.store && !findNodeToQuery(context, store));
-  // The replicas that have not responded are up, but are bootstrapping too. Waiting for them could
-  // deadlock, because they may be waiting for this store. So keep the register.
-  if (unreachable.length === 0) return false;
-  const stores = unreachable.map(({ store }) => store);
+  // A bootstrapped replica confirms nothing in the first seconds after its start.
+  const mayConfirmLater = (name: StoreName): boolean => {
+    const peer = findNodeToQuery(context, name);
+    return !peer || (peer.isBootstrapped && peers.isStoreServing(name) && !incompleteStores.has(peer.storeId));
+  };
+  const stores = others.filter((name) => name !== self.store && mayConfirmLater(name));
+  // The other replicas have lost rows, or are bootstrapping too. Waiting for them could deadlock, because they may be
+  // waiting for this store. So keep the register.
+  if (stores.length === 0) return false;
   throw new MeridianError(
     'REPLICA_UNAVAILABLE',
     `This store cannot find out whether some of its keys were deleted, until it reaches ${stores.join(', ')}. Check those stores and the network.`,

@@ -62,6 +62,8 @@ export class OfflineHandover {
 
   async #check(): Promise<PassResult> {
     const { catalog, oldCopies, peers } = this.#context;
+    // This ends the streams that the store had requested before it learned of the change.
+    this.#collaborators.followAllAgain();
     await this.#restartOutdatedBootstrap();
     // A store that has missed a layout cannot know that by itself. If its old file is installed again, it even takes
     // itself for bootstrapped. So no store copies from another before both have the newer of their agreed layouts.

@@ -301,7 +301,9 @@ export class StoreComparison implements ComparisonService {
       if (fingerprint) toFetch.push(key);
       (fingerprint ? toSend : missingAtPeer).push(key);
     }
-    for (const key of peerFingerprints.keys()) if (catalog.isHeldHere(key)) toFetch.push(key);
+    // The peer's rows of keys that it does not hold are old copies.
+    for (const key of peerFingerprints.keys())
+      if (catalog.isHeldHere(key) && catalog.isHeldBy(peer.storeName, key)) toFetch.push(key);
     // A key that the peer lacks may be new to it, or deleted and garbage-collected there. `MissingRows` decides.
     const checked = await this.#missingRows.onMissingAtPeer(peer, missingAtPeer, options);
     toSend.push(...checked.toSend);

@@ -91,6 +91,8 @@ export function mergeChanges(
     const batch = { from, upTo, isWhole };
     // A normal stream may be left over from before the bootstrap began. It would move the position past unsent rows.
     if (isBootstrap && !stream.isBootstrap) break;
+    // A store that has only now appeared may supply deleted keys, after the bootstrap's last step has looked for them.
+    if (isBootstrap && isBootstrapEnding) break;
     // Skip a batch that follows a gap. It must connect both to this stream's last batch and to the cursor, because the
     // two can differ. The cursor is ahead if an earlier stream, or another node that shares the store, has moved it. It
     // is behind if it was reset, or if a shared database has lost its last commits.
@@ -118,11 +120,10 @@ export function mergeChanges(
   // The *removal floor* is the highest Paxos round among the deleted registers that this store has garbage-collected.
   // A merge normally skips an incoming register at or below it, which could resurrect a deleted value. But live keys
   // have low rounds too, and a bootstrap must copy them all. Its last step then removes the deleted ones.
-  const ignoresRemovalFloor = isBootstrap && !isBootstrapEnding;
   const rules = {
     wallMs,
     isBootstrap,
-    ignoresRemovalFloor,
+    ignoresRemovalFloor: isBootstrap,
     addChosen,
     isArriving: receiver.isArriving,
     missingRecords: receiver.missingRecords,

@@ -448,6 +448,8 @@ export class StreamReceiver {
     if (!position) {
       // A batch is missing. Request the stream again, unless that has already happened.
       if (this.#origins.get(origin.node) !== origin || origin.stream !== stream) return;
+      // A bootstrap merges no full stream during its last step. `onTick` requests it again.
+      if (origin.isBootstrap && this.#context.bootstrap.isEnding) return;
       this.#gaps += 1;
       this.#requestStream(origin);
       return;

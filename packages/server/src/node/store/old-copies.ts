@@ -79,29 +79,37 @@ export class OldCopies {
     return this.#dependencies.store.setMetadataEntry(CHECKED_ENTRY, change);
   }
 
-  /** During an offline change: the last layout under which this store had all its data. */
+  /** The last layout of a cluster file under which this store is known to have had all its data. */
   get formerLayout(): readonly PlacedRegion[] | undefined {
     const entry = this.#dependencies.store.metadataEntry(FORMER_LAYOUT_ENTRY);
     return entry ? (JSON.parse(entry) as readonly PlacedRegion[]) : undefined;
   }
 
-  /** Call this before an offline change restarts the bootstrap. It does nothing unless the store is bootstrapped under `regions`. */
+  /** Does nothing unless the store is bootstrapped under `regions`. Call it before the bootstrap restarts. */
   async recordFormerLayout(regions: readonly PlacedRegion[]): Promise<void> {
     const { bootstrap, store } = this.#dependencies;
     if (!bootstrap.isBootstrappedUnder(layoutFingerprint({ regions }))) return;
     const placed = regions.map(({ name, stores, formerStores = [] }) => ({ name, stores, formerStores }));
-    await store.setMetadataEntry(FORMER_LAYOUT_ENTRY, JSON.stringify(placed));
+    const entry = JSON.stringify(placed);
+    if (store.metadataEntry(FORMER_LAYOUT_ENTRY) !== entry) await store.setMetadataEntry(FORMER_LAYOUT_ENTRY, entry);
   }
 
-  /** Whether the entries of a finished offline change are still on disk, where a later change would take them for its own. */
+  /** Whether the entry of a finished offline change is still on disk, where a later change could take it for its own. */
   get remembersFinishedChange(): boolean {
     const { bootstrap, store } = this.#dependencies;
-    const hasEntries = Boolean(store.metadataEntry(CHECKED_ENTRY) || store.metadataEntry(FORMER_LAYOUT_ENTRY));
-    return hasEntries && bootstrap.isBootstrapped() && !bootstrap.isClusterFileDisputed;
+    return (
+      Boolean(store.metadataEntry(CHECKED_ENTRY)) && bootstrap.isBootstrapped() && !bootstrap.isClusterFileDisputed
+    );
   }
 
   async forgetFinishedChange(): Promise<void> {
-    const { store } = this.#dependencies;
-    await Promise.all([FORMER_LAYOUT_ENTRY, CHECKED_ENTRY].map((name) => store.setMetadataEntry(name, '')));
+    await this.recordAgreedLayout();
+    await this.recordChecked('');
+  }
+
+  /** Makes the agreed layout the `formerLayout` of the next offline change. */
+  async recordAgreedLayout(): Promise<void> {
+    const { latest } = this.#dependencies.catalog.layout;
+    if (latest && !latest.running) await this.recordFormerLayout(latest.regions);
   }
 }

@@ -31,6 +31,7 @@ import { partitionOf } from '@meridian/core/cluster/placement/partition';
 import { sumSizes, ZERO_SIZE } from '@meridian/core/cluster/placement/plan/placement-groups';
 import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
 import { sequenceIn, type VersionVector } from '@meridian/core/record/causality/version-vector';
+import type { StoredRow } from '../../../ports/store.ts';
 import type { Peer } from '../../cluster/peer.ts';
 import type { AbsentRecords } from '../../eventual/absent-records.ts';
 import { adoptPeerRemovalSummaries, removeStaleGainedRegisters } from '../../gc/gc.ts';
@@ -171,7 +172,7 @@ export class GainedKeys {
     // Remove the rows that the sources have garbage-collected: old copies here, or what a returning store has sent. This is safe only now that this store's
     // claims cover the gained keys. A late message with a removed value is then dropped as already seen, and cannot
     // resurrect the value.
-    const isGained = (key: RecordKey): boolean => this.#isGained(key);
+    const isGained = ({ key }: StoredRow): boolean => this.#isGained(key);
     await inParallel(this.#namespacesWithGainedKeys(), CONCURRENT_NAMESPACES, ({ id, mode }) =>
       mode === 'strong'
         ? removeStaleGainedRegisters(this.#context, id, isGained, epoch)
