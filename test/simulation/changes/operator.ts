@@ -11,6 +11,7 @@ import { until } from '../cluster/waits.ts';
 import { BAD_REPLICA_HARMS_NONE } from '../ending/false-alarms.ts';
 import { withPrivateFields } from '../ending/private-fields.ts';
 import { SeededRandom } from '../ports/seeded-random.ts';
+import { CALM } from '../ports/simulated-network.ts';
 import type { SimulatedDisk } from '../ports/simulated-store.ts';
 import { VirtualTime } from '../ports/virtual-time.ts';
 import { Application, insist, MODES, type Mode } from './application.ts';
@@ -38,7 +39,7 @@ export interface Edit {
   readonly file?: Layout | undefined;
 }
 
-/** Follows the procedures of the manual on a cluster with one node per store, while an application uses it. */
+/** Follows the procedures of the manual on a cluster, while an application uses it. */
 export class Operator {
   readonly cluster: TestCluster;
   readonly random: SeededRandom;
@@ -46,6 +47,7 @@ export class Operator {
   readonly story: string[] = [];
   /** Nodes that are joining, leaving or returning. Clients do not use them. */
   readonly drained = new Set<string>();
+  isTroubled = false;
 
   constructor(regions: Regions, seed = 1) {
     this.random = new SeededRandom(seed);
@@ -130,6 +132,7 @@ export class Operator {
     this.cluster.crash(store);
     this.cluster.member(store).disk = disk;
     await this.cluster.start(store);
+    await this.disturb();
     await this.welcomeBack(store);
   }
 
@@ -180,6 +183,23 @@ export class Operator {
       await this.wait(this.random.chance(0.3) ? this.random.between(0, 3_000) : 0);
       await simulated.start(member);
     }
+    await this.disturb();
+  }
+
+  /** In a troubled run: for some seconds, messages are lost, repeated and reordered, and nodes crash and start again. */
+  async disturb(): Promise<void> {
+    const { simulated } = this.cluster;
+    if (!this.isTroubled) return;
+    simulated.network.weather = { loss: this.random.between(0, 0.15), duplication: 0.1, reordering: 0.2, jitterMs: 30 };
+    for (let left = 3; left > 0; left--) {
+      await this.wait(this.random.between(0, 2_000));
+      const member = this.random.pick(simulated.alive);
+      this.tell(`${member.name} crashes`);
+      simulated.crash(member);
+      await this.wait(this.random.between(0, 1_000));
+      await simulated.start(member);
+    }
+    simulated.network.weather = CALM;
   }
 
   /** Each store reports its share of a loss at the end of its bootstrap. */
@@ -270,7 +290,11 @@ export class Operator {
       return {
         ...region,
         nodes,
-        stores: nodes.map(({ store }) => ({ name: store, region: region.name, capacity: 1 })),
+        stores: [...new Set(nodes.map(({ store }) => store))].map((name) => ({
+          name,
+          region: region.name,
+          capacity: 1,
+        })),
       };
     });
     return file ?? { ...layout, regions: withStoreHistory(layout.regions, regions) };

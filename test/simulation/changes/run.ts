@@ -38,6 +38,7 @@ const SHAPES: readonly (readonly [Regions, readonly Placement[]])[] = [
 export async function runSeed(seed: number): Promise<Outcome> {
   const [regions, placements] = SHAPES[seed % SHAPES.length]!;
   const operator = new Operator(regions, seed);
+  operator.isTroubled = seed % 3 === 0;
   const counts: Record<string, number> = {};
   const failure = await operator
     .play(placements[0]!, () => takeSteps(operator, new Steps(operator, placements), counts))

@@ -141,6 +141,7 @@ export class Steps {
       this.#retired = undefined;
       operator.tell(`${store} returns`);
       await operator.cluster.start(store);
+      await operator.disturb();
       await operator.wait(random.between(0, 15_000));
       if (store !== leaving) this.#returning = store;
     };
@@ -190,6 +191,8 @@ export class Steps {
       cluster.simulated.alive.every(({ process }) => process!.node.metrics().openLosses > 0),
     );
     await operator.acceptLoss();
+    // The snapshots may have brought back deleted keys, which the other stores then seem to have lost.
+    for (const { storeName } of cluster.simulated.members) cluster.simulated.withLostRows.add(storeName);
   }
 
   readonly #replaceDisk = (): Promise<void> => {

@@ -65,6 +65,13 @@ export const OLD_COPY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('old-copies', 'newDiskReadsOldCopies'),
   },
+  'copied-after-last-step': {
+    rule: 'a bootstrap copies no rows once it has looked for deleted keys',
+    edits: [
+      { file: `${NODE}/replication/merge-changes.ts`, find: 'isBootstrap && isBootstrapEnding', replacement: 'false' },
+    ],
+    foundBy: scenario('old-copies', 'retiredStoreReturnsAtEndOfBootstrap'),
+  },
   'stale-register-gained': {
     rule: 'a store that gains strong keys drops those that their replicas have removed',
     edits: [
@@ -113,6 +120,13 @@ export const OLD_COPY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a store supplies no row before it has checked it',
     edits: [
       { file: `${NODE}/replication/sender.ts`, find: '!this.#context.oldCopies.isCheckPending &&', replacement: '' },
+    ],
+    foundBy: scenario('old-copies', 'removedStoreChecksSlowly'),
+  },
+  'bootstrapped-before-check': {
+    rule: 'a store copies nothing until it has checked its rows, so that its bootstrap cannot end first',
+    edits: [
+      { file: `${NODE}/replication/replication.ts`, find: ' && !context.oldCopies.isCheckPending', replacement: '' },
     ],
     foundBy: scenario('old-copies', 'removedStoreChecksSlowly'),
   },

@@ -3,7 +3,7 @@
 import { deepStrictEqual } from 'node:assert';
 import type { Layout } from '@meridian/core/cluster/placement/layout';
 import type { LayoutPhase } from '@meridian/core/cluster/placement/layout-phases';
-import { ABSENT } from '@meridian/core/protocol/calls';
+import { ABSENT, REMOVED } from '@meridian/core/protocol/calls';
 import { THREE_REGIONS } from '@meridian/server/node/cluster.testing';
 import type { Operator } from '../changes/operator.ts';
 import { SimulatedDisk } from '../ports/simulated-store.ts';
@@ -77,6 +77,15 @@ export function upgradeErasesOldCopies(): Promise<void> {
 
 export function upgradeAndOfflineChangeInOneStop(): Promise<void> {
   return afterEarlierRelease((operator) => operator.changeOffline({ add: 'eu-2' }));
+}
+
+export function databaseOfTwoNodesHasOldCopies(): Promise<void> {
+  return afterHistory({ us: { sharing: 2 }, eu: 1, ap: 1 }, ONE_EACH, async (operator) => {
+    await operator.changeOfflineKeepingOldCopies({ add: 'us-3' });
+    await operator.deleteForGood(GONE);
+    await operator.changeOffline({ add: 'eu-2' });
+    await operator.until('the removal of old copies', () => rowsOfDeletedKeys(operator).length === 0);
+  });
 }
 
 export function storeRegainsItsOldCopiesOnline(): Promise<void> {
@@ -154,6 +163,30 @@ export const retiredStoreReturnsInBoth = (): Promise<void> => returnWhileRemoved
 export const retiredStoreReturnsInRewriting = (): Promise<void> => returnWhileRemoved('rewriting');
 export const retiredStoreReturnsInSwitched = (): Promise<void> => returnWhileRemoved('switched');
 
+/** The new store has compared its records, but cannot finish its bootstrap until the retired store has sent it stale ones. */
+export function retiredStoreReturnsAtEndOfBootstrap(): Promise<void> {
+  return afterHistory(THREE_REGIONS, ONE_EACH, async (operator) => {
+    const { network } = operator.cluster.simulated;
+    await retire(operator, 'ap-1');
+    await operator.deleteForGood(GONE);
+    await operator.changeOnline({ add: 'ap-2' });
+    const { promise: hasReturned, resolve } = Promise.withResolvers<void>();
+    let isAtLastStep = false;
+    network.heldUntil = (from, _to, message) => {
+      if (from !== 'ap-3' || !isCall(message, REMOVED)) return undefined;
+      isAtLastStep = true;
+      return hasReturned;
+    };
+    await operator.changeOnline({ add: 'ap-3' }, async () => {
+      await operator.until('the last step', () => isAtLastStep);
+      await operator.cluster.start('ap-1');
+      await operator.wait(3_000);
+      resolve();
+    });
+    await operator.welcomeBack('ap-1');
+  });
+}
+
 export function retiredStoreReturnsInCancelledMove(): Promise<void> {
   return afterHistory({ us: 4 }, { us: 3 }, async (operator) => {
     await retire(operator, 'us-4');
@@ -205,9 +238,9 @@ export function removedStoreReturnsWithPreviousFile(): Promise<void> {
 
 /** The other stores have long been waiting for its rows by the time it has read them. */
 export function removedStoreChecksSlowly(): Promise<void> {
-  return afterOfflineRemoval(async (operator, disk) => {
+  return afterOfflineRemoval(async (operator, disk, file) => {
     operator.cluster.passes = (from, _to, message) => from !== 'us-4' || !isCall(message, ABSENT);
-    await operator.restartAll({ add: 'us-4', disk });
+    await operator.restartAll({ add: 'us-4', disk, file });
     await operator.wait(20_000);
     operator.cluster.passes = () => true;
     await operator.settle();
