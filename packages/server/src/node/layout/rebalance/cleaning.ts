@@ -7,7 +7,7 @@ import { filterByAnyPartition } from '@meridian/core/cluster/placement/by-placem
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { descends, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { decodeRowAsRecord, isReadable } from '@meridian/core/replication/stored-record';
-import type { StoredRow } from '../../../ports/store.ts';
+import type { PageLimits, StoredRow } from '../../../ports/store.ts';
 import { lastClaimReport, type Peer } from '../../cluster/peer.ts';
 import { inParallel } from '../../runtime/timing.ts';
 import { replicasPerRegion } from '../../store/catalog/catalog.ts';
@@ -21,10 +21,15 @@ import { requireLivePeers } from './reachable-stores.ts';
 
 type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'hashes' | 'incompleteStores' | 'storeChunks'>;
 
-const PAGE = { rowsMax: 2_000, bytesMax: 4 * 1024 * 1024 };
-const CONCURRENT_NAMESPACES = 4;
-/** How many pages of one namespace are processed concurrently. Most of a page's time is spent waiting for other stores and for the disk. */
-const CONCURRENT_PAGES = 4;
+/** `concurrency` applies to the namespaces, and to the pages of each. */
+interface Pace extends PageLimits {
+  readonly concurrency: number;
+}
+
+/** An operator waits for the phase. Most of a page's time is spent waiting for other stores and for the disk. */
+const IN_CHANGE: Pace = { rowsMax: 2_000, bytesMax: 4 * 1024 * 1024, concurrency: 4 };
+/** Otherwise only clients wait, behind the page that is being processed. */
+const IN_BACKGROUND: Pace = { rowsMax: 128, bytesMax: 256 * 1024, concurrency: 1 };
 const OPTIONS = { requestId: 'layout', level: 'eventual', timeoutMs: 10_000 } as const;
 
 /** A row as it was read. It is deleted only if its bytes have not changed since. */
@@ -50,8 +55,9 @@ export async function deleteMovedRows(context: Dependencies, leftoverBytes: Left
     catalog.retainedNamespaces(),
     (namespace, partition) => !catalog.isPartitionHeldBy(self.store, namespace, partition),
   );
-  await inParallel(namespaces, CONCURRENT_NAMESPACES, ({ id, placement }) =>
-    cleanNamespace(context, id, replicasPerRegion({ placement }, self.region) > 0 ? undefined : leftoverBytes),
+  const pace = catalog.layout.isChanging ? IN_CHANGE : IN_BACKGROUND;
+  await inParallel(namespaces, pace.concurrency, ({ id, placement }) =>
+    cleanNamespace(context, id, pace, replicasPerRegion({ placement }, self.region) > 0 ? undefined : leftoverBytes),
   );
   await leftoverBytes.eraseIfDue();
 }
@@ -60,9 +66,14 @@ export async function deleteMovedRows(context: Dependencies, leftoverBytes: Left
  * Deletes the rows of one namespace for which this store is no longer a replica. `leftoverBytes` is passed if the namespace has no replicas
  * in this region, because the deleted data must then be erased from the store's files too.
  */
-async function cleanNamespace(context: Dependencies, id: NamespaceId, leftoverBytes?: LeftoverBytes): Promise<void> {
-  const pages = scanNamespacePages(context.store, id, PAGE, context.clock);
-  await inParallel(Array.from({ length: CONCURRENT_PAGES }), CONCURRENT_PAGES, async () => {
+async function cleanNamespace(
+  context: Dependencies,
+  id: NamespaceId,
+  { concurrency, ...limits }: Pace,
+  leftoverBytes?: LeftoverBytes,
+): Promise<void> {
+  const pages = scanNamespacePages(context.store, id, limits, context.clock);
+  await inParallel(Array.from({ length: concurrency }), concurrency, async () => {
     for await (const rows of pages) await cleanPage(context, rows, leftoverBytes);
   });
 }
