@@ -3,8 +3,8 @@ import { WELL } from './node-status.testing.ts';
 import { createNodeStatus, describeNodeState, type NodeFacts, type NodeStatus } from './node-status.ts';
 
 type Flag = Exclude<keyof NodeFacts, 'store' | 'lastWrite'>;
-/** Each flag doubles the time of the exhaustive test. These two affect only readiness, and have simulator scenarios. */
-const UNVARIED: readonly Flag[] = ['isRefillStarting', 'hasReadyPeerStore'];
+/** Each flag doubles the time of the exhaustive test. These affect only readiness, and have simulator scenarios. */
+const UNVARIED: readonly Flag[] = ['isRefillStarting', 'isReplacingOldData', 'hasReadyPeerStore'];
 export const FLAGS = (Object.keys(WELL) as Flag[]).filter(
   (name) => typeof WELL[name] === 'boolean' && !UNVARIED.includes(name),
 );

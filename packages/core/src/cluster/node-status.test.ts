@@ -36,6 +36,8 @@ it.each<[string, Partial<NodeFacts>, boolean]>([
   ['it is still copying data', { isCopyingData: true }, false],
   ['it is incomplete, and another store is ready', INCOMPLETE, false],
   ['it is incomplete, and no other store is ready', { isIncomplete: true }, true],
+  ['it was rolled back, and another store is ready', { isReplacingOldData: true, hasReadyPeerStore: true }, false],
+  ['it was rolled back, and no other store is ready', { isReplacingOldData: true }, true],
   ['its refill is running', { ...INCOMPLETE, isBootstrapped: false, isBootstrapLate: true }, true],
 ])('whether a node is ready with data if %s', (_when, facts, isReady) => {
   expect(createNodeStatus({ ...WELL, ...facts }).isReadyWithData).toBe(isReady);

@@ -21,6 +21,7 @@ export const WELL: NodeFacts = {
   isBootstrapped: true,
   isBootstrapLate: false,
   isCopyingData: false,
+  isReplacingOldData: false,
   hasStandIn: false,
   hasCorruptFiles: false,
   hasLostKeys: false,

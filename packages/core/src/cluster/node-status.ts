@@ -56,6 +56,8 @@ export interface NodeFacts {
   readonly isBootstrapLate: boolean;
   /** The store started empty in a cluster that has data, and is still copying it. False during a refill. */
   readonly isCopyingData: boolean;
+  /** The store is repeating its bootstrap because its data is outdated, as after a rollback to a snapshot. False during a refill. */
+  readonly isReplacingOldData: boolean;
   /** Only the database of a shared store can be `unreachable`. A `stalled` store serves reads, but takes seconds to commit. */
   readonly store: 'answering' | 'unreachable' | 'stalled';
   /** The outcome of the last write to the store. */
@@ -414,12 +416,13 @@ class NodeStatus {
    * Whether the node is ready and has all its data. A rolling replacement of machines waits for this before it removes
    * the next machine, which may have the only copy of what this store lacks. A refill keeps the store's existing data,
    * so a running refill does not delay the replacement. Kubernetes also routes requests by this check. So that clients
-   * always have a node, a store that has lost rows fails the check only if another store passes it.
+   * always have a node, a store that has lost rows or has old data fails the check only if another store passes it.
    */
   get isReadyWithData(): boolean {
     const facts = this.#facts;
     const awaitsRefill = facts.isIncomplete && facts.isBootstrapped && facts.hasReadyPeerStore;
-    return this.isReady && !facts.isCopyingData && !awaitsRefill;
+    const awaitsNewData = facts.isReplacingOldData && facts.hasReadyPeerStore;
+    return this.isReady && !facts.isCopyingData && !awaitsRefill && !awaitsNewData;
   }
 
   /** The states to report to operators. States in which the node is not ready come first. */

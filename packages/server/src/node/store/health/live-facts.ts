@@ -138,6 +138,11 @@ export class LiveFacts implements NodeFacts {
     return this.#from.emptyStart.isCopyingData;
   }
 
+  get isReplacingOldData(): boolean {
+    const { bootstrap } = this.#from;
+    return bootstrap.mayHaveMissedDeletes && !bootstrap.isNeverBootstrapped;
+  }
+
   get store(): NodeFacts['store'] {
     const { store, localStore, peers } = this.#from;
     if (store.shared?.isResponding === false) return 'unreachable';
