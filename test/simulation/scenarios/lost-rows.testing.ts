@@ -60,9 +60,16 @@ export function withQuickRemoval({ simulated }: TestCluster): void {
   simulated.tombstonesKeptMs = 100;
 }
 
-/** `expected` has the value at each running node, in the order of the layout. */
+/** Reads a key, but leaves out what an incomplete store has looked up at another replica for lack of its own row. */
+export async function ownValues(cluster: TestCluster, node: string, key: string): Promise<readonly string[]> {
+  const values = await cluster.get(node, key);
+  const hasRow = [...cluster.member(node).disk.durableKeys()].some((stored) => stored.endsWith(`\0${key}`));
+  return hasRow || !cluster.node(node).metrics().isIncomplete ? values : [];
+}
+
+/** `expected` has the `ownValues` at each running node, in the order of the layout. */
 export async function expectValues(cluster: TestCluster, key: string, expected: readonly string[]): Promise<void> {
-  const found = await Promise.all(cluster.simulated.alive.map(({ name }) => cluster.get(name, key)));
+  const found = await Promise.all(cluster.simulated.alive.map(({ name }) => ownValues(cluster, name, key)));
   deepStrictEqual(
     found.map((values) => values.join()),
     expected,

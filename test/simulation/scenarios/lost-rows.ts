@@ -20,6 +20,7 @@ import {
   isInDefault,
   keepOneOfTwoRegisters,
   loseRows,
+  ownValues,
   refill,
   withQuickRemoval,
 } from './lost-rows.testing.ts';
@@ -272,7 +273,7 @@ export function rolledBackStoresBelieveThemselvesCurrent(): Promise<void> {
       await cluster.settle();
       await compareAt(cluster, 'us-1', 'eu-1', 'ap-1');
       expectIncomplete(cluster, ['ap-1']);
-      deepStrictEqual([await cluster.get('ap-1', 'n'), cluster.storeId('ap-1')], [[], id]);
+      deepStrictEqual([await ownValues(cluster, 'ap-1', 'n'), cluster.storeId('ap-1')], [[], id]);
       await deleteForGood(cluster, 'us-1', 'n');
       await checkAlarmsClear(cluster.simulated);
       await expectValues(cluster, 'n', ['', '', '']);

@@ -33,6 +33,7 @@ const inUs: WatchView = {
   sources: [US],
   minEpochToKeepOffsets: 0,
   minEpochToMove: 0,
+  isIncomplete: () => false,
   membershipStatusOf: () => 'present',
 };
 const inEu: WatchView = { ...inUs, assignmentHash: 2, sources: [EU] };

@@ -78,6 +78,8 @@ export interface WatchView extends CursorBasis {
    * been sent all writes of the keys that it now serves.
    */
   readonly minEpochToMove: number;
+  /** Whether the store with this id is known to have lost rows. */
+  readonly isIncomplete: (id: StoreId) => boolean;
   /** `retired`: declared gone for good. `left`: no longer in the layout, or in a region without the namespace. */
   readonly membershipStatusOf: (id: StoreId) => 'retired' | 'left' | 'present';
 }
@@ -117,6 +119,8 @@ export function cursorActionFor(checkpoint: Checkpoint, view: WatchView, focus?:
     const keptOffsets = new Map([...offsets].filter(([id]) => view.sources.includes(id)));
     return { kind: 'stays', checkpoint: { ...basis, epoch: checkpoint.epoch, offsets: keptOffsets, watermark } };
   }
+  // The watcher may never have received the lost keys, and the new sources have them from before the watermark.
+  if ([...offsets.keys()].some(view.isIncomplete)) return reset('disk');
   if (!watermark || !view.sources.every((id) => watermark.sequences.has(id))) return reset('no-cut');
   if (watermark.epoch < view.minEpochToMove) return reset('layout');
   const timeMs = Math.min(...[...offsets.values()].map((offset) => offset.timeMs));

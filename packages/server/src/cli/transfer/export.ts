@@ -32,7 +32,7 @@ const PAGE_SIZE = 500;
 /** Staleness above this triggers a warning. A node that can reach all other replicas reports up to about 3 seconds. */
 const STALENESS_MS_MAX = 5_000;
 const STALE_NODE_WARNING =
-  'The node is cut off from other regions or stores, or lags behind them, so the export may lack their writes and conflicts. Export again when "meridian status --check" passes.';
+  'The node is cut off from other regions or stores, lags behind them, or has lost rows, so the export may lack keys, writes and conflicts. Export again when "meridian status --check" passes.';
 const CONFLICTS_WARNING =
   'had concurrent values, and all but one value per key were left out of the export. Resolve the conflicts and export again, or keep all values with "meridian backup create".';
 const NO_SNAPSHOT =

@@ -35,7 +35,7 @@ type Dependencies = Pick<
   NodeContext,
   // The store, and the state that tracks which data it may be missing.
   | ('store' | 'localStore' | 'valueCompressor' | 'waitUntilWritable' | 'quotas')
-  | ('appliedSequences' | 'bootstrap' | 'catchUp' | 'losses' | 'lostKeys' | 'status')
+  | ('appliedSequences' | 'bootstrap' | 'catchUp' | 'incompleteStores' | 'losses' | 'lostKeys' | 'status')
   // The cluster.
   | ('self' | 'catalog' | 'placement' | 'peers' | 'upgrade' | 'calls')
   // The process.

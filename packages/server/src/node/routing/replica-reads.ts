@@ -43,7 +43,8 @@ export function readFromNearestReplica(context: Dependencies, read: ReplicaRead)
 }
 
 /**
- * Reads from the nearest replica that has finished its bootstrap. Returns `undefined` if none responds within half of the remaining time.
+ * Reads from the nearest replica that has finished its bootstrap, and from an incomplete one only as a last resort.
+ * Returns `undefined` if none responds within half of the remaining time.
  * @throws REPLICA_UNAVAILABLE instead, if this store may have lost the key in a corrupt file
  */
 export async function readFromBootstrappedReplica(
@@ -56,7 +57,10 @@ export async function readFromBootstrappedReplica(
   const withoutResponse = () => (mayBeLostToCorruption ? Promise.reject(lostToCorruptionError()) : undefined);
   const bootstrapped = liveReplicaPeers(context, read.key).filter(({ isBootstrapped }) => isBootstrapped);
   if (bootstrapped.length === 0) return withoutResponse();
-  const attempts = bootstrapped.map((peer) => hedgedReadAttempt(context, peer, read));
+  const isIncomplete = ({ storeId }: Peer): number => Number(context.incompleteStores.has(storeId));
+  const attempts = bootstrapped
+    .sort((one, other) => isIncomplete(one) - isIncomplete(other))
+    .map((peer) => hedgedReadAttempt(context, peer, read));
   return runHedged(context, attempts, read.request.deadline.subDeadline(1 / 2), noReplicaRespondedInTime).catch(
     withoutResponse,
   );
@@ -127,14 +131,13 @@ async function readAt(context: Dependencies, peer: Peer, { key, token, request }
   const claimsBeforeRead = context.bootstrap.mayHaveMissedDeletes ? lastClaimReport(peer) : undefined;
   const [bytes, store, countsInQuorums, stalenessMs] = await readFromPeer(context, peer, key, token, request);
   const hop = finishedHop(context, peer, startedAtMs);
+  const mayBeLost = !bytes && context.incompleteStores.has(store);
   return {
     record: bytes ? decodeRowAsRecord(bytes) : undefined,
     // If the peer had merged a write (its claims covered it) and now has no record, the value was deleted. That holds
     // only if the peer's store counts in quorums, still has the same id, and is not known to have lost rows.
     claimsBeforeRead:
-      !bytes && countsInQuorums && claimsBeforeRead?.id === store && !context.incompleteStores.has(store)
-        ? claimsBeforeRead.claims
-        : undefined,
+      !bytes && countsInQuorums && claimsBeforeRead?.id === store && !mayBeLost ? claimsBeforeRead.claims : undefined,
     node: peer.node,
     region: peer.region,
     store,
@@ -142,6 +145,6 @@ async function readAt(context: Dependencies, peer: Peer, { key, token, request }
     answered: 1,
     hops: [hop],
     rounds: 1,
-    stalenessMs: stalenessMs === null ? null : stalenessMs + Math.ceil(hop.ms),
+    stalenessMs: stalenessMs === null || mayBeLost ? null : stalenessMs + Math.ceil(hop.ms),
   };
 }

@@ -26,11 +26,10 @@ import { PING_MS } from '../runtime/limits.ts';
 import { replicasPerRegion } from '../store/catalog/catalog.ts';
 import type { NodeContext } from '../store/context.ts';
 import { ensureMayRead } from '../store/health/readiness.ts';
+import { type LackingStoresContext, mayTrustOtherReplicas, storesLackingRows } from '../store/losses/lacking-stores.ts';
 
-export type ViewDependencies = Pick<
-  NodeContext,
-  'catalog' | 'clock' | 'hashes' | 'layoutFingerprint' | 'peers' | 'placement' | 'self' | 'status' | 'store' | 'upgrade'
->;
+export type ViewDependencies = LackingStoresContext &
+  Pick<NodeContext, 'catalog' | 'clock' | 'hashes' | 'layoutFingerprint' | 'placement' | 'status' | 'upgrade'>;
 
 /** A store that has returned no page for this long is avoided for `AVOIDED_MS`, even if its node seems healthy. */
 const FAILING_MS = 1_000;
@@ -225,7 +224,9 @@ export class Views {
     const cacheKey = `${detourName} ${onlyPartition}`;
     if (byRequest.has(cacheKey)) return byRequest.get(cacheKey);
     // Passing `undefined` turns off the penalty for a store that has just returned.
-    const healthyIds = usableStores.filter((id) => this.#gradeOf(id, undefined) <= SLOW);
+    const healthyIds = usableStores.filter(
+      (id) => this.#gradeOf(id, undefined) <= SLOW && !this.#context.incompleteStores.has(id),
+    );
     const assigned = (onlyPartition === undefined ? ALL_PARTITIONS : [onlyPartition]).map(
       chooser(sourcing, healthyIds),
     );
@@ -299,7 +300,8 @@ export class Views {
     const ids = stores.flatMap((store) => this.#idOf(store.name) ?? []);
     const usableStores = ids.filter((id) => this.#isUsable(storeNameOf(id)));
     const servers = this.#describeProcesses(usableStores);
-    const inputsKey = `${catalog.fingerprint} ${ids.join()} ${servers} ${usableStores.map((id) => this.#gradeOf(id, previousSourcing)).join()}`;
+    const grades = usableStores.map((id) => this.#gradeOf(id, previousSourcing));
+    const inputsKey = `${catalog.fingerprint} ${ids.join()} ${servers} ${grades.join()} ${storesLackingRows(this.#context).join()}`;
     if (previousSourcing?.inputsKey === inputsKey) return previousSourcing;
     const sourceByPartition = this.#assign(namespace, usableStores, previousSourcing);
     const usableNames = new Set(usableStores.map(storeNameOf));
@@ -388,10 +390,17 @@ export class Views {
     const grades = new Map(usable.map((id) => [storeNameOf(id), this.#gradeOf(id, before)]));
     const distances = new Map(placement.layout.regions.map(({ name }) => [name, peers.rttMs(name)]));
     const side = this.#servingSide();
+    const lacking = storesLackingRows(this.#context);
     return ALL_PARTITIONS.map((partition) => {
       const formerChoice = before?.sourceByPartition[partition];
       const formerRegion = formerChoice && placement.regionOfStore(storeNameOf(formerChoice));
-      const [source] = chooseSources(catalog.replicasOfPartition(namespace, partition, side), {
+      const replicas = catalog.replicasOfPartition(namespace, partition, side);
+      // A client takes each key that a snapshot omits as absent, so no source is better than one that lacks rows.
+      const candidates =
+        lacking.length > 0 && mayTrustOtherReplicas(replicas, lacking)
+          ? replicas.filter(({ store }) => !lacking.includes(store))
+          : replicas;
+      const [source] = chooseSources(candidates, {
         rankOf: (store) => grades.get(store) ?? Number.POSITIVE_INFINITY,
         // If this node's own links are slow, all peers look slow, so a worse grade is tolerated.
         worstToleratedRank: peers.ownHealth.links === WELL ? SLOW : VERY_SLOW,
@@ -432,6 +441,7 @@ export class Views {
       // To move to a new replica, a watcher needs a watermark from a time when that replica was sent every write. In
       // epoch `since`, some nodes may not know of the change yet. In `since + 1`, all do.
       minEpochToMove: isNewLayout ? since + 1 : since - LAST_PHASES,
+      isIncomplete: (id) => this.#context.incompleteStores.has(id),
       membershipStatusOf: (id) => {
         if (catalog.layout.isRetired(id)) return 'retired';
         const region = placement.regionOfStore(storeNameOf(id));

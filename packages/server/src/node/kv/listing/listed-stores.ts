@@ -12,8 +12,10 @@ import { noPartitionReplicaReached, quorumUnavailable } from '../../runtime/erro
 import type { RequestOptions } from '../../service/request.ts';
 import { replicasPerRegion } from '../../store/catalog/catalog.ts';
 import type { NodeContext } from '../../store/context.ts';
+import { isWhole, type LackingStoresContext, storesLackingRows } from '../../store/losses/lacking-stores.ts';
+import { findLostRowsError, listsWithoutWholeSource } from './whole-sources.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'bootstrap' | 'peers' | 'placement' | 'self' | 'status'>;
+type Dependencies = LackingStoresContext & Pick<NodeContext, 'catalog' | 'placement' | 'status'>;
 
 /** The keys of a listing. Without `span`, all keys of the namespace. */
 export interface ListedKeys {
@@ -27,7 +29,7 @@ export interface ListedKeys {
  * A store of rank `Infinity` is never asked.
  */
 const NOT_SERVING = VERY_SLOW + 1;
-const INCOMPLETE = VERY_SLOW + 2;
+const BOOTSTRAPPING = VERY_SLOW + 2;
 
 /**
  * Chooses stores that together hold all listed keys: all live replicas at level `quorum`, and
@@ -53,7 +55,7 @@ export function storesToAsk(
     const live = candidates.filter(
       (store) => knownRankOf(store) < Infinity && (store !== self.store || context.bootstrap.isBootstrapped()),
     );
-    const problem = findQuorumError(context, keys, new Set(live));
+    const problem = findMajorityListingError(context, keys, new Set(live));
     if (problem) throw problem;
     return live;
   }
@@ -70,6 +72,16 @@ export function storesToAsk(
     if (sources.length === 0) throw noPartitionReplicaReached(list);
     for (const source of sources) chosen.set(source.store, source);
   }
+  // A store that lacks rows is still asked, because it alone may have the latest writes of its region.
+  for (const list of listsWithoutWholeSource(context, lists, chosen)) {
+    const lacking = storesLackingRows(context);
+    const reachable = list.filter(({ store }) => knownRankOf(store) < Infinity);
+    const whole = reachable.filter(({ store }) => isWhole(context, lacking, store));
+    for (const source of whole.length > 0 ? chooseSources(whole, preferences) : reachable)
+      chosen.set(source.store, source);
+  }
+  const problem = findLostRowsError(context, lists, chosen);
+  if (problem) throw problem;
   // During a layout change, also ask the stores in a chosen store's region that are at least as healthy.
   const isLikeChosen = (name: StoreName): boolean =>
     [...chosen.values()].some(
@@ -85,12 +97,22 @@ function storesInRegionsOf({ placement }: Dependencies, namespace: Namespace): r
 function rankOf({ bootstrap, peers, self, status }: Dependencies, store: StoreName): number {
   if (store === self.store) {
     if (status.isStoreReadable) return WELL;
-    return bootstrap.isBootstrapped() ? NOT_SERVING : INCOMPLETE;
+    return bootstrap.isBootstrapped() ? NOT_SERVING : BOOTSTRAPPING;
   }
   const peer = peers.bestNodeOfStore(store);
   if (!peer || !peers.isStoreLive(store)) return Infinity;
-  if (!peer.isBootstrapped) return INCOMPLETE;
+  if (!peer.isBootstrapped) return BOOTSTRAPPING;
   return peer.isServing ? peers.recentGradeOf(peer) : NOT_SERVING;
+}
+
+/** Returns why the pages of these stores are not enough for a listing at level `quorum`, if they are not. */
+export function findMajorityListingError(
+  context: Dependencies,
+  keys: ListedKeys,
+  stores: ReadonlySet<StoreName>,
+): MeridianError | undefined {
+  const lists = context.catalog.replicaListsIn(keys.namespace, keys.span);
+  return findQuorumError(context, keys, stores) ?? findLostRowsError(context, lists, stores);
 }
 
 /** Returns QUORUM_UNAVAILABLE unless these stores form a quorum for every partition of the keys. */

@@ -17,12 +17,15 @@ import type { Hop } from '../../service/key-values.ts';
 import type { ClusterView, NodeContext } from '../../store/context.ts';
 import { withSharedStoreTimeout } from '../../store/health/readiness.ts';
 import { edgeAfterKey, isBeforeEdge } from './direction.ts';
-import { findQuorumError, type ListedKeys, storesToAsk } from './listed-stores.ts';
+import { findMajorityListingError, type ListedKeys, storesToAsk } from './listed-stores.ts';
 import type { ListingPage, LocalPages, PageKind, PageRange } from './local-pages.ts';
 import { fetchReferredPages, type ReferredStores } from './referred-pages.ts';
 
 type Dependencies = ClusterView &
-  Pick<NodeContext, 'calls' | 'clock' | 'clusterClock' | 'bootstrap' | 'lifecycle' | 'placement' | 'status'>;
+  Pick<
+    NodeContext,
+    'calls' | 'clock' | 'clusterClock' | 'bootstrap' | 'incompleteStores' | 'lifecycle' | 'placement' | 'status'
+  >;
 
 export interface ListingPageRequest extends PageRange, ListedKeys {
   readonly isReverse: boolean;
@@ -170,7 +173,7 @@ export class ListingPages {
     return new Promise((resolve, reject) => {
       const onPage = (store: StoreName, page: ListingPage): void => {
         pages.set(store, page);
-        const problem = isQuorum ? findQuorumError(this.#context, request, new Set(pages.keys())) : undefined;
+        const problem = isQuorum ? findMajorityListingError(this.#context, request, new Set(pages.keys())) : undefined;
         const isEnough = isQuorum ? problem === undefined : pages.size === stores.length;
         // Resolve with copies, so that pages that arrive later do not change the result.
         if (isEnough) resolve({ pages: new Map(pages), failed: [...failed] });
@@ -181,7 +184,7 @@ export class ListingPages {
         failed.push(store);
         request.failedStores.add(store);
         const remaining = stores.filter((one) => !failed.includes(one));
-        const problem = isQuorum ? findQuorumError(this.#context, request, new Set(remaining)) : reason;
+        const problem = isQuorum ? findMajorityListingError(this.#context, request, new Set(remaining)) : reason;
         if (problem !== undefined) reject(problem as Error);
       };
       for (const store of stores)

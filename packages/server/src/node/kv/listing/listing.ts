@@ -54,6 +54,7 @@ import { ListingPages, type MergedPages } from './listing-pages.ts';
 import { belongsInResult, buildPageRequest, isFull, type ListingProgress } from './listing-progress.ts';
 import { ListingQueue } from './listing-queue.ts';
 import { type ListingPage, LocalPages, type PageKind } from './local-pages.ts';
+import { listsWithoutWholeSource } from './whole-sources.ts';
 
 type Dependencies = Clocks &
   ClusterView &
@@ -65,6 +66,7 @@ type Dependencies = Clocks &
     | 'calls'
     | 'catchUp'
     | 'hashes'
+    | 'incompleteStores'
     | 'lifecycle'
     | 'localStore'
     | 'losses'
@@ -266,7 +268,9 @@ export class Listing implements ListingService {
 
   #receiptOf(progress: ListingProgress, replicasAsked: number): Receipt {
     const { options, respondedStores: responded, rounds, hops, stalenessMs } = progress;
-    const { self } = this.#context;
+    const { catalog, self } = this.#context;
+    const lists = catalog.replicaListsIn(progress.namespace, progress.span);
+    const mayMissKeys = listsWithoutWholeSource(this.#context, lists, responded).length > 0;
     return {
       ...self.whoAmI(),
       level: options.level,
@@ -277,7 +281,7 @@ export class Listing implements ListingService {
       hops: [...hops],
       tookMs: roundMs(options.deadline.spentMs),
       // A listing from a majority reports a staleness of 0, because it sees every write that a quorum has acknowledged.
-      stalenessMs: options.level === 'quorum' ? 0 : stalenessMs,
+      stalenessMs: mayMissKeys ? null : options.level === 'quorum' ? 0 : stalenessMs,
     };
   }
 

@@ -66,15 +66,15 @@ export class RelaxedReads {
   }
 
   async read(key: RecordKey, request: RunningRequest): Promise<RelaxedReadResult> {
-    const { catalog, localStore, bootstrap } = this.#context;
+    const { catalog, localStore } = this.#context;
     // `token: null`: the replica need not have caught up with a session token.
     const read = { key, token: null, request };
     const isReplicaHere = catalog.isReplicaHere(key);
-    // A store that is still being bootstrapped may lack the key. So it asks the complete replicas first,
+    // A store that is incomplete or still being bootstrapped may lack the key. So it asks the complete replicas first,
     // and serves the read itself only if none responds.
     const remoteOutcome = !isReplicaHere
       ? await readFromNearestReplica(this.#context, read)
-      : bootstrap.isBootstrapped()
+      : this.#isWhole
         ? undefined
         : await readFromBootstrappedReplica(this.#context, read);
     if (remoteOutcome) return relaxedResultOf(remoteOutcome);
@@ -96,16 +96,19 @@ export class RelaxedReads {
    * takes about as long.
    */
   async readFresh(key: RecordKey, request: RunningRequest): Promise<RelaxedReadResult | undefined> {
-    const { catalog, bootstrap } = this.#context;
+    const { catalog } = this.#context;
     const behindMs = stalenessMs(this.#context, namespaceIdOf(key));
-    if (!catalog.isReplicaHere(key) || !bootstrap.isBootstrapped() || !isFreshEnough(behindMs, request))
-      return undefined;
+    if (!catalog.isReplicaHere(key) || !this.#isWhole || !isFreshEnough(behindMs, request)) return undefined;
     const result = await this.read(key, request);
     // The staleness is unknown if `read` fell back on another replica (`rounds` is above 0). It is also unknown if this
     // store may have missed a value of the key, or has accepted one that it does not know to be chosen. Such a value
     // may have been chosen long ago.
     const isStalenessKnown = result.served.rounds === 0 && !this.#unfinished.mayHaveUnfinished(key);
     return isStalenessKnown && isFreshEnough(result.stalenessMs, request) ? result : undefined;
+  }
+
+  get #isWhole(): boolean {
+    return this.#context.bootstrap.isBootstrapped() && !this.#context.incompleteStores.includesThisStore;
   }
 
   #resultHere(key: RecordKey, bytes: Uint8Array | undefined, before: KnownBefore): RelaxedReadResult {

@@ -8,7 +8,7 @@ import type { Proposer, RegisterOutcome } from '../proposer.ts';
 import type { ConfirmedKeys } from './confirmed-keys.ts';
 import type { HeldLeases, Lease } from './held-leases.ts';
 
-type Dependencies = Pick<NodeContext, 'clusterClock' | 'metrics' | 'store'>;
+type Dependencies = Pick<NodeContext, 'clusterClock' | 'incompleteStores' | 'metrics' | 'store'>;
 
 interface Collaborators {
   readonly proposer: Proposer;
@@ -39,6 +39,8 @@ export class LeasedReads {
    */
   read(key: RecordKey, requestId: string, deadline: Deadline): Promise<RegisterOutcome> {
     const { heldLeases, proposer } = this.#collaborators;
+    // A lease covers later writes, but not a row that has vanished since it was confirmed.
+    if (this.#context.incompleteStores.includesThisStore) return proposer.read(key, requestId, deadline);
     heldLeases.onRead(key);
     return heldLeases.hasRequestedLeases
       ? this.#readLeased(key, requestId, deadline)
