@@ -97,6 +97,8 @@ export interface HealthAnswer {
     readonly waitingFor: readonly {
       readonly store: string;
       readonly reachable: boolean;
+      /** The store has lost rows, and the change waits until it is refilled. */
+      readonly needsRefill?: boolean;
     }[];
     /** Nodes whose cluster files list different stores than the agreed layout. */
     readonly differingNodes: readonly string[];
@@ -475,6 +477,8 @@ export interface LayoutChange {
   readonly waitingFor: readonly {
     readonly store: string;
     readonly reachable: boolean;
+    /** The store has lost rows, and the change waits until it is refilled. */
+    readonly needsRefill?: boolean;
   }[];
 }
 
@@ -485,6 +489,8 @@ export interface LayoutPlan {
   readonly version: number;
   /** The store whose contents all key and byte counts are estimated from. */
   readonly measuredAt: string;
+  /** The stores that have lost rows, if any. A change that relies on one of them waits for its refill. */
+  readonly incompleteStores?: readonly string[];
   /** The data that stores must receive, and the stores that can supply it. */
   readonly moves: readonly {
     readonly from: {
@@ -659,6 +665,8 @@ export interface SyncAnswer {
   readonly recordsSent: number;
   readonly recordsReceived: number;
   readonly tookMs: number;
+  /** The compared stores that have lost rows, if any. They differ from the others until they are refilled. */
+  readonly incompleteStores?: readonly string[];
 }
 
 export interface BackupStatus {

@@ -42,14 +42,18 @@ export function copiedShare({ copied, planned }: ChangeState): number {
 }
 
 /**
- * Lists the stores that block the phase, or is empty if there are none. Stores that are down come
- * first, because an operator must start them.
+ * Lists the stores that block the phase, or is empty if there are none. Stores that are down or have lost
+ * rows come first, because an operator must start or refill them.
  */
 export function waitingText({ waitingFor }: ChangeState): string {
   if (waitingFor.length === 0) return '';
   const downStores = waitingFor.filter(({ reachable }) => !reachable).map(({ store }) => `${store} (down)`);
-  const upStores = waitingFor.filter(({ reachable }) => reachable).map(({ store }) => store);
-  return `waits for ${namesText([...downStores, ...upStores], NAMES_MAX)}`;
+  const upStores = waitingFor.filter(({ reachable }) => reachable);
+  const storesToRefill = upStores.flatMap(({ store, needsRefill }) =>
+    needsRefill ? `${store} (has lost rows: meridian layout refill ${store})` : [],
+  );
+  const busyStores = upStores.flatMap(({ store, needsRefill }) => (needsRefill ? [] : store));
+  return `waits for ${namesText([...downStores, ...storesToRefill, ...busyStores], NAMES_MAX)}`;
 }
 
 const NAMES_MAX = 4;

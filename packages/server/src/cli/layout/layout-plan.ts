@@ -47,6 +47,7 @@ export function planLines(plan: LayoutPlan, survival: readonly FaultTolerance[],
     '',
     ...fewerReplicasLines(plan),
     ...spreadLines(plan, style),
+    ...incompleteStoreLines(plan, style),
     ...truncate(survival.map(({ line }) => `${line}.`)),
     ...copyLines(plan),
   ];
@@ -112,6 +113,17 @@ function spreadLines({ spread = [] }: LayoutPlan, style: Style): readonly string
     ),
     'Redis scripts on keys in different stores will be rejected, and MULTI on such keys will not be atomic. To keep keys in one store, see --partition-by in "meridian namespace create --help".',
   ];
+}
+
+function incompleteStoreLines({ incompleteStores = [] }: LayoutPlan, style: Style): readonly string[] {
+  return truncate(
+    incompleteStores.map((store) =>
+      style(
+        'yellow',
+        `The store ${store} has lost rows. A change that relies on it waits until you run: meridian layout refill ${store}`,
+      ),
+    ),
+  );
 }
 
 /** The estimated duration of the change. `refill` is the estimate for copying data to the new replicas. */

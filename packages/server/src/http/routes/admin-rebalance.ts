@@ -33,6 +33,11 @@ const Plan = model('LayoutPlan', {
   ),
   version: Type.Integer({ description: 'The layout version that the plan is based on.' }),
   measuredAt: Type.String({ description: 'The store whose contents all key and byte counts are estimated from.' }),
+  incompleteStores: Type.Optional(
+    Type.Array(Type.String(), {
+      description: 'The stores that have lost rows, if any. A change that relies on one of them waits for its refill.',
+    }),
+  ),
   moves: Type.Array(
     model('PlannedMove', { from: Replica, to: Replica, partitions: Type.Integer(), ...DataSizeFields }),
     {

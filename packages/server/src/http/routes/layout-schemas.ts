@@ -36,9 +36,18 @@ export const LayoutChangeFields = {
         'is being reverted.',
     }),
   ),
-  waitingFor: Type.Array(model('AwaitedStore', { store: Type.String(), reachable: Type.Boolean() }), {
-    description: 'Stores that have not completed this phase. A change waits for stores that are down.',
-  }),
+  waitingFor: Type.Array(
+    model('AwaitedStore', {
+      store: Type.String(),
+      reachable: Type.Boolean(),
+      needsRefill: Type.Optional(
+        Type.Boolean({ description: 'The store has lost rows, and the change waits until it is refilled.' }),
+      ),
+    }),
+    {
+      description: 'Stores that have not completed this phase. A change waits for stores that are down.',
+    },
+  ),
 };
 
 const Name = Type.String({ minLength: 1, maxLength: 63 });

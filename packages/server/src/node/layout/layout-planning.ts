@@ -21,10 +21,12 @@ import { inTimeSlices } from '../runtime/timing.ts';
 import type { LayoutPlanResult } from '../service/layout.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
+import { type LackingStoresContext, storesLackingRows } from '../store/losses/lacking-stores.ts';
 import type { LayoutAgreement } from './layout-agreement.ts';
 import { rejectStranded } from './stranded-namespaces.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'hashes' | 'placement' | 'self' | 'store' | 'storeChunks'>;
+type Dependencies = LackingStoresContext &
+  Pick<NodeContext, 'catalog' | 'clock' | 'hashes' | 'placement' | 'storeChunks'>;
 
 /** The sample that `estimateUsage` reads. 512 rows give an error below 5% with 95% confidence. */
 const SAMPLE = { rowsMax: 512, bytesMax: 512 * 1024 };
@@ -71,7 +73,8 @@ export async function planChange(
       hasReplicas(namespace.placement, before.layout.regions) &&
       !hasReplicas(namespace.placement, after.layout.regions),
   );
-  return { version, measuredAt: self.store, ...outcome.plan };
+  const incompleteStores = storesLackingRows(context).filter((store) => !isLost(store));
+  return { version, measuredAt: self.store, ...outcome.plan, ...(incompleteStores.length > 0 && { incompleteStores }) };
 }
 
 /** Returns the current regions, adjusted so that each store's share of its region's data matches its capacity. */

@@ -108,6 +108,8 @@ export interface LayoutPlanResult extends LayoutPlan {
   readonly version: number;
   /** The store whose measured sizes the estimates are based on. */
   readonly measuredAt: StoreName;
+  /** The stores that have lost rows, if any. A change that relies on one of them waits for its refill. */
+  readonly incompleteStores?: readonly StoreName[];
 }
 
 /** A region in a requested layout. Omitted fields keep their current values. */
@@ -137,6 +139,10 @@ export interface LayoutChangeStatus {
   readonly copied: DataSize;
   /** The keys and bytes that the plan expected to be copied. `null` if there was no plan, or the change is being rolled back. */
   readonly planned: DataSize | null;
-  /** The stores that have not done their work in this phase. */
-  readonly waitingFor: readonly { readonly store: StoreName; readonly reachable: boolean }[];
+  /** The stores that have not done their work in this phase. `needsRefill` is set until the store has its lost rows back. */
+  readonly waitingFor: readonly {
+    readonly store: StoreName;
+    readonly reachable: boolean;
+    readonly needsRefill?: boolean;
+  }[];
 }

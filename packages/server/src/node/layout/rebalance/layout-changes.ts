@@ -18,11 +18,13 @@ import { Job, type PassResult } from '../../runtime/job.ts';
 import type { RequestOptions } from '../../service/request.ts';
 import { namespacesLostWith } from '../../store/catalog/only-replicas.ts';
 import type { NodeContext } from '../../store/context.ts';
+import type { LackingStoresContext } from '../../store/losses/lacking-stores.ts';
 import { layoutProgress } from '../../store/metadata/layout-metadata.ts';
 import type { LayoutAgreement } from '../layout-agreement.ts';
 import { isStranded, rejectStranded, strandsDroppedNamespace } from '../stranded-namespaces.ts';
+import { findAwaitedRefills } from './awaited-refills.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'log' | 'peers' | 'placement' | 'self' | 'store'>;
+type Dependencies = LackingStoresContext & Pick<NodeContext, 'catalog' | 'clock' | 'log' | 'placement'>;
 
 const ADVANCE_TIMEOUT_MS = 5_000;
 /**
@@ -179,7 +181,7 @@ export class LayoutChanges {
     );
   }
 
-  /** The stores that have not finished their work for the current phase. Retired stores are not waited for. */
+  /** The stores that have not finished their work for the current phase, or must be refilled first. Retired stores are not waited for. */
   unfinishedStores(): readonly StoreName[] {
     const { placement, catalog, peers, self, store } = this.#context;
     const { epoch } = catalog.layout;
@@ -192,7 +194,10 @@ export class LayoutChanges {
       );
     };
     const stores = placement.allStores().map(({ name }) => name);
-    return stores.filter((name) => !catalog.layout.isRetiredAndAway(name) && !isReady(name));
+    const awaitedRefills = findAwaitedRefills(this.#context);
+    return stores.filter(
+      (name) => !catalog.layout.isRetiredAndAway(name) && (!isReady(name) || awaitedRefills.includes(name)),
+    );
   }
 
   progress(): { readonly phase: LayoutPhase; readonly epoch: number; readonly unfinishedStores: readonly StoreName[] } {

@@ -1,3 +1,4 @@
+import type { StoreName } from '@meridian/core/base/ids';
 import type { LayoutDefinition } from '@meridian/core/cluster/definitions/layout-definition';
 import { layoutFingerprint, type PlacedRegion, type Placement } from '@meridian/core/cluster/placement/layout';
 import { CHANGE_PHASES } from '@meridian/core/cluster/placement/layout-phases';
@@ -24,13 +25,14 @@ import type { LayoutAgreement } from '../layout-agreement.ts';
 import { balancedLayout, planChange } from '../layout-planning.ts';
 import { retireStore } from '../retirement.ts';
 import { startAlone } from '../start-alone.ts';
+import { findAwaitedRefills } from './awaited-refills.ts';
 import { copiedByAll } from './copied-data.ts';
 import type { LayoutChanges } from './layout-changes.ts';
 import { completeRegions } from './wanted-regions.ts';
 
 type Dependencies = ClusterView &
   Clocks &
-  Pick<NodeContext, 'emptyStart' | 'membership' | 'status'> &
+  Pick<NodeContext, 'emptyStart' | 'incompleteStores' | 'membership' | 'status'> &
   Pick<NodeContext, 'appliedSequences' | 'bootstrap' | 'hashes' | 'log' | 'losses' | 'placement' | 'storeChunks'>;
 
 /** How long a new change waits for all stores to report that they have finished the previous one. That takes a few pings. */
@@ -156,6 +158,12 @@ export class LayoutRequests implements LayoutService {
     const { latest } = catalog.layout;
     const { phase, unfinishedStores } = this.#changes.progress();
     const { isPaused = false, isCancelled = false, reason, planned } = latest?.running ?? {};
+    const awaitedRefills = findAwaitedRefills(this.#context);
+    const describeWait = (store: StoreName): LayoutChangeStatus['waitingFor'][number] => ({
+      store,
+      reachable: store === self.store || peers.isStoreLive(store),
+      ...(awaitedRefills.includes(store) && { needsRefill: true }),
+    });
     return {
       version: latest?.version ?? null,
       phase,
@@ -166,10 +174,7 @@ export class LayoutRequests implements LayoutService {
       steps: CHANGE_PHASES.length,
       copied: copiedByAll(this.#context),
       planned: (phase !== 'stable' && planned) || null,
-      waitingFor:
-        phase === 'stable'
-          ? []
-          : unfinishedStores.map((store) => ({ store, reachable: store === self.store || peers.isStoreLive(store) })),
+      waitingFor: phase === 'stable' ? [] : unfinishedStores.map(describeWait),
     };
   }
 }
