@@ -32,6 +32,12 @@ const SyncCounts = model('SyncResult', {
   recordsSent: Type.Integer(),
   recordsReceived: Type.Integer(),
   tookMs: Type.Number(),
+  incompleteStores: Type.Optional(
+    Type.Array(Type.String(), {
+      description:
+        'The compared stores that have lost rows, if any. They differ from the others until they are refilled.',
+    }),
+  ),
 });
 const Changes = model('ChangePage', {
   store: Type.String(),

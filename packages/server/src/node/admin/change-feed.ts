@@ -8,10 +8,11 @@ import type { Gc } from '../gc/gc.ts';
 import { defaultNotYetKnownError, namespaceNotFound } from '../namespaces/namespace-errors.ts';
 import type { ChangeService, ChangesResult } from '../service/replication.ts';
 import type { NodeContext } from '../store/context.ts';
+import { type LackingStoresContext, refillAdvice, storesLackingRows } from '../store/losses/lacking-stores.ts';
 import { corruptRecordError, rethrowAsMeridianError } from '../store/store-errors.ts';
 import { toPortableRecord } from './portable-record.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'localStore' | 'valueCompressor' | 'store'>;
+type Dependencies = LackingStoresContext & Pick<NodeContext, 'catalog' | 'localStore' | 'valueCompressor'>;
 
 const CHANGES_BYTES_MAX = 8 * 1024 * 1024;
 /**
@@ -50,7 +51,7 @@ export class ChangeFeed implements ChangeService {
    * A page of the changes after the sequence `since`. Each key appears once, with its current record. A
    * removed key has a record without values. At most `limit` rows are read. The catalog's rows are
    * omitted, and so are other namespaces if `namespaceName` is given.
-   * @throws NAMESPACE_NOT_FOUND, STORE_UNAVAILABLE; CHANGES_FORGOTTEN if keys were removed that have dropped out of the feed
+   * @throws NAMESPACE_NOT_FOUND, STORE_UNAVAILABLE, REPLICA_UNAVAILABLE; CHANGES_FORGOTTEN if keys were removed that have dropped out of the feed
    */
   async after(since: number, limit: number, namespaceName: string | undefined): Promise<ChangesResult> {
     const { store, catalog } = this.#context;
@@ -60,6 +61,7 @@ export class ChangeFeed implements ChangeService {
     if (namespaceName !== undefined && !catalog.get(namespaceName))
       throw namespaceNotFound(namespaceName, catalog.restorable());
     const sinceSequence = since as Sequence;
+    if (sinceSequence === NO_SEQUENCE) this.#rejectIfLackingRows();
     this.#reportUnobservedRemovals();
     const now = this.#removedKeys.nextLogicalTime();
     // A reader at sequence 0 (`NO_SEQUENCE`) starts now. An untracked reader may have started at any time.
@@ -82,6 +84,20 @@ export class ChangeFeed implements ChangeService {
     const isComplete = page.isComplete && !isTruncated;
     this.#trackReader(upTo, isComplete ? now : readerStartTime);
     return { store: store.id, changes, upTo, isComplete };
+  }
+
+  /**
+   * A reader that starts over discards the keys that the feed does not list. A cluster's only store is exempt, because
+   * no other feed has more keys.
+   */
+  #rejectIfLackingRows(): void {
+    const { peers, self } = this.#context;
+    if (!storesLackingRows(this.#context).includes(self.store) || peers.otherStores().length === 0) return;
+    throw new MeridianError(
+      'REPLICA_UNAVAILABLE',
+      `This change feed cannot list all keys until its store is refilled, so read the feed of another store. ${refillAdvice([self.store])}`,
+      { store: self.store },
+    );
   }
 
   /**

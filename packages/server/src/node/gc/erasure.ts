@@ -12,14 +12,13 @@ import { FULL_SCAN_BEHIND_AFTER_MS, Job, type PassResult } from '../runtime/job.
 import { pauseForElapsedTime, sleep } from '../runtime/timing.ts';
 import type { ErasureService, ErasureStatus, ErasureStep } from '../service/erasure.ts';
 import type { NodeContext } from '../store/context.ts';
+import { type LackingStoresContext, refillAdvice, storesLackingRows } from '../store/losses/lacking-stores.ts';
 import { eraseHiddenDataInLiveRows } from './erase-live-rows.ts';
 import type { GarbageCollector } from './garbage-collector.ts';
 import type { RowRetention } from './row-retention.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  'catalog' | 'clock' | 'clusterClock' | 'lifecycle' | 'log' | 'peers' | 'store' | 'valueCompressor'
->;
+type Dependencies = LackingStoresContext &
+  Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'lifecycle' | 'log' | 'valueCompressor'>;
 
 interface Collaborators {
   readonly retention: RowRetention;
@@ -148,6 +147,10 @@ export class Erasure implements ErasureService {
           `old copies of the data remain in this node's store directory until you delete them: ${copies.join(', ')}`,
         );
     }
+    // A delete at such a store may have found nothing, and left the key at the other replicas.
+    const lacking = storesLackingRows(this.#context);
+    if (lacking.length > 0)
+      problems.push(`deletes may have missed keys, so repeat them after a refill: ${refillAdvice(lacking)}`);
     return problems.join('; ') || null;
   }
 

@@ -26,6 +26,7 @@ import { inParallel } from '../runtime/timing.ts';
 import type { ComparisonService, SyncResult } from '../service/replication.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
+import { storesLackingRows } from '../store/losses/lacking-stores.ts';
 import { fingerprintOf } from '../store/rows/fingerprint.ts';
 import { smallestKeyAfter } from '../store/rows/pages.ts';
 import { sendRows } from '../store/rows/send-rows.ts';
@@ -41,7 +42,16 @@ import type { MissingRows } from './missing-rows.ts';
 type Dependencies = ClusterView &
   Pick<
     NodeContext,
-    'calls' | 'clock' | 'hashes' | 'localStore' | 'metrics' | 'missedDeletes' | 'placement' | 'storeChunks'
+    | 'bootstrap'
+    | 'calls'
+    | 'clock'
+    | 'hashes'
+    | 'incompleteStores'
+    | 'localStore'
+    | 'metrics'
+    | 'missedDeletes'
+    | 'placement'
+    | 'storeChunks'
   >;
 
 /** Limits of one page of a comparison. */
@@ -135,7 +145,11 @@ export class StoreComparison implements ComparisonService {
     }
     if (failure !== undefined) throw failure;
     if (unreachableStores.length > 0) throw unreachableStoresError(unreachableStores);
+    const incompleteStores = storesLackingRows(this.#context).filter(
+      (name) => name === self.store || stores.some((store) => store.name === name),
+    );
     return {
+      ...(incompleteStores.length > 0 && { incompleteStores }),
       partitionsCompared: counts.comparedPartitions.size,
       partitionsDifferent: counts.differingPartitions.size,
       recordsSent: counts.sent,
@@ -361,7 +375,7 @@ const CONCURRENT_PEERS = 8;
  * `compareWith`), so that they are compared as soon as possible.
  */
 export async function compareInBootstrap(
-  context: Dependencies & Pick<NodeContext, 'appliedSequences' | 'bootstrap'>,
+  context: Dependencies & Pick<NodeContext, 'appliedSequences'>,
   comparison: StoreComparison,
 ): Promise<void> {
   const { appliedSequences, missedDeletes, peers } = context;

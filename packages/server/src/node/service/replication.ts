@@ -111,6 +111,8 @@ export interface ReplicateResult {
 }
 
 export interface SyncResult {
+  /** The compared stores that have lost rows, if any. A comparison does not copy those rows back. */
+  readonly incompleteStores?: readonly string[];
   readonly partitionsCompared: number;
   readonly partitionsDifferent: number;
   readonly recordsSent: number;
