@@ -5,6 +5,7 @@ import { CLIENT_MUTATIONS } from './client.ts';
 import { COUNTER_MUTATIONS } from './counters.ts';
 import { HOME_MUTATIONS } from './home-reads.ts';
 import { HOT_KEY_MUTATIONS } from './hot-keys.ts';
+import { INCOMPLETE_STORE_MUTATIONS } from './incomplete-stores.ts';
 import { LAW_MUTATIONS } from './laws.ts';
 import { LAYOUT_MUTATIONS } from './layout.ts';
 import { LEASE_MUTATIONS } from './leases.ts';
@@ -50,6 +51,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...RIGHTS_MUTATIONS,
   ...STEP_MUTATIONS,
   ...READINESS_MUTATIONS,
+  ...INCOMPLETE_STORE_MUTATIONS,
   ...REGION_MUTATIONS,
   ...SLOW_PART_MUTATIONS,
   ...COUNTER_MUTATIONS,
