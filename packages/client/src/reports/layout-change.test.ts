@@ -25,3 +25,11 @@ it('names the stores that are down first', () => {
     'waits for e (down), a, b, c and 1 more',
   ]);
 });
+
+it('gives the command for a store that has lost rows, before the stores that are only busy', () => {
+  const waitingFor = [
+    { store: 'a', reachable: true },
+    { store: 'b', reachable: true, needsRefill: true },
+  ];
+  expect(waitingText({ ...COPYING, waitingFor })).toBe('waits for b (has lost rows: meridian layout refill b), a');
+});

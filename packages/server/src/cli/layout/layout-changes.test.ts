@@ -233,6 +233,12 @@ it('a plan for a running cluster says what is copied, and which copies are gone 
   ]);
 });
 
+it('a plan names the refill that a change may wait for', () => {
+  expect(planLines({ ...PLAN, incompleteStores: ['eu-1'] }, [], (_look, text) => text)).toContain(
+    'The store eu-1 has lost rows. A change that relies on it waits until you run: meridian layout refill eu-1',
+  );
+});
+
 it('the bar follows the steps, blames no store at the start of one, and gives the cursor back', () => {
   stopTime();
   const stderr = Object.assign(new PassThrough({ encoding: 'utf8' }), { isTTY: true, columns: 200 });
