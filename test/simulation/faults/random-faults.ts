@@ -5,6 +5,7 @@ import { carries } from '@meridian/core/protocol/messages.testing';
 import { isAccept, isChosenNotice, isPrepare } from '@meridian/server/node/strong/registers/register-messages.testing';
 import { isWhole, type Member } from '../cluster/member.ts';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
+import { SINGLE_NAMESPACE } from '../cluster/targets.ts';
 import type { SeededRandom } from '../ports/seeded-random.ts';
 import { SimulatedServer } from '../ports/simulated-database.ts';
 import { CALM } from '../ports/simulated-network.ts';
@@ -226,7 +227,10 @@ export class RandomFaults implements Fault {
   #damage(): void {
     const member = this.#random.pick(this.#cluster.members.filter(({ disk }) => disk instanceof SimulatedDisk));
     if (!this.#cluster.members.every(isWhole)) return;
-    const namespace = this.#random.pick(this.#run.workloads.flatMap(({ namespaces }) => namespaces));
+    // Nothing could bring back the keys of an only replica.
+    const namespace = this.#random.pick(
+      this.#run.workloads.flatMap(({ namespaces }) => namespaces).filter((one) => one !== SINGLE_NAMESPACE),
+    );
     this.#tell(`the files of ${namespace.name} are damaged at ${member.name}`);
     this.#run.onWipe(member);
     const lost = { from: this.#cluster.keyIn(namespace, ''), to: this.#cluster.keyIn(namespace, '~') };

@@ -35,10 +35,9 @@ export function wrongDisks({ cluster, workloads, has, tell }: Run, random: Seede
       ]);
       // Another fault may restart the node meanwhile.
       const [response, health] = (await Promise.race([asked, time.sleep(OPTIONS.timeoutMs)])) ?? [];
-      if (
-        health &&
-        !(response instanceof MeridianError && health.state === (foreign ? 'other-cluster' : 'empty-alone'))
-      )
+      // An empty store that was added online waits for the older stores in another state.
+      const states = foreign ? ['other-cluster'] : ['empty-alone', ...(has('layout-changes') ? ['joining'] : [])];
+      if (health && !(response instanceof MeridianError && states.includes(health.state)))
         throw new InvariantBroken(1, `${member.name} is ${health.state} on a wrong store`);
       if (foreign && contentOf(disk) !== before)
         throw new InvariantBroken(1, `${member.name} has changed another cluster's store`);

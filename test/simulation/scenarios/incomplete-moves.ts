@@ -11,7 +11,7 @@ import { until } from './staging.testing.ts';
 const CHANGE_MS = 40_000;
 const NODES = ['us-1', 'eu-1', 'ap-1'];
 
-const statusAt = (cluster: TestCluster, node: string) => cluster.node(node).service.layout.status(optionsOf());
+const statusAt = (cluster: TestCluster, node: string) => cluster.node(node).service.layout.status();
 
 async function move(cluster: TestCluster, placement: object): Promise<void> {
   await cluster.node('eu-1').service.namespaces.put(SHOP.in, { placement: placement as Placement }, optionsOf());

@@ -26,6 +26,7 @@ const OF_TRANSACTIONS = {
   faultsMs: 30_000,
   restMs: 3_000,
   needs: ['wide-windows'],
+  // Its oracle has to know when each value expires. Clocks that jump are not excluded.
   excludes: ['skewed-clocks'],
 };
 
@@ -80,8 +81,9 @@ export const WORKLOADS: Readonly<Record<string, Spec<Workload>>> = {
     create: (run, random) => new StepWorkload(run, random),
     share: 0.1,
     faultsMs: 4_500,
-    // A step may be acknowledged by one store alone, which must then keep it and remain its decider.
-    excludes: [...['layout-changes', 'namespace-moves', 'upgrade'], ...['lost-disks', 'damaged-disks', 'retirements']],
+    // A step may be acknowledged by one store alone, and is rightly lost with its disk, which layout changes also lose.
+    // Through narrow windows, a retired store would not copy the thousands of rows in the time that a run allows.
+    excludes: ['layout-changes', 'lost-disks', 'damaged-disks', 'retirements'],
   },
   watch: { ...OF_WATCH, about: 'six watchers that move between nodes, and reads that wait', share: 0.1 },
   'watch-watermarks': {
@@ -99,7 +101,7 @@ export const WORKLOADS: Readonly<Record<string, Spec<Workload>>> = {
     faultsMs: 30_000,
     restMs: 8_000,
     needs: ['wide-windows'],
-    // A store that has lost its disk, or is left out, vouches for nothing that it had.
+    // No staleness bound covers a write that was lost with the only disk that had it, or is only on a retired store.
     excludes: ['lost-disks', 'retirements'],
   },
   client: {
@@ -146,8 +148,10 @@ export const WORKLOADS: Readonly<Record<string, Spec<Workload>>> = {
     share: 0,
     faultsMs: 16_000,
     restMs: 3_000,
-    // The other stores must stay current, and keep their keys. A watcher of the incomplete store misses the lost ones.
-    excludes: ['lost-disks', 'retirements', 'layout-changes', 'namespace-moves', 'watch-all'],
+    // Its check is that every other store keeps its rows, which these faults rightly take away. Some pairs also lose keys
+    // before the loss is detected ("Lost rows" in docs/internals/edge-cases.md). For the time after that, see
+    // scenarios/last-good-copy.ts and scenarios/incomplete-moves.ts.
+    excludes: ['lost-disks', 'retirements', 'layout-changes', 'namespace-moves'],
   },
   'watch-all': {
     about: 'two watchers of the namespaces of the other workloads',
