@@ -91,7 +91,7 @@ it.each([
     return { ...page, receipt: { ...page.receipt, stalenessMs } };
   };
   const { code, err } = await meridian(['export']);
-  expect([code, err.includes('may lack their writes and conflicts')]).toEqual([0, warns]);
+  expect([code, err.includes('may lack keys, writes and conflicts')]).toEqual([0, warns]);
 });
 
 it('says that an export is no snapshot', async () => {

@@ -23,6 +23,8 @@ function feedOf(rows: readonly object[], removed: readonly object[] = [], isDefa
   let now = 0;
   const feed = new ChangeFeed(
     stub<NodeContext>({
+      self: { store: 'us' },
+      incompleteStores: { ids: () => [] },
       store: { changes: vi.fn().mockResolvedValue({ rows, upTo: 9, isComplete: true }) },
       catalog: {
         isDefaultWithheld,

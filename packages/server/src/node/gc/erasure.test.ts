@@ -16,6 +16,7 @@ function erasureAt(
   const erasure = new Erasure(
     stub({
       store,
+      incompleteStores: { ids: () => [] },
       clock,
       clusterClock: clock,
       lifecycle: {},

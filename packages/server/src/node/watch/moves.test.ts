@@ -27,7 +27,13 @@ async function nextSource(situation: Partial<typeof USUAL>): Promise<string> {
   const { source, reaches, mode, isMembershipStable, silent, withoutWatermark, ...is } = { ...USUAL, ...situation };
   const basis = (id: string) => ({ assignment: STORES.indexOf(id), ids: [], epoch: 1 });
   const reading = (id = 'us') => ({
-    view: stub<NamespaceView>({ ...basis(id), definition: { mode }, sources: [id], minEpochToKeepOffsets: 0 }),
+    view: stub<NamespaceView>({
+      ...basis(id),
+      definition: { mode },
+      sources: [id],
+      minEpochToKeepOffsets: 0,
+      isIncomplete: () => false,
+    }),
   });
   const sequences = (ids: readonly string[]) => vector(Object.fromEntries(ids.map((id) => [id, 1])));
   const usableStores = STORES.filter((id) => !is.isSourceGone || id !== source);

@@ -28,6 +28,7 @@ function inThreeRegions() {
     stub({
       clock,
       status,
+      incompleteStores: { ids: () => [], has: () => false },
       self: { store: 'us', region: 'us' },
       store: { id: 'us.a' },
       hashes: { text: (text) => BigInt(text.charCodeAt(0)) },

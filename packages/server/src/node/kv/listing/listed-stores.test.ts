@@ -19,6 +19,7 @@ function askedWith(level: Level, down: readonly string[], empty: readonly string
   const context = {
     self: { region: 'ap', store: 'ap-1' },
     placement: table,
+    incompleteStores: { ids: () => [] },
     catalog: {
       replicaListsIn: () => [...new Set(ALL_PARTITIONS.map((at) => table.replicas(SHOP.placement, at)))],
       quorum: () => majorityQuorum(3),
@@ -76,6 +77,7 @@ it.each<[string, Level, Partial<typeof AT_US_1>, string[]]>([
     placement: table,
     status: { isStoreReadable: isReadable },
     bootstrap: { isBootstrapped: () => isBootstrapped },
+    incompleteStores: { ids: () => [] },
     catalog: {
       layoutChange: isChanging ? {} : undefined,
       replicaListsIn: () => [replicas],

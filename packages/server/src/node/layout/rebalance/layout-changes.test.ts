@@ -22,6 +22,7 @@ function coordinator() {
     clock: { monotonicMs: () => nowMs },
     store: { metadataEntry: () => String(layout.epoch) },
     catalog: { layout, all: () => [], retainedNamespaces: () => [] },
+    incompleteStores: { ids: () => [] },
     placement: { layout: FILE, allStores: () => FILE.regions.flatMap(({ stores }) => stores) },
     peers: {
       all: () => [],

@@ -31,11 +31,11 @@ it('an empty store is ready with data only after its copy, also if it restarts w
     expect(readiness(cluster)).toEqual({ plain: true, data: true });
   }));
 
-it('a store that is bootstrapped again in place is ready with data', () =>
+it('a store that was rolled back is not ready with data during its bootstrap', () =>
   onCluster(THREE_REGIONS, async (cluster) => {
     await crashOntoOlderDisk(cluster);
     await startWithoutStreams(cluster);
-    expect(readiness(cluster)).toEqual({ plain: true, data: true });
+    expect(readiness(cluster)).toEqual({ plain: true, data: false });
   }));
 
 it('the first nodes of a new cluster are ready with data', () =>

@@ -39,6 +39,7 @@ function readsOf({ acceptor, clock, store, disk }: AcceptorAlone) {
   const context = {
     catalog: { isReplicaHere: () => true, byId: silent },
     bootstrap: { isBootstrapped: () => true },
+    incompleteStores: { includesThisStore: false },
     self: { whoAmI: () => ({}) },
     metrics: { readsLocal: 0 },
     peers: { otherStores: () => [], nodesSharingOwnStore: () => [] },

@@ -32,6 +32,7 @@ it.each([
     self: { store: 'a' },
     store: {},
     metrics: {},
+    incompleteStores: { includesThisStore: false },
     cacheLimits: CACHE_LIMITS,
     clusterClock: { wallMs: () => 100 },
     status: statusWith(() => ({ isBootstrapped: facts.isBootstrapped })),
