@@ -12,11 +12,11 @@ const NOT_FILLED = 'is not filled';
 const UNSETTLED = 'unsettled registers';
 
 /**
- * On thin links, a store that was away or is new also needs the time to get the data, which may come from several others. With pages of a
- * few rows, so does a store that is refilled.
+ * On thin links, a store that was away or is new also needs the time to get the data, which may come from several others. So does a
+ * store that is refilled: it compares chunks of a few keys, in one round trip after the other.
  */
-export function recoveryMsOf({ network, pageBytesMax, withLostRows }: SimulatedCluster): number {
-  const isSlow = network.wires.mbit !== undefined || (pageBytesMax !== undefined && withLostRows.size > 0);
+export function recoveryMsOf({ network, withLostRows }: SimulatedCluster): number {
+  const isSlow = network.wires.mbit !== undefined || withLostRows.size > 0;
   return isSlow ? 3 * RECOVERY_MS : RECOVERY_MS;
 }
 
