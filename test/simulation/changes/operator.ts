@@ -76,7 +76,7 @@ export class Operator {
       for (const mode of MODES) await this.node.service.namespaces.put(mode, { placement, mode }, optionsOf());
       await this.wait(1_000);
     };
-    begin().then(history).then(resolve, reject);
+    begin().then(history).then(resolve).catch(reject);
     let isOver = false;
     played.catch(() => undefined).finally(() => (isOver = true));
     await cluster.time.run(() => isOver);
@@ -164,7 +164,7 @@ export class Operator {
     this.tell('the stores keep their old copies');
     withPrivateFields((read) => {
       for (const { process } of this.cluster.simulated.alive)
-        (read(process!.node, '#components') as NodeComponents).layout.tasks.oldCopies.stop?.();
+        void (read(process!.node, '#components') as NodeComponents).layout.tasks.oldCopies.stop?.();
     });
     await this.settle();
   }

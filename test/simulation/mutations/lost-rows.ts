@@ -202,6 +202,6 @@ export const LOST_ROW_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'record-of-older-disk-kept': {
     rule: 'a new disk keeps no deleted record that it has copied from an older one',
     edits: [{ file: `${NODE}/gc/gc.ts`, find: 'mayHaveReadRolledBackPeer(context.store)', replacement: 'false' }],
-    foundBy: scenario('lost-rows', 'newDiskCopiesFromOlderOne'),
+    foundBy: scenario('old-copies', 'newDiskReadsSnapshotOfCleanStore'),
   },
 };

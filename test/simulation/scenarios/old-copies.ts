@@ -8,7 +8,7 @@ import { THREE_REGIONS } from '@meridian/server/node/cluster.testing';
 import type { Operator } from '../changes/operator.ts';
 import { SimulatedDisk } from '../ports/simulated-store.ts';
 import { afterHistory, changeHampered, GONE, isCall, withCapacity, withoutConsensus } from './old-copies.testing.ts';
-import { isolate } from './staging.testing.ts';
+import { isolate, withoutStream } from './staging.testing.ts';
 
 const ONE_EACH = { us: 1, eu: 1, ap: 1 };
 
@@ -117,6 +117,27 @@ export function snapshotFromBeforeOnlineChange(): Promise<void> {
     await operator.deleteForGood(GONE);
     deepStrictEqual(rowsOfDeletedKeys(operator), []);
     await operator.changeOnline({ remove: 'us-4' });
+  });
+}
+
+/** The new disk copies deleted values from eu-1, which has dropped them and is clean before that bootstrap ends. */
+export function newDiskReadsSnapshotOfCleanStore(): Promise<void> {
+  return afterHistory({ us: 1, eu: 1, ap: 1, sa: 1, af: 1 }, 'all', async (operator) => {
+    const { cluster } = operator;
+    const snapshot = cluster.disk('eu-1').copy();
+    await operator.deleteForGood(GONE);
+    cluster.simulated.replaceDisk(cluster.member('eu-1'), snapshot);
+    cluster.wipe('us-1');
+    const copied = operator.until('the copy', () => rowsOfDeletedKeys(operator).length > 2 * GONE.length + 10);
+    const isClean = operator.wait(7_000);
+    cluster.simulated.network.heldUntil = (from, to, message) => {
+      if (from === 'eu-1' && isCall(message, ABSENT)) return copied;
+      return withoutStream('ap-1', 'us-1')(from, to, message) ? undefined : isClean;
+    };
+    await cluster.start('eu-1');
+    await operator.wait(2_000);
+    await cluster.start('us-1');
+    await operator.settle();
   });
 }
 
