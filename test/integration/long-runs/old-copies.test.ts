@@ -73,6 +73,8 @@ it('keys that were deleted after an offline change of 0.10.0 stay deleted, durin
   await expectOnlyKeptKeys(cluster, 'us-3');
   const { stdout } = await runMeridian(['status', '--endpoint', cluster.url('us-3')], { folder: cluster.directory });
   expect(stdout.join(' ')).toMatch(/old copies of moved keys may remain on ap-1, eu-1, us-1, us-2/);
+  const plan = await runMeridian(['layout', 'plan', '--endpoint', cluster.url('us-3')], { folder: cluster.directory });
+  expect(plan.stdout.join(' ')).toMatch(/may remain on ap-1, eu-1, us-1, us-2\. .* upgrade it first/);
 
   // The others are upgraded in the same stop that adds a node.
   await restartWith(['us-3', 'eu-2']);

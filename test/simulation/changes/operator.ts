@@ -78,7 +78,7 @@ export class Operator {
     };
     begin().then(history).then(resolve).catch(reject);
     let isOver = false;
-    played.catch(() => undefined).finally(() => (isOver = true));
+    void played.catch(() => undefined).finally(() => (isOver = true));
     await cluster.time.run(() => isOver);
     await played;
   }

@@ -164,7 +164,7 @@ function layoutConcerns(health: Health): Concern[] {
       ? [
           concern(
             'warning',
-            `old copies of moved keys may remain on ${oldCopies.join(', ')}; wait for their removal before an offline layout change`,
+            `old copies of moved keys may remain on ${oldCopies.join(', ')}; they are erased once those stores run 0.11.0 or later and no loss is open; change the layout only afterwards`,
           ),
         ]
       : []),

@@ -134,7 +134,7 @@ const RULES = {
     isReady: false,
     subject: 'node',
     reason:
-      'it has a cluster file whose stores, capacities, zones or region order the cluster has not agreed on; restart it with the agreed file',
+      'it has a cluster file whose stores, capacities, zones or region order the cluster has not agreed on; restart it with the agreed file, or for an offline change, start all nodes with the new file',
   },
   joining: {
     when: (facts) => !facts.isBootstrapped && facts.isUnknownToCluster,

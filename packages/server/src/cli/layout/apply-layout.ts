@@ -83,10 +83,20 @@ export async function showPlan(
   const lines = [
     ...planLines(plan, assessFaultTolerance(plannedRegions, namespaces), out),
     ...missingZoneWarnings(regions ?? []).map((line) => `Note that ${line}.`),
+    ...(await oldCopyWarnings(client)).map((line) => out('yellow', line)),
     ...latency.flatMap((one) => latencyLines(one, out)),
   ];
   await printLine(dependencies.stdout, lines.join('\n'));
   return plan;
+}
+
+/** A store of 0.10.0 or earlier takes its old copies for current when a change gives it those keys back. */
+async function oldCopyWarnings(client: MeridianClient): Promise<readonly string[]> {
+  const stores = (await client.health().catch(() => undefined))?.layout?.oldCopies ?? [];
+  if (stores.length === 0) return [];
+  return [
+    `Old copies of moved keys may remain on ${stores.join(', ')}. If one of these runs 0.10.0 or earlier, upgrade it first: this change could bring deleted keys back.`,
+  ];
 }
 
 /** Shows progress until the layout change has ended. Returns its last status. */

@@ -14,12 +14,14 @@ const TASK = 'old-copies';
  * change, after any other bootstrap, and once on a store of an earlier release.
  */
 export function oldCopyRemovalJob(context: Dependencies, linkOwner: LinkOwner, clean: () => Promise<void>): Job {
-  const { oldCopies } = context;
+  const { catalog, log, oldCopies } = context;
   return new Job(context, {
     name: 'old-copies',
     isDue: () => !oldCopies.isClean && mayErase(context) && linkOwner.isTaskAssignedHere(TASK),
     pass: async (): Promise<PassResult> => {
       await clean();
+      if (oldCopies.isClean && (catalog.layout.latest?.version ?? 1) > 1)
+        log.info({ event: 'layout.old_copies_erased' }, 'this store has no old copies of moved keys any more');
       return { isUnfinished: !oldCopies.isClean };
     },
     behindAfterMs: FULL_SCAN_BEHIND_AFTER_MS,
