@@ -84,6 +84,8 @@ export interface HttpContext {
   rejectedForLoad: number;
   /** Whether the node is cut off from the rest of its region. */
   readonly isCutOff?: (() => boolean) | undefined;
+  /** Whether the node is about to stop, or to leave the cluster. Responses then tell clients to prefer another node. */
+  readonly isDraining?: (() => boolean) | undefined;
   /** Whether new requests are rejected. Set by `HttpServer.stop`. */
   isStopping: boolean;
   /** Whether each response closes its connection, so that clients reconnect to another node. Set before the node stops. */

@@ -50,6 +50,7 @@ export interface Opening {
   readonly cluster?: NodeSetup;
   readonly limits?: Partial<HttpLimits>;
   readonly isCutOff?: () => boolean;
+  readonly isDraining?: () => boolean;
   readonly withWan?: boolean;
   readonly allowsQueryOverrides?: boolean;
   readonly hasConsole?: boolean;
@@ -101,6 +102,7 @@ export async function openHttp(opening: Opening = {}): Promise<Opened> {
     corsOrigins,
     spans: opening.spans,
     isCutOff: opening.isCutOff,
+    isDraining: opening.isDraining,
     allowsQueryOverrides: opening.allowsQueryOverrides,
     allowedHosts: opening.allowedHosts,
     tls,

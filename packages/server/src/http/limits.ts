@@ -18,6 +18,8 @@ export interface HttpLimits {
   readonly stallTimeoutMs: number;
   /** How long a stopping node keeps idle connections open after it stops listening, for requests already in flight. */
   readonly lingerMs: number;
+  /** The same after a drain, which is in no hurry. A busy client uses each of its connections within this time. */
+  readonly drainLingerMs: number;
   /** How long a response may take to start after the client has closed its side, and so has probably given up. */
   readonly halfClosedTimeoutMs: number;
   /**
@@ -51,6 +53,7 @@ export const HTTP_LIMITS: HttpLimits = {
   idleTimeoutMs: 3_620_000,
   stallTimeoutMs: 60_000,
   lingerMs: 150,
+  drainLingerMs: 500,
   halfClosedTimeoutMs: 2_000,
   pauseMsMin: 250,
   operationTimeoutMs: 5_000,

@@ -1,5 +1,7 @@
 // @module-tag ci
 
+import { once } from 'node:events';
+import { connect } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { type Opened, openHttp } from './http.testing.ts';
 import type { HttpLimits } from './limits.ts';
@@ -44,49 +46,75 @@ describe('drainClients', () => {
     await leaving;
   }
 
-  it.each(READERS)(
-    'responds to all requests and keeps connections, for the first half of the time: %s',
-    async (_how, put) => {
-      await listen();
-      const [old, hurry] = [await client().send(put).until('201'), new AbortController()];
-      const leaving = opened.http.drainClients(LONG_MS, hurry.signal);
-      for (const wire of [old, client()]) {
-        wire.text = '';
-        await wire.send(put).until(/^HTTP\/1\.1 20[01] [\s\S]*\r\n\r\n/);
-        expect(connections(wire)).toEqual(['keep-alive']);
-      }
-      hurry.abort();
-      await leaving;
-    },
-  );
+  it.each(READERS)('responds to all requests and keeps connections for the whole time: %s', async (_how, put) => {
+    await listen();
+    const [old, hurry] = [await client().send(put).until('201'), new AbortController()];
+    const leaving = opened.http.drainClients(LONG_MS, hurry.signal);
+    for (const wire of [old, client()]) {
+      wire.text = '';
+      await wire.send(put).until(/^HTTP\/1\.1 20[01] [\s\S]*\r\n\r\n/);
+      expect(connections(wire)).toEqual(['keep-alive']);
+    }
+    hurry.abort();
+    await leaving;
+  });
 
-  it.each(READERS)(
-    'responds to all requests and closes each connection in the second half of the time: %s',
-    async (_how, put) => {
-      await listen();
-      const old = await client().send(put).until('201');
-      await hurried();
-      for (const wire of [old, client()]) {
-        wire.text = '';
-        await wire.send(put).until(/^HTTP\/1\.1 20[01] [\s\S]*\r\n\r\n/);
-        expect(connections(wire)).toEqual(['close']);
-        await wire.closed();
-      }
-    },
-  );
+  it.each(READERS)('closes no connection while it still accepts new ones: %s', async (_how, put) => {
+    await listen({ drainLingerMs: LONG_MS });
+    const wire = client();
+    const leaving = opened.http.drainClients(200, new AbortController().signal);
+    do {
+      wire.text = '';
+      await wire.send(put).until(/^HTTP\/1\.1 20[01] [\s\S]*\r\n\r\n/);
+    } while (connections(wire)?.[0] === 'keep-alive');
+    expect((await client().closed()).error).toMatchObject({ code: 'ECONNREFUSED' });
+    await leaving;
+  });
+
+  it.each(READERS)('says in each response that the node is draining: %s', async (_how, put) => {
+    let isDraining = false;
+    opened = await openHttp({ isDraining: () => isDraining });
+    port = (await opened.http.listen('127.0.0.1', 0)).port;
+    expect((await client().send(put).until('\r\n\r\n')).text).not.toContain('Meridian-Draining');
+    isDraining = true;
+    await opened.http.app.inject({ method: 'PUT', url: '/kv/large', body: Buffer.alloc(500_000, 'a') });
+    for (const request of [put, get.replace('/a', '/missing'), get.replace('/a', '/large')])
+      expect((await client().send(request).until('\r\n\r\n')).text).toContain('Meridian-Draining: 1\r\n');
+  });
+
+  it('tells the TypeScript client that it closes an idle connection, and then executes nothing', async () => {
+    await listen({ drainLingerMs: 1 });
+    const put = READERS[0][1].replace('Host: a', 'Host: a\r\nMeridian-Timeout: 1000');
+    const other = await client()
+      .send(READERS[0][1])
+      .until(/201 [\s\S]*\}$/);
+    const socket = connect({ port, host: '127.0.0.1', allowHalfOpen: true }).setEncoding('latin1');
+    socket.write(put);
+    await once(socket, 'data');
+    const [notice, callCount] = [once(socket, 'data'), opened.node.calls.length];
+    await opened.http.drainClients(1, new AbortController().signal);
+    // This request crosses the notice.
+    socket.write(put);
+    expect((await notice)[0]).toMatch(/^HTTP\/1\.1 408 .*\r\nMeridian-Draining: closed\r\n/);
+    await opened.http.stop(LONG_MS);
+    socket.destroy();
+    expect(opened.node.calls).toHaveLength(callCount);
+    expect((await other.closed()).text).not.toContain('408 ');
+  });
 
   it.each(READERS)('does not close a connection with another request: %s', async (_how, put) => {
     await listen();
+    const other = await client().send(get).until('404');
     let open = () => {};
     opened.node.gate = new Promise((resolve) => {
       open = resolve;
     });
     const wire = client().send(put);
-    await expect.poll(() => opened.node.calls.length).toBe(1);
+    await expect.poll(() => opened.node.calls.length).toBe(2);
     await hurried();
     wire.send(get);
     // When this request gets its response, everything that was sent before it has been read.
-    await client().send('GET /health/live HTTP/1.1\r\nHost: a\r\n\r\n').until('200 OK');
+    await other.send('GET /health/live HTTP/1.1\r\nHost: a\r\n\r\n').until('200 OK');
     open();
     await wire.closed();
     expect(connections(wire)).toEqual(['keep-alive', 'close']);
@@ -94,7 +122,7 @@ describe('drainClients', () => {
   });
 
   it.each(READERS)('serves existing connections when it refuses new ones: %s', async (_how, put) => {
-    await listen({ lingerMs: LONG_MS });
+    await listen({ drainLingerMs: LONG_MS });
     const wires = [await client().send(put).until('201'), await client().send(put).until('200')];
     const hurry = new AbortController();
     const leaving = opened.http.drainClients(1, hurry.signal);
@@ -106,8 +134,8 @@ describe('drainClients', () => {
     expect([connections(used), idle.isClosed]).toEqual([['close'], false]);
     hurry.abort();
     await leaving;
-    await idle.closed();
     await opened.http.stop(LONG_MS);
+    await idle.closed();
   });
 
   it('does not wait if the time is 0 or the server does not listen', async () => {

@@ -45,6 +45,8 @@ export interface HttpServerOptions {
   readonly trustedProxies?: readonly string[] | undefined;
   /** Whether the node has lost contact with the rest of its region. */
   readonly isCutOff?: (() => boolean) | undefined;
+  /** Whether the node is about to stop, or to leave the cluster. */
+  readonly isDraining?: (() => boolean) | undefined;
   readonly metrics: MetricsSource;
   readonly history: HistorySource;
   readonly machine: Machine;
@@ -102,23 +104,21 @@ export class HttpServer {
 
   /**
    * Moves clients to other nodes before a shutdown. Aborting `skipWaiting` cuts the waits short.
-   * 1. For the first half of `forMs`, keeps serving, so that load balancers can notice that this node is not ready.
-   * 2. For the second half, closes each connection after its response, so that its client reconnects elsewhere. Any
-   *    earlier, a load balancer might send the client back here.
-   * 3. Stops accepting connections, and closes idle ones. A client that cannot connect knows that nothing was done, and
-   *    tries another node. An error response would be worse: many load balancers pass it on to the user.
+   * 1. For `forMs`, keeps serving, so that load balancers and clients can notice that this node is draining.
+   * 2. Stops accepting connections. A client that cannot connect knows that nothing was done, and tries another node.
+   *    An error response would be worse: many load balancers pass it on to the user. The kernel resets the connections
+   *    that it has established but not handed over, which leaves their requests in doubt. So no connection is closed
+   *    before this step: its client would open a new one.
+   * 3. Closes each connection after its response, and the idle ones after `limits.drainLingerMs`.
    */
   async drainClients(forMs: number, skipWaiting: AbortSignal): Promise<void> {
     const { server } = this.app;
     if (forMs === 0 || !server.listening) return;
-    await pause(forMs / 2, skipWaiting);
-    this.#http.closesConnections = true;
-    this.#http.longRequests.endAll();
-    await pause(forMs / 2, skipWaiting);
-    if (skipWaiting.aborted) return;
-    this.#stopListening();
-    await pause(this.#http.limits.lingerMs, skipWaiting);
-    server.closeIdleConnections();
+    await pause(forMs, skipWaiting);
+    const { drainLingerMs } = this.#http.limits;
+    this.#turnClientsAway(drainLingerMs);
+    await Promise.race([this.#allConnectionsClosed, pause(drainLingerMs, skipWaiting)]);
+    if (!skipWaiting.aborted) server.closeIdleConnections();
   }
 
   /**
@@ -128,9 +128,7 @@ export class HttpServer {
   async stop(graceMs: number): Promise<void> {
     if (!this.#http.isStopping) {
       this.#http.isStopping = true;
-      this.#http.closesConnections = true;
-      this.#http.longRequests.endAll();
-      this.#stopListening();
+      this.#turnClientsAway(this.#http.limits.lingerMs);
       if (this.#allConnectionsClosed)
         await drain(this.app.server, this.#allConnectionsClosed, this.#http.limits.lingerMs, graceMs);
     }
@@ -138,10 +136,16 @@ export class HttpServer {
     this.#http.pauses.close();
   }
 
-  #stopListening(): void {
-    if (!this.app.server.listening) return;
-    this.#allConnectionsClosed = this.#sockets.close();
-    this.#http.tls?.closePendingHandshakes();
+  /** Stops listening, and only then begins to close connections. */
+  #turnClientsAway(lingerMs: number): void {
+    const { tls, longRequests } = this.#http;
+    if (this.app.server.listening) {
+      this.#allConnectionsClosed = this.#sockets.close();
+      // A client may consider its handshake finished, and have sent a request.
+      if (tls) setTimeout(() => tls.closePendingHandshakes(), lingerMs).unref();
+    }
+    this.#http.closesConnections = true;
+    longRequests.endAll();
   }
 }
 
@@ -205,6 +209,7 @@ export async function createHttpServer(options: HttpServerOptions): Promise<Http
     compressor: options.compressor,
     rejectedForLoad: 0,
     isCutOff: options.isCutOff,
+    isDraining: options.isDraining,
     isStopping: false,
     closesConnections: false,
   };

@@ -146,6 +146,9 @@ export class MeridianNode {
     this.#components.context.lifecycle.isDraining = true;
   }
 
+  /** Whether clients should move to another node. */
+  readonly isDraining = (): boolean => this.#components.context.lifecycle.isDraining;
+
   /** Sends the last durable writes to the peers, then closes the connections and the store. */
   async stop(): Promise<void> {
     this.drain();

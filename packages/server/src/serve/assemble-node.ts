@@ -314,6 +314,7 @@ export async function assembleNode(options: NodeStart) {
     spans: options.spans,
     access: meridian.access,
     isCutOff: meridian.isCutOff,
+    isDraining: meridian.isDraining,
     requestLimits: meridian.requestLimits,
     metrics: {
       contentType: metrics.contentType,

@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type Opened, openHttp } from '../http.testing.ts';
+import { RawClient } from '../raw-client.testing.ts';
 
 let opened: Opened;
 let url: string;
@@ -16,12 +17,15 @@ it('tells an EventSource with its status if another try cannot help', async () =
 });
 
 it('keeps an EventSource trying while the node stops, and gives other clients the status', async () => {
-  const hurry = new AbortController();
-  const leaving = opened.http.drainClients(1_000_000, hurry.signal);
-  hurry.abort();
-  await leaving;
-  const response = await fetch(`${url}/namespaces/default/watch?prefix=a`, { headers: { accept } });
-  expect([response.status, response.headers.get('content-type')]).toEqual([200, accept]);
-  expect(await response.text()).toMatch(/^retry: \d+\nevent: error\ndata: .*"SHUTTING_DOWN".*\n\n$/);
-  expect((await fetch(`${url}/watch`, { headers: { accept, 'meridian-timeout': '1000' } })).status).toBe(503);
+  // A stopping node accepts no new connections.
+  const port = Number(new URL(url).port);
+  const [source, other] = [new RawClient(port), new RawClient(port)];
+  for (const wire of [source, other]) await wire.send('GET /health/live HTTP/1.1\r\nHost: a\r\n\r\n').until('}');
+  await opened.http.drainClients(1, AbortSignal.abort());
+  const watch = `GET /namespaces/default/watch?prefix=a HTTP/1.1\r\nHost: a\r\nAccept: ${accept}\r\n`;
+  for (const wire of [source, other]) wire.text = '';
+  const { text } = await source.send(`${watch}\r\n`).closed();
+  expect(text).toMatch(/^HTTP\/1\.1 200 [\s\S]*Content-Type: text\/event-stream\r\n/);
+  expect(text).toMatch(/\r\n\r\nretry: \d+\nevent: error\ndata: .*"SHUTTING_DOWN".*\n\n$/);
+  expect((await other.send(`${watch}Meridian-Timeout: 1000\r\n\r\n`).closed()).text).toMatch(/^HTTP\/1\.1 503 /);
 });

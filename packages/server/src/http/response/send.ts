@@ -5,6 +5,7 @@
 // `responseBudget.admitIgnoringLimit` only records the size.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { DRAINING_HEADER } from '@meridian/core/base/draining';
 import { ERRORS, type ErrorCode, type MeridianError } from '@meridian/core/base/errors';
 import { inTimeSlices, TURN_WRITTEN_BYTES } from '../../admission/time-slices.ts';
 import { UnknownWrite } from '../../node/service/key-values.ts';
@@ -72,7 +73,8 @@ export function commonHeaders(requestId: string, type: string): string {
  * then. Most of the cost of a socket write is waking the receiving process, and consecutive writes wake it only
  * once. With 64 connections, this saves a fifth of the CPU time of reads.
  */
-export function send(http: HttpContext, raw: ServerResponse, status: number, headers: string, body?: string): void {
+export function send(http: HttpContext, raw: ServerResponse, status: number, given: string, body?: string): void {
+  const headers = withDrainingHeader(http, given);
   // `closesConnections` is set once the node is about to stop.
   if (http.closesConnections || (status === 503 && http.isCutOff?.())) closeAfterResponse(http, raw);
   http.bodyBudget.release(raw.req);
@@ -81,6 +83,10 @@ export function send(http: HttpContext, raw: ServerResponse, status: number, hea
       ? { http, raw, status, headers, body: '' }
       : { http, raw, status, headers: `${headers}Content-Length: ${body.length}\r\n`, body };
   enqueue(response);
+}
+
+function withDrainingHeader({ isDraining }: HttpContext, headers: string): string {
+  return isDraining?.() ? `${headers}${DRAINING_HEADER}: 1\r\n` : headers;
 }
 
 function enqueue(response: QueuedResponse): void {
@@ -224,7 +230,7 @@ export function sendBody(http: HttpContext, raw: ServerResponse, headers: string
   }
   if (http.closesConnections) closeAfterResponse(http, raw);
   http.bodyBudget.release(raw.req);
-  raw.writeHead(200, toNodeHeaderList(`${headers}Content-Length: ${body.byteLength}\r\n`));
+  raw.writeHead(200, toNodeHeaderList(`${withDrainingHeader(http, headers)}Content-Length: ${body.byteLength}\r\n`));
   raw.cork();
   for (const part of parts) {
     if (typeof part === 'string') raw.write(part, 'latin1');

@@ -36,7 +36,7 @@ export class PlainFirstServer extends Server {
 
   override closeIdleConnections(): void {
     super.closeIdleConnections();
-    for (const connection of this.#connections) if (connection.isIdle) connection.destroy();
+    for (const connection of this.#connections) if (connection.isIdle) connection.closeWithNotice();
   }
 
   override closeAllConnections(): void {
