@@ -13,6 +13,7 @@ import {
 } from './connection.ts';
 import { allFailed, MeridianUnreachableError, problemOf } from './errors.ts';
 import { classifyRequest, classifyResponse, classifySendError } from './internal/endings.ts';
+import type { HedgeBudget } from './internal/hedge-budget.ts';
 import {
   type Attempt,
   attemptMayBeApplied,
@@ -38,6 +39,8 @@ export interface Pace {
   readonly slot?: Slot | undefined;
   /** Whether to keep retrying until the timeout while no node is reachable, or all report that they did nothing. */
   readonly retryUnsent?: boolean | undefined;
+  /** If set, a slow read is hedged once at the sole endpoint, provided that this budget allows it. */
+  readonly hedgeBudget?: HedgeBudget | undefined;
 }
 
 type TargetNode = Pick<HttpConnection, 'endpoint' | 'attempt'>;
@@ -59,6 +62,7 @@ export class Attempts<Node extends TargetNode = HttpConnection> {
   readonly #request: HttpRequest;
   readonly #call: Call;
   readonly #firstSlot: Slot | undefined;
+  readonly #hedgeBudget: HedgeBudget | undefined;
   readonly #attempts: TrackedAttempt[] = [];
   /** Aborts the remaining attempts once the call ends. Not needed for a call that never has two attempts in flight. */
   readonly #abortController: AbortController | undefined;
@@ -67,13 +71,15 @@ export class Attempts<Node extends TargetNode = HttpConnection> {
   /** Ends the wait in `run`, with the attempt whose response is final, or `undefined` if there is none. */
   #resolve: (attempt: TrackedAttempt | undefined) => void = () => {};
 
-  constructor(nodes: readonly Node[], request: HttpRequest, { timeoutMs, patienceMs, slot, retryUnsent }: Pace) {
+  constructor(nodes: readonly Node[], request: HttpRequest, pace: Pace) {
+    const { timeoutMs, patienceMs, slot, retryUnsent, hedgeBudget } = pace;
     const kind = classifyRequest(request);
     // A `retryable` write can be hedged, because any node can deduplicate it. The delay allows for uploading its body.
     const uploadMs = kind === 'retryable' ? (request.body?.length ?? 0) / BODY_BYTES_PER_MS : 0;
     this.#nodes = nodes;
     this.#request = request;
     this.#firstSlot = slot;
+    this.#hedgeBudget = hedgeBudget;
     this.#call = {
       kind,
       nodeCount: nodes.length,
@@ -81,6 +87,7 @@ export class Attempts<Node extends TargetNode = HttpConnection> {
       deadlineMs: performance.now() + timeoutMs,
       patienceMs: patienceMs + uploadMs,
       retriesUnsent: retryUnsent === true,
+      hedgesAtSameEndpoint: hedgeBudget !== undefined && kind === 'read',
       // With `onDoubt`, a call may return a rejection while the write is in doubt. The callback tells the caller so.
       resolvesUnknownOutcomes: request.onDoubt !== undefined,
     };
@@ -134,12 +141,13 @@ export class Attempts<Node extends TargetNode = HttpConnection> {
 
   #send(attempt: TrackedAttempt, nowMs: number): void {
     // `isRetry`: an earlier attempt of this write is in doubt.
-    const { isRetry, isLookup } = attempt;
+    const { isRetry, isLookup, isHedge } = attempt;
+    if (isHedge && !this.#hedgeBudget?.take()) return;
     const isFirst = this.#attempts.push(attempt) === 1;
     const slot = isFirst ? this.#firstSlot : undefined;
     const timeoutMs = isFirst ? this.#call.timeoutMs : this.#call.deadlineMs - nowMs;
     const node = this.#nodes[attempt.node] as Node;
-    const request = { ...this.#request, timeoutMs, isRetry, isLookup };
+    const request = { ...this.#request, timeoutMs, isRetry, isLookup, wantsNewConnection: isHedge };
     let sentAtMs = nowMs;
     const setWaitStart = (sinceMs: number | undefined): void => {
       attempt.waitsSinceMs = sinceMs;

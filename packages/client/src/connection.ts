@@ -3,6 +3,7 @@
 // nor alter a request. Nodes before 0.8.0 accept only the *older format*, which has the plain method and path.
 // A *slot* is a permit for one in-flight request. A `Claim` here is a request for a slot, not a replication watermark.
 
+import { CLOSED, DRAINING_HEADER } from '../../core/src/base/draining.ts';
 import { RESULT_OF_PATH_PREFIX } from '../../core/src/base/write-id.ts';
 import { type Doubt, foreign, MeridianUnreachableError, problemOf } from './errors.ts';
 import { classifySendError } from './internal/endings.ts';
@@ -67,6 +68,8 @@ export interface HttpRequest extends Target {
   readonly isRetry?: boolean;
   /** Set on a request that only looks up the result of the write that it repeats. No node can apply it. */
   readonly isLookup?: boolean;
+  /** Set on a duplicate that should reach another node behind the same load balancer. */
+  readonly wantsNewConnection?: boolean | undefined;
   /** When each endpoint last completed a write to this key. Shared by the key's concurrent writes, to time retries. */
   readonly keyProgress?: Map<string, KeyProgress>;
   /** With several endpoints, restricts the request to these. */
@@ -106,6 +109,10 @@ const LARGE_RESPONSE_BYTES_MIN = 8_192;
  * After a node rejects the new request format, its endpoint is sent the older format for this long. The node may be upgraded at any time.
  */
 const OLDER_FORMAT_MS = 10_000;
+
+/** A stopping node closes all its idle connections at once, so the next one in the pool may be closing too. */
+const CLOSING_NOTICES_MAX = 8;
+const DRAINING = DRAINING_HEADER.toLowerCase();
 
 /** The longest timeout that timers support. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
@@ -204,6 +211,11 @@ export class HttpConnection implements Sender {
     // `proxySafeForm` builds the new format. It sets `isNew` only if the result differs from the older format.
     const form = performance.now() < this.#olderFormatUntilMs ? olderForm(request) : proxySafeForm(request);
     let response = await send(form, firstTimeoutMs);
+    for (let notices = 1; isClosingNotice(response); notices++) {
+      if (notices === CLOSING_NOTICES_MAX)
+        throw new MeridianUnreachableError(this.endpoint, 'the node is stopping', { isTimeout: false, wasSent: false });
+      response = await send(form);
+    }
     if (form.isNew && refusesNewForm(response)) {
       // Lookups have a separate path prefix, which may be all that a gateway rejects. So they do not switch the format.
       if (!request.isLookup) this.#olderFormatUntilMs = performance.now() + OLDER_FORMAT_MS;
@@ -222,7 +234,7 @@ export class HttpConnection implements Sender {
   }
 
   async #sendOnce(request: HttpRequest, form: Target, leftMs: number, slot: Slot | undefined): Promise<HttpAnswer> {
-    const { signal, body, isStream = false } = request;
+    const { signal, body, isStream = false, wantsNewConnection } = request;
     signal?.throwIfAborted();
     // Round up, because nodes accept whole milliseconds only.
     const timeoutMs = Math.max(1, Math.ceil(leftMs));
@@ -245,7 +257,8 @@ export class HttpConnection implements Sender {
     // `RESULT_OF_PATH_PREFIX` is the path prefix under which a node returns the stored result of a write.
     const target = (request.isLookup ? RESULT_OF_PATH_PREFIX : '') + form.path + queryText(form.query);
     const headers = buildHeaders(request, timeoutMs);
-    const exchange = this.#transport.send({ method: form.method, target, headers, body, isStream, onHead });
+    const { method } = form;
+    const exchange = this.#transport.send({ method, target, headers, body, isStream, wantsNewConnection, onHead });
     let timer = setTimeout(giveUp, timerDelayMs(allowedMs));
     const abort = (): void => exchange.abort();
     signal?.addEventListener('abort', abort);
@@ -308,6 +321,16 @@ function parseEndpointUrl(endpoint: string): URL {
       `${text} is the address of keys, but an endpoint must be the base URL of a node. Leave out the path: ${url.origin}`,
     );
   return url;
+}
+
+/** Whether the node that sent the response is about to stop, or to leave the cluster. */
+export function isDraining({ headers }: HttpAnswer): boolean {
+  return headers.has(DRAINING);
+}
+
+/** Whether the request crossed a stopping node's notice that it closes the connection, and so was not executed. */
+function isClosingNotice({ status, headers }: HttpAnswer): boolean {
+  return status === 408 && headers.get(DRAINING) === CLOSED;
 }
 
 /** A node's own 403 has the code `FORBIDDEN`, so any other 403 comes from a gateway. */

@@ -51,8 +51,9 @@ const fakeFetch: typeof fetch = (input, init = {}) => {
   });
 };
 const client = (options: object = {}) => new MeridianClient({ endpoints: NODES, fetch: fakeFetch, ...options });
+const keyRequests = () => asked.filter(({ path }) => path.startsWith('/kv/'));
 /** The nodes that got requests about keys, in order. */
-const requests = () => asked.filter(({ path }) => path.startsWith('/kv/')).map(({ node }) => node);
+const requests = () => keyRequests().map(({ node }) => node);
 const comparisons = () => asked.filter(({ path }) => path === '/health/ready').map(({ node }) => node);
 /** Responds normally to the comparison, and to requests about keys with `behaviour`. */
 const forKeys =
@@ -105,12 +106,6 @@ describe('a client of several nodes', () => {
   });
 
   it('compares distant nodes again after a while, when a request comes', async () => {
-    const afterMs =
-      (ms: number): Behaviour =>
-      async (request) => {
-        await new Promise((resolve) => setTimeout(resolve, ms));
-        return fine(request);
-      };
     nodes = { a: silent, b: afterMs(50), c: afterMs(90) };
     const one = client();
     const get = async () => {
@@ -320,7 +315,7 @@ describe('a client of several nodes', () => {
       nodes.a = forKeys(behaviour);
       await client().create('k', 1, { idempotencyKey: 'one' });
       expect(requests()).toEqual(['a', 'b']);
-      expect(asked.slice(-2).map(({ headers }) => headers.get('idempotency-key'))).toEqual(['one', 'one']);
+      expect(keyRequests().map(({ headers }) => headers.get('idempotency-key'))).toEqual(['one', 'one']);
     }
     asked = [];
     nodes.a = forKeys(silent);
@@ -371,8 +366,8 @@ describe('a client of several nodes', () => {
     await one.put('k', 1);
     nodes.a = gone;
     await one.get('k');
-    expect(asked.at(-1)).toMatchObject({ node: 'b' });
-    expect(asked.at(-1)?.headers.get('meridian-session')).toBe('seen at a');
+    expect(requests().at(-1)).toBe('b');
+    expect(keyRequests().at(-1)?.headers.get('meridian-session')).toBe('seen at a');
   });
 
   it('names all nodes if none responds, and finds one that comes back', async () => {
@@ -441,6 +436,147 @@ describe('a client of several nodes', () => {
     expect(client({ endpoints: ['a:80', 'http://a/'] }).endpoint).toBe('http://a');
     for (const options of [{ endpoints: [] }, {}, undefined])
       expect(() => new MeridianClient(options as { endpoint: string })).toThrow('Name a node');
+  });
+});
+
+const afterMs =
+  (ms: number, behaviour = fine): Behaviour =>
+  async (request) => {
+    await new Promise((resolve) => setTimeout(resolve, ms));
+    return behaviour(request);
+  };
+
+/** Reads every 100 ms. Returns the longest call. */
+async function readFor(ms: number, one: MeridianClient): Promise<number> {
+  const durations: Promise<number>[] = [];
+  for (let elapsedMs = 0; elapsedMs < ms; elapsedMs += 100) {
+    const startedMs = performance.now();
+    durations.push(one.get('k').then(() => performance.now() - startedMs));
+    await vi.advanceTimersByTimeAsync(100);
+  }
+  await vi.advanceTimersByTimeAsync(200);
+  return Math.max(...(await Promise.all(durations)));
+}
+
+describe('a planned restart', () => {
+  const draining: Behaviour = ({ node, path }) =>
+    reply(path === '/health/ready' ? 503 : 200, { value: node, code: 'SHUTTING_DOWN' }, { 'meridian-draining': '1' });
+  const closingNotice = () => new Response(null, { status: 408, headers: { 'meridian-draining': 'closed' } });
+
+  it('makes a client leave the draining node, and no call waits for that', async () => {
+    const one = client();
+    await readFor(2_000, one);
+    nodes = { a: draining, b: afterMs(90), c: afterMs(150) };
+    await one.get('k');
+    await one.get('k');
+    await vi.advanceTimersByTimeAsync(200);
+    expect(one.endpoint).toBe('http://b');
+  });
+
+  it.each([
+    ['a restart', gone, 3_000, 0],
+    ['a restart, from another region', gone, 3_000, 90],
+    ['a crash of two minutes', gone, 120_000, 0],
+    ['a machine that is silent for two minutes', silent, 120_000, 0],
+  ])('brings a client back after %s, and no call waits for that', async (_what, outage, outageMs, distanceMs) => {
+    const other = distanceMs > 0 ? afterMs(distanceMs) : fine;
+    nodes = { a: fine, b: other, c: other };
+    const one = client();
+    await readFor(1_000, one);
+    for (let round = 0; round < 3; round++) {
+      nodes.a = draining;
+      await readFor(1_500, one);
+      nodes.a = outage;
+      expect(await readFor(outageMs, one)).toBe(distanceMs);
+      nodes.a = fine;
+      expect(await readFor(1_500, one)).toBe(distanceMs);
+      expect(one.endpoint).toBe('http://a');
+    }
+  });
+
+  it('brings a client back after a crash without a drain', async () => {
+    const one = client();
+    await one.get('k');
+    nodes.a = gone;
+    await one.get('k');
+    await vi.advanceTimersByTimeAsync(10_000);
+    nodes.a = fine;
+    await readFor(100, one);
+    expect(one.endpoint).toBe('http://a');
+  });
+
+  it('does not bring a client back at once to a node that is ready, but failed its calls', async () => {
+    const one = client();
+    await one.get('k');
+    nodes.a = forKeys(rejects(503, 'QUORUM_UNAVAILABLE'));
+    await readFor(25_000, one);
+    expect(requests().filter((node) => node === 'a')).toHaveLength(2);
+    nodes.a = fine;
+    await readFor(6_000, one);
+    expect(one.endpoint).toBe('http://a');
+  });
+
+  it('does not bring a client back to a distant node that it started with', async () => {
+    nodes = { a: gone, b: afterMs(90), c: gone };
+    const one = client();
+    await readFor(1_000, one);
+    nodes.a = fine;
+    await readFor(31_000, one);
+    asked = [];
+    await readFor(60_000, one);
+    expect(new Set(asked.map(({ node }) => node))).toEqual(new Set(['a']));
+  });
+
+  it.each([
+    ['a load balancer', { endpoints: ['http://a'] }, 'a'],
+    ['several nodes', {}, 'b'],
+  ])('resends a write that crossed the closing notice, with %s', async (_what, where, next) => {
+    const one = client(where);
+    await one.get('k');
+    const behaviours = [closingNotice, closingNotice, next === 'a' ? fine : gone];
+    nodes.a = (request) => (behaviours.shift() ?? gone)(request);
+    await one.put('k', 1);
+    expect(requests().at(-1)).toBe(next);
+  });
+
+  it('reports a write as unsent if every connection is closing', async () => {
+    nodes.a = closingNotice;
+    await expect(client({ endpoints: ['http://a'] }).put('k', 1)).rejects.toMatchObject({ wasSent: false });
+  });
+});
+
+describe('a client of one endpoint', () => {
+  const single = () => client({ endpoints: ['http://a'] });
+
+  it('hedges a slow read', async () => {
+    nodes.a = (request) => (asked.length === 1 ? silent(request) : fine(request));
+    const read = single().get('k');
+    await vi.advanceTimersByTimeAsync(1_000);
+    expect([(await read)?.value, vi.getTimerCount()]).toEqual(['a', 0]);
+  });
+
+  it('hedges each read once, and at most 5% of the calls', async () => {
+    const one = single();
+    for (let at = 0; at < 100; at++) await one.get('k');
+    nodes.a = afterMs(5_000);
+    for (const [count, sent] of [
+      [1, 2],
+      [99, 108],
+    ] as const) {
+      asked = [];
+      const reads = Promise.all(Array.from({ length: count }, () => one.get('k')));
+      await vi.advanceTimersByTimeAsync(5_000);
+      await reads;
+      expect(asked).toHaveLength(sent);
+    }
+  });
+
+  it('does not hedge a write', async () => {
+    nodes.a = afterMs(5_000);
+    const written = single().put('k', 1);
+    await vi.advanceTimersByTimeAsync(5_000);
+    await written;
+    expect(asked).toHaveLength(1);
   });
 });
 

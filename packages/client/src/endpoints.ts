@@ -3,19 +3,20 @@
 //   preferred node, and to the others a moment later, and the first node to respond wins.
 // - A request for a key goes first to a *holder*, if one is known: a node in the preferred node's region whose store
 //   has the key. That saves forwarding the request.
+// - The client leaves a node that is draining, and returns when it is ready again (`home.ts`).
 // Each node has a limited number of *slots*, which are permits for one in-flight request each.
 
 import { Attempts, type Pace } from './attempts.ts';
-import { claimOf, type HttpAnswer, HttpConnection, type HttpRequest, type Sender } from './connection.ts';
+import { claimOf, type HttpAnswer, HttpConnection, type HttpRequest, isDraining, type Sender } from './connection.ts';
 import { Holders } from './holders.ts';
+import { Home, NEAR_MS, READINESS_PROBE } from './home.ts';
+import { HedgeBudget } from './internal/hedge-budget.ts';
 import { computeHedgingDelayMs, SLOW_MS } from './internal/retry-policy.ts';
 import type { Network } from './internal/transport/transport.ts';
 import { pause } from './patience.ts';
 import { lot } from './runtimes.ts';
 
-/** A node that responds this fast is near enough, and is not compared with others. */
-const NEAR_MS = 10;
-/** How long a more distant node is preferred before it is compared with others again. */
+/** How long a node that is not near is preferred before it is compared with others again. */
 const COMPARE_EVERY_MS = 30_000;
 /** After a failure, the nodes are compared sooner, but at most once per this interval. */
 const COMPARE_AGAIN_MS = 1_000;
@@ -66,16 +67,25 @@ export function senderTo(
 
 function singleNodeSender(node: HttpConnection, defaultTimeoutMs: number, retryUnsent: boolean): Sender {
   const nodes = [node];
+  const budget = new HedgeBudget();
   return {
     endpoint: node.endpoint,
     send: (request) => {
       const { timeoutMs = defaultTimeoutMs } = request;
+      budget.onCall();
+      // The endpoint may be a load balancer, which sends a duplicate to another node.
+      const isHedged = isQuickRead(request) && !request.isStream && request.holdMs === undefined;
       // `patienceMs` is the hedging delay: the wait for a response before a duplicate is sent, if that is safe.
-      // `false` selects the longer delay. The shorter one is for reads that another node could serve.
-      const pace = { timeoutMs, patienceMs: computeHedgingDelayMs(false, timeoutMs), retryUnsent };
+      const patienceMs = computeHedgingDelayMs(isHedged, timeoutMs);
+      const pace = { timeoutMs, patienceMs, retryUnsent, hedgeBudget: isHedged ? budget : undefined };
       return new Attempts(nodes, request, pace).run().then(({ answer: response }) => response);
     },
   };
+}
+
+/** A *quick read* is hedged sooner. It is a GET, or an automatic batch (`routedLike` is set) that only reads. */
+function isQuickRead({ method, routedLike, repeated }: HttpRequest): boolean {
+  return method === 'GET' || (routedLike !== undefined && repeated === 'none');
 }
 
 /** Spreads clients over nodes that are equally near. */
@@ -97,6 +107,7 @@ export class Endpoints implements Sender {
   readonly #timeoutMs: number;
   readonly #retryUnsent: boolean;
   readonly #holders = new Holders();
+  readonly #home = new Home((node) => this.#prefer(node));
   /** The preferred node is first. */
   #nodes: readonly HttpConnection[];
   #comparisonBeganAtMs = Number.NEGATIVE_INFINITY;
@@ -127,10 +138,9 @@ export class Endpoints implements Sender {
     const startedMs = performance.now();
     if (startedMs >= this.#nextComparisonAtMs)
       await this.#joinOrRunComparison(Math.min(COMPARE_MS_MAX, timeoutMs / 2), request.signal);
-    const isQuickRead = request.method === 'GET' || (request.routedLike !== undefined && request.repeated === 'none');
-    // A *quick read* is hedged sooner. It is a GET, or an automatic batch (`routedLike` is set) that only reads.
+    this.#home.probeIfAway(this.#nodes[0] as HttpConnection);
     // `waitMs` is extra time for a request that is known to be slow, and `holdMs` the duration of a long poll.
-    const patienceMs = computeHedgingDelayMs(isQuickRead, timeoutMs + waitMs, holdMs);
+    const patienceMs = computeHedgingDelayMs(isQuickRead(request), timeoutMs + waitMs, holdMs);
     // The parameters of the wait for a slot. `undefined` if the request needs none, such as a stream.
     const slotRequest = claimOf(request, startedMs, timeoutMs);
     for (;;) {
@@ -163,7 +173,7 @@ export class Endpoints implements Sender {
     const slowTimer = setTimeout(dropHolder, SLOW_MS + (request.holdMs ?? 0));
     try {
       const { answer: response, node } = await new Attempts(nodes, request, pace).run();
-      if (node !== holder || response.status >= 500) dropHolder();
+      if (node !== holder || response.status >= 500 || isDraining(response)) dropHolder();
       else this.#holders.onHeard(node);
       // If the response shows that the request was forwarded, this refreshes the cache of which node holds which keys.
       this.#holders.onAnswer(this.#nodes, request, response);
@@ -188,10 +198,9 @@ export class Endpoints implements Sender {
       const { answer: response, node } = await new Attempts(nodes, request, pace).run();
       // Tell the caller which endpoints come after the one that responded. It can restrict a request to them (`among`).
       request.onServed?.(nodes.slice(nodes.indexOf(node) + 1).map(({ endpoint }) => endpoint));
-      if (node !== preferred || response.status >= 500) this.#compareSoon();
-      else if (performance.now() - sentAtMs <= NEAR_MS) this.#nextComparisonAtMs = sentAtMs + COMPARE_EVERY_MS;
       if (node !== nodes[0]) nodes[0]?.liveness.suspectIfSilentSince(responseCount);
-      if (node !== preferred && response.status < 500) this.#prefer(node);
+      if (node === preferred) this.#onPreferredResponded(node, response, sentAtMs);
+      else this.#onFailedOver(node, response);
       this.#holders.onAnswer(this.#nodes, request, response);
       return response;
     } catch (error) {
@@ -200,6 +209,24 @@ export class Endpoints implements Sender {
     } finally {
       clearTimeout(slowTimer);
     }
+  }
+
+  #onPreferredResponded(node: HttpConnection, response: HttpAnswer, sentAtMs: number): void {
+    const elapsedMs = performance.now() - sentAtMs;
+    if (response.status >= 500) this.#compareSoon();
+    // A draining node still serves, so no request needs to wait for the comparison.
+    else if (isDraining(response)) this.#compareInBackground();
+    else {
+      this.#home.onResponse(node, elapsedMs);
+      if (elapsedMs <= NEAR_MS) this.#nextComparisonAtMs = sentAtMs + COMPARE_EVERY_MS;
+    }
+  }
+
+  #onFailedOver(node: HttpConnection, response: HttpAnswer): void {
+    this.#compareSoon();
+    if (response.status >= 500 || isDraining(response)) return;
+    this.#prefer(node);
+    this.#home.probeIfAway(node);
   }
 
   /**
@@ -221,16 +248,21 @@ export class Endpoints implements Sender {
 
   async #compare(withinMs: number, signal: AbortSignal | undefined): Promise<void> {
     signal?.throwIfAborted();
-    this.#comparisonBeganAtMs = performance.now();
+    const beganAtMs = performance.now();
+    this.#comparisonBeganAtMs = beganAtMs;
     const end = new AbortController();
     const abort = (): void => end.abort();
     const timer = setTimeout(abort, withinMs);
     signal?.addEventListener('abort', abort);
-    const request: HttpRequest = { method: 'GET', path: '/health/ready', signal: end.signal, skipsQueue: true };
+    const request = { ...READINESS_PROBE, signal: end.signal };
     try {
       const pace = { timeoutMs: withinMs, patienceMs: NEAR_MS };
       const { answer: response, node } = await new Attempts(this.#nodes, request, pace).run();
-      if (response.status < 500) this.#prefer(node);
+      if (response.status < 500) {
+        this.#prefer(node);
+        this.#home.onResponse(node, performance.now() - beganAtMs);
+        this.#home.probeIfAway(node, true);
+      }
     } catch {
       // No node is ready. The waiting requests try all nodes themselves, and report the reason.
     }
@@ -249,9 +281,12 @@ export class Endpoints implements Sender {
   #onSlow(node: HttpConnection | undefined, responseCount: number): void {
     node?.liveness.suspectIfSilentSince(responseCount);
     this.#compareSoon();
+    if (this.#nodes[0]?.slots.hasWaiters || node?.liveness.hasListeners) this.#compareInBackground();
+  }
+
+  #compareInBackground(): void {
     const wasComparedRecently = performance.now() - this.#comparisonBeganAtMs < COMPARE_AGAIN_MS;
-    const hasWaitingWork = this.#nodes[0]?.slots.hasWaiters || node?.liveness.hasListeners;
-    if (hasWaitingWork && !wasComparedRecently) void this.#compare(COMPARE_MS_MAX, undefined);
+    if (!wasComparedRecently) void this.#compare(COMPARE_MS_MAX, undefined);
   }
 
   #compareSoon(): void {

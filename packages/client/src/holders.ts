@@ -2,7 +2,7 @@
 
 import { BoundedMap } from '../../core/src/base/bounded-map.ts';
 import { hashedPartOf, type PartitionBy } from '../../core/src/base/hash-tag.ts';
-import type { HttpAnswer, HttpConnection, HttpRequest } from './connection.ts';
+import { type HttpAnswer, type HttpConnection, type HttpRequest, isDraining } from './connection.ts';
 import { partitionOf } from './partition.ts';
 import { DEFAULT_NAMESPACE } from './paths.ts';
 import { TextDecoder } from './platform.ts';
@@ -95,14 +95,12 @@ export class Holders {
     for (const node of nodes)
       node
         .send(partitionsRequest)
-        .then(parsePartitions)
-        .then(
-          (partitions) => {
-            ofNodes.set(node, partitions);
-            this.onHeard(node);
-          },
-          () => ofNodes.delete(node),
-        );
+        .then((answer) => {
+          if (isDraining(answer)) ofNodes.delete(node);
+          else ofNodes.set(node, parsePartitions(answer));
+          this.onHeard(node);
+        })
+        .catch(() => ofNodes.delete(node));
   }
 
   /** Stops routing keys to a failed or slow node until it responds to the next partition query. */

@@ -43,6 +43,8 @@ export interface Call {
   readonly patienceMs: number;
   /** Whether to keep retrying until the timeout while no node is reachable, or all report that they did nothing. */
   readonly retriesUnsent: boolean;
+  /** Whether one duplicate of a slow read goes to the sole endpoint, which may be a load balancer. */
+  readonly hedgesAtSameEndpoint?: boolean;
   /**
    * Whether the caller finds out by itself what became of a write in doubt, as a transaction does. It then gets a
    * rejection at once, although another attempt may still be applied.
@@ -59,6 +61,8 @@ export interface Attempt {
   readonly isLookup: boolean;
   /** An earlier attempt may have been applied, or may still be. */
   readonly isRetry: boolean;
+  /** The attempt is the one duplicate that `Call.hedgesAtSameEndpoint` allows. */
+  readonly isHedge?: boolean;
   /** When the attempt started waiting for a response. `undefined` while it is in the client's queue, and once the response has started. */
   waitsSinceMs?: number | undefined;
   ending?: Ending | undefined;
@@ -119,8 +123,8 @@ export function attemptMayBeApplied(ending: Ending | undefined): boolean {
 }
 
 /** Whether a call can have several attempts in flight. */
-export function sendsDuplicates({ kind, nodeCount }: Call): boolean {
-  return kind === 'retryable' || (nodeCount > 1 && kind !== 'identified' && kind !== 'plain');
+export function sendsDuplicates({ kind, nodeCount, hedgesAtSameEndpoint = false }: Call): boolean {
+  return hedgesAtSameEndpoint || kind === 'retryable' || (nodeCount > 1 && kind !== 'identified' && kind !== 'plain');
 }
 
 /**
@@ -150,6 +154,7 @@ export function nextStep(
 
   const dueMs = last.endedAtMs ?? duplicateDueMs(call, last, progressAt);
   if (dueMs === undefined) return idle;
+  if (call.hedgesAtSameEndpoint && last.ending === undefined) return hedge(attempts, last, dueMs, nowMs);
   const send = (node: number, round: number, atMs: number): Step =>
     atMs > nowMs
       ? { action: 'wait', untilMs: atMs }
@@ -160,6 +165,13 @@ export function nextStep(
   // This round is over. If another round is still allowed, it starts at the first node, after a backoff.
   const nextRoundAtMs = dueMs + backoffMs(last.round + 1, PAUSE_MS_MIN, PAUSE_MS_MAX);
   return nextRoundAtMs < latestRoundStartMs(call, last, isInDoubt) ? send(0, last.round + 1, nextRoundAtMs) : idle;
+}
+
+/** Duplicates a read that has no response at `dueMs`, unless the call has done so before. */
+function hedge(attempts: readonly Attempt[], { node, round }: Attempt, dueMs: number, nowMs: number): Step {
+  if (attempts.some(({ isHedge }) => isHedge)) return WAIT;
+  if (dueMs > nowMs) return { action: 'wait', untilMs: dueMs };
+  return { action: 'send', attempt: { node, round, isLookup: false, isRetry: false, isHedge: true } };
 }
 
 /** Looks up the result at the node whose response was lost. If that node does not have it, the outcome stays unknown. */

@@ -63,6 +63,14 @@ function withGlobalDispatcher(
 const usedFetch = ({ headers }: IncomingMessage): boolean => 'meridian-nonce' in headers;
 
 describe('a client in Node', () => {
+  it('hedges a read on a new connection, because the idle ones may lead to the same frozen node', async () => {
+    const { endpoint, state, open } = await node();
+    const client = new MeridianClient({ endpoint, timeoutMs: 3_000 });
+    await Promise.all(['a', 'b', 'c'].map((key) => client.get(key)));
+    for (const socket of open) state.ignored.add(socket);
+    expect([open.size, (await client.get('k'))?.value]).toEqual([3, 1]);
+  });
+
   it('uses a global `fetch` for as long as it is replaced', async () => {
     const { endpoint, seen } = await node();
     const client = new MeridianClient({ endpoint });

@@ -40,15 +40,19 @@ export class Pool implements Dispatcher {
     return this.#agent !== undefined;
   }
 
+  /** Sends each request on a new connection, which `reset` makes undici close after the response. */
+  readonly singleUse = {
+    dispatch: (options: object, handler: object): boolean => {
+      const agent = newAgent(SETTINGS, this.#secureContext) ?? (this.#agent as Agent);
+      dispatchTo(agent, { ...options, reset: true }, handler);
+      return true;
+    },
+  };
+
   /** Call only after `open`. */
   dispatch(options: object, handler: object): boolean {
     // undici waits for a timer before it reuses a connection, so under fake timers each request gets a new connection.
-    // `reset` makes undici close it after the response.
-    const singleUseAgent = hasFakeTimers() && newAgent(SETTINGS, this.#secureContext);
-    if (singleUseAgent) {
-      dispatchTo(singleUseAgent, { ...options, reset: true }, handler);
-      return true;
-    }
+    if (hasFakeTimers()) return this.singleUse.dispatch(options, handler);
     const nowMs = Date.now();
     const idleMs = nowMs - this.#usedAtMs;
     this.#usedAtMs = nowMs;

@@ -13,6 +13,8 @@ export interface OutgoingRequest {
   readonly body: string | Uint8Array | undefined;
   /** If set, the body of a 200 response is not buffered, but returned as `stream`. */
   readonly isStream: boolean;
+  /** Asks for a connection that no other request has used. Only the client's own pool can grant that. */
+  readonly wantsNewConnection?: boolean | undefined;
   /** Called when the response headers arrive, with the announced content length, or 0. */
   readonly onHead: (bytes: number) => void;
 }
