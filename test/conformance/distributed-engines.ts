@@ -64,7 +64,9 @@ export function describeDistributedEngines(server: () => PostgresServer): void {
       const keys = ['a', 'b', 'c', 'd', 'e', 'f'];
       const bytes = 3 * 1024 * 1024;
       await change(database, keys, () => 'x'.repeat(bytes));
-      const stored = await server().query(`SELECT octet_length(record) AS bytes FROM imitated_${schemas}.records`);
+      const stored = await server().query(
+        `SELECT octet_length(record) AS bytes FROM imitated_${schemas}.records WHERE sequence > 0`,
+      );
       expect(stored).toEqual(keys.map(() => ({ bytes })));
     });
   });

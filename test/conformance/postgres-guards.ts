@@ -92,7 +92,9 @@ export function describePostgresGuards(server: () => PostgresServer): void {
           }),
           () => NOTHING_SEEN,
         );
-      const left = await query('SELECT version::int, notes FROM SCHEMA.turns, SCHEMA.notes ORDER BY version');
+      const left = await query(
+        "SELECT version::int, notes FROM SCHEMA.turns, SCHEMA.notes WHERE tag <> 'records-marker' ORDER BY version",
+      );
       expect(left).toEqual([63, 64].map((version) => ({ version, notes: '[["note","c"]]' })));
     });
 

@@ -10,7 +10,7 @@ const KEYS = 900;
 const BATCH = 100;
 const MODES = ['eventual', 'strong'] as const;
 
-it('a stray DELETE or TRUNCATE in one database costs no key, and a refill repairs it', async () => {
+it('a stray DELETE in one database costs no key, and a refill repairs it', async () => {
   const server = await PostgresServer.start();
   onTestFinished(() => server.remove());
   const cluster = await newCluster({
@@ -40,7 +40,8 @@ it('a stray DELETE or TRUNCATE in one database costs no key, and a refill repair
   }
   await expect.poll(() => counts()).toEqual(Array(6).fill(KEYS));
 
-  for (const statement of ['DELETE FROM us.records WHERE sequence % 3 = 0', 'TRUNCATE us.records']) {
+  // Both leave the marker's row, whose sequence is 0. Without it, see replaced-records.test.ts.
+  for (const statement of ['sequence % 3 = 1', 'sequence > 0'].map((rows) => `DELETE FROM us.records WHERE ${rows}`)) {
     await admin.sync({});
     await server.query(statement);
     expect(await count('us-1', 'eventual')).toBeLessThan(KEYS);

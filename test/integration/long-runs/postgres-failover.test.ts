@@ -94,7 +94,7 @@ describe('a URL with several hosts', () => {
       const clock = { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + skippedMs };
       const database = await open([first, second], '', { retryMs: 500, clock });
       await put(database, 'key', 'old');
-      await expect.poll(() => second.query('SELECT FROM meridian.records')).toHaveLength(1);
+      await expect.poll(() => second.query('SELECT FROM meridian.records WHERE sequence > 0')).toHaveLength(1);
       await promote();
       database.followTimeline((await open([second])).timeline as Timeline);
       if (writes) await put(database, 'key', 'new');

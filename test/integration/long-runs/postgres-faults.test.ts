@@ -134,7 +134,7 @@ describe('a connection that breaks', () => {
     const state = await append(database, 'list', 'b');
     expect(await read(database, 'list')).toBe('a b');
     expect(state).toMatchObject({ version: 2, sequence: 2 });
-    expect(await database.readState(state)).toEqual({ ...state, hasKnownTransaction: true });
+    expect(await database.readState(state)).toEqual({ ...state, hasKnownTransaction: true, markersDiffer: false });
     expect(database.counters).toMatchObject({ unknownOutcomes: 1, retries: 0 });
   });
 
@@ -612,7 +612,9 @@ describe('opening', () => {
       problem: 'UNKNOWN_FORMAT',
       message: expect.stringContaining('9999_to_come'),
     });
-    expect(await server.query('SELECT count(*)::int AS rows FROM meridian.records', name)).toEqual([{ rows: 1 }]);
+    expect(await server.query('SELECT count(*)::int AS rows FROM meridian.records WHERE sequence > 0', name)).toEqual([
+      { rows: 1 },
+    ]);
   });
 
   it('rejects the data of another store, but accepts another schema', async () => {

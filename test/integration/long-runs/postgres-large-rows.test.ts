@@ -39,7 +39,9 @@ it('uses no copy of a lost write after a lagging standby has assigned its sequen
   };
   const [writer, reader, other] = [await open(), await open(), await open()];
   await put(writer, 'key', `${PADDING} replicated`);
-  await eventually(async () => (await standby.query('SELECT FROM meridian.records')).length === 1, { what: 'the row' });
+  await eventually(async () => (await standby.query('SELECT FROM meridian.records WHERE sequence > 0')).length === 1, {
+    what: 'the row',
+  });
   await standby.stop();
   const lost = await append(writer, 'key', 'lost');
   await read(reader, 'key');

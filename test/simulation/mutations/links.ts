@@ -149,7 +149,7 @@ export const LINK_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/cluster/node-status.ts',
-        find: " && !(store === 'stalled' && this.#facts.hasStandIn)",
+        find: ' && !(this.isStoreStalled && this.#facts.hasStandIn)',
         replacement: '',
       },
     ],

@@ -7,6 +7,8 @@ export class Image {
   readonly rows = new Map<RecordKey, StoredRow>();
   readonly index = new Map<Sequence, StoredRow>();
   sequence: Sequence = NO_SEQUENCE;
+  /** In a database, the copy of the marker that is kept among the records. */
+  marker: string | null = null;
 
   apply({ after, rows, removed }: CommitChanges): void {
     this.sequence = after.sequence;
@@ -33,6 +35,7 @@ export class Image {
   copy(): Image {
     const copied = new Image();
     copied.sequence = this.sequence;
+    copied.marker = this.marker;
     for (const [key, row] of this.rows) copied.rows.set(key, row);
     for (const [sequence, row] of this.index) copied.index.set(sequence, row);
     return copied;

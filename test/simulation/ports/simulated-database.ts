@@ -8,6 +8,7 @@ import {
   storeIdFor,
 } from '@meridian/core/base/ids';
 import type { CommitChanges } from '@meridian/server/adapters/commit-batch';
+import { doMarkersDiffer, type Markers, nextMarker } from '@meridian/server/adapters/shared-store/records-marker';
 import type {
   GetLatestTransaction,
   SharedDatabase,
@@ -59,6 +60,11 @@ export interface DatabaseBugs {
   readonly doubtTriedAgain?: boolean;
 }
 
+interface MarkedState extends SharedState {
+  /** The copy of the marker that is kept beside the state. */
+  readonly marker?: string | null;
+}
+
 interface Turn {
   readonly onGranted: () => void;
   isOver: boolean;
@@ -89,7 +95,7 @@ export class SimulatedServer {
   readonly #queue: Turn[] = [];
   #holder: Turn | undefined;
   #image = new Image();
-  #state: SharedState | undefined;
+  #state: MarkedState | undefined;
   /** The name of the transaction that made each version. */
   #turns: string[] = [''];
   #turnsTaken = 0;
@@ -100,7 +106,7 @@ export class SimulatedServer {
   failedOverAtMs = Number.NEGATIVE_INFINITY;
   readonly #changedAtMs = new Map<RecordKey, number>();
   /** The content of a standby that lags. */
-  #standby: { readonly image: Image; readonly state: SharedState | undefined; readonly atMs: number } | undefined;
+  #standby: { readonly image: Image; readonly state: MarkedState | undefined; readonly atMs: number } | undefined;
 
   constructor(clock: ServerClock, bugs: DatabaseBugs = {}) {
     this.#clock = clock;
@@ -134,6 +140,27 @@ export class SimulatedServer {
     this.#image.loseRows(isLost);
   }
 
+  /**
+   * Replaces only the table of records: with that of the snapshot `dump`, or with an empty one, as `TRUNCATE` does.
+   * Nodes may be running. The table cannot be replaced within a transaction, so those are rolled back.
+   */
+  replaceRecords(dump?: SimulatedServer): void {
+    if (this.#holder) this.#breakAll();
+    const { sequence } = this.#image;
+    this.#image = dump ? dump.#image.copy() : new Image();
+    this.#image.sequence = sequence;
+  }
+
+  /** Inserts the rows of the snapshot `dump` whose keys are missing, as a stray `INSERT` does. The marker stays. */
+  insertMissingRows(dump: SimulatedServer): void {
+    const rows = [...new Map([...dump.#image.rows, ...this.#image.rows]).values()];
+    this.#image.index.clear();
+    for (const row of rows.sort((one, other) => one.sequence - other.sequence)) {
+      this.#image.rows.set(row.key, row);
+      this.#image.index.set(row.sequence, row);
+    }
+  }
+
   get hasLostUnnoticed(): boolean {
     return this.#idAtLoss !== undefined && this.#state?.id === this.#idAtLoss;
   }
@@ -143,7 +170,12 @@ export class SimulatedServer {
   }
 
   get state(): SharedState {
-    return this.#state as SharedState;
+    const state = this.#state as SharedState;
+    return doMarkersDiffer(state.id, this.#markers) ? { ...state, markersDiffer: true } : state;
+  }
+
+  get #markers(): Markers {
+    return { inState: this.#state?.marker ?? null, inRecords: this.#image.marker };
   }
 
   /** Whether the state includes a transaction that a client has seen. */
@@ -262,7 +294,10 @@ export class SimulatedServer {
       this.#image.apply(changes);
       for (const { key } of changes.rows) this.#changedAtMs.set(key, this.#clock.monotonicMs());
       const name = `turn-${++this.#turnsTaken}`;
-      this.#state = { ...changes.after, version: this.state.version + 1, transaction: name };
+      const after = { ...changes.after, version: this.state.version + 1, transaction: name };
+      const marker = nextMarker(this.#markers, after, changes);
+      if (marker !== undefined) this.#image.marker = marker;
+      this.#state = { ...after, marker: marker ?? this.#markers.inState };
       this.#turns.push(name);
       this.release(turn);
       onDone(this.#state);
@@ -380,8 +415,9 @@ export class SimulatedDatabase implements SharedDatabase {
       const { state, image } = this.#server;
       const rows = new Map(keys.map((key) => [key, image.rows.get(key)]));
       const found = { ...state, hasKnownTransaction: this.#server.hasSeen(seen) };
+      const highestRowSequence = state.markersDiffer ? [...image.index.keys()].at(-1) : undefined;
       await this.#wait(TRIP_MS);
-      const changes = decide({ state: found, read: (key) => rows.get(key) });
+      const changes = decide({ state: found, highestRowSequence, read: (key) => rows.get(key) });
       return changes ? await this.#commit(turn, changes) : state;
     } finally {
       this.#turns.delete(turn);

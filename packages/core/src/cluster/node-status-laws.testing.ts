@@ -19,6 +19,7 @@ const isInside = (is: NodeFacts): boolean =>
     is.isEmptyAndAlone ||
     (is.isUnknownToCluster && !is.isBootstrapped)
   );
+const isUsable = ({ store }: NodeFacts): boolean => store === 'answering' || store === 'stalled';
 const isInTransit = (is: NodeFacts): boolean =>
   is.isStarting || is.isDraining || is.isRejected || is.isCutOff || is.isCatchingUp;
 
@@ -28,7 +29,8 @@ const LAWS = Object.entries<(status: NodeStatus, is: NodeFacts) => boolean>({
   'no sequence is given out or sent while the disk may be an older copy': ({ mayWrite, mayReplicate }, is) =>
     mayReplicate === is.isVerified && mayWrite === (is.isVerified && isInside(is)),
   'a store votes unless it may have forgotten something, or was given up': ({ mayVote, countsTowardQuorum }, is) =>
-    mayVote === (is.isBootstrapped && is.isVerified && !is.isFenced && !is.isOfOtherCluster) &&
+    mayVote ===
+      (is.isBootstrapped && is.isVerified && !is.isFenced && !is.isOfOtherCluster && is.store !== 'mismatched') &&
     countsTowardQuorum === (mayVote && is.hasMetPeer),
   'a node is ready unless its clients would wait, fail, or fare better elsewhere': ({ isReady }, is) =>
     isReady ===
@@ -39,11 +41,11 @@ const LAWS = Object.entries<(status: NodeStatus, is: NodeFacts) => boolean>({
       (is.isBootstrapped || is.isBootstrapLate) &&
       !(is.hasStandIn && (is.store === 'stalled' || is.store === 'unreachable'))),
   'a store that has its data is read even if it cannot write': ({ isStoreReadable }, is) =>
-    isStoreReadable === (is.isBootstrapped && is.store !== 'unreachable'),
+    isStoreReadable === (is.isBootstrapped && isUsable(is)),
   'a stalled store that nobody can replace still gets work': ({ acceptsPeerWork }, is) =>
-    acceptsPeerWork === (is.store === 'stalled' ? !is.hasStandIn : is.store !== 'unreachable'),
+    acceptsPeerWork === (is.store === 'stalled' ? !is.hasStandIn : isUsable(is)),
   'a store is unfit if it stalls or fails, and works if it is fit and can be reached': (status, is) =>
-    status.isStoreReachable === (is.store !== 'unreachable') &&
+    status.isStoreReachable === isUsable(is) &&
     status.isStoreFitToCoordinate === (is.store !== 'stalled' && is.lastWrite === 'stored') &&
     status.isStoreWorking === (status.isStoreFitToCoordinate && status.isStoreReachable),
   'a failed write counts even if the store also stalls or does not answer': (status, is) =>
@@ -78,7 +80,7 @@ export function checkAll(differencesMax: number): number {
       facts[flag] = WELL[flag];
     }
   };
-  for (const store of ['answering', 'unreachable', 'stalled'] as const)
+  for (const store of ['answering', 'unreachable', 'mismatched', 'stalled'] as const)
     for (const lastWrite of ['stored', 'no-room', 'failed'] as const) {
       Object.assign(facts, { store, lastWrite });
       // Two faults of the store at once are tried with few flags, which almost halves the time.

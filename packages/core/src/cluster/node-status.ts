@@ -58,8 +58,11 @@ export interface NodeFacts {
   readonly isCopyingData: boolean;
   /** The store is repeating its bootstrap because its data is outdated, as after a rollback to a snapshot. False during a refill. */
   readonly isReplacingOldData: boolean;
-  /** Only the database of a shared store can be `unreachable`. A `stalled` store serves reads, but takes seconds to commit. */
-  readonly store: 'answering' | 'unreachable' | 'stalled';
+  /**
+   * A `stalled` store serves reads, but takes seconds to commit. Only the database of a shared store can be
+   * `unreachable`, or `mismatched`: its records were emptied or restored without the rest, so it rejects their use.
+   */
+  readonly store: 'answering' | 'unreachable' | 'mismatched' | 'stalled';
   /** The outcome of the last write to the store. */
   readonly lastWrite: 'stored' | 'no-room' | 'failed';
   /**
@@ -221,8 +224,9 @@ const RULES = {
       'acknowledged writes may be lost because most or all of their replicas were lost{}, and requests for those strong keys are rejected; to continue: meridian layout accept-loss',
   },
   // The node keeps voting. Otherwise one store that is wrongly considered incomplete could cost a key its majority.
+  // A mismatch is certain, so `mayVote` makes an exception for it.
   incomplete: {
-    when: (facts) => facts.isIncomplete,
+    when: (facts) => facts.isIncomplete || facts.store === 'mismatched',
     forbids: [],
     isReady: true,
     subject: 'rows',
@@ -328,7 +332,8 @@ class NodeStatus {
 
   /**
    * Whether others may rely on the store to be complete: for a Paxos vote, a read lease, a watcher, or the garbage
-   * collection of a deleted or expired key. The store must be bootstrapped and verified, and not fenced.
+   * collection of a deleted or expired key. The store must be bootstrapped and verified, and neither fenced nor
+   * mismatched.
    * Even then the node does not vote in these cases, which depend on the proposal:
    * - It does not hold the key, or the key is affected by `majority-lost` or `keys-lost`.
    * - Its disk fails to read the key or to store the vote.
@@ -342,7 +347,7 @@ class NodeStatus {
    * (`DurableAcceptor`).
    */
   get mayVote(): boolean {
-    return this.#noRuleApplies(NO_VOTES);
+    return this.#noRuleApplies(NO_VOTES) && !this.hasMismatch;
   }
 
   /**
@@ -355,9 +360,10 @@ class NodeStatus {
     return this.mayVote && this.#facts.hasMetPeer;
   }
 
-  /** Whether the store can be queried at all. Only an external database can fail to respond, so an embedded store is always reachable. */
+  /** Whether the store can be queried at all. An embedded store always can. */
   get isStoreReachable(): boolean {
-    return this.#facts.store !== 'unreachable';
+    const { store } = this.#facts;
+    return store !== 'unreachable' && store !== 'mismatched';
   }
 
   /**
@@ -370,8 +376,12 @@ class NodeStatus {
 
   /** Whether other nodes should send this node work for its store. */
   get acceptsPeerWork(): boolean {
-    const { store } = this.#facts;
-    return store !== 'unreachable' && !(store === 'stalled' && this.#facts.hasStandIn);
+    return this.isStoreReachable && !(this.isStoreStalled && this.#facts.hasStandIn);
+  }
+
+  /** Whether the store's database responds, but rejects the use of its records. */
+  get hasMismatch(): boolean {
+    return this.#facts.store === 'mismatched';
   }
 
   /** Whether the store serves reads, but takes seconds to commit. */

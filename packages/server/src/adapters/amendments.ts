@@ -2,6 +2,7 @@
 // `draft.notes` holds the metadata entries, and `draft.positions` how far other stores' writes have been merged.
 
 import type { Sequence, StoreId } from '@meridian/core/base/ids';
+import { MISMATCH_METADATA } from '../ports/store.ts';
 import { type CommitDraft, copyMapWithEntry } from './commit-batch.ts';
 
 /**
@@ -22,6 +23,9 @@ export function withRenewedId(formerId: StoreId, id: StoreId): Amendment<void> {
       applied: sequence,
       isFilled: true,
     });
+    // A new id alone repairs no row.
+    if (draft.notes.get(MISMATCH_METADATA) === formerId)
+      draft.notes = copyMapWithEntry(draft.notes, MISMATCH_METADATA, id);
     draft.id = id;
   };
 }

@@ -172,6 +172,13 @@ export class StoreFailedError extends Error {
   }
 }
 
+/** A read or update was rejected because of `SharedStoreAccess.hasMismatch`. Nothing was written. */
+export class StoreMismatchError extends StoreFailedError {
+  constructor() {
+    super('the table "records" of the database was emptied, or restored without the other tables');
+  }
+}
+
 export type StoreOpenProblem =
   'IN_USE' | 'NOT_A_DIRECTORY' | 'NOT_WRITABLE' | 'NO_SPACE' | 'OTHER_STORE' | 'UNKNOWN_FORMAT' | 'UNREADABLE';
 
@@ -197,6 +204,12 @@ export interface KeySpan {
  * it has discarded what it had derived from those rows.
  */
 export const REPAIRED_METADATA = 'repaired';
+
+/**
+ * A shared store sets this metadata entry to its id when it finds a mismatch (`SharedStoreAccess.hasMismatch`). The
+ * node ends the mismatch by clearing the entry, once it no longer claims the writes that the rows may lack.
+ */
+export const MISMATCH_METADATA = 'mismatched-records';
 
 /**
  * The metadata entry in which the node records protocol versions, as JSON. Its `needed` field is the
@@ -245,6 +258,12 @@ export interface SharedStoreAccess {
    * response.
    */
   readonly isResponding: boolean;
+  /**
+   * Whether the store's records are from another time than its state (a *mismatch*), because their table was emptied or
+   * restored alone. Reads and updates of records then fail with StoreMismatchError. Only the catalog's records are
+   * exempt, because a node needs them to start, to check permissions and to forward requests.
+   */
+  readonly hasMismatch: boolean;
   /** Set if a database responds, but must not be used. A message for operators, with the remedy. */
   readonly rejection?: string | undefined;
   /**

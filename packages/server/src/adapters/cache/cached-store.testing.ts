@@ -22,6 +22,7 @@ export class HeldStore extends SimulatedStore {
   #onRegressed: (seen: Sequence) => void = () => {};
   readonly shared: SharedStoreAccess & { caughtUpAsOfMs: number; wokeAtMs: number } = {
     isResponding: true,
+    hasMismatch: false,
     timeline: undefined,
     followTimeline: () => undefined,
     clearRowCache: () => undefined,

@@ -67,6 +67,10 @@ export function deadIndexStatementsFor(schema: string) {
       `SELECT place FROM "${schema}".dead_walk WHERE one = 1 AND place <> '${LEGACY_SCAN_POSITION}'`,
       [decodeBytea],
     ),
+    restartBackfill: namedStatement(
+      'dead_restart_walk',
+      `INSERT INTO "${schema}".dead_walk (one, place) VALUES (1, '') ON CONFLICT (one) DO UPDATE SET place = ''`,
+    ),
     advanceBackfill: namedStatement(
       'dead_move_walk',
       `UPDATE "${schema}".dead_walk SET place = $1 WHERE one = 1 AND place < $1`,

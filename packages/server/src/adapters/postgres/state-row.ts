@@ -3,6 +3,7 @@
 import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
 import type { TransactionRef } from '../../ports/store.ts';
+import { doMarkersDiffer, type Markers } from '../shared-store/records-marker.ts';
 import type { StateReadResult } from '../shared-store/shared-database.ts';
 import { PostgresFailure } from './failures.ts';
 import type { StatementResult } from './pipeline.ts';
@@ -18,6 +19,7 @@ export interface KnownMetadata {
 export interface ParsedStateRow {
   readonly state: StateReadResult;
   readonly metadataTag: string;
+  readonly markers: Markers;
 }
 
 export const STORE_MISSING_MESSAGE =
@@ -25,7 +27,8 @@ export const STORE_MISSING_MESSAGE =
 const NO_METADATA: ReadonlyMap<string, string> = new Map();
 
 /** The cells of the state row. `StateRowParser.parse` names them. */
-type StateCells = [StoreId, Sequence, number, string, string | null, string, string, string | null];
+type StateCells = [StoreId, Sequence, number, string, string | null, string, string, string | null, ...MarkerCells];
+type MarkerCells = [inState: string | null, inRecords: string | null];
 
 /**
  * Parses the row of the latest transaction, which holds the store's state. Every transaction reads this row, so positions are
@@ -49,7 +52,19 @@ export class StateRowParser {
   parse({ rows }: StatementResult, known: KnownMetadata, seen: TransactionRef): ParsedStateRow {
     const cells = rows[0] as StateCells | undefined;
     if (cells === undefined) throw new PostgresFailure('refused', STORE_MISSING_MESSAGE);
-    const [id, sequence, version, transaction, nameAtSeenVersion, positionsText, metadataTag, metadataText] = cells;
+    const [
+      id,
+      sequence,
+      version,
+      transaction,
+      nameAtSeenVersion,
+      positionsText,
+      metadataTag,
+      metadataText,
+      inState,
+      inRecords,
+    ] = cells;
+    const markers = { inState, inRecords };
     // `metadataText` is null if the cached entries are current, or if the store has never had metadata entries.
     const notes =
       metadataText === null
@@ -63,9 +78,20 @@ export class StateRowParser {
       this.#positionsText = positionsText;
     }
     const hasKnownTransaction = includesTransaction(seen, { id, version, transaction }, nameAtSeenVersion);
+    const markersDiffer = doMarkersDiffer(id, markers);
     return {
       metadataTag,
-      state: { id, sequence, version, transaction, hasKnownTransaction, positions: this.#positions, notes },
+      markers,
+      state: {
+        id,
+        sequence,
+        version,
+        transaction,
+        hasKnownTransaction,
+        markersDiffer,
+        positions: this.#positions,
+        notes,
+      },
     };
   }
 }

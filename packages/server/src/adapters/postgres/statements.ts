@@ -4,6 +4,7 @@
 // - `turns`: one row per recent write transaction, with its number (`version`), its unique name (`writer`), and the
 //   store's state after it. The newest row is the current state.
 // - `notes`: the store's metadata entries, under the tag that `turns.notes_tag` refers to.
+// `records` and `notes` also have one row each for the marker (`shared-store/records-marker.ts`).
 // The optional third argument of `namedStatement` lists a parser per result column. Further columns stay text.
 
 import { deadIndexStatementsFor } from './dead-statements.ts';
@@ -44,6 +45,14 @@ export const DETECT_EXTERNAL_STORAGE: Statement = {
 export const COMMIT: Statement = { name: 'commit', text: 'COMMIT' };
 export const ROLLBACK: Statement = { name: 'rollback', text: 'ROLLBACK' };
 
+const MARKER_TAG = 'records-marker';
+/**
+ * The key of the marker's row in `records`: the byte 0xff, a NUL and "marker". No UTF-8 text begins with that byte, so
+ * no release scans the row. Nor does any list it as a change, because its sequence is 0. The NUL is for operators'
+ * queries, which decode the rest of each key as text.
+ */
+const MARKER_KEY = "decode('ff006d61726b6572', 'hex')";
+
 export type Statements = Readonly<ReturnType<typeof statementsFor>>;
 
 /** `schema` must be a plain identifier: it is not escaped. */
@@ -61,7 +70,9 @@ export function statementsFor(schema: string) {
     readState: namedStatement(
       'read_state',
       `SELECT id, sequence, version, writer, (SELECT writer FROM "${schema}".turns WHERE version = $2), positions, notes_tag,
-        CASE WHEN notes_tag = $1 THEN NULL ELSE (SELECT notes FROM "${schema}".notes WHERE tag = notes_tag) END
+        CASE WHEN notes_tag = $1 THEN NULL ELSE (SELECT notes FROM "${schema}".notes WHERE tag = notes_tag) END,
+        (SELECT notes FROM "${schema}".notes WHERE tag = '${MARKER_TAG}'),
+        (SELECT encode(record, 'escape') FROM "${schema}".records WHERE key = ${MARKER_KEY})
         FROM "${schema}".turns ORDER BY version DESC LIMIT 1`,
       [asText, Number, Number],
     ),
@@ -79,6 +90,21 @@ export function statementsFor(schema: string) {
         ON CONFLICT (key) DO UPDATE SET sequence = excluded.sequence, record = excluded.record`,
     ),
     remove: namedStatement('remove', `DELETE FROM "${schema}".records WHERE key = ANY($1::bytea[])`),
+    highestRowSequence: namedStatement(
+      'highest_sequence',
+      `SELECT coalesce(max(sequence), 0) FROM "${schema}".records`,
+      [Number],
+    ),
+    markState: namedStatement(
+      'mark_state',
+      `INSERT INTO "${schema}".notes (tag, notes) VALUES ('${MARKER_TAG}', $1)
+        ON CONFLICT (tag) DO UPDATE SET notes = excluded.notes`,
+    ),
+    markRecords: namedStatement(
+      'mark_records',
+      `INSERT INTO "${schema}".records (key, sequence, record) VALUES (${MARKER_KEY}, 0, decode($1, 'escape'))
+        ON CONFLICT (key) DO UPDATE SET record = excluded.record`,
+    ),
     saveTransaction: namedStatement(
       'save_turn',
       `INSERT INTO "${schema}".turns (version, writer, id, sequence, positions, notes_tag) VALUES ($1, $2, $3, $4, $5, $6)`,

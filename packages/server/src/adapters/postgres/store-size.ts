@@ -32,7 +32,11 @@ export async function measureStore(reads: PostgresReads, schema: string, isOnWor
     return Number((await value.catch(() => 0)) ?? 0);
   };
   const [count, bytesUsed] = await Promise.all([
-    firstCellOf('count', `SELECT count(*) FROM (SELECT 1 FROM ${table} LIMIT ${EXACT_COUNT_MAX + 1}) AS counted`),
+    // Only the marker's row has the sequence 0.
+    firstCellOf(
+      'count',
+      `SELECT count(*) FROM (SELECT 1 FROM ${table} WHERE sequence > 0 LIMIT ${EXACT_COUNT_MAX + 1}) AS counted`,
+    ),
     statistic(SIZE),
   ]);
   const cappedCount = Number(count ?? 0);

@@ -7,7 +7,7 @@
 // - Has the server lost commits, as in a failover to a lagging standby? It has if the log lacks the latest transaction
 //   that the node has seen.
 
-import type { RecordKey } from '@meridian/core/base/ids';
+import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 import { StoreFailedError, type TransactionRef } from '../../ports/store.ts';
@@ -242,7 +242,9 @@ export class PostgresTransactions {
     const [stateResult, rowsResult] = results?.toReversed() ?? [];
     const found = this.#stateRow.parse(stateResult as StatementResult, cachedMetadata, seen);
     const rows = fillInCachedRecords(found.state, rowsResult?.rows ?? []);
-    return { state: found.state, found, read: (key) => rows.get(key) };
+    const [highest] = found.state.markersDiffer ? await session.run(bind(statements.highestRowSequence)) : [];
+    const highestRowSequence = highest?.rows[0]?.[0] as Sequence | undefined;
+    return { state: found.state, found, highestRowSequence, read: (key) => rows.get(key) };
   }
 
   /**

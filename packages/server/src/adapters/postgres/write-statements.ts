@@ -5,6 +5,7 @@
 import type { Random } from '../../ports/random.ts';
 import type { StoredRow } from '../../ports/store.ts';
 import type { CommitChanges } from '../commit-batch.ts';
+import { nextMarker } from '../shared-store/records-marker.ts';
 import type { SharedState } from '../shared-store/shared-database.ts';
 import { bigintArray, byteaArray } from './binary-array.ts';
 import { buildDeadIndexUpdates } from './dead-rows.ts';
@@ -64,6 +65,10 @@ export function buildWriteStatements(
   if (deadIndexUpdates.length > 0) groups.push([...deadIndexUpdates]);
   const puts = splitIntoChunks(rows).map((chunk) => [bindPutRecords(statements, chunk)]);
   const lastGroup = puts.pop() ?? [];
+  const marker = nextMarker(before.markers, after, changes);
+  if (marker !== undefined) lastGroup.push(bind(statements.markState, marker), bind(statements.markRecords, marker));
+  // A restored table may have deleted or expiring rows that `deadIndex` no longer lists.
+  if (before.state.markersDiffer) lastGroup.push(bind(statements.deadIndex.restartBackfill));
   const positionsText = encodePositions(positions);
   lastGroup.push(bind(statements.saveTransaction, version, transaction, id, sequence, positionsText, metadataTag));
   if (version % TRANSACTIONS_PER_DELETE === 0) {

@@ -108,6 +108,9 @@ export class KnownState {
    */
   update(fetchedState: SharedState): void {
     const known = this.#state;
+    // Replacing the table of records takes no transaction of the store, so the version stays the same.
+    if (fetchedState.markersDiffer && fetchedState.id === known.id && fetchedState.version === known.version)
+      this.#state = { ...known, markersDiffer: true };
     if (fetchedState.id === known.id ? fetchedState.version <= known.version : known.positions.has(fetchedState.id))
       return;
     if (fetchedState.id !== known.id) this.#onRenewedByOtherNode(fetchedState);

@@ -1,6 +1,6 @@
 // The interface to the database behind a store that several nodes share.
 
-import type { RecordKey } from '@meridian/core/base/ids';
+import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import type { SharedStoreAccess, Store, StoredRow, TransactionRef } from '../../ports/store.ts';
 import type { CommitChanges, RowSource, StoreState } from '../commit-batch.ts';
 
@@ -8,7 +8,10 @@ export const EMPTY_DATABASE_MESSAGE =
   'its database URL now leads to an empty database: point it back, or if the database is lost, stop all nodes of this store and start them again';
 
 /** A store's id, sequence, replication positions and metadata entries, and the transaction that wrote them. */
-export interface SharedState extends StoreState, TransactionRef {}
+export interface SharedState extends StoreState, TransactionRef {
+  /** The result of `doMarkersDiffer`. A state that a commit returns omits it, because a commit makes the markers equal. */
+  readonly markersDiffer?: boolean;
+}
 
 /**
  * Part of each read's result. The caller passes the latest transaction that it has seen (`seen`), to detect commits
@@ -31,6 +34,8 @@ export interface StateReadResult extends SharedState, Found {}
  */
 export interface SharedTransaction extends RowSource {
   readonly state: StateReadResult;
+  /** The highest sequence of any row. Set only if `state.markersDiffer`, because otherwise the state's is no lower. */
+  readonly highestRowSequence?: Sequence | undefined;
 }
 
 /** Rows, with the store's id and latest transaction at the time of the read. */
@@ -74,7 +79,8 @@ export interface SharedDatabase
   /**
    * Runs one transaction: reads the state and the rows of `keys`, decides, writes, commits. If the database rolled it back
    * (deadlock, serialization failure, connection lost before the commit, lock timeout), it is retried. Resolves with the new
-   * state once the outcome is certain, even if the connection was lost during the commit.
+   * state once the outcome is certain, even if the connection was lost during the commit. A commit also writes the
+   * marker that `nextMarker` returns.
    * @throws StoreFullError, StoreFailedError: nothing was written, unless the error's `isDoubtful` marks the
    * outcome as unknown
    */

@@ -1,29 +1,32 @@
 import {
   compareKeys,
+  endOfNamespace,
   type RecordKey,
   type Sequence,
   type StoreId,
   type StoreName,
   storeIdFor,
 } from '@meridian/core/base/ids';
+import { CATALOG_NAMESPACE, isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
 import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
-import type {
-  ChangesPage,
-  DeadRowCursor,
-  DeadRowPage,
-  Decide,
-  PageLimits,
-  RecentRecord,
-  RowPage,
-  ScanLimits,
-  Store,
-  StoreCommit,
-  StoredRow,
-  StoreMetrics,
-  TransactionRef,
-  UpdateQueue,
+import {
+  type ChangesPage,
+  type DeadRowCursor,
+  type DeadRowPage,
+  type Decide,
+  type PageLimits,
+  type RecentRecord,
+  type RowPage,
+  type ScanLimits,
+  type Store,
+  type StoreCommit,
+  type StoredRow,
+  type StoreMetrics,
+  StoreMismatchError,
+  type TransactionRef,
+  type UpdateQueue,
 } from '../../ports/store.ts';
 import { clearPositions, withMetadataEntry, withMetadataEntryReplaced, withRenewedId } from '../amendments.ts';
 import { ReadBatches } from './read-batches.ts';
@@ -103,10 +106,12 @@ export class SharedStore implements Store {
   }
 
   getRow(key: RecordKey): Promise<StoredRow | undefined> {
+    if (this.shared.hasMismatch && !isInCatalog(key)) return Promise.reject(new StoreMismatchError());
     return this.shared.runAndMarkUsed(() => this.#reads.read(key));
   }
 
   async getTogether(keys: readonly RecordKey[]): Promise<readonly (Uint8Array | undefined)[]> {
+    if (this.shared.hasMismatch && !keys.every(isInCatalog)) throw new StoreMismatchError();
     return (await this.shared.runAndMarkUsed(() => this.#reads.readTogether(keys))).map((row) => row?.record);
   }
 
@@ -131,19 +136,27 @@ export class SharedStore implements Store {
   scan(from: RecordKey, to: RecordKey, limits: ScanLimits): Promise<RowPage> {
     return this.shared.runAndMarkUsed(async () => {
       if (compareKeys(from, to) >= 0) return { rows: [], isComplete: true };
-      return this.shared.readAndCheckForLoss(() => this.#database.scan(from, to, limits));
+      const page = await this.shared.readAndCheckForLoss(() => this.#database.scan(from, to, limits));
+      const isCatalogOnly = isInCatalog(from) && compareKeys(to, endOfNamespace(CATALOG_NAMESPACE)) <= 0;
+      if (this.shared.hasMismatch && !isCatalogOnly) throw new StoreMismatchError();
+      return page;
     });
   }
 
   changes(after: Sequence, limits: PageLimits): Promise<ChangesPage> {
-    return this.shared.runAndMarkUsed(() =>
-      this.shared.readAndCheckForLoss(() => this.#database.changes(after, limits)),
-    );
+    return this.shared.runAndMarkUsed(async () => {
+      const page = await this.shared.readAndCheckForLoss(() => this.#database.changes(after, limits));
+      if (this.shared.hasMismatch) throw new StoreMismatchError();
+      return page;
+    });
   }
 
-  /** Pages through the rows that are deleted or expired at `atMs`. An idle store reports none, to avoid a query. */
+  /**
+   * Pages through the rows that are deleted or expired at `atMs`. An idle store reports none, to avoid a query. So does
+   * a store with a mismatch, whose rows cannot be removed.
+   */
   async deadRows(atMs: number, after: DeadRowCursor | undefined, limits: PageLimits): Promise<DeadRowPage> {
-    if (this.shared.isIdle()) return { rows: [], next: undefined };
+    if (this.shared.isIdle() || this.shared.hasMismatch) return { rows: [], next: undefined };
     // Garbage collection calls this continuously, so the call itself must not keep the store from going idle.
     const page = await this.shared.runIfOpen(() =>
       this.shared.readAndCheckForLoss(() => this.#database.deadRows(atMs, after, limits)),

@@ -17,6 +17,7 @@ import { CaughtUpTime } from './caught-up-time.ts';
 import { KnownState } from './known-state.ts';
 import { OrderedCommits } from './ordered-commits.ts';
 import { LOST_TRANSACTIONS_MESSAGE } from './read-batches.ts';
+import { hasMismatch } from './records-marker.ts';
 import type { SharedDatabase, SharedRows, SharedState, StateReadResult } from './shared-database.ts';
 
 /** How often the database is polled for other nodes' commits, in case those nodes do not report them. */
@@ -165,6 +166,10 @@ export class SharedView implements SharedStoreAccess {
   /** A message for operators, if another server is a primary too, with a different history of the store. */
   get otherPrimary(): string | undefined {
     return this.#database.otherPrimary;
+  }
+
+  get hasMismatch(): boolean {
+    return hasMismatch(this.knownState.state);
   }
 
   get isResponding(): boolean {

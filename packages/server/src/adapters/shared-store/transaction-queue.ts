@@ -4,11 +4,19 @@
 // A queued update or amendment is a *request*. Transactions are numbered by `version`.
 
 import type { RecordKey } from '@meridian/core/base/ids';
+import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
-import { type Decide, StoreFailedError, type TransactionRef, type UpdateQueue } from '../../ports/store.ts';
+import {
+  type Decide,
+  StoreFailedError,
+  StoreMismatchError,
+  type TransactionRef,
+  type UpdateQueue,
+} from '../../ports/store.ts';
 import type { Amendment } from '../amendments.ts';
 import { type BatchedUpdate, COMMIT_KEYS_MAX, CommitBatch, type CommitChanges } from '../commit-batch.ts';
 import { LOST_TRANSACTIONS_MESSAGE } from './read-batches.ts';
+import { hasMismatch, recordMismatch } from './records-marker.ts';
 import type { SharedDatabase, SharedState, SharedTransaction, StateReadResult } from './shared-database.ts';
 
 /** Running a request fills in its outcome: `result` (the error if `hasFailed`), and whether it `onlyRemoves` rows. */
@@ -322,12 +330,15 @@ export class DatabaseTransactionQueue implements UpdateQueue {
       throw new NewerStateKnown();
     const isWritable = this.#options.checkLockedState(transaction.state);
     const batch = new CommitBatch(transaction, transaction.state);
+    const isMismatched = hasMismatch(transaction.state);
+    if (isMismatched) batch.amend((draft) => recordMismatch(draft, transaction.highestRowSequence));
     let ran = 0;
     for (const request of requests) {
       if (ran > 0 && batch.isFull) break;
       request.hasFailed = false;
       request.result = undefined;
-      if (isWritable || !request.decide) batch.run(request);
+      if (isMismatched && !request.keys.every(isInCatalog)) fail(request, new StoreMismatchError());
+      else if (isWritable || !request.decide) batch.run(request);
       else fail(request, new StoreFailedError(LOST_TRANSACTIONS_MESSAGE));
       ran += 1;
     }

@@ -387,7 +387,8 @@ export async function compareInBootstrap(
       peer?.isBootstrapped && peers.isLive(peer) && (await comparison.compareEventualWith(store, options));
     if (!isChecked) unchecked.push(store);
   });
-  if (unchecked.length > 0 && context.bootstrap.mayHaveMissedDeletes)
+  const { mayHaveMissedDeletes, refillStartSequence } = context.bootstrap;
+  if (unchecked.length > 0 && (mayHaveMissedDeletes || refillStartSequence === 0))
     await missedDeletes.addWitnesses(unchecked, appliedSequences.claimsIncludingOwn());
 }
 

@@ -54,7 +54,7 @@ function refillsWith(situation: Situation) {
     store,
   };
   return {
-    refills: new Refills(context as never, { takeNewIdForRefill }),
+    refills: new Refills(context as never, { takeNewIdForRefill, takeNewIdForOldRows: vi.fn() }),
     takeNewIdForRefill: takeNewIdForRefill,
     asked,
     given,

@@ -88,7 +88,9 @@ export function buildReplication(context: Dependencies, collaborators: Collabora
     // A shared database may have been restored from a backup, and have lost writes. It replicates from peers only after
     // that is ruled out (`mayReplicate`), because merging their changes advances its sequence, which would hide the
     // loss. An embedded store need not wait, because it remembers the sequence that it had at startup.
-    mayFollow: () => (!store.shared || status.mayReplicate) && !context.oldCopies.isCheckPending,
+    // With a mismatch, it would reject every batch.
+    mayFollow: () =>
+      (!store.shared || (status.mayReplicate && !status.hasMismatch)) && !context.oldCopies.isCheckPending,
     onProgress: (origin) => onProgress(context, origin),
     onOwnWriteMissing: (sequence) => identity.takeNewIdIfBehind(sequence),
   });

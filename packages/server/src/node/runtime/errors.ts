@@ -32,6 +32,7 @@ export function explainMissingReplicas(
 ): string {
   if (!bootstrap.isBootstrapped())
     return `The store of this node is bootstrapping, and does not count towards a quorum yet. ${outcome}`;
+  if (status.hasMismatch) return `The database of this node has lost rows. ${outcome}`;
   return status.isStoreReachable ? outcome : `The database of this node does not respond. ${outcome}`;
 }
 

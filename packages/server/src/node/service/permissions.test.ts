@@ -169,6 +169,7 @@ describe('a call of an operator', () => {
     ['status.regions', 'monitor'],
     ['status.rings', 'monitor'],
     ['refills.start', 'admin', 'refill store'],
+    ['refills.keepRows', 'admin', 'keep rows of store'],
     ['storeComparison.compareRegions', 'admin', 'compare regions'],
     ['upgrade.status', 'monitor'],
     ['upgrade.finish', 'admin', 'finish upgrade'],

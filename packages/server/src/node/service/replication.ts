@@ -33,10 +33,16 @@ export const COMPARISON_PERMISSIONS: PermissionRules<ComparisonService> = {
 export interface RefillService {
   /**
    * Makes a store that has lost rows copy its keys from the other replicas again. The store keeps its
-   * existing rows. Resolves once copying has started.
+   * existing rows. After a mismatch, it removes those that all other replicas have deleted. Resolves once copying has
+   * started.
    * @throws INVALID_BODY for an unknown store; LAYOUT_CONFLICT if any store is down, or another is being bootstrapped
    */
   start(store: string, options: RequestOptions): Promise<StartedRefill>;
+  /**
+   * Ends a store's mismatch with a refill that removes none of its rows, and needs no other store.
+   * @throws INVALID_BODY for an unknown store; LAYOUT_CONFLICT if the store is down, or has no mismatch
+   */
+  keepRows(store: string, options: RequestOptions): Promise<StartedRefill>;
 }
 
 export interface StartedRefill {
@@ -45,6 +51,7 @@ export interface StartedRefill {
 
 export const REFILL_PERMISSIONS: PermissionRules<RefillService> = {
   start: requiresOnCluster('admin', { auditAction: 'refill store', auditTargetIndex: 0 }),
+  keepRows: requiresOnCluster('admin', { auditAction: 'keep rows of store', auditTargetIndex: 0 }),
 };
 
 export interface ChangeService {

@@ -2,7 +2,7 @@
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { plainKeyOf, type RecordKey } from '@meridian/core/base/ids';
-import { StoreFailedError, StoreFullError } from '../../ports/store.ts';
+import { StoreFailedError, StoreFullError, StoreMismatchError } from '../../ports/store.ts';
 
 /** The message of an error's innermost cause, which is the most specific: for example, that a database is read-only. */
 export function rootCauseMessage(error: Error): string {
@@ -19,6 +19,11 @@ export function storeFullError(): MeridianError {
 /** Rethrows a store failure as the error that clients receive, and any other error unchanged. */
 export function rethrowAsMeridianError(error: unknown): never {
   if (error instanceof StoreFullError) throw storeFullError();
+  if (error instanceof StoreMismatchError)
+    throw new MeridianError(
+      'STORE_UNAVAILABLE',
+      'The database of this store has lost rows, or got old ones back. Nothing was done. Try another region. "meridian status" shows the remedy.',
+    );
   // `isDoubtful`: the failed write may have reached the disk.
   if (error instanceof StoreFailedError && error.isDoubtful)
     throw new MeridianError(

@@ -7,6 +7,7 @@ import { PEER_TIMEOUT_MS } from '../runtime/limits.ts';
 import { sleep } from '../runtime/timing.ts';
 import { gradeComponents } from '../store/health/slow-components.ts';
 import { createWarningLogTask } from '../store/health/warnings.ts';
+import { MismatchReport } from '../store/losses/mismatch-report.ts';
 import type { NodeComponents } from './connect-components.ts';
 
 /**
@@ -66,6 +67,7 @@ export function backgroundTasks(components: NodeComponents): readonly Background
     repair.tasks.corruptFiles, // Recovers from corrupt files.
     createWarningLogTask(context), // Reports a risky database configuration.
     context.splitStore, // Detects that nodes which should share this store use different databases.
+    new MismatchReport(context), // Reports a table of records that was emptied or restored alone.
     components.clockMonitor, // Reports clock skew.
     { onTick: () => upgrade.onTick() }, // Tracks a rolling upgrade.
     ...(requestLimits ? [requestLimits] : []), // Does the accounting for rate limits.

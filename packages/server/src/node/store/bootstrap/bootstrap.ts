@@ -169,7 +169,8 @@ export class Bootstrap {
 
   /**
    * Set during a refill: the store's sequence when the refill started. The store has missed no delete, so it keeps
-   * its rows up to this sequence even if its peers lack them. They may be the only good copy.
+   * its rows up to this sequence even if its peers lack them. They may be the only good copy. It is 0 if the store may
+   * have got old rows back, so that none of its rows counts as current.
    */
   get refillStartSequence(): Sequence | undefined {
     if (this.#mustResetPositions) return this.#currentUpTo;
@@ -353,6 +354,8 @@ export class Bootstrap {
   async finishIfComplete(): Promise<void> {
     if (this.isEnding || this.#isResettingPositions) return;
     if (this.#mustResetPositions) return this.#resetPositions(this.startedCount);
+    // A store that rejects all records has copied nothing, whatever its positions say.
+    if (this.#dependencies.store.shared?.hasMismatch) return;
     const entry = this.#dependencies.store.metadataEntry(BOOTSTRAPPED_ENTRY);
     // Another node of this shared store started to reset the positions, and may have stopped halfway.
     if (entry === RESETTING_POSITIONS)

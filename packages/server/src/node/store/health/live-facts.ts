@@ -146,6 +146,7 @@ export class LiveFacts implements NodeFacts {
   get store(): NodeFacts['store'] {
     const { store, localStore, peers } = this.#from;
     if (store.shared?.isResponding === false) return 'unreachable';
+    if (store.shared?.hasMismatch) return 'mismatched';
     if (!localStore.isStalled) return 'answering';
     // `stalled` means that commits take seconds. A cluster's only store is never reported as stalled if it is a shared
     // database. No other store could take over, and the test writes that probe a stalled store would compete with

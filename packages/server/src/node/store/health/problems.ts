@@ -58,13 +58,22 @@ export function listNodeProblems(context: ProblemSources): readonly string[] {
 
 /**
  * The text for one of this node's states. Two states are special:
- * - `incomplete`: the store has lost rows. Its text has the placeholder `STORE` for the store's name.
+ * - `incomplete`: the store has lost rows. Its text has the placeholder `STORE` for the store's name. A mismatch has
+ *   a text of its own.
  * - `no-database`: the shared database is unusable. If it responds but must not be used, `rejection` says why.
  */
 function describeState(state: AbnormalState, context: ProblemSources): string {
+  if (state === 'incomplete' && context.status.hasMismatch) return describeMismatch(context);
   if (state === 'incomplete') return describeNodeState(state).replace('STORE', storeNameOf(context.store.id));
   const rejection = state === 'no-database' ? context.store.shared?.rejection : undefined;
   return rejection ?? describeNodeState(state, shortList(namesMentionedBy(state, context)));
+}
+
+/** The text is short, so that a ping has room for two long store names. */
+function describeMismatch({ peers, store }: ProblemSources): string {
+  const name = storeNameOf(store.id);
+  const refill = peers.otherStores().length > 0 ? `run: meridian layout refill ${name} or, ` : '';
+  return `its table "records" was emptied or restored alone, and is not used; ${refill}to go on with its rows: meridian layout keep-rows ${name}`;
 }
 
 /**

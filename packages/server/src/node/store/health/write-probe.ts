@@ -64,8 +64,8 @@ export class WriteProbe {
     if (this.#brokenAtMs === undefined) {
       this.#brokenAtMs = nowMs;
       const stalled = `the ${this.#context.store.shared ? 'database' : 'disk'} is stalled`;
-      const reason =
-        localStore.lastWriteFailure ?? (status.isStoreReachable ? stalled : 'the database does not respond');
+      const unusable = status.hasMismatch ? 'the tables of the database do not match' : 'the database does not respond';
+      const reason = localStore.lastWriteFailure ?? (status.isStoreReachable ? stalled : unusable);
       log.warn({ event: 'store.unwritable', reason }, 'the store cannot accept writes; check its disk or database');
     }
   }

@@ -1,7 +1,7 @@
 import { NO_SEQUENCE, type Sequence, type StoreId, storeNameOf } from '@meridian/core/base/ids';
 import { EMPTY_VECTOR, sequenceIn } from '@meridian/core/record/causality/version-vector';
 import type { CancelTimer } from '../../../ports/clock.ts';
-import { StoreFullError } from '../../../ports/store.ts';
+import { MISMATCH_METADATA, StoreFullError } from '../../../ports/store.ts';
 import { lastClaimReport, type Peer } from '../../cluster/peer.ts';
 import { ROLLBACK_HELLO_WAIT_MS, STARTUP_HELLO_WAIT_MS } from '../../runtime/limits.ts';
 import { inBackground } from '../../runtime/timing.ts';
@@ -414,6 +414,24 @@ export class StoreIdentity {
     const currentUpTo = bootstrap.isBootstrapped() ? store.sequence : bootstrap.refillStartSequence;
     const warning = 'an operator requested a refill, which copies its data from its peers again';
     this.#renew(warning, 'it has lost rows', () => this.takeNewIdForRefill(), { currentUpTo });
+  }
+
+  /**
+   * Starts a refill of a store whose rows may be older than its claims, and ends a mismatch. Such a store was rolled
+   * back, and may lack any of its own writes, so its claim for its old id is lowered to 0. Unless `keepsRows`, the
+   * refill removes the rows that all other replicas have deleted.
+   */
+  takeNewIdForOldRows(keepsRows: boolean): void {
+    if (this.#isSavingNewId) return;
+    const { store } = this.#context;
+    this.#ownWritesIntactUpTo = NO_SEQUENCE;
+    const warning = 'an operator requested a refill, and its rows may be outdated';
+    this.#renew(warning, 'its rows may be outdated', () => this.takeNewIdForOldRows(keepsRows), {
+      currentUpTo: keepsRows ? store.sequence : NO_SEQUENCE,
+      rollback: 'proven',
+      // This comes last, so that after a crash no record is merged under the old claims.
+      onRenewed: () => store.setMetadataEntry(MISMATCH_METADATA, ''),
+    });
   }
 
   /**

@@ -29,7 +29,9 @@ export class IncompleteStores {
     return this.#ids;
   }
 
+  /** A mismatch in this store counts at once, before `MismatchReport` has listed the id. */
   has(id: StoreId | undefined): boolean {
+    if (id === this.#store.id && this.#store.shared?.hasMismatch) return true;
     return id !== undefined && this.ids().includes(id);
   }
 
