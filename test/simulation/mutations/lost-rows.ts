@@ -155,7 +155,7 @@ export const LOST_ROW_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: `${NODE}/store/identity/identity.ts`,
-        find: 'close(cause.currentUpTo !== undefined)',
+        find: 'close(cause.currentUpTo !== undefined || cause.isCleared)',
         replacement: 'close()',
       },
     ],

@@ -24,6 +24,7 @@ import { PROMOTION_MUTATIONS } from './promotions.ts';
 import { READINESS_MUTATIONS } from './readiness.ts';
 import { REGION_MUTATIONS } from './region.ts';
 import { REGISTER_MUTATIONS } from './registers.ts';
+import { REPLACED_RECORD_MUTATIONS } from './replaced-records.ts';
 import { REPLICATION_MUTATIONS } from './replication.ts';
 import { RETRY_MUTATIONS } from './retries.ts';
 import { SESSION_MUTATIONS } from './sessions.ts';
@@ -62,6 +63,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...MISTAKE_MUTATIONS,
   ...LOSS_MUTATIONS,
   ...LOST_ROW_MUTATIONS,
+  ...REPLACED_RECORD_MUTATIONS,
   ...REGISTER_MUTATIONS,
   ...REPLICATION_MUTATIONS,
   ...SMALL_RECORD_MUTATIONS,

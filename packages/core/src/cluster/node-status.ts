@@ -230,7 +230,8 @@ const RULES = {
     forbids: [],
     isReady: true,
     subject: 'rows',
-    reason: 'its store has lost rows that other replicas still have; copy them back with: meridian layout refill STORE',
+    reason:
+      'its store lacks rows that another replica has; unless they were deleted, copy them back with: meridian layout refill STORE',
   },
   refused: {
     when: (facts) => facts.isRejected,

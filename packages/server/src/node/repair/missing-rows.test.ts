@@ -94,6 +94,7 @@ function missingRowsWith(situation: Situation) {
         },
         getRow: async () => ({ key: KEY, sequence: 5 }),
         metadataEntry: () => undefined,
+        update: async () => undefined,
         shared: { refresh: async () => void Object.assign(given, given.later) },
       },
     }),

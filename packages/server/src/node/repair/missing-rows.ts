@@ -11,6 +11,7 @@ import type { RequestOptions } from '../service/request.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
 import { readExpiryPromise } from '../store/metadata/expiry-promise-entry.ts';
 import { rethrowAsMeridianError } from '../store/store-errors.ts';
+import { LackedKeys } from './lacked-keys.ts';
 
 type Dependencies = ClusterView &
   Pick<NodeContext, 'appliedSequences' | 'bootstrap' | 'incompleteStores' | 'missedDeletes' | 'status'> &
@@ -35,12 +36,14 @@ interface MissingKeysResult {
  * See "Incomplete stores" in docs/internals/replication.md.
  */
 export class MissingRows {
+  readonly lackedKeys: LackedKeys;
   readonly #context: Dependencies;
   readonly #absentRecords: AbsentRecords;
 
   constructor(context: Dependencies, absentRecords: AbsentRecords) {
     this.#context = context;
     this.#absentRecords = absentRecords;
+    this.lackedKeys = new LackedKeys(context);
   }
 
   /**
@@ -56,7 +59,7 @@ export class MissingRows {
     const removed = isKnownIncomplete ? new Set<RecordKey>() : await this.#removeDeleted(peer, absence);
     const merged = await this.#recordsClaimedButAbsent(absence);
     await this.#removeCopiedInRefill([...merged.keys()], options);
-    if (!isKnownIncomplete && this.#keysLostByPeer(merged, peer).length > 0)
+    if (this.lackedKeys.areNew(absence.id, this.#keysLostByPeer(merged, peer)))
       await this.#reportIfLost(peer, absence, options);
     return { toSend: keys.filter((key) => !removed.has(key) && !merged.has(key)), isConclusive: true };
   }
@@ -197,12 +200,18 @@ export class MissingRows {
     const { id } = store;
     const merged = await this.#recordsClaimedButAbsent(absence);
     await store.shared?.refresh().catch(rethrowAsMeridianError);
-    const [lost] = this.#keysLostByPeer(merged, peer);
+    const lostKeys = this.#keysLostByPeer(merged, peer);
+    const [lost] = lostKeys;
     if (lost === undefined || store.id !== id || !isCaughtUp()) return;
-    log.error(
-      { event: 'store.peer_incomplete', store: absence.id, namespaceId: namespaceIdOf(lost) },
-      `another store has lost rows; copy them back with: meridian layout refill ${peer.storeName}`,
-    );
-    await incompleteStores.add([absence.id]).catch(rethrowAsMeridianError);
+    // Operators' alerts match the released message, so the other reading has a field of its own.
+    const caution = 'if this store got deleted keys back, a refill would spread them; see "meridian status" first';
+    if (!incompleteStores.has(absence.id)) {
+      log.error(
+        { event: 'store.peer_incomplete', store: absence.id, namespaceId: namespaceIdOf(lost), caution },
+        `another store has lost rows; copy them back with: meridian layout refill ${peer.storeName}`,
+      );
+      await incompleteStores.add([absence.id]).catch(rethrowAsMeridianError);
+    }
+    await this.lackedKeys.add(absence.id, lostKeys).catch(rethrowAsMeridianError);
   }
 }

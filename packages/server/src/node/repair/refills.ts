@@ -1,15 +1,15 @@
 import { MeridianError } from '@meridian/core/base/errors';
-import type { NodeName, StoreId, StoreName } from '@meridian/core/base/ids';
-import { ABSENT, absentResult } from '@meridian/core/protocol/calls';
+import type { StoreName } from '@meridian/core/base/ids';
+import { absentResult } from '@meridian/core/protocol/calls';
 import { EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
-import { CallFailed } from '../cluster/calls.ts';
-import type { Peer } from '../cluster/peer.ts';
 import { pollUntil } from '../runtime/timing.ts';
-import type { RefillService, StartedRefill } from '../service/replication.ts';
+import type { StartedRefill } from '../service/replication.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
 import type { StoreIdentity } from '../store/identity/identity.ts';
 import { rethrowAsMeridianError } from '../store/store-errors.ts';
+import type { Disputes } from './disputes.ts';
+import { conflict, liveNodeOf, sendRequest, withHalfTimeout } from './store-requests.ts';
 
 type Dependencies = ClusterView &
   Pick<NodeContext, 'bootstrap' | 'calls' | 'clock' | 'incompleteStores' | 'placement' | 'status'>;
@@ -17,58 +17,61 @@ type Dependencies = ClusterView &
 export type RefillIdentity = Pick<StoreIdentity, 'takeNewIdForRefill' | 'takeNewIdForOldRows'>;
 
 /**
- * Implements `meridian layout refill`, which repairs a store that has lost rows: the store takes a new id, and is
- * bootstrapped again while keeping the data that it has.
+ * Implements `meridian layout refill`, `keep-rows` and `drop-restored`, which repair a store with missing or old rows:
+ * the store takes a new id, and is bootstrapped again in place.
  * The store cannot vote meanwhile, so two stores must never do this concurrently. A node first marks itself as starting, and
  * then asks all other nodes. So if two nodes start together, at least one of them detects the other. A store with a
  * mismatch asks nobody: it has no vote to lose, and two such stores would wait for each other forever.
  */
-export class Refills implements RefillService {
+export class Refills {
   readonly #context: Dependencies;
   readonly #identity: RefillIdentity;
+  readonly #disputes: Pick<Disputes, 'clearOwnAccusations'>;
   #starting: Promise<void> | undefined;
 
-  constructor(context: Dependencies, identity: RefillIdentity) {
+  constructor(context: Dependencies, identity: RefillIdentity, disputes: Pick<Disputes, 'clearOwnAccusations'>) {
     this.#context = context;
     this.#identity = identity;
+    this.#disputes = disputes;
   }
 
-  async start(name: string, options: RequestOptions): Promise<StartedRefill> {
-    const store = name as StoreName;
-    await (store === this.#context.self.store
-      ? this.startHere(options)
-      : this.#startAt(store, [[EXTRA.refill, true]], options));
-    return { store };
+  start(store: string, options: RequestOptions): Promise<StartedRefill> {
+    return this.#startAt(store as StoreName, () => this.startHere(options), [[EXTRA.refill, true]], options);
   }
 
-  async keepRows(name: string, options: RequestOptions): Promise<StartedRefill> {
-    const store = name as StoreName;
-    await (store === this.#context.self.store
-      ? this.keepRowsHere(options)
-      : this.#startAt(store, [[EXTRA.keepsOldRows, true]], options));
-    return { store };
+  keepRows(store: string, options: RequestOptions): Promise<StartedRefill> {
+    return this.#startAt(store as StoreName, () => this.keepRowsHere(options), [[EXTRA.keepsOldRows, true]], options);
   }
 
-  async #startAt(store: StoreName, request: Extras, options: RequestOptions): Promise<void> {
-    const { peers } = this.#context;
-    const peer = peers.bestNodeOfStore(store);
-    if (!peer) {
-      const truncatedName = store.slice(0, 64);
-      const storeOfNamedNode = this.#context.placement.node(truncatedName as NodeName)?.store;
-      const advice = storeOfNamedNode
-        ? `The node of that name uses the store ${storeOfNamedNode}.`
-        : 'See "meridian layout show".';
-      throw new MeridianError('INVALID_BODY', `The cluster has no store "${truncatedName}". ${advice}`, {
-        store: truncatedName,
-      });
+  dropRestored(store: string, options: RequestOptions): Promise<StartedRefill> {
+    return this.#startAt(
+      store as StoreName,
+      () => this.dropRestoredHere(options),
+      [[EXTRA.keepsOldRows, false]],
+      options,
+    );
+  }
+
+  /** Calls `startHere` if `store` is this node's. Otherwise sends `fields`, which make a node of that store call it. */
+  async #startAt(
+    store: StoreName,
+    startHere: () => Promise<void>,
+    fields: Extras,
+    options: RequestOptions,
+  ): Promise<StartedRefill> {
+    if (store === this.#context.self.store) {
+      await startHere();
+      return { store };
     }
-    if (!peers.isLive(peer)) throw conflict(`The store ${store} cannot be reached. Start its node first.`);
+    const peer = liveNodeOf(this.#context, store);
     const { storeId: idBefore, isBootstrapped } = peer;
+    const [id] = await sendRequest(this.#context, peer, { fields, result: absentResult, changesStore: true }, options);
     // A refill gives the peer's store a new id. An earlier release ignores the request, and responds with the old id.
-    if ((await this.#sendRefillCall(peer, request, 'OUTCOME_UNKNOWN', options)) === idBefore && isBootstrapped)
+    if (id === idBefore && isBootstrapped)
       throw conflict(
         `${peer.node} has not begun a refill (copying its data again from the other stores). If it runs an earlier release, upgrade it first.`,
       );
+    return { store };
   }
 
   /** Does nothing if the store is already being bootstrapped, so a repeated request does not restart the copy. */
@@ -93,6 +96,21 @@ export class Refills implements RefillService {
     // A repeated request finds a refill running that keeps the rows.
     else if (!bootstrap.refillStartSequence)
       throw conflict(`The tables of ${self.store} match, so there is nothing to decide. See "meridian status".`);
+  }
+
+  async dropRestoredHere(options: RequestOptions): Promise<void> {
+    const { bootstrap, self, status } = this.#context;
+    // A repeated request finds a refill running that trusts no row.
+    if (bootstrap.refillStartSequence === 0 && !status.hasMismatch) return;
+    if (this.#starting || !bootstrap.isBootstrapped()) throw mustWaitFor([self.store]);
+    await this.#startOnce(async () => {
+      this.#ensureOtherStore();
+      await this.#ensureOthersVote(withHalfTimeout(options));
+      // This comes first, because the refill removes no key for its absence from an incomplete store. If the refill
+      // then fails to start, the next comparison renews the accusations.
+      await this.#disputes.clearOwnAccusations(options);
+      await this.#renew(() => this.#identity.takeNewIdForOldRows(false), options);
+    });
   }
 
   async #startOnce(start: () => Promise<void>): Promise<void> {
@@ -136,12 +154,10 @@ export class Refills implements RefillService {
       (name) => !peers.isStoreServing(name) || !peers.bestNodeOfStore(name)?.isBootstrapped,
     );
     if (missing.length > 0) throw mustWaitFor(missing);
-    const halfTimeout = { ...options, timeoutMs: Math.ceil(options.timeoutMs / 2) };
     const others = [...peers.all()].filter((peer) => peers.isLive(peer) && peer.isServing && !peers.sharesStore(peer));
     // With `false`, the call only asks for permission. It throws if that peer cannot vote, or is starting a refill too.
-    await Promise.all(
-      others.map((peer) => this.#sendRefillCall(peer, [[EXTRA.refill, false]], 'REPLICA_UNAVAILABLE', halfTimeout)),
-    );
+    const request = { fields: [[EXTRA.refill, false]] as const, result: absentResult };
+    await Promise.all(others.map((peer) => sendRequest(this.#context, peer, request, withHalfTimeout(options))));
   }
 
   /**
@@ -152,34 +168,10 @@ export class Refills implements RefillService {
     const { self, status } = this.#context;
     if (this.#starting || !status.mayVote) throw mustWaitFor([self.store]);
   }
-
-  /**
-   * Sends `request` as extra fields on an ABSENT call (which asks what keys a peer lacks) with no keys. Returns the
-   * peer's store id. `codeIfSent` is the error's code if the peer may have received the request.
-   */
-  async #sendRefillCall(
-    { node }: Peer,
-    request: Extras,
-    codeIfSent: 'OUTCOME_UNKNOWN' | 'REPLICA_UNAVAILABLE',
-    { requestId, timeoutMs }: RequestOptions,
-  ): Promise<StoreId> {
-    try {
-      const [id] = await this.#context.calls.call(node, requestId, timeoutMs, [ABSENT, []], absentResult, request);
-      return id;
-    } catch (error) {
-      if (!(error instanceof CallFailed)) throw error;
-      const code = error.wasSent ? codeIfSent : 'REPLICA_UNAVAILABLE';
-      throw new MeridianError(code, `${node} did not respond. Check "meridian status", and try again.`, { node });
-    }
-  }
 }
 
 function mustWaitFor(stores: readonly StoreName[]): MeridianError {
   return conflict(
     `A refill needs all other stores, but these are down, starting or being refilled: ${stores.join(', ')}. Try again when they are serving.`,
   );
-}
-
-function conflict(detail: string): MeridianError {
-  return new MeridianError('LAYOUT_CONFLICT', detail);
 }

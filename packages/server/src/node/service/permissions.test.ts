@@ -170,6 +170,7 @@ describe('a call of an operator', () => {
     ['status.rings', 'monitor'],
     ['refills.start', 'admin', 'refill store'],
     ['refills.keepRows', 'admin', 'keep rows of store'],
+    ['refills.dropRestored', 'admin', 'drop restored rows'],
     ['storeComparison.compareRegions', 'admin', 'compare regions'],
     ['upgrade.status', 'monitor'],
     ['upgrade.finish', 'admin', 'finish upgrade'],

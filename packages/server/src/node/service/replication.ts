@@ -43,6 +43,44 @@ export interface RefillService {
    * @throws INVALID_BODY for an unknown store; LAYOUT_CONFLICT if the store is down, or has no mismatch
    */
   keepRows(store: string, options: RequestOptions): Promise<StartedRefill>;
+  /**
+   * Refills a store that got old rows back. The refill erases the keys that all other replicas lack. Stores that only
+   * this store accuses of having lost rows stop being incomplete. Resolves once copying has started.
+   * @throws the errors of `start`
+   */
+  dropRestored(store: string, options: RequestOptions): Promise<StartedRefill>;
+  /**
+   * Counts what `dropRestored` would erase, in one part of the store. Repeat it with each result's cursor.
+   * @throws INVALID_BODY for an unknown store or an invalid cursor; LAYOUT_CONFLICT if a replica is down or bootstrapping
+   */
+  previewDrop(store: string, cursor: string | undefined, options: RequestOptions): Promise<DropPreview>;
+  /** The open disputes of all serving stores. @throws REPLICA_UNAVAILABLE */
+  disputes(options: RequestOptions): Promise<readonly Dispute[]>;
+}
+
+export interface SampleKey {
+  readonly namespace: string;
+  readonly key: string;
+}
+
+/** `store` has live keys that `missingAt` once had, and now lacks. They were lost there, or deleted and restored here. */
+export interface Dispute {
+  readonly store: StoreName;
+  readonly missingAt: StoreName;
+  /** How many such keys anti-entropy has found so far. */
+  readonly keys: number;
+  readonly samples: readonly SampleKey[];
+}
+
+export interface DropPreview {
+  readonly store: StoreName;
+  /** The number of keys that all other replicas lack. `samples` names some of them. */
+  readonly erased: number;
+  /** The number of keys that some replica lacks, but a third has. */
+  readonly kept: number;
+  readonly samples: readonly SampleKey[];
+  /** `null` at the end of the store. */
+  readonly cursor: string | null;
 }
 
 export interface StartedRefill {
@@ -52,6 +90,9 @@ export interface StartedRefill {
 export const REFILL_PERMISSIONS: PermissionRules<RefillService> = {
   start: requiresOnCluster('admin', { auditAction: 'refill store', auditTargetIndex: 0 }),
   keepRows: requiresOnCluster('admin', { auditAction: 'keep rows of store', auditTargetIndex: 0 }),
+  dropRestored: requiresOnCluster('admin', { auditAction: 'drop restored rows', auditTargetIndex: 0 }),
+  previewDrop: requiresOnCluster('admin'),
+  disputes: requiresOnCluster('admin'),
 };
 
 export interface ChangeService {

@@ -121,6 +121,7 @@ export function backgroundTasks(components: NodeComponents): readonly Background
 
     // Store maintenance.
     repair.tasks.comparisons, // Anti-entropy: compares this store with the others.
+    repair.tasks.lackedKeys, // Forgets which keys a store lacked, once it is repaired.
     repair.tasks.retirements, // Starts anti-entropy as soon as a store is retired.
     repair.tasks.corruptRecords, // Repairs corrupt records from other replicas.
     repair.tasks.scannedSizes, // Saves the scanned sizes for the next start.

@@ -47,7 +47,7 @@ it.each([
     metrics: facts,
     peers: { all: () => [peer].values(), count: 1, ownHealth },
     status: { abnormalStates: corruptFiles.length > 0 ? ['damaged'] : [], isStoreWorking: facts.isStoreWorking },
-    store: { corruptFiles },
+    store: { corruptFiles, metadataEntry: () => undefined },
   });
   expect(listNodeProblems(sources)).toEqual(phrases.map((phrase) => expect.stringContaining(phrase)));
 });
@@ -85,7 +85,7 @@ it.each<[Partial<Record<Phrases, string> & { abnormalStates: string[]; isLive: b
       ownHealth: { disk: {}, links: WELL, processor: {} },
     },
     status: given,
-    store: { id: 'us-1.a', shared: given },
+    store: { id: 'us-1.a', shared: given, metadataEntry: () => undefined },
   });
   expect(listNodeProblems(sources)).toEqual(phrase ? [expect.stringContaining(phrase)] : []);
 });

@@ -1,6 +1,7 @@
 import { storeNameOf } from '@meridian/core/base/ids';
 import { type AbnormalState, describeNodeState } from '@meridian/core/cluster/node-status';
 import type { NodeContext } from '../context.ts';
+import { type Accusation, openAccusations } from '../losses/accusations.ts';
 import { storesNamedInLosses } from '../losses/losses.ts';
 import { findSlowComponents } from './slow-components.ts';
 
@@ -36,9 +37,11 @@ export function listNodeProblems(context: ProblemSources): readonly string[] {
   const rejections = [...peers.all()].flatMap(({ node, rejection }) =>
     rejection ? [[node, rejection.reason] as const] : [],
   );
+  const accusations = openAccusations(context);
   return [
     ...status.abnormalStates.map((state) => describeState(state, context)),
-    ...incompletePeers(context),
+    ...accusations.map(describeAccusation),
+    ...incompletePeers(context, accusations),
     ...(context.splitStore.problem ? [context.splitStore.problem] : []),
     ...(otherPrimary ? [otherPrimary] : []),
     ...context.membership.problems(),
@@ -76,11 +79,20 @@ function describeMismatch({ peers, store }: ProblemSources): string {
   return `its table "records" was emptied or restored alone, and is not used; ${refill}to go on with its rows: meridian layout keep-rows ${name}`;
 }
 
+/** The keys are not named, because not everyone who reads the status may know them. */
+function describeAccusation({ accuser, accused, keys }: Accusation): string {
+  const [here, there] = [storeNameOf(accuser), storeNameOf(accused)];
+  return `its store has ${keys} or more keys that ${there} lacks; if they were deleted: meridian layout drop-restored ${here} or, if they were lost: meridian layout refill ${there}`;
+}
+
 /**
  * Lists the peers that are known to have lost rows (are *incomplete*), but do not report that themselves. They have not
  * been notified yet, or run 0.9.0 or earlier.
  */
-function incompletePeers({ incompleteStores, peers }: ProblemSources): readonly string[] {
+function incompletePeers(
+  { incompleteStores, peers }: ProblemSources,
+  accusations: readonly Accusation[],
+): readonly string[] {
   if (incompleteStores.ids().length === 0) return [];
   // A peer reports only one state, so `majority-lost` (a majority of some keys' replicas lost their data) may hide
   // `incomplete`. Such a peer is not listed, because after that loss this store may lack the rows as well.
@@ -88,6 +100,7 @@ function incompletePeers({ incompleteStores, peers }: ProblemSources): readonly 
     state === 'incomplete' || state === 'majority-lost';
   return peers.otherStores().flatMap(([name]) => {
     const peer = peers.bestNodeOfStore(name);
+    if (accusations.some(({ accused }) => accused === peer?.storeId)) return [];
     const isUnaware =
       peer && peers.isLive(peer) && incompleteStores.has(peer.storeId) && !mayKnowItIsIncomplete(peer.state);
     return isUnaware ? `it has rows that ${name} has lost; copy them back with: meridian layout refill ${name}` : [];

@@ -47,6 +47,8 @@ interface Renewal {
   readonly rollback?: RollbackCertainty;
   /** Set only for a refill. The bootstrap then keeps the store's rows up to this sequence, even if peers lack them. */
   readonly currentUpTo?: Sequence | undefined;
+  /** Set if the old id was wrongly listed as incomplete, so that the new id must not be. */
+  readonly isCleared?: boolean;
 }
 
 export interface IdentityEvents {
@@ -435,6 +437,17 @@ export class StoreIdentity {
   }
 
   /**
+   * Renews without a bootstrap, because the store was wrongly listed as incomplete. An id cannot be taken off that list:
+   * every store keeps the list, and pings would spread the id again.
+   */
+  takeNewIdToClearAccusation(): void {
+    if (this.#isSavingNewId) return;
+    if (this.#isVerified) this.#ownWritesIntactUpTo = undefined;
+    const warning = 'an operator has found that it has lost no rows';
+    this.#renew(warning, undefined, () => this.takeNewIdToClearAccusation(), { isCleared: true });
+  }
+
+  /**
    * Renews without a bootstrap, because a peer that could prove lost writes has not responded. A new id only costs an
    * entry in version vectors, while a reused sequence loses a write.
    */
@@ -491,14 +504,16 @@ export class StoreIdentity {
     if (losses.isOwnDiskFenced) return;
     this.#isSavingNewId = true;
     this.#isNewIdPending = true;
-    // The argument is true for a refill, during whose renewal the node still reports itself as ready.
-    this.#gate.close(cause.currentUpTo !== undefined);
+    // The argument is true for an operator's request, during whose renewal the node still reports itself as ready.
+    this.#gate.close(cause.currentUpTo !== undefined || cause.isCleared);
     log.warn(
       { event: 'store.new_id', store: store.id, sequence: store.sequence, seen: seenByPeer },
       `this store takes a new id, because ${warning}`,
     );
     const newIdStored =
-      bootstrapReason === undefined ? this.#takeNewId() : this.#bootstrapUnderNewId(bootstrapReason, cause);
+      bootstrapReason === undefined
+        ? this.#takeNewId(cause.isCleared)
+        : this.#bootstrapUnderNewId(bootstrapReason, cause);
     // After a failure the gate stays closed. That blocks replication too, so a timer retries, rather than the next
     // write.
     newIdStored.then(onRenewed).then(
@@ -538,7 +553,7 @@ export class StoreIdentity {
     await this.#takeNewId();
   }
 
-  async #takeNewId(): Promise<void> {
+  async #takeNewId(isCleared = false): Promise<void> {
     const { store, peers } = this.#context;
     const { id } = store;
     const lastOwnSequence = this.#ownWritesIntactUpTo;
@@ -551,7 +566,7 @@ export class StoreIdentity {
     this.#ownWritesIntactUpTo = undefined;
     // If the old id was listed as having lost rows, list the new id too, unless a bootstrap is restoring those rows.
     const { bootstrap, incompleteStores } = this.#context;
-    if (incompleteStores.has(id) && bootstrap.isBootstrapped()) await incompleteStores.add([store.id]);
+    if (!isCleared && incompleteStores.has(id) && bootstrap.isBootstrapped()) await incompleteStores.add([store.id]);
     for (const peer of peers.all()) if (peer.isUp) this.#events.sendHello(peer);
     this.#events.resubscribeToAllPeers();
   }
