@@ -22,6 +22,8 @@ const RESPONSES: Readonly<Record<string, readonly [operation: string, list?: str
   RingAnswer: ['getRing'],
   AcceptedLoss: ['acceptLoss'],
   StartedRefill: ['refillStore'],
+  Dispute: ['getDisputes', 'disputes'],
+  DropPreview: ['previewDropRestored'],
   LoneStart: ['startAlone'],
   LayoutInfo: ['getLayout'],
   LayoutChange: ['getRebalance'],

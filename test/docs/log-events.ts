@@ -43,6 +43,7 @@ export const EXPLANATIONS: Readonly<Record<string, string>> = {
   'store.corrupt_without_replica': runbook('corruption-of-the-only-replica'),
   'store.directory_replaced': runbook('a-replaced-or-deleted-directory'),
   'store.keys_lost': runbook('corruption-of-the-only-replica'),
+  'store.records_mismatch': runbook('a-table-was-emptied-or-restored-alone'),
   'store.peer_incomplete': runbook('a-store-has-lost-rows'),
   'store.unwritable': runbook('a-failing-disk-or-database'),
   'tracing.final_spans_dropped': 'The node stopped before it could export them.',

@@ -177,7 +177,12 @@ const IN_ORDER = [
   ...['deleteValue', 'deleteValueInNamespace', 'createValue', 'createValueInNamespace'],
   ...['transactionInNamespace', 'dropNamespace', 'restoreNamespace'],
 ];
-const FILLED_IN = ['transaction', 'startBackup', 'restoreFromLedger', 'putLayout', 'refillStore', 'retireStore'];
+const FILLED_IN = [
+  ...['transaction', 'startBackup', 'restoreFromLedger', 'putLayout', 'retireStore'],
+  ...['refillStore', 'previewDropRestored', 'dropRestored'],
+  // This needs a database with mismatched tables: see long-runs/replaced-records.test.ts.
+  'keepRows',
+];
 const OF_ACCESS = ['putRole', 'deleteRole', 'restoreAccess', 'createToken', 'revokeToken'];
 
 describe('the other examples work after their first step', () => {
@@ -205,10 +210,12 @@ describe('the other examples work after their first step', () => {
       what: 'the end of the change',
     });
 
-    await examples.send('refillStore', { body: { store: 'us-east-1' } });
-    await eventually(async () => JSON.parse(await examples.send('getHealth')).status === 'ok', {
-      what: 'the end of the refill',
-    });
+    for (const id of ['previewDropRestored', 'dropRestored', 'refillStore']) {
+      await examples.send(id, { body: { store: 'us-east-1' } });
+      await eventually(async () => JSON.parse(await examples.send('getHealth')).status === 'ok', {
+        what: 'the end of the refill',
+      });
+    }
 
     const pid = await demo.pid('ap-northeast');
     process.kill(pid, 'SIGSTOP');

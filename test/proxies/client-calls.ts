@@ -132,6 +132,10 @@ export async function callsOfOperators(client: MeridianClient, directory: string
   expect(await client.changeLayout(undefined, version)).toMatchObject({ phase: 'stable' });
   expect(await client.steerLayoutChange('resume')).toMatchObject({ isPaused: false });
   await rejected(client.refillStore('none'), 'INVALID_BODY');
+  await rejected(client.keepRows('none'), 'INVALID_BODY');
+  await rejected(client.previewDropRestored('none'), 'INVALID_BODY');
+  await rejected(client.dropRestored('none'), 'INVALID_BODY');
+  expect(await client.disputes()).toEqual([]);
   await rejected(client.retireStore('none'), 'INVALID_BODY');
   expect((await client.acceptLoss()).stores).toEqual([]);
   expect((await client.startAlone()).wasWaiting).toBe(false);

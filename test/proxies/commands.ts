@@ -62,6 +62,8 @@ export function commandSteps(name: string, backups: string): readonly Step[] {
     ['layout resume', 0, /not changing/],
     ['layout cancel', 0, /not changing/],
     ['layout refill none --yes', 1, /none/],
+    ['layout keep-rows none --yes', 1, /none/],
+    ['layout drop-restored none --yes', 1, /none/],
     ['layout retire none --yes', 1, /none/],
     ['layout accept-loss --yes', 0, /version/],
     ['layout start-alone --yes', 0, /already/],

@@ -401,6 +401,33 @@ export interface StartedRefill {
   readonly store: string;
 }
 
+export interface Dispute {
+  /** The store that has the keys. */
+  readonly store: string;
+  /** The store that once had the keys, and now lacks them. */
+  readonly missingAt: string;
+  /** How many such keys anti-entropy has found so far, up to 10,000. */
+  readonly keys: number;
+  readonly samples: readonly {
+    readonly namespace: string;
+    readonly key: string;
+  }[];
+}
+
+export interface DropPreview {
+  readonly store: string;
+  /** The number of keys that all other replicas lack. */
+  readonly erased: number;
+  /** The number of keys that some replica lacks, but a third has. */
+  readonly kept: number;
+  /** Some of the keys that would be erased. */
+  readonly samples: readonly {
+    readonly namespace: string;
+    readonly key: string;
+  }[];
+  readonly cursor: string | null;
+}
+
 export interface LoneStart {
   readonly node: string;
   /** `false` if the node was already serving. */

@@ -57,6 +57,8 @@ export class ClusterClient {
       metrics: 0,
       metricsSummary: 0,
       backups: 0,
+      disputes: 0,
+      previewDropRestored: 2,
       changes: 2,
       namespaceId: 1,
     });
@@ -70,6 +72,8 @@ export class ClusterClient {
       sendTestAlert: 0,
       retireStore: 1,
       refillStore: 1,
+      keepRows: 1,
+      dropRestored: 1,
       acceptLoss: 0,
       startAlone: 0,
       beginErasure: 1,
@@ -347,6 +351,43 @@ export class ClusterClient {
   async refillStore(store: string): Promise<Api.StartedRefill> {
     const body = bodyFromFields({ store: taken('store', store, TEXT) });
     const response = await this.#requests.ask('POST', path`/admin/refill`, body, { repeated: 'same' });
+    return this.#requests.withField<Api.StartedRefill>(response, 'store');
+  }
+
+  /**
+   * Makes a store go on with a table of records that was emptied or restored alone. It keeps even rows of deleted keys.
+   * @throws MeridianRequestError LAYOUT_CONFLICT if the store is down, or its tables match
+   */
+  async keepRows(store: string): Promise<Api.StartedRefill> {
+    const body = bodyFromFields({ store: taken('store', store, TEXT) });
+    const response = await this.#requests.ask('POST', path`/admin/keep-rows`, body, { repeated: 'same' });
+    return this.#requests.withField<Api.StartedRefill>(response, 'store');
+  }
+
+  /** The keys that one store has, and that another has either lost or deleted. */
+  async disputes(): Promise<readonly Api.Dispute[]> {
+    const response = await this.#requests.ask('GET', path`/admin/disputes`);
+    return this.#requests.withList<{ disputes: readonly Api.Dispute[] }>(response, 'disputes').disputes;
+  }
+
+  /** Counts what `dropRestored` would erase in one part of a store. Repeat it with each `cursor`, until that is `null`. */
+  async previewDropRestored(store: string, cursor?: string): Promise<Api.DropPreview> {
+    const body = bodyFromFields({
+      store: taken('store', store, TEXT),
+      cursor: taken('cursor', cursor, optional(TEXT)),
+    });
+    const response = await this.#requests.ask('POST', path`/admin/drop-restored/preview`, body, { repeated: 'same' });
+    return this.#requests.withList<Api.DropPreview>(response, 'samples');
+  }
+
+  /**
+   * Refills a store that got old rows back, and erases its keys that all other replicas lack. Resolves once copying has
+   * started.
+   * @throws MeridianRequestError LAYOUT_CONFLICT if any store is down, or is being bootstrapped
+   */
+  async dropRestored(store: string): Promise<Api.StartedRefill> {
+    const body = bodyFromFields({ store: taken('store', store, TEXT) });
+    const response = await this.#requests.ask('POST', path`/admin/drop-restored`, body, { repeated: 'same' });
     return this.#requests.withField<Api.StartedRefill>(response, 'store');
   }
 

@@ -90,6 +90,7 @@ const ABOUT_THE_CLUSTER: readonly Call[] = [
     'erasure',
     'sendTestAlert',
     'acceptLoss',
+    'disputes',
     'startAlone',
   ] as const),
   ...(['upgradeStatus', 'finishUpgrade', 'layout', 'layoutChange', 'metrics', 'history', 'backups'] as const),
@@ -97,6 +98,8 @@ const ABOUT_THE_CLUSTER: readonly Call[] = [
   .map((method): Call => [method])
   .concat(
     (['namespace', 'dropNamespace', 'createToken', 'revokeToken', 'deleteRole'] as const).map((one) => [one, 'a']),
+    (['keepRows', 'dropRestored'] as const).map((one) => [one, 'a']),
+    [['previewDropRestored', 'a', 'b']],
     (['retireStore', 'refillStore', 'beginErasure', 'steerLayoutChange', 'startBackup'] as const).map((one) => [
       one,
       'a',

@@ -1,7 +1,7 @@
 // Derives the warnings and failures that the CLI and the console show for a cluster's status.
 
 import { STATE_GROUPS } from '../internal/state-groups.ts';
-import type { BackupStatus, Health, NodeStatus, RegionStatus, Standing } from '../types.ts';
+import type { BackupStatus, Dispute, Health, NodeStatus, RegionStatus, Standing } from '../types.ts';
 import { bytesText, countText, durationText } from './figures.ts';
 import { healthChangeText } from './layout-change.ts';
 
@@ -12,6 +12,7 @@ export interface ClusterStatus {
   readonly health: Health;
   readonly regions: readonly RegionStatus[];
   readonly backups?: BackupStatus;
+  readonly disputes?: readonly Dispute[];
 }
 
 interface Concern {

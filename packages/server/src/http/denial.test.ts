@@ -271,6 +271,12 @@ const CALLS: Readonly<Record<string, readonly Asked[]>> = {
   'POST /admin/erasure': [{ path: '/admin/erasure', body: { step: 'remove' }, tells: false }],
   'POST /admin/loss': [{ path: '/admin/loss', body: { action: 'accept' }, tells: false }],
   'POST /admin/refill': [{ path: '/admin/refill', body: { store: 'none' }, tells: false }],
+  'POST /admin/keep-rows': [{ path: '/admin/keep-rows', body: { store: 'none' }, tells: false }],
+  'GET /admin/disputes': [{ path: '/admin/disputes', tells: false }],
+  'POST /admin/drop-restored': [{ path: '/admin/drop-restored', body: { store: 'none' }, tells: false }],
+  'POST /admin/drop-restored/preview': [
+    { path: '/admin/drop-restored/preview', body: { store: 'none' }, tells: false },
+  ],
   'POST /admin/start': [{ path: '/admin/start', body: { action: 'alone' }, tells: false }],
   'PUT /admin/layout': [
     { path: '/admin/layout', headers: 'If-Match: "1"\r\n', body: CHANGED_LAYOUT, tells: false },

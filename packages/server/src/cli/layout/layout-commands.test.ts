@@ -172,6 +172,35 @@ describe('layout refill', () => {
   });
 });
 
+describe('layout keep-rows', () => {
+  it('asks first, and is rejected for a store whose tables match', async () => {
+    expect([(await meridian(['layout', 'keep-rows', 'us-east-2'], 'n\n')).code, changes()]).toEqual([1, []]);
+    const { code, err } = await meridian(['layout', 'keep-rows', 'us-east-2', '--yes']);
+    expect([code, err]).toEqual([4, expect.stringContaining('The tables of us-east-2 match')]);
+  });
+});
+
+describe('layout drop-restored', () => {
+  const drops = () => node.requests.filter(({ path }) => path.endsWith('/admin/drop-restored'));
+
+  it('adds up the parts of the preview, and erases only after a confirmation', async () => {
+    node.simulated.service.refills.previewDrop = async (store, cursor) => ({
+      store: store as StoreName,
+      erased: 2,
+      kept: 1,
+      samples: [{ namespace: 'default', key: cursor ?? 'a\nb' }],
+      cursor: cursor ? null : 'c',
+    });
+    const findings =
+      'keeps 2 keys that a third replica has too. The store us-east-2 has 4 keys that all other replicas lack, such as "a\\nb", c (in default).';
+    expect((await meridian(['layout', 'drop-restored', 'us-east-2', '--dry-run'])).out).toContain(findings);
+    const declined = await meridian(['layout', 'drop-restored', 'us-east-2'], 'n\n');
+    expect([declined.code, declined.err, drops()]).toEqual([1, expect.stringContaining(findings), []]);
+    const { code, out } = await meridian(['layout', 'drop-restored', 'us-east-2'], 'y\n');
+    expect([code, out, drops().length]).toEqual([0, expect.stringContaining('is erasing 4 keys'), 1]);
+  });
+});
+
 describe('layout retire', () => {
   beforeEach(loseSecondStore);
 

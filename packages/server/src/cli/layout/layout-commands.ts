@@ -67,12 +67,38 @@ export function addLayoutCommands(root: Command, dependencies: Dependencies): vo
   command(
     'refill',
     'copy lost rows back into a store',
-    'Makes a store copy its keys from the other replicas again, without deleting its data first. Use it when "meridian status" reports lost rows. The store counts in no quorum until the copy is complete, so all other stores must be serving.',
+    'Makes a store copy its keys from the other replicas again, without deleting its data first. Use it when "meridian status" reports lost rows. If its table "records" was emptied or restored alone, it also removes the keys that all other replicas have deleted. The store counts in no quorum until the copy is complete, so all other stores must be serving.',
   )
     .argument('<STORE>', 'the store name, from "meridian status"')
     .option('--yes', 'skip the confirmation prompt')
     .addHelpText('after', formatExamples('meridian layout refill eu-1'))
     .action(async (store: string, flags) => (await import('./layout.ts')).refill(store, flags, dependencies));
+
+  command(
+    'keep-rows',
+    'go on with an emptied or restored table',
+    'Makes a store use its table "records" again after it was emptied, or restored without the other tables. The store keeps all its rows, even those of deleted keys, and copies newer writes from other replicas, if there are any. If its keys have other replicas, prefer "meridian layout refill".',
+  )
+    .argument('<STORE>', 'the store name, from "meridian status"')
+    .option('--yes', 'skip the confirmation prompt')
+    .addHelpText('after', formatExamples('meridian layout keep-rows eu-1'))
+    .action(async (store: string, flags) => (await import('./layout.ts')).keepRows(store, flags, dependencies));
+
+  command(
+    'drop-restored',
+    'erase deleted keys that came back in a store',
+    'Repairs a store that got old rows back. It shows the keys that all other replicas lack, erases them, and copies newer writes. Keys that a third replica has are kept. Stores that only this store has reported as incomplete stop being so. If the keys were lost rather than deleted, this erases their last copy: use "meridian layout refill" on the store that lacks them instead.',
+  )
+    .argument('<STORE>', 'the store that has the old rows, from "meridian status"')
+    .option('--dry-run', 'only show what would be erased')
+    .option('--yes', 'skip the confirmation prompt')
+    .addHelpText(
+      'after',
+      formatExamples('meridian layout drop-restored us-1 --dry-run', 'meridian layout drop-restored us-1'),
+    )
+    .action(async (store: string, flags) =>
+      (await import('./drop-restored.ts')).dropRestored(store, flags, dependencies),
+    );
 
   command(
     'accept-loss',

@@ -105,6 +105,15 @@ export async function refill(store: string, flags: ConfirmedFlags, dependencies:
   await printOutcome(line, started, flags, dependencies);
 }
 
+export async function keepRows(store: string, flags: ConfirmedFlags, dependencies: Dependencies): Promise<void> {
+  const question = `Go on with the rows that ${store} has? Deleted keys may come back, and keys without another replica may be missing or outdated.`;
+  const client = clientOf(flags, dependencies);
+  if (!flags.yes) ensureStoreIn(await client.layout(), store);
+  await confirm(question, flags, dependencies);
+  const started = await client.keepRows(store);
+  await printOutcome(`The store ${store} uses its rows again. Check "meridian status".`, started, flags, dependencies);
+}
+
 function ensureStoreIn({ regions }: LayoutInfo, store: string): void {
   if (regions.some(({ stores }) => stores.some(({ name }) => name === store))) return;
   throw new CommandFailure(EXIT.usage, `The cluster has no store "${store}". See "meridian layout show".`);

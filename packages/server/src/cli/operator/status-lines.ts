@@ -10,8 +10,17 @@ import {
   problemsOf,
 } from '@meridian/client/reports/attention';
 import { bytesText, coordinatesText, countText, durationText } from '@meridian/client/reports/figures';
-import type { BackupStatus, Health, NodeStatus, RegionStatus, RingAnswer, Standing } from '@meridian/client/types';
+import type {
+  BackupStatus,
+  Dispute,
+  Health,
+  NodeStatus,
+  RegionStatus,
+  RingAnswer,
+  Standing,
+} from '@meridian/client/types';
 import { findMeasuredRegion } from '../../config/measured-regions.ts';
+import { sampleKeysText } from '../output/sample-keys.ts';
 import type { Style } from '../output/style.ts';
 import { type Column, table } from '../output/table.ts';
 import { jobLines } from './job-lines.ts';
@@ -29,7 +38,7 @@ const REGION_COLUMNS: readonly Column[] = [
 
 /** The whole report. The table fits into 80 columns unless names are very long. */
 export function statusLines(
-  { health, regions, backups }: ClusterStatus,
+  { health, regions, backups, disputes = [] }: ClusterStatus,
   endpoint: string,
   flags: { nodes?: boolean; links?: boolean; jobs?: boolean },
   style: Style,
@@ -48,6 +57,7 @@ export function statusLines(
     ...storageLines(regions.flatMap(({ nodes }) => nodes)).map((line) => style('dim', line)),
     ...jobLines(health, flags.jobs === true, style),
     ...attentionLines({ health, regions }, nowMs, style),
+    ...disputes.flatMap(disputeLines),
     ...(backups ? clusterBackupLines(backups, nowMs, style) : ownBackupLines(health, style)),
     ...leaseLines(health, style),
     ...(health.canPack === false
@@ -213,4 +223,8 @@ export function ringLines(ring: RingAnswer, style: Style): string[] {
     '',
     ...table(columns, rows, style),
   ];
+}
+
+function disputeLines({ store, missingAt, samples }: Dispute): string[] {
+  return samples.length === 0 ? [] : [`${store} has keys that ${missingAt} lacks, such as ${sampleKeysText(samples)}`];
 }

@@ -43,7 +43,10 @@ async function readStatus(client: MeridianClient): Promise<ClusterStatus> {
   const [health, regions] = await Promise.all([client.health(), client.regions()]);
   // Only administrators may read the backup status of the other stores.
   const backups = health.backups?.length ? await client.backups().catch(() => undefined) : undefined;
-  return { health, regions, ...(backups && { backups }) };
+  // Nor may anyone else see keys. Without the samples, the nodes' problems still name the stores and the remedies.
+  const hasProblems = regions.some(({ nodes }) => nodes.some((node) => node.reachable && !isWell(node)));
+  const disputes = hasProblems ? await client.disputes().catch(() => []) : [];
+  return { health, regions, ...(backups && { backups }), ...(disputes.length > 0 && { disputes }) };
 }
 
 async function showRing(

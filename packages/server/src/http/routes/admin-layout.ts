@@ -1,7 +1,6 @@
-// The HTTP routes that read and change the cluster layout, retire or refill a store, accept data loss, and start a node
+// The HTTP routes that read and change the cluster layout, retire a store, accept data loss, and start a node
 // without peers.
-// To *retire* a store is to declare it lost, so that the others stop waiting for it. To *refill* a store is to copy its
-// keys from the other replicas again.
+// To *retire* a store is to declare it lost, so that the others stop waiting for it.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import type { LayoutStore } from '@meridian/core/cluster/placement/layout';
@@ -81,7 +80,6 @@ export function layoutRoutes(app: App, http: HttpContext): void {
   putLayoutRoute(app, http);
   acceptLossRoute(app, http);
   startWithoutPeersRoute(app, http);
-  refillRoute(app, http);
   jsonRoute(app, http, {
     method: 'GET',
     url: '/admin/layout',
@@ -143,33 +141,6 @@ function startWithoutPeersRoute(app: App, http: HttpContext): void {
     respond: async (service, options) => ({
       status: 200,
       body: await service.layout.startAlone(options),
-    }),
-  });
-}
-
-function refillRoute(app: App, http: HttpContext): void {
-  jsonRoute(app, http, {
-    method: 'POST',
-    url: '/admin/refill',
-    config: { body: 'json', isIdempotent: true },
-    schema: {
-      tags,
-      operationId: 'refillStore',
-      summary: 'Refill a store that has lost rows',
-      description:
-        'The store keeps its data, and copies its keys from the other replicas again. Until it has finished, it counts in ' +
-        'no quorum, so all other stores must be serving.',
-      querystring: NoQuery,
-      headers: OptionsHeaders,
-      body: strictModel('RefillRequest', { store: Type.String() }),
-      response: responses(
-        { 202: jsonResponse('The refill is running.', model('StartedRefill', { store: Type.String() })) },
-        ['LAYOUT_CONFLICT', ...WRITE_ERRORS],
-      ),
-    },
-    respond: async (service, options, { body }) => ({
-      status: 202,
-      body: await service.refills.start(body.store, options),
     }),
   });
 }

@@ -141,6 +141,18 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
     body: { store: 'name-of-the-store' },
     prerequisite: 'Fill in the name of a store that has lost rows.',
   },
+  keepRows: {
+    body: { store: 'name-of-the-store' },
+    prerequisite: 'Fill in the name of a store whose table of records was emptied or restored alone.',
+  },
+  previewDropRestored: {
+    body: { store: 'name-of-the-store' },
+    prerequisite: 'Fill in the name of a store.',
+  },
+  dropRestored: {
+    body: { store: 'name-of-the-store' },
+    prerequisite: 'Fill in the name of a store that got old rows back.',
+  },
   acceptLoss: { body: { action: 'accept' } },
   startAlone: { body: { action: 'alone' } },
   finishUpgrade: { body: { action: 'finish' } },

@@ -8,6 +8,7 @@ import { historyRoute } from './admin-history.ts';
 import { inspectRoute } from './admin-inspect.ts';
 import { layoutRoutes } from './admin-layout.ts';
 import { rebalanceRoutes } from './admin-rebalance.ts';
+import { refillRoutes } from './admin-refill.ts';
 import { restoreRoutes } from './admin-restore.ts';
 import { upgradeRoutes } from './admin-upgrade.ts';
 import { wanRoutes } from './admin-wan.ts';
@@ -61,6 +62,7 @@ export function declareRoutes(app: App, http: HttpContext): void {
   wanRoutes(app, http);
   upgradeRoutes(app, http);
   layoutRoutes(app, http);
+  refillRoutes(app, http);
   rebalanceRoutes(app, http);
   accessRoutes(app, http);
   backupRoutes(app, http);
