@@ -7,6 +7,10 @@ fixtures:
     parsedIn: [server/src/node/store/losses/losses.ts]
     note: losses
     json: '[{"stores":["eu-1","us-1"],"namespaces":["shop.1"],"mark":900,"placedBy":4,"shutOut":["us-1.a"],"isRollback":true}]'
+  accusations:
+    parsedIn: [server/src/node/store/losses/accusations.ts]
+    note: accusations
+    json: '[{"accuser":"us-1.a","accused":"eu-1.a","keys":50,"samples":[7,9]}]'
   own-writes:
     parsedIn: [server/src/node/store/bootstrap/own-writes.ts]
     note: own-writes

@@ -15,6 +15,7 @@ import { loadOwnWrites, recordOwnWrites } from '@meridian/server/node/store/boot
 import { loadSavedChunks, type SavedNamespace, saveChunks } from '@meridian/server/node/store/chunks/saved-chunks';
 import type { NodeContext } from '@meridian/server/node/store/context';
 import { SILENT_LOG, storedKey, stub } from '@meridian/server/node/store/context.testing';
+import { type Accusation, openAccusations, saveAccusation } from '@meridian/server/node/store/losses/accusations';
 import { isFenced, Losses } from '@meridian/server/node/store/losses/losses';
 import { type RemovalSummary, RemovedSummaries } from '@meridian/server/node/store/metadata/removed-summaries';
 import { OldCopies } from '@meridian/server/node/store/old-copies';
@@ -79,6 +80,16 @@ it('the evidence of a rollback is read and written', () =>
     expectNote(store, 'own-writes-suspected');
     await recordOwnWrites(store, own);
     expectNote(store, 'own-writes');
+  }));
+
+it('an accusation is read and written', () =>
+  onStore(async ({ store }) => {
+    const accusation = complete<Accusation>({ accuser: DISK, accused: 'eu-1.a', keys: 50, samples: [7, 9] });
+    await saveAccusation(store, accusation);
+    expectNote(store, 'accusations');
+    const peers = { bestNodeOfStore: () => ({ storeId: 'eu-1.a' }), isLive: () => true };
+    const accuser = { id: DISK, metadataEntry: (name: string) => store.metadataEntry(name) };
+    expect(openAccusations(stub({ peers, store: accuser }))).toEqual([accusation]);
   }));
 
 it('the layout before an offline change is read and written', () =>

@@ -159,7 +159,13 @@ export const REPLACED_RECORD_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'mismatch-waits-for-bootstrap': {
     rule: 'a refill ends the mismatch of a bootstrapping store',
-    edits: [{ file: `${NODE}/repair/refills.ts`, find: ' && !status.hasMismatch) return;', replacement: ') return;' }],
+    edits: [
+      {
+        file: `${NODE}/repair/refills.ts`,
+        find: 'isBootstrapped() && !status.hasMismatch',
+        replacement: 'isBootstrapped()',
+      },
+    ],
     foundBy: scenario('replaced-records', 'olderDumpLacksRecords'),
   },
   'accusation-not-cleared': {
