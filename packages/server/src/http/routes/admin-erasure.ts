@@ -6,12 +6,12 @@ import { Type } from 'typebox';
 import type { App, HttpContext } from '../http-context.ts';
 import { jsonRoute } from '../response/typed-route.ts';
 import { jsonResponse, responses } from './responses.ts';
-import { model, NoQuery, nullable, strictModel, stringEnum } from './schemas.ts';
+import { model, NamespacedKey, NoQuery, nullable, strictModel, stringEnum } from './schemas.ts';
 
 /** What an erasure had to leave in the store. */
 const Unerased = model('Unerased', {
   keyCount: Type.Integer({ description: 'The number of keys that may hold values that no read returns.' }),
-  keys: Type.Array(model('UnerasedKey', { namespace: Type.String(), key: Type.String() }), {
+  keys: Type.Array(NamespacedKey, {
     description: 'The first of these keys, limited to those that the caller may read.',
   }),
   restores: Type.Array(Type.String(), { description: 'Namespaces that have a copy in an unfinished restore.' }),

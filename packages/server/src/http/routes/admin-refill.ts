@@ -5,21 +5,20 @@ import { Type } from 'typebox';
 import type { App, HttpContext } from '../http-context.ts';
 import { jsonRoute } from '../response/typed-route.ts';
 import { jsonResponse, responses, WRITE_ERRORS } from './responses.ts';
-import { model, NoQuery, nullable, OptionsHeaders, strictModel } from './schemas.ts';
+import { model, NamespacedKey, NoQuery, nullable, OptionsHeaders, strictModel } from './schemas.ts';
 
 const tags = ['Administration'];
-const SampleKey = model('SampleKey', { namespace: Type.String(), key: Type.String() });
 const Dispute = model('Dispute', {
   store: Type.String({ description: 'The store that has the keys.' }),
   missingAt: Type.String({ description: 'The store that once had the keys, and now lacks them.' }),
   keys: Type.Integer({ description: 'How many such keys anti-entropy has found so far, up to 10,000.' }),
-  samples: Type.Array(SampleKey),
+  samples: Type.Array(NamespacedKey),
 });
 const DropPreview = model('DropPreview', {
   store: Type.String(),
   erased: Type.Integer({ description: 'The number of keys that all other replicas lack.' }),
   kept: Type.Integer({ description: 'The number of keys that some replica lacks, but a third has.' }),
-  samples: Type.Array(SampleKey, { description: 'Some of the keys that would be erased.' }),
+  samples: Type.Array(NamespacedKey, { description: 'Some of the keys that would be erased.' }),
   cursor: nullable(Type.String({ description: 'Send this with the next request. `null` at the end of the store.' })),
 });
 const RefillRequest = strictModel('RefillRequest', { store: Type.String() });
