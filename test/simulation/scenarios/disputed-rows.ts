@@ -83,7 +83,7 @@ export function dropKeepsWhatThirdReplicaHas(): Promise<void> {
     await cluster.time.sleep(600);
     expectIncomplete(cluster, ['ap-1']);
     await cluster.time.sleep(COMPARED_MS);
-    await expectValues(cluster, 'kept', ['new', 'new', '']);
+    await expectValues(cluster, 'kept', ['new', 'new', 'new']);
     await expectValues(cluster, 'gone', ['', '', '']);
     deepStrictEqual(await checkAlarmsClear(cluster.simulated), ['meridian layout refill ap-1']);
     await expectValues(cluster, 'kept', ['new', 'new', 'new']);
@@ -95,7 +95,7 @@ export function dropKeepsKeyOfUnnoticedLoss(): Promise<void> {
   return onDatabases(THREE_REGIONS, ['us-1'], async (cluster) => {
     await restoreDeletedRows(cluster, () => loseRows(cluster, 'ap-1', (key) => /^default.*kept$/.test(key)));
     await dropRestoredAtUs(cluster);
-    await expectValues(cluster, 'kept', ['new', 'new', '']);
+    await expectValues(cluster, 'kept', ['new', 'new', 'new']);
     expectIncomplete(cluster, ['ap-1']);
   });
 }
