@@ -46,6 +46,10 @@ async function dumpAndDelete(cluster: Cluster, schema: string): Promise<void> {
   const copies = TABLES.map((table) => `CREATE TABLE ${schema}.old_${table} AS TABLE ${schema}.${table}`);
   await server.query(`BEGIN ISOLATION LEVEL REPEATABLE READ; ${copies.join('; ')}; COMMIT`);
   await client.delete('gone');
+  await untilRemoved(schema);
+}
+
+async function untilRemoved(schema: string): Promise<void> {
   const rows = () => server.query(`SELECT FROM ${schema}.records WHERE encode(key, 'escape') LIKE '%gone'`);
   await expect.poll(rows, { timeout: 60_000 }).toEqual([]);
 }
@@ -113,9 +117,14 @@ it('the only store of a cluster goes on with its rows, also after a restart', as
 });
 
 it('status shows a row that a stray INSERT has brought back, and drop-restored erases it', async () => {
-  const cluster = await startCluster({ us: [{ name: 'us-1', store: storeIn(server, 'stray') }], eu: ['eu-1'] });
+  const cluster = await startCluster({
+    us: [{ name: 'us-1', store: storeIn(server, 'stray') }],
+    eu: [{ name: 'eu-1', store: storeIn(server, 'stray_eu') }],
+  });
   await cluster.client('eu-1').put('kept', 'one');
   await dumpAndDelete(cluster, 'stray');
+  // A tombstone that is left there would delete the restored row again.
+  await untilRemoved('stray_eu');
   await server.query('INSERT INTO stray.records TABLE stray.old_records ON CONFLICT DO NOTHING');
   const status = async (): Promise<string> => {
     await cluster.client('us-1').sync({});
