@@ -363,4 +363,48 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: seeds('watch+calm+plain'),
   },
+  'change-outruns-watermarks': {
+    rule: 'a layout change waits until watchers can move to an added store',
+    edits: [
+      {
+        file: 'packages/server/src/node/layout/layout.ts',
+        find: '!collaborators.awaitsWatermark()',
+        replacement: 'true',
+      },
+    ],
+    foundBy: scenario('watch-layout-changes', 'strongWatcherOutlastsAddedStore'),
+  },
+  'change-overlooks-watchers-of-sharing-node': {
+    rule: 'a layout change waits for the watchers at all nodes of a shared store',
+    edits: [
+      {
+        file: 'packages/server/src/node/watch/awaited-watermarks.ts',
+        find: ' || peers.nodesSharingOwnStore().length > 0',
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('watch-layout-changes', 'strongWatcherOfSharedStoreOutlastsAddedStore'),
+  },
+  'change-awaits-watermarks-forever': {
+    rule: 'a layout change waits for watermarks only for a limited time',
+    edits: [
+      {
+        file: 'packages/server/src/node/layout/layout.ts',
+        find: 'timer.elapsedMsIn(epoch) >= WATERMARK_WAIT_MS_MAX',
+        replacement: 'false',
+      },
+    ],
+    foundBy: scenario('watch-layout-changes', 'changeGoesOnWithoutWatermark'),
+  },
+  'change-awaits-unneeded-watermarks': {
+    rule: 'a layout change does not wait for the watermarks of namespaces that nobody watches',
+    edits: [
+      {
+        file: 'packages/server/src/node/watch/awaited-watermarks.ts',
+        find: 'mayBeWatched(namespace.id) && ',
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('watch-layout-changes', 'changeWaitsOnlyForWatchedNamespaces'),
+  },
 };

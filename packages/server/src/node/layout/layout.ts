@@ -33,6 +33,7 @@ import { LayoutConnections } from './rebalance/layout-connections.ts';
 import { LayoutPropagation } from './rebalance/layout-propagation.ts';
 import { LayoutRequests } from './rebalance/layout-requests.ts';
 import { LeftoverBytes } from './rebalance/leftover-bytes.ts';
+import { PhaseTimer } from './rebalance/phase-timer.ts';
 import { rewriteMovedRegisters } from './rebalance/rewriting.ts';
 import { StorePhaseRunner } from './rebalance/store-phase-runner.ts';
 import { cancelIfStranding } from './rebalance/stranded-check.ts';
@@ -45,6 +46,11 @@ export { leaveFormerCluster } from './former-cluster.ts';
 export { buildStrandingGuard } from './stranded-namespaces.ts';
 
 const LAYOUT_KEY = definitionKey(LAYOUT_DEFINITION_NAME);
+/**
+ * How long a layout change waits for watermarks. That of a strong namespace lags by 10 to 18 seconds, but does not
+ * advance at all while a store is retired.
+ */
+const WATERMARK_WAIT_MS_MAX = 20_000;
 
 type Dependencies = Pick<
   NodeContext,
@@ -76,6 +82,8 @@ interface Collaborators {
   readonly absentRecords: AbsentRecords;
   readonly definitions: DefinitionRegisters;
   readonly defaultNamespace: DefaultNamespace;
+  /** Whether watchers that read this store could not yet move to the new replicas. */
+  readonly awaitsWatermark: () => boolean;
 }
 
 export interface LayoutManager extends ClusterFileChecks {
@@ -136,12 +144,14 @@ export function buildLayout(context: Dependencies, collaborators: Collaborators)
   const connections = new LayoutConnections(context, collaborators.transport, propagation);
   const handover = new OfflineHandover(context, { absentRecords, linkOwner, propagation, followAllAgain });
   const clean = () => context.oldCopies.cleanWith(() => deleteMovedRows(context, leftoverBytes));
+  const timer = new PhaseTimer(context.clock);
   const storeSteps = new StorePhaseRunner(context, {
     linkOwner,
     identity,
     // This store's work in each phase. Each function resolves to whether the work is done.
     // - `announced`: cancels the change if it would strand a namespace.
     // - `copying`: copies the keys that this store gains from their old replicas.
+    // - `both`: waits until watchers can move to the new replicas.
     // - `rewriting`: merges the other stores' earlier writes, and proposes moved strong keys to their new replicas.
     // - `switched` (only the new replicas form quorums now): merges the other stores' earlier writes again. Also waits
     //   until this store's own Paxos proposals for moved keys are finished at the new replicas (`hasHandedOver`).
@@ -154,6 +164,8 @@ export function buildLayout(context: Dependencies, collaborators: Collaborators)
           ? cancelIfStranding(context, agreement, definitions, running)
           : Promise.resolve(false),
       copying: async (running) => bootstrap.isBootstrapped() && (await gainedKeys.copy(running)),
+      both: ({ epoch }) =>
+        Promise.resolve(timer.elapsedMsIn(epoch) >= WATERMARK_WAIT_MS_MAX || !collaborators.awaitsWatermark()),
       rewriting: async ({ epoch }) => {
         if (!caughtUp.isCaughtUpSince(epoch)) return false;
         await rewriteMovedRegisters(context, proposer);

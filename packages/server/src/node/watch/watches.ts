@@ -32,6 +32,7 @@ import type {
 } from '../service/watch.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { Strong } from '../strong/strong.ts';
+import { awaitsWatermark } from './awaited-watermarks.ts';
 import { WatcherCatchUp } from './catch-up.ts';
 import { Cursors } from './cursors.ts';
 import { Feed, type FeedDependencies } from './feed.ts';
@@ -150,6 +151,12 @@ export class Watches implements WatchService {
 
   metrics(): { readonly watchers: number; readonly resets: number } {
     return { watchers: this.#watcherLimit.slotsInUse, resets: this.#resets };
+  }
+
+  /** Whether a layout change would reset watchers that read this store, if it switched to the new replicas now. */
+  awaitsWatermark(): boolean {
+    const { watchedFlagWriter } = this.#collaborators.strong;
+    return awaitsWatermark(this.#context, this.#watermarks, (id) => watchedFlagWriter.isWatched(id));
   }
 
   /** Opens a client's watch, which may take detours. */

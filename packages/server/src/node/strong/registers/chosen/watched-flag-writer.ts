@@ -34,7 +34,7 @@ export class WatchedFlagWriter {
    * chosen, or writing them has failed.
    */
   watch(id: NamespaceId): Promise<unknown> {
-    const wasWatched = this.#isWatched(id);
+    const wasWatched = this.isWatched(id);
     this.#watchedUntilMs.set(id, this.#clock.monotonicMs() + WATCHED_MS);
     if (!wasWatched) for (const key of this.#flags.keys()) this.onUnwrittenFlag(key);
     return this.#latestWrite;
@@ -42,7 +42,7 @@ export class WatchedFlagWriter {
 
   /** Called when a key has a flag that its row lacks. Schedules the write if the namespace is watched. */
   onUnwrittenFlag(key: RecordKey): void {
-    if (this.#watchedUntilMs.size === 0 || !this.#isWatched(namespaceIdOf(key))) return;
+    if (this.#watchedUntilMs.size === 0 || !this.isWatched(namespaceIdOf(key))) return;
     if (!this.#keysToWrite) {
       const keysToWrite = new Set<RecordKey>();
       this.#keysToWrite = keysToWrite;
@@ -51,7 +51,8 @@ export class WatchedFlagWriter {
     this.#keysToWrite.add(key);
   }
 
-  #isWatched(id: NamespaceId): boolean {
+  /** Whether a watcher has recently read the namespace from this node. */
+  isWatched(id: NamespaceId): boolean {
     if ((this.#watchedUntilMs.get(id) ?? Number.NEGATIVE_INFINITY) > this.#clock.monotonicMs()) return true;
     this.#watchedUntilMs.delete(id);
     return false;
