@@ -57,4 +57,70 @@ export const READINESS_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('watch-outages', 'watchersNodeIsInMinority'),
   },
+  'departing-node-stays-ready': {
+    rule: 'a node that a layout change removes is not ready before it rejects requests',
+    edits: [
+      {
+        file: 'packages/core/src/cluster/node-status.ts',
+        find: 'when: (facts) => facts.isDeparting',
+        replacement: 'when: () => false',
+      },
+    ],
+    foundBy: scenario('departures', 'departingNodeDrainsBeforeItRejects'),
+  },
+  'node-departs-while-keys-are-copied': {
+    rule: 'a node that a layout change removes stays ready while keys are copied',
+    edits: [
+      {
+        file: 'packages/core/src/cluster/placement/changing-placement.ts',
+        find: "PHASE_RULES[this.phase].deciding !== 'before' && ",
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('departures', 'departingNodeDrainsBeforeItRejects'),
+  },
+  'change-outruns-load-balancers': {
+    rule: 'a layout change gives load balancers the stop delay to notice a departure',
+    edits: [
+      {
+        file: 'packages/server/src/node/layout/layout.ts',
+        find: 'timer.elapsedMsIn(epoch) < DEPARTURE_MS_MIN',
+        replacement: 'false',
+      },
+    ],
+    foundBy: scenario('departures', 'addedNodeDrainsAfterCancel'),
+  },
+  'watches-stay-at-departing-node': {
+    rule: 'a departing node ends its watches',
+    edits: [
+      {
+        file: 'packages/server/src/node/watch/departure.ts',
+        find: 'this.#endWatches();',
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('departures', 'watchersLeaveDepartingNode'),
+  },
+  'departing-node-ends-watches-again': {
+    rule: 'a departing node serves the watchers that come back',
+    edits: [
+      {
+        file: 'packages/server/src/node/watch/departure.ts',
+        find: 'this.#endAtMs = Number.POSITIVE_INFINITY;',
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('departures', 'watchersLeaveDepartingNode'),
+  },
+  'long-polls-stay-at-departing-node': {
+    rule: 'a departing node ends its long polls',
+    edits: [
+      {
+        file: 'packages/server/src/node/watch/departure.ts',
+        find: 'this.#longPollEnds.add(end);',
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('departures', 'longPollEndsAtDepartingNode'),
+  },
 };

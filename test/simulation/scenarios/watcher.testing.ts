@@ -1,3 +1,4 @@
+import type { MeridianError } from '@meridian/core/base/errors';
 import type { Watch, WatchEvent } from '@meridian/server/node/service/watch';
 import { optionsOf, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
 import { until } from './staging.testing.ts';
@@ -7,6 +8,8 @@ const CLIENT = { checkAhead: () => undefined };
 /** A client that follows which keys a namespace has under a prefix. It takes its keys and its cursor from one connection to the next. */
 export class Watcher {
   readonly resets: string[] = [];
+  /** The codes of the errors with which nodes have ended its watches. */
+  readonly failures: string[] = [];
   moves = 0;
   stalenessMs: number | null = null;
   readonly #cluster: TestCluster;
@@ -66,7 +69,7 @@ export class Watcher {
       reidentify: () => CLIENT,
       hasRoom: () => true,
       onRoom: () => undefined,
-      fail: () => undefined,
+      fail: (error: unknown) => void this.failures.push((error as MeridianError).code),
     };
     this.#watch = await this.#cluster.node(node).service.watches.open(this.#namespace, asked, sink, optionsOf());
     await until(this.#cluster, `${node} sends ${awaited}`, () => hasCome);

@@ -9,10 +9,10 @@
  * - `majority-lost`, `keys-lost`: data is gone, because most replicas were lost, or the only one is corrupt.
  * - `shut-out`: its disk is fenced.
  * - `empty-alone`: its store is empty, and it has not reached a node with data.
- * - `left`: it has left the cluster.
+ * - `departing`: a layout change is removing it. `left`: it has left the cluster.
  */
 export const STATE_GROUPS: readonly { readonly action: string; readonly states: readonly string[] }[] = [
-  { action: 'Wait', states: ['starting', 'verifying', 'catching-up', 'bootstrapping', 'stopping'] },
+  { action: 'Wait', states: ['starting', 'verifying', 'catching-up', 'bootstrapping', 'stopping', 'departing'] },
   {
     action: 'Fix the configuration',
     states: ['other-cluster', 'disputed', 'joining', 'refused', 'refused-empty', 'cut-off'],

@@ -33,6 +33,7 @@ const INCOMPLETE = { isIncomplete: true, hasReadyPeerStore: true };
 it.each<[string, Partial<NodeFacts>, boolean]>([
   ['it is well, like its peers', { hasReadyPeerStore: true }, true],
   ['it is draining', { isDraining: true }, false],
+  ['it is departing', { isDeparting: true }, false],
   ['it is still copying data', { isCopyingData: true }, false],
   ['it is incomplete, and another store is ready', INCOMPLETE, false],
   ['it is incomplete, and no other store is ready', { isIncomplete: true }, true],

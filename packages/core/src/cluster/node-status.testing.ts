@@ -4,6 +4,7 @@ import { createNodeStatus, type NodeFacts, type NodeStatus } from './node-status
 export const WELL: NodeFacts = {
   isStarting: false,
   isDraining: false,
+  isDeparting: false,
   hasMetPeer: true,
   isOfOtherCluster: false,
   hasLeft: false,

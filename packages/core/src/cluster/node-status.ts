@@ -15,6 +15,8 @@ export interface NodeFacts {
   readonly isStarting: boolean;
   /** The node is about to stop, or is stopping, and load balancers should send it no more requests. */
   readonly isDraining: boolean;
+  /** A layout change is about to remove the node, and load balancers should send it no more requests. */
+  readonly isDeparting: boolean;
   /** The node has completed a handshake with a peer since it started. */
   readonly hasMetPeer: boolean;
   /**
@@ -167,6 +169,13 @@ const RULES = {
     isReady: false,
     subject: 'node',
     reason: 'it is not ready, because it is stopping',
+  },
+  departing: {
+    when: (facts) => facts.isDeparting,
+    forbids: [],
+    isReady: false,
+    subject: 'node',
+    reason: 'it is not ready, because a layout change is removing it',
   },
   // The store states forbid nothing. The store itself rejects what it cannot do, and a full store still accepts deletes.
   damaged: {
@@ -416,6 +425,11 @@ class NodeStatus {
   /** Whether corrupt files make the node reject requests, in a way that other replicas cannot repair. */
   get isCorrupt(): boolean {
     return this.#facts.hasCorruptFiles || this.#facts.hasLostKeys;
+  }
+
+  /** Whether a layout change is about to remove the node, or has removed it. */
+  get isLeaving(): boolean {
+    return this.#facts.isDeparting || this.#facts.hasLeft;
   }
 
   /** Whether load balancers should send the node requests. */

@@ -146,8 +146,9 @@ export class MeridianNode {
     this.#components.context.lifecycle.isDraining = true;
   }
 
-  /** Whether clients should move to another node. */
-  readonly isDraining = (): boolean => this.#components.context.lifecycle.isDraining;
+  /** Whether clients should move to another node, because this one is stopping or leaving the cluster. */
+  readonly isDraining = (): boolean =>
+    this.#components.context.lifecycle.isDraining || this.#components.context.status.isLeaving;
 
   /** Sends the last durable writes to the peers, then closes the connections and the store. */
   async stop(): Promise<void> {

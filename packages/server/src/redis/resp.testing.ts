@@ -21,7 +21,7 @@ export interface Opening {
   readonly rateLimits?: RateLimits;
   /** Default: one without threads, which cannot end a script. */
   readonly lua?: ScriptEngine;
-  readonly isCutOff?: () => boolean;
+  readonly shedsClients?: () => boolean;
   /** Default: the one node `us-east-1`. */
   readonly regions?: NodeSetup['regions'];
 }
@@ -35,7 +35,7 @@ const SETTINGS = {
 };
 
 /** Starts a Redis port in front of a simulated node, until the test ends. */
-export async function openResp({ limits, rules, rateLimits, isCutOff, regions, lua = inThreadLua }: Opening = {}) {
+export async function openResp({ limits, rules, rateLimits, shedsClients, regions, lua = inThreadLua }: Opening = {}) {
   const node = await SimulatedNode.start({ accessRules: rules, regions });
   const { service } = node;
   const logged: string[] = [];
@@ -50,7 +50,7 @@ export async function openResp({ limits, rules, rateLimits, isCutOff, regions, l
     clock: { wallMs: () => node.nowMs },
     random: systemRandom,
     lua,
-    isCutOff,
+    shedsClients,
     log,
     version: 'test',
     limits: { ...SETTINGS, ...limits },

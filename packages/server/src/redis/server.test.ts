@@ -261,10 +261,10 @@ describe('the Redis port', () => {
     expect(server.frontEnd.rejectedForLoad).toBe(1);
   });
 
-  it('closes its connections, ever more seldom, while the node is cut off', async () => {
+  it('closes its connections, ever more seldom, while the node sheds its clients', async () => {
     vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
     onTestFinished(() => void vi.useRealTimers());
-    const { connect } = await openResp({ isCutOff: () => true });
+    const { connect } = await openResp({ shedsClients: () => true });
     for (const keptMs of [5_000, 5_000, 11_000]) {
       const client = connect();
       await client.send('PING');

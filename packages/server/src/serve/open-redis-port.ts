@@ -32,7 +32,7 @@ export async function openRedisPort(
   const { ThreadedLua } = await import('../adapters/lua/threaded-lua.ts');
   const server = new RespServer({
     access: meridian.access,
-    isCutOff: meridian.isCutOff,
+    shedsClients: () => meridian.isCutOff() || meridian.service.status.isLeaving(),
     requestLimits: meridian.requestLimits,
     clock: meridian.clusterClock,
     random: systemRandom,

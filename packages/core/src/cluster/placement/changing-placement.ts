@@ -1,4 +1,4 @@
-import type { StoreName } from '../../base/ids.ts';
+import type { NodeName, StoreName } from '../../base/ids.ts';
 import type { Replica } from './by-distance.ts';
 import type { Layout } from './layout.ts';
 import { type LayoutPhase, type LayoutSide, PHASE_RULES } from './layout-phases.ts';
@@ -16,6 +16,8 @@ import { haveSameStores, jointQuorum, majorityQuorum, type Quorum } from './quor
  */
 export class ChangingPlacement {
   readonly phase: LayoutPhase;
+  /** The nodes that only the old layout has. They reject requests once the change is over. */
+  readonly removedNodes: ReadonlySet<NodeName>;
   readonly #oldTable: PlacementTable;
   readonly #newTable: PlacementTable;
   /** Caches the union of an old and a new list of replicas, so that the same two lists always give the same array object. */
@@ -38,6 +40,16 @@ export class ChangingPlacement {
     this.#oldTable = before;
     this.#newTable = after;
     this.#everyStore = { before: allStoresAsReplicas(before), after: allStoresAsReplicas(after) };
+    const oldNodes = before.layout.regions.flatMap(({ nodes }) => nodes.map(({ name }) => name));
+    this.removedNodes = new Set(oldNodes.filter((name) => !after.node(name)));
+  }
+
+  /**
+   * Whether clients should leave this node, because the change removes it. That begins only once the keys are copied:
+   * copying can take hours, and the new nodes serve no keys of their own until then.
+   */
+  isDeparting(node: NodeName): boolean {
+    return PHASE_RULES[this.phase].deciding !== 'before' && this.removedNodes.has(node);
   }
 
   /** The replicas that serve the partition in this phase, and form its quorums. Pass `side` to get those of one particular layout. */

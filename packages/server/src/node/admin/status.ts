@@ -164,6 +164,10 @@ export class Status implements StatusService {
     return this.#context.status.isReadyWithData;
   }
 
+  isLeaving(): boolean {
+    return this.#context.status.isLeaving;
+  }
+
   /** Whether this store and a majority of all stores work, and no reachable store is known to have lost rows. */
   isClusterHealthy(): boolean {
     const { incompleteStores, peers } = this.#context;

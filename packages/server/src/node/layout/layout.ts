@@ -15,6 +15,7 @@ import type { DefaultNamespace } from '../namespaces/default-namespace.ts';
 import { DefinitionRegisters } from '../namespaces/definition-registers.ts';
 import type { Replication } from '../replication/replication.ts';
 import type { BackgroundTask } from '../runtime/background-task.ts';
+import { DEPARTURE_MS_MIN } from '../runtime/limits.ts';
 import { inBackground } from '../runtime/timing.ts';
 import type { LayoutService } from '../service/layout.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -155,7 +156,7 @@ export function buildLayout(context: Dependencies, collaborators: Collaborators)
     // - `rewriting`: merges the other stores' earlier writes, and proposes moved strong keys to their new replicas.
     // - `switched` (only the new replicas form quorums now): merges the other stores' earlier writes again. Also waits
     //   until this store's own Paxos proposals for moved keys are finished at the new replicas (`hasHandedOver`).
-    // - `cleaning`: deletes the keys that have moved to other stores.
+    // - `cleaning`: gives clients time to leave the departing nodes, and deletes the keys that have moved to other stores.
     workByPhase: {
       // First wait for the read leases (`grants`) to expire. They let nodes read strong keys locally, and were granted
       // by majorities of the old layout.
@@ -172,7 +173,10 @@ export function buildLayout(context: Dependencies, collaborators: Collaborators)
         return true;
       },
       switched: ({ epoch }) => Promise.resolve(caughtUp.isCaughtUpSince(epoch) && unfinishedProposals.hasHandedOver),
-      cleaning: async () => {
+      cleaning: async ({ epoch }) => {
+        // Only now is it certain that every departing node reports its departure, because a rollback may begin with the
+        // previous phase. All stores wait, because a departing node of a shared store may not be the one that runs this.
+        if (catalog.layoutChange?.removedNodes.size && timer.elapsedMsIn(epoch) < DEPARTURE_MS_MIN) return false;
         await clean();
         return true;
       },

@@ -274,3 +274,9 @@ export const CHANNEL_LIMITS = {
    */
   waitingMsMax: 5_000,
 } as const;
+
+/**
+ * A node that a layout change removes is not ready for at least this long before it rejects requests. It equals the
+ * default of `--stop-delay-ms`, for which load balancers are configured.
+ */
+export const DEPARTURE_MS_MIN = 5_000;

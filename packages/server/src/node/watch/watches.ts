@@ -35,6 +35,7 @@ import type { Strong } from '../strong/strong.ts';
 import { awaitsWatermark } from './awaited-watermarks.ts';
 import { WatcherCatchUp } from './catch-up.ts';
 import { Cursors } from './cursors.ts';
+import { Departure } from './departure.ts';
 import { Feed, type FeedDependencies } from './feed.ts';
 import { Moves } from './moves.ts';
 import { decodePageRequest, encodePage } from './page.ts';
@@ -98,6 +99,7 @@ export class Watches implements WatchService {
   readonly #watcherDependencies: WatcherDependencies;
   readonly #feedDependencies: FeedDependencies;
   readonly #watcherLimit: WatcherLimit;
+  readonly #departure: Departure;
   readonly #feeds = new Map<NamespaceView, Feed>();
   #resets = 0;
   #isSendingProgress = false;
@@ -108,6 +110,7 @@ export class Watches implements WatchService {
     this.#collaborators = collaborators;
     this.#limits = limits;
     this.#watcherLimit = new WatcherLimit(limits.watchersMax);
+    this.#departure = new Departure(context, () => this.#endWatches(departingError()));
     this.#watermarks = new Watermarks(context);
     this.#source = new WatchSource(
       context,
@@ -214,7 +217,16 @@ export class Watches implements WatchService {
    * - Eventual: the client reserved the key in an earlier read, so that other writes wait for its own. It now gives up
    *   the reservation without writing, and an ordinary long poll follows.
    */
-  async readWhenChanged(
+  readWhenChanged(
+    namespace: string,
+    key: string,
+    waiting: LongPollOptions,
+    options: RequestOptions,
+  ): Promise<LongPollResult> {
+    return this.#departure.runLongPoll(waiting, (endable) => this.#longPoll(namespace, key, endable, options));
+  }
+
+  async #longPoll(
     namespace: string,
     key: string,
     waiting: LongPollOptions,
@@ -301,6 +313,7 @@ export class Watches implements WatchService {
 
   onTick(): void {
     this.#watermarks.onTick();
+    this.#departure.onTick();
     for (const feed of this.#feeds.values()) if (!this.#views.isCurrent(feed.view)) feed.end();
     if (this.#watcherLimit.slotsInUse > 0 && !this.#isSendingProgress)
       inBackground(this.#context.log, 'sending progress to watchers', this.#sendProgress());
@@ -323,9 +336,17 @@ export class Watches implements WatchService {
   }
 
   stop(): void {
-    for (const watcher of this.#watcherLimit.watchers()) watcher.fail(shuttingDownError());
+    this.#endWatches(shuttingDownError());
     this.#source.stop();
   }
+
+  #endWatches(error: MeridianError): void {
+    for (const watcher of this.#watcherLimit.watchers()) watcher.fail(error);
+  }
+}
+
+function departingError(): MeridianError {
+  return new MeridianError('SHUTTING_DOWN', 'This node is leaving the cluster. Reconnect to another node.');
 }
 
 function shuttingDownError(): MeridianError {

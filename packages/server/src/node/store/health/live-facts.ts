@@ -5,6 +5,7 @@ import type { WriteGate } from '../identity/write-gate.ts';
 type Sources = Pick<
   NodeContext,
   | 'bootstrap'
+  | 'catalog'
   | 'catchUp'
   | 'clock'
   | 'emptyStart'
@@ -49,6 +50,10 @@ export class LiveFacts implements NodeFacts {
 
   get isDraining(): boolean {
     return this.#from.lifecycle.isDraining;
+  }
+
+  get isDeparting(): boolean {
+    return this.#from.catalog.layoutChange?.isDeparting(this.#from.self.node) ?? false;
   }
 
   /** At least one peer has sent its handshake (*hello*) since this node started. */
