@@ -97,6 +97,24 @@ export const HAPROXY_OF_MANUAL: Configuration = {
   text: (place) => fromManual('HAProxy', 'haproxy', place),
 };
 
+/** The manual's section for the Redis port, appended to that for HTTP. `redis` has the addresses for Redis clients. */
+export function haproxyWithRedis(redis: Place): Configuration {
+  return {
+    name: 'HAProxy as in the manual, with the Redis port',
+    program: 'haproxy',
+    text(place) {
+      const [block = ''] = new Section('operations/load-balancer.md', 'The Redis port').blocks('haproxy');
+      const forRedis = block
+        .replace('bind :6379', `bind ${redis.front}`)
+        .replaceAll(/10\.0\.0\.(\d):6379 port 8001/g, (_address, number: string) => {
+          const at = Number(number) - 1;
+          return `${redis.nodes[at]} port ${place.nodes[at]?.split(':')[1]}`;
+        });
+      return `${HAPROXY_OF_MANUAL.text(place)}\n${forRedis}`;
+    },
+  };
+}
+
 /** With the directives that the manual names. */
 export const APACHE_OF_MANUAL: Configuration = {
   name: 'Apache as in the manual',
