@@ -3,6 +3,7 @@ import { withStoreHistory } from '@meridian/core/cluster/placement/plan/continue
 import { segmentPrefixFor } from '@meridian/core/protocol/backup-names';
 import { corruptionSidecarName } from '@meridian/server/node/backup/copy-sidecars';
 import { listBackup } from '@meridian/server/node/backup/listing';
+import { MissedDeletes } from '@meridian/server/node/store/losses/missed-deletes';
 import { pruneBackup } from '@meridian/server/restore/manage/prune-backup';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import { type Member, ownDisk } from '../cluster/member.ts';
@@ -168,6 +169,9 @@ export async function lostRows(operator: Operator): Promise<void> {
   await operator.settle();
   await operator.backUp(0);
   await operator.wait(5_000);
+  // Stores that bootstrapped together compare within 15 s. Until then they take each other's missing rows for deleted.
+  if (cluster.members.some(({ process }) => process && new MissedDeletes(process.store).witnesses().length > 0))
+    await operator.wait(20_000);
   const { id } = member.process!.store;
   operator.stop([member]);
   cluster.withLostRows.add(member.storeName);
