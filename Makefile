@@ -10,7 +10,7 @@ endif
 override STORE_URL := $(value STORE_URL)
 export STORE_URL
 
-.PHONY: run test check lint format package test-ci test-release test-long coverage conformance sim soak bug-seeds chaos bench duel setup clean help
+.PHONY: run test check lint format package test-ci test-release test-long coverage conformance sim soak bug-seeds chaos bench uptime duel setup clean help
 ## Start three regions on this machine. Options: ENGINE=postgres, CACHE=redis, FLAGS="--base-port 8101"
 run:
 	@$(SETUP) --demo
@@ -60,6 +60,9 @@ chaos: setup
 ## Measure latency and throughput. Options: ONLY (one part), ROUNDS
 bench: setup
 	@npm run --silent bench -- $(if $(ONLY),--only $(ONLY)) $(if $(ROUNDS),--rounds $(ROUNDS))
+## Measure what an application notices of restarts, crashes and layout changes. Options: FRONT, ONLY
+uptime: setup
+	@exec npm run --silent uptime -- $(if $(FRONT),--front $(FRONT)) $(if $(ONLY),--only $(ONLY))
 ## Compare CPU time with the last release. Options: OLD (a built checkout), ONLY, ROUNDS
 duel: setup
 	@exec npm run --silent duel -- $(if $(OLD),--old $(OLD)) $(if $(ONLY),--only $(ONLY)) $(if $(ROUNDS),--rounds $(ROUNDS)) $(if $(LENGTH),--length $(LENGTH))

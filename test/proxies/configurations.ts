@@ -18,6 +18,7 @@ function fromManual(heading: string, language: string, { front, nodes }: Place):
   const [block = ''] = new Section('operations/load-balancer.md', heading).blocks(language);
   return block
     .replace(/(?<=listen |bind ):?8000/, front)
+    .replaceAll(/^.*10\.0\.0\.(\d):8001.*\n/gm, (line, number: string) => (Number(number) > nodes.length ? '' : line))
     .replaceAll(/10\.0\.0\.(\d):8001/g, (_address, number: string) => nodes[Number(number) - 1] as string);
 }
 
