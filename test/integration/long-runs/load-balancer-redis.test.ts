@@ -63,7 +63,9 @@ async function underLoad(prefix: string, operate: () => Promise<void>): Promise<
   expect((await lines.next()).value).toBe('connected');
   await operate();
   load.stdin.end();
-  return JSON.parse((await lines.next()).value) as Outcomes;
+  const { value: report } = await lines.next();
+  if (report === undefined) throw new Error('The clients have failed, and printed why.');
+  return JSON.parse(report) as Outcomes;
 }
 
 function expectWhatTheManualSays({ ioredis, 'node-redis': nodeRedis }: Outcomes): void {

@@ -65,7 +65,7 @@ export function cancelEndsDeparture(): Promise<void> {
   return onCluster(LARGE, async (cluster) => {
     await changeTo(cluster, SMALL);
     await until(cluster, 'the node drains', cluster.node(DEPARTING).isDraining);
-    deepStrictEqual((await cluster.node(DEPARTING).unguardedService.status.health(optionsOf())).state, 'departing');
+    deepStrictEqual((await cluster.node(DEPARTING).service.status.health()).state, 'departing');
     await cancel(cluster);
     await cluster.time.sleep(1_000);
     deepStrictEqual(signalsOf(cluster, DEPARTING), { isReady: true, isDraining: false });

@@ -119,7 +119,7 @@ export interface Strong {
     'get' | 'withChosen' | 'onRow' | 'trackCurrentBacklog' | 'stopDelayingWrites' | 'count'
   >;
   /** Writes flags without the usual delay, in namespaces that have watchers. */
-  readonly watchedFlagWriter: Pick<WatchedFlagWriter, 'watch'>;
+  readonly watchedFlagWriter: Pick<WatchedFlagWriter, 'watch' | 'isWatched'>;
   /** Notifies the other replicas of chosen values. */
   readonly notices: Pick<ChosenNotices, 'onPeerReconnected'>;
   /**
