@@ -49,6 +49,8 @@ type TargetNode = Pick<HttpConnection, 'endpoint' | 'attempt'>;
 export interface Served<Node extends TargetNode = HttpConnection> {
   readonly answer: HttpAnswer;
   readonly node: Node;
+  /** Set if the first attempt could not connect, or its connection broke. */
+  readonly wasFirstUnreachable?: boolean;
 }
 
 interface TrackedAttempt extends Attempt {
@@ -195,7 +197,9 @@ export class Attempts<Node extends TargetNode = HttpConnection> {
   }
 
   #responseAndNode({ answer, node }: TrackedAttempt): Served<Node> {
-    return { answer: answer as HttpAnswer, node: this.#nodes[node] as Node };
+    const served = { answer: answer as HttpAnswer, node: this.#nodes[node] as Node };
+    const firstEnding = this.#attempts[0]?.ending;
+    return firstEnding === 'unsent' || firstEnding === 'broken' ? { ...served, wasFirstUnreachable: true } : served;
   }
 
   /**

@@ -6,7 +6,7 @@
 // - The client leaves a node that is draining, and returns when it is ready again (`home.ts`).
 // Each node has a limited number of *slots*, which are permits for one in-flight request each.
 
-import { Attempts, type Pace } from './attempts.ts';
+import { Attempts, type Pace, type Served } from './attempts.ts';
 import { claimOf, type HttpAnswer, HttpConnection, type HttpRequest, isDraining, type Sender } from './connection.ts';
 import { Holders } from './holders.ts';
 import { Home, NEAR_MS, READINESS_PROBE } from './home.ts';
@@ -195,12 +195,13 @@ export class Endpoints implements Sender {
     // React to a slow node well before the timeout, so that later requests can avoid it.
     const slowTimer = setTimeout(() => this.#onSlow(nodes[0], responseCount), SLOW_MS + (request.holdMs ?? 0));
     try {
-      const { answer: response, node } = await new Attempts(nodes, request, pace).run();
+      const served = await new Attempts(nodes, request, pace).run();
+      const { answer: response, node } = served;
       // Tell the caller which endpoints come after the one that responded. It can restrict a request to them (`among`).
       request.onServed?.(nodes.slice(nodes.indexOf(node) + 1).map(({ endpoint }) => endpoint));
       if (node !== nodes[0]) nodes[0]?.liveness.suspectIfSilentSince(responseCount);
       if (node === preferred) this.#onPreferredResponded(node, response, sentAtMs);
-      else this.#onFailedOver(node, response);
+      else this.#onFailedOver(served);
       this.#holders.onAnswer(this.#nodes, request, response);
       return response;
     } catch (error) {
@@ -222,11 +223,11 @@ export class Endpoints implements Sender {
     }
   }
 
-  #onFailedOver(node: HttpConnection, response: HttpAnswer): void {
+  #onFailedOver({ node, answer: response, wasFirstUnreachable }: Served): void {
     this.#compareSoon();
     if (response.status >= 500 || isDraining(response)) return;
     this.#prefer(node);
-    this.#home.probeIfAway(node);
+    if (wasFirstUnreachable) this.#home.onUnready(node);
   }
 
   /**
@@ -261,7 +262,7 @@ export class Endpoints implements Sender {
       if (response.status < 500) {
         this.#prefer(node);
         this.#home.onResponse(node, performance.now() - beganAtMs);
-        this.#home.probeIfAway(node, true);
+        this.#home.onUnready(node);
       }
     } catch {
       // No node is ready. The waiting requests try all nodes themselves, and report the reason.

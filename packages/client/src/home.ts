@@ -18,7 +18,7 @@ export const READINESS_PROBE: HttpRequest = { method: 'GET', path: '/health/read
 interface Absence {
   readonly sinceMs: number;
   nextProbeAtMs: number;
-  /** Whether the home has failed a readiness probe, or was too slow to respond. */
+  /** Whether the home was unreachable, or failed a readiness probe, or was too slow to respond to one. */
   wasUnready: boolean;
 }
 
@@ -42,21 +42,21 @@ export class Home {
     this.#fastestMs = elapsedMs;
   }
 
-  /**
-   * Probes the home in the background, if another node is preferred and a probe is due.
-   * @param wasCompared whether `preferred` has just won a comparison of the nodes' readiness
-   */
-  probeIfAway(preferred: HttpConnection, wasCompared = false): void {
+  /** Records that the client has chosen `preferred`, because the node before it was unreachable or not ready. */
+  onUnready(preferred: HttpConnection): void {
+    if (this.#node === preferred) return;
+    const nowMs = performance.now();
+    this.#absence ??= { sinceMs: nowMs, nextProbeAtMs: nowMs + PROBE_OFTEN_MS, wasUnready: true };
+  }
+
+  /** Probes the home in the background, if another node is preferred and a probe is due. */
+  probeIfAway(preferred: HttpConnection): void {
     if (this.#node === undefined || this.#node === preferred) {
       this.#absence = undefined;
       return;
     }
     const nowMs = performance.now();
-    this.#absence ??= {
-      sinceMs: nowMs,
-      nextProbeAtMs: nowMs + (wasCompared ? PROBE_OFTEN_MS : 0),
-      wasUnready: wasCompared,
-    };
+    this.#absence ??= { sinceMs: nowMs, nextProbeAtMs: nowMs, wasUnready: false };
     const absence = this.#absence;
     if (nowMs < absence.nextProbeAtMs) return;
     absence.nextProbeAtMs = nowMs + (nowMs - absence.sinceMs < SHORT_ABSENCE_MS_MAX ? PROBE_OFTEN_MS : PROBE_RARELY_MS);
