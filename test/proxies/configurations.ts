@@ -116,6 +116,19 @@ export function haproxyWithRedis(redis: Place): Configuration {
   };
 }
 
+/** Balances connections instead of requests, as a cloud's network load balancer does. */
+export const TCP_BALANCER: Configuration = {
+  name: 'HAProxy in TCP mode',
+  program: 'haproxy',
+  text: ({ front, nodes }) => `listen meridian
+    mode tcp
+    bind ${front}
+    option httpchk GET /health/ready
+    option redispatch 1
+    default-server check inter 1s fall 2 rise 1
+    ${nodes.map((node, at) => `server node-${at} ${node}`).join('\n')}\n`,
+};
+
 /** With the directives that the manual names. */
 export const APACHE_OF_MANUAL: Configuration = {
   name: 'Apache as in the manual',

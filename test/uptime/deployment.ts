@@ -3,7 +3,7 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MeridianClient } from '@meridian/client/client';
-import { HAPROXY_OF_MANUAL, NGINX_OF_MANUAL } from '../proxies/configurations.ts';
+import { HAPROXY_OF_MANUAL, NGINX_OF_MANUAL, TCP_BALANCER } from '../proxies/configurations.ts';
 import { type RunningProxy, startProxy } from '../proxies/proxy.ts';
 import { type Cluster, newCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
@@ -11,7 +11,12 @@ import { runMeridian } from '../support/meridian-process.ts';
 import { callDuring, EVENTUAL, type Noticed, STRONG } from './application.ts';
 
 /** What stands between the application and its region's nodes. With `direct`, the client lists both nodes. */
-export const FRONTS = { direct: undefined, nginx: NGINX_OF_MANUAL, haproxy: HAPROXY_OF_MANUAL } as const;
+export const FRONTS = {
+  direct: undefined,
+  nginx: NGINX_OF_MANUAL,
+  haproxy: HAPROXY_OF_MANUAL,
+  tcp: TCP_BALANCER,
+} as const;
 export type Front = keyof typeof FRONTS;
 
 /** In the order in which they can follow each other: `remove` takes the application's node away. */

@@ -6,6 +6,7 @@ import { Deployment } from '../../uptime/deployment.ts';
 it.each([
   ['direct', ['rolling-restart', 'add', 'remove']],
   ['haproxy', ['rolling-restart', 'add', 'remove']],
+  ['tcp', ['rolling-restart', 'add', 'remove']],
   // Open-source nginx has no health checks, so the manual says to take a departing node out by hand.
   ['nginx', ['rolling-restart', 'add']],
 ] as const)('no call fails or ends in doubt in a planned operation: %s', async (front, events) => {

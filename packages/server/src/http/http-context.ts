@@ -86,6 +86,8 @@ export interface HttpContext {
   readonly isCutOff?: (() => boolean) | undefined;
   /** Whether the node is about to stop, or to leave the cluster. Responses then tell clients to prefer another node. */
   readonly isDraining?: (() => boolean) | undefined;
+  /** Whether the node closes connections while it keeps listening, so that clients behind a TCP balancer move. */
+  readonly shedsConnections?: (() => boolean) | undefined;
   /** Whether new requests are rejected. Set by `HttpServer.stop`. */
   isStopping: boolean;
   /** Whether each response closes its connection, so that clients reconnect to another node. Set before the node stops. */

@@ -50,6 +50,7 @@ export interface Opening {
   readonly cluster?: NodeSetup;
   readonly limits?: Partial<HttpLimits>;
   readonly isCutOff?: () => boolean;
+  readonly shedsConnections?: () => boolean;
   readonly isDraining?: () => boolean;
   readonly withWan?: boolean;
   readonly allowsQueryOverrides?: boolean;
@@ -102,6 +103,7 @@ export async function openHttp(opening: Opening = {}): Promise<Opened> {
     corsOrigins,
     spans: opening.spans,
     isCutOff: opening.isCutOff,
+    shedsConnections: opening.shedsConnections,
     isDraining: opening.isDraining,
     allowsQueryOverrides: opening.allowsQueryOverrides,
     allowedHosts: opening.allowedHosts,

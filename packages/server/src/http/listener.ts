@@ -1,5 +1,6 @@
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
+import { CLOSED, DRAINING_HEADER } from '@meridian/core/base/draining';
 import { MeridianError } from '@meridian/core/base/errors';
 import { CLIENT_SOCKET_OPTIONS } from '../admission/listening-sockets.ts';
 import { enableTls } from '../admission/tls-connections.ts';
@@ -17,6 +18,11 @@ import { handleCors } from './response/cors.ts';
 import { rejectBeforeRouting } from './response/send.ts';
 import { UnknownHeaders } from './unknown-headers.ts';
 
+/**
+ * 408 allows a client to repeat a request that is in transit (RFC 9110, 15.5.9). The body has no error code, so clients
+ * before 0.11.0 treat it as they treat a broken connection. They would not repeat a read after a 503.
+ */
+const CLOSING_NOTICE = `HTTP/1.1 408 Request Timeout\r\n${DRAINING_HEADER}: ${CLOSED}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`;
 /** How often Node checks for requests that take too long to arrive. */
 const CHECK_INTERVAL_MS = 500;
 
@@ -70,6 +76,8 @@ export function createListener(http: HttpContext, handle: RequestListener): Serv
   server.handlePlainRequests({
     handle: withTracing(handle) as unknown as PlainConnectionOptions['handle'],
     admit: http.longRequests.admit,
+    closingNotice: CLOSING_NOTICE,
+    shedsConnections: http.shedsConnections,
     // A request with an unknown header stays off the fast path, so that `beginRequest` can report the header.
     isPlain: (request) => isPlain(request) && !unknownHeaders.hasUnknownHeader(request.headers),
     headersTimeoutMs: limits.headersTimeoutMs,

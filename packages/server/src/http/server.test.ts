@@ -33,6 +33,18 @@ it.each([true, false])('closes a connection after a 503 only if the node is cut 
   expect(wire.text.includes('Connection: close')).toBe(isCutOff);
 });
 
+it('closes the connections of a departing node: after a response, and idle ones with a notice', async () => {
+  let isDeparting = false;
+  opened = await openHttp({ shedsConnections: () => isDeparting });
+  port = (await opened.http.listen('127.0.0.1', 0)).port;
+  const get = 'GET /kv/a HTTP/1.1\r\nHost: a\r\n';
+  const busy = await client().send(`${get}\r\n`).until('404');
+  const idle = await client().send(`${get}Meridian-Timeout: 1000\r\n\r\n`).until('404');
+  isDeparting = true;
+  expect((await idle.closed()).text).toContain('Meridian-Draining: closed');
+  expect((await busy.send(`${get}\r\n`).closed()).text).toMatch(/ 404 [\s\S]* 404 [\s\S]*Connection: close/);
+});
+
 describe('drainClients', () => {
   const get = 'GET /kv/a?raw HTTP/1.1\r\nHost: a\r\n\r\n';
   const LONG_MS = 1_000_000;

@@ -47,6 +47,8 @@ export interface HttpServerOptions {
   readonly isCutOff?: (() => boolean) | undefined;
   /** Whether the node is about to stop, or to leave the cluster. */
   readonly isDraining?: (() => boolean) | undefined;
+  /** Whether the node closes connections while it keeps listening, so that clients behind a TCP balancer move. */
+  readonly shedsConnections?: (() => boolean) | undefined;
   readonly metrics: MetricsSource;
   readonly history: HistorySource;
   readonly machine: Machine;
@@ -210,6 +212,7 @@ export async function createHttpServer(options: HttpServerOptions): Promise<Http
     rejectedForLoad: 0,
     isCutOff: options.isCutOff,
     isDraining: options.isDraining,
+    shedsConnections: options.shedsConnections,
     isStopping: false,
     closesConnections: false,
   };

@@ -150,6 +150,9 @@ export class MeridianNode {
   readonly isDraining = (): boolean =>
     this.#components.context.lifecycle.isDraining || this.#components.context.status.isLeaving;
 
+  /** Whether clients that reconnect would reach another node, because this one has been departing for a while. */
+  readonly shedsConnections = (): boolean => this.#components.watches.departure.isNoticed;
+
   /** Sends the last durable writes to the peers, then closes the connections and the store. */
   async stop(): Promise<void> {
     this.drain();

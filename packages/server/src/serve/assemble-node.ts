@@ -315,6 +315,7 @@ export async function assembleNode(options: NodeStart) {
     access: meridian.access,
     isCutOff: meridian.isCutOff,
     isDraining: meridian.isDraining,
+    shedsConnections: meridian.shedsConnections,
     requestLimits: meridian.requestLimits,
     metrics: {
       contentType: metrics.contentType,

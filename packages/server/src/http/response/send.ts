@@ -75,14 +75,18 @@ export function commonHeaders(requestId: string, type: string): string {
  */
 export function send(http: HttpContext, raw: ServerResponse, status: number, given: string, body?: string): void {
   const headers = withDrainingHeader(http, given);
-  // `closesConnections` is set once the node is about to stop.
-  if (http.closesConnections || (status === 503 && http.isCutOff?.())) closeAfterResponse(http, raw);
+  if (turnsClientsAway(http) || (status === 503 && http.isCutOff?.())) closeAfterResponse(http, raw);
   http.bodyBudget.release(raw.req);
   const response =
     body === undefined
       ? { http, raw, status, headers, body: '' }
       : { http, raw, status, headers: `${headers}Content-Length: ${body.length}\r\n`, body };
   enqueue(response);
+}
+
+/** Whether the node is about to stop, or to leave the cluster, and load balancers have had time to notice. */
+function turnsClientsAway({ closesConnections, shedsConnections }: HttpContext): boolean {
+  return closesConnections || shedsConnections?.() === true;
 }
 
 function withDrainingHeader({ isDraining }: HttpContext, headers: string): string {
@@ -228,7 +232,7 @@ export function sendBody(http: HttpContext, raw: ServerResponse, headers: string
     send(http, raw, 200, headers, firstPart);
     return;
   }
-  if (http.closesConnections) closeAfterResponse(http, raw);
+  if (turnsClientsAway(http)) closeAfterResponse(http, raw);
   http.bodyBudget.release(raw.req);
   raw.writeHead(200, toNodeHeaderList(`${withDrainingHeader(http, headers)}Content-Length: ${body.byteLength}\r\n`));
   raw.cork();

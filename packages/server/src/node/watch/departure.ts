@@ -37,6 +37,11 @@ export class Departure {
     }
   }
 
+  /** Whether load balancers have had their time to notice the departure. */
+  get isNoticed(): boolean {
+    return this.#endAtMs === Number.POSITIVE_INFINITY;
+  }
+
   onTick(): void {
     const { clock, status } = this.#context;
     const nowMs = clock.monotonicMs();

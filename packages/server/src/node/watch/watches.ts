@@ -99,7 +99,7 @@ export class Watches implements WatchService {
   readonly #watcherDependencies: WatcherDependencies;
   readonly #feedDependencies: FeedDependencies;
   readonly #watcherLimit: WatcherLimit;
-  readonly #departure: Departure;
+  readonly departure: Departure;
   readonly #feeds = new Map<NamespaceView, Feed>();
   #resets = 0;
   #isSendingProgress = false;
@@ -110,7 +110,7 @@ export class Watches implements WatchService {
     this.#collaborators = collaborators;
     this.#limits = limits;
     this.#watcherLimit = new WatcherLimit(limits.watchersMax);
-    this.#departure = new Departure(context, () => this.#endWatches(departingError()));
+    this.departure = new Departure(context, () => this.#endWatches(departingError()));
     this.#watermarks = new Watermarks(context);
     this.#source = new WatchSource(
       context,
@@ -223,7 +223,7 @@ export class Watches implements WatchService {
     waiting: LongPollOptions,
     options: RequestOptions,
   ): Promise<LongPollResult> {
-    return this.#departure.runLongPoll(waiting, (endable) => this.#longPoll(namespace, key, endable, options));
+    return this.departure.runLongPoll(waiting, (endable) => this.#longPoll(namespace, key, endable, options));
   }
 
   async #longPoll(
@@ -313,7 +313,7 @@ export class Watches implements WatchService {
 
   onTick(): void {
     this.#watermarks.onTick();
-    this.#departure.onTick();
+    this.departure.onTick();
     for (const feed of this.#feeds.values()) if (!this.#views.isCurrent(feed.view)) feed.end();
     if (this.#watcherLimit.slotsInUse > 0 && !this.#isSendingProgress)
       inBackground(this.#context.log, 'sending progress to watchers', this.#sendProgress());
