@@ -76,7 +76,7 @@ export class Operator {
       for (const mode of MODES) await this.node.service.namespaces.put(mode, { placement, mode }, optionsOf());
       await this.wait(1_000);
     };
-    begin().then(history).then(resolve).catch(reject);
+    void begin().then(history).then(resolve).catch(reject);
     let isOver = false;
     void played.catch(() => undefined).finally(() => (isOver = true));
     await cluster.time.run(() => isOver);
