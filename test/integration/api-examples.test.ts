@@ -179,9 +179,9 @@ const IN_ORDER = [
 ];
 const FILLED_IN = [
   ...['transaction', 'startBackup', 'restoreFromLedger', 'putLayout', 'retireStore'],
-  ...['refillStore', 'previewDropRestored', 'dropRestored'],
-  // This needs a database with mismatched tables: see long-runs/replaced-records.test.ts.
-  'keepRows',
+  ...['refillStore', 'previewDropRestored'],
+  // These need a database that got old rows back: see long-runs/replaced-records.test.ts.
+  ...['keepRows', 'dropRestored'],
 ];
 const OF_ACCESS = ['putRole', 'deleteRole', 'restoreAccess', 'createToken', 'revokeToken'];
 
@@ -210,7 +210,7 @@ describe('the other examples work after their first step', () => {
       what: 'the end of the change',
     });
 
-    for (const id of ['previewDropRestored', 'dropRestored', 'refillStore']) {
+    for (const id of ['previewDropRestored', 'refillStore']) {
       await examples.send(id, { body: { store: 'us-east-1' } });
       await eventually(async () => JSON.parse(await examples.send('getHealth')).status === 'ok', {
         what: 'the end of the refill',

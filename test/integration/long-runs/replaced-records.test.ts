@@ -105,6 +105,16 @@ it('the only store of a cluster goes on with its rows, also after a restart', as
   await expectStates(cluster, ['serving']);
   await expectEverywhere(cluster, 'gone', 'old');
 
+  // An emptied table stays empty, so that a dump of it can be loaded.
+  await server.query('CREATE TABLE alone.dump AS TABLE alone.records; TRUNCATE alone.records');
+  await expectStates(cluster, ['incomplete']);
+  await cluster.process('us-1').stop();
+  await server.query('INSERT INTO alone.records TABLE alone.dump');
+  await cluster.start('us-1');
+  await cluster.client('us-1').keepRows('us-1');
+  await expectStates(cluster, ['serving']);
+  await expectEverywhere(cluster, 'gone', 'old');
+
   // Now the state is the older part, and would hand out the sequences of existing rows.
   for (const key of ['a', 'b', 'c']) await cluster.client('us-1').put(key, 1);
   await cluster.process('us-1').stop();

@@ -195,6 +195,16 @@ export const REPLACED_RECORD_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('disputed-rows', 'dropKeepsKeyOfUnnoticedLoss'),
   },
+  'drop-at-store-without-keys': {
+    rule: 'drop-restored refills no store that has nothing to erase',
+    edits: [{ file: `${NODE}/repair/drop-preview.ts`, find: 'erased === 0 && next === null', replacement: 'false' }],
+    foundBy: scenario('disputed-rows', 'dropAtWrongStoreIsRejected'),
+  },
+  'replaced-only-replica-is-no-loss': {
+    rule: 'the refill of a replaced table reports a loss in namespaces without another replica',
+    edits: [{ file: `${NODE}/repair/lost-majority.ts`, find: ' || isEveryRowSuspect', replacement: '' }],
+    foundBy: scenario('replaced-records', 'refillKeepsOnlyReplica'),
+  },
   'drop-without-evidence': {
     rule: 'drop-restored clears no store without evidence',
     edits: [{ file: `${NODE}/repair/disputes.ts`, find: 'if (unexplained) throw', replacement: 'if (false) throw' }],

@@ -61,6 +61,16 @@ export function restoredRowsAreDropped(): Promise<void> {
   });
 }
 
+/** The operator names the accused store by mistake. Its refill would copy the deleted keys. */
+export function dropAtWrongStoreIsRejected(): Promise<void> {
+  return onDatabases(THREE_REGIONS, ['us-1'], async (cluster) => {
+    await restoreDeletedRows(cluster);
+    await rejects(cluster.node('us-1').service.refills.dropRestored('eu-1', optionsOf()), /eu-1 has no key that all/);
+    await dropRestoredAtUs(cluster);
+    await expectToday(cluster);
+  });
+}
+
 /** With the same evidence, the operator decides that the keys were lost. */
 export function disputedRowsAreCopied(): Promise<void> {
   return onDatabases({ us: 1, eu: 1 }, ['us-1'], async (cluster) => {

@@ -284,7 +284,7 @@ export function onlyStoreKeepsItsRows(): Promise<void> {
   });
 }
 
-/** A refill leaves the only replica of a namespace as it finds it. */
+/** A refill leaves the only replica of a namespace as it finds it, and reports that its later writes may be lost. */
 export function refillKeepsOnlyReplica(): Promise<void> {
   return onDatabases(THREE_REGIONS, ['us-1'], async (cluster) => {
     await cluster.node('eu-1').service.namespaces.put('local', { placement: { us: 1 } }, optionsOf());
@@ -294,7 +294,12 @@ export function refillKeepsOnlyReplica(): Promise<void> {
     await writeToday(cluster);
     databaseOf(cluster, 'us-1').replaceRecords(dump);
     await cluster.settle();
-    deepStrictEqual(await checkAlarmsClear(cluster.simulated), REFILL_US);
+    await refill(cluster, 'eu-1', 'us-1');
+    await cluster.time.sleep(COMPARED_MS);
+    const { namespaces } = await cluster.node('eu-1').service.layout.acceptLoss(optionsOf());
+    deepStrictEqual(namespaces, ['local']);
+    await cluster.time.sleep(COMPARED_MS);
+    deepStrictEqual(await checkAlarmsClear(cluster.simulated), []);
     deepStrictEqual(await cluster.get('eu-1', 'k', { in: 'local' }), ['one']);
   });
 }

@@ -47,9 +47,15 @@ function isProgrammingError(error: unknown): boolean {
   return error instanceof TypeError || error instanceof RangeError || error instanceof SyntaxError;
 }
 
+/** An upsert's error if its table lacks the unique index. `pg_restore --table` does not restore indexes. */
+const NO_MATCHING_CONSTRAINT = '42P10';
+const MISSING_KEY_REASON =
+  'a table has lost its primary key, as after "pg_restore --clean --table"; restore its indexes with "pg_restore --section=post-data"';
+
 function serverFailure({ code = '', message }: DatabaseError): PostgresFailure {
   const isRedacted = REDACTED_CLASSES.has(code.slice(0, 2));
-  const text = isRedacted ? `SQLSTATE ${code}` : `${oneLine(message)} (SQLSTATE ${code})`;
+  const cause = code === NO_MATCHING_CONSTRAINT ? MISSING_KEY_REASON : oneLine(message);
+  const text = isRedacted ? `SQLSTATE ${code}` : `${cause} (SQLSTATE ${code})`;
   return new PostgresFailure(classifySqlState(code), text, code, true);
 }
 

@@ -1,5 +1,6 @@
 import type { StoreId } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
+import { MISMATCH_METADATA } from '../../ports/store.ts';
 import type { CommitChanges } from '../commit-batch.ts';
 import { doMarkersDiffer, nextMarker, TRANSACTIONS_PER_MARKER } from './records-marker.ts';
 import type { SharedState } from './shared-database.ts';
@@ -23,9 +24,11 @@ it.each([
   ['enough transactions', 'us.b 7', 'us.b 7', TRANSACTIONS_PER_MARKER, 0, 'us.b new'],
   ['a new id', 'us.a 7', 'us.a 7', 1, 0, 'us.b new'],
   ['an upgrade from 0.10.0', null, null, 1, 0, 'us.b new'],
-  ['a mismatch', 'us.b 7', null, 1, 0, 'us.b new'],
-])('the marker after %s', (_case, inState, inRecords, version, removals, expected) => {
-  const after = { id: ID, version, transaction: 'new' } as SharedState;
+  ['the end of a mismatch', 'us.a 7', null, 1, 0, 'us.b new'],
+  ['a mismatch', 'us.b 7', null, 1, 0, undefined],
+])('the marker after %s', (what, inState, inRecords, version, removals, expected) => {
+  const notes = new Map(what === 'a mismatch' ? [[MISMATCH_METADATA, ID]] : []) as SharedState['notes'];
+  const after = { id: ID, version, transaction: 'new', notes } as SharedState;
   const changes = { removed: { length: removals } } as CommitChanges;
   expect(nextMarker({ inState, inRecords }, after, changes)).toBe(expected);
 });

@@ -31,9 +31,11 @@ export function doMarkersDiffer(id: StoreId, { inState, inRecords }: Markers): b
 
 /**
  * The marker that the transaction `after` must write to both places, if any. It advances with each removal, because an
- * older table would bring the removed rows back.
+ * older table would bring the removed rows back. None is written during a mismatch, because its row would make an
+ * operator's restore into the emptied table fail with a duplicate key.
  */
 export function nextMarker(found: Markers, after: SharedState, { removed }: CommitChanges): string | undefined {
+  if (after.notes.get(MISMATCH_METADATA) === after.id) return undefined;
   const isDue = removed.length > 0 || after.version % TRANSACTIONS_PER_MARKER === 0;
   const isValid = isMarkerOf(after.id, found.inState) && found.inState === found.inRecords;
   return isDue || !isValid ? `${after.id} ${after.transaction}` : undefined;

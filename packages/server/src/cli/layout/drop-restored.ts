@@ -21,7 +21,9 @@ export async function dropRestored(store: string, flags: DropFlags, dependencies
   const client = clientOf(flags, dependencies);
   const preview = await previewWholeStore(client, store);
   const findings = describe(preview);
-  if (flags.dryRun) return printOutcome(`${findings} Nothing was changed.`, preview, flags, dependencies);
+  // With nothing to erase, this is probably the store that lacks the keys, and its refill would copy them.
+  if (flags.dryRun || preview.erased === 0)
+    return printOutcome(`${findings} Nothing was changed.`, preview, flags, dependencies);
   const question = `${findings} Erase them, and refill ${store}? If they were lost rather than deleted, this erases their last copy.`;
   await confirm(question, flags, dependencies, { fields: preview });
   await client.dropRestored(store);

@@ -183,6 +183,11 @@ describe('layout keep-rows', () => {
 describe('layout drop-restored', () => {
   const drops = () => node.requests.filter(({ path }) => path.endsWith('/admin/drop-restored'));
 
+  it('changes nothing if the store has no key to erase', async () => {
+    const { code, out } = await meridian(['layout', 'drop-restored', 'us-east-2', '--yes']);
+    expect([code, out, drops()]).toEqual([0, expect.stringMatching(/has 0 keys .* Nothing was changed/), []]);
+  });
+
   it('adds up the parts of the preview, and erases only after a confirmation', async () => {
     node.simulated.service.refills.previewDrop = async (store, cursor) => ({
       store: store as StoreName,

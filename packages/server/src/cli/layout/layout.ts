@@ -95,7 +95,7 @@ export async function retire(store: string, flags: ConfirmedFlags, dependencies:
 
 /** Makes a store bootstrap again: it copies its keys from the other replicas, without deleting its data first. */
 export async function refill(store: string, flags: ConfirmedFlags, dependencies: Dependencies): Promise<void> {
-  const question = `Refill the store ${store} by copying its keys from the other replicas? Until the copy is complete, quorum and strong requests fail for those of its keys that have fewer than three replicas.`;
+  const question = `Refill the store ${store} by copying its keys from the other replicas? Until the copy is complete, quorum and strong requests fail for those of its keys that have fewer than three replicas. Keys without another replica can only be restored from a backup.`;
   const client = clientOf(flags, dependencies);
   // With `--yes`, the node validates the name, so the command needs no permission to read the layout.
   if (!flags.yes) ensureStoreIn(await client.layout(), store);
@@ -111,7 +111,8 @@ export async function keepRows(store: string, flags: ConfirmedFlags, dependencie
   if (!flags.yes) ensureStoreIn(await client.layout(), store);
   await confirm(question, flags, dependencies);
   const started = await client.keepRows(store);
-  await printOutcome(`The store ${store} uses its rows again. Check "meridian status".`, started, flags, dependencies);
+  const line = `The store ${store} uses its rows again. Restart its nodes now, so that they reread the namespaces. Then check "meridian status".`;
+  await printOutcome(line, started, flags, dependencies);
 }
 
 function ensureStoreIn({ regions }: LayoutInfo, store: string): void {

@@ -141,7 +141,7 @@ function dropRestoredRoute(app: App, http: HttpContext): void {
       summary: 'Erase the deleted keys of a store that got old rows back',
       description:
         'Refills the store, and erases the keys that all other replicas lack. Stores that only this store has reported ' +
-        'as incomplete stop being so. All other stores must be serving.',
+        'as incomplete stop being so. All other stores must be serving. Check the preview first: a store without such keys is rejected only if it is small.',
       querystring: NoQuery,
       headers: OptionsHeaders,
       body: RefillRequest,

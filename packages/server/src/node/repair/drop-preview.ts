@@ -59,6 +59,12 @@ export class DropPreviews {
     return { store, erased, kept, samples: samples.map(sampleKeyOf), cursor: next };
   }
 
+  /** Whether this store certainly has nothing to erase. `false` if it is too large to be checked in one request. */
+  async findsNothing(options: RequestOptions): Promise<boolean> {
+    const [erased, _kept, _samples, next] = await this.previewHere('' as RecordKey, options);
+    return erased === 0 && next === null;
+  }
+
   async #previewAt(store: StoreName, from: RecordKey, options: RequestOptions): Promise<ReportedDropPreview> {
     const peer = liveNodeOf(this.#context, store);
     const request = { fields: [[EXTRA.previewsDropFrom, from]] as const, result: dropPreviewResult };
@@ -131,6 +137,8 @@ export class DropPreviews {
         options,
       )
       .catch((error: unknown) => {
+        if (error instanceof MeridianError && error.code === 'STORE_UNAVAILABLE')
+          throw conflict(`The store ${name} cannot be read. Resolve that first: see "meridian status".`);
         throw error instanceof CallFailed ? conflict(`${peer.node} did not respond. Try again.`) : error;
       });
     if (claims.size === 0)

@@ -87,10 +87,12 @@ async function recordLastCopyLost(context: Dependencies): Promise<void> {
     .otherStores()
     .flatMap(([name]) => (catalog.layout.isRetiredAndAway(name) && !peers.isStoreLive(name) ? name : []));
   const suspects = [...emptyStores(context), ...incomplete, ...retired];
+  // A refill that trusts none of the store's rows follows a table that was emptied or restored as a whole.
+  const isEveryRowSuspect = bootstrap.refillStartSequence === 0;
   const lost = namespacesWhere(context, (replicas) => {
     const names = replicas.map(({ store }) => store);
     return (
-      names.length > 1 &&
+      (names.length > 1 || isEveryRowSuspect) &&
       names.some((name) => incomplete.includes(name)) &&
       names.every((name) => suspects.includes(name))
     );

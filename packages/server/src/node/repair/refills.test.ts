@@ -54,7 +54,7 @@ function refillsWith(situation: Situation) {
     store,
   };
   return {
-    refills: new Refills(context as never, { takeNewIdForRefill, takeNewIdForOldRows: vi.fn() }, stub({})),
+    refills: new Refills(context as never, { takeNewIdForRefill, takeNewIdForOldRows: vi.fn() }, stub({}), stub({})),
     takeNewIdForRefill: takeNewIdForRefill,
     asked,
     given,

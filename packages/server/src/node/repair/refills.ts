@@ -9,6 +9,7 @@ import type { ClusterView, NodeContext } from '../store/context.ts';
 import type { StoreIdentity } from '../store/identity/identity.ts';
 import { rethrowAsMeridianError } from '../store/store-errors.ts';
 import type { Disputes } from './disputes.ts';
+import type { DropPreviews } from './drop-preview.ts';
 import { conflict, liveNodeOf, sendRequest, withHalfTimeout } from './store-requests.ts';
 
 type Dependencies = ClusterView &
@@ -27,12 +28,19 @@ export class Refills {
   readonly #context: Dependencies;
   readonly #identity: RefillIdentity;
   readonly #disputes: Pick<Disputes, 'clearOwnAccusations'>;
+  readonly #previews: Pick<DropPreviews, 'findsNothing'>;
   #starting: Promise<void> | undefined;
 
-  constructor(context: Dependencies, identity: RefillIdentity, disputes: Pick<Disputes, 'clearOwnAccusations'>) {
+  constructor(
+    context: Dependencies,
+    identity: RefillIdentity,
+    disputes: Pick<Disputes, 'clearOwnAccusations'>,
+    previews: Pick<DropPreviews, 'findsNothing'>,
+  ) {
     this.#context = context;
     this.#identity = identity;
     this.#disputes = disputes;
+    this.#previews = previews;
   }
 
   start(store: string, options: RequestOptions): Promise<StartedRefill> {
@@ -106,6 +114,11 @@ export class Refills {
     await this.#startOnce(async () => {
       this.#ensureOtherStore();
       await this.#ensureOthersVote(withHalfTimeout(options));
+      // At the store that lacks the disputed keys, the refill would copy them, and so revive them if they were deleted.
+      if (!status.hasMismatch && (await this.#previews.findsNothing(withHalfTimeout(options))))
+        throw conflict(
+          `The store ${self.store} has no key that all other replicas lack, so nothing was changed. "meridian status" names the store that has such keys.`,
+        );
       // This comes first, because the refill removes no key for its absence from an incomplete store. If the refill
       // then fails to start, the next comparison renews the accusations.
       await this.#disputes.clearOwnAccusations(options);
