@@ -40,7 +40,7 @@ export const LOST_ROW_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'bootstrap-trusts-own-claims': {
     rule: 'a bootstrap takes back writes that the store claims but lacks',
-    edits: [{ file: `${NODE}/store/rows/merge-rows.ts`, find: 'isCopying && !local', replacement: 'false' }],
+    edits: [{ file: `${NODE}/store/rows/merge-rows.ts`, find: ' || isCopying ?', replacement: ' ?' }],
     foundBy: scenario('lost-rows', 'olderCopyLacksRows'),
   },
   'lost-row-taken-for-removed': {

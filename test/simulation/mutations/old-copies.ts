@@ -9,6 +9,13 @@ export const OLD_COPY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [{ file: `${NODE}/kv/listing/local-pages.ts`, find: ' && catalog.isReplicaHere(key)', replacement: '' }],
     foundBy: seeds('cluster-changes'),
   },
+  'bootstrap-trusts-claims-for-old-rows': {
+    rule: 'a bootstrap drops no newer value of a key that the store has, whatever it claims',
+    edits: [
+      { file: `${NODE}/store/rows/merge-rows.ts`, find: ' || isCopying ?', replacement: ' || (isCopying && !local) ?' },
+    ],
+    foundBy: scenario('last-copies', 'snapshotFromBeforeOfflineChange'),
+  },
   'old-copies-kept': {
     rule: 'a store erases its old copies without an online change',
     edits: [

@@ -143,3 +143,33 @@ export function removedStoreReturnsWithUnreplicatedWrites(): Promise<void> {
     await operator.changeOffline({ add: 'us-2', disk });
   });
 }
+
+/**
+ * us-1 has handed its newer values over to us-2, and erased them. The rolled-back store reads us-1 first, and so claims
+ * writes that it has yet to get from the others.
+ */
+async function rollBackAfterHandover(operator: Operator, handOver: () => Promise<void>): Promise<void> {
+  const { cluster } = operator;
+  const snapshot = cluster.disk('eu-1').copy();
+  await operator.application.put(GONE, 'us-1');
+  await operator.wait(1_000);
+  await handOver();
+  await operator.wait(CHANGE_MS);
+  cluster.passes = (from, to, message) => from === 'us-1' || withoutStreamsTo('eu-1')(from, to, message);
+  const restarted = operator.restart('eu-1', snapshot);
+  await operator.wait(3_000);
+  cluster.passes = () => true;
+  await restarted;
+}
+
+export function snapshotFromBeforeOfflineChange(): Promise<void> {
+  return afterHistory({ us: 1, eu: 1, ap: 1 }, { us: 1, eu: 1, ap: 1 }, (operator) =>
+    rollBackAfterHandover(operator, () => operator.changeOffline({ add: 'us-2' })),
+  );
+}
+
+export function snapshotFromBeforeOnlineChange(): Promise<void> {
+  return afterHistory({ us: 1, eu: 1, ap: 1 }, { us: 1, eu: 1, ap: 1 }, (operator) =>
+    rollBackAfterHandover(operator, () => operator.changeOnline({ add: 'us-2' })),
+  );
+}

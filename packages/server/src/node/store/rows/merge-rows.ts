@@ -61,8 +61,9 @@ interface MergedRow {
 /** Tells whether a key without a local record may have been deleted and garbage-collected here, or is missing. */
 export interface MissingRecordRules {
   /**
-   * Whether a bootstrap is running and has not reached its last step. A key without a local record is then merged
-   * without claims. The last step removes the keys that turn out to be deleted.
+   * Whether a bootstrap is running and has not reached its last step. Every key is then merged without claims: a peer
+   * that was read to its end may have handed some of its writes over to another store. The last step removes the keys
+   * that turn out to be deleted.
    */
   isBootstrapCopying(): boolean;
   /** A version vector that covers all writes of the key that this store may have garbage-collected. */
@@ -128,7 +129,7 @@ export function mergeRows(
       missingOwnSequence = Math.max(missingOwnSequence ?? 0, ownSequence) as Sequence;
     const storedBytes = view.record(at);
     const local = mergedByKey.get(row.key)?.record ?? (storedBytes && decodeRecord(storedBytes));
-    const claims = isArriving(row.key) || (isCopying && !local) ? EMPTY_VECTOR : applied;
+    const claims = isArriving(row.key) || isCopying ? EMPTY_VECTOR : applied;
     let outcome = mergeRecords(local, incoming, claims);
     if (!outcome.changed) return;
     if (!local && !outcome.equalsIncoming && claims === applied) {
