@@ -26,8 +26,8 @@ const NOTICED_MS = 5_000;
 /** Time for a store that has started to find out that it must bootstrap, and for the last writes to replicate. */
 const QUIET_MS = 4_000;
 
-/** A replica that has missed a strong write gets it within this time. */
-const REPLICATED_MS = 8_000;
+/** A replica that has missed a strong write learns of it within 6 s. If its floor is higher, it then reads the key within 5 s. */
+const REPLICATED_MS = 12_000;
 
 /** The edit of a cluster file. */
 export interface Edit {
