@@ -7,6 +7,7 @@ interface Asked {
   readonly method: string;
   readonly path: string;
   readonly headers: Headers;
+  readonly signal: AbortSignal | null | undefined;
 }
 
 /** How a fake node responds to a request. */
@@ -41,6 +42,7 @@ const fakeFetch: typeof fetch = (input, init = {}) => {
     method: init.method ?? 'GET',
     path: url.pathname,
     headers: new Headers(init.headers),
+    signal: init.signal,
   };
   asked.push(one);
   return new Promise((resolve, reject) => {
@@ -492,6 +494,33 @@ describe('a planned restart', () => {
       expect(await readFor(1_500, one)).toBe(distanceMs);
       expect(one.endpoint).toBe('http://a');
     }
+  });
+
+  it('brings a client back although a new connection to its node takes longer than a call elsewhere', async () => {
+    nodes = { a: afterMs(8), b: afterMs(8), c: gone };
+    const one = client();
+    await readFor(1_000, one);
+    nodes.a = gone;
+    await readFor(2_000, one);
+    // An aborted request loses its connection.
+    let isConnected = false;
+    nodes.a = async (request) => {
+      const response = await afterMs(isConnected ? 8 : 40)(request);
+      isConnected = !request.signal?.aborted;
+      return response;
+    };
+    await readFor(2_500, one);
+    expect(one.endpoint).toBe('http://a');
+  });
+
+  it('does not bring a client back to a node that has become slow', async () => {
+    const one = client();
+    await one.get('k');
+    nodes.a = gone;
+    await readFor(2_000, one);
+    nodes.a = afterMs(50);
+    await readFor(5_000, one);
+    expect(one.endpoint).toBe('http://b');
   });
 
   it('brings a client back after a crash without a drain', async () => {

@@ -214,13 +214,11 @@ export class Endpoints implements Sender {
 
   #onPreferredResponded(node: HttpConnection, response: HttpAnswer, sentAtMs: number): void {
     const elapsedMs = performance.now() - sentAtMs;
+    if (response.status < 500) this.#home.onResponse(node, elapsedMs);
     if (response.status >= 500) this.#compareSoon();
     // A draining node still serves, so no request needs to wait for the comparison.
     else if (isDraining(response)) this.#compareInBackground();
-    else {
-      this.#home.onResponse(node, elapsedMs);
-      if (elapsedMs <= NEAR_MS) this.#nextComparisonAtMs = sentAtMs + COMPARE_EVERY_MS;
-    }
+    else if (elapsedMs <= NEAR_MS) this.#nextComparisonAtMs = sentAtMs + COMPARE_EVERY_MS;
   }
 
   #onFailedOver({ node, answer: response, wasFirstUnreachable }: Served): void {

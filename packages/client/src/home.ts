@@ -1,7 +1,6 @@
 // Brings a client with several endpoints back to its *home*: the nearest node that it has used. Otherwise a client
 // would stay in a distant region after its node's restart, and a rolling restart would leave the last node without clients.
 
-import { Attempts } from './attempts.ts';
 import type { HttpConnection, HttpRequest } from './connection.ts';
 import { SLOW_MS } from './internal/retry-policy.ts';
 
@@ -64,14 +63,25 @@ export class Home {
   }
 
   async #probe(home: HttpConnection, preferred: HttpConnection, absence: Absence): Promise<void> {
-    // The two nodes race, so the client does not return to a home that has become slower.
-    const pace = { timeoutMs: SLOW_MS, patienceMs: NEAR_MS };
-    const served = await new Attempts([home, preferred], READINESS_PROBE, pace).run().catch(() => undefined);
+    // The nodes do not race. The home would lose for its new connection, which the race's end would close again.
+    const homeMs = await timeUntilReady(home);
+    const isNear =
+      homeMs !== undefined &&
+      (homeMs <= this.#fastestMs + NEAR_MS || homeMs <= ((await timeUntilReady(preferred)) ?? SLOW_MS) + NEAR_MS);
     if (absence !== this.#absence || home !== this.#node) return;
     // A home that failed a call although it is ready may be cut off from a quorum. Returning at once would fail more.
     const retryAtMs = absence.sinceMs + PROBE_RARELY_MS;
-    if (served?.node !== home || served.answer.status >= 500) absence.wasUnready = true;
+    if (!isNear) absence.wasUnready = true;
     else if (absence.wasUnready || performance.now() >= retryAtMs) this.#prefer(home);
     else absence.nextProbeAtMs = retryAtMs;
   }
+}
+
+/** The response time of a readiness probe, or `undefined` if the node is not ready or is slow. */
+async function timeUntilReady(node: HttpConnection): Promise<number | undefined> {
+  const [end, startedMs] = [new AbortController(), performance.now()];
+  const timer = setTimeout(() => end.abort(), SLOW_MS);
+  const response = await node.send({ ...READINESS_PROBE, signal: end.signal }).catch(() => undefined);
+  clearTimeout(timer);
+  return response && response.status < 500 ? performance.now() - startedMs : undefined;
 }
