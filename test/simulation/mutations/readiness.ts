@@ -14,6 +14,16 @@ export const READINESS_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('readiness', 'nodeLosesAllPeersAndComesBack'),
   },
+  'ready-before-peers-connect': {
+    rule: 'a rollout does not stop the next node before the restarted one has its peers',
+    edits: [{ file: 'packages/core/src/cluster/node-status.ts', find: ' && !facts.isAwaitingPeers', replacement: '' }],
+    foundBy: scenario('stale-addresses', 'rolloutKeepsStrongWrites'),
+  },
+  'awaits-peers-forever': {
+    rule: 'a peer that never connects holds up a rollout for a minute at most',
+    edits: [{ file: `${NODE}/store/health/live-facts.ts`, find: '< PEER_WAIT_MS_MAX', replacement: '< Infinity' }],
+    foundBy: scenario('stale-addresses', 'waitForPeersEnds'),
+  },
   'yields-to-dead-nodes': {
     rule: 'a region that is cut off as a whole stays ready',
     edits: [{ file: `${NODE}/cluster/cut-off.ts`, find: '!hadGoneBefore(peers, peer)', replacement: 'true' }],

@@ -60,6 +60,8 @@ export class SimulatedNetwork {
   bulkDelayMs = 0;
   /** The messages of the bulk lane. Tests that put their own function in place of `send` need not pass the lane on. */
   readonly inBulkLane = new WeakSet<Message>();
+  /** Nodes whose names resolve to an old address. They reach their peers, but those that dial them get no connection. */
+  readonly staleAddresses = new Set<NodeName>();
   delivered = 0;
 
   constructor(
@@ -95,13 +97,26 @@ export class SimulatedNetwork {
 
   attach(transport: SimulatedTransport): void {
     this.#endpoints.set(transport.node, transport);
-    for (const other of this.#endpoints.keys()) if (other !== transport.node) this.#connectSoon(transport.node, other);
+    for (const other of this.#endpoints.keys()) {
+      if (other === transport.node) continue;
+      if (!this.#isCut(transport.node, other) && !this.#isCut(other, transport.node)) transport.awaitedPeers.add(other);
+      this.#connectSoon(transport.node, other);
+    }
+  }
+
+  /** The two nodes have connected, or a dial between them would fail. */
+  #stopAwaiting(left: NodeName, right: NodeName): void {
+    this.#endpoints.get(left)?.awaitedPeers.delete(right);
+    this.#endpoints.get(right)?.awaitedPeers.delete(left);
   }
 
   detach(transport: SimulatedTransport, reason: string): void {
     if (this.#endpoints.get(transport.node) !== transport) return;
     this.#endpoints.delete(transport.node);
-    for (const other of this.#endpoints.keys()) this.#disconnect(transport.node, other, reason);
+    for (const other of this.#endpoints.keys()) {
+      this.#stopAwaiting(transport.node, other);
+      this.#disconnect(transport.node, other, reason);
+    }
   }
 
   /** Like `detach`, after all sent messages have arrived. */
@@ -116,6 +131,7 @@ export class SimulatedNetwork {
   /** Cuts one direction. Call it for both to separate two nodes. */
   cut(from: NodeName, to: NodeName): void {
     this.#direction(from, to).isCut = true;
+    this.#stopAwaiting(from, to);
     this.#time.at(this.#random.between(0, NOTICE_MS_MAX), () => {
       if (this.#isCut(from, to)) this.#disconnect(from, to, 'no answer');
     });
@@ -148,6 +164,9 @@ export class SimulatedNetwork {
     const b = this.#endpoints.get(right);
     if (!a || !b || this.link(left, right).isUp) return;
     if (this.#isCut(left, right) || this.#isCut(right, left)) return;
+    // The node with the smaller name dials.
+    if (this.staleAddresses.has(left < right ? right : left)) return;
+    this.#stopAwaiting(left, right);
     const version = Math.min(a.newestVersion, b.newestVersion);
     if (version < Math.max(a.oldestVersion, b.oldestVersion)) return;
     this.#direction(left, right).link = new Link();
@@ -234,6 +253,8 @@ export class SimulatedTransport implements Transport {
   readonly node: NodeName;
   readonly #network: SimulatedNetwork;
   readonly #whenAwake: (fire: () => void) => void;
+  /** The peers that were reachable at this process's start, and have yet to connect. */
+  readonly awaitedPeers = new Set<NodeName>();
   handler: TransportHandler | undefined;
   /** The newest protocol version that the node supports. */
   newestVersion = PROTOCOL_VERSION;
@@ -285,6 +306,10 @@ export class SimulatedTransport implements Transport {
 
   isUp(node: NodeName): boolean {
     return this.#network.link(this.node, node).isUp;
+  }
+
+  isAwaitingPeers(): boolean {
+    return this.awaitedPeers.size > 0;
   }
 
   /** To a node, a detour is a new connection with a longer delay. Other faults make those. */

@@ -4,7 +4,13 @@ import { createNodeStatus, describeNodeState, type NodeFacts, type NodeStatus } 
 
 type Flag = Exclude<keyof NodeFacts, 'store' | 'lastWrite'>;
 /** Each flag doubles the time of the exhaustive test. These affect only readiness, and have simulator scenarios. */
-const UNVARIED: readonly Flag[] = ['isDeparting', 'isRefillStarting', 'isReplacingOldData', 'hasReadyPeerStore'];
+const UNVARIED: readonly Flag[] = [
+  'isAwaitingPeers',
+  'isDeparting',
+  'isRefillStarting',
+  'isReplacingOldData',
+  'hasReadyPeerStore',
+];
 export const FLAGS = (Object.keys(WELL) as Flag[]).filter(
   (name) => typeof WELL[name] === 'boolean' && !UNVARIED.includes(name),
 );

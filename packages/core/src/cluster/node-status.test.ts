@@ -34,6 +34,7 @@ it.each<[string, Partial<NodeFacts>, boolean]>([
   ['it is well, like its peers', { hasReadyPeerStore: true }, true],
   ['it is draining', { isDraining: true }, false],
   ['it is departing', { isDeparting: true }, false],
+  ['a running peer has yet to connect', { isAwaitingPeers: true }, false],
   ['it is still copying data', { isCopyingData: true }, false],
   ['it is incomplete, and another store is ready', INCOMPLETE, false],
   ['it is incomplete, and no other store is ready', { isIncomplete: true }, true],

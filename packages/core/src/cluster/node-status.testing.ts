@@ -6,6 +6,7 @@ export const WELL: NodeFacts = {
   isDraining: false,
   isDeparting: false,
   hasMetPeer: true,
+  isAwaitingPeers: false,
   isOfOtherCluster: false,
   hasLeft: false,
   isFenced: false,

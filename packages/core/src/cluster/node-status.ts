@@ -20,6 +20,11 @@ export interface NodeFacts {
   /** The node has completed a handshake with a peer since it started. */
   readonly hasMetPeer: boolean;
   /**
+   * The node has started recently, and a peer has neither connected, nor turned out to be unreachable or to reject it.
+   * Only one node of each pair dials, and that node may still resolve this node's name to an old address.
+   */
+  readonly isAwaitingPeers: boolean;
+  /**
    * The node's store belongs to a different cluster than its peers' stores, or has another cluster name
    * recorded and no peer has confirmed a rename.
    */
@@ -442,12 +447,13 @@ class NodeStatus {
    * the next machine, which may have the only copy of what this store lacks. A refill keeps the store's existing data,
    * so a running refill does not delay the replacement. Kubernetes also routes requests by this check. So that clients
    * always have a node, a store that has lost rows or has old data fails the check only if another store passes it.
+   * A node that still awaits its peers fails too: it counts toward none of their majorities, so the next one must not stop.
    */
   get isReadyWithData(): boolean {
     const facts = this.#facts;
     const awaitsRefill = facts.isIncomplete && facts.isBootstrapped && facts.hasReadyPeerStore;
     const awaitsNewData = facts.isReplacingOldData && facts.hasReadyPeerStore;
-    return this.isReady && !facts.isCopyingData && !awaitsRefill && !awaitsNewData;
+    return this.isReady && !facts.isAwaitingPeers && !facts.isCopyingData && !awaitsRefill && !awaitsNewData;
   }
 
   /** The states to report to operators. States in which the node is not ready come first. */

@@ -94,6 +94,11 @@ export interface Transport {
    */
   isFailing?(node: NodeName): boolean;
   /**
+   * Whether a peer that was known at `start` is still expected to connect: it has not been up, and no dial has shown
+   * that it is unreachable or rejects this node. Once false after `start`, it stays false.
+   */
+  isAwaitingPeers?(): boolean;
+  /**
    * Connects to these nodes from now on, and to no others. This node may be among them, and is ignored. A node that is
    * moving to another address may be listed with both addresses, which are tried in turn. An open connection is kept,
    * whatever its address.

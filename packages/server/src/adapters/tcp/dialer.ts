@@ -25,6 +25,8 @@ export class Dialer {
   readonly isPassive: boolean;
   /** Tried in rotation until an address reaches the peer. The first address is tried next. */
   addresses: readonly TcpPeer[];
+  /** Whether the peer was known at startup, and has not yet connected, failed a dial or rejected this node. */
+  isAwaited = false;
   failures = 0;
   connection: PeerConnection | undefined;
   /** When the latest connection was authenticated. `undefined` if its handshake has not succeeded. */

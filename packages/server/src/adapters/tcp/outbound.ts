@@ -63,7 +63,10 @@ export class Outbound {
   start(): void {
     this.#isListening = true;
     this.#failover.start();
-    for (const dialer of this.#dialers.values()) this.#startDialing(dialer);
+    for (const dialer of this.#dialers.values()) {
+      dialer.isAwaited = !this.#context.liveLinks.has(dialer.node);
+      this.#startDialing(dialer);
+    }
   }
 
   stop(): void {
@@ -96,6 +99,7 @@ export class Outbound {
     const dialer = this.#dialers.get(peer);
     if (!dialer) return;
     if (!dialer.isPassive) dialer.authenticatedAtMs = this.#context.clock.monotonicMs();
+    dialer.isAwaited = false;
     dialer.duplicateNameSinceMs = undefined;
     this.#recordRejection(dialer, undefined);
     dialer.loggedReasons.clear();

@@ -580,6 +580,39 @@ describe('the tcp transport', () => {
       expect([b.rejections, a.log.warnings(), b.log.warnings()]).toEqual([[], [], []]);
     });
 
+    describe('awaits a peer after its start', () => {
+      it('while that peer accepts it but dials an old address, and not again once it has connected', async () => {
+        const a = await start(A, { peers: [{ node: B, host: '127.0.0.1', port: await freeBasePort(1) }] });
+        const b = await startRejected(B);
+        await until(() => a.transport.metrics().rejected['wrong-direction'] >= 3);
+        expect(b.transport.isAwaitingPeers?.()).toBe(true);
+        a.transport.setNodes([at(A), at(B)]);
+        await until(() => b.transport.isUp(A));
+        expect(b.transport.isAwaitingPeers?.()).toBe(false);
+        a.transport.setNodes([]);
+        await until(() => !b.transport.isUp(A));
+        expect(b.transport.isAwaitingPeers?.()).toBe(false);
+      });
+
+      it.each([A, B])('at %s, only until a dial fails', async (name) => {
+        const { transport } = await startRejected(name);
+        await expect.poll(() => transport.isAwaitingPeers?.()).toBe(false);
+      });
+
+      it('only until that peer rejects it', async () => {
+        await start(A, { secret: 'another secret' });
+        const { transport, rejections } = await startRejected(B);
+        await until(() => rejections.length > 0);
+        expect(transport.isAwaitingPeers?.()).toBe(false);
+      });
+
+      it('but not one that joins later', async () => {
+        const { transport } = await start(B, { peers: [] });
+        transport.setNodes([at(A), at(B)]);
+        expect(transport.isAwaitingPeers?.()).toBe(false);
+      });
+    });
+
     it('tells a copy of a connected node that it is one, although no peer would connect to it', async () => {
       const a = await start(A, { limits: { handshakeMs: 1_000 } });
       await start(B);

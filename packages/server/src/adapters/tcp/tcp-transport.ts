@@ -203,6 +203,10 @@ class TcpNode implements TcpTransport {
     return this.#outbound.isRouteFailing(node);
   }
 
+  isAwaitingPeers(): boolean {
+    return [...this.#outbound.dialers.values()].some(({ isAwaited }) => isAwaited);
+  }
+
   /** Disconnects the peers that use an older protocol version, and rejects them from now on. */
   requireVersion(version: number): void {
     this.#oldestVersion = Math.max(this.#oldestVersion, version);
@@ -357,6 +361,8 @@ class TcpNode implements TcpTransport {
         `peer cannot be reached: ${reason}`,
       );
     }
+    // After `wrong-direction`, the peer is running and accepts this node, so its own dial is still to come.
+    if (dialer && peerFault !== 'wrong-direction') dialer.isAwaited = false;
     if (dialer) this.#outbound.onClosed(dialer, reason, rejection);
     if (!wasUp) return;
     this.#outbound.onDown(peer);

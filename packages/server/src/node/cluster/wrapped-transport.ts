@@ -14,6 +14,10 @@ export abstract class WrappedTransport implements Transport {
   abstract send(to: NodeName, message: Message, lane?: Lane): boolean;
   abstract isUp(node: NodeName): boolean;
 
+  isAwaitingPeers(): boolean {
+    return this.inner.isAwaitingPeers?.() ?? false;
+  }
+
   isFailing(node: NodeName): boolean {
     return this.inner.isFailing?.(node) ?? false;
   }

@@ -144,6 +144,11 @@ export class Links {
     return this.#dependencies.transport.isUp(node);
   }
 
+  /** Whether a peer that may be running has yet to connect for the first time since this node started. */
+  get isAwaitingPeers(): boolean {
+    return this.#dependencies.transport.isAwaitingPeers?.() ?? false;
+  }
+
   /** The bytes queued on this node for the link to the peer: of one flow, or of all flows. */
   queuedBytes(node: NodeName, flow?: Flow): number {
     const sender = this.#bulk.get(node)?.sender;

@@ -11,6 +11,7 @@ type Sources = Pick<
   | 'emptyStart'
   | 'incompleteStores'
   | 'lifecycle'
+  | 'links'
   | 'localStore'
   | 'losses'
   | 'lostKeys'
@@ -29,6 +30,11 @@ type Sources = Pick<
 
 /** If the store's bootstrap is still running this long after the start, the node reports that it is ready anyway. */
 const BOOTSTRAP_WAIT_MS_MAX = 5_000;
+/**
+ * How long after its start a node waits for running peers to connect. Twice the 30 s for which the DNS of Kubernetes may
+ * give them its old address. Without a limit, a one-way firewall rule would block a rollout forever.
+ */
+const PEER_WAIT_MS_MAX = 60_000;
 
 /**
  * Supplies the facts from which `packages/core/src/cluster/node-status.ts` decides whether this node may read, write,
@@ -59,6 +65,14 @@ export class LiveFacts implements NodeFacts {
   /** At least one peer has sent its handshake (*hello*) since this node started. */
   get hasMetPeer(): boolean {
     return this.#from.peers.hasAnyHello;
+  }
+
+  get isAwaitingPeers(): boolean {
+    const { clock, lifecycle, links } = this.#from;
+    // Loading a large store can take longer than the whole wait, so the wait begins when the node listens.
+    return (
+      clock.monotonicMs() - (lifecycle.startedAtMs ?? this.#startedAtMs) < PEER_WAIT_MS_MAX && links.isAwaitingPeers
+    );
   }
 
   /** This node's store may belong to another cluster, so the node must reject requests. */
