@@ -43,6 +43,8 @@ const NEVER_SENT = new Set([
 const NOT_TLS = new Set(['ERR_SSL_WRONG_VERSION_NUMBER', 'ERR_SSL_PACKET_LENGTH_TOO_LONG']);
 const NOT_TRUSTED =
   "the server's certificate is from an authority that is not trusted. Pass its CA certificate with `ca` or --ca-file";
+/** The issuer is either unknown, or an intermediate that the server does not send. */
+const BROKEN_CHAIN = `${NOT_TRUSTED}. Add the root there, and the issuing intermediate to the server's certificate file`;
 const REASONS: Readonly<Record<string, string>> = {
   [BLOCKED_PORT]: '`fetch` blocks this port',
   [BUN_REFUSED]: 'nothing listens there',
@@ -57,9 +59,10 @@ const REASONS: Readonly<Record<string, string>> = {
   CERT_NOT_YET_VALID: "the server's certificate is not valid yet. Check this machine's clock",
   DEPTH_ZERO_SELF_SIGNED_CERT: NOT_TRUSTED,
   SELF_SIGNED_CERT_IN_CHAIN: NOT_TRUSTED,
-  UNABLE_TO_GET_ISSUER_CERT: NOT_TRUSTED,
-  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: NOT_TRUSTED,
-  UNABLE_TO_VERIFY_LEAF_SIGNATURE: NOT_TRUSTED,
+  UNABLE_TO_GET_ISSUER_CERT:
+    "the server's certificate is from an intermediate authority whose root is not trusted. Add the root CA certificate to `ca` or --ca-file",
+  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: BROKEN_CHAIN,
+  UNABLE_TO_VERIFY_LEAF_SIGNATURE: BROKEN_CHAIN,
 };
 /** Browsers do not reveal to a page why a cross-origin request failed. */
 const BROWSER_HINT = ": the node is down, or its setting --cors-origins lacks this page's origin";

@@ -28,6 +28,19 @@ interface ConnectEvents {
 
 const KEEPALIVE_MS = 10_000;
 
+const BROKEN_CHAIN =
+  "add the root CA certificate to this node's CA file, and the intermediate that signed the peer's certificate to the peer's certificate file";
+/**
+ * Advice for OpenSSL's codes of a chain that does not reach a trusted root. A node cannot tell this from its own files
+ * at startup: what counts is its CA file together with a peer's certificate, and a single node needs neither.
+ */
+const CHAIN_ADVICE: Readonly<Record<string, string>> = {
+  UNABLE_TO_GET_ISSUER_CERT: "this node's CA file has an intermediate without its root; add the root CA certificate",
+  SELF_SIGNED_CERT_IN_CHAIN: "add the root CA certificate of the peer's certificate to this node's CA file",
+  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: BROKEN_CHAIN,
+  UNABLE_TO_VERIFY_LEAF_SIGNATURE: BROKEN_CHAIN,
+};
+
 /**
  * Each side must present a certificate that chains to the CA file. The listening node's certificate must also name that
  * node, or its host in the cluster file. Both setups therefore work: one certificate per machine, or one that lists the
@@ -68,6 +81,11 @@ function reportHandshake(socket: TLSSocket, events: ConnectEvents): void {
     isInHandshake = false;
     events.onSecure();
   });
-  socket.on('error', (error: NodeJS.ErrnoException) => fail(error.code ?? error.message));
+  socket.on('error', (error: NodeJS.ErrnoException) => fail(describeFailure(error)));
   socket.on('end', () => fail('the peer closed the connection. Is its --peer-tls off?'));
+}
+
+function describeFailure({ code, message }: NodeJS.ErrnoException): string {
+  if (code === undefined) return message;
+  return code in CHAIN_ADVICE ? `${code}: ${CHAIN_ADVICE[code]}` : code;
 }
