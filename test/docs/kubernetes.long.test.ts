@@ -30,6 +30,8 @@ import {
 import { lastOf } from './dockerfile.ts';
 
 const REGIONS = ['us-east', 'eu-central', 'ap-northeast'];
+/** The node that the manual adds. */
+const ADDED_NODE = 'us-east-node-1';
 const DATABASE = 'postgres://meridian@database.example/meridian?password_file=/run/secrets/database/password';
 
 const fits = (selector: Labels, labels: Labels) =>
@@ -135,7 +137,7 @@ it('the first example starts without anything outside, and a drain takes one nod
     expect(nodes.map((node) => hostOf(node[port])).toSorted()).toEqual(hosts.toSorted());
   const page = read('docs/operations/kubernetes.md');
   expect(new Set(page.match(/[a-z][a-z-]+-node-\d(?<!region-node-0)/g))).toEqual(
-    new Set(nodes.map(({ name }) => name)),
+    new Set([...nodes.map(({ name }) => name), ADDED_NODE]),
   );
   const [, made = ''] = /secret generic cluster (.+)/.exec(page) ?? [];
   const opened = filesOf(built.file, nodes[0] as (typeof nodes)[number]);

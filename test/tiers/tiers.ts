@@ -23,6 +23,7 @@ export const RELEASE_PARTS: Readonly<Record<string, string>> = {
   clients: 'libraries and applications for Redis, other languages and runtimes, imports and recipes',
   package: 'the package from a git URL, on older versions of Node, and in Jest, Next.js and workerd',
   containers: 'the image and compose.yaml in Docker, and the unit under systemd',
+  kubernetes: 'deploy/kubernetes in a real cluster: evictions, restarts, a new node and an upgrade, under load',
   patroni: 'deploy/patroni: the conformance suite, and failovers under load',
 };
 

@@ -24,6 +24,7 @@ spec:
     - { name: redis, port: 6379, targetPort: redis }
 ---
 # The fallback for applications. It also includes nodes that are not ready, such as one that is still copying its data.
+# Use it only in a region with one node: it also includes a node that has yet to join, and rejects requests.
 apiVersion: v1
 kind: Service
 metadata:
@@ -40,8 +41,7 @@ kind: StatefulSet
 metadata:
   name: node
 spec:
-  # Must be the number of nodes that the cluster file has in this region.
-  replicas: 1
+  # All regions share this file, so each sets its own `replicas` in ../regions.
   serviceName: node
   podManagementPolicy: Parallel
   # Otherwise a new image would restart all regions at once.
@@ -100,7 +100,7 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           # Must notice within --stop-delay-ms that a stopping node is not ready.
-          # With ?data, a pod on an empty volume is ready only once it has its data, so the disruption budget protects the other replicas.
+          # With ?data, a pod is ready only once it has its data and its peers have connected, so the disruption budget protects the other replicas.
           readinessProbe:
             httpGet:
               path: /health/ready?data
