@@ -37,6 +37,7 @@ export async function startPlainFirst(
     handle: (request, response) => result(request, response, request.body.toString('latin1')),
     isPlain: () => true,
     admit: () => undefined,
+    closingNotice: '',
     headersTimeoutMs: LONG_MS,
     idleTimeoutMs: LONG_MS,
     stallTimeoutMs: LONG_MS,
