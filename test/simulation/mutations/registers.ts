@@ -370,8 +370,8 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/strong/registers/proposer.ts',
-        find: 'isOfCatalog || !catalog.layout.isRetired(id)',
-        replacement: 'isOfCatalog || id !== undefined',
+        find: '!catalog.layout.isRetired(id) || (isOfCatalog && isUp(id))',
+        replacement: 'id !== undefined',
       },
       {
         file: 'packages/server/src/node/strong/registers/durable-acceptor.ts',
