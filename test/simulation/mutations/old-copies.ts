@@ -16,6 +16,16 @@ export const OLD_COPY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('last-copies', 'snapshotFromBeforeOfflineChange'),
   },
+  'bootstrap-keeps-rows-of-gainers': {
+    rule: 'a bootstrap during a layout change checks the rows that it got from gaining stores',
+    edits: [{ file: `${NODE}/gc/removed-elsewhere.ts`, find: ' && !catalog.layout.isChanging', replacement: '' }],
+    foundBy: scenario('old-copies', 'staleRowReturnsFromGainer'),
+  },
+  'retired-store-named-while-down': {
+    rule: 'a proposer does not name a retired store that is down',
+    edits: [{ file: `${NODE}/strong/registers/proposer.ts`, find: ' && isUp(id)', replacement: '' }],
+    foundBy: scenario('old-copies', 'addedStoreKnowsFormerIdOfRetiredOne'),
+  },
   'old-copies-kept': {
     rule: 'a store erases its old copies without an online change',
     edits: [

@@ -3,7 +3,7 @@
 import { deepStrictEqual } from 'node:assert';
 import type { Layout } from '@meridian/core/cluster/placement/layout';
 import type { LayoutPhase } from '@meridian/core/cluster/placement/layout-phases';
-import { ABSENT, REMOVED } from '@meridian/core/protocol/calls';
+import { ABSENT, REMOVED, SCAN } from '@meridian/core/protocol/calls';
 import { THREE_REGIONS } from '@meridian/server/node/cluster.testing';
 import type { Operator } from '../changes/operator.ts';
 import { SimulatedDisk } from '../ports/simulated-store.ts';
@@ -183,6 +183,40 @@ export const retiredStoreReturnsInCopying = (): Promise<void> => returnWhileRemo
 export const retiredStoreReturnsInBoth = (): Promise<void> => returnWhileRemoved('both');
 export const retiredStoreReturnsInRewriting = (): Promise<void> => returnWhileRemoved('rewriting');
 export const retiredStoreReturnsInSwitched = (): Promise<void> => returnWhileRemoved('switched');
+
+/** us-5 sends its stale rows to us-1, which is gaining them. It removes its own, and then compares with us-1 again. */
+export function staleRowReturnsFromGainer(): Promise<void> {
+  return afterHistory({ us: 4 }, { us: 3 }, async (operator) => {
+    const { network } = operator.cluster.simulated;
+    await operator.changeOnline({ add: 'us-5' });
+    await retire(operator, 'us-5');
+    await operator.deleteForGood(GONE);
+    const comeBack = async (): Promise<void> => {
+      const { promise: never } = Promise.withResolvers<void>();
+      network.heldUntil = (from, to, message) =>
+        from === 'us-5' && to !== 'us-1' && isCall(message, SCAN) ? never : undefined;
+      await operator.cluster.start('us-5');
+      await operator.wait(6_000);
+      operator.cluster.crash('us-5');
+      network.heldUntil = (from, to, message) =>
+        from === 'us-5' && to === 'us-1' && isCall(message, SCAN) ? operator.wait(1_000) : undefined;
+      await operator.cluster.start('us-5');
+      await operator.wait(25_000);
+    };
+    await operator.changeOnline({ remove: 'us-5' }, () => operator.pauseIn('announced', comeBack));
+  });
+}
+
+/** The change needs the vote of us-2, whose old disk knows us-4 under an id that it no longer has. */
+export function addedStoreKnowsFormerIdOfRetiredOne(): Promise<void> {
+  return afterHistory({ us: 4 }, { us: 3 }, async (operator) => {
+    const disk = operator.cluster.disk('us-2');
+    await operator.changeOffline({ remove: 'us-2' });
+    await operator.restart('us-4', new SimulatedDisk());
+    await retire(operator, 'us-4');
+    await operator.changeOnline({ add: 'us-2', disk });
+  });
+}
 
 /** The new store has compared its records, but cannot finish its bootstrap until the retired store has sent it stale ones. */
 export function retiredStoreReturnsAtEndOfBootstrap(): Promise<void> {

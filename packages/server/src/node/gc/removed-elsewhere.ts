@@ -108,7 +108,7 @@ export async function adoptPeerRemovals(
 /**
  * A peer that is not clean may have supplied old copies of deleted keys. Removes the records that all their
  * bootstrapped replicas lack. Such a peer is still not clean by now, because it erases a key only once the key's replicas
- * are bootstrapped.
+ * are bootstrapped. In a layout change, a store that is gaining a key may also return a stale row that this store sent it.
  * @throws CallFailed, MeridianError; the caller must then retry
  */
 export async function removeCopiedOldRecords(
@@ -117,7 +117,7 @@ export async function removeCopiedOldRecords(
 ): Promise<void> {
   const others = peers.otherStores().flatMap(([name]) => peers.bestNodeOfStore(name) ?? []);
   const sources = others.filter((peer) => peer.isBootstrapped && peers.isLive(peer));
-  if (sources.length === 0 || others.every(({ isClean }) => isClean)) return;
+  if (sources.length === 0 || (others.every(({ isClean }) => isClean) && !catalog.layout.isChanging)) return;
   // Nearly all keys exist, and the first replica that has a key settles it.
   sources.sort((one, other) => (one.rttMs ?? 0) - (other.rttMs ?? 0));
   // A refill keeps the rows that the store had before.
