@@ -15,13 +15,15 @@ const USUAL = {
   replicas: ['us', 'eu', 'ap'],
   distancesMs: { us: 200, eu: 100, ap: 300 } as Record<string, number>,
   away: '',
+  departing: '',
+  departed: '',
   isStalled: false,
   hasFailed: false,
 };
 
 /** The hot keys at us. Each region has one node and one store, which have its name. */
 function hotKeysWith(changes: Partial<typeof USUAL> = {}) {
-  const { placedIn, replicas, distancesMs, away, isStalled, hasFailed } = { ...USUAL, ...changes };
+  const { placedIn, replicas, distancesMs, away, departing, departed, isStalled, hasFailed } = { ...USUAL, ...changes };
   const now = { ms: 0 };
   const context = {
     self: { node: 'us', store: 'us', region: 'us' },
@@ -31,7 +33,9 @@ function hotKeysWith(changes: Partial<typeof USUAL> = {}) {
       lastWrite: hasFailed ? 'failed' : 'stored',
     })),
     upgrade: { isEnabled: () => true },
+    placement: { node: (name: string) => (name === departed ? undefined : { name }) },
     catalog: {
+      layoutChange: { isDeparting: (name: string) => name === departing },
       isPlacedIn: (_id: string, region: string) => placedIn.includes(region),
       replicas: () => replicas.map((store) => ({ store })),
     },
@@ -60,6 +64,9 @@ it.each([
   ['is the first by name of those that are about as near', { distancesMs: { us: 100, eu: 105, ap: 119 } }, 'ap'],
   ['is no peer outside the regions of the namespace', { placedIn: ['us', 'ap'] }, 'us'],
   ['is not this node if that is outside them', { placedIn: ['ap'] }, 'ap'],
+  ['is no peer that a layout change is removing', { departing: 'eu' }, 'us'],
+  ['is no peer that has left', { departed: 'eu' }, 'us'],
+  ['is not this node if it is departing', { away: 'eu', departing: 'us' }, 'ap'],
   ['is a replica of the key', { replicas: ['us', 'ap'] }, 'us'],
   ['is neither away nor has a stalled disk', { away: 'eu', isStalled: true }, 'ap'],
   ['is not this node if its disk has failed', { away: 'eu', hasFailed: true }, 'ap'],

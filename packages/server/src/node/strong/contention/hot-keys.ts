@@ -30,7 +30,7 @@ import type { NodeContext } from '../../store/context.ts';
 import { KeyUsers, REGION_USE_TTL_MS } from './key-users.ts';
 import type { Reservations } from './reservations.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'peers' | 'self' | 'status' | 'upgrade'>;
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'peers' | 'placement' | 'self' | 'status' | 'upgrade'>;
 type ReservationQueue = Pick<Reservations, 'nodesInQueue' | 'releaseKey'>;
 
 /** How long a key stays hot after its last conflict. */
@@ -283,7 +283,8 @@ export class HotKeys {
   #bestPeer(namespace: NamespaceId, preferred: RegionName | undefined, key?: RecordKey): Peer | undefined {
     const { catalog, peers, self, status } = this.#context;
     // The other nodes skip a node whose disk is failing, so that node must skip itself too.
-    const isSelfIneligible = !status.isStoreFitToCoordinate || !catalog.isPlacedIn(namespace, self.region);
+    const isSelfIneligible =
+      !status.isStoreFitToCoordinate || !catalog.isPlacedIn(namespace, self.region) || this.#isLeaving(self.node);
     const distanceOf = (node: NodeName): number | undefined => this.#notices.distanceMs(namespace, node);
     const rankOf = ({ node, region }: Pick<Peer, 'node' | 'region'>): number =>
       distanceRank(distanceOf(node) ?? Number.POSITIVE_INFINITY, region === preferred);
@@ -291,7 +292,7 @@ export class HotKeys {
     let bestGrade = isSelfIneligible ? UNAVAILABLE : peers.ownHealth.grade;
     for (const peer of peers.all()) {
       const grade = this.#gradeOf(peer);
-      if (grade === UNAVAILABLE || distanceOf(peer.node) === undefined) continue;
+      if (grade === UNAVAILABLE || distanceOf(peer.node) === undefined || this.#isLeaving(peer.node)) continue;
       if (!catalog.isPlacedIn(namespace, peer.region)) continue;
       if (key && !catalog.replicas(key).some(({ store }) => store === peer.storeName)) continue;
       const other = best ?? self;
@@ -299,6 +300,12 @@ export class HotKeys {
       if (comparison < 0 || (comparison === 0 && peer.node < other.node)) [best, bestGrade] = [peer, grade];
     }
     return best;
+  }
+
+  /** Once a node has left the layout, no replica responds to it, so the requests that it is running would time out. */
+  #isLeaving(node: NodeName): boolean {
+    const { catalog, placement } = this.#context;
+    return catalog.layoutChange?.isDeparting(node) === true || placement.node(node) === undefined;
   }
 
   /**
