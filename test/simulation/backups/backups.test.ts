@@ -26,7 +26,7 @@ describe('backups of a simulated cluster under faults', () => {
   });
 
   it('give what reads had returned, after months with wrong clocks', async () => {
-    const { failure, days, conflicts } = await runMonths(1);
+    const { failure, days, conflicts } = await runMonths(2);
     expect(failure?.message).toBeUndefined();
     expect(days).toBeGreaterThan(60);
     expect(conflicts).toBeGreaterThan(0);

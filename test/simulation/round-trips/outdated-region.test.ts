@@ -48,7 +48,7 @@ it('an offer that builds on an outdated value is followed by promises at once, a
 it('the same holds for a cached ballot', () =>
   expectTrips('ap', {
     increment: 3,
-    transact: 4.5,
+    transact: 4,
     'transact, only checked': 4.5,
     'put, refused': 3,
     'transact, refused': 4,

@@ -167,7 +167,7 @@ export function washingtonLeavesTheKeyToTokyo(): Promise<void> {
     const poll: Work = (_cluster, node) =>
       cluster.get(node, 'count', { ...STRONG, reservationName: 'poller' }).then(() => cluster.time.sleep(100));
     const [tokyo, washington] = [new Clients(cluster, 'ap-1', 8), new Clients(cluster, 'us-1', 1, poll)];
-    await cluster.time.sleep(5_900);
+    await cluster.time.sleep(6_000);
     await washington.stop();
     tokyo.tookMs.length = 0;
     await expectDecidedAt(cluster, 'ap-1', 7_000);

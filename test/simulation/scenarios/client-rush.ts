@@ -39,6 +39,7 @@ export function eachBuyerOfARushGetsAResult(): Promise<void> {
     });
     for (const db of servers) await db.put('tickets', STOCK);
 
+    await time.sleep(130);
     const requestsBefore = network.log.length;
     const ends: Record<string, number> = {};
     const buy = async (_none: unknown, at: number): Promise<void> => {

@@ -75,7 +75,11 @@ export function putsThatLostToOneMergeStayInLedger(): Promise<void> {
     for (const a of [1, 2]) await merge(cluster, 'ap-1', 'key', { a });
     await cluster.settle();
     isolate(cluster, 'us-1');
-    for (const node of ['us-1', 'eu-1']) await cluster.put(node, 'key', `{"a":"${node}"}`, { ...LAST, context });
+    for (const node of ['us-1', 'eu-1']) {
+      await cluster.put(node, 'key', `{"a":"${node}"}`, { ...LAST, context });
+      // An entry that has moved is found by its timestamp.
+      await cluster.time.sleep(2);
+    }
     await cluster.settle();
     const early = (await list()).find(({ value }) => value.region === 'us');
     ok(early);

@@ -31,7 +31,7 @@ async function transferBesidePauses(cluster: TestCluster, pauseMs: number): Prom
       simulated.resume(starved);
     }
   };
-  void time.sleep(5_000).then(starve);
+  void time.sleep(5_100).then(starve);
   const times: Promise<number>[] = [];
   for (const fromMs = time.nowMs + 5_000 + NOTICED_MS; time.nowMs < fromMs + JUDGED_MS; await time.sleep(300)) {
     const ms = msOf(cluster, () => Promise.all(['eu-1', 'ap-1'].map(transfer))).catch(() => Number.POSITIVE_INFINITY);

@@ -196,6 +196,7 @@ describe('layout drop-restored', () => {
       samples: [{ namespace: 'default', key: cursor ?? 'a\nb' }],
       cursor: cursor ? null : 'c',
     });
+    node.simulated.service.refills.dropRestored = async (store) => ({ store: store as StoreName });
     const findings =
       'keeps 2 keys that a third replica has too. The store us-east-2 has 4 keys that all other replicas lack, such as "a\\nb", c (in default).';
     expect((await meridian(['layout', 'drop-restored', 'us-east-2', '--dry-run'])).out).toContain(findings);

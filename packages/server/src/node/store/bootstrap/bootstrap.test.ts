@@ -128,6 +128,8 @@ describe('a store that must hold more keys after a change of the cluster file', 
         else await started;
       }
       expect(lives).toBeGreaterThan(5);
+      // The node serves once the cluster has agreed on its file.
+      await cluster.settle();
       expect(await cluster.get('us-2', MOVED)).toEqual(['acknowledged']);
     }),
   );
