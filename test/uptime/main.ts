@@ -5,7 +5,7 @@ import type { Noticed, Tally } from './application.ts';
 import { Deployment, EVENTS, FRONTS, type Front } from './deployment.ts';
 
 const FRONT_NAMES = Object.keys(FRONTS) as Front[];
-const HELP = `Measures the failed calls and the longest pauses of an application, in about four minutes per front.
+const HELP = `Measures the failed calls and the longest pauses of an application, in about three minutes per front.
 
   --front NAME,NAME  ${FRONT_NAMES.join(', ')} (default: all)
   --only NAME,NAME   ${EVENTS.join(', ')} (default: all)
