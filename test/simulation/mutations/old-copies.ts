@@ -86,6 +86,8 @@ export const OLD_COPY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a bootstrap copies no rows once it has looked for deleted keys',
     edits: [
       { file: `${NODE}/replication/merge-changes.ts`, find: 'isBootstrap && isBootstrapEnding', replacement: 'false' },
+      // An added store would find such rows later in the change.
+      { file: `${NODE}/layout/rebalance/gained-keys.ts`, find: 'returnedAs !== undefined', replacement: 'false' },
     ],
     foundBy: scenario('old-copies', 'retiredStoreReturnsAtEndOfBootstrap'),
   },
