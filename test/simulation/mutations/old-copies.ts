@@ -51,7 +51,11 @@ export const OLD_COPY_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'clean-during-change': {
     rule: 'a store does not count as clean while it may be gaining the keys of its old copies',
-    edits: [{ file: `${NODE}/layout/old-copy-removal.ts`, find: ' && !layout.isChanging', replacement: '' }],
+    edits: [
+      { file: `${NODE}/layout/old-copy-removal.ts`, find: ' && !layout.isChanging', replacement: '' },
+      // A bootstrap during a change checks its rows even if all stores are clean.
+      { file: `${NODE}/gc/removed-elsewhere.ts`, find: ' && !catalog.layout.isChanging', replacement: '' },
+    ],
     foundBy: scenario('old-copies', 'newDiskReadsOldCopiesDuringChange'),
   },
   'erased-despite-loss': {
@@ -67,6 +71,8 @@ export const OLD_COPY_MUTATIONS: Readonly<Record<string, Mutation>> = {
         find: '    requireReplicas(context, remainingRows);\n',
         replacement: '',
       },
+      // Otherwise the eventual namespace, which comes first and has a check of its own, would stop the pass.
+      { file: `${NODE}/layout/rebalance/cleaning.ts`, find: 'concurrency: 1 }', replacement: 'concurrency: 4 }' },
     ],
     foundBy: scenario('last-copies', 'newReplicaIsSlow'),
   },
