@@ -1,6 +1,7 @@
 // @module-tag ci
 
 import { tmpdir } from 'node:os';
+import { MISMATCH_METADATA } from '@meridian/server/ports/store';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { type Cluster, newCluster, type Shape } from '../../support/cluster.ts';
 import { runMeridian } from '../../support/meridian-process.ts';
@@ -78,8 +79,9 @@ it('tells a whole dump from a restored or emptied table, under two nodes, and a 
     await expectStates(cluster, ['incomplete', 'incomplete', 'serving', 'serving']);
     await expectEverywhere(cluster, 'n', 101 + at);
     await expectEverywhere(cluster, 'gone', undefined);
-    const { stdout } = await meridian(cluster, 'eu-1', 'status');
-    expect(new Set(stdout.match(/layout \S+ \S+/g))).toEqual(new Set(['layout refill us-1', 'layout keep-rows us-1']));
+    // The other nodes learn of it with the next ping.
+    const advice = async () => new Set((await meridian(cluster, 'eu-1', 'status')).stdout.match(/layout \S+ \S+/g));
+    await expect.poll(advice).toEqual(new Set(['layout refill us-1', 'layout keep-rows us-1']));
     await eu.refillStore('us-1');
     await expectStates(cluster, Array(4).fill('serving'));
     await expectEverywhere(cluster, 'n', 101 + at);
@@ -107,7 +109,10 @@ it('the only store of a cluster goes on with its rows, also after a restart', as
 
   // An emptied table stays empty, so that a dump of it can be loaded.
   await server.query('CREATE TABLE alone.dump AS TABLE alone.records; TRUNCATE alone.records');
-  await expectStates(cluster, ['incomplete']);
+  // Until the node has recorded the mismatch, loading this whole dump would simply end it.
+  const { id } = (await cluster.client('us-1').health()).store;
+  const notes = async () => JSON.stringify(await server.query('SELECT notes FROM alone.notes'));
+  await expect.poll(notes).toMatch(new RegExp(`${MISMATCH_METADATA}\\W+${id}`));
   await cluster.process('us-1').stop();
   await server.query('INSERT INTO alone.records TABLE alone.dump');
   await cluster.start('us-1');
