@@ -18,6 +18,10 @@ fixtures:
   own-writes-suspected:
     note: own-writes
     json: '{"rollback":"suspected","held":[]}'
+  source-claims:
+    parsedIn: [server/src/node/store/bootstrap/source-claims.ts]
+    note: source-claims
+    json: '{"eu-1.a":[["us-1.a",7]]}'
   former-layout:
     parsedIn: [server/src/node/store/old-copies.ts]
     note: former-layout

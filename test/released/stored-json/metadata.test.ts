@@ -12,6 +12,7 @@ import {
 } from '@meridian/server/node/backup/own-segments';
 import { Upgrade } from '@meridian/server/node/cluster/upgrade';
 import { loadOwnWrites, recordOwnWrites } from '@meridian/server/node/store/bootstrap/own-writes';
+import { entriesForSourceClaims, readSourceClaims } from '@meridian/server/node/store/bootstrap/source-claims';
 import { loadSavedChunks, type SavedNamespace, saveChunks } from '@meridian/server/node/store/chunks/saved-chunks';
 import type { NodeContext } from '@meridian/server/node/store/context';
 import { SILENT_LOG, storedKey, stub } from '@meridian/server/node/store/context.testing';
@@ -80,6 +81,14 @@ it('the evidence of a rollback is read and written', () =>
     expectNote(store, 'own-writes-suspected');
     await recordOwnWrites(store, own);
     expectNote(store, 'own-writes');
+  }));
+
+it("the claims of a bootstrap's sources are read and written", () =>
+  onStore(async ({ store }) => {
+    const [source, claims] = ['eu-1.a' as StoreId, new Map([[DISK, 7 as Sequence]])];
+    for (const [name, text] of entriesForSourceClaims(store, source, claims)) await store.setMetadataEntry(name, text);
+    expectNote(store, 'source-claims');
+    expect(readSourceClaims(store, source)).toEqual(claims);
   }));
 
 it('an accusation is read and written', () =>

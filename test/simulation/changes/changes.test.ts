@@ -8,7 +8,3 @@ it.each([1, 2, 3, 4, 5])('deleted keys stay deleted while an operator changes th
   expect(failure).toBeUndefined();
   expect(counts?.reads).toBeGreaterThan(20);
 });
-
-it('an added store that restarted in its bootstrap drops the stale rows of a store that returns', async () => {
-  expect((await runSeed(933_726)).failure).toBeUndefined();
-});

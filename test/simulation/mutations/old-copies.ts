@@ -92,10 +92,24 @@ export const OLD_COPY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a bootstrap copies no rows once it has looked for deleted keys',
     edits: [
       { file: `${NODE}/replication/merge-changes.ts`, find: 'isBootstrap && isBootstrapEnding', replacement: 'false' },
-      // An added store would find such rows later in the change.
-      { file: `${NODE}/layout/rebalance/gained-keys.ts`, find: 'returnedAs !== undefined', replacement: 'false' },
     ],
     foundBy: scenario('old-copies', 'retiredStoreReturnsAtEndOfBootstrap'),
+  },
+  'source-claims-forgotten': {
+    rule: 'a store that restarts in its bootstrap still inherits the claims of the stores that it has read',
+    edits: [
+      {
+        file: `${NODE}/store/bootstrap/bootstrap.ts`,
+        find: 'const { isNew, sequence, shared } =',
+        replacement: 'await clearSourceClaims(this.#dependencies.store); const { isNew, sequence, shared } =',
+      },
+    ],
+    foundBy: scenario('old-copies', 'addedStoreRestartsBesideRetiredStore'),
+  },
+  'retired-id-is-current': {
+    rule: 'a new store inherits the claims about a retired store, even if that store is connected',
+    edits: [{ file: `${NODE}/store/bootstrap/bootstrap.ts`, find: '!peers.isRetired(peer)', replacement: 'true' }],
+    foundBy: scenario('old-copies', 'addedStoreMeetsRetiredStore'),
   },
   'stale-register-gained': {
     rule: 'a store that gains strong keys drops those that their replicas have removed',

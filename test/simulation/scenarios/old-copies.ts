@@ -3,7 +3,8 @@
 import { deepStrictEqual } from 'node:assert';
 import type { Layout } from '@meridian/core/cluster/placement/layout';
 import type { LayoutPhase } from '@meridian/core/cluster/placement/layout-phases';
-import { ABSENT, REMOVED, SCAN } from '@meridian/core/protocol/calls';
+import { ABSENT, DIGESTS, REMOVED, SCAN } from '@meridian/core/protocol/calls';
+import { HELLO } from '@meridian/core/protocol/messages';
 import { THREE_REGIONS } from '@meridian/server/node/cluster.testing';
 import type { Operator } from '../changes/operator.ts';
 import { SimulatedDisk } from '../ports/simulated-store.ts';
@@ -239,6 +240,56 @@ export function retiredStoreReturnsAtEndOfBootstrap(): Promise<void> {
       resolve();
     });
     await operator.welcomeBack('ap-1');
+  });
+}
+
+/**
+ * ap-2 is added, and `meanwhile` runs when it has read all stores but eu-1. The retired store ap-1 then returns before
+ * ap-2 has compared itself with all stores, so only its inherited claims tell ap-2 that ap-1's values are old.
+ */
+function afterAddingBesideRetiredStore(meanwhile: (operator: Operator) => Promise<void>) {
+  return afterHistory({ us: 2, eu: 1, ap: 1 }, { us: 2, ap: 1 }, async (operator) => {
+    const { cluster } = operator;
+    await operator.application.put(GONE, 'ap-1');
+    await operator.wait(2_000);
+    await retire(operator, 'ap-1');
+    await operator.deleteForGood(GONE);
+    const isBootstrapped = (): boolean => cluster.member('ap-2').process!.node.isBootstrapped;
+    cluster.passes = withoutStream('eu-1', 'ap-2');
+    await operator.changeOnline({ add: 'ap-2' }, () =>
+      operator.pauseIn('copying', async () => {
+        await operator.wait(3_000);
+        await meanwhile(operator);
+        cluster.passes = (from, to, message) =>
+          !(from === 'ap-2' && to === 'us-1' && isCall(message, DIGESTS) && isBootstrapped());
+        await operator.until('the bootstrap', isBootstrapped);
+        await cluster.start('ap-1');
+        await operator.wait(10_000);
+        cluster.passes = () => true;
+      }),
+    );
+    await operator.welcomeBack('ap-1');
+  });
+}
+
+export function addedStoreRestartsBesideRetiredStore(): Promise<void> {
+  return afterAddingBesideRetiredStore(async ({ cluster }) => {
+    cluster.crash('ap-2');
+    await cluster.start('ap-2');
+  });
+}
+
+/** ap-1 greets ap-2 under its retired id, and stops before it has taken a new one. */
+export function addedStoreMeetsRetiredStore(): Promise<void> {
+  return afterAddingBesideRetiredStore(async (operator) => {
+    const { promise: hasGreeted, resolve } = Promise.withResolvers<void>();
+    operator.cluster.simulated.network.heldUntil = (from, to, [kind]) => {
+      if (from === 'ap-1' && to === 'ap-2' && kind === HELLO) resolve();
+      return undefined;
+    };
+    await operator.cluster.start('ap-1');
+    await hasGreeted;
+    operator.cluster.crash('ap-1');
   });
 }
 

@@ -42,6 +42,7 @@ function positionsAfter(
   const { positions } = mergeChanges(view, [batch], {
     missingRecords: { isBootstrapCopying: () => false, removedWrites: () => undefined },
     origin: ORIGIN,
+    originClaims: new Map(),
     deferredClaims: { withDeferredClaim: (_origin, position) => position },
     stream: { mergedTo: mergedTo as Sequence, isBootstrap: true },
     isBootstrapped,

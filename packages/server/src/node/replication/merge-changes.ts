@@ -2,6 +2,7 @@ import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
 import type { MarkIfKnownChosen } from '@meridian/core/consensus/paxos/merge-register';
 import type { ReplicationBatch } from '@meridian/core/protocol/messages';
+import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { Decompress } from '@meridian/core/record/values/compressed-value';
 import {
   isContiguous,
@@ -10,6 +11,7 @@ import {
   type StreamPosition,
 } from '@meridian/core/replication/change-stream';
 import type { UpdateDecision, UpdateView } from '../../ports/store.ts';
+import { entriesForSourceClaims } from '../store/bootstrap/source-claims.ts';
 import type { DeferredClaims } from '../store/freshness/deferred-claims.ts';
 import { type MergeView, type MissingRecordRules, mergeRows, type RowToMerge } from '../store/rows/merge-rows.ts';
 
@@ -35,6 +37,8 @@ interface Stream {
 /** What the merge needs to know about this store, and about the stream. */
 interface Receiver {
   readonly origin: StoreId;
+  /** The origin's claims from before its records were read. */
+  readonly originClaims: VersionVector;
   readonly stream: Stream;
   /** Batches without rows advance a position in memory only, which saves a disk sync. This holds those advances. */
   readonly deferredClaims: Pick<DeferredClaims, 'withDeferredClaim'>;
@@ -135,6 +139,11 @@ export function mergeChanges(
     ...(isSamePosition(position, storedPosition)
       ? {}
       : { positions: positionsAfter(receiver, positionBefore, position) }),
+    ...(isBootstrap &&
+      position.isFilled &&
+      receiver.originClaims.size > 0 && {
+        metadataEntries: entriesForSourceClaims(view, origin, receiver.originClaims),
+      }),
     result: {
       position,
       mergedTo,

@@ -28,13 +28,14 @@ import {
   rowsOf,
   UNFOLLOW,
 } from '@meridian/core/protocol/messages';
-import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
+import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import { START_POSITION } from '@meridian/core/replication/change-stream';
 import { inheritedClaims } from '@meridian/core/replication/inherited-claims';
 import type { Peer } from '../cluster/peer.ts';
 import { FLOW } from '../links/traffic.ts';
 import { STREAM_STALL_MS, type StreamLimits } from '../runtime/limits.ts';
 import { inBackground } from '../runtime/timing.ts';
+import { readSourceClaims } from '../store/bootstrap/source-claims.ts';
 import {
   recordSourceBootstrapState,
   resetStreamCursor,
@@ -166,13 +167,7 @@ export class StreamReceiver {
         inbox: [],
         inboxBytes: 0,
         isMerging: false,
-        // Only claims from before the origin's records were read may be inherited. If this node has read the origin and
-        // then restarted in mid-bootstrap, those claims are gone. It inherits none then, because the origin's current
-        // claims may cover writes that were not read.
-        claims:
-          this.#context.store.positions.get(peer.storeId)?.isFilled && !this.#context.bootstrap.isBootstrapped()
-            ? EMPTY_VECTOR
-            : peer.claims,
+        claims: peer.claims,
         lastProgressAtMs: this.#context.clock.monotonicMs(),
       });
     }
@@ -206,8 +201,7 @@ export class StreamReceiver {
 
   /** Requests all streams again. Call it after the positions were reset, or after this store got a new id. */
   followAllAgain(): void {
-    // Otherwise the next tick would detect the same new bootstrap, and request all streams a second time. That would
-    // discard the `Origin.claims` of the origins that have been read by then.
+    // Otherwise the next tick would detect the same new bootstrap, and request all streams a second time.
     this.#wasBootstrapped = this.#context.bootstrap.isBootstrapped();
     this.#origins.clear();
     for (const peer of this.#context.peers.all()) if (peer.isUp) this.follow(peer);
@@ -215,11 +209,13 @@ export class StreamReceiver {
 
   /** The claims that this store may inherit from the origins that it has read completely. */
   inheritedClaims(): VersionVector {
-    const fullyReadOrigins = [...this.#origins.values()]
-      .filter(({ storeId }) => this.#context.store.positions.get(storeId)?.isFilled)
-      .map(({ storeId, claims }) => ({ store: storeNameOf(storeId), claims }));
-    const placements = placementsOf(this.#context.catalog.retainedNamespaces());
-    return inheritedClaims(storeNameOf(this.#context.store.id), fullyReadOrigins, placements, this.#context.placement);
+    const { catalog, peers, placement, store } = this.#context;
+    const sources = peers.otherStores().flatMap(([name]) => {
+      const id = peers.bestNodeOfStore(name)?.storeId;
+      const claims = id && store.positions.get(id)?.isFilled && readSourceClaims(store, id);
+      return claims ? [{ store: name, claims }] : [];
+    });
+    return inheritedClaims(storeNameOf(store.id), sources, placementsOf(catalog.retainedNamespaces()), placement);
   }
 
   #requestStream(origin: Origin): void {
@@ -387,6 +383,7 @@ export class StreamReceiver {
           mergeChanges(view, batches, {
             decompress: this.#context.valueCompressor.synchronous.decompress,
             origin: origin.storeId,
+            originClaims: origin.claims,
             deferredClaims: this.#context.localStore.deferredClaims,
             stream: { mergedTo, isBootstrap },
             isBootstrapped: this.#context.bootstrap.isBootstrapped(),

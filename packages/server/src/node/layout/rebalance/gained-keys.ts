@@ -140,11 +140,7 @@ export class GainedKeys {
   async copy({ epoch, since }: RunningLayout): Promise<boolean> {
     const { store, self, catalog } = this.#context;
     const { layoutChange } = catalog;
-    if (!layoutChange) return true;
-    if (layoutChange.isAddedStore(self.store)) {
-      await this.#removeRowsOfReturnedStores(layoutChange.originalStores());
-      return true;
-    }
+    if (!layoutChange || layoutChange.isAddedStore(self.store)) return true;
     const sources = requireLivePeers(this.#context, layoutChange.originalStores());
     if (this.#isCopyPending()) {
       const sourceStates = () =>
@@ -183,18 +179,6 @@ export class GainedKeys {
         : this.#absentRecords.removeAllGoneAtSources(sources, id, isGained, OPTIONS),
     );
     return true;
-  }
-
-  /**
-   * An added store got its keys by its bootstrap. If it restarted meanwhile, it has no claims about the former ids of a
-   * retired store, and so accepts the stale rows that this store sends when it returns.
-   */
-  async #removeRowsOfReturnedStores(stores: readonly StoreName[]): Promise<void> {
-    const { catalog } = this.#context;
-    if (!catalog.layout.latest?.retired?.some(({ returnedAs }) => returnedAs !== undefined)) return;
-    const sources = requireLivePeers(this.#context, stores);
-    for (const { id, mode } of catalog.retainedNamespaces())
-      if (mode === 'eventual') await this.#absentRecords.removeAllGoneAtSources(sources, id, () => true, OPTIONS);
   }
 
   #resumeOrRestartProgress(sourceStateKey: string, sources: readonly Peer[]): Progress {

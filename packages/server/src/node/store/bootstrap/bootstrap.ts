@@ -15,6 +15,7 @@ import { CLEAN_ENTRY } from '../metadata/layout-metadata.ts';
 import { updateStreamPositions } from '../metadata/positions.ts';
 import { loadOwnWrites, moreCertainOf, type RollbackCertainty, recordOwnWrites } from './own-writes.ts';
 import { SkippedStores } from './skipped-stores.ts';
+import { clearSourceClaims } from './source-claims.ts';
 import { wasReadWhileBootstrapping } from './sources.ts';
 
 // A store that is new, has a new id, or must hold different keys than before copies its records from its peers. This
@@ -277,6 +278,7 @@ export class Bootstrap {
       );
       await this.#dependencies.store.setMetadataEntry(BOOTSTRAPPED_ENTRY, RESETTING_POSITIONS);
       await this.#dependencies.store.forgetPositions();
+      await clearSourceClaims(this.#dependencies.store);
       await this.#dependencies.store.setMetadataEntry(
         BOOTSTRAPPED_ENTRY,
         `${BOOTSTRAPPING_AGAIN} ${this.#dependencies.random.id(BOOTSTRAP_ID_LENGTH)}`,
@@ -292,28 +294,28 @@ export class Bootstrap {
    * dead disk up to sequence 90. The bootstrap has copied those writes from the peer, so this store may claim 90 too.
    * The dead disk sends no stream that would raise the claim.
    *
-   * `inheritedClaims` is collected in memory, so a node that restarts during the bootstrap forgets some claims. That
-   * matters for this store's former ids: it would seem to lack its own writes, and would bootstrap again. So it also
-   * takes the peers' current claims about its former ids. That is safe only if it has read all stores (`hasReadAll`),
-   * and thus has every surviving write of those ids.
+   * A retired store's id counts as gone even while that store is connected, because it is about to take a new one.
+   *
+   * The peers' claims about this store's former ids can rise during the bootstrap. The store would then seem to lack its
+   * own writes, and would bootstrap again. So it also takes those current claims. That is safe only if it has read all
+   * stores (`hasReadAll`), and thus has every surviving write of those ids.
    */
   async #inheritClaims(bootstrapNumber: number, hasReadAll: boolean): Promise<void> {
-    const ownName = storeNameOf(this.#dependencies.store.id);
-    const formerIdClaims = [...(hasReadAll ? this.#dependencies.peers.all() : [])]
-      .filter((peer) => this.#dependencies.peers.isLive(peer) && peer.isBootstrapped)
+    const { peers, store } = this.#dependencies;
+    const ownName = storeNameOf(store.id);
+    const formerIdClaims = [...(hasReadAll ? peers.all() : [])]
+      .filter((peer) => peers.isLive(peer) && peer.isBootstrapped)
       .map(({ claims }): VersionVector => new Map([...claims].filter(([id]) => storeNameOf(id) === ownName)));
-    const currentIds = new Set([
-      this.#dependencies.store.id,
-      ...[...this.#dependencies.peers.all()].map(({ storeId }) => storeId),
-    ]);
+    const members = [...peers.all()].filter((peer) => !peers.isRetired(peer));
+    const currentIds = new Set([store.id, ...members.map(({ storeId }) => storeId)]);
     const claimsAboutGoneIds = [...formerIdClaims.reduce(join, this.#dependencies.inheritedClaims())].filter(
-      ([store]) => !currentIds.has(store),
+      ([id]) => !currentIds.has(id),
     );
     if (claimsAboutGoneIds.length === 0) return;
-    await updateStreamPositions(this.#dependencies.store, (view) =>
-      (bootstrapNumber === this.startedCount ? claimsAboutGoneIds : []).map(([store, sequence]) => {
-        const applied = Math.max(sequence, view.position(store)?.applied ?? 0) as Sequence;
-        return [store, { cursor: applied, applied, isFilled: true }];
+    await updateStreamPositions(store, (view) =>
+      (bootstrapNumber === this.startedCount ? claimsAboutGoneIds : []).map(([id, sequence]) => {
+        const applied = Math.max(sequence, view.position(id)?.applied ?? 0) as Sequence;
+        return [id, { cursor: applied, applied, isFilled: true }];
       }),
     );
   }
@@ -476,6 +478,7 @@ export class Bootstrap {
       { event: 'bootstrap.completed', origins: sourceCount, sequence: this.#dependencies.store.sequence },
       'bootstrap complete',
     );
+    if (bootstrapNumber === this.startedCount) await clearSourceClaims(this.#dependencies.store);
   }
 
   /**
