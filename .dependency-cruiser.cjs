@@ -44,6 +44,13 @@ const LAYERS = {
       ...['kv', 'admin', 'watch', 'pubsub', 'heartbeat', 'dispatch', 'wiring'],
     ],
   ],
+  client: [
+    CLIENT,
+    [
+      ...['runtime', 'json', 'api', 'arguments', 'http', 'transport', 'sending', 'requests'],
+      ...['watch', 'calls', 'transaction', 'reports', 'released'],
+    ],
+  ],
   strong: [`${S}/node/strong`, ['contention', 'registers', 'transactions']],
   restore: [`${S}/restore`, ['contract', 'points', 'merge', 'losses', 'read', 'compare', 'plan', 'write', 'manage']],
 };
@@ -174,7 +181,7 @@ module.exports = {
     only(
       'bulk-imports-client-errors',
       `${S}/bulk`,
-      { folders: [`${CLIENT}/errors`, `${CORE}/base/backoff`, `${S}/bulk/`] },
+      { folders: [`${CLIENT}/released/errors`, `${CORE}/base/backoff`, `${S}/bulk/`] },
       'import and restore share this code, so it knows neither, and its caller supplies the pauses',
     ),
     only(
@@ -183,7 +190,7 @@ module.exports = {
       {
         folders: [
           CORE,
-          `${CLIENT}/types`,
+          `${CLIENT}/api/types`,
           `${S}/(ports|restore|bulk)/`,
           `${S}/node/backup/(segment|listing|pack-file|concurrent-requests|copy-sidecars|writer-log|cluster-directories)`,
           CODINGS,
@@ -251,6 +258,13 @@ module.exports = {
       comment: 'with a cycle, none of its files can be understood or changed alone',
       from: {},
       to: { circular: true, viaOnly: { dependencyTypesNot: ['type-only'] } },
+    },
+    {
+      name: 'client-has-no-type-cycles',
+      severity: 'error',
+      comment: 'a cycle of types ties the files together as well',
+      from: { path: CLIENT },
+      to: { circular: true },
     },
     {
       name: 'adapters-are-chosen-in-serve',

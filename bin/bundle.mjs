@@ -1,7 +1,7 @@
 // Builds what the npm package contains: the server, the client as JavaScript with its types, and `meridian/testing`.
 import { execFileSync } from 'node:child_process';
-import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join, relative } from 'node:path';
 import { rolldown } from 'rolldown';
 import { linkNode } from './link-node.mjs';
 import { thisMachine, whyUnsupported } from './platform.mjs';
@@ -19,7 +19,12 @@ linkNode(root);
 const server = join(root, 'packages/server');
 await writeTesting(join(server, 'dist/testing'));
 
-const clientDist = join(root, 'packages/client/dist');
+const client = join(root, 'packages/client');
+const clientDist = join(client, 'dist');
+/** The paths that programs can import, each with its source. No other module is exported. */
+const entries = Object.entries(JSON.parse(readFileSync(join(client, 'package.json'), 'utf8')).exports).filter(
+  ([path]) => path !== '.',
+);
 rmSync(clientDist, { recursive: true, force: true });
 const tsc = join(root, 'node_modules/.bin/tsc');
 if (existsSync(tsc)) {
@@ -28,6 +33,12 @@ if (existsSync(tsc)) {
     cwd: root,
     stdio: 'inherit',
   });
+  for (const [path, source] of entries) {
+    const file = join(clientDist, 'client/src', `${path}.d.ts`);
+    const declarations = join(clientDist, 'types/client', source.replace(/\.ts$/, '.js'));
+    mkdirSync(dirname(file), { recursive: true });
+    writeFileSync(file, `export * from '${relative(dirname(file), declarations)}';\n`);
+  }
 } else {
   console.error('The development packages are not installed, so the client is built without type declarations.');
 }
@@ -41,12 +52,8 @@ await bundleInto('packages/client/src/index.ts', join(root, 'packages/client/dis
  * re-exports from it, so a class is the same by every path.
  */
 async function bundleClient(directory, alias) {
-  const sources = join(root, 'packages/client/src');
-  const modules = readdirSync(sources, { recursive: true }).filter(
-    (file) => file.endsWith('.ts') && !/^internal\/|\.test(?:ing)?\.ts$/.test(file),
-  );
   const one = await rolldown({
-    input: Object.fromEntries(modules.map((file) => [file.slice(0, -'.ts'.length), join(sources, file)])),
+    input: Object.fromEntries(entries.map(([path, source]) => [path.slice('./'.length), join(client, source)])),
     platform: 'neutral',
     resolve: { alias },
     transform: { target: 'es2022' },
@@ -64,13 +71,13 @@ async function bundleClient(directory, alias) {
 
 /** `meridian/testing` imports the client of the package, so that its errors are of the classes that the application knows. */
 async function writeTesting(folder) {
-  const client = (file) => `../../../client/dist/${file}`;
+  const built = (file) => `../../../client/dist/${file}`;
   const source = 'packages/server/src/testing/index.ts';
-  await bundleInto(source, join(folder, 'index.js'), 'esm', { '@meridian/client': client('client/src/index.js') });
-  await bundleInto(source, join(folder, 'index.cjs'), 'cjs', { '@meridian/client': client('client.cjs') });
+  await bundleInto(source, join(folder, 'index.js'), 'esm', { '@meridian/client': built('client/src/index.js') });
+  await bundleInto(source, join(folder, 'index.cjs'), 'cjs', { '@meridian/client': built('client.cjs') });
   const types = readFileSync(join(server, 'src/testing/types.ts'), 'utf8').replace(
     '@meridian/client',
-    client('client/src/index.js'),
+    built('client/src/index.js'),
   );
   writeFileSync(join(folder, 'index.d.ts'), `${types}\nexport declare const startCluster: StartCluster;\n`);
 }

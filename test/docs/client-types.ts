@@ -6,7 +6,7 @@ import { OLDEST_SERVER, releasedText } from '../released/releases.ts';
 
 type Schema = Released & { readonly description?: string };
 
-const FILE = join(import.meta.dirname, '../../packages/client/src/api-answers.ts');
+const FILE = join(import.meta.dirname, '../../packages/client/src/api/responses.ts');
 
 /** Types of the client: the operation whose response they are, and the field of it, if it is a list in the response. */
 const RESPONSES: Readonly<Record<string, readonly [operation: string, list?: string]>> = {

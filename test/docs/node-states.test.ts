@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { describeNodeState, STATE_RULES } from '@meridian/core/cluster/node-status';
 import { expect, it } from 'vitest';
-import { STATE_GROUPS } from '../../packages/client/src/internal/state-groups.ts';
+import { STATE_GROUPS } from '../../packages/client/src/reports/state-groups.ts';
 
 it('the manual has each state of a node, in the words of the node and in the group that status shows', () => {
   const page = readFileSync(new URL('../../docs/operations/node-states.md', import.meta.url), 'utf8');

@@ -21,6 +21,11 @@ const LAYERS = [
     'service runtime rate-limits links cluster store routing eventual strong namespaces access replication backup repair gc layout kv admin watch pubsub heartbeat dispatch wiring',
   ],
   ['record', 'packages/core/src/record', 'values causality entries legacy merge objects view codec edits write'],
+  [
+    'client',
+    'packages/client/src',
+    'runtime json api arguments http transport sending requests watch calls transaction reports released',
+  ],
   ['strong', `${NODE}/strong`, 'contention registers transactions'],
   ['restore', 'packages/server/src/restore', 'contract points merge losses read compare plan write manage'],
 ].map(([name, parent, directories]) => ({ name, parent, folders: directories!.split(' ') }));
@@ -123,6 +128,10 @@ const PLANTED: Readonly<Record<string, readonly [file: string, source: string]>>
     'packages/client/src/deep.ts',
     `import { record } from '../../core/src/record/entries/record.ts';\nexport const deep = record;`,
   ],
+  'client-has-no-type-cycles': [
+    'packages/client/src/api/ring-a.ts',
+    `import type { B } from './ring-b.ts';\nexport type A = B[];`,
+  ],
   'no-cycles': ['packages/server/src/node/ring-a.ts', `import { b } from './ring-b.ts';\nexport const a = () => b;`],
   'adapters-are-chosen-in-serve': [
     'packages/server/src/http/chooses.ts',
@@ -160,6 +169,7 @@ const BYSTANDERS: Readonly<Record<string, string>> = {
   'packages/server/src/cli/cli.ts': `export const cli = 'cli';`,
   'packages/server/src/serve/start.ts': `export const start = 'start';`,
   'packages/core/src/record/entries/record.ts': `export const record = 'record';`,
+  'packages/client/src/api/ring-b.ts': `import type { A } from './ring-a.ts';\nexport type B = { a: A };`,
   'packages/server/src/node/ring-b.ts': `import { a } from './ring-a.ts';\nexport const b = () => a;`,
 };
 

@@ -21,7 +21,7 @@ it.each(RELEASES)('exports every name that %s did', (release) => {
 });
 
 it('hides the internals of the client', () => {
-  expect(() => createRequire(import.meta.url).resolve('meridian/client/internal/write-ids')).toThrow(
+  expect(() => createRequire(import.meta.url).resolve('meridian/client/internal/all')).toThrow(
     expect.objectContaining({ code: 'ERR_PACKAGE_PATH_NOT_EXPORTED' }),
   );
 });

@@ -1,7 +1,7 @@
 // Programs that use the client. They are bundled, and run in each runtime.
 
+import { MeridianUnreachableError } from '../../packages/client/src/api/errors.ts';
 import { MeridianClient } from '../../packages/client/src/client.ts';
-import { MeridianUnreachableError } from '../../packages/client/src/errors.ts';
 import type { Fault } from './network.ts';
 
 export interface Setup {

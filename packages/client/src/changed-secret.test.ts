@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest';
+import type { ClientOptions } from './api/options.ts';
 import { MeridianClient } from './client.ts';
-import type { ClientOptions } from './options.ts';
 import { tokenOf } from './watch/watched-node.testing.ts';
 
 const KEYS = ['a', 'b', 'c', 'd', 'e'];

@@ -6,11 +6,11 @@ import { deriveKey } from '../../server/src/adapters/system/derive-key.ts';
 import { createKeyedSeal } from '../../server/src/adapters/system/keyed-seal.ts';
 import { toStandardForm } from '../../server/src/http/request/proxy-safe-form.ts';
 import { Tokens } from '../../server/src/node/kv/tokens.ts';
+import type { MeridianRequestError, MeridianUnreachableError } from './api/errors.ts';
+import type { Receipt } from './api/types.ts';
+import { jsonText } from './arguments/json-text.ts';
 import { MeridianClient } from './client.ts';
-import type { MeridianRequestError, MeridianUnreachableError } from './errors.ts';
-import { ExactNumber, parseExact } from './exact-json.ts';
-import { jsonText } from './json-text.ts';
-import type { Receipt } from './types.ts';
+import { ExactNumber, parseExact } from './json/exact-json.ts';
 
 interface ReceivedRequest {
   readonly method: string;

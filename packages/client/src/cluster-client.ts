@@ -2,24 +2,21 @@
 // - `requests.ask(method, path, body, fields)` sends a request, throws for an error status, and returns the parsed
 //   response. Among the `fields`, `waitMs` extends the timeout, and `repeated: 'same'` marks the request as idempotent,
 //   so that it may be retried on another node.
-// - `taken(name, value, validator)` validates an argument, and returns its value.
 // - `writing(names)` describes a call that modifies something and accepts these options. `RING` describes a read-only
 //   call whose only option is `namespace`.
-// - `withField` and `withList` return a response body if it has the named field. Otherwise they throw `foreign`, the
-//   error for a response from a server that is not a Meridian node.
 
-import { NO_OPTIONS, RING, writing } from './accepted-options.ts';
-import { ensureSuccess } from './answers.ts';
-import { createNamespace } from './create-namespace.ts';
-import { ttlOf } from './envelopes.ts';
-import { foreign, MeridianRequestError } from './errors.ts';
-import { expectNoOptions, optionsOf } from './given-options.ts';
-import { argumentText, argumentTexts, type Json, jsonObject } from './json-text.ts';
-import { LIMIT, NUMBER, optional, TEXT, taken } from './kinds.ts';
-import type { RequestOptions, WriteOptions } from './options.ts';
-import { namespacePath, type Path, path, segment } from './paths.ts';
-import type { Requests } from './requests.ts';
-import type * as Api from './types.ts';
+import { MeridianRequestError, notMeridianError } from './api/errors.ts';
+import type { RequestOptions, WriteOptions } from './api/options.ts';
+import type * as Api from './api/types.ts';
+import { NO_OPTIONS, RING, writing } from './arguments/accepted-options.ts';
+import { ttlOf } from './arguments/envelopes.ts';
+import { expectNoOptions, validateOptions } from './arguments/given-options.ts';
+import { argumentText, argumentTexts, type Json, jsonObject } from './arguments/json-text.ts';
+import { namespacePath, type Path, path, segment } from './arguments/paths.ts';
+import { LIMIT, NUMBER, optional, TEXT, validateArgument } from './arguments/validators.ts';
+import { createNamespace } from './calls/create-namespace.ts';
+import { ensureSuccess } from './http/responses.ts';
+import type { Requests } from './requests/requests.ts';
 
 /**
  * The extra wait for `sync`, which can be slow. Some platforms abort a request after five minutes without a response.
@@ -131,12 +128,12 @@ export class ClusterClient {
     name: string,
     options?: { readonly purge?: boolean },
   ): Promise<{ readonly restorableUntil: string | null }> {
-    const { purge } = optionsOf('dropNamespace', options, writing(['purge']));
+    const { purge } = validateOptions('dropNamespace', options, writing(['purge']));
     const query = { purge: purge ? 'true' : undefined };
     const response = ensureSuccess(
       await this.#requests.connection.send({ method: 'DELETE', path: namespacePath(name), query }),
     );
-    if (response.status !== 204) throw foreign(this.#requests.connection.endpoint, response.status);
+    if (response.status !== 204) throw notMeridianError(this.#requests.connection.endpoint, response.status);
     return { restorableUntil: response.headers.get('meridian-restorable-until') };
   }
 
@@ -150,9 +147,9 @@ export class ClusterClient {
     id?: string,
     options?: { readonly replace?: boolean },
   ): Promise<Api.NamespaceInfo> {
-    const { replace } = optionsOf('restoreNamespace', options, writing(['replace']));
+    const { replace } = validateOptions('restoreNamespace', options, writing(['replace']));
     const body = bodyFromFields({
-      id: id === undefined ? undefined : taken('id', id, TEXT),
+      id: id === undefined ? undefined : validateArgument('id', id, TEXT),
       replace: replace || undefined,
     });
     const restored = await this.#requests.ask('POST', path`${namespacePath(name)}/restore`, body);
@@ -184,7 +181,7 @@ export class ClusterClient {
     const response = this.#requests.connection.send({
       method: 'GET',
       path: path`/health/ready`,
-      timeoutMs: taken('timeoutMs', timeoutMs, optional(LIMIT)),
+      timeoutMs: validateArgument('timeoutMs', timeoutMs, optional(LIMIT)),
     });
     return response.then(
       ({ status }) => status < 400,
@@ -217,7 +214,7 @@ export class ClusterClient {
     const response = await this.#requests.ask(
       'POST',
       path`/admin/erasure`,
-      bodyFromFields({ step: taken('step', step, TEXT) }),
+      bodyFromFields({ step: validateArgument('step', step, TEXT) }),
       {
         repeated: 'same',
       },
@@ -261,12 +258,12 @@ export class ClusterClient {
     name: string,
     options: { readonly roles: readonly string[] } & Pick<WriteOptions, 'ttlSeconds' | 'ttl'>,
   ): Promise<Api.NewToken> {
-    const { roles, ...ttlFields } = optionsOf('createToken', options, writing(['roles', 'ttlSeconds', 'ttl']));
+    const { roles, ...ttlFields } = validateOptions('createToken', options, writing(['roles', 'ttlSeconds', 'ttl']));
     return this.#requests.withField<Api.NewToken>(
       await this.#requests.ask(
         'POST',
         path`/admin/tokens`,
-        bodyFromFields({ name: taken('name', name, TEXT), roles, ttl: ttlOf(ttlFields) ?? null }),
+        bodyFromFields({ name: validateArgument('name', name, TEXT), roles, ttl: ttlOf(ttlFields) ?? null }),
       ),
       'token',
     );
@@ -326,7 +323,7 @@ export class ClusterClient {
     const response = await this.#requests.ask(
       'POST',
       path`/admin/layout`,
-      bodyFromFields({ action: 'retire', store: taken('store', store, TEXT) }),
+      bodyFromFields({ action: 'retire', store: validateArgument('store', store, TEXT) }),
       { repeated: 'same' },
     );
     return this.#requests.withList<Api.LayoutInfo>(response, 'regions');
@@ -349,7 +346,7 @@ export class ClusterClient {
    * @throws MeridianRequestError LAYOUT_CONFLICT if any store is down, or another is being bootstrapped
    */
   async refillStore(store: string): Promise<Api.StartedRefill> {
-    const body = bodyFromFields({ store: taken('store', store, TEXT) });
+    const body = bodyFromFields({ store: validateArgument('store', store, TEXT) });
     const response = await this.#requests.ask('POST', path`/admin/refill`, body, { repeated: 'same' });
     return this.#requests.withField<Api.StartedRefill>(response, 'store');
   }
@@ -359,7 +356,7 @@ export class ClusterClient {
    * @throws MeridianRequestError LAYOUT_CONFLICT if the store is down, or its tables match
    */
   async keepRows(store: string): Promise<Api.StartedRefill> {
-    const body = bodyFromFields({ store: taken('store', store, TEXT) });
+    const body = bodyFromFields({ store: validateArgument('store', store, TEXT) });
     const response = await this.#requests.ask('POST', path`/admin/keep-rows`, body, { repeated: 'same' });
     return this.#requests.withField<Api.StartedRefill>(response, 'store');
   }
@@ -373,8 +370,8 @@ export class ClusterClient {
   /** Counts what `dropRestored` would erase in one part of a store. Repeat it with each `cursor`, until that is `null`. */
   async previewDropRestored(store: string, cursor?: string): Promise<Api.DropPreview> {
     const body = bodyFromFields({
-      store: taken('store', store, TEXT),
-      cursor: taken('cursor', cursor, optional(TEXT)),
+      store: validateArgument('store', store, TEXT),
+      cursor: validateArgument('cursor', cursor, optional(TEXT)),
     });
     const response = await this.#requests.ask('POST', path`/admin/drop-restored/preview`, body, { repeated: 'same' });
     return this.#requests.withList<Api.DropPreview>(response, 'samples');
@@ -386,7 +383,7 @@ export class ClusterClient {
    * @throws MeridianRequestError LAYOUT_CONFLICT if any store is down, or is being bootstrapped
    */
   async dropRestored(store: string): Promise<Api.StartedRefill> {
-    const body = bodyFromFields({ store: taken('store', store, TEXT) });
+    const body = bodyFromFields({ store: validateArgument('store', store, TEXT) });
     const response = await this.#requests.ask('POST', path`/admin/drop-restored`, body, { repeated: 'same' });
     return this.#requests.withField<Api.StartedRefill>(response, 'store');
   }
@@ -449,7 +446,7 @@ export class ClusterClient {
     const response = await this.#requests.ask(
       'POST',
       path`/admin/rebalance`,
-      bodyFromFields({ action: taken('action', action, TEXT) }),
+      bodyFromFields({ action: validateArgument('action', action, TEXT) }),
       { repeated: 'same' },
     );
     return this.#requests.withList<Api.LayoutChange>(response, 'waitingFor');
@@ -457,8 +454,11 @@ export class ClusterClient {
 
   /** Compares the replicas of a key, without repairing them. Needs the permissions `read` and `monitor`, and a node of 0.9.0 or later. */
   async inspectKey(key: string, options?: Pick<RequestOptions, 'namespace'>): Promise<Api.KeyInspection> {
-    const namespace = this.#requests.namespaceOf(optionsOf('inspectKey', options, RING));
-    const query = { key: taken('key', key, TEXT), namespace: taken('namespace', namespace, TEXT) };
+    const namespace = this.#requests.namespaceOf(validateOptions('inspectKey', options, RING));
+    const query = {
+      key: validateArgument('key', key, TEXT),
+      namespace: validateArgument('namespace', namespace, TEXT),
+    };
     return this.#requests.withList<Api.KeyInspection>(
       await this.#requests.ask('GET', path`/admin/inspect`, undefined, { query }),
       'replicas',
@@ -467,8 +467,8 @@ export class ClusterClient {
 
   /** Lists each store's partitions of a namespace, and the partitions that a layout change is moving. */
   async rings(options?: Pick<RequestOptions, 'namespace'>): Promise<Api.RegionRings> {
-    const namespace = this.#requests.namespaceOf(optionsOf('rings', options, RING));
-    const query = { namespace: taken('namespace', namespace, TEXT) };
+    const namespace = this.#requests.namespaceOf(validateOptions('rings', options, RING));
+    const query = { namespace: validateArgument('namespace', namespace, TEXT) };
     return this.#requests.withList<Api.RegionRings>(
       await this.#requests.ask('GET', path`/admin/rings`, undefined, { query }),
       'regions',
@@ -477,8 +477,11 @@ export class ClusterClient {
 
   /** Shows which stores hold the replicas of a key, and why. For a whole namespace, use `rings`. */
   async ring(key: string, options?: Pick<RequestOptions, 'namespace'>): Promise<Api.RingAnswer> {
-    const namespace = this.#requests.namespaceOf(optionsOf('ring', options, RING));
-    const query = { key: taken('key', key, TEXT), namespace: taken('namespace', namespace, TEXT) };
+    const namespace = this.#requests.namespaceOf(validateOptions('ring', options, RING));
+    const query = {
+      key: validateArgument('key', key, TEXT),
+      namespace: validateArgument('namespace', namespace, TEXT),
+    };
     return this.#requests.withList<Api.RingAnswer>(
       await this.#requests.ask('GET', path`/admin/ring`, undefined, { query }),
       'preferenceList',
@@ -520,11 +523,11 @@ export class ClusterClient {
       ['publicKey', 'takeOver'],
       [/key|encrypt|recipient/, 'To encrypt a backup, pass the option `publicKey`.'],
     );
-    const { publicKey, takeOver } = optionsOf('startBackup', options, accepted);
+    const { publicKey, takeOver } = validateOptions('startBackup', options, accepted);
     const response = await this.#requests.ask(
       'POST',
       path`/admin/backups`,
-      bodyFromFields({ target: taken('target', target, TEXT), publicKey, takeOver }),
+      bodyFromFields({ target: validateArgument('target', target, TEXT), publicKey, takeOver }),
       { repeated: 'same' },
     );
     return this.#requests.withList<Api.BackupStatus>(response, 'stores');
@@ -564,12 +567,12 @@ export class ClusterClient {
     records: readonly Api.RestoredRecord[],
     options?: { readonly replace?: boolean; readonly repeated?: boolean },
   ): Promise<Api.RestoreCounts> {
-    const { replace = false, repeated } = optionsOf('restoreRecords', options, writing(['replace', 'repeated']));
+    const { replace = false, repeated } = validateOptions('restoreRecords', options, writing(['replace', 'repeated']));
     const response = await this.#requests.ask(
       'POST',
       path`/admin/restore`,
       // The caller's `repeated` is a body field. It is unrelated to `repeated: 'same'`, which allows retries.
-      bodyFromFields({ into: taken('into', into, TEXT), replace, repeated, records }),
+      bodyFromFields({ into: validateArgument('into', into, TEXT), replace, repeated, records }),
       { repeated: 'same' },
     );
     return this.#requests.withField<Api.RestoreCounts>(response, 'written');
@@ -589,8 +592,8 @@ export class ClusterClient {
    */
   async changes(namespace: string, since: number): Promise<Api.ChangePage> {
     const query = {
-      namespace: taken('namespace', namespace, TEXT),
-      since: taken('since', since, NUMBER),
+      namespace: validateArgument('namespace', namespace, TEXT),
+      since: validateArgument('since', since, NUMBER),
       limit: 1_000,
     };
     const response = await this.#requests.ask('GET', path`/replicate/changes`, undefined, { query });

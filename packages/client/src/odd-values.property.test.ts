@@ -3,9 +3,9 @@
 import { inspect, isDeepStrictEqual } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { inUsualForm } from '../../../test/support/usual-form.ts';
+import { MeridianRequestError } from './api/errors.ts';
 import { MeridianClient } from './client.ts';
 import { ClusterClient } from './cluster-client.ts';
-import { MeridianRequestError } from './errors.ts';
 import * as Odd from './odd-values.testing.ts';
 import {
   BYTES,

@@ -1,8 +1,8 @@
 // @module-tag ci
 
 import { afterEach, expect, it, vi } from 'vitest';
+import type { Schema } from './api/standard-schema.ts';
 import type { MeridianClient } from './client.ts';
-import type { Schema } from './standard-schema.ts';
 
 type Call = (client: MeridianClient) => Promise<unknown>;
 

@@ -1,22 +1,21 @@
 import { execFileSync, spawnSync } from 'node:child_process';
-import { globSync } from 'node:fs';
 import { mkdir, readdir, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { MissingError } from '../../support/missing-error.ts';
 import { ROOT } from '../../tiers/tiers.ts';
+import { clientModules } from '../exported-names.ts';
 import { COMMITS, NEWEST } from '../releases.ts';
 
-/** The files through which the old tests reach the product. Runbook commands run in the test's own process. */
+/** Besides the client's modules, the old tests reach the product through these. Runbook commands run in the test's own process. */
 const UNDER_TEST = [
   'bin/meridian',
-  'packages/client/src/**/!(*.test|*.testing).ts',
   'packages/server/src/cli/command-line.testing.ts',
   'packages/server/src/serve/assemble-node.ts',
 ];
 
 /**
- * Extracts the previous release below `directory`, and returns its root. Only `UNDER_TEST` and the third-party libraries
- * are today's, so moving other files does not affect the old tests.
+ * Extracts the previous release below `directory`, and returns its root. Only `UNDER_TEST`, the client's importable
+ * modules and the third-party libraries are today's, so moving other files does not affect the old tests.
  * @throws MissingError if the commit of the release is not in this clone
  */
 export async function checkOutPrevious(directory: string): Promise<string> {
@@ -32,10 +31,15 @@ export async function checkOutPrevious(directory: string): Promise<string> {
     await symlink(join(checkout, 'packages', name), join(workspaces, name));
   // Node resolves all other packages in the parent directory.
   await symlink(join(ROOT, 'node_modules'), join(directory, 'node_modules'));
-  for (const file of globSync(UNDER_TEST, { cwd: checkout })) {
-    await rm(join(checkout, file));
+  const today = new Map(clientModules(ROOT));
+  const links = [
+    ...UNDER_TEST.map((file) => [join(checkout, file), join(ROOT, file)] as const),
+    ...clientModules(checkout).map(([name, file]) => [file, today.get(name) as string] as const),
+  ];
+  for (const [file, target] of links) {
+    await rm(file);
     // Node follows the link, so the module's own imports are today's too.
-    await symlink(join(ROOT, file), join(checkout, file));
+    await symlink(target, file);
   }
   return checkout;
 }

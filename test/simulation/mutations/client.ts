@@ -1,7 +1,7 @@
 import { type Mutation, scenario, seeds } from './mutation.ts';
 
 const inPolicy = (find: string, replacement: string): Mutation['edits'] => [
-  { file: 'packages/client/src/internal/retry-policy.ts', find, replacement },
+  { file: 'packages/client/src/http/retry-policy.ts', find, replacement },
 ];
 
 const BY_RESULTS = seeds('client+crashes+two-stores+plain');

@@ -1,9 +1,9 @@
 // Derives the warnings and failures that the CLI and the console show for a cluster's status.
 
-import { STATE_GROUPS } from '../internal/state-groups.ts';
-import type { BackupStatus, Dispute, Health, NodeStatus, RegionStatus, Standing } from '../types.ts';
+import type { BackupStatus, Dispute, Health, NodeStatus, RegionStatus, Standing } from '../api/types.ts';
 import { bytesText, countText, durationText } from './figures.ts';
 import { healthChangeText } from './layout-change.ts';
+import { STATE_GROUPS } from './state-groups.ts';
 
 /** Colours a line that needs attention. */
 type Style = (colour: 'red' | 'yellow', text: string) => string;

@@ -1,7 +1,7 @@
 // Formats the result of a key inspection, which compares what each replica holds for one key, for the CLI and the
 // console.
 
-import type { KeyInspection } from '../types.ts';
+import type { KeyInspection } from '../api/types.ts';
 import { durationText, plural } from './figures.ts';
 
 export type Replica = KeyInspection['replicas'][number];

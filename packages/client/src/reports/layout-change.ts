@@ -1,6 +1,6 @@
 // Formats the progress of a layout change, which moves data between stores in phases, for the CLI and the console.
 
-import type { Health, LayoutChange } from '../types.ts';
+import type { Health, LayoutChange } from '../api/types.ts';
 import { bytesText, countText, namesText } from './figures.ts';
 
 /** A human-readable description of each phase. */

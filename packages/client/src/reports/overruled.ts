@@ -1,7 +1,7 @@
 // Formats a key's *overruled* writes for display: deletes and field removals that had no effect, because a concurrent
 // write won the conflict.
 
-import type { Overruled } from '../types.ts';
+import type { Overruled } from '../api/types.ts';
 import { fieldsText } from './figures.ts';
 
 /** One sentence per overruled write. Fields that were removed in the same region at the same time share a sentence. */

@@ -1,17 +1,17 @@
 // Implements the handle `tx` that a transaction's function receives. The function runs again after each conflict.
-// `refusal` creates the error for an invalid argument. `optionsOf` validates a call's options against a list from
-// `Accepted`. `reads.digits` keeps the exact text of integers beyond 2^53, so that they are written back intact.
+// `reads.digits` keeps the exact text of integers beyond 2^53, so that they are written back intact.
 
-import * as Accepted from '../accepted-options.ts';
-import { hasFields, refuseOptionsAsStep } from '../edits.ts';
-import { operationText, ttlOf } from '../envelopes.ts';
-import { optionsOf, refusal, warnOnce } from '../given-options.ts';
-import { checkKey } from '../paths.ts';
-import type { BatchOperation, ValueSeen } from '../types.ts';
-import { withText } from '../values.ts';
+import type { Transaction, TransactionOptions } from '../api/transaction-types.ts';
+import type { BatchOperation, ValueSeen } from '../api/types.ts';
+import * as Accepted from '../arguments/accepted-options.ts';
+import { operationText, ttlOf } from '../arguments/envelopes.ts';
+import { validateOptions, warnOnce } from '../arguments/given-options.ts';
+import { checkKey } from '../arguments/paths.ts';
+import { invalidArgumentError } from '../arguments/validators.ts';
+import { withText } from '../arguments/values.ts';
+import { hasFields, refuseOptionsAsStep } from '../calls/increments.ts';
 import { plainValueOf, Reads } from './reads.ts';
 import type { Step, TransactionRequests } from './request.ts';
-import type { Transaction, TransactionOptions } from './types.ts';
 
 /** A buffered write. It is serialized immediately, so that later changes to the object that the caller passed do not affect it. */
 interface Write extends Step {
@@ -44,7 +44,7 @@ export class Run {
       const result = await work(this.#createHandle());
       // The code that awaits the unfinished read may still write, so committing now could apply only part of the work, or none.
       if (this.#pendingReads > 0 && !this.#isReadOnly)
-        throw refusal(
+        throw invalidArgumentError(
           'tx',
           'The transaction callback has ended before one of its reads completed. The callback must `await` everything that uses `tx`.',
         );
@@ -68,12 +68,12 @@ export class Run {
         return this.#trackRead(this.#read(keys) as Promise<(Value | undefined)[]>);
       },
       put: (key, value, given) => {
-        const options = optionsOf('tx.put', given, Accepted.TRANSACTION_PUT);
+        const options = validateOptions('tx.put', given, Accepted.TRANSACTION_PUT);
         const { expiresAt, contentType, encoding } = options;
         this.#bufferWrite({ op: 'put', key, value, ttl: ttlOf(options), expiresAt, contentType, encoding });
       },
       delete: (key, given?: object) => {
-        optionsOf('tx.delete', given, Accepted.TRANSACTION_DELETE);
+        validateOptions('tx.delete', given, Accepted.TRANSACTION_DELETE);
         this.#bufferWrite({ op: 'delete', key });
       },
       increment: (key, amount, given) => {
@@ -81,7 +81,7 @@ export class Run {
         // Rejects `increment(key, { ttlSeconds: 5 })`, where the options were passed in place of the amount. An object
         // (`hasFields`) is otherwise a valid amount, which increments fields.
         if (hasFields(by) && given === undefined) refuseOptionsAsStep(by, Accepted.INCREMENT.names);
-        const options = optionsOf('tx.increment', given, Accepted.TRANSACTION_INCREMENT);
+        const options = validateOptions('tx.increment', given, Accepted.TRANSACTION_INCREMENT);
         this.#bufferWrite({
           op: 'increment',
           key,
@@ -92,7 +92,7 @@ export class Run {
         });
       },
       merge: (key, fields, given) => {
-        const options = optionsOf('tx.merge', given, Accepted.TRANSACTION_MERGE);
+        const options = validateOptions('tx.merge', given, Accepted.TRANSACTION_MERGE);
         this.#bufferWrite({ op: 'merge', key, merge: fields, create: options.create, ttl: ttlOf(options) });
       },
     };
@@ -114,7 +114,8 @@ export class Run {
 
   async #read(keys: readonly string[]): Promise<unknown[]> {
     this.#checkOpen();
-    if (!Array.isArray(keys as unknown)) throw refusal('keys', "`getMany` takes an array, such as `['a', 'b']`.");
+    if (!Array.isArray(keys as unknown))
+      throw invalidArgumentError('keys', "`getMany` takes an array, such as `['a', 'b']`.");
     for (const key of keys) checkKey(key);
     if (this.reads.conflict) throw this.reads.conflict;
     const writes = keys.map((key) => this.#readableWriteOf(key));
@@ -130,7 +131,7 @@ export class Run {
   #readableWriteOf(key: string): Write | undefined {
     const write = this.writes.findLast((one) => one.key === key);
     if (!write || write.op === 'put' || write.op === 'delete') return write;
-    throw refusal(
+    throw invalidArgumentError(
       'key',
       `${JSON.stringify(key)} cannot be read after its \`${write.op}\` in the same transaction, because the result is computed only at commit. Read the key first, or \`put\` the new value.`,
     );
@@ -149,7 +150,7 @@ export class Run {
     this.#checkOpen();
     const { op, key } = operation;
     if (this.#isReadOnly)
-      throw refusal(
+      throw invalidArgumentError(
         'readOnly',
         `A transaction with \`readOnly\` cannot \`${op}\`. Remove the write, or the option \`readOnly\`.`,
       );
@@ -159,7 +160,7 @@ export class Run {
 
   #checkOpen(): void {
     if (this.#hasEnded)
-      throw refusal(
+      throw invalidArgumentError(
         'tx',
         '`tx` cannot be used after the transaction callback has ended. The callback must `await` everything that uses `tx`.',
       );

@@ -1,5 +1,5 @@
+import type { ClusterOptions } from '../api/options.ts';
 import { MeridianClient } from '../client.ts';
-import type { ClusterOptions } from '../options.ts';
 
 export interface Sent {
   readonly host: string;

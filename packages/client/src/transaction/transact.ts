@@ -2,15 +2,14 @@
 // an idempotency key, which is generated here if the caller gave none. If its outcome is unknown, the caller can resend
 // it with that key, and it is applied at most once.
 
-import { operationText } from '../envelopes.ts';
-import { adviceFor, problemOf } from '../errors.ts';
-import { refusal } from '../given-options.ts';
-import { checkedJson } from '../json-text.ts';
-import { isRecord } from '../kinds.ts';
-import type { BatchOperation } from '../types.ts';
+import { adviceFor, problemOf } from '../api/errors.ts';
+import type { Transacted, TransactionOperation, TransactOptions } from '../api/transaction-types.ts';
+import type { BatchOperation } from '../api/types.ts';
+import { operationText } from '../arguments/envelopes.ts';
+import { checkedJson } from '../arguments/json-text.ts';
+import { invalidArgumentError, isRecord } from '../arguments/validators.ts';
 import { outcomeUnknown } from './commits.ts';
 import { newIdempotencyKey, type Step, type TransactionRequests } from './request.ts';
-import type { Transacted, TransactionOperation, TransactOptions } from './types.ts';
 
 const EXAMPLE = "`transact` takes an array of operations, such as `[{ op: 'get', key: 'a' }]`.";
 
@@ -21,7 +20,7 @@ export async function transact(
   given: TransactOptions,
 ): Promise<Transacted> {
   if (!Array.isArray(operations as unknown))
-    throw refusal('operations', `${EXAMPLE} For a function, use \`transaction\`.`);
+    throw invalidArgumentError('operations', `${EXAMPLE} For a function, use \`transaction\`.`);
   const steps = Array.from(operations, serializeOperation);
   const isWrite = steps.some((step) => step.isWrite);
   const options = { ...given, idempotencyKey: given.idempotencyKey ?? (isWrite ? newIdempotencyKey() : undefined) };
@@ -43,10 +42,10 @@ export async function transact(
 
 function serializeOperation(given: TransactionOperation | string, index: number): Step {
   const operation = typeof given === 'string' ? parseOperation(given) : given;
-  if (!isRecord(operation)) throw refusal('operations', EXAMPLE);
+  if (!isRecord(operation)) throw invalidArgumentError('operations', EXAMPLE);
   // An undefined `ifMatch` usually comes from a read that found nothing. JSON would drop it, and leave the operation unconditional.
   if ('ifMatch' in operation && operation.ifMatch === undefined)
-    throw refusal(
+    throw invalidArgumentError(
       'ifMatch',
       `\`ifMatch\` of operations[${index}] is undefined, so it would have no condition. Nothing was written. Use \`ifNoneMatch: '*'\` if the key had no value, or leave \`ifMatch\` out.`,
     );

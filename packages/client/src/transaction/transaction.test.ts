@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
+import type { Transaction } from '../api/transaction-types.ts';
 import { applied, failedAt, found, lost, type Reply, refused, scripted } from './scripted-nodes.testing.ts';
-import type { Transaction } from './types.ts';
 
 const TWO_NODES = { endpoints: ['http://a', 'http://b'] };
 const reused = refused(422, 'IDEMPOTENCY_KEY_REUSED');

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import type { HttpAnswer } from '../connection.ts';
+import type { HttpResponse } from '../http/messages.ts';
 import { BetterNode } from './better-node.ts';
 
 const BEHIND = { reach: 0.5, stalenessMs: 4_000 };
@@ -23,7 +23,7 @@ it('searches only while the watch is left behind, ever more seldom until its rea
 
 it('searches once at a time, and closes a stream that comes after the end', async () => {
   const [cancel, onFound] = [vi.fn(), vi.fn()];
-  const better = new BetterNode(async () => ({ stream: new ReadableStream({ cancel }) }) as HttpAnswer, onFound);
+  const better = new BetterNode(async () => ({ stream: new ReadableStream({ cancel }) }) as HttpResponse, onFound);
   better.onFreshness(BEHIND);
   better.onFreshness(BEHIND);
   better.end();

@@ -2,7 +2,7 @@
 // watched keys' replicas that they can contact. A better node is one with a higher reach.
 
 import { backoffMs } from '../../../core/src/base/backoff.ts';
-import type { HttpAnswer } from '../connection.ts';
+import type { HttpResponse } from '../http/messages.ts';
 import type { Freshness } from './delays.ts';
 
 /**
@@ -23,16 +23,16 @@ export function isLeftBehind({ reach = 1, stalenessMs }: Freshness): boolean {
 
 /** Searches for a node that reaches more replicas than a watch's current node, which keeps sending events meanwhile. */
 export class BetterNode {
-  readonly #connect: (reachAbove: number, signal: AbortSignal) => Promise<HttpAnswer>;
+  readonly #connect: (reachAbove: number, signal: AbortSignal) => Promise<HttpResponse>;
   readonly #onFound: () => void;
   #search: AbortController | undefined;
-  #betterStream: HttpAnswer | undefined;
+  #betterStream: HttpResponse | undefined;
   #reach = 1;
   #failedSearches = 0;
   #nextSearchAtMs = 0;
 
   /** `connect` opens the watch at a node whose reach exceeds `reachAbove`, and rejects if there is none. */
-  constructor(connect: (reachAbove: number, signal: AbortSignal) => Promise<HttpAnswer>, onFound: () => void) {
+  constructor(connect: (reachAbove: number, signal: AbortSignal) => Promise<HttpResponse>, onFound: () => void) {
     this.#connect = connect;
     this.#onFound = onFound;
   }
@@ -64,7 +64,7 @@ export class BetterNode {
   }
 
   /** Ends the search. Returns the stream of the better node if there is one, which the caller must read or discard. */
-  end(): HttpAnswer | undefined {
+  end(): HttpResponse | undefined {
     const betterStream = this.#betterStream;
     if (!betterStream) this.#search?.abort();
     [this.#search, this.#betterStream] = [undefined, undefined];
@@ -73,6 +73,6 @@ export class BetterNode {
 }
 
 /** Closes a response's event stream without reading it. */
-export function discard(response: HttpAnswer | undefined): void {
+export function discard(response: HttpResponse | undefined): void {
   response?.stream?.cancel().catch(() => undefined);
 }

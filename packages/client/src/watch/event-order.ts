@@ -2,10 +2,10 @@
 // cursor. It then resends all current keys, followed by `ready`. It sends `moved` when the watch switches to other
 // stores, and `progress` periodically. `ready` and `progress` report how far the node may lag (`stalenessMs`).
 
-import { withText } from '../values.ts';
+import type { DeleteEvent, KeyEvent, WatchEvent } from '../api/watch-types.ts';
+import { withText } from '../arguments/values.ts';
 import type { Freshness } from './delays.ts';
 import type { SentEvent } from './sent-events.ts';
-import type { DeleteEvent, KeyEvent, WatchEvent } from './types.ts';
 import { includes, type Versioned } from './versions.ts';
 
 /** The number of deleted keys whose versions are remembered. */

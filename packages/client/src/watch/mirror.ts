@@ -2,12 +2,13 @@
 // A client's write to a mirrored key waits briefly until the mirror has it (`untilShown`), for read-your-writes.
 // A mirror is *ready* from the node's first `ready` event, which follows the initial state of the watched keys.
 
-import { refusal, warnOnce } from '../given-options.ts';
-import type { Requests } from '../requests.ts';
-import type { Entry, ValueSeen } from '../types.ts';
+import type { Entry, ValueSeen } from '../api/types.ts';
+import type { KeyEvent, MirrorOptions, PutEvent, WatchEvent, Watched } from '../api/watch-types.ts';
+import { warnOnce } from '../arguments/given-options.ts';
+import { invalidArgumentError } from '../arguments/validators.ts';
+import type { Requests } from '../requests/requests.ts';
 import { EventOrder } from './event-order.ts';
 import { type Connected, sentEvents } from './stream.ts';
-import type { KeyEvent, MirrorOptions, PutEvent, WatchEvent, Watched } from './types.ts';
 import type { Versioned } from './versions.ts';
 
 /** The interval at which the node sends `progress` events, which report how stale the mirror is. */
@@ -157,7 +158,7 @@ class WatchingMirror<Value> implements Mirror<Value> {
 
   onChange(listener: (event: KeyEvent<Value>) => void): () => void {
     if (typeof listener !== 'function')
-      throw refusal('listener', '`onChange` takes one function, which gets the changes of all keys.');
+      throw invalidArgumentError('listener', '`onChange` takes one function, which gets the changes of all keys.');
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
   }

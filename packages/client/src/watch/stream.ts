@@ -7,19 +7,19 @@
 // for a node with a higher reach, and the stream moves there.
 
 import { backoffMs } from '../../../core/src/base/backoff.ts';
-import { ensureSuccess } from '../answers.ts';
-import type { HttpAnswer } from '../connection.ts';
-import { foreign, type MeridianRequestError, MeridianUnreachableError, problemOf } from '../errors.ts';
-import { failureOf } from '../fetch-failures.ts';
-import { watchPath } from '../paths.ts';
-import { pause } from '../patience.ts';
-import { TextDecoder, TextEncoder } from '../platform.ts';
-import type { Requests } from '../requests.ts';
+import { type MeridianRequestError, MeridianUnreachableError, notMeridianError, problemOf } from '../api/errors.ts';
+import type { Watched, WatchOptions } from '../api/watch-types.ts';
+import { watchPath } from '../arguments/paths.ts';
+import type { HttpResponse } from '../http/messages.ts';
+import { ensureSuccess } from '../http/responses.ts';
+import type { Requests } from '../requests/requests.ts';
+import { TextDecoder, TextEncoder } from '../runtime/platform.ts';
+import { pause } from '../runtime/timers.ts';
+import { failureOf } from '../transport/fetch-failures.ts';
 import { BetterNode, discard } from './better-node.ts';
 import { Delays } from './delays.ts';
 import { type SentEvent, SentEvents } from './sent-events.ts';
 import { isPassing, Troubles } from './troubles.ts';
-import type { Watched, WatchOptions } from './types.ts';
 
 /** How often nodes send `progress` by default. */
 const PROGRESS_MS = 5_000;
@@ -124,7 +124,7 @@ async function connect(
   watched: Watched,
   options: StreamOptions,
   reachAbove?: number,
-): Promise<HttpAnswer> {
+): Promise<HttpResponse> {
   const { cursor, values, progressMs, signal } = options;
   const response = ensureSuccess(
     await requests.connection.send({
@@ -140,8 +140,8 @@ async function connect(
     return response;
   }
   await response.stream?.cancel();
-  // The response is not an event stream. `foreign` makes the error for a server that is not a Meridian node.
-  throw foreign(requests.connection.endpoint, response.status);
+  // The response is not an event stream.
+  throw notMeridianError(requests.connection.endpoint, response.status);
 }
 
 /**
@@ -149,7 +149,7 @@ async function connect(
  * memory. The idle timeout runs only while waiting for data.
  */
 async function* readEvents(
-  { stream, liveness }: HttpAnswer,
+  { stream, liveness }: HttpResponse,
   endpoint: string,
   silenceMs: number,
   signal: AbortSignal,

@@ -1,8 +1,8 @@
 // A watch or mirror keeps running when its connections fail, or when a network partition cuts its node off from most
 // replicas. Its data then goes stale without any exception. This file reports both problems to the application.
 
-import { MeridianRequestError, MeridianUnreachableError } from '../errors.ts';
-import { warnOnce } from '../given-options.ts';
+import { MeridianRequestError, MeridianUnreachableError } from '../api/errors.ts';
+import { warnOnce } from '../arguments/given-options.ts';
 import { isLeftBehind } from './better-node.ts';
 import type { Freshness } from './delays.ts';
 

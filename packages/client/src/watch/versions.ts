@@ -2,7 +2,7 @@
 // keys) can tell whether it has received a write.
 
 import { ByteReader } from '../../../core/src/base/bytes.ts';
-import { payloadOf } from '../session.ts';
+import { payloadOf } from '../requests/session.ts';
 
 /** The fields that identify the version of an event or a write. Only strong namespaces have a `version`. */
 export interface Versioned {

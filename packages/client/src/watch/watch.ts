@@ -1,14 +1,14 @@
 // Implements `MeridianClient.watch` as an async iterator, and parses the arguments of `watch` and `mirror`.
 // `sentEvents` yields the nodes' raw events across reconnections. `EventOrder` parses them, and drops duplicate and
-// outdated ones. `refusal` creates the error for an invalid argument, and `optionsOf` validates options.
+// outdated ones.
 
-import { WATCH } from '../accepted-options.ts';
-import { optionsOf, refusal, warnOnce } from '../given-options.ts';
-import { isRecord } from '../kinds.ts';
-import type { Requests } from '../requests.ts';
+import type { Watch, WatchEvent, Watched, WatchOptions } from '../api/watch-types.ts';
+import { WATCH } from '../arguments/accepted-options.ts';
+import { validateOptions, warnOnce } from '../arguments/given-options.ts';
+import { invalidArgumentError, isRecord } from '../arguments/validators.ts';
+import type { Requests } from '../requests/requests.ts';
 import { EventOrder } from './event-order.ts';
 import { sentEvents } from './stream.ts';
-import type { Watch, WatchEvent, Watched, WatchOptions } from './types.ts';
 
 type OptionsWithTarget = WatchOptions & { readonly prefix?: string | undefined; readonly key?: string | undefined };
 
@@ -22,28 +22,28 @@ export function watchedIn(
   acceptedOptions = WATCH,
 ): readonly [Watched, WatchOptions] {
   if (typeof (target ?? '') !== 'string' && !isRecord(target))
-    throw refusal(
+    throw invalidArgumentError(
       'prefix',
       `\`${method}\` takes one prefix, such as 'flags/', or \`{ key }\`. For several keys, use a prefix that they share.`,
     );
   if (typeof secondArgument === 'function' || typeof thirdArgument === 'function')
-    throw refusal(
+    throw invalidArgumentError(
       'options',
       `\`${method}\` takes no callback. Use \`for await\` with a watch, or \`onChange\` of a mirror.`,
     );
-  const targetOptions = optionsOf(
+  const targetOptions = validateOptions(
     method,
     typeof target === 'string' ? { prefix: target } : (target as OptionsWithTarget | undefined),
     acceptedOptions,
   );
   const { prefix, key, ...options } = {
     ...targetOptions,
-    ...optionsOf(method, secondArgument as OptionsWithTarget | undefined, acceptedOptions),
+    ...validateOptions(method, secondArgument as OptionsWithTarget | undefined, acceptedOptions),
   };
   if (key !== undefined && prefix !== undefined)
-    throw refusal('key', `\`${method}\` takes either \`key\` or \`prefix\`.`);
+    throw invalidArgumentError('key', `\`${method}\` takes either \`key\` or \`prefix\`.`);
   if (key === undefined && prefix === undefined && Object.hasOwn(target ?? {}, 'key'))
-    throw refusal('key', `The \`key\` of \`${method}\` is undefined. For all keys, pass the prefix ''.`);
+    throw invalidArgumentError('key', `The \`key\` of \`${method}\` is undefined. For all keys, pass the prefix ''.`);
   if (prefix?.endsWith('*'))
     warnOnce(`${method} *`, `\`${method}\` takes a prefix, not a pattern, so \`*\` is part of it.`);
   return [key === undefined ? { prefix: prefix ?? '' } : { key }, options];

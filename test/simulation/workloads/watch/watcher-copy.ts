@@ -6,7 +6,7 @@ import { readVector } from '@meridian/core/record/causality/vector-codec';
 import { descends, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { renderWatchEvent } from '@meridian/server/http/response/event-text';
 import type { KeyEvent, WatchEvent } from '@meridian/server/node/service/watch';
-import { payloadOf } from '../../../../packages/client/src/session.ts';
+import { payloadOf } from '../../../../packages/client/src/requests/session.ts';
 import { remembered } from '../../cluster/decoded.ts';
 import { InvariantBroken } from '../../cluster/invariant-broken.ts';
 

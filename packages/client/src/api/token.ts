@@ -1,0 +1,2 @@
+/** The text of an API token or a JWT, or a function that returns it. */
+export type Token = string | (() => string | Promise<string>);

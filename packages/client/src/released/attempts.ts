@@ -1,0 +1,1 @@
+export { type AttemptSettings as Pace, Attempts, type Served } from '../sending/attempts.ts';

@@ -1,0 +1,1 @@
+export { withSecondTry, withUnknownOutcomeErrors as withDoubtsNamed } from '../sending/unknown-outcomes.ts';

@@ -1,0 +1,9 @@
+export {
+  isRetryable,
+  mayBeApplied,
+  type Outcome,
+  outcomeOfCode,
+  outcomeOfError,
+  outcomeOfResponse as outcomeOfAnswer,
+  repeatedEffectOf,
+} from '../http/outcomes.ts';

@@ -1,0 +1,8 @@
+export {
+  isFrameworkSignal,
+  isInNextJs,
+  randomFraction as lot,
+  randomHex,
+  type Uncached,
+  uncachedRequests,
+} from '../runtime/runtimes.ts';

@@ -1,0 +1,1 @@
+export { checkReadBack, validateEntry as checkedEntry, validateSchema as checked } from '../arguments/schema.ts';

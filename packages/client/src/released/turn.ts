@@ -1,0 +1,1 @@
+export { RESERVATION as TURN, type WithReservation as WithTurn } from '../requests/reservations.ts';

@@ -1,0 +1,72 @@
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import type { ClientOptions } from '../api/options.ts';
+import { MeridianClient } from '../client.ts';
+
+const NODE = { 'meridian-region': 'us', 'meridian-batching': '1' };
+
+/** A client whose node offers batches. `sent` has the last part of each path. `respond` may replace a response. */
+function clientWith(options: Partial<ClientOptions>, respond?: (count: number) => Promise<Response> | undefined) {
+  const sent: string[] = [];
+  const fetch: typeof globalThis.fetch = async (url, init) => {
+    const name = new URL(url as string).pathname.replace('/kv/', '');
+    const results =
+      name === 'batch' && JSON.parse(init?.body as string).operations.map(() => ({ status: 200, value: 1 }));
+    sent.push(name);
+    return respond?.(sent.length) ?? Response.json(results ? { results } : { value: 1 }, { headers: NODE });
+  };
+  return { client: new MeridianClient({ endpoint: 'http://a', fetch, ...options }), sent };
+}
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+it.each<[string, Partial<ClientOptions>, string[]]>([
+  ['are batched on request', { autoBatch: true }, ['batch']],
+  ['are not batched over `fetch` by default', {}, ['a', 'b']],
+  ['are not batched above the level `eventual`', { autoBatch: true, consistency: 'session' }, ['a', 'b']],
+])('concurrent reads %s', async (_what, options, expected) => {
+  const { client, sent } = clientWith(options);
+  await client.get('first');
+  await Promise.all([client.get('a'), client.get('b')]);
+  expect(sent.slice(1)).toEqual(expected);
+});
+
+describe('the calls after the first 300 of a new client', () => {
+  it.each<[string, Partial<ClientOptions>, number]>([
+    ['wait to learn whether they can be batched', { autoBatch: true }, 300],
+    ['do not wait if their timeout is short', { autoBatch: true, timeoutMs: 2_000 }, 301],
+    ['do not wait if they cannot be batched anyway', {}, 301],
+  ])('%s', async (_what, options, count) => {
+    const { client, sent } = clientWith(options, () => new Promise(() => {}));
+    for (let at = 0; at < 301; at++) void client.get(`k${at}`);
+    await vi.advanceTimersByTimeAsync(0);
+    expect(sent).toHaveLength(count);
+  });
+});
+
+describe('after headers that were too large', () => {
+  const tooLarge = async () => new Response('', { status: 431 });
+
+  it('a request fails if its session is a single token', async () => {
+    const { client, sent } = clientWith({ session: 'one' }, (count) => (count === 1 ? tooLarge() : undefined));
+    await expect(client.get('k')).rejects.toMatchObject({ status: 431 });
+    expect(sent).toHaveLength(1);
+  });
+
+  it.each([
+    ['a write is not repeated for the rest of its session', 'put', 'a,b,c,d'],
+    ['a read is not repeated if only one token fits', 'get', 'a,b'],
+  ] as const)('%s', async (_what, method, session) => {
+    const done = async () => Response.json({ value: 1 }, { headers: { ...NODE, 'meridian-session': 'merged' } });
+    const { client, sent } = clientWith({ session }, (count) => (count === 1 ? tooLarge() : done()));
+    await (method === 'put' ? client.put('k', 1) : client.get('k'));
+    expect(sent).toHaveLength(2);
+  });
+});
+
+it('a read that has carried all tokens of its session is sent once', async () => {
+  const done = async () => Response.json({ value: 1 }, { headers: { ...NODE, 'meridian-session': 'merged' } });
+  const { client, sent } = clientWith({ session: 'a,b' }, done);
+  await client.get('k');
+  expect(sent).toHaveLength(1);
+});

@@ -1,0 +1,305 @@
+// The layer between the client's methods and its connections. It has three ways to get an HTTP response (an *answer*):
+// - `answer` sends a request about keys, with the session token, and may batch it. It returns error responses too.
+// - `send` does the same, but throws for an error status.
+// - `ask` sends an administrative request, which has no session and is never batched.
+//
+// A session *ends* when the cluster rejects its token, for example after a change of the signing secret. The client
+// then starts an empty session. That breaks the guarantees of the consistency level `session`, so the application must
+// be told: its running or next call at that level fails with INVALID_SESSION. Calls at other levels just continue.
+
+import { MeridianRequestError, notMeridianError, problemOf } from '../api/errors.ts';
+import type { ClientOptions, ClusterOptions, RequestOptions } from '../api/options.ts';
+import { CLIENT } from '../arguments/accepted-options.ts';
+import { validateOptions } from '../arguments/given-options.ts';
+import type { Json } from '../arguments/json-text.ts';
+import { DEFAULT_NAMESPACE, type Path } from '../arguments/paths.ts';
+import type { HttpRequest, HttpResponse } from '../http/messages.ts';
+import { ensureSuccess, receiptOf } from '../http/responses.ts';
+import { SLOW_MS } from '../http/retry-policy.ts';
+import { SKIPS_QUEUE, type WithSkipsQueue } from '../http/slots.ts';
+import { authorizationOf } from '../http/token.ts';
+import { parseJson } from '../json/parse-json.ts';
+import { decodeBodyText } from '../runtime/utf8.ts';
+import { fitsInBatch, type Operation, toBatchOperationJson } from './batch-operations.ts';
+import { type Batcher, type CallOutcome, copyErrorForCaller } from './batcher.ts';
+import { Channel } from './channel.ts';
+import { Lifetime } from './lifetime.ts';
+import { OPTIMISTIC_READ, type WithOptimisticRead } from './optimistic-reads.ts';
+import { RESERVATION, type WithReservation } from './reservations.ts';
+import { Session } from './session.ts';
+
+export const JSON_BODY = { 'content-type': 'application/json' };
+/** After this many rejections of its session token, a request is sent without a session. */
+const REJECTIONS_MAX = 2;
+
+type CallOptions = RequestOptions & WithReservation & WithOptimisticRead & WithSkipsQueue;
+
+interface KeyRequest extends SafeRequest {
+  /** The equivalent batch operation. Set only on requests that may be batched. */
+  readonly operation?: Operation | undefined;
+  /** Detects a rejected session, for a request whose response can report that without an error status. */
+  readonly refusesSession?: (answer: HttpResponse) => boolean;
+}
+
+/** A request whose path and body have branded types, so that they cannot be concatenated from raw strings. */
+export interface SafeRequest extends HttpRequest {
+  readonly path: Path;
+  readonly body?: Json | Uint8Array;
+}
+
+/** Sends one client's requests. Also parses the responses, and checks that they come from a Meridian node. */
+export class Requests {
+  readonly connection: { readonly endpoint: string; readonly send: (request: SafeRequest) => Promise<HttpResponse> };
+  readonly options: ClientOptions | ClusterOptions;
+  readonly session: Session;
+  readonly parse: (text: string) => unknown;
+  /** Counts the running calls, so that `close` can wait for them, and rejects new calls afterwards. */
+  readonly lifetime: Lifetime;
+  /** The connections to the nodes, and the batcher. */
+  readonly #channel: Channel;
+  readonly #parent: Requests | undefined;
+  /** Returns the `Authorization` header. Set if the option `token` is a function. */
+  readonly #getAuthorization: (() => Promise<string>) | undefined;
+  readonly #namespace: string;
+  readonly #tracksSession: boolean;
+
+  /** @param parent the instance whose options and connections are shared. If it is given, only `session` is taken from `given` */
+  constructor(given: ClientOptions | ClusterOptions, parent?: Requests) {
+    const options = parent ? { ...parent.options, session: given.session } : checkedOptions(given);
+    const channel = parent ? parent.#channel : new Channel(options);
+    const { sender } = channel;
+    const lifetime = new Lifetime(() => sender.endpoint, parent?.lifetime);
+    this.connection = {
+      get endpoint() {
+        return sender.endpoint;
+      },
+      // `close` waits for this request. `false` says that no further request will follow as part of it.
+      send: (request) => lifetime.trackCall(() => sender.send(request), false),
+    };
+    this.lifetime = lifetime;
+    this.#channel = channel;
+    this.#parent = parent;
+    this.#getAuthorization =
+      typeof options.token === 'function' ? (authorizationOf(options.token) as () => Promise<string>) : undefined;
+    this.#namespace = options.namespace ?? DEFAULT_NAMESPACE;
+    this.options = options;
+    this.parse = options.parse ?? parseJson;
+    this.#tracksSession = options.session !== false;
+    this.session = new Session(typeof options.session === 'string' ? options.session : undefined);
+  }
+
+  close(): Promise<void> {
+    return this.lifetime.close(async () => (this.#parent ? undefined : this.#channel.network.close()));
+  }
+
+  /** The namespace of a call with these options. */
+  namespaceOf({ namespace }: Pick<RequestOptions, 'namespace'>): string {
+    return namespace ?? this.#namespace;
+  }
+
+  /** Sends an administrative request, without a session, and returns its parsed body. Throws for an error status. */
+  async ask(
+    method: HttpRequest['method'],
+    path: Path,
+    body?: Json,
+    requestFields: Pick<HttpRequest, 'waitMs' | 'repeated' | 'query'> = {},
+  ): Promise<unknown> {
+    const json = body === undefined ? {} : { body, headers: JSON_BODY };
+    const answer = ensureSuccess(await this.connection.send({ method, path, ...requestFields, ...json }));
+    return answer.bytes.length === 0 ? undefined : this.json(answer);
+  }
+
+  /** Like `answer`, but throws for an error status. */
+  async send(request: KeyRequest, options: RequestOptions): Promise<HttpResponse> {
+    return ensureSuccess(await this.answer(request, options));
+  }
+
+  /**
+   * Sends a key request, individually or batched with concurrent requests, and returns the response.
+   * @throws MeridianRequestError INVALID_SESSION at the consistency level `session`, to report that the session ended
+   */
+  async answer(request: KeyRequest, given: CallOptions): Promise<HttpResponse> {
+    const { batcher } = this.#channel;
+    const namespace = this.namespaceOf(given);
+    let isSupportUnknown = false;
+    this.lifetime.beginCall();
+    try {
+      if (!batcher) return await this.#sendInSession(request, given);
+      const { batchingSupport: batchSupport } = batcher;
+      const mayBatch = this.#mayBatch(request, given);
+      const timeoutMs = given.timeoutMs ?? this.#channel.timeoutMs;
+      // Only its first response shows whether a namespace supports batches. In a large burst before that response, the
+      // later calls wait for it, so that they can be batched. The wait lasts up to `SLOW_MS`, and needs a long timeout.
+      isSupportUnknown = mayBatch && !batchSupport.isKnown(namespace) && timeoutMs > 2 * SLOW_MS;
+      const waitedMs = isSupportUnknown && batchSupport.waitIfBurstIsLarge(namespace);
+      let options = waitedMs ? { ...given, timeoutMs: timeoutMs - (await waitedMs) } : given;
+      // The token function may depend on the caller's async context, such as its current user, so it is called before
+      // batching. Unbatched calls also await it here, so that they do not overtake batched calls.
+      const authorization = this.#getAuthorization && (await this.#getAuthorization());
+      // An unbatched call must not overtake earlier calls that are still waiting in the batcher. So the `else` branch
+      // flushes the batcher, and if necessary yields for one microtask, in which the flushed calls send their requests.
+      if (mayBatch && batchSupport.canBatchNow(namespace)) {
+        const outcome = await this.#sendInBatch(batcher, namespace, request, options, authorization);
+        if ('status' in outcome) return outcome;
+        if ('error' in outcome) throw copyErrorForCaller(outcome.error);
+        // The batcher has handed the call back, to be sent individually.
+        options = { ...options, timeoutMs: outcome.leftMs };
+      } else if (batcher.flushBefore(request.method === 'GET')) await Promise.resolve();
+      // Pass on the `Authorization` header from above, so that the token function is not called a second time.
+      const answer = await this.#sendInSession(
+        authorization ? { ...request, unusedTokens: [authorization] } : request,
+        options,
+      );
+      if (request.operation) batchSupport.onResponse(namespace, answer);
+      return answer;
+    } finally {
+      if (isSupportUnknown) batcher?.batchingSupport.releaseWaitingCalls(namespace);
+      this.lifetime.endCall();
+    }
+  }
+
+  #mayBatch(request: KeyRequest, options: CallOptions): boolean {
+    if (!request.operation || (options.consistency ?? this.options.consistency ?? 'eventual') !== 'eventual')
+      return false;
+    return this.#channel.isBatchingEnabled && fitsInBatch(request, options);
+  }
+
+  #sendInBatch(
+    batcher: Batcher,
+    namespace: string,
+    request: KeyRequest,
+    options: CallOptions,
+    authorization: string | undefined,
+  ): Promise<CallOutcome> {
+    return batcher.add({
+      namespace,
+      timeoutMs: options.timeoutMs ?? this.#channel.timeoutMs,
+      authorization,
+      // The endpoint that receives this key's requests.
+      replicaEndpoint: this.#channel.findReplicaEndpoint(request.path),
+      send: this.#sendBatch,
+      isRead: request.method === 'GET',
+      keyPath: request.path,
+      serializeOperation: () => toBatchOperationJson(request.operation as Operation, request),
+    });
+  }
+
+  readonly #sendBatch = (request: SafeRequest, timeoutMs: number): Promise<HttpResponse> =>
+    this.#sendInSession(request, { timeoutMs, consistency: 'eventual' });
+
+  /**
+   * Sends a request with the session's tokens, and adds the response's token to the session. Error responses count too,
+   * because the session must also record that a key was not found.
+   * If the node rejects the session, the request has had no effect, so even a write can safely be retried.
+   */
+  async #sendInSession(request: KeyRequest, options: CallOptions, rejections = 0): Promise<HttpResponse> {
+    const { receipt: receiptOption = false } = this.options;
+    // A transaction (`isAlwaysStrong`) has no consistency option, so the client's default level is not sent with it.
+    const consistency = request.isAlwaysStrong ? undefined : (options.consistency ?? this.options.consistency);
+    // The session has ended before this call, and the application has not been told yet.
+    if (consistency === 'session' && this.session.isEndUntold) throw this.#reportSessionEnd();
+    const [{ ends: endCountAtStart }, startedMs] = [this.session, performance.now()];
+    // The last retry sends no token: while the nodes disagree about the signing secret, any new token may be rejected.
+    const session = rejections < REJECTIONS_MAX ? this.session.toSend : undefined;
+    const sendsWholeSession = session === this.session.text;
+    const answer = await this.#channel.sender.send({
+      ...request,
+      query: { ...request.query, consistency },
+      headers: {
+        ...request.headers,
+        'meridian-session': session,
+        // The caller's place in a contended key's queue, and its consent to an optimistic (possibly stale) read.
+        'meridian-turn': options[RESERVATION],
+        'meridian-guess': options[OPTIMISTIC_READ] ? '1' : undefined,
+        'meridian-receipt': receiptOption === false ? undefined : '1',
+      },
+      timeoutMs: options.timeoutMs,
+      signal: options.signal,
+      skipsQueue: options[SKIPS_QUEUE],
+    });
+    if (session !== undefined && (rejectsSession(answer) || request.refusesSession?.(answer))) {
+      this.session.onRefused(session);
+      const hasEnded = this.session.ends !== endCountAtStart || rejections + 1 === REJECTIONS_MAX;
+      if (consistency === 'session' && hasEnded) throw this.#reportSessionEnd(problemOf(answer).requestId);
+      const timeoutMs = (options.timeoutMs ?? this.#channel.timeoutMs) - (performance.now() - startedMs);
+      return this.#sendInSession(request, { ...options, timeoutMs }, rejections + 1);
+    }
+    // 431: the headers were too large. Concurrent requests leave a session with several tokens. If this request carried
+    // more than one, lower the session's limit on what it sends, and retry.
+    if (answer.status === 431 && this.session.sendLessThan(session)) return this.#sendInSession(request, options);
+    const token = answer.headers.get('meridian-session');
+    if (this.#tracksSession && token !== null) {
+      // `meridian-session-added` is a shorter token, which records only what this response added to the session.
+      this.session.add(token, session, answer.headers.get('meridian-session-added') ?? undefined);
+      // A read must reflect the whole session. Say that it has the tokens A, B and C, and only A and B fitted into the
+      // header. The response has merged those two into one token, so the read is repeated with that token and C.
+      if (!sendsWholeSession && request.method === 'GET' && session?.includes(','))
+        return this.#sendInSession(request, options);
+    }
+    const receipt = receiptOf(answer);
+    if (typeof receiptOption === 'function' && receipt) receiptOption(receipt);
+    return answer;
+  }
+
+  #reportSessionEnd(requestId?: string): MeridianRequestError {
+    this.session.isEndUntold = false;
+    const detail =
+      'The session has ended, because the cluster does not accept its token, for example after the secret was changed. This request had no effect. The next call begins a new session, which may see older values at first.';
+    return new MeridianRequestError(400, 'INVALID_SESSION', detail, {}, undefined, requestId);
+  }
+
+  /**
+   * Rejects responses from non-Meridian servers, whose 200 would look like a value or an acknowledged
+   * write. A node includes its region in every response about a key.
+   */
+  fromMeridian<Checked extends HttpResponse | undefined>(answer: Checked): Checked {
+    if (!answer || answer.headers.has('meridian-region')) return answer;
+    throw notMeridianError(this.connection.endpoint, answer.status);
+  }
+
+  /** Rejects JSON from non-Meridian servers. `field` must be a field that a node always includes in this response. */
+  withField<Checked extends object>(answer: unknown, field: keyof Checked & string): Checked {
+    if (typeof answer === 'object' && answer !== null && Object.hasOwn(answer, field)) return answer as Checked;
+    throw notMeridianError(this.connection.endpoint);
+  }
+
+  /** Like `withField`, for a field that holds a list. */
+  withList<Checked extends object>(answer: unknown, field: keyof Checked & string): Checked {
+    const listing = this.withField<Checked>(answer, field);
+    if (Array.isArray(listing[field])) return listing;
+    throw notMeridianError(this.connection.endpoint);
+  }
+
+  /** The list in the given field of a response. */
+  listIn<Item>(answer: unknown, field: string): readonly Item[] {
+    return this.withList<Record<string, readonly Item[]>>(answer, field)[field] as readonly Item[];
+  }
+
+  json(answer: HttpResponse): unknown {
+    if (answer.json !== undefined) return answer.json;
+    try {
+      return this.parse(decodeBodyText(answer));
+    } catch (error) {
+      // A TypeError comes from the parser itself, not from invalid JSON.
+      if (error instanceof TypeError) throw error;
+      throw new MeridianRequestError(
+        answer.status,
+        'NOT_MERIDIAN',
+        `The response from ${this.connection.endpoint} is not JSON. Check that the endpoint is a Meridian node, and that no proxy changes its responses.`,
+      );
+    }
+  }
+}
+
+function rejectsSession(answer: HttpResponse): boolean {
+  return answer.status === 400 && problemOf(answer).code === 'INVALID_SESSION';
+}
+
+/** @throws TypeError, as for all invalid client options */
+function checkedOptions(options: ClientOptions | ClusterOptions): ClientOptions | ClusterOptions {
+  try {
+    return validateOptions('new MeridianClient', options, CLIENT);
+  } catch (error) {
+    throw error instanceof MeridianRequestError ? new TypeError(error.detail) : error;
+  }
+}

@@ -1,0 +1,266 @@
+// HTTP requests to a single node: timeouts, the in-flight limit, and fallback to the request format of older nodes.
+// The *new format* sends PUT and DELETE as POST, and moves unusual keys into the query, so that proxies neither retry
+// nor alter a request. Nodes before 0.8.0 accept only the *older format*, which has the plain method and path.
+
+import { CLOSED, DRAINING_HEADER } from '../../../core/src/base/draining.ts';
+import { RESULT_OF_PATH_PREFIX } from '../../../core/src/base/write-id.ts';
+import { MeridianUnreachableError, notMeridianError, problemOf } from '../api/errors.ts';
+import { classifySendError } from '../http/endings.ts';
+import { Liveness } from '../http/liveness.ts';
+import type { HttpRequest, HttpResponse, Sender } from '../http/messages.ts';
+import { olderForm, proxySafeForm, refusesNewForm, type Target } from '../http/proxy-safe-form.ts';
+import { type Slot, type SlotRequest, Slots } from '../http/slots.ts';
+import { isFrameworkSignal } from '../runtime/runtimes.ts';
+import { timerDelayMs } from '../runtime/timers.ts';
+import { fetchNetwork } from '../transport/network.ts';
+import { type Network, NoResponse, type Transport } from '../transport/transport.ts';
+
+/** How long the client waits beyond the server's deadline, to allow for network time. */
+export const TRAVEL_MS = 2_000;
+/** The assumed bandwidth, 1 Mbit/s, used to extend timeouts for large bodies. */
+export const BODY_BYTES_PER_MS = 125;
+
+/** Responses of at least this size extend the deadline. For smaller ones it is not worthwhile. */
+const LARGE_RESPONSE_BYTES_MIN = 8_192;
+
+/**
+ * After a node rejects the new request format, its endpoint is sent the older format for this long. The node may be upgraded at any time.
+ */
+const OLDER_FORMAT_MS = 10_000;
+
+/** A stopping node closes all its idle connections at once, so the next one in the pool may be closing too. */
+const CLOSING_NOTICES_MAX = 8;
+const DRAINING = DRAINING_HEADER.toLowerCase();
+
+/** Sends requests to one endpoint, within its limit on in-flight requests. */
+export class HttpConnection implements Sender {
+  readonly endpoint: string;
+  readonly slots: Slots;
+  /** The failure detector for this node. */
+  readonly liveness = new Liveness();
+  readonly #timeoutMs: number;
+  readonly #transport: Transport;
+  /** Until this time, requests use the older format. */
+  #olderFormatUntilMs = Number.NEGATIVE_INFINITY;
+
+  /**
+   * @throws TypeError if `endpoint` is not an http or https URL. `localhost:8001` is read as `http://localhost:8001`.
+   */
+  constructor(
+    endpoint: string,
+    timeoutMs: number,
+    network: Network | typeof fetch,
+    maxInFlight = Number.POSITIVE_INFINITY,
+  ) {
+    this.endpoint = parseEndpointUrl(endpoint).href.replace(/\/+$/, '');
+    this.slots = new Slots(this.endpoint, maxInFlight);
+    this.#timeoutMs = timeoutMs;
+    this.#transport = (typeof network === 'function' ? fetchNetwork(network) : network).transportTo(this.endpoint);
+  }
+
+  /** Like `attempt`, but a read whose connection breaks is retried once, within the remaining time. */
+  async send(request: HttpRequest, acquiredSlot?: Slot): Promise<HttpResponse> {
+    const deadlineMs = performance.now() + (request.timeoutMs ?? this.#timeoutMs);
+    try {
+      return await this.attempt(request, acquiredSlot);
+    } catch (error) {
+      if (request.method !== 'GET' || classifySendError(error, 'read') !== 'broken') throw error;
+      return this.attempt({ ...request, timeoutMs: deadlineMs - performance.now() });
+    }
+  }
+
+  /**
+   * Sends a request once, and returns the response, whatever its status.
+   * @param acquiredSlot a slot of this connection, if the caller has already acquired one
+   * @throws MeridianUnreachableError if no response arrived; MeridianRequestError for a redirect, which
+   * nodes never send; the reason of `signal` if it aborted.
+   */
+  async attempt(request: HttpRequest, acquiredSlot?: Slot): Promise<HttpResponse> {
+    const timeoutMs = request.timeoutMs ?? this.#timeoutMs;
+    const startedMs = performance.now();
+    const slotRequest = slotRequestOf(request, startedMs, timeoutMs);
+    const immediateSlot = acquiredSlot ?? (slotRequest && this.slots.takeNow(slotRequest));
+    const slot = immediateSlot ?? (slotRequest && (await this.slots.wait(slotRequest)));
+    try {
+      request.signal?.throwIfAborted();
+      request.onSent?.();
+      return await this.#sendWithFormatFallback(
+        request,
+        startedMs + timeoutMs,
+        slot === immediateSlot ? timeoutMs : undefined,
+        slot,
+      );
+    } finally {
+      slot?.release();
+    }
+  }
+
+  /**
+   * Sends the request, and resends it in the older format if the node or a gateway rejects the new format.
+   * `firstTimeoutMs` is the timeout of the first send: the request's full timeout, or `undefined` if the request had to
+   * wait for its slot. In that case, and for the resend, the timeout is the time left until `endMs`.
+   */
+  async #sendWithFormatFallback(
+    request: HttpRequest,
+    endMs: number,
+    firstTimeoutMs: number | undefined,
+    slot: Slot | undefined,
+  ): Promise<HttpResponse> {
+    const send = (form: Target, leftMs = endMs - performance.now()) => this.#sendOnce(request, form, leftMs, slot);
+    // `proxySafeForm` builds the new format. It sets `isNew` only if the result differs from the older format.
+    const form = performance.now() < this.#olderFormatUntilMs ? olderForm(request) : proxySafeForm(request);
+    let response = await send(form, firstTimeoutMs);
+    for (let notices = 1; isClosingNotice(response); notices++) {
+      if (notices === CLOSING_NOTICES_MAX)
+        throw new MeridianUnreachableError(this.endpoint, 'the node is stopping', { isTimeout: false, wasSent: false });
+      response = await send(form);
+    }
+    if (form.isNew && refusesNewForm(response)) {
+      // Lookups have a separate path prefix, which may be all that a gateway rejects. So they do not switch the format.
+      if (!request.isLookup) this.#olderFormatUntilMs = performance.now() + OLDER_FORMAT_MS;
+      response = await send(olderForm(request));
+    } else if (form.isNew && isForbiddenByGateway(response)) {
+      response = await send(olderForm(request));
+      // Switches only if the older format succeeded. The gateway may forbid this request in any format, and a needless
+      // switch would send later writes as PUT or DELETE, which proxies retry.
+      if (response.status >= 200 && response.status < 300)
+        this.#olderFormatUntilMs = performance.now() + OLDER_FORMAT_MS;
+    }
+    if (isRedirect(response))
+      throw notMeridianError(this.endpoint, response.status, `it redirects to ${this.#redirectTargetOf(response)}`);
+    return response;
+  }
+
+  async #sendOnce(request: HttpRequest, form: Target, leftMs: number, slot: Slot | undefined): Promise<HttpResponse> {
+    const { signal, body, isStream = false, wantsNewConnection } = request;
+    signal?.throwIfAborted();
+    // Round up, because nodes accept whole milliseconds only.
+    const timeoutMs = Math.max(1, Math.ceil(leftMs));
+    const startedMs = performance.now();
+    let allowedMs = timeoutMs + extraWaitMs(request);
+    let hasTimedOut = false;
+    const giveUp = (): void => {
+      hasTimedOut = true;
+      exchange.abort();
+    };
+    const onHead = (bytes: number): void => {
+      this.liveness.recordResponse();
+      request.onHead?.();
+      if (bytes < LARGE_RESPONSE_BYTES_MIN || isStream) return;
+      slot?.prolong(bytes / BODY_BYTES_PER_MS);
+      allowedMs += bytes / BODY_BYTES_PER_MS;
+      clearTimeout(timer);
+      timer = setTimeout(giveUp, timerDelayMs(allowedMs - (performance.now() - startedMs)));
+    };
+    // `RESULT_OF_PATH_PREFIX` is the path prefix under which a node returns the stored result of a write.
+    const target = (request.isLookup ? RESULT_OF_PATH_PREFIX : '') + form.path + queryText(form.query);
+    const headers = buildHeaders(request, timeoutMs);
+    const { method } = form;
+    const exchange = this.#transport.send({ method, target, headers, body, isStream, wantsNewConnection, onHead });
+    let timer = setTimeout(giveUp, timerDelayMs(allowedMs));
+    const abort = (): void => exchange.abort();
+    signal?.addEventListener('abort', abort);
+    try {
+      const response = await exchange.response;
+      return response.stream ? { ...response, liveness: this.liveness } : response;
+    } catch (error) {
+      signal?.throwIfAborted();
+      if (!(error instanceof NoResponse)) throw error;
+      // Next.js throws from its own `fetch` to stop prerendering, and must get the same object back.
+      if (isFrameworkSignal(error.originalError)) throw error.originalError;
+      const { cause, reason, wasSent } = error.failure;
+      if (!hasTimedOut) throw new MeridianUnreachableError(this.endpoint, reason, { isTimeout: false, wasSent, cause });
+      const timeoutDetails = { isTimeout: true, wasSent: true, cause: error.originalError };
+      throw new MeridianUnreachableError(
+        this.endpoint,
+        `no response within ${Math.round(allowedMs)} ms`,
+        timeoutDetails,
+      );
+    } finally {
+      clearTimeout(timer);
+      signal?.removeEventListener('abort', abort);
+    }
+  }
+
+  /** The redirect target, reduced to its origin: the rest of the URL often contains a secret. */
+  #redirectTargetOf({ headers }: HttpResponse): string {
+    const location = headers.get('location');
+    const target =
+      location !== null && URL.canParse(location, this.endpoint) && new URL(location, this.endpoint).origin;
+    return target && target !== new URL(this.endpoint).origin ? target : 'another page';
+  }
+}
+
+/** The parameters with which a request waits for an in-flight slot. `undefined` if it needs no slot. */
+export function slotRequestOf(request: HttpRequest, startedMs: number, timeoutMs: number): SlotRequest | undefined {
+  if (request.skipsQueue || request.isStream || request.holdMs !== undefined) return undefined;
+  const isRead = request.method === 'GET' || request.repeated === 'none';
+  return { startedMs, timeoutMs, overtimeMs: extraWaitMs(request), signal: request.signal, isRead };
+}
+
+/** How long the client waits beyond the request's timeout for the response to start, in milliseconds. */
+function extraWaitMs({ waitMs = 0, holdMs = 0, body }: HttpRequest): number {
+  return waitMs + holdMs + TRAVEL_MS + (body?.length ?? 0) / BODY_BYTES_PER_MS;
+}
+
+/** Accepts `localhost:8001` too, as many tools do. */
+function parseEndpointUrl(endpoint: string): URL {
+  if (Array.isArray(endpoint))
+    throw new TypeError('An endpoint must be a single URL. For several nodes, pass an array as `endpoints`.');
+  const text = String(endpoint);
+  const withScheme = text.includes('://') ? text : `http://${text}`;
+  if (!URL.canParse(withScheme)) throw new TypeError(`${text} is not a URL. Name a node like http://127.0.0.1:8001.`);
+  const url = new URL(withScheme);
+  if (url.protocol !== 'http:' && url.protocol !== 'https:')
+    throw new TypeError(`${text} is not an http or https URL. Name a node like http://127.0.0.1:8001.`);
+  // The client appends `/kv/<key>` itself, so with this path every key would get the prefix `kv/`.
+  if (/^\/(namespaces\/[^/]+\/)?kv\/*$/.test(url.pathname))
+    throw new TypeError(
+      `${text} is the address of keys, but an endpoint must be the base URL of a node. Leave out the path: ${url.origin}`,
+    );
+  return url;
+}
+
+/** Whether the node that sent the response is about to stop, or to leave the cluster. */
+export function isDraining({ headers }: HttpResponse): boolean {
+  return headers.has(DRAINING);
+}
+
+/** Whether the request crossed a stopping node's notice that it closes the connection, and so was not executed. */
+function isClosingNotice({ status, headers }: HttpResponse): boolean {
+  return status === 408 && headers.get(DRAINING) === CLOSED;
+}
+
+/** A node's own 403 has the code `FORBIDDEN`, so any other 403 comes from a gateway. */
+function isForbiddenByGateway(response: HttpResponse): boolean {
+  return response.status === 403 && problemOf(response).code !== 'FORBIDDEN';
+}
+
+/** Browsers hide redirects from the page: their status is 0. */
+function isRedirect({ status }: HttpResponse): boolean {
+  return status === 0 || (status >= 300 && status < 400 && status !== 304);
+}
+
+function queryText(query: Target['query']): string {
+  let text = '';
+  for (const name in query) {
+    const value = query[name];
+    if (value === undefined) continue;
+    const pair =
+      URL_SAFE_TEXT.test(String(value)) && URL_SAFE_TEXT.test(name)
+        ? `${name}=${value}`
+        : new URLSearchParams([[name, String(value)]]).toString();
+    text += `${text === '' ? '?' : '&'}${pair}`;
+  }
+  return text;
+}
+
+/** Matches text that needs no escaping in a query string. */
+const URL_SAFE_TEXT = /^[\w.-]*$/;
+
+function buildHeaders({ headers: given, identify, isRetry }: HttpRequest, timeoutMs: number): Record<string, string> {
+  const headers: Record<string, string> = { accept: 'application/json', 'meridian-timeout': String(timeoutMs) };
+  for (const name in given) if (given[name] !== undefined) headers[name] = given[name];
+  if (identify) headers.accept = identify(isRetry === true);
+  return headers;
+}

@@ -1,0 +1,28 @@
+import { afterEach, expect, it, vi } from 'vitest';
+import type { HttpRequest, HttpResponse } from '../http/messages.ts';
+import { withRateLimitRetries } from './rate-limit-retries.ts';
+
+afterEach(() => void vi.useRealTimers());
+
+function answer(status: number, limit = ''): HttpResponse {
+  const bytes = new TextEncoder().encode(JSON.stringify({ limit }));
+  return { status, headers: new Headers({ 'retry-after': '1' }), bytes };
+}
+
+it.each<[string, Partial<HttpRequest>, HttpResponse, number]>([
+  ['a call is resent after a rate limit', {}, answer(429), 200],
+  ['a call is not resent if its time would end first', { timeoutMs: 900 }, answer(429), 429],
+  ['a call is not resent after another error', {}, answer(503), 503],
+  ['an automatic batch is resent to an overloaded node', { routedLike: '/kv/k' }, answer(429, 'nodeLoad'), 200],
+  ['an automatic batch is not resent after a rate limit', { routedLike: '/kv/k' }, answer(429), 429],
+])('%s', async (_what, fields, first, status) => {
+  vi.useFakeTimers();
+  const send = vi.fn(async () => answer(200)).mockResolvedValueOnce(first);
+  const response = withRateLimitRetries({ endpoint: 'http://a', send }, 10_000).send({
+    method: 'PUT',
+    path: '/kv/k',
+    ...fields,
+  });
+  await vi.advanceTimersByTimeAsync(2_000);
+  expect((await response).status).toBe(status);
+});

@@ -1,0 +1,182 @@
+// Gives each write an id, so that a node can recognize a second copy and return the first result instead of applying
+// the write again. Copies come from this client's retries, and from proxies or JavaScript runtimes that resend a
+// request on their own. docs/internals/retries.md has the protocol.
+//
+// Nodes cannot remember all results forever. Two parts of the id deal with that:
+// - The *lane*. Three concurrent writes to a key use lanes 0, 1 and 2, and a later write reuses a free lane. A strong
+//   key stores only the last result of each lane.
+// - The *ticket*, which has the cluster's time at the write's first attempt. A node rejects a write whose ticket is so
+//   old that its result may have been forgotten. The client learns the cluster's time from earlier responses of strong
+//   namespaces. Only a write with a ticket is retried.
+
+import { acceptHeaderOf, WRITE_ID_PARAMETER, type WriteId } from '../../../core/src/base/write-id.ts';
+import { MeridianUnreachableError, problemOf } from '../api/errors.ts';
+import type { HttpRequest, HttpResponse, Sender } from '../http/messages.ts';
+import { repeatedEffectOf } from '../http/outcomes.ts';
+import { decideAfterRejectedId, type KeyProgress } from '../http/retry-policy.ts';
+import { type Slot, Slots } from '../http/slots.ts';
+import { randomHex } from '../runtime/runtimes.ts';
+import { slotRequestOf } from './connection.ts';
+import { stopwatch, Tickets } from './tickets.ts';
+
+/**
+ * The number of possible nonces. Processes that are cloned from one memory snapshot, as on serverless platforms, share
+ * their client id and sequence. A random nonce in each id tells their writes apart.
+ */
+const NONCES = 2 ** 28;
+/** Refilled for each write, because clones would share a pre-generated pool of random numbers. */
+const RANDOM = new Uint32Array(1);
+/**
+ * The limit on concurrent writes with a ticket, per key. Further writes wait in the client. More lanes would not help:
+ * a strong key stores only 512 results for all clients together, and applies only 64 writes per round trip.
+ */
+const LANES_MAX = 256;
+const KEY_PATH = /^((?:\/namespaces\/[^/]+)?\/kv\/)[^/]+$/;
+
+/** The state of a key that has writes in progress. */
+interface KeyWrites {
+  callCount: number;
+  /** How many lanes have been allocated, including the free ones. */
+  laneCount: number;
+  readonly freeLanes: number[];
+  /** Enforces `LANES_MAX`. */
+  readonly slots: Slots;
+  /** When each endpoint last completed a write to the key. The sender updates it, and uses it to time retries. */
+  readonly progress: Map<string, KeyProgress>;
+}
+
+interface Call {
+  readonly request: HttpRequest;
+  /**
+   * The namespace as a path, such as `/namespaces/shop/kv/`, by which `#tickets` is indexed. `undefined` for a batch,
+   * which thus finds no ticket.
+   */
+  readonly namespace: string | undefined;
+  readonly key: KeyWrites;
+  /** The call's permit under the limit `LANES_MAX`. */
+  slot?: Slot | undefined;
+  /**
+   * Generated only when the first attempt is actually sent, after any wait in the client, so that a burst uses no more
+   * lanes than it has requests in flight.
+   */
+  id?: WriteId;
+  /** Returns the time since the write was first sent. */
+  ageMs?: () => number;
+}
+
+// A `Sender` that adds ids to writes. Its methods are not async, because their frames would push the
+// caller out of an error's stack trace.
+export class WriteIds implements Sender {
+  readonly #sender: Sender;
+  readonly #timeoutMs: number;
+  readonly #tickets = new Tickets();
+  readonly #keys = new Map<string, KeyWrites>();
+  /** The random client id. Generated on first use, because edge runtimes forbid randomness outside a request. */
+  #clientId: string | undefined;
+  #sequence = 0;
+
+  constructor(sender: Sender, defaultTimeoutMs: number) {
+    this.#sender = sender;
+    this.#timeoutMs = defaultTimeoutMs;
+  }
+
+  get endpoint(): string {
+    return this.#sender.endpoint;
+  }
+
+  send(request: HttpRequest): Promise<HttpResponse> {
+    // `keyPath` is set if the request names its key only in the body.
+    const path = request.keyPath ?? request.path;
+    const namespace = KEY_PATH.exec(path)?.[1];
+    if (namespace === undefined) return this.#sender.send(request);
+    // Only a request that would be applied `again` if it were sent twice needs an id.
+    const pendingResponse =
+      repeatedEffectOf(request) === 'again' ? this.#write(request, path, namespace) : this.#sender.send(request);
+    return pendingResponse.then((response) => {
+      this.#tickets.onResponse(namespace, response);
+      return response;
+    });
+  }
+
+  #write(request: HttpRequest, path: string, namespace: string): Promise<HttpResponse> {
+    const key: KeyWrites = this.#keys.get(path) ?? {
+      callCount: 0,
+      laneCount: 0,
+      freeLanes: [],
+      slots: new Slots(this.endpoint, LANES_MAX, 'to this key'),
+      progress: new Map(),
+    };
+    if (key.callCount++ === 0) this.#keys.set(path, key);
+    const isBatch = request.method === 'POST' && request.keyPath === undefined;
+    const call: Call = { request, namespace: isBatch ? undefined : namespace, key };
+    return this.#sendWithinKeyLimit(call).finally(() => {
+      if (call.id) key.freeLanes.push(call.id.lane);
+      call.slot?.release();
+      if (--key.callCount === 0) this.#keys.delete(path);
+    });
+  }
+
+  #sendWithinKeyLimit(call: Call): Promise<HttpResponse> {
+    const { request, namespace = '', key } = call;
+    const [startedMs, timeoutMs] = [performance.now(), request.timeoutMs ?? this.#timeoutMs];
+    // Only writes with a ticket count toward `LANES_MAX`.
+    const slotRequest = this.#tickets.has(namespace) ? slotRequestOf(request, startedMs, timeoutMs) : undefined;
+    call.slot = slotRequest && key.slots.takeNow(slotRequest);
+    if (!slotRequest || call.slot) return this.#send(call, timeoutMs);
+    return key.slots.wait(slotRequest).then((slot) => {
+      call.slot = slot;
+      return this.#send(call, startedMs + timeoutMs - performance.now());
+    });
+  }
+
+  #send(call: Call, timeoutMs: number, rejections = 0): Promise<HttpResponse> {
+    const { request, namespace = '', key } = call;
+    const deadlineMs = performance.now() + timeoutMs;
+    // `ticket()` returns a ticket for the current time: the cluster's time in the last response, plus the time since.
+    // If `call.id` is already set, a node has rejected the id, and the write is resent without a ticket.
+    const ticket = call.id ? undefined : this.#tickets.get(namespace);
+    // Called for each attempt. The id travels in the `Accept` header.
+    const identify = (isRetry: boolean): string => {
+      call.id ??= this.#newWriteId(key.freeLanes.pop() ?? key.laneCount++, ticket?.());
+      call.ageMs ??= stopwatch();
+      return acceptHeaderOf({ ...call.id, isRetry });
+    };
+    // With a ticket, sending the write twice has the `same` effect as sending it once.
+    return this.#sender
+      .send({ ...request, timeoutMs, identify, repeated: ticket ? 'same' : 'again', keyProgress: key.progress })
+      .then((response) => {
+        const isIdRejected = response.status === 400 && problemOf(response).figures.parameter === WRITE_ID_PARAMETER;
+        // A success without a ticket came through a proxy or node that ignores write ids.
+        if (isIdRejected || (response.status < 300 && !response.headers.has('meridian-ticket')))
+          this.#tickets.delete(namespace);
+        if (!isIdRejected || !call.id) return response;
+        // The node rejected the write's id, so this attempt had no effect. But the JavaScript runtime may have sent
+        // another copy, which was applied. The possible steps:
+        // - `drop-ticket`: resend without the ticket. The id stays, so that the node would recognize such a copy.
+        // - `new-id`: the id had no ticket, so a clone of this process is using the same id. Resend with a new one.
+        // - `in-doubt`: do not resend, because nodes may have forgotten such a copy by now.
+        // - `give-up`: return the rejection, after too many of them.
+        const step = decideAfterRejectedId(call.id.ticket !== undefined, call.ageMs?.() ?? 0, rejections);
+        if (step === 'give-up') return response;
+        if (step === 'in-doubt')
+          throw new MeridianUnreachableError(
+            this.endpoint,
+            'the write was delayed by more than a minute, and may have been applied. Read the key to check before you retry',
+            {
+              isTimeout: true,
+              wasSent: true,
+            },
+          );
+        if (step === 'new-id') this.#clientId = undefined;
+        call.id = step === 'new-id' ? this.#newWriteId(call.id.lane, undefined) : { ...call.id, ticket: undefined };
+        return this.#send(call, deadlineMs - performance.now(), rejections + 1);
+      });
+  }
+
+  #newWriteId(lane: number, ticket: WriteId['ticket']): WriteId {
+    this.#clientId ??= randomHex(8);
+    // Clones can share the state of the random generator, so the clock is mixed in.
+    const nonce = Math.floor((crypto.getRandomValues(RANDOM)[0] as number) + performance.now() * 1_000) % NONCES;
+    return { client: this.#clientId, lane, sequence: ++this.#sequence, nonce, ticket, isRetry: false };
+  }
+}

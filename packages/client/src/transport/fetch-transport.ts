@@ -1,0 +1,81 @@
+// Sends the client's HTTP requests to one node through `fetch`.
+
+import type { HttpResponse } from '../http/messages.ts';
+import { uncachedRequests } from '../runtime/runtimes.ts';
+import { recordConnectErrorsOfFetch } from './connect-errors.ts';
+import { failureOf } from './fetch-failures.ts';
+import { resendGuardFor } from './resends.ts';
+import { type Exchange, NoResponse, type OutgoingRequest, type Transport } from './transport.ts';
+
+/** The transport based on `fetch`, which works in every runtime. */
+export class FetchTransport implements Transport {
+  readonly #endpoint: string;
+  readonly #fetch: typeof fetch;
+  readonly #isGlobal: boolean;
+  /** Returns the options and headers that keep this runtime or framework from caching a request. */
+  readonly #cacheBypassSettings = uncachedRequests();
+
+  /** @param isGlobal whether `fetchFunction` is or calls the global `fetch`, as opposed to a function supplied by the application */
+  constructor(endpoint: string, fetchFunction: typeof fetch, isGlobal: boolean) {
+    this.#endpoint = endpoint;
+    // Browsers reject a call of `fetch` as a method of another object.
+    this.#fetch = (input, init) => fetchFunction(input, init);
+    this.#isGlobal = isGlobal;
+  }
+
+  send(request: OutgoingRequest): Exchange {
+    const abortController = new AbortController();
+    return { response: this.#exchange(request, abortController.signal), abort: () => abortController.abort() };
+  }
+
+  async #exchange(request: OutgoingRequest, signal: AbortSignal): Promise<HttpResponse> {
+    const { method, target, body } = request;
+    const cacheBypass = this.#cacheBypassSettings();
+    // Deno and Bun may silently resend a write. `guard.options` are `fetch` options that prevent that. Where none can,
+    // `guard.mayResend` is set.
+    const guard = resendGuardFor(request, this.#isGlobal);
+    // Node reports a failed TLS handshake with the same codes as a connection that breaks later. Recording the errors
+    // that occur while connecting lets `failureOf`, below, tell that nothing was sent.
+    const stopRecording = this.#endpoint.startsWith('https:') ? recordConnectErrorsOfFetch() : undefined;
+    try {
+      const response = await this.#fetch(this.#endpoint + target, {
+        ...cacheBypass.options,
+        method,
+        headers: {
+          ...(this.#isGlobal && shouldRequestZstd() && ACCEPT_ZSTD),
+          ...cacheBypass.headers,
+          ...request.headers,
+        },
+        signal,
+        redirect: 'manual',
+        ...(body === undefined ? {} : { body: body as string | Uint8Array<ArrayBuffer> }),
+        ...guard.options,
+      });
+      const { status, headers } = response;
+      // Tells the caller that the headers have arrived, and how large the body will be.
+      request.onHead(Number(headers.get('content-length') ?? 0));
+      if (request.isStream && status === 200 && response.body)
+        return { status, headers, bytes: new Uint8Array(), stream: response.body };
+      return { status, headers, bytes: new Uint8Array(await response.arrayBuffer()) };
+    } catch (error) {
+      // `failure.wasSent`: a server may have received the request. If the runtime may have resent it, even a failure to
+      // connect counts as sent, because that may have been the second attempt.
+      const failure = failureOf(error);
+      throw new NoResponse(guard.mayResend ? { ...failure, wasSent: true } : failure, error);
+    } finally {
+      stopRecording?.();
+    }
+  }
+}
+
+const ACCEPT_ZSTD = { 'accept-encoding': 'zstd, gzip' };
+
+/**
+ * Whether to request zstd explicitly. Node's `fetch` decodes zstd since undici 7.11, but does not
+ * always request it. Browsers request whatever they can decode.
+ */
+export function shouldRequestZstd(): boolean {
+  const { undici = '', zstd } = globalThis.process?.versions ?? {};
+  const [major = 0, minor = 0] = undici.split('.').map(Number);
+  return zstd !== undefined && (major > 7 || (major === 7 && minor >= 11));
+}
