@@ -13,6 +13,8 @@ const UNDER_TEST = [
   'packages/server/src/serve/assemble-node.ts',
 ];
 
+const TRANSPORT = join(ROOT, 'packages/client/src/transport/transport.ts');
+
 /**
  * Extracts the previous release below `directory`, and returns its root. Only `UNDER_TEST`, the client's importable
  * modules and the third-party libraries are today's, so moving other files does not affect the old tests.
@@ -34,6 +36,8 @@ export async function checkOutPrevious(directory: string): Promise<string> {
   const today = new Map(clientModules(ROOT));
   const links = [
     ...UNDER_TEST.map((file) => [join(checkout, file), join(ROOT, file)] as const),
+    // Old tests throw this module's error class at today's code.
+    [join(checkout, 'packages/client/src/internal/transport/transport.ts'), TRANSPORT] as const,
     ...clientModules(checkout).map(([name, file]) => [file, today.get(name) as string] as const),
   ];
   for (const [file, target] of links) {

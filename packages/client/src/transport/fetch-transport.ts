@@ -1,6 +1,7 @@
 // Sends the client's HTTP requests to one node through `fetch`.
 
 import type { HttpResponse } from '../http/messages.ts';
+import { isFetchUntouched } from '../runtime/platform.ts';
 import { uncachedRequests } from '../runtime/runtimes.ts';
 import { recordConnectErrorsOfFetch } from './connect-errors.ts';
 import { failureOf } from './fetch-failures.ts';
@@ -42,7 +43,8 @@ export class FetchTransport implements Transport {
         ...cacheBypass.options,
         method,
         headers: {
-          ...(this.#isGlobal && shouldRequestZstd() && ACCEPT_ZSTD),
+          // A replaced `fetch` may be a polyfill that cannot decode zstd.
+          ...(this.#isGlobal && shouldRequestZstd() && isFetchUntouched() && ACCEPT_ZSTD),
           ...cacheBypass.headers,
           ...request.headers,
         },

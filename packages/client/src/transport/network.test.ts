@@ -32,7 +32,9 @@ it.each([
   if (isGlobal || !isOption) vi.stubGlobal('fetch', given);
   await transportOf(networkFor(isOption ? { fetch: given } : {})).send(request()).response;
   const init = given.mock.lastCall?.[1] as RequestInit;
-  expect(['dispatcher' in init, 'accept-encoding' in (init.headers as object)]).toEqual([hasPool, hasPool]);
+  expect('dispatcher' in init).toBe(hasPool);
+  // It may be a polyfill that cannot decode zstd.
+  expect(init.headers).not.toHaveProperty('accept-encoding');
 });
 
 it.each([

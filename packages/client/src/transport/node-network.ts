@@ -4,19 +4,14 @@
 import { BoundedMap } from '../../../core/src/base/bounded-map.ts';
 import type { HttpResponse } from '../http/messages.ts';
 import { SLOW_MS } from '../http/retry-policy.ts';
+import { isFetchUntouched } from '../runtime/platform.ts';
 import { isInNextJs } from '../runtime/runtimes.ts';
 import type { Certificates } from './certificates.ts';
 import { dispatch } from './dispatch.ts';
 import { FetchTransport } from './fetch-transport.ts';
 import { Pool } from './pool.ts';
 import type { Exchange, Network, NoResponse, OutgoingRequest, Transport } from './transport.ts';
-import {
-  type Dispatcher,
-  dispatcherForOtherVersion,
-  hasUndici,
-  isDispatcherUntouched,
-  isFetchUntouched,
-} from './undici.ts';
+import { type Dispatcher, dispatcherForOtherVersion, hasUndici, isDispatcherUntouched } from './undici.ts';
 
 /** The `fetch` that a client would use in any other runtime. */
 export interface FetchChoice {
@@ -137,7 +132,7 @@ class NodeTransport implements Transport {
     const pool = this.#pool;
     const poolDispatcher: Dispatcher = {
       dispatch: (options, handler) => {
-        pool.open();
+        pool.openForFetch();
         return (dispatcherForOtherVersion(handler) ?? pool).dispatch(options, handler);
       },
     };

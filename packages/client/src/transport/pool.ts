@@ -3,7 +3,7 @@
 
 import { atEndOfEventLoopTurn } from '../runtime/event-loop.ts';
 import { IDLE_MS_MAX } from './transport.ts';
-import { type Agent, type Dispatcher, dispatchTo, hasFakeTimers, newAgent } from './undici.ts';
+import { type Agent, type Dispatcher, dispatchTo, globalDispatcherClass, hasFakeTimers, newAgent } from './undici.ts';
 
 /**
  * HTTP/1.1 only: a proxy may close an HTTP/2 connection with requests in flight, and undici does not report
@@ -38,6 +38,11 @@ export class Pool implements Dispatcher {
     this.#agent = newAgent(SETTINGS, this.#secureContext);
     this.#usedAtMs = Date.now();
     return this.#agent !== undefined;
+  }
+
+  /** Like `open`, for the requests of a `fetch`. That may belong to a version of undici that was imported meanwhile. */
+  openForFetch(): void {
+    if (this.open() && this.#agent?.constructor !== globalDispatcherClass()) this.#replaceConnections();
   }
 
   /** Sends each request on a new connection, which `reset` makes undici close after the response. */

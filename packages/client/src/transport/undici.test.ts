@@ -66,16 +66,17 @@ it('creates agents with their certificates, unless the global dispatcher is of a
 });
 
 it.each([
-  ['6.21.0', 'onConnect', undefined],
-  ['6.21.0', 'onRequestStart', 'newer'],
-  ['7.0.0', 'onConnect', undefined],
-  ['7.0.0', 'onRequestStart', undefined],
-  ['8.0.0', 'onConnect', 'older'],
-  ['8.0.0', 'onRequestStart', undefined],
-])('with undici %s, a handler with %s needs the global dispatcher: %s', (undici, method, name) => {
-  setGlobalDispatchers({ name: 'older' }, { name: 'newer' });
-  const runtime = { versions: { undici }, getBuiltinModule: process.getBuiltinModule.bind(process) };
-  expect(inRuntime(runtime, () => dispatcherForOtherVersion({ [method]: () => {} }))).toEqual(name && { name });
+  ['6', 'onConnect', false],
+  ['6', 'onRequestStart', true],
+  ['7', 'onConnect', false],
+  ['7', 'onRequestStart', false],
+  ['8', 'onConnect', true],
+  ['8', 'onRequestStart', false],
+])('with the dispatcher of undici %s, a handler with %s bypasses the pool: %s', (version, method, isBypassed) => {
+  class Dispatcher1Wrapper {}
+  const older = version === '8' ? new Dispatcher1Wrapper() : usual;
+  setGlobalDispatchers(older, version === '6' ? undefined : usual);
+  expect(dispatcherForOtherVersion({ [method]: () => {} })).toBe(isBypassed ? older : undefined);
 });
 
 it.each([

@@ -21,11 +21,12 @@ const [OLDER_DISPATCHER, NEWER_DISPATCHER] = [1, 2].map((version) =>
   Symbol.for(`undici.globalDispatcher.${version}`),
 ) as [symbol, symbol];
 
+/** The class with which undici 8 makes its dispatcher accept the older handlers. */
+const ADAPTER_CLASS = 'Dispatcher1Wrapper';
+
 type Globals = Pick<typeof globalThis, 'JSON'> & Record<symbol, Dispatcher | undefined>;
 
 let nodeGlobals: Globals | undefined;
-/** The last `fetch` that was examined, and whether it is Node's built-in one (`isNodes`). */
-let checkedFetch: { readonly fetch: unknown; readonly isNodes: boolean } | undefined;
 let checkedDispatchers: { readonly older: unknown; readonly newer: unknown; readonly areDefault: boolean } | undefined;
 
 export function hasUndici(): boolean {
@@ -71,23 +72,12 @@ function globals(): Globals {
   return nodeGlobals;
 }
 
-/** Whether neither a framework nor a mock has replaced the global `fetch`. */
-export function isFetchUntouched(): boolean {
-  const { fetch } = globalThis;
-  if (!checkedFetch || checkedFetch.fetch !== fetch)
-    checkedFetch = {
-      fetch,
-      isNodes: Function.prototype.toString.call(fetch ?? Object).includes('internal/deps/undici'),
-    };
-  return checkedFetch.isNodes;
-}
-
 /** Whether `fetch` connects directly, without a proxy, a mock, an interceptor or any option set by the application. */
 export function isDispatcherUntouched(): boolean {
   const { [OLDER_DISPATCHER]: older, [NEWER_DISPATCHER]: newer } = globals();
   if (!checkedDispatchers || checkedDispatchers.older !== older || checkedDispatchers.newer !== newer) {
     // The older dispatcher must be the only one, or the same as the newer, or undici's own adapter around the newer.
-    const isSingleDispatcher = !newer || older === newer || older?.constructor.name === 'Dispatcher1Wrapper';
+    const isSingleDispatcher = !newer || older === newer || older?.constructor.name === ADAPTER_CLASS;
     checkedDispatchers = { older, newer, areDefault: isSingleDispatcher && isDefaultAgent(newer ?? older) };
   }
   return checkedDispatchers.areDefault;
@@ -108,27 +98,30 @@ function isDefaultAgent(agent: Dispatcher | undefined): boolean {
   );
 }
 
+export function globalDispatcherClass(): (new (options: object) => Agent) | undefined {
+  const { [OLDER_DISPATCHER]: older, [NEWER_DISPATCHER]: newer } = globals();
+  return (newer ?? older)?.constructor as (new (options: object) => Agent) | undefined;
+}
+
 /**
  * Creates an undici `Agent`. Returns `undefined` if the global dispatcher is of another class. Idle connections keep the
  * options alive, so the options are created with Node's own globals, or Jest would report a leak.
  */
 export function newAgent(settings: object, secureContext: object | undefined): Agent | undefined {
-  const { JSON: json, [OLDER_DISPATCHER]: older, [NEWER_DISPATCHER]: newer } = globals();
-  const Class = (newer ?? older)?.constructor as (new (options: object) => Agent) | undefined;
+  const Class = globalDispatcherClass();
   if (Class?.name !== 'Agent') return undefined;
-  const options = json.parse(JSON.stringify({ ...settings, connect: {} }));
+  const options = globals().JSON.parse(JSON.stringify({ ...settings, connect: {} }));
   if (secureContext) options.connect.secureContext = secureContext;
   return new Class(options);
 }
 
 /**
- * Returns the global dispatcher that accepts `handler`, or `undefined` if an `Agent` of Node's own undici accepts it.
- * The handler may come from another major version of undici, if the application has installed its own `fetch`.
- * undici 8 rejects the older kind of handler (`onConnect`), and versions up to 6 reject the newer kind.
+ * Returns the global dispatcher that accepts `handler`, or `undefined` if the agents of `newAgent` accept it. The handler
+ * and the `Agent` class may each come from Node's undici or from any other version, because importing undici can install
+ * its dispatcher. undici 8 rejects the older kind of handler (`onConnect`), and installs an adapter for it.
  */
 export function dispatcherForOtherVersion(handler: object): Dispatcher | undefined {
   const { [OLDER_DISPATCHER]: older, [NEWER_DISPATCHER]: newer } = globals();
-  const major = Number.parseInt(process.versions.undici ?? '', 10);
-  if ('onConnect' in handler) return major >= 8 ? older : undefined;
-  return major <= 6 ? (newer ?? older) : undefined;
+  if ('onConnect' in handler) return older?.constructor.name === ADAPTER_CLASS ? older : undefined;
+  return newer ? undefined : older;
 }
