@@ -103,9 +103,30 @@ interface SerializeState {
 }
 
 function serialize(value: unknown, state: SerializeState): Json {
-  check(value, '', 0, state);
+  if (!isPlainJson(value, 0)) check(value, '', 0, state);
   const text = state.isPlain ? JSON.stringify(value) : stringifyExact(value, state);
   return (text ?? reject(state, '', 'undefined')) as Json;
+}
+
+/** Whether `check` would find nothing. This is faster, because it builds no paths for messages. */
+function isPlainJson(value: unknown, depth: number): boolean {
+  if (typeof value === 'string' || typeof value === 'boolean' || value === null) return true;
+  if (typeof value === 'number') return Math.abs(value) <= Number.MAX_SAFE_INTEGER;
+  if (typeof value !== 'object' || depth > DEPTH_MAX) return false;
+  const members = value as Readonly<Record<PropertyKey, unknown>>;
+  if (members.toJSON !== undefined || members.then !== undefined || members[Symbol.toStringTag] !== undefined)
+    return false;
+  const prototype: unknown = Object.getPrototypeOf(value);
+  if (prototype === Array.prototype && Array.isArray(value)) {
+    for (const item of value) if (!isPlainJson(item, depth + 1)) return false;
+    return true;
+  }
+  if (prototype !== Object.prototype || members.constructor !== Object) return false;
+  for (const name in members) {
+    const member = members[name];
+    if (member !== undefined && !isPlainJson(member, depth + 1)) return false;
+  }
+  return true;
 }
 
 function check(value: unknown, path: string, depth: number, state: SerializeState): void {

@@ -33,7 +33,9 @@ export function exactTextOf(value: unknown): string | undefined {
 
 const NUMBERS = /-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/g;
 /** Shorter integers are exact in JavaScript. */
-const LONG_INTEGER = /\d{16}/;
+const LONG_DIGITS = /\d{16}\d*/g;
+/** The characters that can stand beside the digits of an integer in JSON. */
+const [BEFORE_INTEGER, AFTER_INTEGER] = ['-:,[ \t\r\n', ',]} \t\r\n'];
 const INTEGER = /^-?\d{16,}$/;
 
 /**
@@ -44,7 +46,7 @@ export type Digits = ReadonlyMap<number, string | undefined>;
 
 /** The rounded integers in a JSON text. `undefined` if there are none. */
 export function digitsIn(text: string): Digits | undefined {
-  if (!LONG_INTEGER.test(text)) return undefined;
+  if (!mayHaveRoundedInteger(text)) return undefined;
   const digits = new Map<number, string | undefined>();
   mapOutsideStrings(text, (part) => {
     for (const [source] of part.matchAll(NUMBERS)) {
@@ -55,6 +57,19 @@ export function digitsIn(text: string): Digits | undefined {
     return part;
   });
   return digits.size === 0 ? undefined : digits;
+}
+
+/** Most runs of 16 digits are fractions, ids in strings, or exact. This rules them out without finding all strings. */
+function mayHaveRoundedInteger(text: string): boolean {
+  LONG_DIGITS.lastIndex = 0;
+  for (let match = LONG_DIGITS.exec(text); match; match = LONG_DIGITS.exec(text)) {
+    const [digits] = match;
+    const isDelimited =
+      BEFORE_INTEGER.includes(text.charAt(match.index - 1)) &&
+      AFTER_INTEGER.includes(text.charAt(LONG_DIGITS.lastIndex));
+    if (isDelimited && String(Number(digits)) !== digits) return true;
+  }
+  return false;
 }
 
 /**

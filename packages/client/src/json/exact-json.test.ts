@@ -1,0 +1,21 @@
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { digitsIn } from './exact-json.ts';
+
+const ROUNDED = '9007199254740993';
+
+it.each([`0.${ROUNDED}`, `${ROUNDED}.5`, `${ROUNDED}e3`, `"${ROUNDED}"`, `"a: ${ROUNDED}, b"`, '9007199254740992'])(
+  'finds no rounded integer in %s',
+  (json) => expect(digitsIn(`[${json}]`)).toBeUndefined(),
+);
+
+it('finds a rounded integer wherever JSON allows one', () => {
+  const blank = fc.constantFrom('', ' ', '\t', '\r\n');
+  const frame = fc.constantFrom(['', ''], ['[', ']'], ['[0.30000000000000004,', ',1]'], [`{"${ROUNDED}":`, '}']);
+  fc.assert(
+    fc.property(frame, blank, blank, fc.constantFrom('', '-'), ([open, close], before, after, sign) => {
+      const source = sign + ROUNDED;
+      expect(digitsIn(open + before + source + after + close)).toEqual(new Map([[Number(source), source]]));
+    }),
+  );
+});
