@@ -3,7 +3,7 @@ import type { MeridianError } from '@meridian/core/base/errors';
 import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
 import { rolesFromJwtClaims } from '@meridian/core/cluster/access/claimed-roles';
 import { BUILT_IN_ROLES, type Grant } from '@meridian/core/cluster/access/grants';
-import { permissionsOf } from '@meridian/core/cluster/access/permissions';
+import { type Permissions, permissionsOf } from '@meridian/core/cluster/access/permissions';
 import {
   type AccessDefinition,
   CREATED_TOKEN_PATTERN,
@@ -20,6 +20,7 @@ import type { Identity, Service, ServiceAccess } from '../service/service.ts';
 import { tokenUnverifiable, unauthenticated } from './access-errors.ts';
 import { AccessLog, sanitizeForLog } from './access-log.ts';
 import { guardedService } from './guarded-service.ts';
+import { VerifiedHeaders } from './verified-headers.ts';
 
 /** The names under which clients without valid credentials appear in the log. */
 const ANONYMOUS = 'anonymous';
@@ -28,8 +29,7 @@ const UNKNOWN = 'unknown credentials';
 const BEARER = /^bearer +([A-Za-z0-9._~+/-]+=*)$/i;
 /** The shape of a JWT: header, payload and signature, separated by dots. */
 const JWT = /^[\w-]+\.[\w-]+\.[\w-]*$/;
-/** The maximum number of `Authorization` headers whose verified client is cached. Each entry takes 1 to 8 KiB. */
-const CACHED_HEADERS_MAX = 4_096;
+const ROLE_SETS_MAX = 1_024;
 /**
  * An unknown token makes this node reread all tokens from a quorum. Anybody can send unknown tokens, so the node rereads at
  * most once per this interval, and requests share the result. It is also the timeout of that read.
@@ -79,8 +79,10 @@ export class ClosedAccess implements ServiceAccess {
    * different hash, so the duration of the lookup reveals nothing.
    */
   #clientsByTokenHash = new Map<string, Client>();
-  /** Caches clients by their `Authorization` header, so that a token or JWT is verified only once. Invalid ones are never cached. */
-  #clientsByHeader = new BoundedMap<string, Client>(CACHED_HEADERS_MAX);
+  /** Invalid credentials are never cached. */
+  #clientsByHeader = new VerifiedHeaders<Client>();
+  /** Lets all users with the same roles share one table of permissions. */
+  readonly #permissionsByRoles = new BoundedMap<string, Permissions>(ROLE_SETS_MAX);
   #identitiesByCertificate = new WeakMap<ClientCertificate, Identity>();
   /** The tokens that were created through the API, as opposed to those in the cluster file. */
   #apiTokens: AccessDefinition['tokens'] = [];
@@ -108,6 +110,7 @@ export class ClosedAccess implements ServiceAccess {
   setApiTokensAndRoles({ tokens, roles }: AccessDefinition): void {
     // The cluster file's roles come last, so that they override a role of the same name that was created through another node's API.
     this.#roles = new Map([...roles.map(({ name, grants }) => [name, grants] as const), ...this.#rules.roles]);
+    this.#permissionsByRoles.clear();
     this.#clientsByTokenHash = new Map();
     this.#apiTokens = tokens;
     for (const { id, name, sha256, roles: tokenRoles, expiresAtMs } of tokens)
@@ -149,7 +152,11 @@ export class ClosedAccess implements ServiceAccess {
 
   /** A view of the service for these roles. It rejects with FORBIDDEN if `isAuthenticated`, else UNAUTHENTICATED. */
   #guardedServiceFor(name: string, roles: readonly string[], isAuthenticated: boolean): Service {
-    const permissions = permissionsOf(roles.flatMap((role) => BUILT_IN_ROLES.get(role) ?? this.#roles.get(role) ?? []));
+    const roleSet = JSON.stringify(roles);
+    const permissions =
+      this.#permissionsByRoles.get(roleSet) ??
+      permissionsOf(roles.flatMap((role) => BUILT_IN_ROLES.get(role) ?? this.#roles.get(role) ?? []));
+    this.#permissionsByRoles.set(roleSet, permissions);
     return guardedService(this.#service, { name, roles, isAuthenticated, permissions }, this.#rules.mode, this.#log);
   }
 
@@ -163,7 +170,8 @@ export class ClosedAccess implements ServiceAccess {
     const client = this.#clientOfToken(token);
     if (client) {
       // Cache only the canonical spelling of the header. One token has many spellings, which could otherwise fill the cache.
-      if (authorization === `Bearer ${token}`) this.#clientsByHeader.set(authorization, client);
+      if (authorization === `Bearer ${token}`)
+        this.#clientsByHeader.set(authorization, client, this.#dependencies.clusterClock.wallMs());
       return client;
     }
     // The token has the format of those created through the API, so this node may not have learned it yet.
@@ -252,12 +260,12 @@ export class ClosedAccess implements ServiceAccess {
       rolesFromJwtClaims(rule, claims),
       expiresAtMs,
     );
-    clientsByHeader.set(`Bearer ${token}`, client);
+    clientsByHeader.set(`Bearer ${token}`, client, this.#dependencies.clusterClock.wallMs());
     return client;
   }
 
   #clearCaches(): void {
-    this.#clientsByHeader = new BoundedMap(CACHED_HEADERS_MAX);
+    this.#clientsByHeader = new VerifiedHeaders();
     this.#identitiesByCertificate = new WeakMap();
   }
 

@@ -99,30 +99,59 @@ export type ServiceMethod = (...args: readonly unknown[]) => unknown;
  * namespace exists. A rejection is thrown synchronously, even by calls that return a promise.
  */
 export function guardedService(service: Service, client: GuardedClient, mode: AccessMode, log: AccessLog): Service {
-  const guard = new ClientGuard(client, mode, log);
-  const subServices = Object.entries(PERMISSIONS).map(
-    ([part, rules]: [string, Readonly<Record<string, PermissionRule>>]) => {
-      const calls = Object.entries(rules).map(([call, rule]) => [
-        call,
-        guard.guardMethod(service, part as SubServiceName, call, rule),
-      ]);
-      return [part, Object.fromEntries(calls)];
-    },
-  );
-  return {
-    ...(Object.fromEntries(subServices) as Pick<Service, SubServiceName>),
-    node: service.node,
-    region: service.region,
-    client: client.isAuthenticated ? client : undefined,
-    // Checks a cluster-wide permission for work that a front end does itself, such as serving metrics. If that work is
-    // an administrative action, `act` names it for the audit log. It has no target (`undefined`).
-    permit: (verb, caller, act) => {
-      guard.check({ verb }, caller);
-      if (act !== undefined) log.logAction(caller, client.name, act, undefined, 'allowed');
-    },
-    checkAhead: (permission, caller) => guard.checkAhead(permission, caller),
-    mayChange: (namespace, key) => guard.mayChange(namespace, key),
-  };
+  return new GuardedService(service, client, new ClientGuard(client, mode, log), log) as GuardedService & Service;
+}
+
+/** A node caches one for each of many users, so a sub-service is wrapped only when it is first used. */
+class GuardedService implements Omit<Service, SubServiceName> {
+  readonly node: Service['node'];
+  readonly region: Service['region'];
+  readonly client: Service['client'];
+  readonly #service: Service;
+  readonly #name: string;
+  readonly #guard: ClientGuard;
+  readonly #log: AccessLog;
+  readonly #subServices: Partial<Record<SubServiceName, object>> = {};
+
+  constructor(service: Service, client: GuardedClient, guard: ClientGuard, log: AccessLog) {
+    this.node = service.node;
+    this.region = service.region;
+    this.client = client.isAuthenticated ? client : undefined;
+    this.#service = service;
+    this.#name = client.name;
+    this.#guard = guard;
+    this.#log = log;
+  }
+
+  static {
+    for (const part of Object.keys(PERMISSIONS) as SubServiceName[])
+      Object.defineProperty(GuardedService.prototype, part, {
+        get(this: GuardedService): object {
+          this.#subServices[part] ??= this.#wrap(part);
+          return this.#subServices[part];
+        },
+      });
+  }
+
+  #wrap(part: SubServiceName): object {
+    const rules: Readonly<Record<string, PermissionRule>> = PERMISSIONS[part];
+    return Object.fromEntries(
+      Object.entries(rules).map(([call, rule]) => [call, this.#guard.guardMethod(this.#service, part, call, rule)]),
+    );
+  }
+
+  permit(...[verb, caller, act]: Parameters<Service['permit']>): void {
+    this.#guard.check({ verb }, caller);
+    if (act !== undefined) this.#log.logAction(caller, this.#name, act, undefined, 'allowed');
+  }
+
+  checkAhead(permission: RequiredPermission | RequiredOnAnyKey, caller: Caller): void {
+    this.#guard.checkAhead(permission, caller);
+  }
+
+  mayChange(namespace: string, key: string): boolean {
+    return this.#guard.mayChange(namespace, key);
+  }
 }
 
 /** Checks one client's permissions. In access mode `enforce` a failed check throws. In mode `log` it is only logged. */
@@ -147,8 +176,8 @@ class ClientGuard implements Guard {
    *   what it changes.
    */
   guardMethod(service: Service, part: SubServiceName, call: string, rule: PermissionRule): ServiceMethod {
-    const { check, checkEach, guardArguments, filterResult, auditAction, auditTargetIndex } = rule;
     return (...args) => {
+      const { check, checkEach, guardArguments, filterResult, auditAction, auditTargetIndex } = rule;
       const caller = args.at(-1) as Caller;
       check?.(this, caller, ...(args as never[]));
       const subService = service[part] as unknown as Readonly<Record<string, ServiceMethod>>;
