@@ -10,6 +10,7 @@ const RULES: AccessRules = {
   tokens: [
     { name: 'shop', sha256: sha256('mrd_shop'), roles: ['writer'] },
     { name: 'operator', sha256: sha256('mrd_operator'), roles: ['admin'] },
+    { name: 'dashboard', sha256: sha256('mrd_dashboard'), roles: ['monitor'] },
     { name: 'cart', sha256: sha256('mrd_cart'), roles: ['cart'] },
   ],
   roles: new Map([['cart', [{ namespace: 'default', prefix: 'cart', verbs: ['write'] }]]]),
@@ -37,6 +38,15 @@ afterEach(closeClients);
 const as = (token: string) => ({ authorization: `Bearer ${token}` });
 
 describe('a request to a closed cluster', () => {
+  it.each([
+    ['mrd_dashboard', 403],
+    ['mrd_shop', 404],
+  ])('gets the same error for a missing namespace in a batch as alone: %s', async (token, status) => {
+    const [headers, payload] = [as(token), { operations: [{ op: 'get', key: 'a' }] }];
+    expect((await closed.call('GET', '/namespaces/none/kv/a', { headers })).statusCode).toBe(status);
+    expect((await closed.call('POST', '/namespaces/none/kv/batch', { headers, payload })).statusCode).toBe(status);
+  });
+
   it('is allowed what the roles of its token allow', async () => {
     expect((await closed.put('/kv/a', { value: 1 }, as('mrd_shop'))).statusCode).toBe(201);
     expect((await closed.call('GET', '/kv/a', { headers: as('mrd_shop') })).json().value).toBe(1);

@@ -8,6 +8,7 @@ import type { Compressor } from '../ports/compressor.ts';
 import type { HistorySource } from '../ports/history.ts';
 import type { Log } from '../ports/log.ts';
 import type { Machine } from '../ports/machine.ts';
+import type { AdmittedBatches } from './admitted-batches.ts';
 import type { RequestBodyBudget, UnsentResponseBudget } from './connection/client-memory.ts';
 import type { HttpLimits } from './limits.ts';
 import type { LongRequests } from './long-requests.ts';
@@ -54,6 +55,7 @@ export interface HttpContext {
   readonly access: ServiceAccess;
   /** `undefined` if there are no rate limits. */
   readonly requestLimits: RequestLimits | undefined;
+  readonly admittedBatches: AdmittedBatches;
   readonly clientAddresses: ClientAddresses;
   readonly requestIds: RequestIds;
   /** `undefined` unless a trace collector is configured. */

@@ -118,3 +118,47 @@ it('names the client behind a trusted proxy in the log', async () => {
   await ask('PUT /namespaces/new', `${bearer('mrd_shop')}X-Forwarded-For: 1.1.1.2\r\n`, '{}');
   expect(opened.logged.map(({ fields }) => fields.address)).toEqual(['1.1.1.1', '1.1.1.2']);
 });
+
+describe.each([
+  ['its token', ''],
+  ['its address', 'GET /kv/a'],
+])('a duplicate of a batch that has used up the limit of %s', (_limit, filler) => {
+  const id = (sequence: number) => `Accept: application/json;write-id=client01.0.${sequence}.1\r\n`;
+  const increments = ['a', 'b'].map((key) => ({ op: 'increment', key }));
+  const batch = (headers: string, operations: readonly object[] = increments, path = '/kv/batch') =>
+    ask(`POST ${path}`, headers, JSON.stringify({ operations }));
+  const first = bearer('mrd_shop') + id(1);
+  const useUpLimit = () => (filler ? statuses(10, filler, bearer('mrd_wrong')) : undefined);
+
+  it('gets the stored results a few times, and applies nothing', async () => {
+    const results = (text: string) => JSON.parse(text.slice(text.indexOf('{'))).results;
+    const original = results((await batch(first)).text);
+    expect(original).toMatchObject([{ value: 1 }, { value: 1 }]);
+    await useUpLimit();
+    for (const path of ['/kv/batch', '/result-of/kv/batch', '/kv/batch', '/kv/batch'])
+      expect(results((await batch(first, increments, path)).text)).toEqual(original);
+    expect((await batch(first)).status).toBe(429);
+  });
+
+  it('is limited if its id, credentials or route differ', async () => {
+    await batch(first);
+    await useUpLimit();
+    await ask('GET /kv/a', bearer('mrd_shop'));
+    expect((await batch(bearer('mrd_shop') + id(2))).status).toBe(429);
+    expect((await ask('POST /kv/', first, '{"key":"c","value":1}')).status).toBe(429);
+    expect((await batch(bearer('mrd_wrong') + id(1))).status).toBe(filler ? 429 : 401);
+  });
+
+  it('cannot carry other writes', async () => {
+    await batch(first);
+    await useUpLimit();
+    expect((await batch(first, [...increments, { op: 'increment', key: 'c' }])).status).toBe(400);
+  });
+
+  it('is charged for its reads', async () => {
+    const operations = [...increments, { op: 'get', key: 'c' }];
+    expect((await batch(first, operations)).status).toBe(200);
+    await useUpLimit();
+    expect((await batch(first, operations)).status).toBe(429);
+  });
+});

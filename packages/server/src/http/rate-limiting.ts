@@ -36,7 +36,7 @@ function withRateLimit(http: HttpContext, handle: RequestListener, check: Check)
   if (!requestLimits) return handle;
   return (request, response) => {
     const exceededLimit = HEALTH.test(request.url ?? '') ? undefined : check(requestLimits, request);
-    if (!exceededLimit) {
+    if (!exceededLimit || http.admittedBatches.exempt(request)) {
       handle(request, response);
       return;
     }

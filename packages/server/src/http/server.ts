@@ -17,6 +17,7 @@ import type { HistorySource } from '../ports/history.ts';
 import type { Log } from '../ports/log.ts';
 import type { Machine } from '../ports/machine.ts';
 import type { SpanSink } from '../ports/spans.ts';
+import { AdmittedBatches } from './admitted-batches.ts';
 import { withAuthentication } from './authentication.ts';
 import { RequestBodyBudget, UnsentResponseBudget } from './connection/client-memory.ts';
 import type { App, HttpContext, MetricsSource, WanLab } from './http-context.ts';
@@ -191,6 +192,7 @@ export async function createHttpServer(options: HttpServerOptions): Promise<Http
   const http: HttpContext = {
     access,
     requestLimits,
+    admittedBatches: new AdmittedBatches(),
     clientAddresses,
     requestIds: new RequestIds(),
     spans: options.spans && new RequestSpans(options.spans),
