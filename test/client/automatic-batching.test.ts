@@ -47,6 +47,73 @@ describe('the calls of one event loop turn', () => {
     expect(await reads).toHaveLength(1_800);
   });
 
+  it('count toward that limit if their batches are cut by length', async () => {
+    const client = await batchingClient(node);
+    const held = Promise.withResolvers<undefined>();
+    node.intercept = () => held.promise;
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    const writes = Promise.all(keys(400).map((key) => client.put(key, 'x'.repeat(8_000))));
+    while (node.requests.length < 16) await new Promise(setImmediate);
+    for (let turns = 20; turns > 0; turns--) await new Promise(setImmediate);
+    expect(node.requests).toHaveLength(16);
+    vi.useRealTimers();
+    held.resolve(undefined);
+    expect(await writes).toHaveLength(400);
+  });
+
+  it.each<[string, (client: MeridianClient) => Promise<unknown>, unknown]>([
+    ['put', (client) => client.put('k1750', 'second'), 'second'],
+    ['delete', (client) => client.delete('k1750'), undefined],
+    ['put with a signal', (client) => client.put('k1750', 'second', { signal: AbortSignal.timeout(60_000) }), 'second'],
+    ['batch', (client) => client.batch([{ op: 'delete', key: 'k1750' }]), undefined],
+  ])('of a burst are not overtaken by a later %s', async (_what, correct, expected) => {
+    const client = await batchingClient(node, { timeoutMs: 30_000 });
+    const burst = Promise.all(keys(1_800).map((key) => client.put(key, 'first')));
+    await new Promise(setImmediate);
+    await Promise.all([burst, correct(client)]);
+    expect((await client.get('k1750'))?.value).toBe(expected);
+  });
+
+  it('of a burst delay a later call only until its timeout or abort', async () => {
+    const client = await batchingClient(node);
+    const held = Promise.withResolvers<undefined>();
+    node.intercept = () => held.promise;
+    const burst = Promise.all(keys(100).map((key) => client.put(key, 'first')));
+    await new Promise(setImmediate);
+    await expect(client.put('k1', 2, { timeoutMs: 20 })).rejects.toMatchObject({ wasSent: false, isTimeout: true });
+    await expect(client.put('k1', 3, { signal: AbortSignal.timeout(5) })).rejects.toMatchObject({
+      name: 'TimeoutError',
+    });
+    held.resolve(undefined);
+    await burst;
+    expect((await client.get('k1'))?.value).toBe('first');
+  });
+
+  it('are sent in the async context of one of their own callers', async () => {
+    const user = new AsyncLocalStorage<string>();
+    const senders: unknown[] = [];
+    const traced: typeof fetch = (url, init) => {
+      senders.push([user.getStore(), /ada|bob/.exec(String(init?.body))?.[0]]);
+      return fetch(url, init);
+    };
+    const client = await batchingClient(node, { autoBatch: true, fetch: traced });
+    senders.length = 0;
+    const read = (name: string, own = client.withSession()) => Promise.all([own.get(`${name}1`), own.get(`${name}2`)]);
+    await Promise.all(['ada', 'bob'].map((name) => user.run(name, () => read(name))));
+    expect(senders).toEqual([
+      ['ada', 'ada'],
+      ['bob', 'bob'],
+    ]);
+  });
+
+  it('keep their id if they write, and meet a rate limit', async () => {
+    const client = await batchingClient(node);
+    const limited = { status: 429, body: { code: 'RATE_LIMITED', limit: 'perToken' }, headers: { 'retry-after': '0' } };
+    node.intercept = () => (node.requests.length === 1 ? limited : undefined);
+    expect(await Promise.all(keys(3).map((key) => client.increment(key)))).toEqual([1, 1, 1]);
+    expect([sizes(), new Set(node.requests.map(({ headers }) => headers.accept)).size]).toEqual([[3, 3], 1]);
+  });
+
   it('stay together while their node is overloaded', async () => {
     const client = await batchingClient(node);
     const overloaded = {

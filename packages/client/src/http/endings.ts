@@ -87,3 +87,8 @@ export function classifySendError(error: unknown, kind: CallKind): Ending {
 export function isOverload(response: HttpResponse): boolean {
   return response.status === 429 && problemOf(response).figures.limit === 'nodeLoad';
 }
+
+/** Whether a 429 comes from a node, rather than from a gateway. */
+export function isRateLimitOfNode(response: HttpResponse): boolean {
+  return response.status === 429 && problemOf(response).code === 'RATE_LIMITED';
+}

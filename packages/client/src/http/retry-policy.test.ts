@@ -394,11 +394,11 @@ it.each([
   ['reads', 'broken', 0, false, true],
   ['writes', 'broken', 1, false, true],
   ['writes', 'rejected', 1, true, true],
-  ['writes', 'postponed', 1, true, true],
+  ['writes', 'postponed', 1, false, true],
 ] as const)(
   'a batch of %s is %s with %i ms left. Resent singly: %s, pause: %s',
   (calls, ending, leftMs, goesAlone, pauses) => {
-    expect(decideAfterFailedBatch(calls === 'reads', ending, leftMs)).toEqual({
+    expect(decideAfterFailedBatch(calls === 'reads', ending, leftMs, true)).toEqual({
       resendsIndividually: goesAlone,
       pausesBatching: pauses,
     });

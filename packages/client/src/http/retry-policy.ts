@@ -265,17 +265,20 @@ export function decideAfterRejectedId(
  * - `resendsIndividually`: its calls are retried individually, because that is safe, and so get their own errors.
  * - `pausesBatching`: batching should pause, because the batch itself may be the cause. A gateway may forbid batches,
  *   and a rate limit admits a batch only as a whole.
+ * Writes that met a rate limit are not resent individually, under new ids: the limit may have rejected only a proxy's
+ * duplicate.
+ * @param followsBreak whether the connection of an earlier batch broke too, with no success in between
  */
 export function decideAfterFailedBatch(
   isRead: boolean,
   ending: Ending,
   leftMs: number,
+  followsBreak: boolean,
 ): { readonly resendsIndividually: boolean; readonly pausesBatching: boolean } {
   const isUnavailable = ending === 'unsent' || ending === 'declined';
-  const isUnapplied = ending === 'rejected' || ending === 'postponed';
   return {
-    resendsIndividually: !isUnavailable && (isRead || isUnapplied) && leftMs > 0,
-    pausesBatching: !isUnavailable,
+    resendsIndividually: !isUnavailable && (isRead || ending === 'rejected') && leftMs > 0,
+    pausesBatching: ending === 'broken' ? followsBreak : !isUnavailable,
   };
 }
 

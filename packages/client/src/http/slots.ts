@@ -12,7 +12,7 @@ export interface WithSkipsQueue {
 /**
  * The fraction of its timeout that a request may spend in the queue. If it were sent later, the outcome of a write could remain unknown.
  */
-const QUEUE_TIME_FRACTION_MAX = 0.9;
+export const QUEUE_TIME_FRACTION_MAX = 0.9;
 /** How often a waiting request checks for expired slots that were never released. */
 const EXPIRY_CHECK_MS = 500;
 /** How often a waiting request polls for its slot in Cloudflare Workers. */
@@ -82,6 +82,11 @@ export class Slots {
 
   get hasWaiters(): boolean {
     return this.#reads.waiters.size + this.#writes.waiters.size > 0;
+  }
+
+  /** How many requests are in flight. */
+  get takenCount(): number {
+    return this.#reads.taken.size + this.#writes.taken.size;
   }
 
   /** Takes a free slot. Returns `undefined` if the request has to wait. */

@@ -11,8 +11,7 @@ const ALONE = { leftMs: expect.any(Number) };
 const unreachable = (wasSent: boolean) => new MeridianUnreachableError('a', 'lost', { isTimeout: false, wasSent });
 
 /** Adds calls in one turn. Unless they differ, they write different keys and fit together. */
-function adding(calls: Partial<BatchableCall>[], reply?: HttpResponse | Error) {
-  const batcher = new Batcher('http://a');
+function adding(calls: Partial<BatchableCall>[], reply?: HttpResponse | Error, batcher = new Batcher('http://a')) {
   const batches: unknown[][] = [];
   const send: BatchableCall['send'] = async ({ body }) => {
     const { operations } = JSON.parse(body);
@@ -29,12 +28,14 @@ function adding(calls: Partial<BatchableCall>[], reply?: HttpResponse | Error) {
     send,
   };
   const outcomes = calls.map((call, at) =>
-    batcher.add({
-      ...shared,
-      keyPath: keyPath('shop', String(at)),
-      serializeOperation: () => String(at) as Json,
-      ...call,
-    }),
+    batcher
+      .add({
+        ...shared,
+        keyPath: keyPath('shop', String(at)),
+        serializeOperation: () => String(at) as Json,
+        ...call,
+      })
+      .then((outcome) => ('sendBatch' in outcome ? outcome.sendBatch() : outcome)),
   );
   return { batcher, batches, outcomes: Promise.all(outcomes) };
 }
@@ -78,7 +79,9 @@ describe('the calls of one turn', () => {
   ])('that are %s leave before an unbatched %s: %s', async (calls, request, isFirst) => {
     const isRead = calls === 'reads';
     const { batcher, batches, outcomes } = adding([{ isRead }, { isRead }]);
-    expect([batcher.flushBefore(request === 'read'), batches.length > 0]).toEqual([isFirst, isFirst]);
+    expect(batcher.flushBefore(request === 'read')).toBe(isFirst);
+    await Promise.resolve();
+    expect(batches.length > 0).toBe(isFirst);
     await outcomes;
     expect(batcher.flushBefore(false)).toBe(false);
   });
@@ -91,10 +94,11 @@ describe('a batch of writes that fails as a whole', () => {
     ['a gateway forbids it', answer(403), ALONE, true],
     ['an older node rejects it', invalid('Unknown field `automatic`.'), ALONE, true],
     ['one call is invalid', invalid('Unknown field `other`.'), ALONE, false],
-    ['a rate limit rejects it', answer(429), ALONE, true],
+    ['a gateway limits it', answer(429), ALONE, true],
+    ['a rate limit rejects it', answer(429, { code: 'RATE_LIMITED' }), { status: 429 }, true],
     ['its node is overloaded', answer(429, { limit: 'nodeLoad' }), { status: 429 }, false],
     ['no node is reached', unreachable(false), { error: { wasSent: false } }, false],
-    ['its connection breaks', unreachable(true), { error: { wasSent: true } }, true],
+    ['its connection breaks', unreachable(true), { error: { wasSent: true } }, false],
   ])(
     'is resent singly only if that is safe, and pauses batching if it may be the cause: %s',
     async (_what, reply, outcome, pauses) => {
@@ -104,6 +108,16 @@ describe('a batch of writes that fails as a whole', () => {
       expect(pause).toHaveBeenCalledTimes(Number(pauses));
     },
   );
+
+  it('pauses batching once the connection of a later batch breaks too', async () => {
+    const batcher = new Batcher('http://a');
+    const pause = vi.spyOn(batcher.batchingSupport, 'pause');
+    for (const reply of [unreachable(true), undefined, unreachable(true)])
+      await adding([{}, {}], reply, batcher).outcomes;
+    expect(pause).not.toHaveBeenCalled();
+    await adding([{}, {}], unreachable(true), batcher).outcomes;
+    expect(pause).toHaveBeenCalledOnce();
+  });
 
   it.each([
     [200, null],

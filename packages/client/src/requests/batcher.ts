@@ -4,22 +4,23 @@
 import { MeridianUnreachableError, problemOf } from '../api/errors.ts';
 import { type Json, jsonArray, jsonObject } from '../arguments/json-text.ts';
 import { keysPath, type Path, path } from '../arguments/paths.ts';
-import { classifyErrorStatus, classifyResponse, classifySendError, isOverload } from '../http/endings.ts';
+import {
+  classifyErrorStatus,
+  classifyResponse,
+  classifySendError,
+  isOverload,
+  isRateLimitOfNode,
+} from '../http/endings.ts';
 import type { HttpRequest, HttpResponse } from '../http/messages.ts';
-import { decideAfterFailedBatch, decideAfterFailedBatchCall, SLOW_MS } from '../http/retry-policy.ts';
-import { Slots } from '../http/slots.ts';
+import { decideAfterFailedBatch, decideAfterFailedBatchCall, type Ending } from '../http/retry-policy.ts';
 import { atEndOfEventLoopTurn } from '../runtime/event-loop.ts';
 import { type BatchedResponse, splitBatchResponse } from './batch-results.ts';
 import { BatchingSupport } from './batching-support.ts';
+import { LargeBatches } from './large-batches.ts';
 
 const CALLS_MAX = 100;
 /** Far below the body size limits of proxies, the lowest of which is commonly 1 MB. A character takes up to three bytes. */
 const BATCH_LENGTH_MAX = 128 * 1024;
-/**
- * The most batches of `CALLS_MAX` calls that may be in flight. Further ones wait in the client, so that a burst does
- * not overload the node. A batch stops counting after `SLOW_MS` in flight.
- */
-const FULL_BATCHES_MAX = 16;
 
 type BatchRequest = HttpRequest & { readonly path: Path; readonly body: Json };
 
@@ -50,33 +51,39 @@ interface SendIndividually {
   readonly leftMs: number;
 }
 
-export type CallOutcome = HttpResponse | SendIndividually | { readonly error: unknown };
+type BatchOutcome = HttpResponse | { readonly error: unknown };
+type CallOutcome = BatchOutcome | SendIndividually;
+
+/**
+ * The call is the first of a batch, and its caller must send that batch at once. So the request has the async context,
+ * and with it the trace, of one of its own calls.
+ */
+interface SendBatch {
+  readonly sendBatch: () => Promise<CallOutcome>;
+}
 
 interface WaitingCall {
   readonly call: BatchableCall;
-  readonly resolve: (outcome: CallOutcome) => void;
+  readonly resolve: (outcome: CallOutcome | SendBatch) => void;
 }
 
 /** Collects the calls of one event loop iteration, and sends compatible calls together. */
 export class Batcher {
   /** Which namespaces accept automatic batches. */
   readonly batchingSupport = new BatchingSupport();
-  readonly #fullBatches: Slots;
+  readonly largeBatches: LargeBatches;
   #waiting: WaitingCall[] = [];
   #hasWrites = false;
   /** Set for one microtask after `flushBefore` has flushed. See its result. */
   #isFlushing = false;
+  /** When the connection of a batch broke, if no batch has got its results since. */
+  #brokeAtMs = Number.POSITIVE_INFINITY;
 
   constructor(endpoint: string) {
-    this.#fullBatches = new Slots(
-      endpoint,
-      FULL_BATCHES_MAX,
-      `with ${CALLS_MAX} calls each`,
-      'Make fewer calls at once',
-    );
+    this.largeBatches = new LargeBatches(endpoint);
   }
 
-  add(call: BatchableCall): Promise<CallOutcome> {
+  add(call: BatchableCall): Promise<CallOutcome | SendBatch> {
     if (this.#waiting.length === 0) atEndOfEventLoopTurn(this.#flush);
     this.#hasWrites ||= !call.isRead;
     return new Promise((resolve) => this.#waiting.push({ call, resolve }));
@@ -84,8 +91,8 @@ export class Batcher {
 
   /**
    * Call before a request that is not batched. Sends the waiting calls first, unless they and the request are all reads.
-   * @returns whether the caller must wait for one microtask. A flushed call that got `SendIndividually` is sent by its
-   * own caller, one microtask later, and the new request must not overtake it.
+   * @returns whether the caller must wait for one microtask. The flushed calls are sent by their own callers, one
+   * microtask later, and the new request must not overtake them.
    */
   flushBefore(isRead: boolean): boolean {
     if (this.#waiting.length === 0 || (isRead && !this.#hasWrites)) return this.#isFlushing;
@@ -99,17 +106,17 @@ export class Batcher {
     const [waiting, hasWrites] = [this.#waiting, this.#hasWrites];
     [this.#waiting, this.#hasWrites] = [[], false];
     const contendedKeys = hasWrites && waiting.length > 1 ? findContendedKeys(waiting) : undefined;
-    const groups: WaitingCall[][] = [];
-    for (const waiter of waiting) {
+    const { largeBatches } = this;
+    const batchable = waiting.filter(({ call, resolve }) => {
       // Send calls on a contended key individually, in order. In a batch, each would wait for the previous disk sync.
-      if (contendedKeys?.has(waiter.call.keyPath)) waiter.resolve({ leftMs: waiter.call.timeoutMs });
-      else {
-        const group = groups.findLast(([first]) => canShareBatch((first as WaitingCall).call, waiter.call));
-        if (group && group.length < CALLS_MAX) group.push(waiter);
-        else groups.push([waiter]);
-      }
-    }
-    for (const group of groups) this.#sendGroup(group);
+      const goesAlone =
+        waiting.length === 1 ||
+        contendedKeys?.has(call.keyPath) ||
+        (!largeBatches.isEmpty && largeBatches.blocks(call.keyPath, call.isRead));
+      if (goesAlone) resolve({ leftMs: call.timeoutMs });
+      return !goesAlone;
+    });
+    for (const group of groupCompatible(batchable)) this.#sendGroup(group);
   };
 
   /** Sends compatible calls, in several batches if their text exceeds `BATCH_LENGTH_MAX`. */
@@ -119,54 +126,66 @@ export class Batcher {
     for (const [at, text] of texts.entries()) {
       length += text.length;
       if (length <= BATCH_LENGTH_MAX || at === startIndex) continue;
-      void this.#send(group.slice(startIndex, at), texts.slice(startIndex, at));
+      this.#handOver(group.slice(startIndex, at), texts.slice(startIndex, at), true);
       [startIndex, length] = [at, text.length];
     }
-    void this.#send(group.slice(startIndex), texts.slice(startIndex));
+    this.#handOver(group.slice(startIndex), texts.slice(startIndex), group.length === CALLS_MAX);
   }
 
-  async #send(group: readonly WaitingCall[], texts: readonly Json[]): Promise<void> {
+  #handOver(group: readonly WaitingCall[], texts: readonly Json[], isLarge: boolean): void {
     const { call, resolve } = group[0] as WaitingCall;
-    const { isRead, timeoutMs } = call;
-    if (group.length === 1) return resolve({ leftMs: timeoutMs });
-    const deadlineMs = performance.now() + timeoutMs;
-    const batchOutcome = await this.#sendWithinLimit(call, texts).catch((error: unknown) => ({ error }));
-    const leftMs = deadlineMs - performance.now();
-    const responses = 'status' in batchOutcome ? splitBatchResponse(batchOutcome, group.length) : undefined;
-    if (responses) {
-      for (const [at, response] of responses.entries())
-        (group[at] as WaitingCall).resolve(decideCallOutcome(response, isRead, leftMs));
+    if (group.length === 1) {
+      resolve({ leftMs: call.timeoutMs });
       return;
     }
-    // The batch failed as a whole. The retry policy decides what follows from the class of the failure, its `ending`.
-    // The batch counts as unsafe to resend (`'plain'`). An overloaded node counts as unavailable (`'declined'`),
-    // because resending the calls individually would only add to its load.
-    const ending =
-      'status' in batchOutcome ? classifyResponse(batchOutcome) : classifySendError(batchOutcome.error, 'plain');
-    const { resendsIndividually, pausesBatching } = decideAfterFailedBatch(
-      isRead,
-      'status' in batchOutcome && isOverload(batchOutcome) ? 'declined' : ending,
-      leftMs,
-    );
-    if (pausesBatching && !('status' in batchOutcome && isRejectedForInvalidCall(batchOutcome)))
-      this.batchingSupport.pause(call.namespace);
-    for (const waiter of group) waiter.resolve(resendsIndividually ? { leftMs } : outcomeOfFailedBatch(batchOutcome));
+    const keyPaths = isLarge ? group.map((waiter) => waiter.call.keyPath) : undefined;
+    const largeBatch = keyPaths && this.largeBatches.add(keyPaths, call.isRead);
+    const send = (leftMs: number): Promise<HttpResponse> => call.send(buildBatchRequest(call, texts), leftMs);
+    const sendBatch = (): Promise<CallOutcome> =>
+      new Promise((resolveFirst) => {
+        const sentAtMs = performance.now();
+        const conclude = (batchOutcome: BatchOutcome): void => {
+          const outcomes = this.#outcomesOfCalls(call, group.length, batchOutcome, sentAtMs);
+          for (const [at, outcome] of outcomes.entries()) (at === 0 ? resolveFirst : group[at]?.resolve)?.(outcome);
+          if (largeBatch) this.largeBatches.remove(largeBatch);
+        };
+        const response = largeBatch ? this.largeBatches.send(call.timeoutMs, send) : send(call.timeoutMs);
+        response.then(conclude, (error: unknown) => conclude({ error }));
+      });
+    resolve({ sendBatch });
   }
 
-  async #sendWithinLimit(call: BatchableCall, texts: readonly Json[]): Promise<HttpResponse> {
-    const { timeoutMs } = call;
-    if (texts.length < CALLS_MAX) return call.send(buildBatchRequest(call, texts), timeoutMs);
-    // A slot is a permit for one full batch in flight.
-    const slotRequest = { startedMs: performance.now(), timeoutMs, overtimeMs: 0, signal: undefined };
-    const slot = this.#fullBatches.takeNow(slotRequest) ?? (await this.#fullBatches.wait(slotRequest));
-    const slowTimer = setTimeout(() => slot.release(), SLOW_MS);
-    try {
-      return await call.send(buildBatchRequest(call, texts), slotRequest.startedMs + timeoutMs - performance.now());
-    } finally {
-      clearTimeout(slowTimer);
-      slot.release();
+  #outcomesOfCalls(
+    { isRead, namespace, timeoutMs }: BatchableCall,
+    count: number,
+    batchOutcome: BatchOutcome,
+    sentAtMs: number,
+  ): readonly CallOutcome[] {
+    const leftMs = sentAtMs + timeoutMs - performance.now();
+    const responses = 'status' in batchOutcome ? splitBatchResponse(batchOutcome, count) : undefined;
+    if (responses) {
+      this.#brokeAtMs = Number.POSITIVE_INFINITY;
+      return responses.map((response) => decideCallOutcome(response, isRead, leftMs));
     }
+    const ending = classifyFailedBatch(batchOutcome);
+    const { resendsIndividually, pausesBatching } = decideAfterFailedBatch(
+      isRead,
+      ending,
+      leftMs,
+      sentAtMs > this.#brokeAtMs,
+    );
+    if (ending === 'broken') this.#brokeAtMs = Math.min(this.#brokeAtMs, performance.now());
+    if (pausesBatching && !('status' in batchOutcome && isRejectedForInvalidCall(batchOutcome)))
+      this.batchingSupport.pause(namespace);
+    return new Array<CallOutcome>(count).fill(resendsIndividually ? { leftMs } : outcomeOfFailedBatch(batchOutcome));
   }
+}
+
+function classifyFailedBatch(outcome: BatchOutcome): Ending {
+  if (!('status' in outcome)) return classifySendError(outcome.error, 'plain');
+  // An overloaded node counts as unavailable, because resending the calls individually would only add to its load.
+  if (isOverload(outcome)) return 'declined';
+  return outcome.status === 429 && !isRateLimitOfNode(outcome) ? 'rejected' : classifyResponse(outcome);
 }
 
 /**
@@ -177,6 +196,29 @@ export class Batcher {
 function isRejectedForInvalidCall(response: HttpResponse): boolean {
   const { code, detail } = problemOf(response);
   return code === 'INVALID_BODY' && !detail.includes('automatic');
+}
+
+/** Divides the calls into groups of at most `CALLS_MAX` that can share a batch, in the order of their first calls. */
+function groupCompatible(waiting: readonly WaitingCall[]): readonly (readonly WaitingCall[])[] {
+  const groups: WaitingCall[][] = [];
+  const latestGroups = new Map<BatchableCall['send'], Map<string, WaitingCall[]>>();
+  let group: WaitingCall[] | undefined;
+  for (const waiter of waiting) {
+    const { call } = waiter;
+    // Most calls fit the group of the call before, which saves building a name.
+    if (!group || group.length === CALLS_MAX || !canShareBatch((group[0] as WaitingCall).call, call)) {
+      const ofSession = latestGroups.get(call.send) ?? new Map<string, WaitingCall[]>();
+      const name = [call.isRead, call.timeoutMs, call.namespace, call.replicaEndpoint, call.authorization].join('\n');
+      group = ofSession.get(name);
+      if (!group || group.length === CALLS_MAX) {
+        group = [];
+        groups.push(group);
+      }
+      latestGroups.set(call.send, ofSession.set(name, group));
+    }
+    group.push(waiter);
+  }
+  return groups;
 }
 
 function canShareBatch(one: BatchableCall, other: BatchableCall): boolean {
@@ -236,7 +278,7 @@ function decideCallOutcome(response: BatchedResponse, isRead: boolean, leftMs: n
  * The outcome of each call of a failed batch. A successful response without results came from a non-Meridian server.
  * Its headers are removed, so that each call detects that, and does not mistake the response for its own success.
  */
-function outcomeOfFailedBatch(batchOutcome: HttpResponse | { readonly error: unknown }): CallOutcome {
+function outcomeOfFailedBatch(batchOutcome: BatchOutcome): CallOutcome {
   if (!('status' in batchOutcome) || batchOutcome.status >= 300) return batchOutcome;
   return { status: batchOutcome.status, headers: { get: () => null, has: () => false }, bytes: batchOutcome.bytes };
 }

@@ -51,6 +51,23 @@ export class Lifetime {
     }
   }
 
+  /** Like `trackCall`, for a call that awaits something before its only request. It may be a step of another call. */
+  trackDelayedRequest<Result>(call: () => Promise<Result>): Promise<Result> {
+    return this.trackCall(async () => {
+      this.#addMultiRequestCalls(1);
+      try {
+        return await call();
+      } finally {
+        this.#addMultiRequestCalls(-1);
+      }
+    }, false);
+  }
+
+  #addMultiRequestCalls(count: number): void {
+    this.#multiRequestCalls += count;
+    if (this.#parent) this.#parent.#addMultiRequestCalls(count);
+  }
+
   /**
    * Calls `listener` when the client is closed. Returns a function that unregisters it.
    * @throws like `beginCall`

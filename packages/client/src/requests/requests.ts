@@ -14,6 +14,7 @@ import { validateOptions } from '../arguments/given-options.ts';
 import type { Json } from '../arguments/json-text.ts';
 import { DEFAULT_NAMESPACE, type Path } from '../arguments/paths.ts';
 import type { HttpRequest, HttpResponse } from '../http/messages.ts';
+import { repeatedEffectOf } from '../http/outcomes.ts';
 import { ensureSuccess, receiptOf } from '../http/responses.ts';
 import { SLOW_MS } from '../http/retry-policy.ts';
 import { SKIPS_QUEUE, type WithSkipsQueue } from '../http/slots.ts';
@@ -21,7 +22,7 @@ import { authorizationOf } from '../http/token.ts';
 import { parseJson } from '../json/parse-json.ts';
 import { decodeBodyText } from '../runtime/utf8.ts';
 import { fitsInBatch, type Operation, toBatchOperationJson } from './batch-operations.ts';
-import { type Batcher, type CallOutcome, copyErrorForCaller } from './batcher.ts';
+import { type Batcher, copyErrorForCaller } from './batcher.ts';
 import { Channel } from './channel.ts';
 import { Lifetime } from './lifetime.ts';
 import { OPTIMISTIC_READ, type WithOptimisticRead } from './optimistic-reads.ts';
@@ -31,6 +32,7 @@ import { Session } from './session.ts';
 export const JSON_BODY = { 'content-type': 'application/json' };
 /** After this many rejections of its session token, a request is sent without a session. */
 const REJECTIONS_MAX = 2;
+const KEY_PATH = /^(?:\/namespaces\/[^/]+)?\/kv\/./;
 
 type CallOptions = RequestOptions & WithReservation & WithOptimisticRead & WithSkipsQueue;
 
@@ -139,12 +141,15 @@ export class Requests {
       // An unbatched call must not overtake earlier calls that are still waiting in the batcher. So the `else` branch
       // flushes the batcher, and if necessary yields for one microtask, in which the flushed calls send their requests.
       if (mayBatch && batchSupport.canBatchNow(namespace)) {
-        const outcome = await this.#sendInBatch(batcher, namespace, request, options, authorization);
+        let outcome = await this.#sendInBatch(batcher, namespace, request, options, authorization);
+        if ('sendBatch' in outcome) outcome = await outcome.sendBatch();
         if ('status' in outcome) return outcome;
         if ('error' in outcome) throw copyErrorForCaller(outcome.error);
         // The batcher has handed the call back, to be sent individually.
         options = { ...options, timeoutMs: outcome.leftMs };
       } else if (batcher.flushBefore(request.method === 'GET')) await Promise.resolve();
+      const earlierBatches = batcher.largeBatches.isEmpty ? undefined : this.#waitForBatches(batcher, request, options);
+      if (earlierBatches) options = { ...options, timeoutMs: await earlierBatches };
       // Pass on the `Authorization` header from above, so that the token function is not called a second time.
       const answer = await this.#sendInSession(
         authorization ? { ...request, unusedTokens: [authorization] } : request,
@@ -170,7 +175,7 @@ export class Requests {
     request: KeyRequest,
     options: CallOptions,
     authorization: string | undefined,
-  ): Promise<CallOutcome> {
+  ): ReturnType<Batcher['add']> {
     return batcher.add({
       namespace,
       timeoutMs: options.timeoutMs ?? this.#channel.timeoutMs,
@@ -182,6 +187,13 @@ export class Requests {
       keyPath: request.path,
       serializeOperation: () => toBatchOperationJson(request.operation as Operation, request),
     });
+  }
+
+  #waitForBatches({ largeBatches }: Batcher, request: KeyRequest, options: CallOptions): Promise<number> | undefined {
+    const { timeoutMs = this.#channel.timeoutMs, signal } = options;
+    // A transaction needs a strong namespace, which has no batches.
+    if (request.isAlwaysStrong) return undefined;
+    return largeBatches.waitBefore(singleKeyPathOf(request), repeatedEffectOf(request) === 'none', timeoutMs, signal);
   }
 
   readonly #sendBatch = (request: SafeRequest, timeoutMs: number): Promise<HttpResponse> =>
@@ -289,6 +301,11 @@ export class Requests {
       );
     }
   }
+}
+
+/** The path of the request's key. `undefined` for a listing, a prefix delete, a batch, or any other route. */
+function singleKeyPathOf({ method, path, keyPath }: HttpRequest): string | undefined {
+  return keyPath ?? (method !== 'POST' && KEY_PATH.test(path) ? path : undefined);
 }
 
 function rejectsSession(answer: HttpResponse): boolean {

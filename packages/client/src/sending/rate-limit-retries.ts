@@ -1,7 +1,7 @@
 // Retries requests that were rejected with `429`, honoring `Retry-After`.
 
-import { isOverload } from '../http/endings.ts';
-import type { HttpResponse, Sender } from '../http/messages.ts';
+import { isOverload, isRateLimitOfNode } from '../http/endings.ts';
+import type { HttpRequest, HttpResponse, Sender } from '../http/messages.ts';
 import { pauseAfterRateLimitMs } from '../http/retry-policy.ts';
 import { pause } from '../runtime/timers.ts';
 
@@ -20,10 +20,7 @@ export function withRateLimitRetries(sender: Sender, defaultTimeoutMs: number): 
     send: async (request) => {
       const deadlineMs = performance.now() + (request.timeoutMs ?? defaultTimeoutMs);
       let response = await sender.send(request);
-      // A 429 means that the node is overloaded, or that the client has exceeded a rate limit. Both are retried, with
-      // one exception: a rate-limited batch that the client formed from concurrent calls (marked by `routedLike`).
-      // A rate limit admits a batch only as a whole, so its 429 is returned, and its calls are retried individually.
-      while (response.status === 429 && (request.routedLike === undefined || isOverload(response))) {
+      while (response.status === 429 && (request.routedLike === undefined || staysWhole(request, response))) {
         // `Retry-After` plus random jitter, or `undefined` if too little of the timeout would be left afterwards.
         const waitMs = pauseAfterRateLimitMs(
           parseRetryAfterMs(response),
@@ -37,6 +34,14 @@ export function withRateLimitRetries(sender: Sender, defaultTimeoutMs: number): 
       return response;
     },
   };
+}
+
+/**
+ * Whether an automatic batch is resent as it is, rather than call by call. A rate limit admits a batch only as a whole,
+ * but a node may have rejected only a proxy's duplicate of writes, whose results it stores by the batch's id.
+ */
+function staysWhole({ repeated }: HttpRequest, response: HttpResponse): boolean {
+  return isOverload(response) || (repeated !== 'none' && isRateLimitOfNode(response));
 }
 
 /** `Retry-After` is a number of seconds, or a date (RFC 9110, 10.2.3). */
