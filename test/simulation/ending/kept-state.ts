@@ -18,7 +18,7 @@ export const KEPT: Readonly<Record<string, string>> = {
   LayoutConnections: '#leaving',
   Losses: '#known #open',
   PlacementTable: '*',
-  ProposerIdentity: '#floors',
+  ProposerIdentity: '#floors disputedStores',
   Purge: '#planned',
   RemovedSummaries: '*',
   StoreChunks: '#former #namespaces',

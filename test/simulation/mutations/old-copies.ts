@@ -22,8 +22,14 @@ export const OLD_COPY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: scenario('old-copies', 'staleRowReturnsFromGainer'),
   },
   'retired-store-named-while-down': {
-    rule: 'a proposer does not name a retired store that is down',
-    edits: [{ file: `${NODE}/strong/registers/proposer.ts`, find: ' && isUp(id)', replacement: '' }],
+    rule: 'a proposer learns of a disputed id from the rejection, and then does not name a retired store that is down',
+    edits: [
+      {
+        file: `${NODE}/strong/registers/proposing/operation-run.ts`,
+        find: "reply?.kind === 'stale-member'",
+        replacement: 'false',
+      },
+    ],
     foundBy: scenario('old-copies', 'addedStoreKnowsFormerIdOfRetiredOne'),
   },
   'old-copies-kept': {

@@ -365,13 +365,24 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('defaults', 'newClusterKeepsThreeCopies'),
   },
+  'disputed-dead-store-named': {
+    rule: 'a question does not name a store that is down, if the replicas know different ids of it',
+    edits: [
+      {
+        file: 'packages/server/src/node/strong/registers/proposing/replica-set.ts',
+        find: '!this.#isDisputedAndAway(name)',
+        replacement: 'true',
+      },
+    ],
+    foundBy: scenario('registers', 'survivorsKnowDifferentIds'),
+  },
   'retired-register-read': {
     rule: 'no register is read from a retired store, because it may have been deleted since',
     edits: [
       {
         file: 'packages/server/src/node/strong/registers/proposer.ts',
-        find: '!catalog.layout.isRetired(id) || (isOfCatalog && isUp(id))',
-        replacement: 'id !== undefined',
+        find: 'isOfCatalog || !catalog.layout.isRetired(id)',
+        replacement: 'isOfCatalog || id !== undefined',
       },
       {
         file: 'packages/server/src/node/strong/registers/durable-acceptor.ts',

@@ -53,6 +53,26 @@ export function emptyDiskMeetsOutdatedReplica(): Promise<void> {
   });
 }
 
+/** ap-1 takes a new id while eu-1 is down, and then dies for good. The two intact replicas know different ids of it. */
+export function survivorsKnowDifferentIds(): Promise<void> {
+  return onCluster(THREE_REGIONS, async (cluster) => {
+    await createLocks(cluster);
+    await cluster.put('us-1', 'key', 'old', LOCKS);
+    await cluster.settle();
+    cluster.crash('eu-1');
+    cluster.wipe('ap-1');
+    await cluster.start('ap-1');
+    await cluster.settle();
+    cluster.crash('ap-1');
+    await cluster.start('eu-1');
+    await cluster.settle();
+    for (const node of ['us-1', 'eu-1']) {
+      ok(await unlessRejected(cluster.put(node, 'key', node, LOCKS)), `a healthy majority cannot write at ${node}`);
+      deepStrictEqual(await cluster.get(node, 'key', LOCKS), [node]);
+    }
+  });
+}
+
 /** A key is deleted while one replica is cut off for longer than removal takes. That replica must not bring the value back. */
 export function registerDeletedWhileReplicaIsAway(): Promise<void> {
   return onCluster(

@@ -1,4 +1,4 @@
-import { type RecordKey, type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
+import type { RecordKey, StoreId, StoreName } from '@meridian/core/base/ids';
 import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import type { Replica } from '@meridian/core/cluster/placement/by-distance';
 import { haveSameStores } from '@meridian/core/cluster/placement/quorum';
@@ -505,10 +505,8 @@ export class Proposer {
     if (!replicas) {
       // Retired stores may still vote on the keys of the catalog (the cluster's definitions, such as namespaces). This is safe
       // because the tombstones of those keys are never removed, so a stale store cannot resurrect a deleted value.
-      // One that is down is not named, because an acceptor that has missed its last id could never learn it.
       const isOfCatalog = isInCatalog(key);
-      const isUp = (id: StoreId) => this.#context.peers.bestNodeOfStore(storeNameOf(id))?.isUp === true;
-      const mayAsk = (id: StoreId) => !catalog.layout.isRetired(id) || (isOfCatalog && isUp(id));
+      const mayAsk = (id: StoreId) => isOfCatalog || !catalog.layout.isRetired(id);
       const quorum = catalog.quorum(replicaList);
       replicas = new ReplicaSet(this.#context, replicaList, this.#identity, this.#distances, quorum, mayAsk, hasHome);
       replicaSets.set(replicaList, replicas);

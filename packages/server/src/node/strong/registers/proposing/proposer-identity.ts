@@ -13,6 +13,8 @@ const INCARNATION_LENGTH = 16;
 export class ProposerIdentity {
   readonly rounds = new RoundNumbers();
   readonly statusCache: StatusCache;
+  /** The stores of which some acceptor has known another id than this node. */
+  readonly disputedStores = new Set<StoreName>();
   readonly #store: Store;
   readonly #knownStores: KnownStores;
   /** A random id of this run of the process. */

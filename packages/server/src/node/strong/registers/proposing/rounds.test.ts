@@ -123,6 +123,7 @@ class Bench {
       rounds: new RoundNumbers(),
       statusCache: new StatusCache(),
       recordRemoteFloor: () => {},
+      disputedStores: new Set(),
       storeIdOf: (name: StoreName) => MEMBERS.find((one) => one.name === name)?.id,
     };
     this.replicas = new ReplicaSet(
