@@ -55,7 +55,7 @@ export function listingFailsInInterruptedRefill(): Promise<void> {
   });
 }
 
-/** No other store could add anything to such a listing. Its unknown staleness makes an export warn. */
+/** No other store could add anything to such a listing. Its receipt makes an export fail at its end. */
 export function onlyReplicaIsStillListed(): Promise<void> {
   return withIncompleteUs(async (cluster) => {
     await createNamespace(cluster, 'local', { placement: { us: 1 } });
@@ -66,6 +66,7 @@ export function onlyReplicaIsStillListed(): Promise<void> {
       .service.listing.list('local', { prefix: '', limit: 9 }, optionsOf());
     equal(items.length, 1);
     equal(receipt.stalenessMs, null);
+    equal(receipt.mayMissKeys, true);
   });
 }
 

@@ -10,6 +10,7 @@ import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { isOpen } from '../output/broken-outputs.ts';
 import { print, printLine, printNotice, styles } from '../output/print.ts';
 import { formatKey, printable, quoteForShell } from '../output/printable.ts';
+import { ensureNoKeyIsMissing } from './lost-keys.ts';
 import { printReceipt } from './receipt.ts';
 
 interface ListFlags extends ClientFlags {
@@ -42,8 +43,9 @@ export async function list(
     pageSize: Math.min(limit, PAGE_SIZE),
     values: flags.values ?? false,
   };
+  const printsReceipts = flags.receipt || flags.explain;
   await withClient(
-    flags,
+    { ...flags, receipt: true },
     dependencies,
     async (client, receipts) => {
       let listed = 0;
@@ -51,14 +53,15 @@ export async function list(
       for await (const item of client.list(range, parseReadOptions(flags))) {
         if (!isOpen(dependencies.stdout)) return;
         await print(dependencies.stdout, `${formatListedKey(item, flags, dependencies)}\n`);
-        for (; receiptsPrinted < receipts.length; receiptsPrinted++)
+        for (; printsReceipts && receiptsPrinted < receipts.length; receiptsPrinted++)
           await printPageReceipt(receipts[receiptsPrinted], flags, dependencies);
-        if (++listed === limit) return;
+        if (++listed === limit) break;
       }
       if (listed === 0 && prefix?.endsWith('*')) await printNotice(dependencies.stderr, patternHint(prefix), flags);
       // Print the receipts of any pages that had no keys.
-      for (; receiptsPrinted < receipts.length; receiptsPrinted++)
+      for (; printsReceipts && receiptsPrinted < receipts.length; receiptsPrinted++)
         await printPageReceipt(receipts[receiptsPrinted], flags, dependencies);
+      ensureNoKeyIsMissing(receipts);
     },
     parseExact,
   );

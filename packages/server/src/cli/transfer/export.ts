@@ -13,6 +13,7 @@ import { SettingError } from '../../config/setting-error.ts';
 import { type ClientFlags, withClient } from '../connection/client.ts';
 import type { Dependencies, Output } from '../dependencies.ts';
 import { beforeSignalExit } from '../input/stop-signals.ts';
+import { ensureNoKeyIsMissing } from '../keys/lost-keys.ts';
 import { isOpen } from '../output/broken-outputs.ts';
 import { print, printLine, printNotice } from '../output/print.ts';
 import { openForWriting } from './open-for-writing.ts';
@@ -32,7 +33,7 @@ const PAGE_SIZE = 500;
 /** Staleness above this triggers a warning. A node that can reach all other replicas reports up to about 3 seconds. */
 const STALENESS_MS_MAX = 5_000;
 const STALE_NODE_WARNING =
-  'The node is cut off from other regions or stores, lags behind them, or has lost rows, so the export may lack keys, writes and conflicts. Export again when "meridian status --check" passes.';
+  'The node is cut off from other regions or stores, or lags behind them, so the export may lack keys, writes and conflicts. Export again when "meridian status --check" passes.';
 const CONFLICTS_WARNING =
   'had concurrent values, and all but one value per key were left out of the export. Resolve the conflicts and export again, or keep all values with "meridian backup create".';
 const NO_SNAPSHOT =
@@ -52,7 +53,7 @@ export async function exportRows(
       const written = await (isFile
         ? toFile(client, resolve(dependencies.workingDirectory, file), file, flags, dependencies)
         : writeRows(client, dependencies.stdout, flags, dependencies));
-      // A receipt is the metadata of one response. `stalenessMs` bounds the node's replication lag. Null is unknown.
+      ensureNoKeyIsMissing(receipts);
       if (receipts.some(({ stalenessMs }) => stalenessMs === null || stalenessMs > STALENESS_MS_MAX))
         await printNotice(dependencies.stderr, STALE_NODE_WARNING, flags);
       return written;

@@ -8,6 +8,7 @@ import { checkKeyRangeBound, namespaceFromPath, parseReadOptions, serviceForCall
 import { keyHeaders, renderList } from '../../response/envelope.ts';
 import { commonHeaders, JSON_TYPE, sendReadResponse } from '../../response/send.ts';
 import { type RequestWith, rawRoute } from '../../response/typed-route.ts';
+import { addWarning } from '../../response/warning.ts';
 import { operationResponses, responseWithHeaders } from '../responses.ts';
 import {
   Envelope,
@@ -86,6 +87,8 @@ export function listKeysRoute(app: App, http: HttpContext, base: KeyPathBase): v
   });
 }
 
+const MAY_MISS_KEYS = 'This listing may lack keys, because all their replicas have lost rows. See "meridian status".';
+
 async function list(
   http: HttpContext,
   request: RequestWith<{ query: Static<typeof ListQuery> }>,
@@ -110,6 +113,7 @@ async function list(
     range,
     parseReadOptions(http, request, reply.raw),
   );
+  if (page.receipt.mayMissKeys) addWarning(reply.raw, MAY_MISS_KEYS);
   const headers = `${commonHeaders(request.id, JSON_TYPE)}${keyHeaders(request, page)}Vary: Accept-Encoding\r\n`;
   await sendReadResponse(
     http,

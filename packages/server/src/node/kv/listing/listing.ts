@@ -282,6 +282,7 @@ export class Listing implements ListingService {
       tookMs: roundMs(options.deadline.spentMs),
       // A listing from a majority reports a staleness of 0, because it sees every write that a quorum has acknowledged.
       stalenessMs: mayMissKeys ? null : options.level === 'quorum' ? 0 : stalenessMs,
+      ...(mayMissKeys && { mayMissKeys }),
     };
   }
 
