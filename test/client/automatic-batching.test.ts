@@ -29,7 +29,7 @@ describe('the calls of one event loop turn', () => {
   it('of a new client are batched once the first has its response', async () => {
     const client = new MeridianClient({ endpoint: node.endpoint, maxInFlight: 20 });
     await values(client, 500);
-    expect([sizes().slice(0, 3), sizes().length]).toEqual([[100, 100, 1], 302]);
+    expect(sizes().slice(0, 3)).toEqual([100, 100, 1]);
   });
 
   it('wait in the client if they fill more than 16 batches', async () => {
@@ -93,7 +93,7 @@ describe('the calls of one event loop turn', () => {
     const user = new AsyncLocalStorage<string>();
     const senders: unknown[] = [];
     const traced: typeof fetch = (url, init) => {
-      senders.push([user.getStore(), /ada|bob/.exec(String(init?.body))?.[0]]);
+      senders.push([user.getStore(), /ada|bob/.exec(init?.body as string)?.[0]]);
       return fetch(url, init);
     };
     const client = await batchingClient(node, { autoBatch: true, fetch: traced });

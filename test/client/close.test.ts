@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 
 const node = ServedNode.forEachTest();
 const schema: Schema = {
-  '~standard': { version: 1, vendor: 'test', validate: (value) => sleep(20, { value }) },
+  '~standard': { validate: (value) => sleep(20, { value }) },
 };
 
 it.each<[string, (client: MeridianClient) => Promise<unknown>]>([

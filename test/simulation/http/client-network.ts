@@ -3,7 +3,7 @@ import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { Trace } from '../cluster/trace.ts';
 import type { SeededRandom } from '../ports/seeded-random.ts';
 import type { FrontEnd } from './front-end.ts';
-import { fetchFailure, requestOf, type SentRequest } from './messages.ts';
+import { fetchFailure, isOuterRequest, requestOf, type SentRequest } from './messages.ts';
 
 /** The endpoint of a load balancer, which passes each request to a random node. */
 export const BALANCER = 'http://balancer';
@@ -28,6 +28,7 @@ export const badGateway = (): Response => new Response('', { status: 502 });
 export class ClientNetwork {
   /** A line for each request that a node has got. */
   readonly log: string[] = [];
+  outerRequestCount = 0;
   readonly #cluster: SimulatedCluster;
   readonly #frontEnd: FrontEnd;
   readonly #random: SeededRandom;
@@ -76,6 +77,7 @@ export class ClientNetwork {
     const { method, url, headers, body = '' } = request;
     const identity = headers['idempotency-key'] ?? headers.accept?.split('=')[1] ?? '';
     const sent = `${Math.round(time.nowMs)} ${member.name} ${method} ${url.pathname}${url.search} ${identity} ${body.toString()}`;
+    if (isOuterRequest(request)) this.outerRequestCount += 1;
     const at = this.log.push(sent) - 1;
     const response = await this.#frontEnd.send(member, request, closed);
     this.log[at] = `${sent}: ${response.status} ${response.headers.get('etag') ?? ''} at ${Math.round(time.nowMs)}`;

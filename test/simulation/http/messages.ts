@@ -1,4 +1,6 @@
-// The bytes of HTTP/1.1 requests and responses, as far as the client's calls need them. Streamed responses are not supported.
+// The bytes of HTTP/1.1 requests and responses, as far as the client's calls need them. A chunked response arrives whole.
+
+import { SHARED_REQUESTS_MEDIA } from '@meridian/core/base/shared-requests';
 
 /** A request that the client has passed to `fetch`. */
 export interface SentRequest {
@@ -33,13 +35,30 @@ export function responseIn(bytes: Buffer): Response | undefined {
   if (headBytes < 0) return undefined;
   const [statusLine = '', ...lines] = bytes.toString('latin1', 0, headBytes).split('\r\n');
   const headers = new Headers(lines.map((line) => line.split(/: (.*)/, 2) as [string, string]));
-  if (headers.has('transfer-encoding')) throw new Error('a simulated connection cannot read a streamed response');
-  const body = bytes.subarray(headBytes + END_OF_HEAD.length);
-  if (body.length < Number(headers.get('content-length'))) return undefined;
+  const rest = bytes.subarray(headBytes + END_OF_HEAD.length);
+  const body = headers.has('transfer-encoding') ? joinChunks(rest) : rest;
+  if (!body || body.length < Number(headers.get('content-length'))) return undefined;
   return new Response(body.length > 0 ? new Uint8Array(body) : null, {
     status: Number(statusLine.split(' ')[1]),
     headers,
   });
+}
+
+/** `undefined` until the last chunk has arrived. */
+function joinChunks(bytes: Buffer): Buffer | undefined {
+  const chunks: Buffer[] = [];
+  for (let at = 0; at < bytes.length; ) {
+    const start = bytes.indexOf('\r\n', at) + 2;
+    const length = Number.parseInt(bytes.toString('latin1', at, start), 16);
+    if (length === 0) return Buffer.concat(chunks);
+    chunks.push(bytes.subarray(start, start + length));
+    at = start + length + 2;
+  }
+  return undefined;
+}
+
+export function isOuterRequest({ headers }: Pick<SentRequest, 'headers'>): boolean {
+  return headers['content-type'] === SHARED_REQUESTS_MEDIA;
 }
 
 /** The error of Node's `fetch`. */

@@ -4,6 +4,10 @@ const inPolicy = (find: string, replacement: string): Mutation['edits'] => [
   { file: 'packages/client/src/http/retry-policy.ts', find, replacement },
 ];
 
+const inOuterRequest = (find: string, replacement: string): Mutation['edits'] => [
+  { file: 'packages/client/src/transport/outer-request.ts', find, replacement },
+];
+
 const BY_RESULTS = seeds('client+crashes+two-stores+plain');
 const BY_AVAILABILITY = seeds('client-availability+plain');
 
@@ -33,9 +37,22 @@ export const CLIENT_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: inPolicy('waitsSinceMs === undefined || !sendsDuplicates(call)', 'true'),
     foundBy: BY_AVAILABILITY,
   },
+  'client-passes-outer-status-on': {
+    rule: "a gateway's rejection of a shared request proves nothing about the requests in it",
+    edits: inOuterRequest(
+      'if (isRead || !isResponseLost)',
+      'if (!isResponseLost) call.resolve(response); else if (isRead)',
+    ),
+    foundBy: BY_RESULTS,
+  },
+  'client-repeats-shared-writes': {
+    rule: 'a shared write is not resent if a gateway has lost its response',
+    edits: inOuterRequest('isRead || !isResponseLost', 'true'),
+    foundBy: BY_RESULTS,
+  },
   'client-repeats-batched-writes': {
     rule: 'the writes of an automatic batch are sent singly only if it was not applied',
-    edits: inPolicy('(isRead || isUnapplied) && leftMs > 0', 'leftMs > 0'),
+    edits: inPolicy("(isRead || ending === 'rejected') && leftMs > 0", 'leftMs > 0'),
     foundBy: BY_RESULTS,
   },
   'client-copies-whole-queue': {

@@ -5,6 +5,7 @@
 // also carry a *ticket*, a timestamp that the client adds to later write ids. The result of a write with a ticket is
 // kept with the key, so that every replica detects a duplicate (docs/internals/retries.md).
 
+import { CLOSED, DRAINING_HEADER } from '../../../core/src/base/draining.ts';
 import { isErrorCode } from '../../../core/src/base/errors.ts';
 import { MeridianUnreachableError, problemOf } from '../api/errors.ts';
 import type { HttpRequest, HttpResponse } from './messages.ts';
@@ -91,4 +92,16 @@ export function isOverload(response: HttpResponse): boolean {
 /** Whether a 429 comes from a node, rather than from a gateway. */
 export function isRateLimitOfNode(response: HttpResponse): boolean {
   return response.status === 429 && problemOf(response).code === 'RATE_LIMITED';
+}
+
+const DRAINING = DRAINING_HEADER.toLowerCase();
+
+/** Whether the node that sent the response is about to stop, or to leave the cluster. */
+export function isDraining({ headers }: HttpResponse): boolean {
+  return headers.has(DRAINING);
+}
+
+/** Whether the request crossed a stopping node's notice that it closes the connection, and so was not executed. */
+export function isClosingNotice({ status, headers }: HttpResponse): boolean {
+  return status === 408 && headers.get(DRAINING) === CLOSED;
 }

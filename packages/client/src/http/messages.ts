@@ -33,6 +33,8 @@ export interface HttpRequest extends Target {
   readonly signal?: AbortSignal | undefined;
   /** The request bypasses the in-flight limit: it neither waits for a slot nor takes one. Streams and long polls always bypass it. */
   readonly skipsQueue?: boolean | undefined;
+  /** Set on a request for one key, or a transaction, that may travel in one HTTP request with others. */
+  readonly mayShare?: boolean | undefined;
   /** Called when the request has left the queue. */
   readonly onSent?: (() => void) | undefined;
   /** Called when the response headers arrive. The body of a large response may take longer. */

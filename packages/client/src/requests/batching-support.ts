@@ -68,14 +68,14 @@ export class BatchingSupport {
 
   /**
    * Learns from the response to an unbatched call whether the namespace supports batching. The headers:
-   * - `meridian-batching`: it does.
+   * - `meridian-batching` lists `1`: it does.
    * - `meridian-ticket`: the namespace is strong, so it does not.
    * - Only `meridian-region`: a node, not a proxy, responded without offering batching. If support was unknown, the
    *   namespace is recorded as unsupported.
    */
   onResponse(namespace: string, { headers }: HttpResponse): void {
     const batchFromMs = this.#batchFromMs.get(namespace);
-    if (headers.has('meridian-batching')) {
+    if (headers.get('meridian-batching')?.includes('1')) {
       if (batchFromMs === undefined || batchFromMs === Number.POSITIVE_INFINITY) this.#batchFromMs.set(namespace, 0);
     } else if (headers.has('meridian-ticket') || (batchFromMs === undefined && headers.has('meridian-region')))
       this.#batchFromMs.set(namespace, Number.POSITIVE_INFINITY);

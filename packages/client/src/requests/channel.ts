@@ -34,7 +34,7 @@ export class Channel {
       ...otherOptions
     }: Partial<ClusterOptions> = options;
     this.timeoutMs = timeoutMs ?? TIMEOUT_MS_DEFAULT;
-    this.network = networkFor(otherOptions);
+    this.network = networkFor(otherOptions, autoBatch !== false && maxInFlight !== 1);
     this.#endpoints = senderTo(
       endpoint === undefined ? endpoints : [endpoint, ...endpoints],
       this.timeoutMs,

@@ -228,6 +228,7 @@ export class Requests {
       timeoutMs: options.timeoutMs,
       signal: options.signal,
       skipsQueue: options[SKIPS_QUEUE],
+      mayShare: mayShare(request, options),
     });
     if (session !== undefined && (rejectsSession(answer) || request.refusesSession?.(answer))) {
       this.session.onRefused(session);
@@ -306,6 +307,13 @@ export class Requests {
 /** The path of the request's key. `undefined` for a listing, a prefix delete, a batch, or any other route. */
 function singleKeyPathOf({ method, path, keyPath }: HttpRequest): string | undefined {
   return keyPath ?? (method !== 'POST' && KEY_PATH.test(path) ? path : undefined);
+}
+
+/** Aborting a shared write would end the others too, and calls that others are waiting for should not wait themselves. */
+function mayShare(request: HttpRequest, options: CallOptions): boolean {
+  if (options.signal || options[RESERVATION] !== undefined || options[SKIPS_QUEUE] || request.holdMs !== undefined)
+    return false;
+  return request.isAlwaysStrong === true || singleKeyPathOf(request) !== undefined;
 }
 
 function rejectsSession(answer: HttpResponse): boolean {

@@ -2,10 +2,9 @@
 // The *new format* sends PUT and DELETE as POST, and moves unusual keys into the query, so that proxies neither retry
 // nor alter a request. Nodes before 0.8.0 accept only the *older format*, which has the plain method and path.
 
-import { CLOSED, DRAINING_HEADER } from '../../../core/src/base/draining.ts';
 import { RESULT_OF_PATH_PREFIX } from '../../../core/src/base/write-id.ts';
 import { MeridianUnreachableError, notMeridianError, problemOf } from '../api/errors.ts';
-import { classifySendError } from '../http/endings.ts';
+import { classifySendError, isClosingNotice } from '../http/endings.ts';
 import { Liveness } from '../http/liveness.ts';
 import type { HttpRequest, HttpResponse, Sender } from '../http/messages.ts';
 import { olderForm, proxySafeForm, refusesNewForm, type Target } from '../http/proxy-safe-form.ts';
@@ -30,7 +29,6 @@ const OLDER_FORMAT_MS = 10_000;
 
 /** A stopping node closes all its idle connections at once, so the next one in the pool may be closing too. */
 const CLOSING_NOTICES_MAX = 8;
-const DRAINING = DRAINING_HEADER.toLowerCase();
 
 /** Sends requests to one endpoint, within its limit on in-flight requests. */
 export class HttpConnection implements Sender {
@@ -156,7 +154,11 @@ export class HttpConnection implements Sender {
     const target = (request.isLookup ? RESULT_OF_PATH_PREFIX : '') + form.path + queryText(form.query);
     const headers = buildHeaders(request, timeoutMs);
     const { method } = form;
-    const exchange = this.#transport.send({ method, target, headers, body, isStream, wantsNewConnection, onHead });
+    // A lone request has nothing to wait for, and a duplicate should not meet the fate of the first attempt.
+    const isFirstAttempt = !request.isRetry && !request.isLookup && !wantsNewConnection;
+    const mayShare = request.mayShare && isFirstAttempt && this.slots.takenCount > 1;
+    const outgoing = { method, target, headers, body, isStream, wantsNewConnection, onHead, mayShare };
+    const exchange = this.#transport.send(outgoing);
     let timer = setTimeout(giveUp, timerDelayMs(allowedMs));
     const abort = (): void => exchange.abort();
     signal?.addEventListener('abort', abort);
@@ -219,16 +221,6 @@ function parseEndpointUrl(endpoint: string): URL {
       `${text} is the address of keys, but an endpoint must be the base URL of a node. Leave out the path: ${url.origin}`,
     );
   return url;
-}
-
-/** Whether the node that sent the response is about to stop, or to leave the cluster. */
-export function isDraining({ headers }: HttpResponse): boolean {
-  return headers.has(DRAINING);
-}
-
-/** Whether the request crossed a stopping node's notice that it closes the connection, and so was not executed. */
-function isClosingNotice({ status, headers }: HttpResponse): boolean {
-  return status === 408 && headers.get(DRAINING) === CLOSED;
 }
 
 /** A node's own 403 has the code `FORBIDDEN`, so any other 403 comes from a gateway. */

@@ -6,13 +6,14 @@
 // - The client leaves a node that is draining, and returns when it is ready again (`home.ts`).
 // Each node has a limited number of *slots*, which are permits for one in-flight request each.
 
+import { isDraining } from '../http/endings.ts';
 import type { HttpRequest, HttpResponse, Sender } from '../http/messages.ts';
 import { computeHedgingDelayMs, SLOW_MS } from '../http/retry-policy.ts';
 import { randomFraction } from '../runtime/runtimes.ts';
 import { pause } from '../runtime/timers.ts';
 import type { Network } from '../transport/transport.ts';
 import { type AttemptSettings, Attempts, type Served } from './attempts.ts';
-import { HttpConnection, isDraining, slotRequestOf } from './connection.ts';
+import { HttpConnection, slotRequestOf } from './connection.ts';
 import { HedgeBudget } from './hedge-budget.ts';
 import { Holders } from './holders.ts';
 import { Home, NEAR_MS, READINESS_PROBE } from './home.ts';

@@ -3,9 +3,10 @@
 import { BoundedMap } from '../../../core/src/base/bounded-map.ts';
 import { hashedPartOf, type PartitionBy } from '../../../core/src/base/hash-tag.ts';
 import { DEFAULT_NAMESPACE } from '../arguments/paths.ts';
+import { isDraining } from '../http/endings.ts';
 import type { HttpRequest, HttpResponse } from '../http/messages.ts';
 import { TextDecoder } from '../runtime/platform.ts';
-import { type HttpConnection, isDraining } from './connection.ts';
+import type { HttpConnection } from './connection.ts';
 import { partitionOf } from './partition.ts';
 
 /** The endpoints are queried about a namespace at most once per this interval. */

@@ -1,18 +1,12 @@
 // Sends requests directly through undici's low-level `dispatch` API, bypassing `fetch`.
 
 import type { HttpResponse } from '../http/messages.ts';
+import { acceptedCodings, decoded } from './content-codings.ts';
 import { failureOf } from './fetch-failures.ts';
-import { shouldRequestZstd } from './fetch-transport.ts';
-import { type Exchange, NoResponse, type OutgoingRequest } from './transport.ts';
+import { abortError, type Exchange, NoResponse, type OutgoingRequest } from './transport.ts';
 import type { Dispatcher } from './undici.ts';
 
 type HeaderFields = Record<string, string | readonly string[] | undefined>;
-
-const DECODERS = { zstd: 'zstdDecompress', gzip: 'gunzip', br: 'brotliDecompress', deflate: 'inflate' } as const;
-/** A larger body is decompressed off the main thread. */
-const SYNC_BYTES_MAX = 64 * 1024;
-
-let acceptEncoding: string | undefined;
 
 /**
  * Sends a non-streaming request through undici's `dispatch`. `prefix` is the endpoint's path. The returned `Exchange`
@@ -20,11 +14,11 @@ let acceptEncoding: string | undefined;
  */
 export function dispatch(dispatcher: Dispatcher, origin: string, prefix: string, request: OutgoingRequest): Exchange {
   const { method, target, headers, body = null } = request;
-  acceptEncoding ??= shouldRequestZstd() ? 'zstd, gzip' : 'gzip';
-  headers['accept-encoding'] = acceptEncoding;
+  // A proxy that compresses a body holds back its parts.
+  headers['accept-encoding'] = request.onPart ? 'identity' : acceptedCodings();
   // The same header that `fetch` sends. Some firewalls reject a request without it.
   headers['user-agent'] = 'node';
-  const handler = new Handler(request.onHead);
+  const handler = new Handler(request);
   // `idempotent: false` tells undici that the request is unsafe to resend. Retries are up to the retry policy.
   dispatcher.dispatch({ origin, path: prefix + target, method, headers, body, idempotent: false }, handler);
   return handler;
@@ -54,6 +48,7 @@ class ResponseHeaders {
 class Handler implements Exchange {
   readonly response: Promise<HttpResponse>;
   readonly #onHead: OutgoingRequest['onHead'];
+  #onPart: OutgoingRequest['onPart'];
   readonly #chunks: Uint8Array[] = [];
   #resolve: (httpResponse: HttpResponse) => void = () => {};
   #reject: (failure: NoResponse) => void = () => {};
@@ -63,8 +58,9 @@ class Handler implements Exchange {
   #status = 0;
   #headers: ResponseHeaders | undefined;
 
-  constructor(onHead: OutgoingRequest['onHead']) {
+  constructor({ onHead, onPart }: OutgoingRequest) {
     this.#onHead = onHead;
+    this.#onPart = onPart;
     this.response = new Promise((resolve, reject) => {
       this.#resolve = resolve;
       this.#reject = reject;
@@ -72,7 +68,7 @@ class Handler implements Exchange {
   }
 
   abort(): void {
-    this.#abortError = new Error('The client aborted its HTTP request, because the call timed out or was cancelled.');
+    this.#abortError = abortError();
     this.onError(this.#abortError);
     this.#connection?.abort(this.#abortError);
   }
@@ -90,23 +86,20 @@ class Handler implements Exchange {
       );
     this.#status = status;
     this.#headers = new ResponseHeaders(fields);
+    if (status !== 200 || fields['content-encoding'] !== undefined) this.#onPart = undefined;
     this.#onHead(Number(fields['content-length'] ?? 0));
   }
 
   onResponseData(_controller: unknown, part: Uint8Array): void {
-    this.#chunks.push(part);
+    this.onData(part);
   }
 
   onResponseEnd(): void {
     const [status, headers, chunks] = [this.#status, this.#headers as ResponseHeaders, this.#chunks];
     const bytes = chunks.length === 1 ? (chunks[0] as Uint8Array) : Buffer.concat(chunks);
-    const coding = bytes.length > 0 ? headers.get('content-encoding')?.toLowerCase() : undefined;
-    if (coding === undefined || !Object.hasOwn(DECODERS, coding)) this.#resolve({ status, headers, bytes });
-    else
-      decompress(bytes, DECODERS[coding as keyof typeof DECODERS]).then(
-        (decompressedBytes) => this.#resolve({ status, headers, bytes: decompressedBytes }),
-        (error: unknown) => this.onError(error),
-      );
+    const response = decoded({ status, headers, bytes });
+    if (response instanceof Promise) response.then(this.#resolve, (error: unknown) => this.onError(error));
+    else this.#resolve(response);
   }
 
   onResponseError(_controller: unknown, error: unknown): void {
@@ -129,7 +122,8 @@ class Handler implements Exchange {
   }
 
   onData(part: Uint8Array): boolean {
-    this.#chunks.push(part);
+    if (this.#onPart) this.#onPart(part, this.#headers as ResponseHeaders);
+    else this.#chunks.push(part);
     return true;
   }
 
@@ -141,16 +135,4 @@ class Handler implements Exchange {
     // `failureOf` describes the error. Its second argument says whether the request may have been sent.
     this.#reject(new NoResponse(failureOf(error, this.#connection !== undefined), error));
   }
-}
-
-async function decompress(bytes: Uint8Array, decoder: (typeof DECODERS)[keyof typeof DECODERS]): Promise<Uint8Array> {
-  const zlib = process.getBuiltinModule('node:zlib');
-  if (bytes.length <= SYNC_BYTES_MAX) return zlib[`${decoder}Sync`](bytes);
-  const decode = zlib[decoder] as (
-    input: Uint8Array,
-    done: (error: Error | null, decompressedBytes: Buffer) => void,
-  ) => void;
-  return new Promise((resolve, reject) =>
-    decode(bytes, (error, decompressedBytes) => (error ? reject(error) : resolve(decompressedBytes))),
-  );
 }

@@ -8,12 +8,15 @@ import { FetchTransport } from './fetch-transport.ts';
 import { type FetchChoice, nodeNetwork } from './node-network.ts';
 import type { Network } from './transport.ts';
 
-type Options = Pick<ClientOptions, 'fetch' | 'ca' | 'clientCertificate'>;
+/** The internal option with which the simulator supplies the network. */
+export const NETWORK: unique symbol = Symbol('network');
+
+type Options = Pick<ClientOptions, 'fetch' | 'ca' | 'clientCertificate'> & { readonly [NETWORK]?: Network };
 
 /** @throws TypeError if a certificate cannot be used */
-export function networkFor(options: Options): Network {
+export function networkFor(options: Options, sharesRequests = false): Network {
   const choice = chooseFetch(options);
-  return nodeNetwork(choice) ?? fetchNetwork(choice.fetch, choice.isGlobal);
+  return options[NETWORK] ?? nodeNetwork(choice, sharesRequests) ?? fetchNetwork(choice.fetch, choice.isGlobal);
 }
 
 /** A network that sends every request through `fetch`. */

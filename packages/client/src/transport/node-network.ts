@@ -10,6 +10,7 @@ import type { Certificates } from './certificates.ts';
 import { dispatch } from './dispatch.ts';
 import { FetchTransport } from './fetch-transport.ts';
 import { Pool } from './pool.ts';
+import { SharingTransport } from './sharing-transport.ts';
 import type { Exchange, Network, NoResponse, OutgoingRequest, Transport } from './transport.ts';
 import { type Dispatcher, dispatcherForOtherVersion, hasUndici, isDispatcherUntouched } from './undici.ts';
 
@@ -28,22 +29,27 @@ export interface FetchChoice {
 const pools = new BoundedMap<string, Pool>(1_000);
 
 /** Returns `undefined` outside Node.js. */
-export function nodeNetwork(choice: FetchChoice): Network | undefined {
-  return hasUndici() ? new NodeNetwork(choice) : undefined;
+export function nodeNetwork(choice: FetchChoice, sharesRequests = false): Network | undefined {
+  return hasUndici() ? new NodeNetwork(choice, sharesRequests) : undefined;
 }
 
 class NodeNetwork implements Network {
   readonly #choice: FetchChoice;
+  readonly #sharesRequests: boolean;
   readonly #transports: NodeTransport[] = [];
 
-  constructor(choice: FetchChoice) {
+  constructor(choice: FetchChoice, sharesRequests: boolean) {
     this.#choice = choice;
+    this.#sharesRequests = sharesRequests;
   }
 
   transportTo(endpoint: string): Transport {
     const transport = new NodeTransport(endpoint, this.#choice);
     this.#transports.push(transport);
-    return transport;
+    // A tracer expects a request per call, in that call's async context.
+    const tracing = process.getBuiltinModule('node:diagnostics_channel').channel('undici:request:create');
+    const isAllowed = (): boolean => !tracing.hasSubscribers && transport.isDirect;
+    return this.#sharesRequests ? new SharingTransport(transport, isAllowed) : transport;
   }
 
   get bypassesFetch(): boolean {

@@ -17,6 +17,10 @@ export interface OutgoingRequest {
   readonly wantsNewConnection?: boolean | undefined;
   /** Called when the response headers arrive, with the announced content length, or 0. */
   readonly onHead: (bytes: number) => void;
+  /** If set, a transport may pass the body of a 200 response in parts as they arrive, instead of returning it. */
+  readonly onPart?: ((part: Uint8Array, headers: HttpResponse['headers']) => void) | undefined;
+  /** Whether the request may travel in one outer request with others. */
+  readonly mayShare?: boolean | undefined;
 }
 
 export interface Exchange {
@@ -26,7 +30,7 @@ export interface Exchange {
   abort(): void;
 }
 
-/** A transport never sends a request twice, and does not follow redirects. */
+/** A transport never sends a request twice, unless it was rejected, and does not follow redirects. */
 export interface Transport {
   send(request: OutgoingRequest): Exchange;
 }
@@ -51,6 +55,10 @@ export class NoResponse extends Error {
     this.failure = failure;
     this.originalError = thrown;
   }
+}
+
+export function abortError(): Error {
+  return new Error('The client aborted its HTTP request, because the call timed out or was cancelled.');
 }
 
 /** The idle timeout of connections. NAT gateways and load balancers drop idle connections, some after only a minute. */

@@ -42,7 +42,10 @@ describe('a request to a closed cluster', () => {
     ['mrd_dashboard', 403],
     ['mrd_shop', 404],
   ])('gets the same error for a missing namespace in a batch as alone: %s', async (token, status) => {
-    const [headers, payload] = [as(token), { operations: [{ op: 'get', key: 'a' }] }];
+    const [headers, payload] = [
+      { ...as(token), 'content-type': 'application/json' },
+      '{"operations":[{"op":"get","key":"a"}]}',
+    ];
     expect((await closed.call('GET', '/namespaces/none/kv/a', { headers })).statusCode).toBe(status);
     expect((await closed.call('POST', '/namespaces/none/kv/batch', { headers, payload })).statusCode).toBe(status);
   });

@@ -1,4 +1,8 @@
 import { MeridianClient } from '@meridian/client';
+import { FetchTransport } from '../../../../packages/client/src/transport/fetch-transport.ts';
+import { NETWORK } from '../../../../packages/client/src/transport/network.ts';
+import { SharingTransport } from '../../../../packages/client/src/transport/sharing-transport.ts';
+import type { Network } from '../../../../packages/client/src/transport/transport.ts';
 import { InvariantBroken } from '../../cluster/invariant-broken.ts';
 import { everywhere, type SimulatedNamespace } from '../../cluster/targets.ts';
 import { BALANCER, ClientNetwork, endpointOf, type Interference } from '../../http/client-network.ts';
@@ -54,7 +58,24 @@ export class Application {
     const home = this.#random.pick(inUse);
     const endpoints = { one: [endpointOf(home)], several: inUse.map(endpointOf), balancer: [BALANCER] }[kind];
     const fetch = this.#network.fetchFrom(home, interfere);
-    return new MeridianClient({ endpoints, fetch, timeoutMs, namespace: STRONG, autoBatch: true });
+    const network: Network = {
+      transportTo: (endpoint) => new SharingTransport(new FetchTransport(endpoint, fetch, false), () => true),
+      bypassesFetch: true,
+      close: () => Promise.resolve(),
+    };
+    const options = { endpoints, timeoutMs, namespace: STRONG, [NETWORK]: network };
+    return new MeridianClient(options);
+  }
+
+  /** Calls of one event loop turn that the client cannot batch, and so sends in shared requests once it may. */
+  sharedCalls(db: MeridianClient): readonly Promise<Ended>[] {
+    return Array.from({ length: 3 + this.#random.below(4) }, () =>
+      this.#random.chance(0.5) ? this.strong.call(db) : this.eventual.write(db.withSession()),
+    );
+  }
+
+  get sharedRequestCount(): number {
+    return this.#network.outerRequestCount;
   }
 
   /** Makes a random call of any kind but `lock`. */

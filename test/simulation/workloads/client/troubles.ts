@@ -1,7 +1,7 @@
 import { parseWriteId } from '@meridian/core/base/write-id';
 import type { SimulatedCluster } from '../../cluster/simulated-cluster.ts';
-import { badGateway, type Exchange } from '../../http/client-network.ts';
-import { fetchFailure } from '../../http/messages.ts';
+import { BALANCER, badGateway, type Exchange } from '../../http/client-network.ts';
+import { fetchFailure, isOuterRequest } from '../../http/messages.ts';
 import type { SeededRandom } from '../../ports/seeded-random.ts';
 
 /** Longer than a client waits before it asks another node. */
@@ -27,7 +27,10 @@ export class Troubles {
   }
 
   any(exchange: Exchange): Promise<Response> {
-    const { deliver } = exchange;
+    const { deliver, request } = exchange;
+    // A gateway may reject a response too. For other requests, and behind a load balancer, that is a known limitation.
+    if (isOuterRequest(request) && request.url.origin !== BALANCER && this.#random.chance(0.3))
+      return deliver().then(() => new Response('', { status: 403 }));
     return this.#random.pick<() => Promise<Response>>([
       () => this.#noResponse(),
       () => deliver().then(() => this.#noResponse()),
@@ -83,7 +86,7 @@ export class Troubles {
       .clone()
       .json()
       .catch(() => ({}))) as { results?: { status: number }[] };
-    if (!response.ok || results.some(({ status }) => status >= 400)) return response;
+    if (isOuterRequest(request) || !response.ok || results.some(({ status }) => status >= 400)) return response;
     const hasTicket = parseWriteId(request.headers.accept ?? '', '')?.ticket && response.headers.has('meridian-ticket');
     if (hasTicket && request.url.searchParams.get('method') !== 'DELETE')
       this.#later(() => deliver(this.#random.pick(this.#cluster.inUse)));

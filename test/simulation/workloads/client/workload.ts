@@ -45,7 +45,18 @@ export class ClientWorkload implements Workload {
       oneShot,
       oneShot,
     ];
-    this.#users = Promise.all(calls.map((call) => this.#repeat(call))).catch(this.#run.fail);
+    this.#users = Promise.all([...calls.map((call) => this.#repeat(call)), this.#share()]).catch(this.#run.fail);
+  }
+
+  /** Each client is new, because one that has met a fault pauses sharing. Its first round only learns that it may share. */
+  async #share(): Promise<void> {
+    const { isOver, cluster } = this.#run;
+    while (!isOver()) {
+      const db = this.#client(this.#random.pick(['one', 'several', 'balancer', 'balancer'] as const));
+      for (let round = 0; round < 3 && !isOver(); round++)
+        await Promise.all(this.#application.sharedCalls(db).map((call) => this.#application.note(call)));
+      await cluster.time.sleep(this.#random.between(1, PAUSE_MS_MAX));
+    }
   }
 
   async verify(): Promise<void> {
@@ -55,7 +66,7 @@ export class ClientWorkload implements Workload {
   }
 
   counts(): Readonly<Record<string, number>> {
-    return this.#application.counts;
+    return { ...this.#application.counts, sharedRequests: this.#application.sharedRequestCount };
   }
 
   #client(kind: Endpoints): MeridianClient {

@@ -60,6 +60,22 @@ export class PlainResponse extends EventEmitter {
     this.#end(BODILESS.has(status) ? head : head + body);
   }
 
+  /**
+   * Writes a part of a 200 response whose length is not known yet. The first call sends the headers.
+   * @param part binary text, which is not empty
+   */
+  writeChunk(headers: string, part: string, isLast: boolean): void {
+    const date = formatHttpDate(Date.now());
+    if (isLast && !this.headersSent) {
+      this.writeWhole(200, `${headers}Content-Length: ${part.length}\r\n`, part, date);
+      return;
+    }
+    const head = this.headersSent ? '' : this.#beginResponse(200, `${headers}Transfer-Encoding: chunked\r\n`, date);
+    const chunk = `${head}${part.length.toString(16)}\r\n${part}\r\n`;
+    if (isLast) this.#end(`${chunk}0\r\n\r\n`);
+    else this.req.socket.write(chunk, 'latin1');
+  }
+
   /** `pairs`: name, value, name, value. `end` must follow in the same turn of the event loop. */
   writeHead(status: number, pairs: readonly string[]): this {
     let lines = '';
