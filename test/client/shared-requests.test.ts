@@ -29,14 +29,14 @@ beforeEach(() => node.putNamespace('exact', { mode: 'strong' }));
 afterEach(() => void vi.restoreAllMocks());
 
 describe('the calls of one event loop turn', () => {
-  it('share requests of at most 16, after a first that goes at once', async () => {
+  it('share requests of at most 32, after a first that goes at once', async () => {
     const client = await sharingClient();
-    const written = await Promise.all(keys(20).map((key) => client.put(key, key)));
-    expect(sizes()).toEqual([16, 3, 1]);
+    const written = await Promise.all(keys(36).map((key) => client.put(key, key)));
+    expect(sizes()).toEqual([32, 3, 1]);
     expect(written.map(({ isNew, head }) => [isNew, head.version, head.region])).toEqual(
       written.map(() => [true, expect.any(Number), 'us-east']),
     );
-    expect(await values(client, 20)).toEqual(keys(20));
+    expect(await values(client, 36)).toEqual(keys(36));
   });
 
   it('each get their own result or error, whatever their key', async () => {

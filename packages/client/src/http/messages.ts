@@ -1,6 +1,7 @@
 // The requests and responses that the layers of the client pass to each other.
 
 import type { Doubt } from '../api/errors.ts';
+import type { Signal } from '../runtime/cancellation.ts';
 import type { Liveness } from './liveness.ts';
 import type { Target } from './proxy-safe-form.ts';
 import type { KeyProgress } from './retry-policy.ts';
@@ -30,7 +31,7 @@ export interface HttpRequest extends Target {
   /** If set, the body of a successful response is not buffered, but returned as `stream`. */
   readonly isStream?: boolean;
   /** Aborts the wait. The server may still apply a change that was sent. */
-  readonly signal?: AbortSignal | undefined;
+  readonly signal?: Signal | undefined;
   /** The request bypasses the in-flight limit: it neither waits for a slot nor takes one. Streams and long polls always bypass it. */
   readonly skipsQueue?: boolean | undefined;
   /** Set on a request for one key, or a transaction, that may travel in one HTTP request with others. */

@@ -1,6 +1,7 @@
 // Limits the number of in-flight requests, and queues the rest.
 
 import { MeridianUnreachableError } from '../api/errors.ts';
+import type { Signal } from '../runtime/cancellation.ts';
 
 /** The option with which a lock, or a transaction that others are waiting for, lets its requests bypass the queue. */
 export const SKIPS_QUEUE: unique symbol = Symbol('skipsQueue');
@@ -40,7 +41,7 @@ export interface SlotRequest {
   readonly timeoutMs: number;
   /** How much longer than its timeout the request may be in flight. */
   readonly overtimeMs: number;
-  readonly signal: AbortSignal | undefined;
+  readonly signal: Signal | undefined;
   readonly isRead?: boolean;
 }
 

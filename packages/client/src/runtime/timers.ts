@@ -1,3 +1,5 @@
+import type { Signal } from './cancellation.ts';
+
 /** The longest timeout that timers support. */
 export const DELAY_MS_MAX = 2 ** 31 - 1;
 
@@ -10,7 +12,7 @@ export function timerDelayMs(ms: number): number {
 }
 
 /** @throws the reason of `signal` if it aborts */
-export async function pause(ms: number, signal: AbortSignal | undefined): Promise<void> {
+export async function pause(ms: number, signal: Signal | undefined): Promise<void> {
   signal?.throwIfAborted();
   await new Promise<void>((resolve, reject) => {
     const timer = setTimeout(done, ms);

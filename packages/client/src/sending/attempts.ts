@@ -17,6 +17,7 @@ import {
   sendsDuplicates,
 } from '../http/retry-policy.ts';
 import type { Slot } from '../http/slots.ts';
+import { Cancellation } from '../runtime/cancellation.ts';
 import { isFrameworkSignal } from '../runtime/runtimes.ts';
 import { timerDelayMs } from '../runtime/timers.ts';
 import { BODY_BYTES_PER_MS, type HttpConnection } from './connection.ts';
@@ -63,7 +64,7 @@ export class Attempts<Node extends TargetNode = HttpConnection> {
   readonly #hedgeBudget: HedgeBudget | undefined;
   readonly #attempts: TrackedAttempt[] = [];
   /** Aborts the remaining attempts once the call ends. Not needed for a call that never has two attempts in flight. */
-  readonly #abortController: AbortController | undefined;
+  readonly #cancellation: Cancellation | undefined;
   #hasEnded = false;
   #timer: ReturnType<typeof setTimeout> | undefined;
   /** Ends the wait in `run`, with the attempt whose response is final, or `undefined` if there is none. */
@@ -89,7 +90,7 @@ export class Attempts<Node extends TargetNode = HttpConnection> {
       // With `onDoubt`, a call may return a rejection while the write is in doubt. The callback tells the caller so.
       resolvesUnknownOutcomes: request.onDoubt !== undefined,
     };
-    this.#abortController = sendsDuplicates(this.#call) ? new AbortController() : undefined;
+    this.#cancellation = sendsDuplicates(this.#call) ? new Cancellation() : undefined;
   }
 
   /** @throws the same errors as `HttpConnection.attempt`; if no node responded, a single error that names all nodes */
@@ -119,9 +120,13 @@ export class Attempts<Node extends TargetNode = HttpConnection> {
     else if (step.action === 'return') {
       if (step.isInDoubt) this.#request.onDoubt?.();
       this.#endCall(this.#attempts[step.at]);
-    } else if (step.untilMs !== undefined)
-      this.#timer = setTimeout(this.#advance, timerDelayMs(Math.ceil(step.untilMs - nowMs)));
+    } else if (step.untilMs !== undefined) this.#advanceIn(step.untilMs - nowMs);
   };
+
+  #advanceIn(ms: number): void {
+    clearTimeout(this.#timer);
+    if (!this.#hasEnded) this.#timer = setTimeout(this.#advance, timerDelayMs(Math.ceil(ms)));
+  }
 
   /** When the node at this index last completed a write of this client to the request's key. */
   readonly #keyProgressAtNode = (node: number): KeyProgress | undefined =>
@@ -147,17 +152,19 @@ export class Attempts<Node extends TargetNode = HttpConnection> {
     const node = this.#nodes[attempt.node] as Node;
     const request = { ...this.#request, timeoutMs, isRetry, isLookup, wantsNewConnection: isHedge };
     let sentAtMs = nowMs;
-    const setWaitStart = (sinceMs: number | undefined): void => {
-      attempt.waitsSinceMs = sinceMs;
-      sentAtMs = sinceMs ?? sentAtMs;
-      this.#advance();
-    };
-    // The hedging delay starts when the request leaves the client's queue (`onSent`). It is cancelled, by passing
-    // `undefined`, when the response headers arrive (`onHead`).
-    if (this.#abortController) {
-      request.signal = this.#abortController.signal;
-      request.onSent = () => setWaitStart(performance.now());
-      request.onHead = () => setWaitStart(undefined);
+    // The hedging delay runs from when the request leaves the client's queue until the response headers arrive.
+    if (this.#cancellation) {
+      request.signal = this.#cancellation;
+      request.onSent = () => {
+        sentAtMs = performance.now();
+        attempt.waitsSinceMs = sentAtMs;
+        // The policy has no step before the delay has passed, unless other attempts exist.
+        if (this.#attempts.length === 1) this.#advanceIn(this.#call.patienceMs);
+        else this.#advance();
+      };
+      request.onHead = () => {
+        attempt.waitsSinceMs = undefined;
+      };
     }
     node.attempt(request, slot).then(
       (answer) => {
@@ -188,7 +195,7 @@ export class Attempts<Node extends TargetNode = HttpConnection> {
     this.#hasEnded = true;
     clearTimeout(this.#timer);
     // Aborts only if needed: an abort creates an exception, which costs as much as the rest of a call.
-    if (this.#attempts.some(({ ending }) => ending === undefined)) this.#abortController?.abort();
+    if (this.#attempts.some(({ ending }) => ending === undefined)) this.#cancellation?.abort();
     this.#resolve(attempt);
   }
 

@@ -154,10 +154,10 @@ export class HttpConnection implements Sender {
     const target = (request.isLookup ? RESULT_OF_PATH_PREFIX : '') + form.path + queryText(form.query);
     const headers = buildHeaders(request, timeoutMs);
     const { method } = form;
-    // A lone request has nothing to wait for, and a duplicate should not meet the fate of the first attempt.
-    const isFirstAttempt = !request.isRetry && !request.isLookup && !wantsNewConnection;
-    const mayShare = request.mayShare && isFirstAttempt && this.slots.takenCount > 1;
-    const outgoing = { method, target, headers, body, isStream, wantsNewConnection, onHead, mayShare };
+    // A duplicate should not meet the fate of the first attempt.
+    const mayShare = request.mayShare && !request.isRetry && !request.isLookup && !wantsNewConnection;
+    const isLone = this.slots.takenCount <= 1;
+    const outgoing = { method, target, headers, body, isStream, wantsNewConnection, onHead, mayShare, isLone };
     const exchange = this.#transport.send(outgoing);
     let timer = setTimeout(giveUp, timerDelayMs(allowedMs));
     const abort = (): void => exchange.abort();

@@ -9,6 +9,7 @@
 import { isDraining } from '../http/endings.ts';
 import type { HttpRequest, HttpResponse, Sender } from '../http/messages.ts';
 import { computeHedgingDelayMs, SLOW_MS } from '../http/retry-policy.ts';
+import type { Signal } from '../runtime/cancellation.ts';
 import { randomFraction } from '../runtime/runtimes.ts';
 import { pause } from '../runtime/timers.ts';
 import type { Network } from '../transport/transport.ts';
@@ -241,7 +242,7 @@ export class Endpoints implements Sender {
    * Waits for a comparison that has just started, or else runs one.
    * @throws the reason of `signal` if it aborts
    */
-  async #joinOrRunComparison(withinMs: number, signal: AbortSignal | undefined): Promise<void> {
+  async #joinOrRunComparison(withinMs: number, signal: Signal | undefined): Promise<void> {
     const endMs = performance.now() + withinMs;
     const comparedAtMs = this.#comparedAtMs;
     for (
@@ -254,7 +255,7 @@ export class Endpoints implements Sender {
     }
   }
 
-  async #compare(withinMs: number, signal: AbortSignal | undefined): Promise<void> {
+  async #compare(withinMs: number, signal: Signal | undefined): Promise<void> {
     signal?.throwIfAborted();
     const beganAtMs = performance.now();
     this.#comparisonBeganAtMs = beganAtMs;

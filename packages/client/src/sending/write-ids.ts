@@ -24,7 +24,6 @@ import { stopwatch, Tickets } from './tickets.ts';
  * their client id and sequence. A random nonce in each id tells their writes apart.
  */
 const NONCES = 2 ** 28;
-/** Refilled for each write, because clones would share a pre-generated pool of random numbers. */
 const RANDOM = new Uint32Array(1);
 /**
  * The limit on concurrent writes with a ticket, per key. Further writes wait in the client. More lanes would not help:
@@ -39,8 +38,8 @@ interface KeyWrites {
   /** How many lanes have been allocated, including the free ones. */
   laneCount: number;
   readonly freeLanes: number[];
-  /** Enforces `LANES_MAX`. */
-  readonly slots: Slots;
+  /** Enforces `LANES_MAX` for all writes but the first, because most keys have only one. */
+  slots: Slots | undefined;
   /** When each endpoint last completed a write to the key. The sender updates it, and uses it to time retries. */
   readonly progress: Map<string, KeyProgress>;
 }
@@ -74,6 +73,8 @@ export class WriteIds implements Sender {
   /** The random client id. Generated on first use, because edge runtimes forbid randomness outside a request. */
   #clientId: string | undefined;
   #sequence = 0;
+  /** Used only within its millisecond, because clones would share a number that was drawn earlier. */
+  #random = { value: 0, atMs: Number.NaN };
 
   constructor(sender: Sender, defaultTimeoutMs: number) {
     this.#sender = sender;
@@ -103,7 +104,7 @@ export class WriteIds implements Sender {
       callCount: 0,
       laneCount: 0,
       freeLanes: [],
-      slots: new Slots(this.endpoint, LANES_MAX, 'to this key'),
+      slots: undefined,
       progress: new Map(),
     };
     if (key.callCount++ === 0) this.#keys.set(path, key);
@@ -120,9 +121,12 @@ export class WriteIds implements Sender {
     const { request, namespace = '', key } = call;
     const [startedMs, timeoutMs] = [performance.now(), request.timeoutMs ?? this.#timeoutMs];
     // Only writes with a ticket count toward `LANES_MAX`.
-    const slotRequest = this.#tickets.has(namespace) ? slotRequestOf(request, startedMs, timeoutMs) : undefined;
-    call.slot = slotRequest && key.slots.takeNow(slotRequest);
-    if (!slotRequest || call.slot) return this.#send(call, timeoutMs);
+    const isLimited = key.callCount > 1 && this.#tickets.has(namespace);
+    const slotRequest = isLimited ? slotRequestOf(request, startedMs, timeoutMs) : undefined;
+    if (!slotRequest) return this.#send(call, timeoutMs);
+    key.slots ??= new Slots(this.endpoint, LANES_MAX - 1, 'to this key');
+    call.slot = key.slots.takeNow(slotRequest);
+    if (call.slot) return this.#send(call, timeoutMs);
     return key.slots.wait(slotRequest).then((slot) => {
       call.slot = slot;
       return this.#send(call, startedMs + timeoutMs - performance.now());
@@ -175,8 +179,11 @@ export class WriteIds implements Sender {
 
   #newWriteId(lane: number, ticket: WriteId['ticket']): WriteId {
     this.#clientId ??= randomHex(8);
+    const wallMs = Date.now();
+    if (wallMs !== this.#random.atMs)
+      this.#random = { value: crypto.getRandomValues(RANDOM)[0] as number, atMs: wallMs };
     // Clones can share the state of the random generator, so the clock is mixed in.
-    const nonce = Math.floor((crypto.getRandomValues(RANDOM)[0] as number) + performance.now() * 1_000) % NONCES;
+    const nonce = Math.floor(this.#random.value + performance.now() * 1_000) % NONCES;
     return { client: this.#clientId, lane, sequence: ++this.#sequence, nonce, ticket, isRetry: false };
   }
 }

@@ -181,7 +181,7 @@ describe('connections', () => {
     await Promise.all(['a', 'b', 'c'].map((key) => client.get(key)));
     state.ignored = sockets();
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
-    const silent = client.get('a').catch((error) => error);
+    const silent = client.put('a', 1).catch((error) => error);
     await vi.advanceTimersByTimeAsync(12_000);
     vi.useRealTimers();
     expect(await silent).toMatchObject({ isTimeout: true });

@@ -9,8 +9,8 @@ import { OuterRequest, SharedCall, TIMEOUT } from './outer-request.ts';
 import { offersSharing, SharingSupport } from './sharing-support.ts';
 import type { Exchange, OutgoingRequest, Transport } from './transport.ts';
 
-/** With more, the node and the application would take turns, instead of working at the same time. */
-const WAITING_MAX = 16;
+/** With 16, a strong put took a third more CPU time. With 64 it took no less, and the first calls wait longer. */
+const WAITING_MAX = 32;
 /** A larger value gains little, and would delay the other calls. */
 const BODY_LENGTH_MAX = 8 * 1024;
 /** With one more call, and three bytes per character, this stays below `OUTER_BODY_BYTES_MAX`. */
@@ -37,6 +37,8 @@ export class SharingTransport implements Transport {
   #waitingCount = 0;
   #waitingLength = 0;
   #isFlushDue = false;
+  /** Whether the last flush has sent an outer request. */
+  #hasShared = false;
 
   /** @param isAllowed whether requests may be shared at the moment */
   constructor(transport: Transport, isAllowed: () => boolean) {
@@ -45,8 +47,10 @@ export class SharingTransport implements Transport {
   }
 
   send(request: OutgoingRequest): Exchange {
-    const { method, target, headers, body = '', mayShare } = request;
-    const fits = mayShare && typeof body === 'string' && body.length <= BODY_LENGTH_MAX && this.#isAllowed();
+    const { method, target, headers, body = '', mayShare, isLone } = request;
+    // A lone request goes at once, unless the last ones had company.
+    const mayWait = mayShare && (!isLone || this.#hasShared);
+    const fits = mayWait && typeof body === 'string' && body.length <= BODY_LENGTH_MAX && this.#isAllowed();
     const basePath = fits ? BASE_PATH.exec(target)?.[0] : undefined;
     const support = basePath === undefined ? undefined : this.#supportOf(basePath);
     const decision = support?.decide(method === 'GET');
@@ -108,6 +112,7 @@ export class SharingTransport implements Transport {
 
   #flush(): void {
     const groups = this.#groups;
+    if (groups.length > 0) this.#hasShared = groups.some(({ calls }) => calls.length > 1);
     [this.#groups, this.#waitingCount, this.#waitingLength] = [[], 0, 0];
     for (const { basePath, support, calls: all } of groups) {
       const calls = all.filter(({ isAborted }) => !isAborted);

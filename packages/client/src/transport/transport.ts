@@ -21,6 +21,8 @@ export interface OutgoingRequest {
   readonly onPart?: ((part: Uint8Array, headers: HttpResponse['headers']) => void) | undefined;
   /** Whether the request may travel in one outer request with others. */
   readonly mayShare?: boolean | undefined;
+  /** Whether the client has no other request in flight to this endpoint. */
+  readonly isLone?: boolean | undefined;
 }
 
 export interface Exchange {
