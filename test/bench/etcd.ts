@@ -25,7 +25,7 @@ export interface Etcd {
   stop(): Promise<void>;
 }
 
-/** Starts a cluster on this machine, by default of three members. With `oneWayMs`, their links have delays, and the first member leads. */
+/** Starts a cluster on this machine, by default of three members. The first leads. With `oneWayMs`, their links have delays. */
 export async function startEtcd(
   session: Session,
   size = MEMBERS,
@@ -68,7 +68,7 @@ export async function startEtcd(
     ),
   );
   await waitUntilReady(members.map(clientUrl));
-  if (oneWayMs) await letFirstLead(members.map(clientUrl));
+  if (size > 1) await letFirstLead(members.map(clientUrl));
   return {
     members: members.map((at) => ({ url: clientUrl(at), pid: children[at]?.pid ?? 0 })),
     stop: async () => {

@@ -71,6 +71,15 @@ export async function startRegion(
   return Promise.all(nodes.map((node) => startIn(session, directory, 'cluster.yaml', node, args, release)));
 }
 
+/** Starts three regions of one embedded store each, without delays between them. */
+export async function startThreeRegions(session: Session, release?: Release): Promise<readonly Server[]> {
+  const { port, folder: directory } = await regionDirectory(session, REGIONS.length);
+  const nodes = REGIONS.map((name, at) => ({ ...placeOf(port, at), name, store: `./${name}` }));
+  const regions = nodes.map((node, at) => ({ name: node.name, latitude: 40, longitude: 30 * at, nodes: [node] }));
+  writeRegions(directory, 'cluster.yaml', regions);
+  return Promise.all(nodes.map((node) => startIn(session, directory, 'cluster.yaml', node, [], release)));
+}
+
 /** A node that can be started again after it was stopped. */
 export interface Restartable {
   readonly storePath: string;
@@ -154,6 +163,10 @@ function writeClusterFile(
 ): void {
   const regions = [{ name: 'us-east', latitude: 38.9, longitude: -77, nodes }];
   if (far.length > 0) regions.push({ name: 'ap-northeast', latitude: 35.7, longitude: 139.7, nodes: far });
+  writeRegions(directory, name, regions, access);
+}
+
+function writeRegions(directory: string, name: string, regions: readonly object[], access?: object): void {
   // JSON is YAML.
   const text = JSON.stringify({ cluster: 'bench', secretFile: './cluster.secret', regions, access });
   writeFileSync(join(directory, name), text, { mode: 0o600 });

@@ -5,6 +5,7 @@ import { openStore } from './stores.mjs';
 const KEYS = 2_000;
 const FILL_IN_FLIGHT = 32;
 const VALUE = { name: 'x'.repeat(200), version: 1 };
+const USERS = 5_000;
 const DOCUMENTS = 8;
 /** About 100 kB as JSON. */
 const DOCUMENT = {
@@ -30,6 +31,9 @@ const CALLS = {
   },
   put: (index) => store.put(keyOf(index), VALUE),
   update: (index) => store.update(documentOf(index), (document) => ({ ...document, state: `state-${index}` })),
+  smallUpdate: (index) => store.update(keyOf(index), (value) => ({ ...value, views: index })),
+  userPut: (index) => store.putAs(index % USERS, keyOf(index), VALUE),
+  transfer: (index) => store.transfer(`account-${keyOf(2 * index)}`, `account-${keyOf(2 * index + 1)}`),
 };
 
 /** Repeats `work` in `width` loops until one of the limits is reached. Returns the number of calls. */

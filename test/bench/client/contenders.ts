@@ -9,9 +9,10 @@ import { filledOnce } from '../../support/cache-directory.ts';
 import { requireSystemPackage } from '../../support/system-packages.ts';
 import { etcdVersion, startEtcd } from '../etcd.ts';
 import { freeBasePort } from '../ports.ts';
-import { startNode } from '../servers.ts';
+import { startNode, startThreeRegions } from '../servers.ts';
 import { ROOT, type Session } from '../session.ts';
 import { startValkey } from '../valkey.ts';
+import { makeStrongNamespace } from '../workload.ts';
 import type { Library } from './application.ts';
 import type { ClientLoad } from './loads.ts';
 import { clientOfCheckout, clientOfRelease, importedUrl } from './packaged.ts';
@@ -21,7 +22,7 @@ const LIBRARIES = join(import.meta.dirname, 'libraries');
 
 export interface Contender extends AsyncDisposable {
   readonly name: string;
-  readonly serverPid: number;
+  readonly serverPids: readonly number[];
   readonly library: (load?: ClientLoad) => Library;
 }
 
@@ -32,9 +33,22 @@ export async function meridianContender(session: Session, release?: Release, sec
   const options = security?.clientOptions(node.url) ?? { endpoint: node.url };
   return {
     name: release ?? 'this checkout',
-    serverPid: node.pid,
+    serverPids: [node.pid],
     library: (load) => client(options, load),
     [Symbol.asyncDispose]: () => node.stop(),
+  };
+}
+
+/** The same for three regions of one node each, with no delay between them. */
+export async function clusterContender(session: Session, release?: Release): Promise<Contender> {
+  const client = release === undefined ? clientOfCheckout(ROOT) : clientOfRelease(session, release);
+  const nodes = await startThreeRegions(session, release);
+  await makeStrongNamespace(nodes[0]!.url);
+  return {
+    name: release ?? 'this checkout',
+    serverPids: nodes.map(({ pid }) => pid),
+    library: (load) => client({ endpoint: nodes[0]!.url }, load),
+    [Symbol.asyncDispose]: async () => void (await Promise.all(nodes.map((node) => node.stop()))),
   };
 }
 
@@ -43,20 +57,21 @@ export async function valkeyContender(session: Session): Promise<Contender> {
   const valkey = await startValkey(session, await freeBasePort(1));
   return {
     name: 'node-redis on Valkey',
-    serverPid: valkey.pid,
+    serverPids: [valkey.pid],
     library: () => ({ kind: 'redis', url, options: { url: valkey.url } }),
     [Symbol.asyncDispose]: () => valkey.stop(),
   };
 }
 
-export async function etcdContender(session: Session): Promise<Contender> {
+/** The application uses the leader, which is etcd's best case. */
+export async function etcdContender(session: Session, size: number): Promise<Contender> {
   requireSystemPackage('etcd');
   const url = importedUrl(installedLibraries(), 'etcd3');
-  const etcd = await startEtcd(session, 1);
+  const etcd = await startEtcd(session, size);
   const member = etcd.members[0]!;
   return {
     name: `etcd3 on ${etcdVersion()}`,
-    serverPid: member.pid,
+    serverPids: etcd.members.map(({ pid }) => pid),
     library: () => ({ kind: 'etcd', url, options: { hosts: member.url } }),
     [Symbol.asyncDispose]: () => etcd.stop(),
   };

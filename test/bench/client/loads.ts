@@ -1,8 +1,9 @@
 /** What an application does. */
 export interface ClientLoad {
-  /** `update` changes one field of a 100 kB document. */
-  readonly call: 'get' | 'put' | 'update';
+  /** `update` changes one field of a 100 kB document, and `smallUpdate` of a small one. `userPut` is in one of many sessions. */
+  readonly call: 'get' | 'put' | 'update' | 'smallUpdate' | 'userPut' | 'transfer';
   readonly inFlight: number;
+  readonly isStrong?: boolean;
   /** The client gets `autoBatch: false`. */
   readonly isUnbatched?: boolean;
 }
@@ -13,9 +14,20 @@ export const CLIENT_LOADS = {
   unbatchedPut: { call: 'put', inFlight: 32, isUnbatched: true },
   singleGet: { call: 'get', inFlight: 1 },
   update: { call: 'update', inFlight: 1 },
+  strongGet: { call: 'get', inFlight: 32, isStrong: true },
+  strongPut: { call: 'put', inFlight: 32, isStrong: true },
+  strongUpdate: { call: 'smallUpdate', inFlight: 32, isStrong: true },
+  transfer: { call: 'transfer', inFlight: 32, isStrong: true },
+  userPut: { call: 'userPut', inFlight: 32 },
 } satisfies Record<string, ClientLoad>;
 
-export function titleOf({ call, inFlight, isUnbatched }: ClientLoad): string {
-  const what = call === 'update' ? 'update of 100 kB' : call;
+const TITLES: Readonly<Record<string, string>> = {
+  update: 'update of 100 kB',
+  smallUpdate: 'update',
+  userPut: 'put with a session per user',
+};
+
+export function titleOf({ call, inFlight, isStrong, isUnbatched }: ClientLoad): string {
+  const what = (isStrong ? 'strong ' : '') + (TITLES[call] ?? call);
   return `${what}, ${inFlight} in flight${isUnbatched ? ', not batched' : ''}`;
 }

@@ -6,7 +6,7 @@ import { type Application, firstResultMs, startApplication } from './application
 import type { Contender } from './contenders.ts';
 import type { ClientLoad } from './loads.ts';
 
-/** The part has 24 pairs of load and contender, so its runs are shorter than those of other parts. */
+/** The part has many pairs of load and contender, so its runs are shorter than those of other parts. */
 const SHARE_OF_LOAD_SECONDS = { round: 1 / 2, warmUp: 1 / 4 };
 const WARM_UP_RUNS_MAX = 12;
 const STARTS_PER_ROUND = 3;
@@ -36,13 +36,23 @@ export async function measureLoad(
   const warmUpRunsMax = Math.min(options.warmUpRunsMax, WARM_UP_RUNS_MAX);
   await using running = new AsyncDisposableStack();
   const sides: Record<string, () => Promise<Sample>> = {};
-  for (const { name, serverPid, library } of contenders) {
+  for (const { name, serverPids, library } of contenders) {
     const application = running.use(await startApplication(session, library(load), load));
-    const briefly = () => sample(application, serverPid, SHARE_OF_LOAD_SECONDS.warmUp * options.loadSeconds);
+    const briefly = () => sample(application, serverPids, SHARE_OF_LOAD_SECONDS.warmUp * options.loadSeconds);
     await warmUp({ options: { ...options, warmUpRunsMax }, say }, async () => (await briefly()).callsPerSecond);
-    sides[name] = () => sample(application, serverPid, roundSeconds(context));
+    sides[name] = () => sample(application, serverPids, roundSeconds(context));
   }
   return await interleave(options.rounds, sides);
+}
+
+/** The nodes of a cluster run much more code than a single one, and take about 20 s of load to compile it. */
+export async function warmServers(
+  { session, options }: PartContext,
+  { library }: Contender,
+  load: ClientLoad,
+): Promise<void> {
+  await using application = await startApplication(session, library(load), load);
+  await application.run({ seconds: (options.warmUpRunsMax * options.loadSeconds) / 3 });
 }
 
 /** The milliseconds from `import` to the first result, in new processes. */
@@ -51,8 +61,8 @@ export function measureStarts(context: PartContext, contenders: readonly Contend
   return interleave(STARTS_PER_ROUND * context.options.rounds, Object.fromEntries(sides));
 }
 
-async function sample(application: Application, serverPid: number, seconds: number): Promise<Sample> {
-  const serverMicros = () => 1e6 * (processorSeconds(serverPid) ?? Number.NaN);
+async function sample(application: Application, serverPids: readonly number[], seconds: number): Promise<Sample> {
+  const serverMicros = () => serverPids.reduce((sum, pid) => sum + 1e6 * (processorSeconds(pid) ?? Number.NaN), 0);
   const [before, serverBefore] = [await application.totals(), serverMicros()];
   const after = await application.run({ seconds });
   const calls = after.calls - before.calls;

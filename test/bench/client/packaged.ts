@@ -5,6 +5,7 @@ import { globSync, mkdtempSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { COMMITS, type Release } from '../../released/releases.ts';
 import { ROOT, type Session } from '../session.ts';
+import { STRONG_NAMESPACE } from '../workload.ts';
 import type { Library } from './application.ts';
 import type { ClientLoad } from './loads.ts';
 
@@ -23,7 +24,12 @@ export function clientOfCheckout(checkout: string): PackagedClient {
   return (options, load) => ({
     kind: 'meridian',
     url,
-    options: load?.isUnbatched && hasAutoBatch ? { ...options, autoBatch: false } : options,
+    options: {
+      ...options,
+      ...(load?.isUnbatched && hasAutoBatch && { autoBatch: false }),
+      ...(load?.isStrong && { namespace: STRONG_NAMESPACE }),
+      ...(load?.call === 'userPut' && { consistency: 'session' }),
+    },
   });
 }
 

@@ -3,10 +3,22 @@
 const CONNECT = {
   meridian: ({ MeridianClient }, options) => {
     const client = new MeridianClient(options);
+    const cookies = [];
     return {
       get: (key) => client.get(key).then((entry) => entry?.value),
       put: (key, value) => client.put(key, value),
       update: (key, change) => client.update(key, change),
+      async putAs(user, key, value) {
+        const own = client.withSession(cookies[user]);
+        await own.put(key, value);
+        cookies[user] = own.session;
+      },
+      transfer: (from, to) =>
+        client.transaction(async (tx) => {
+          const [source = 0, target = 0] = await tx.getMany([from, to]);
+          tx.put(from, source - 1);
+          tx.put(to, target + 1);
+        }),
     };
   },
   redis: async ({ createClient }, options) => {
@@ -18,12 +30,40 @@ const CONNECT = {
   },
   etcd: ({ Etcd3 }, options) => {
     const client = new Etcd3(options);
+    const put = (key, value) => client.put(key).value(JSON.stringify(value)).exec();
     return {
       get: (key) => client.get(key).json(),
-      put: (key, value) => client.put(key).value(JSON.stringify(value)).exec(),
+      put,
+      update: (key, change) => changeInEtcd(client, [key], change),
+      putAs: (_user, key, value) => put(key, value),
+      transfer: (from, to) => changeInEtcd(client, [from, to], (balance = 0, at) => balance + (at === 0 ? -1 : 1)),
     };
   },
 };
+
+/** etcd's fastest safe method: reads at one member, and writes if the revisions are unchanged. */
+async function changeInEtcd({ kv }, names, change) {
+  const keys = names.map((name) => Buffer.from(name));
+  for (let hasSucceeded = false; !hasSucceeded; ) {
+    const ranges = keys.map((key) => ({ key, serializable: true }));
+    const read =
+      keys.length === 1
+        ? [await kv.range(ranges[0])]
+        : (await kv.txn({ success: ranges.map((range) => ({ request_range: range })) })).responses.map(
+            (one) => one.response_range,
+          );
+    const rows = read.map(({ kvs }) => kvs[0]);
+    const changed = rows.map((row, at) => Buffer.from(JSON.stringify(change(row && JSON.parse(row.value), at))));
+    const compare = keys.map((key, at) => ({
+      key,
+      result: 'Equal',
+      target: 'Mod',
+      mod_revision: rows[at]?.mod_revision ?? 0,
+    }));
+    const success = keys.map((key, at) => ({ request_put: { key, value: changed[at] } }));
+    hasSucceeded = (await kv.txn({ compare, success })).succeeded;
+  }
+}
 
 /** Imports and connects a `Library` of application.ts. */
 export async function openStore({ kind, url, options }) {

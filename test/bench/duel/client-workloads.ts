@@ -18,6 +18,11 @@ const SMALL_VALUES = {
 
 export const CLIENT_WORKLOADS: Readonly<Record<string, ClientWorkload>> = Object.fromEntries([
   ...Object.entries(SMALL_VALUES).map(([name, workload]) => [`client-${name}`, workload]),
+  ['client-strong-get', { client: CLIENT_LOADS.strongGet, regions: 3, calls: 320 }],
+  ['client-strong-put', { client: CLIENT_LOADS.strongPut, regions: 3, calls: 128 }],
+  ['client-strong-update', { client: CLIENT_LOADS.strongUpdate, regions: 3, calls: 96 }],
+  ['client-user-put', { client: CLIENT_LOADS.userPut, regions: 3, calls: 128 }],
+  ['client-transfer', { client: CLIENT_LOADS.transfer, regions: 3, calls: 64, turns: 4 }],
   ['client-update', { client: update, calls: 4, turns: 4 }],
   ...Object.entries(SMALL_VALUES).map(([name, workload]) => [`client-tls-${name}`, { ...workload, isSecure: true }]),
 ]);
