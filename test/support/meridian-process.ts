@@ -114,7 +114,7 @@ export class MeridianProcess {
     return [...this.stdout.slice(-20), ...this.stderr.slice(-20)].join('\n');
   }
 
-  signal(signal: 'SIGTERM' | 'SIGKILL' | 'SIGHUP'): void {
+  signal(signal: 'SIGTERM' | 'SIGKILL' | 'SIGHUP' | 'SIGSTOP' | 'SIGCONT'): void {
     this.#child.kill(signal);
   }
 

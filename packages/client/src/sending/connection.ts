@@ -171,6 +171,8 @@ export class HttpConnection implements Sender {
       // Next.js throws from its own `fetch` to stop prerendering, and must get the same object back.
       if (isFrameworkSignal(error.originalError)) throw error.originalError;
       const { cause, reason, wasSent } = error.failure;
+      // The first write of an outer request that times out ends the others, a moment before their own timers.
+      hasTimedOut ||= mayShare === true && wasSent && performance.now() - startedMs > timeoutMs + TRAVEL_MS / 2;
       if (!hasTimedOut) throw new MeridianUnreachableError(this.endpoint, reason, { isTimeout: false, wasSent, cause });
       const timeoutDetails = { isTimeout: true, wasSent: true, cause: error.originalError };
       throw new MeridianUnreachableError(

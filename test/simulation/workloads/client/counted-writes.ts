@@ -43,7 +43,7 @@ export class CountedWrites {
   readonly #fieldsByKey = new Map<string, string[]>();
   #writes = 0;
 
-  constructor(options: Options, time: VirtualTime, random: SeededRandom) {
+  constructor(options: Options, time: Pick<VirtualTime, 'nowMs'>, random: SeededRandom) {
     this.#options = options;
     this.#random = random;
     this.#recorder = new Recorder(() => time.nowMs);

@@ -23,7 +23,7 @@ export class StrongKeys {
   readonly #all: StrongKey[] = [];
   readonly #inUse: { readonly target: StrongKey; calls: number }[] = [];
 
-  constructor(namespace: string, time: VirtualTime, random: SeededRandom) {
+  constructor(namespace: string, time: Pick<VirtualTime, 'nowMs'>, random: SeededRandom) {
     this.#namespace = namespace;
     this.#random = random;
     this.#recorder = new Recorder(() => time.nowMs);
