@@ -4,10 +4,12 @@ import { readFileSync } from 'node:fs';
 import { stripTypeScriptTypes } from 'node:module';
 import { join } from 'node:path';
 import { compileFunction } from 'node:vm';
+import type { MeridianClient } from '@meridian/client';
 import { MeridianRequestError } from '@meridian/client/errors';
 import { startCluster } from '@meridian/server/testing/index';
 import type { TestCluster } from '@meridian/server/testing/types';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { newCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/eventually.ts';
 import { ROOT } from '../../support/installed-packages.ts';
 
@@ -28,6 +30,8 @@ interface Recipes {
   verifyEmail(key: string, email: string): Promise<unknown>;
   addToList(key: string, item: string): Promise<unknown>;
   resolveList(key: string): Promise<void>;
+  inSession(request: Request, handle: (client: MeridianClient) => Promise<Response>): Promise<Response>;
+  orQuorum<Result>(call: (options: object) => Promise<Result>): Promise<Result>;
   isAllowed(client: string, perMinute: number): Promise<boolean>;
   take(item: string, count: number, order: string): Promise<boolean>;
   transfer(from: string, to: string, amount: number, id: string): Promise<boolean>;
@@ -61,6 +65,7 @@ function applicationIn(region: string) {
     nearby: cluster.client(region),
     exact: cluster.client(region, { namespace: 'exact' }),
     users: cluster.client(region, { namespace: 'users' }),
+    ordered: cluster.client(region, { consistency: 'session' }),
   };
   const given = { ...clients, meridian: clients.nearby, MeridianRequestError, Date: StoppedDate };
   const load = compileFunction(
@@ -131,6 +136,30 @@ const RACES: Readonly<Record<string, () => Promise<void>>> = {
     }
     await eu.users.delete(`session:${id}`);
     expect(await everywhere((one) => one.accountOf(id))).toEqual([undefined, undefined, undefined]);
+  },
+  'Users who read their own writes': async () => {
+    /** Returns the count that the user sees, and their next cookie. */
+    const visit = async (application: Application, cookie: string) => {
+      const response = await application.inSession(
+        new Request('https://shop.example/', { headers: { cookie } }),
+        async (client) => {
+          const [visits] = await Promise.all([client.increment('visits'), client.put('a', 1), client.put('b', 1)]);
+          return Response.redirect(`https://shop.example/${visits}`);
+        },
+      );
+      const visits = Number(response.headers.get('location')?.split('/').at(-1));
+      return { visits, cookie: `theme=dark; ${response.headers.get('set-cookie')?.split(';')[0]}` };
+    };
+    let [cookie, expected] = ['', 0];
+    for (const invalid of ['', 'meridian=forged', 'meridian=caf\u00e9', 'meridian=%E0%A4%A', 'meridian=..']) {
+      await cluster.settle();
+      cookie = invalid;
+      for (const application of [us, eu, ap]) {
+        const result = await visit(application, cookie);
+        expect(result.visits).toBe(++expected);
+        ({ cookie } = result);
+      }
+    }
   },
   'A user with a unique name': async () => {
     expect(await successes((one) => one.setName(one.region, 'ada'))).toBe(1);
@@ -257,6 +286,20 @@ describe('the recipes of the guide', () => {
   });
 
   it.each(Object.entries(RACES))('keep their promises in races: %s', (_heading, race) => race());
+
+  it("serve a session at the level quorum, if a killed node has the session's last write", async () => {
+    const own = await newCluster({ us: ['a'], eu: ['b'], ap: ['c'] }, 400);
+    onTestFinished(() => own.remove());
+    await own.startAll({ args: ['--wan-lab'] });
+    const writer = own.client('a', { consistency: 'session', session: true });
+    await writer.put('name', 'old', { consistency: 'quorum' });
+    await writer.put('name', 'lost');
+    await own.process('a').kill();
+    const client = own.client('b', { consistency: 'session', session: writer.session as string });
+    await expect(client.get('name', { timeoutMs: 1_000 })).rejects.toMatchObject({ code: 'SESSION_NOT_COVERED' });
+    expect((await us.orQuorum((options) => client.get('name', options)))?.value).toBe('old');
+    expect(await us.orQuorum((options) => client.increment('count', 1, options))).toBe(1);
+  });
 });
 
 describe("the examples of the client's guide, in several regions at once,", () => {

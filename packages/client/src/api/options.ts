@@ -29,9 +29,9 @@ export interface ClientOptions {
    */
   readonly maxInFlight?: number | undefined;
   /**
-   * Batches concurrent calls of `get`, `put`, `delete` and `increment` in eventual namespaces, with the
-   * same results. On by default in Node.js, unless `fetch` or its dispatcher is replaced. `true` batches
-   * through any `fetch`, and `false` disables batching.
+   * Lets concurrent calls share requests, with the same results. On by default in Node.js, unless `fetch`
+   * or its dispatcher is replaced. `true` batches plain eventual calls through any `fetch`, which must
+   * not add per-caller credentials. `false` sends each call alone.
    */
   readonly autoBatch?: boolean | undefined;
   /**
