@@ -66,7 +66,7 @@ it.each([
     (namespace) =>
       new CountedWrites({ namespace, ...(namespace === 'counted' && { consistency: 'quorum' }) }, CLOCK, random),
   );
-  await cluster.client('a').putNamespace('counted');
+  await cluster.client('a').putNamespace('counted', {});
   const call = (db: MeridianClient): Promise<Ended> =>
     random.chance(0.4)
       ? strong.call(db)
