@@ -2,13 +2,36 @@ import { type Mutation, scenario } from './mutation.ts';
 
 const NODE = 'packages/server/src/node';
 const COMPARISONS = `${NODE}/repair/retirement-comparisons.ts`;
+const LOST_STORES = `${NODE}/repair/claims-of-lost-stores.ts`;
 
-/** Bugs in how sessions go on when a store that they depend on is away. */
+/** Bugs in how sessions go on when a store that they depend on is idle or away. */
 export const SESSION_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'stop-without-last-claims': {
     rule: 'a stopping node tells every follower how far its writes go',
     edits: [{ file: `${NODE}/wiring/background-tasks.ts`, find: 'sender.sendClaims(last) && ', replacement: '' }],
     foundBy: scenario('sessions', 'gracefulStopBlocksNoSession'),
+  },
+  'claims-wait-for-heartbeat': {
+    rule: 'a store that serves sessions tells its whole region about each write at once',
+    edits: [{ file: `${NODE}/eventual/awaited-claims.ts`, find: 'this.#streams.sendToRegionNow();', replacement: ';' }],
+    foundBy: scenario('sessions-in-regions', 'sessionWaitsForNoIdleNeighbour'),
+  },
+  'prompt-claims-without-sessions': {
+    rule: 'a store that serves no session sends no extra batches',
+    edits: [{ file: `${NODE}/store/freshness/applied-sequences.ts`, find: ' < IN_USE_MS', replacement: ' > 0' }],
+    foundBy: scenario('sessions-in-regions', 'storesWithoutSessionsSendNoExtraMessages'),
+  },
+  'last-writes-of-silent-store-are-not-copied': {
+    rule: 'stores that serve sessions copy the last writes of a silent store from each other',
+    edits: [{ file: LOST_STORES, find: ' || blocksSessions(id)', replacement: '' }],
+    foundBy: scenario('sessions-in-regions', 'sessionIsQuickAgainAfterCrash'),
+  },
+  'comparison-with-any-store-covers-session': {
+    rule: 'only a comparison with a replica of the key brings its missing writes',
+    edits: [
+      { file: LOST_STORES, find: 'catalog.holders(key).some(', replacement: '[...this.#compared.values()].some(' },
+    ],
+    foundBy: scenario('sessions-in-regions', 'sessionNeedsComparisonWithReplicaOfKey'),
   },
   'retirement-releases-sessions-at-once': {
     rule: 'sessions give up the writes of a retired store only after comparisons with the surviving replicas',

@@ -55,6 +55,7 @@ it.each([
         self: { store: 'us', region: 'us' },
         store: { id: 'us.a' },
         layoutFingerprint: 1,
+        appliedSequences: { areSessionsInUse: false },
         bootstrap: { isBootstrapped: () => true },
         catalog: { layout, replicas: () => replicas },
         links: { queuedBytes: () => queuedBytes },
@@ -66,7 +67,7 @@ it.each([
           rttMs: () => 1,
         },
       }),
-      { carries: () => isCarried, sendBatchNow() {} },
+      { carries: () => isCarried, sendBatchNow() {}, sendToRegionNow() {} },
     );
     const waiting = claims.wait(stub({ store: 'us.a', sequence: 5, bytes: 1, replicas, needed: 1, leftMs: 2_000 }));
     layout.epoch = epochAtClaim;

@@ -44,6 +44,7 @@ const key = (() => {
 function appliedSequencesOf({ store, clock }: StoreAlone): AppliedSequences {
   return new AppliedSequences(store, catalog, new Peers([], 'us-1' as NodeName, clock, () => false), clock, {
     deferredClaims: new DeferredClaims(store),
+    hasCopied: () => false,
     hasAllOfLostStores: () => true,
     hasAllOfRetired: () => false,
     hasSettledWrites: () => true,
@@ -245,6 +246,7 @@ describe('a session that names writes which this store lacks', () => {
         deferredClaims: new DeferredClaims({ positions: new Map() }),
         hasAllOfLostStores: () => true,
         hasAllOfRetired: () => hasAllOfRetired,
+        hasCopied: () => false,
         hasSettledWrites: () => isIntact,
       },
     );

@@ -21,6 +21,7 @@ function covering(situation: Partial<typeof LOST> = {}) {
       deferredClaims: { positionOf: () => undefined },
       hasAllOfLostStores: () => hasSurvivors,
       hasAllOfRetired: () => false,
+      hasCopied: () => false,
       hasSettledWrites: () => true,
     },
   );
