@@ -2,7 +2,7 @@ import type { EventEmitter } from 'node:events';
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import type { MeridianError } from '@meridian/core/base/errors';
 import type { FastifyRequest } from 'fastify';
-import { UnknownWrite } from '../node/service/key-values.ts';
+import { ExpectedRejection } from '../node/service/expected-rejection.ts';
 import { RequestTrace } from '../node/service/request-trace.ts';
 import type { SpanSink, TracedRequest, TraceParent } from '../ports/spans.ts';
 import { PlainResponse } from './connection/plain/plain-response.ts';
@@ -83,9 +83,7 @@ class OpenSpan {
   end({ method = '', headers }: IncomingMessage, { headersSent, statusCode }: ServerResponse): TracedRequest {
     const [startMs, endMs, error] = [this.#startMs, performance.now(), this.#error];
     const isKnownMethod = KNOWN_METHOD.test(method);
-    // A status below 500 is not a server failure. Neither is `UnknownWrite`, which means that a client asked
-    // for the outcome of an earlier write, and the node has no record of that write.
-    const hasFailed = !headersSent || ((error?.status ?? statusCode) >= 500 && !(error instanceof UnknownWrite));
+    const hasFailed = !headersSent || ((error?.status ?? statusCode) >= 500 && !(error instanceof ExpectedRejection));
     // `figures` holds the details of an error.
     const missingRegions = error?.figures.missingRegions;
     return {

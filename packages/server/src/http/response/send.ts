@@ -8,7 +8,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { DRAINING_HEADER } from '@meridian/core/base/draining';
 import { ERRORS, type ErrorCode, type MeridianError } from '@meridian/core/base/errors';
 import { inTimeSlices, TURN_WRITTEN_BYTES } from '../../admission/time-slices.ts';
-import { UnknownWrite } from '../../node/service/key-values.ts';
+import { ExpectedRejection } from '../../node/service/expected-rejection.ts';
 import type { Coding } from '../../ports/compressor.ts';
 import { chooseResponseCoding, parseAcceptedCodings } from '../codings.ts';
 import { hasLaterRequests } from '../connection/pipelining.ts';
@@ -350,8 +350,7 @@ function logFailure(
     );
     return;
   }
-  // `UnknownWrite` is normal: a client asked for the result of a write that this node never received.
-  if (error.status < 500 || UNLOGGED_CODES.has(error.code) || error instanceof UnknownWrite) return;
+  if (error.status < 500 || UNLOGGED_CODES.has(error.code) || error instanceof ExpectedRejection) return;
   const nowMs = performance.now();
   if (nowMs - (rejectionLoggedMs.get(error.code) ?? -Infinity) < REJECTION_LOG_INTERVAL_MS) return;
   rejectionLoggedMs.set(error.code, nowMs);

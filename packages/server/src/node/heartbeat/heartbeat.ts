@@ -83,7 +83,9 @@ export class Heartbeat {
     peer.isUp = false;
     peer.link.onDown();
     this.#collaborators.replication.receiver.onDown(peer);
-    if (!isStopping)
+    if (!isStopping && peer.isShuttingDown)
+      this.#context.log.info({ event: 'peer.stopped', peer: peer.node, peerRegion: peer.region }, 'peer stopped');
+    else if (!isStopping)
       this.#context.log.warn(
         { event: 'peer.disconnected', peer: peer.node, peerRegion: peer.region, reason },
         'peer disconnected; if it does not reconnect, check that node and the network',

@@ -21,6 +21,7 @@ import type { Namespaces } from '../namespaces/namespaces.ts';
 import { Deadline } from '../runtime/deadline.ts';
 import type { WatchLimits } from '../runtime/limits.ts';
 import { inBackground, yieldToOthers } from '../runtime/timing.ts';
+import { ExpectedRejection } from '../service/expected-rejection.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type {
   LongPollOptions,
@@ -188,7 +189,7 @@ export class Watches implements WatchService {
       watchRequest.reachableFractionAbove !== undefined &&
       this.#reachIn(namespace) <= watchRequest.reachableFractionAbove
     )
-      throw new MeridianError(
+      throw new ExpectedRejection(
         'REPLICA_UNAVAILABLE',
         "The watch was not moved to this node, because this node cannot reach more replicas than the watcher's current node. Keep the current connection.",
       );
