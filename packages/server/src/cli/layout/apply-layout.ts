@@ -16,7 +16,7 @@ import { confirm } from '../input/confirm.ts';
 import { beforeSignalExit } from '../input/stop-signals.ts';
 import { printLine, printNotice, styles } from '../output/print.ts';
 import { printOutcome } from '../output/results.ts';
-import { assessFaultTolerance, missingZoneWarnings } from './fault-tolerance.ts';
+import { assessCluster, missingZoneWarnings } from './fault-tolerance.ts';
 import { fetchLatency, type LatencyEstimate, latencyLines } from './latency.ts';
 import { planLines } from './layout-plan.ts';
 import { startLayoutProgress } from './layout-progress.ts';
@@ -81,7 +81,7 @@ export async function showPlan(
   if (flags.json) return latency.length > 0 ? { ...plan, latency } : plan;
   const { out } = styles(dependencies);
   const lines = [
-    ...planLines(plan, assessFaultTolerance(plannedRegions, namespaces), out),
+    ...planLines(plan, assessCluster(plannedRegions, namespaces), out),
     ...missingZoneWarnings(regions ?? []).map((line) => `Note that ${line}.`),
     ...(await oldCopyWarnings(client)).map((line) => out('yellow', line)),
     ...latency.flatMap((one) => latencyLines(one, out)),

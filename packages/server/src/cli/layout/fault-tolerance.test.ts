@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { assessFaultTolerance } from './fault-tolerance.ts';
+import { assessCluster, assessFaultTolerance } from './fault-tolerance.ts';
 
 /** Each letter is a store in that zone, and a dash is one without a zone. */
 function regionsOf(zones: Record<string, string>) {
@@ -55,5 +55,24 @@ it('gives namespaces that fare alike one line', () => {
   const namespaces = [{ name: 'carts' }, { name: 'names', mode: 'strong' }];
   expect(assessFaultTolerance(regionsOf({ us: '-' }), namespaces).map(({ line }) => line)).toEqual([
     'carts, names: losing the store us-1 loses data',
+  ]);
+});
+
+it.each([
+  [{ us: '-', eu: '--', ap: '-' }, /^While eu is down.* 2 of the 4 stores\. Add 1 store outside eu,/],
+  [{ us: '----', eu: '-', ap: '-' }, /^While us is down.* 4 of the 6 stores\. Add 3 stores outside us,/],
+  [{ us: '-', eu: '-' }, /Add 1 store in a third region,/],
+])('names the region without which the metadata of %o cannot change', (zones, remedy) => {
+  const [metadata, ...others] = assessCluster(regionsOf(zones), [{ name: 'default' }]);
+  expect(metadata).toMatchObject({ line: expect.stringMatching(/^the cluster's metadata: .*unavailable/) });
+  expect([metadata?.remedy, others.length]).toEqual([expect.stringMatching(remedy), 1]);
+});
+
+it('lists the metadata with the namespaces, if it survives the loss of any region', () => {
+  expect(assessCluster(regionsOf({ us: '--', eu: '--', ap: '-' }), [{ name: 'default' }])).toEqual([
+    {
+      line: "default, the cluster's metadata: it survives the loss of any one store, zone or region",
+      hasAvoidableRisk: false,
+    },
   ]);
 });

@@ -2,7 +2,7 @@
 // printed by `meridian doctor`, by `namespace create` and in layout plans.
 
 import { createHash } from 'node:crypto';
-import { namesText } from '@meridian/client/reports/figures';
+import { namesText, plural } from '@meridian/client/reports/figures';
 import { majoritySize, type Replica } from '@meridian/core/cluster/placement/by-distance';
 import type { Layout, Placement } from '@meridian/core/cluster/placement/layout';
 import { ALL_PARTITIONS } from '@meridian/core/cluster/placement/partition';
@@ -24,6 +24,8 @@ export interface FaultTolerance {
   readonly line: string;
   /** Whether the line names a harmful loss, other than the unavoidable one of the cluster's only region. */
   readonly hasAvoidableRisk: boolean;
+  /** What removes the risk. Set only for the cluster's metadata, which has no placement to change. */
+  readonly remedy?: string;
 }
 
 /** A set of stores that can fail together. */
@@ -59,6 +61,29 @@ export function assessFaultTolerance(
     const names = groups.flatMap(({ members }) => members.map(({ name }) => name));
     return { line: `${namesText(names, NAMES_MAX)}: ${text}`, hasAvoidableRisk: groups.some((one) => one.isAvoidable) };
   });
+}
+
+/** The same for all of a cluster. Its metadata comes first, and on a line of its own if it is at risk. */
+export function assessCluster(
+  regions: readonly Region[],
+  namespaces: readonly PlacedNamespace[],
+): readonly FaultTolerance[] {
+  if (regions.length === 0) return [];
+  // Changes of the metadata need a majority of all stores, like a strong namespace with a replica on each.
+  const placement = Object.fromEntries(regions.map(({ name, stores }) => [name, stores.length]));
+  const metadata = { name: "the cluster's metadata", mode: 'strong', placement };
+  const [own] = assessFaultTolerance(regions, [metadata]);
+  const remedy = own?.hasAvoidableRisk ? remedyForMetadata(regions) : undefined;
+  if (!own || remedy === undefined) return assessFaultTolerance(regions, [...namespaces, metadata]);
+  return [{ ...own, remedy }, ...assessFaultTolerance(regions, namespaces)];
+}
+
+function remedyForMetadata(regions: readonly Region[]): string | undefined {
+  if (regions.length < 2) return undefined;
+  const { name, stores } = regions.reduce((one, other) => (other.stores.length > one.stores.length ? other : one));
+  const total = regions.reduce((sum, region) => sum + region.stores.length, 0);
+  const where = regions.length === 2 ? 'in a third region' : `outside ${name}`;
+  return `While ${name} is down, you cannot revoke tokens, change namespaces or retire a store, because it has ${stores.length} of the ${total} stores. Add ${plural(2 * stores.length + 1 - total, 'store')} ${where}, so that each region has fewer than half.`;
 }
 
 /**

@@ -48,7 +48,7 @@ export function planLines(plan: LayoutPlan, survival: readonly FaultTolerance[],
     ...fewerReplicasLines(plan),
     ...spreadLines(plan, style),
     ...incompleteStoreLines(plan, style),
-    ...truncate(survival.map(({ line }) => `${line}.`)),
+    ...truncate(survival.map(({ line, remedy }) => (remedy ? style('yellow', `${line}. ${remedy}`) : `${line}.`))),
     ...copyLines(plan),
   ];
 }

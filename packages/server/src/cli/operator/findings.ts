@@ -5,7 +5,7 @@ import { bytesText, countText, durationText, namesText, plural } from '@meridian
 import type { Health, LayoutInfo, MachineFigures, NamespaceInfo } from '@meridian/client/types';
 import { mayColocateReplicas } from '@meridian/core/cluster/placement/machines';
 import type { FileDigests } from '../../config/file-digests.ts';
-import { assessFaultTolerance, missingZoneWarnings } from '../layout/fault-tolerance.ts';
+import { assessCluster, missingZoneWarnings } from '../layout/fault-tolerance.ts';
 import { estimateLatency, type LatencyEstimate, latencyText, placementAdviceLines } from '../layout/latency.ts';
 import { extractRoundTrips } from '../layout/round-trips.ts';
 import { adviceOnIdleCores } from './idle-cores.ts';
@@ -338,16 +338,12 @@ function survivalFindings({ agreed }: Examination): readonly CheckResult[] {
         'Fix the nodes and links, until more than half of the stores can reach each other.',
       ),
     ];
-  const {
-    layout: { regions },
-    namespaces,
-  } = agreed;
-  const placement = Object.fromEntries(regions.map(({ name, stores }) => [name, stores.length]));
-  // The cluster's own metadata, such as the layout, needs a majority of all stores. Check it like a strong namespace.
-  const definitions = { name: "the cluster's metadata", mode: 'strong', placement };
-  const remedy =
-    'Use three regions, or three zones in one region and namespaces with --placement REGION=3. Each region or zone should have less than half of the stores.';
-  return assessFaultTolerance(regions, [...namespaces, definitions]).map(({ line, hasAvoidableRisk }) =>
+  const { regions } = agreed.layout;
+  const general =
+    regions.length >= 3
+      ? 'Place the namespace in three regions, each with fewer than half of its replicas: meridian namespace create NAME --update --placement …'
+      : 'Use three regions, or three zones in one region and namespaces with --placement REGION=3. Each region or zone should have less than half of the stores.';
+  return assessCluster(regions, agreed.namespaces).map(({ line, hasAvoidableRisk, remedy = general }) =>
     hasAvoidableRisk ? advice(line, remedy) : ok(line),
   );
 }
@@ -397,6 +393,12 @@ function emptyNodeFindings({ nodes, health, agreed }: Examination): readonly Che
   ];
 }
 
+function runtimeFindings({ nodes }: Examination): readonly CheckResult[] {
+  const old = nodes.filter(({ health }) => health?.canPack === false);
+  if (old.length === 0) return [];
+  return [advice(`${namesOf(old)} cannot compress values or traffic`, 'Upgrade Node.js to 22.15 or newer.')];
+}
+
 function alertFindings({ nodes }: Examination): readonly CheckResult[] {
   if (nodes.some(({ machine }) => machine?.hasAlertWebhook))
     return [ok('alerts are sent to a webhook; test it with --test-alert')];
@@ -414,6 +416,7 @@ const CHECKS = {
   files: clusterFileFindings,
   clocks: clockFindings,
   cpu: cpuFindings,
+  'Node.js': runtimeFindings,
   disks: diskFindings,
   databases: databaseFindings,
   'open files': openFileFindings,
