@@ -10,6 +10,8 @@ export interface Columns {
   readonly value: string | undefined;
   readonly ttl?: string | undefined;
   readonly expiresAt?: string | undefined;
+  /** Set if a dropped column seems to change the meaning of the value. */
+  readonly warning?: string;
 }
 
 export interface ColumnFlags {
@@ -41,7 +43,10 @@ export function resolveColumns(names: readonly string[], flags: ColumnFlags): Co
   // Without a `value` column, `expiresAt` may be ordinary data rather than the key's expiry.
   const expiresAt = value?.toLowerCase() === 'value' ? find(otherColumns, 'expiresAt') : undefined;
   if (flags.value !== undefined) {
-    if (value !== undefined) return { key, value, ttl: ttl === value ? undefined : ttl, expiresAt };
+    if (value !== undefined) {
+      const dropped = otherColumns.filter((name) => ![value, ttl, expiresAt].includes(name));
+      return { key, value, ttl: ttl === value ? undefined : ttl, expiresAt, ...warningAbout(dropped) };
+    }
     return flags.value === ALL
       ? { key, value: undefined }
       : {
@@ -53,6 +58,16 @@ export function resolveColumns(names: readonly string[], flags: ColumnFlags): Co
   if (unusedColumns.length === 0) return { key, value, ttl, expiresAt };
   return {
     problem: `The columns ${formatQuotedNames(unusedColumns)} would be lost. Choose what to store: --value ${quoteForShell(value)} for that column only, or --value ${ALL} for an object of all columns but the key.`,
+  };
+}
+
+function warningAbout(droppedColumns: readonly string[]): Pick<Columns, 'warning'> {
+  const telling = droppedColumns.filter((name) =>
+    /expir|(?<![a-z])(?:ttl|exp)(?![a-z])|base64|encod/i.test(name.replaceAll(/(?<=[a-z])(?=[A-Z])/g, '_')),
+  );
+  if (telling.length === 0) return {};
+  return {
+    warning: `--value drops ${formatQuotedNames(telling)}, so values may never expire, or stay encoded. An import reads expiries from "ttl" and "expiresAt", and Cloudflare KV's format without --value.`,
   };
 }
 

@@ -20,6 +20,7 @@ import { type FormatFlags, readRows } from './formats/read-rows.ts';
 import { addFlagsToSuggestion, flagsText } from './import-command.ts';
 import type { ServerImportFlags } from './import-server.ts';
 import { startProgress, type TransferProgress } from './progress.ts';
+import type { ReadRow } from './row.ts';
 import { formatImportRow } from './row.ts';
 import { NOT_SENT, type SendState, sendChunk } from './send-chunk.ts';
 import { openImportSource } from './source.ts';
@@ -75,7 +76,7 @@ export async function importRows(
       const say: PrintNotice = (line, fields) =>
         progress.whileHidden(() => printNotice(dependencies.stderr, line, flags, fields));
       const failures = new Failures(errorsFile, () => createFailedRowsFile(source, dependencies), say);
-      const chunks = groupIntoChunks(rows, source.bytesRead, (badRow) =>
+      const chunks = groupIntoChunks(withWarningsPrinted(rows, say), source.bytesRead, (badRow) =>
         failures.saveAndReport(badRow, INVALID_ROW, withUserFlags(badRow.problem), badRow.text),
       );
       await sendAll(
@@ -89,6 +90,21 @@ export async function importRows(
     });
   } finally {
     source.close();
+  }
+}
+
+/** A file may have millions of distinct column names. */
+const WARNINGS_MAX = 5;
+
+async function* withWarningsPrinted(rows: AsyncIterable<ReadRow>, say: PrintNotice): AsyncGenerator<ReadRow> {
+  const printed = new Set<string>();
+  for await (const row of rows) {
+    const warning = 'warning' in row ? row.warning : undefined;
+    if (warning !== undefined && !printed.has(warning) && printed.size < WARNINGS_MAX) {
+      printed.add(warning);
+      await say(warning);
+    }
+    yield row;
   }
 }
 

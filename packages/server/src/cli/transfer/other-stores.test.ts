@@ -103,3 +103,65 @@ describe('import names the command that converts an export of', () => {
     }
   });
 });
+
+describe("import of Cloudflare KV's bulk format", () => {
+  // The node's clock starts at 2026-01-01.
+  const expiration = Date.UTC(2026, 5) / 1_000;
+  const importRows = (rows: readonly object[], ...flags: string[]) => {
+    writeFileSync(join(directory, 'bulk.json'), JSON.stringify(rows, null, 2));
+    return runCommand(['import', 'bulk.json', ...flags], {
+      folder: directory,
+      env: { MERIDIAN_ENDPOINT: node.endpoint },
+    });
+  };
+
+  it('decodes base64, keeps expiries, and says that it drops metadata', async () => {
+    const { code, err } = await importRows([
+      { key: 'image', value: '/wAB', base64: true, metadata: { owner: 'ada' } },
+      { key: 'text', value: '/wAB', base64: false, expiration },
+      { key: 'short', value: 'x', expiration_ttl: 600, expiration },
+    ]);
+    expect(code).toBe(0);
+    expect(err).toContain('"metadata" is not imported');
+    const values = await node.values();
+    expect([...(values.get('image')?.bytes ?? [])]).toEqual([255, 0, 1]);
+    expect(values.get('text')?.bytes.toString()).toContain('/wAB');
+    const { out } = await runCommand(['export'], { env: { MERIDIAN_ENDPOINT: node.endpoint } });
+    const rows = out
+      .trim()
+      .split('\n')
+      .map((line) => JSON.parse(line) as { key: string; expiresAt?: string });
+    expect(Object.fromEntries(rows.map(({ key, expiresAt }) => [key, expiresAt?.slice(0, 16)]))).toEqual({
+      image: undefined,
+      text: '2026-06-01T00:00',
+      short: '2026-01-01T00:10',
+    });
+  });
+
+  it.each([
+    [{ value: 1, base64: false }, '"value" must be a string'],
+    [{ value: 'x', base64: 'true' }, '"base64" must be true or false'],
+    [{ value: 'x', expiration: Date.UTC(2030, 0) }, 'seconds since 1970'],
+  ])('rejects the row %j', async (row, problem) => {
+    const { code, err } = await importRows([{ key: 'a', ...row }]);
+    expect(code).not.toBe(0);
+    expect(err).toContain(problem);
+    expect((await node.values()).size).toBe(0);
+  });
+
+  it('warns once that --value drops the expiry and the encoding', async () => {
+    const row = { value: '/wAB', base64: true, expiration, title: 'x' };
+    const { code, err } = await importRows(
+      [
+        { key: 'a', ...row },
+        { key: 'b', ...row },
+      ],
+      '--value',
+      'value',
+    );
+    expect(code).toBe(0);
+    expect(err.match(/--value drops .*base64.*expiration/g)).toHaveLength(1);
+    expect(err).not.toContain('title');
+    expect((await node.values()).get('a')?.bytes.toString()).toBe('"/wAB"');
+  });
+});

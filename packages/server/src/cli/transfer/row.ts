@@ -6,6 +6,7 @@ import { parseExact } from '@meridian/client/exact-json';
 import { parseJson } from '@meridian/client/parse-json';
 import { textOf } from '@meridian/client/values';
 import { printable } from '../output/printable.ts';
+import { CLOUDFLARE_FIELDS, cloudflareFields } from './cloudflare-row.ts';
 import { type ColumnFlags, resolveColumns } from './columns.ts';
 import { INVALID_ROW, isFailedRow } from './failed-row.ts';
 import { parseRowTtl, type RowTtl } from './row-ttl.ts';
@@ -14,6 +15,8 @@ import { parseRowTtl, type RowTtl } from './row-ttl.ts';
 export interface ImportRow {
   readonly key: string;
   readonly operation: string;
+  /** What the row loses. The import prints each distinct warning once. */
+  readonly warning?: string | undefined;
 }
 
 export type ParsedRow = ImportRow | { readonly problem: string };
@@ -76,6 +79,11 @@ export function parseRow(text: string, prefix: string, flags: ColumnFlags = {}):
     return parseRowWithCustomFields(text, prefix, flags);
   if (!Object.hasOwn(row, 'value')) return { problem: NO_VALUE };
   const extraFields = Object.keys(row).filter((field) => !FIELDS.has(field));
+  if (
+    extraFields.length > 0 &&
+    Object.keys(row).every((field) => /^(?:key|value)$/.test(field) || CLOUDFLARE_FIELDS.has(field))
+  )
+    return parseCloudflareRow(prefix + key, row);
   const unknownField = extraFields.find((field) => !RESPONSE_FIELDS.has(field));
   if (unknownField !== undefined)
     return {
@@ -86,6 +94,12 @@ export function parseRow(text: string, prefix: string, flags: ColumnFlags = {}):
   if ('problem' in ttlFields) return ttlFields;
   const isAcceptedAsIs = extraFields.length === 0 && ttlFields.ttl === ttl && ttlFields.expiresAt === expiresAt;
   return { key: prefix + key, operation: toOperation(row as Record<string, unknown>, isAcceptedAsIs, text, prefix) };
+}
+
+function parseCloudflareRow(key: string, row: object): ParsedRow {
+  const result = cloudflareFields(row);
+  if ('problem' in result) return result;
+  return { key, operation: JSON.stringify({ op: 'put', key, ...result.fields }), warning: result.warning };
 }
 
 function jsonProblem(text: string, { message }: Error): string {
@@ -106,7 +120,8 @@ function parseRowWithCustomFields(text: string, prefix: string, flags: ColumnFla
   const ttlFields = parseRowTtl(columns.ttl && others[columns.ttl], columns.expiresAt && others[columns.expiresAt]);
   if ('problem' in ttlFields) return ttlFields;
   const value = JSON.stringify(columns.value === undefined ? others : others[columns.value]);
-  return buildImportRow(prefix + keyText, { json: value }, ttlFields);
+  const row = buildImportRow(prefix + keyText, { json: value }, ttlFields);
+  return columns.warning === undefined ? row : { ...row, warning: columns.warning };
 }
 
 /** A row with a JSON value, or with text. */

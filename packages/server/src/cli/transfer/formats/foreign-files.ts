@@ -40,7 +40,10 @@ const BY_BYTES: readonly (readonly [Signature, UnsupportedFormat])[] = [
     ['PGDMP', '\0'],
     { what: 'a PostgreSQL dump', advice: 'Restore it, and export a table: copy NAME to stdout (format csv, header)' },
   ],
-  [['REDIS0', '\xfa'], { what: 'a Redis dump', advice: CONVERT }],
+  [
+    ['REDIS0', '\xfa'],
+    { what: 'a Redis dump', advice: 'Load it into a Redis, and import from there: meridian import redis://HOST:6379' },
+  ],
   [['BZh', '1AY&SY'], { what: 'compressed with bzip2', advice: unpackAdvice('bzcat FILE') }],
   [['\xfd7zXZ\0', ''], { what: 'compressed with xz', advice: unpackAdvice('xzcat FILE') }],
   [

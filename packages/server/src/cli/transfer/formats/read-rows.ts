@@ -73,6 +73,7 @@ export async function readRows(
   const numbers = kinds?.map((kind) => kind === 'numbers');
   const rows = readCsvRows(pieces, table, prefix, numbers);
   if (flags.detectTypes && !reopen && !isWholeStream) notes.push(SAMPLED_TYPES_WARNING);
+  if (table.columns.warning !== undefined) notes.push(table.columns.warning);
   return { rows, notes: [...notes, describeTable(table, encoding, flags, name), ...commaWarnings(table, kinds)] };
 }
 

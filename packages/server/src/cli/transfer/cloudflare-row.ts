@@ -1,0 +1,34 @@
+// Reads a row of Cloudflare KV's bulk format: https://developers.cloudflare.com/api/kv/keys/methods/bulk-put/
+
+/** Besides `key` and `value`. */
+export const CLOUDFLARE_FIELDS: ReadonlySet<string> = new Set(['expiration', 'expiration_ttl', 'base64', 'metadata']);
+
+interface CloudflareRow {
+  readonly value?: unknown;
+  readonly expiration?: unknown;
+  readonly expiration_ttl?: unknown;
+  readonly base64?: unknown;
+  readonly metadata?: unknown;
+}
+
+/** The year 9999. A larger number is probably in milliseconds. */
+const EXPIRATION_MAX = 253_402_300_799;
+
+/** The fields of the row's `put` operation, besides the key. The node validates the TTL and base64. */
+export function cloudflareFields(
+  row: CloudflareRow,
+): { readonly fields: object; readonly warning?: string } | { readonly problem: string } {
+  const { value, expiration = null, expiration_ttl: ttl = null, base64 = null, metadata = null } = row;
+  if (typeof value !== 'string') return { problem: 'In the format of Cloudflare KV, "value" must be a string.' };
+  if (base64 !== null && typeof base64 !== 'boolean') return { problem: '"base64" must be true or false.' };
+  if (expiration !== null && !(typeof expiration === 'number' && expiration >= 0 && expiration <= EXPIRATION_MAX))
+    return { problem: '"expiration" must be a number of seconds since 1970.' };
+  const expiresAt = expiration === null ? undefined : new Date(1_000 * expiration).toISOString();
+  const fields = {
+    value,
+    ...(base64 && { encoding: 'base64', contentType: 'application/octet-stream' }),
+    ...(ttl === null ? { expiresAt } : { ttl }),
+  };
+  if (metadata === null) return { fields };
+  return { fields, warning: 'The field "metadata" is not imported, because keys have no metadata in Meridian.' };
+}
