@@ -382,10 +382,10 @@ describe('the console of the demo', () => {
   it('draws the ring of each region for the chosen namespace', async () => {
     await demo.client('us-east').putNamespace('european', { placement: { 'eu-central': 1 } });
     const page = await open(demo.urls['us-east']);
-    await button(page, 'us-east-1 100%').waitFor();
+    await page.getByText('us-east-1 holds all keys').waitFor();
     await page.getByLabel('Show the rings of').selectOption('european');
     await page.getByRole('figure', { name: 'Ring of us-east' }).getByText('0 replicas').waitFor();
-    await button(page, 'eu-central-1 100%').waitFor();
+    await page.getByText('eu-central-1 holds all keys').waitFor();
   });
 
   it('shows what moves among 33 stores, on a phone', async () => {

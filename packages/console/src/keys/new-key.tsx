@@ -18,12 +18,14 @@ export function NewKeyForm({ client, name = '', onCreated }: NewKeyProps): VNode
   const [key, setKey] = useState(name);
   const [text, setText] = useState('');
   const [ttl, setTtl] = useState('');
-  const [isJson, setIsJson] = useState(true);
+  const [type, setType] = useState('JSON or text');
   const [failure, setFailure] = useState('');
   const create = async (): Promise<void> => {
+    // What begins like JSON is probably meant as JSON, so its mistakes are reported.
+    const isJson = type === 'JSON or text' && (/^\s*[[{"]/.test(text) || findJsonProblem(text) === undefined);
     const problem = isJson ? findJsonProblem(text) : undefined;
     if (problem !== undefined) {
-      setFailure(`${problem}. Put text in double quotes, or choose the type Text.`);
+      setFailure(`${problem}. To store it as it is, choose the type Text.`);
       return;
     }
     const options = ttl === '' ? {} : { ttlSeconds: Number(ttl) };
@@ -55,11 +57,8 @@ export function NewKeyForm({ client, name = '', onCreated }: NewKeyProps): VNode
       </label>
       <label>
         Type
-        <select
-          value={isJson ? 'JSON' : 'Text'}
-          onChange={({ currentTarget }) => setIsJson(currentTarget.value === 'JSON')}
-        >
-          <option>JSON</option>
+        <select value={type} onChange={({ currentTarget }) => setType(currentTarget.value)}>
+          <option>JSON or text</option>
           <option>Text</option>
         </select>
       </label>

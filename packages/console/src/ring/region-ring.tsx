@@ -38,6 +38,15 @@ export function RegionRing({ region, ...ringProps }: RingProps & { readonly regi
   }));
   const heldMax = Math.max(1, ...stores.map(({ held }) => held.length));
   const chosen = stores.find(({ name }) => name === chosenName);
+  const [only] = stores;
+  // A circle of one color would say nothing.
+  if (only && stores.length === 1 && only.arriving.length + only.leaving.length === 0)
+    return (
+      <figure class="ring" aria-label={`Ring of ${region.name}`}>
+        <figcaption>{region.name}</figcaption>
+        <p class="hint">{only.held.length === 0 ? '0 replicas' : `${only.name} holds all keys`}</p>
+      </figure>
+    );
   return (
     <figure class={stores.length > STORES_IN_COLUMN ? 'ring crowded' : 'ring'} aria-label={`Ring of ${region.name}`}>
       <figcaption>{region.name}</figcaption>
