@@ -1,3 +1,4 @@
+import { X509Certificate } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -16,6 +17,8 @@ it('the nodes of a secure demo trust each other, as servers and as clients', asy
   const files = await makeCertificates(directory, ['one', 'two']);
   expect(readdirSync(directory)).toEqual(['ca.pem', 'one.key', 'one.pem', 'two.key', 'two.pem']);
   expect(statSync(files.keyPathOf('one')).mode & 0o777).toBe(0o600);
+  for (const file of [files.ca, files.certificatePathOf('one')])
+    expect(Date.parse(new X509Certificate(readFileSync(file)).validTo) - Date.now()).toBeGreaterThan(90 * 86_400_000);
   const optionsOf = (node: string) => ({
     ca: readFileSync(files.ca),
     cert: readFileSync(files.certificatePathOf(node)),

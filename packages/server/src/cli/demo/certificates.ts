@@ -2,8 +2,8 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createCertificateAuthority, newNodeCertificate } from '../setup/authority.ts';
 
-/** The certificates are regenerated at each start. */
-const VALID_DAYS = 7;
+/** Each start issues new certificates. They must still outlast the weeks in which `status` and `doctor` warn of an expiry. */
+const VALID_DAYS = 365;
 
 export interface DemoCertificateFiles {
   /** The certificate of the CA that signed all other certificates. */
