@@ -20,6 +20,7 @@ export interface CommandOptions {
   readonly isInteractive?: boolean;
   readonly serve?: Dependencies['serve'];
   readonly openBackup?: Dependencies['openBackup'];
+  readonly openLog?: NonNullable<Dependencies['openLog']>;
   readonly signals?: EventEmitter;
   /** Replaces the output that `runCommand` collects. */
   readonly stdout?: Output;
@@ -54,6 +55,7 @@ export async function runCommand(args: readonly string[], options: CommandOption
     selfCommand: [],
     signals: options.signals ?? new EventEmitter(),
     openBackup: options.openBackup ?? openBackup,
+    ...(options.openLog && { openLog: options.openLog }),
     lockFile,
   });
   await new Promise((resolve) => setImmediate(resolve));

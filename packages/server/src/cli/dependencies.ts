@@ -45,10 +45,12 @@ export interface Dependencies {
    * @throws BackupTargetError
    */
   readonly openBackup: (address: BackupAddress, identities: readonly string[]) => Promise<Backup>;
+  /** Opens a JSON log on standard output, for a node that has failed to start. */
+  readonly openLog?: (node: string | undefined) => Promise<EventLog>;
   readonly stdout: Output;
   readonly stderr: Output;
   readonly stdin: Readable & { readonly isTTY?: boolean };
-  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly env: Record<string, string | undefined>;
   /** The working directory: relative paths are resolved against it, and meridian.yaml is read from it. */
   readonly workingDirectory: string;
   readonly version: string;

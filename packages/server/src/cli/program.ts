@@ -65,6 +65,14 @@ export function program(dependencies: Dependencies, isJson = false): Command {
       styleOptionText: (text) => styleFor(dependencies.stdout, dependencies.env)('cyan', text),
     });
   root.hook('preAction', async (_root, command) => {
+    const { dotenv } = command.opts<{ dotenv?: string }>();
+    // In place, so that the drivers of databases and backups see the variables too.
+    if (dotenv !== undefined)
+      (await import('../config/dotenv-file.ts')).loadDotenvFile(
+        dotenv,
+        dependencies.workingDirectory,
+        dependencies.env,
+      );
     if (command.options.some(({ long }) => long === '--endpoint') && hasClusterFile(dependencies))
       await (await import('./connection/choose-node.ts')).chooseNode(command, dependencies);
   });

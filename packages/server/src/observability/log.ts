@@ -6,8 +6,8 @@ import { LogOutput } from './log-output.ts';
 export interface LogOptions {
   readonly level: string;
   readonly format: 'json' | 'pretty';
-  readonly node: string;
-  readonly region: string;
+  readonly node: string | undefined;
+  readonly region?: string;
 }
 
 const STDOUT = 1;

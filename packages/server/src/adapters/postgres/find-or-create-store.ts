@@ -1,6 +1,7 @@
 // The first step of opening a PostgreSQL store at startup: migrates the schema, and reads or creates the store's state.
 
 import { type StoreId, type StoreName, storeIdFor } from '@meridian/core/base/ids';
+import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
 import { StoreOpenError } from '../../ports/store.ts';
 import type { SharedState } from '../shared-store/shared-database.ts';
@@ -18,6 +19,7 @@ import type { Statements } from './statements.ts';
 const ID_LENGTH = 16;
 
 export interface OpeningOptions {
+  readonly log?: Pick<Log, 'warn'>;
   readonly connections: Connections;
   readonly storeName: StoreName;
   readonly random: Random;
@@ -42,6 +44,7 @@ export async function findOrCreateStore(
   const { connections, storeName, random } = options;
   // The same id for all attempts: if the response to the creation was lost, the id shows that this node created the store.
   const id = storeIdFor(storeName, random.id(ID_LENGTH));
+  let hasWarned = false;
   try {
     return await retries.run(async () => {
       try {
@@ -50,6 +53,12 @@ export async function findOrCreateStore(
       } catch (error) {
         if (error instanceof StoreOpenError) throw error;
         const failure = toPostgresFailure(error);
+        if (!hasWarned && !isPermanent(failure))
+          options.log?.warn(
+            { event: 'store.waiting_for_database', reason: failure.message },
+            'the database is not available; retrying before the node gives up its start',
+          );
+        hasWarned = true;
         // A statement that the server has rejected (`refused`) is normally not retried. At startup it is, unless
         // waiting cannot help, as with a wrong password.
         throw failure.kind === 'refused' && !isPermanent(failure) ? retriable(failure) : failure;

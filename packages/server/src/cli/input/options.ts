@@ -29,6 +29,11 @@ export function addSettings(command: Command, settings: readonly SettingName[]):
   return command;
 }
 
+/** Not `--env-file`, which Node takes for itself even after the script's name. `program` loads the file. */
+export function dotenvOption(): Option {
+  return new Option('--dotenv <FILE>', 'read environment variables from this file, such as .env');
+}
+
 /** The headings in `--help` of the options that many commands share. */
 export const REQUEST_OPTIONS_HEADING = 'Request options:';
 export const CONNECTION_OPTIONS_HEADING = 'Connection options:';
@@ -38,6 +43,7 @@ const CONNECTION = ['endpoint', 'tokenFile', 'caFile', 'certificateFile', 'certi
 
 function addSharedSettings(command: Command, ofRequest: readonly SettingName[] = []): Command {
   for (const setting of CONNECTION) command.addOption(settingOption(setting).helpGroup(CONNECTION_OPTIONS_HEADING));
+  command.addOption(dotenvOption().helpGroup(CONNECTION_OPTIONS_HEADING));
   for (const setting of ofRequest) command.addOption(settingOption(setting).helpGroup(REQUEST_OPTIONS_HEADING));
   return command;
 }

@@ -3,7 +3,7 @@
 import type { Command } from 'commander';
 import { settingsOfScope } from '../../config/settings.ts';
 import type { Dependencies } from '../dependencies.ts';
-import { addSettings, formatExamples } from '../input/options.ts';
+import { addSettings, dotenvOption, formatExamples } from '../input/options.ts';
 
 export function addServeCommand(root: Command, dependencies: Dependencies): void {
   const serve = root
@@ -11,6 +11,7 @@ export function addServeCommand(root: Command, dependencies: Dependencies): void
     .summary('run one node')
     .description('Runs one node of the cluster that a cluster file describes, until SIGTERM or Ctrl-C.');
   addSettings(serve, settingsOfScope('node'))
+    .addOption(dotenvOption())
     .addHelpText(
       'after',
       formatExamples(

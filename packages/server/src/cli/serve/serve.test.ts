@@ -1,5 +1,5 @@
 import { EventEmitter } from 'node:events';
-import { appendFileSync, chmodSync } from 'node:fs';
+import { appendFileSync, chmodSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { hashOfToken } from '../../config/token-file.ts';
@@ -88,6 +88,24 @@ describe('meridian serve', () => {
       code,
       err: expect.stringContaining(why),
     });
+  });
+
+  it('logs an event for a fatal error', async () => {
+    const logged: object[] = [];
+    const record = (fields: object) => void logged.push(fields);
+    const openLog = async () => ({ info: record, warn: record, error: record });
+    await runCommand(['serve', '--node', 'us-east-3'], { folder: directory, openLog });
+    expect(logged).toEqual([{ event: 'node.start_aborted', reason: expect.stringContaining("no node 'us-east-3'") }]);
+  });
+
+  it('reads .env only when asked, and otherwise mentions it', async () => {
+    writeFileSync(join(directory, '.env'), '\ufeffMERIDIAN_NODE = us-east-3 \r\n');
+    const ignored = await runCommand(['serve'], { folder: directory });
+    expect(ignored.err).toMatch(/ignored without --dotenv.*name the node to run/s);
+    const read = await runCommand(['serve', '--dotenv', '.env'], { folder: directory });
+    expect(read.err).toMatch(/^[^\n]*has no node 'us-east-3'/);
+    const { events } = await served((signals) => signals.emit('SIGINT'));
+    expect(events).toContainEqual(expect.stringContaining('start with --dotenv .env'));
   });
 
   it.each([

@@ -3,6 +3,7 @@ import { resolve } from 'node:path';
 import { didYouMeanSuffix } from '@meridian/core/base/nearest';
 import { orUndefined } from '@meridian/core/base/or-undefined';
 import { type ClusterFile, findNode, readClusterFile } from '../../config/cluster-file.ts';
+import { ignoredDotenvVariables } from '../../config/dotenv-file.ts';
 import { readSecret } from '../../config/secret-file.ts';
 import { SettingError } from '../../config/setting-error.ts';
 import { NODE_SETTINGS } from '../../config/settings.ts';
@@ -10,23 +11,39 @@ import { loadTokenFiles } from '../../config/tokens-of-files.ts';
 import { settingsFor } from '../connection/client.ts';
 import type { Dependencies, RunningNode, ServeOptions } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
+import { errorLine } from '../failure-text.ts';
 import { StopRequest } from './stop-request.ts';
 
+/** The flags that are needed before the settings have been read. */
+interface ServeFlags {
+  readonly dotenv?: string;
+  readonly node?: string;
+  readonly logFormat?: string;
+}
+
 /** Implements `meridian serve`: runs one node until a stop signal arrives or the parent process exits. */
-export async function serve(flags: object, dependencies: Dependencies): Promise<void> {
+export async function serve(flags: ServeFlags, dependencies: Dependencies): Promise<void> {
   const startedMs = performance.now();
-  const { options, warnings } = serveOptions(flags, dependencies);
+  const ignored =
+    flags.dotenv === undefined ? ignoredDotenvVariables(dependencies.workingDirectory, dependencies.env) : [];
+  const fail = (error: unknown): Promise<never> => failStart(error, ignored, flags, dependencies);
+  const { options, warnings } = await (async () => serveOptions(flags, dependencies))().catch(fail);
   const clusterText = readClusterText(options.clusterFile);
   let reload = (): void => {};
   // In a terminal, SIGHUP means that the terminal has closed, and stops the node. Elsewhere it comes from a hook for
   // certificate renewal or log rotation, and triggers a reload.
   const stopRequest = new StopRequest(dependencies.signals, dependencies.stdout.isTTY ? undefined : () => reload());
-  const node = await startNode(options, dependencies);
+  const node = await startNode(options, dependencies).catch(fail);
   reload = () => reloadFiles(node, options.clusterFile, clusterText);
   // A stopping node normally keeps serving for a while, so that load balancers can drain it. Skip that delay if the
   // stop signal arrived during startup, because no load balancer uses the node yet.
   if (stopRequest.isRequested) stopRequest.skipDelay();
   for (const warning of warnings) node.log.warn({ event: 'config.secret_file_readable' }, warning);
+  if (ignored.length > 0)
+    node.log.warn(
+      { event: 'config.dotenv_ignored', variables: ignored },
+      'the file .env in the working directory is ignored; to use its variables, start with --dotenv .env',
+    );
   const place = findNode(options.clusterFile, options.nodeName);
   node.log.info(
     {
@@ -45,6 +62,25 @@ export async function serve(flags: object, dependencies: Dependencies): Promise<
   stopRequest.skipDelay();
   await node.stop();
   if (dependencies.signals.connected) dependencies.signals.disconnect?.();
+}
+
+/** Gives log collectors an event for the error, which the command then prints for people. */
+async function failStart(
+  error: unknown,
+  ignoredVariables: readonly string[],
+  flags: ServeFlags,
+  { env, openLog, stderr, stdout }: Dependencies,
+): Promise<never> {
+  if (!stdout.isTTY && (flags.logFormat ?? env.MERIDIAN_LOG_FORMAT) !== 'pretty') {
+    const log = await openLog?.(flags.node ?? env.MERIDIAN_NODE);
+    log?.error(
+      { event: 'node.start_aborted', reason: errorLine(error) },
+      'the node failed to start; fix the cause in the reason field, and start it again',
+    );
+  }
+  if (ignoredVariables.length > 0)
+    stderr.write('meridian: .env has MERIDIAN_ variables, which are ignored without --dotenv .env\n');
+  throw error;
 }
 
 function reloadFiles(node: RunningNode, file: ClusterFile, textAtStart: string | undefined): void {
