@@ -39,5 +39,5 @@ it("gives in the README the client's measured rates", () => {
         .find((row) => row.startsWith(`| \`${call}\`, 32 in flight |`))
         ?.match(/\d+,\d+/g) ?? [],
   );
-  expect(sentences.match(/\d+,\d+/g)).toEqual([0, 2, 3].flatMap((column) => [get?.[column], put?.[column]]));
+  expect(sentences.match(/\d+,\d+/g)).toEqual([0, 1, 2].flatMap((column) => [get?.[column], put?.[column]]));
 });
