@@ -54,7 +54,7 @@ it('backs up into a directory that did not exist', async () => {
 
 it('does what the manual says', async () => {
   const before = await show('MainPID');
-  expect(await run(new Section('operations/running-a-cluster.md', 'systemd').commands().join('\n'))).toContain('us-1');
+  expect(await run(new Section('operations/production.md', 'systemd').commands().join('\n'))).toContain('us-1');
   await untilServing();
   expect(await show('MainPID')).not.toBe(before);
 });
