@@ -79,7 +79,7 @@ describe('docs/operations', () => {
     const given = new URLSearchParams(rows);
     expect(parseRedisUrl(`redis://h?${given}`)).toEqual(parseRedisUrl('redis://h'));
     expect(() => parseRedisUrl('redis://h?no_such=1')).toThrow(`expected one of ${[...given.keys()].join(', ')}`);
-    const urls = [page, read('docs/operations/choosing-an-engine.md')].flatMap((text) =>
+    const urls = [page, read('docs/operations/scaling-a-region.md')].flatMap((text) =>
       wordsAfter(text, /"(redis:\/\/[^"]+)"/g),
     );
     expect(urls.map((url) => parseRedisUrl(url).servers.length)).toEqual([1, 1, 1]);

@@ -9,6 +9,8 @@ const LINKS: readonly [origin: string, page: string, heading: RegExp][] = [
   ['the files of Compose', 'docs/operations/docker.md', /^# Docker/m],
   ['the manifests for Kubernetes', 'docs/operations/kubernetes.md', /^#+ .*changing the cluster file/im],
   ["the README of the client's package", 'docs/guide/client.md', /^# .*TypeScript/m],
+  ['the advice of `meridian doctor` on databases', 'docs/operations/scaling-a-region.md', /^#+ Citus$/m],
+  ['the errors of deploy/patroni', 'docs/operations/scaling-a-region.md', /^#+ etcd API$/m],
 ];
 
 it.each(LINKS)('the link in %s still leads to %s', (_origin, page, heading) => {
