@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 
 const readme = readFileSync(new URL('../../README.md', import.meta.url), 'utf8');
@@ -11,4 +11,11 @@ const FIRST_SCREEN = ['make run', 'make test', 'npm start', 'npm test', 'Postgre
 
 it.each(FIRST_SCREEN)('the first screen of the README shows %s', (text) => {
   expect(readme.split('\n', 20).join('\n')).toContain(text);
+});
+
+it('the README of the tests has a row for each of their directories', () => {
+  const tests = new URL('../', import.meta.url);
+  const rows = readFileSync(new URL('README.md', tests), 'utf8').match(/(?<=^\| \[)[\w-]+/gm);
+  const directories = readdirSync(tests, { withFileTypes: true }).filter((entry) => entry.isDirectory());
+  expect(new Set(rows)).toEqual(new Set(directories.map(({ name }) => name)));
 });
