@@ -87,6 +87,14 @@ describe('a node that is added to a running demo', () => {
     expect([isInFile(name), existsSync(join(demo.settings.dataDir, 'demo.fixed-ports'))]).toEqual([true, true]);
   });
 
+  it('keeps the node that was added before it', async () => {
+    const { demo, changeLayout } = runningDemo();
+    await addNodeToDemo(demo, undefined);
+    expect(await addNodeToDemo(demo, undefined)).toMatchObject({ node: 'us-east-3' });
+    const stores = changeLayout.mock.lastCall?.[0]?.regions[0]?.stores;
+    expect(stores?.map(({ name }) => name)).toEqual(['us-east-1', 'us-east-2', 'us-east-3']);
+  });
+
   it.each([
     ['us-est', 1, "did you mean 'us-east'"],
     ['mars', 1, "no region 'mars'; it has us-east"],

@@ -197,3 +197,15 @@ describe('the directory and engine of a start', () => {
     expect(chooseDataDir(wanted, { dataDir }, { workingDirectory, env: {} })).toMatchObject({ dataDir, engine });
   });
 });
+
+it.each([
+  [['--reset'], false],
+  [[], true],
+])("meridian demo %j keeps the last demo's data: %s", async (flags, isKept) => {
+  start();
+  write('us-east-1/CURRENT');
+  // `fetch` blocks this port, which ends the demo before it starts a node.
+  const args = ['--regions', 'us-east', '--data-dir', dataDir, '--base-port', '6000', ...flags];
+  expect((await runCommand(['demo', ...args], { folder: dataDir })).err).toContain('port 6000');
+  expect(entries().includes('us-east-1/CURRENT')).toBe(isKept);
+});

@@ -1,11 +1,14 @@
+import type { StoreName } from '@meridian/core/base/ids';
 import { MERGE } from '@meridian/core/protocol/calls';
 import { KIND } from '@meridian/core/protocol/message-fields';
-import { RESPONSE } from '@meridian/core/protocol/messages';
+import { REQUEST, RESPONSE } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
+import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { describe, expect, it, vi } from 'vitest';
 import { GONE, portableRecord as record } from '../admin/portable-record.testing.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import { stub } from '../store/context.testing.ts';
+import { MissedDeletes } from '../store/losses/missed-deletes.ts';
 import { compareInBootstrap } from './compare-stores.ts';
 
 /** Gives one store writes of a lost store, which no other store has. */
@@ -107,6 +110,21 @@ describe('a comparison of stores', () => {
       expect(
         await cluster.node('ap-1').service.storeComparison.compareRegions('us', 'near', optionsOf()),
       ).toMatchObject({ partitionsCompared: 1024 });
+    }));
+
+  it('does not take a store that is still bootstrapping as proof that no delete was missed', () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      const missedDeletes = new MissedDeletes(cluster.member('us-1').process!.store);
+      cluster.wipe('eu-1');
+      cluster.passes = (from, _to, message) => from !== 'eu-1' || message[KIND] !== REQUEST;
+      await cluster.start('eu-1');
+      await missedDeletes.addWitnesses(['eu-1' as StoreName], EMPTY_VECTOR);
+      await cluster.time.sleep(20_000);
+      expect((await cluster.node('eu-1').service.status.health()).store.isFilled).toBe(false);
+      expect(missedDeletes.witnesses()).toEqual(['eu-1']);
+      cluster.passes = () => true;
+      await cluster.time.sleep(60_000);
+      expect(missedDeletes.witnesses()).toEqual([]);
     }));
 
   it('exchanges the keys of a few chunks only', { tags: 'ci' }, () =>
