@@ -168,7 +168,8 @@ describe('behind all proxies at once', () => {
 describe.each([HAPROXY_DEFAULTS, HAPROXY_OF_MANUAL])('$name', (configuration) => {
   it('leaves a node that stops, and no request fails', async () => {
     await using proxy = await nodes.behind(configuration);
-    const [client, node] = [clientAt(proxy.url), nodes.cluster.process('eu-1')];
+    // A batch would take all writes to one node.
+    const [client, node] = [clientAt(proxy.url, { autoBatch: false }), nodes.cluster.process('eu-1')];
     const regionsThatServe = async () => {
       const writes = await Promise.all(Array.from({ length: 9 }, () => client.put(freshName(), 1)));
       return new Set(writes.map(({ head }) => head.region));

@@ -86,6 +86,8 @@ describe('the packages, installed outside of the checkout', () => {
         'undefined',
         'gold',
         'undefined',
+        expect.stringMatching(/^meridian=\S+; Path=\/; HttpOnly/),
+        "{ name: 'Ada' }",
         'true',
         'true',
         'false',

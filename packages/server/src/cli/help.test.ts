@@ -53,7 +53,7 @@ describe('--help', () => {
       const line = command.join(' ');
       checked.push(line);
       expect(Object.keys(sections)[0], line).toBe('Options');
-      expect(names.filter((name) => name.startsWith('--')).slice(-6), line).toEqual(sections['Connection options']);
+      expect(names.filter((name) => name.startsWith('--')).slice(-7), line).toEqual(sections['Connection options']);
       if (names.includes('--json')) expect(sections.Options?.slice(-2), line).toEqual(['--json', '--help']);
     }
     expect(checked).toEqual(expect.arrayContaining(['get', 'status', 'namespace create', 'backup restore']));

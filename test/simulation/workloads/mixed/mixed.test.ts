@@ -1,6 +1,6 @@
 // @module-tag ci
 
-import { guardedService } from '@meridian/server/node/access/guarded-service';
+import { PERMISSIONS } from '@meridian/server/node/access/guarded-service';
 import { COMMAND_GROUPS } from '@meridian/server/redis/commands/table';
 import { describe, expect, it } from 'vitest';
 import { replayCommand } from '../../kinds.ts';
@@ -43,9 +43,8 @@ const COMMANDS_LEFT_OUT: Readonly<Record<string, string>> = {
 
 /** Every call that has an access rule, which no call compiles without. */
 function callsOfService(): readonly (readonly [part: string, call: string])[] {
-  const client = { name: '', roles: [], isAuthenticated: false, permissions: {} as never };
-  return Object.entries(guardedService({} as never, client, 'log', {} as never)).flatMap(([part, calls]) =>
-    typeof calls === 'object' ? Object.keys(calls).map((call) => [part, `${part}.${call}`] as const) : [],
+  return Object.entries(PERMISSIONS).flatMap(([part, calls]) =>
+    Object.keys(calls).map((call) => [part, `${part}.${call}`] as const),
   );
 }
 

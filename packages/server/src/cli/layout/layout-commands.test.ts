@@ -114,6 +114,7 @@ ap      – → 1   – → 50 KiB       – → 4%
 
 After the layout change, 512 partitions of default will have 1 replica instead of 2.
 default: losing the store us-1 or us-3 loses data.
+the cluster's metadata: losing the store us-1 or us-3 makes it unavailable; losing the region us loses data.
 Every current replica sends its data to the new replicas: 2,000 keys, 200 KiB in all. The change takes about 1 min 50 s, and longer under load.
 Meanwhile all current replicas stay in use. If a store fails, the change waits, but requests do not.
 `);
