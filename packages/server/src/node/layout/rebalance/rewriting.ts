@@ -1,7 +1,7 @@
 import type { NamespaceId, RecordKey } from '@meridian/core/base/ids';
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
 import { partitionOf } from '@meridian/core/cluster/placement/partition';
-import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { Deadline } from '../../runtime/deadline.ts';
 import type { NodeContext } from '../../store/context.ts';
 import { scanNamespacePages } from '../../store/rows/pages.ts';
@@ -30,12 +30,11 @@ export async function rewriteMovedRegisters(context: Dependencies, registers: St
         const moved = rows
           .filter(({ key, record }) => isRegisterBytes(record) && isMoved(context, id, key))
           .filter(({ key }) => isFirstReplica(context, key) === isFirst);
-        // `ensureAcceptedByQuorum` makes sure that a majority of the current replicas has the value, by proposing it if
-        // necessary.
         await Promise.all(
-          moved.map(({ key }) =>
-            registers.ensureAcceptedByQuorum(key, 'layout', new Deadline(context.clock, REWRITE_TIMEOUT_MS)),
-          ),
+          moved.map(({ key, record }) => {
+            const { promised } = decodeRegister(record);
+            return registers.ensureAcceptedByQuorum(key, promised, 'layout', new Deadline(clock, REWRITE_TIMEOUT_MS));
+          }),
         );
       }
 }

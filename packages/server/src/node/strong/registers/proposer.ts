@@ -320,12 +320,17 @@ export class Proposer {
   /**
    * Makes sure that a majority of the current replicas has the register's value or a later one, by proposing it again if necessary.
    * Knowing that the value is chosen is not enough, because it may have been chosen by the replicas of an earlier layout.
+   *
+   * The value's ballot must also catch up with `promised`, a promise of an old replica. Some store may have accepted an abandoned
+   * proposal under that ballot, which would otherwise replace the new replicas' later writes. One round less is enough, because
+   * each accept promises the next round, and a write begins several rounds higher.
    * @throws QUORUM_UNAVAILABLE
    */
-  async ensureAcceptedByQuorum(key: RecordKey, requestId: string, deadline: Deadline): Promise<void> {
+  async ensureAcceptedByQuorum(key: RecordKey, promised: Ballot, requestId: string, deadline: Deadline): Promise<void> {
     await this.#queues.run(key, deadline, async () => {
       const { done } = await this.#read({ key, requestId, deadline });
-      if (done.isAcceptedByQuorum) return;
+      const round = (done.result.kind === 'read' && done.result.ballot?.round) || 0;
+      if (done.isAcceptedByQuorum && round + 1 >= promised.round) return;
       await this.#proposeAgain({ key, requestId, deadline });
     });
   }
