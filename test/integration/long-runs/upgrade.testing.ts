@@ -11,6 +11,8 @@ const FIRST_UNKNOWN_MIGRATION: Readonly<Record<string, string>> = {
   '0.6.0': '0007_protocol_15',
   '0.7.0': '0008_protocol_16',
   '0.8.0': '0009_protocol_17',
+  '0.9.0': '0010_protocol_18',
+  '0.10.0': '0010_protocol_18',
 };
 
 /** Upgrades clusters of these releases under load, and tries a rollback before and after `meridian upgrade finish`. */
@@ -45,7 +47,7 @@ function itTriesLateRollback(release: Release): void {
   afterAll(() => server?.remove());
 
   const stores = [
-    ['an embedded store', 'written by another version (format 10)', () => 'us-1'],
+    ['an embedded store', 'written by another version (format 11)', () => 'us-1'],
     [
       'a store on PostgreSQL',
       `made by a newer version (${FIRST_UNKNOWN_MIGRATION[release]})`,

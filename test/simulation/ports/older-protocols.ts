@@ -8,6 +8,7 @@ export const KINDS_BY_VERSION: Readonly<Record<number, { readonly messages: numb
   15: { messages: 19, calls: 28 },
   16: { messages: 19, calls: 28 },
   17: { messages: 20, calls: 30 },
+  18: { messages: 20, calls: 30 },
 };
 
 const UNKNOWN_KIND = 1_000;
