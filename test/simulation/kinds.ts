@@ -22,6 +22,7 @@ export const OTHER_KINDS: Readonly<Record<string, string>> = {
   operators: 'test/simulation/backups/operators.ts',
   recoveries: 'test/simulation/backups/recoveries.ts',
   'cluster-changes': 'test/simulation/changes/run.ts',
+  metadata: 'test/simulation/metadata/run.ts',
   engine: 'test/engine/run.ts',
   'counter-model': 'packages/core/src/record/legacy/counter-model.testing.ts',
 };

@@ -53,7 +53,7 @@ it('stays at the login for a text that cannot be a token', async () => {
   expect(onToken.mock.results.filter(({ type }) => type === 'throw')).toEqual([]);
 });
 
-it('creates a key with exactly the JSON that was typed, or not at all', async () => {
+it('creates a key with exactly the JSON or text that was typed, or not at all', async () => {
   const bodies: string[] = [];
   const fetch = async (_url: unknown, sent?: RequestInit) => {
     bodies.push(sent?.body as string);
@@ -63,7 +63,10 @@ it('creates a key with exactly the JSON that was typed, or not at all', async ()
   const submit = formOf(() => NewKeyForm({ client, onCreated: () => undefined }));
   const key = 'a","ttl":5,"b":"\n';
   for (const textarea of ODD) await submit({ input: key, textarea });
-  const values = ['1e999', '1e308', '-1', '60', '{"n":1e999}'];
+  const json = ['1e999', '1e308', '-1', '60', '{"n":1e999}'];
+  const asText = (text: string) =>
+    `"${Buffer.from(text).toString('base64')}","encoding":"base64","contentType":"text/plain; charset=utf-8"`;
+  const values = ODD.flatMap((text) => (json.includes(text) ? text : /^\s*["{[]/.test(text) ? [] : asText(text)));
   expect(bodies).toEqual(values.map((value) => `{"key":${JSON.stringify(key)},"value":${value}}`));
 });
 

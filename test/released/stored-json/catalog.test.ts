@@ -47,7 +47,12 @@ it('a namespace with a restorable predecessor is read and written', () => {
 
 it('a layout in the middle of a change is read and written', () => {
   const store = { name: 'eu-1', region: 'eu', capacity: 2, correction: 1.5, joined: 3, zone: 'a' };
-  const region = { name: 'eu', stores: [store], formerStores: [{ ...store, name: 'eu-0', joined: 1, left: 3 }] };
+  const region = {
+    name: 'eu',
+    stores: [store],
+    formerStores: [{ ...store, name: 'eu-0', joined: 1, left: 3 }],
+    nonVoters: ['eu-1'],
+  };
   const nodes = [{ name: 'eu-1', region: 'eu', store: 'eu-1', http: 'eu-1:7000', peer: 'eu-1:7001' }];
   const layout = complete<LayoutDefinition>({
     version: 7,

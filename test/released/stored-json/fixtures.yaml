@@ -76,12 +76,12 @@ fixtures:
     json: >-
       {"version":7,"phase":"stable","lossesAcceptedBelow":900,"clusterId":"c1",
       "regions":[{"name":"eu","stores":[{"name":"eu-1","region":"eu","capacity":2,"correction":1.5,"joined":3,"zone":"a"}],
-      "formerStores":[{"name":"eu-0","region":"eu","capacity":2,"correction":1.5,"joined":1,"zone":"a","left":3}]}],
+      "formerStores":[{"name":"eu-0","region":"eu","capacity":2,"correction":1.5,"joined":1,"zone":"a","left":3}],"nonVoters":["eu-1"]}],
       "retired":[{"store":"us-1","since":5,"ids":["us-1.a"],"retiredAtMs":1000,"returnedAs":"us-1.b"}],
       "running":{"epoch":4,"phase":"copying","since":3,"isPaused":true,"isCancelled":true,"reason":"full",
       "planned":{"keys":10,"bytes":200},"placements":{"before":{"shop.1":"all"},"after":{"shop.1":{"eu":1}}},"before":[],
       "after":[{"name":"eu","stores":[{"name":"eu-1","region":"eu","capacity":2,"correction":1.5,"joined":3,"zone":"a"}],
-      "formerStores":[{"name":"eu-0","region":"eu","capacity":2,"correction":1.5,"joined":1,"zone":"a","left":3}],
+      "formerStores":[{"name":"eu-0","region":"eu","capacity":2,"correction":1.5,"joined":1,"zone":"a","left":3}],"nonVoters":["eu-1"],
       "latitude":50,"longitude":8,"nodes":[{"name":"eu-1","region":"eu","store":"eu-1","http":"eu-1:7000","peer":"eu-1:7001"}]}]}}
   layout-phases:
     json: '["stable","announced","copying","both","rewriting","switched","cleaning"]'

@@ -1,6 +1,7 @@
 import type { Layout, LayoutNode, Placement } from '@meridian/core/cluster/placement/layout';
 import type { LayoutPhase } from '@meridian/core/cluster/placement/layout-phases';
 import { withStoreHistory } from '@meridian/core/cluster/placement/plan/continued-layout';
+import type { Voting } from '@meridian/core/cluster/placement/voters';
 import { layoutOf, optionsOf, type Regions, TestCluster } from '@meridian/server/node/cluster.testing';
 import type { MeridianNode } from '@meridian/server/node/node';
 import type { LayoutAction } from '@meridian/server/node/service/layout';
@@ -10,6 +11,7 @@ import type { Member } from '../cluster/member.ts';
 import { until } from '../cluster/waits.ts';
 import { BAD_REPLICA_HARMS_NONE } from '../ending/false-alarms.ts';
 import { withPrivateFields } from '../ending/private-fields.ts';
+import type { Outcome } from '../kinds.ts';
 import { SeededRandom } from '../ports/seeded-random.ts';
 import { CALM } from '../ports/simulated-network.ts';
 import type { SimulatedDisk } from '../ports/simulated-store.ts';
@@ -37,6 +39,8 @@ export interface Edit {
   readonly disk?: SimulatedDisk | undefined;
   /** The file to install, instead of one that continues the revisions. */
   readonly file?: Layout | undefined;
+  /** Only for an online change. */
+  readonly voting?: Voting | undefined;
 }
 
 /** Follows the procedures of the manual on a cluster, while an application uses it. */
@@ -83,6 +87,17 @@ export class Operator {
     await played;
   }
 
+  /** Like `play`, but returns a failure with its story. */
+  failureOf(placement: Placement, history: () => Promise<void>): Promise<Outcome['failure']> {
+    return this.play(placement, history).then(
+      () => undefined,
+      (error: unknown) => ({
+        message: String(error instanceof InvariantBroken ? error.message : (error as Error).stack),
+        story: [...this.story, ...this.cluster.simulated.log].sort((a, b) => parseInt(a, 10) - parseInt(b, 10)),
+      }),
+    );
+  }
+
   tell(line: string): void {
     this.story.push(`${Math.round(this.cluster.time.nowMs)} ${line}`);
   }
@@ -111,6 +126,11 @@ export class Operator {
       await this.until('the bootstraps', areAllServing);
       await this.wait(QUIET_MS);
     } while (!areAllServing());
+  }
+
+  untilBootstrapped(): Promise<void> {
+    const { simulated } = this.cluster;
+    return this.until('the bootstraps', () => simulated.alive.every(({ process }) => process!.node.isBootstrapped));
   }
 
   /** Deletes keys, and leaves time to garbage-collect their tombstones. */
@@ -204,9 +224,7 @@ export class Operator {
 
   /** Each store reports its share of a loss at the end of its bootstrap. */
   async acceptLoss(): Promise<void> {
-    await this.until('the bootstraps', () =>
-      this.cluster.simulated.alive.every(({ process }) => process!.node.isBootstrapped),
-    );
+    await this.untilBootstrapped();
     await this.wait(QUIET_MS);
     this.tell('accept the loss');
     await this.#insist('accept-loss', () => this.node.service.layout.acceptLoss(optionsOf()));
@@ -222,7 +240,7 @@ export class Operator {
     if (edit.add) await simulated.start(simulated.addMember(nodeOf(edit.add), file, edit.disk));
     await this.#insist('layout apply', async () => {
       const { version } = await this.node.service.layout.agreed(optionsOf());
-      await this.node.applyLayout(file.regions, version, optionsOf());
+      await this.node.applyLayout(file.regions, version, { ...optionsOf(), voting: edit.voting });
     });
     await meanwhile?.();
     const isCancelled = this.node.service.layout.status(optionsOf()).isCancelled;
@@ -329,7 +347,9 @@ function nodeOf(name: string): LayoutNode {
   return layoutOf({ [region]: Number(number) }).regions[0]!.nodes.at(-1)!;
 }
 
-function describe({ add, remove, disk, file }: Edit): string {
+function describe({ add, remove, disk, file, voting }: Edit): string {
   const added = add && `add ${add}${disk ? ' with its old disk' : ''}`;
-  return [added, remove && `remove ${remove}`, file && 'with a given file'].filter(Boolean).join(', ');
+  return [added, remove && `remove ${remove}`, file && 'with a given file', voting && `voters: ${voting}`]
+    .filter(Boolean)
+    .join(', ');
 }

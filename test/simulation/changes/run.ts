@@ -1,6 +1,5 @@
 import type { Placement } from '@meridian/core/cluster/placement/layout';
 import type { Regions } from '@meridian/server/node/cluster.testing';
-import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import { endRun } from '../ending/end-run.ts';
 import type { Outcome } from '../kinds.ts';
 import { Operator } from './operator.ts';
@@ -40,14 +39,11 @@ export async function runSeed(seed: number): Promise<Outcome> {
   const operator = new Operator(regions, seed);
   operator.isTroubled = seed % 3 === 0;
   const counts: Record<string, number> = {};
-  const failure = await operator
-    .play(placements[0]!, () => takeSteps(operator, new Steps(operator, placements), counts))
-    .catch((error: unknown) => ({
-      message: String(error instanceof InvariantBroken ? error.message : (error as Error).stack),
-      story: [...operator.story, ...operator.cluster.simulated.log].sort((a, b) => parseInt(a, 10) - parseInt(b, 10)),
-    }));
+  const failure = await operator.failureOf(placements[0]!, () =>
+    takeSteps(operator, new Steps(operator, placements), counts),
+  );
   const { acknowledged, reads } = operator.application;
-  return { failure: failure ?? undefined, counts: { ...counts, acknowledged, reads } };
+  return { failure, counts: { ...counts, acknowledged, reads } };
 }
 
 async function takeSteps(operator: Operator, steps: Steps, counts: Record<string, number>): Promise<void> {

@@ -169,13 +169,14 @@ export class Steps {
   };
 
   /**
-   * Rolls most stores back together, which loses acknowledged writes. A store that has seen later writes is reachable,
+   * Rolls most voters back together, which loses acknowledged writes. A store that has seen later writes is reachable,
    * so the loss must be reported. No key can be judged afterwards.
    */
   async rollBackMajority(): Promise<void> {
     const operator = this.#operator;
     const { cluster, random } = operator;
-    const stores = random.shuffled(this.#stores).slice(0, majoritySize(this.#stores.length));
+    const { voters } = await operator.node.service.layout.agreed(optionsOf());
+    const stores = random.shuffled(voters).slice(0, majoritySize(voters.length));
     const disks = stores.map((store) => cluster.disk(store).copy());
     await this.work(1);
     // Every store takes part in this write, even one that holds none of the keys.

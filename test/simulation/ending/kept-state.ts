@@ -13,6 +13,7 @@ export const KEPT: Readonly<Record<string, string>> = {
   // The layout, the namespaces and the store.
   Catalog: '*',
   ChunkList: '#chunks',
+  ClosedAccess: '#apiTokens #clientsByTokenHash',
   CurrentPlacement: '*',
   IncompleteStores: '#ids',
   LayoutConnections: '#leaving',
@@ -95,6 +96,7 @@ export const KEPT: Readonly<Record<string, string>> = {
   StatusCache: '*',
   StreamBases: '*',
   Tokens: '*',
+  VerifiedHeaders: '*',
   WaitingPages: '*',
 
   // Measurements and budgets.

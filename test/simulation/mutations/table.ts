@@ -36,6 +36,7 @@ import { SLOW_PART_MUTATIONS } from './slow-parts.ts';
 import { SMALL_RECORD_MUTATIONS } from './small-records.ts';
 import { STEP_MUTATIONS } from './steps.ts';
 import { TRANSACTION_MUTATIONS } from './transactions.ts';
+import { VOTER_MUTATIONS } from './voters.ts';
 import { WATCH_MUTATIONS } from './watch.ts';
 
 export const MUTATIONS: Readonly<Record<string, Mutation>> = {
@@ -77,4 +78,5 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...SETTING_MUTATIONS,
   ...SLEEP_MUTATIONS,
   ...LEFTOVER_MUTATIONS,
+  ...VOTER_MUTATIONS,
 };

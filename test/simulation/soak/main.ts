@@ -22,6 +22,7 @@ const KINDS = [
   'operators',
   'recoveries',
   'cluster-changes',
+  'metadata',
   'large-cluster+outages',
   'large-cluster+availability',
   'promotions',

@@ -468,6 +468,8 @@ export interface LayoutInfo {
       readonly peer: string;
     }[];
   }[];
+  /** Changes of namespaces, tokens and the layout need a majority of these stores. Since 0.11.0. */
+  readonly voters?: readonly string[];
   readonly retired: readonly {
     readonly store: string;
     /** For display, and to choose among concurrent values. */
@@ -518,6 +520,13 @@ export interface LayoutPlan {
   readonly measuredAt: string;
   /** The stores that have lost rows, if any. A change that relies on one of them waits for its refill. */
   readonly incompleteStores?: readonly string[];
+  /** The stores that vote on the metadata, before and after the change. Since 0.11.0. */
+  readonly voters?: {
+    readonly before: readonly string[];
+    readonly after: readonly string[];
+    /** The voters with `"voting": "balanced"`. */
+    readonly balanced: readonly string[];
+  };
   /** The data that stores must receive, and the stores that can supply it. */
   readonly moves: readonly {
     readonly from: {

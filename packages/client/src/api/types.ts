@@ -388,6 +388,11 @@ export interface WantedLayout {
     readonly latitude?: number;
     readonly longitude?: number;
   }[];
+  /**
+   * Which stores vote on the metadata. `balanced` leaves each of three or more regions fewer than half of the votes.
+   * Nodes before 0.11.0 ignore it, and return plans without `voters`.
+   */
+  readonly voting?: 'all' | 'balanced';
 }
 
 /** A change to the emulated links between regions, on nodes that run with `--wan-lab`. */

@@ -12,6 +12,7 @@ import { Job } from './runtime/job.ts';
 import { PING_MS } from './runtime/limits.ts';
 import { inBackground, sleep } from './runtime/timing.ts';
 import type { JobStatus } from './service/jobs.ts';
+import type { VotingOption } from './service/layout.ts';
 import type { RequestOptions } from './service/request.ts';
 import type { RequestLimits } from './service/request-limits.ts';
 import type { Service, ServiceAccess } from './service/service.ts';
@@ -206,7 +207,11 @@ export class MeridianNode {
   }
 
   /** For the simulator: changes the layout while the cluster runs, without the checks of `LayoutRequests.change`. */
-  applyLayout(regions: readonly LayoutRegion[], version: number, options: RequestOptions): Promise<LayoutDefinition> {
+  applyLayout(
+    regions: readonly LayoutRegion[],
+    version: number,
+    options: RequestOptions & VotingOption,
+  ): Promise<LayoutDefinition> {
     return this.#components.layout.changes.apply(regions, version, options);
   }
 

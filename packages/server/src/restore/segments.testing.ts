@@ -1,11 +1,16 @@
 import { recordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
-import { buildLayoutDefinition, LAYOUT_DEFINITION_NAME } from '@meridian/core/cluster/definitions/layout-definition';
+import {
+  buildLayoutDefinition,
+  LAYOUT_DEFINITION_NAME,
+  withStableLayout,
+} from '@meridian/core/cluster/definitions/layout-definition';
 import {
   DEFAULT_DEFINITION,
   type Definition,
   definitionKey,
   namespaceIdFor,
 } from '@meridian/core/cluster/definitions/namespace-definition';
+import { type Voting, withVoters } from '@meridian/core/cluster/placement/voters';
 import { type SegmentName, segmentName } from '@meridian/core/protocol/backup-names';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import type { VersionedRecord } from '@meridian/core/record/entries/record';
@@ -56,8 +61,11 @@ export function namespaceRow(name: string, settings: Partial<Definition> = {}): 
   return catalogRow(name, { ...DEFAULT_DEFINITION, ...settings });
 }
 
-export function layoutRow(regions: Regions): BackupRow {
-  return catalogRow(LAYOUT_DEFINITION_NAME, buildLayoutDefinition(layoutOf(regions), undefined));
+export function layoutRow(regions: Regions, voting?: Voting): BackupRow {
+  const layout = layoutOf(regions);
+  const first = buildLayoutDefinition(layout, undefined);
+  const definition = voting ? withStableLayout(first, withVoters([], layout.regions, [], voting)) : first;
+  return catalogRow(LAYOUT_DEFINITION_NAME, definition);
 }
 
 /** An observer that adds its warnings to a list, and shows no progress. */

@@ -12,6 +12,7 @@ import {
 import { type LayoutPhase, phaseAfter, phaseAfterCancel } from '../placement/layout-phases.ts';
 import type { NamespacePlacement } from '../placement/namespace.ts';
 import type { DataSize } from '../placement/plan/placement-groups.ts';
+import { voterNamesOf } from '../placement/voters.ts';
 
 /**
  * The key of the `LayoutDefinition` in the catalog (the internal namespace for metadata). No namespace name
@@ -109,6 +110,20 @@ export function buildLayoutDefinition(
 /** Whether a layout and a definition place every key on the same stores. */
 export function isSameLayout(one: Pick<Layout, 'regions'>, { regions }: LayoutDefinition): boolean {
   return layoutFingerprint(one) === layoutFingerprint({ regions });
+}
+
+/** The voters among `regions`: during a layout change, those of the original layout. */
+export function agreedVoters({ regions, running }: LayoutDefinition): readonly StoreName[] {
+  if (!running) return voterNamesOf(regions);
+  return voterNamesOf(running.phase === 'stable' || running.isCancelled ? running.after : running.before);
+}
+
+/** Whether these stores are a majority of the voters. During a layout change, that of either layout is enough. */
+export function areMajorityOfVoters(stores: readonly StoreName[], { regions, running }: LayoutDefinition): boolean {
+  const layouts = running ? [running.after, ...(running.phase === 'stable' ? [] : [running.before])] : [regions];
+  return layouts
+    .map(voterNamesOf)
+    .some((voters) => 2 * voters.filter((name) => stores.includes(name)).length > voters.length);
 }
 
 /** Records that a store is retired. `ids` are its known store ids. Those from an earlier retirement stay listed. */

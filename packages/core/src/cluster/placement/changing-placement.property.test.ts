@@ -70,7 +70,7 @@ describe('two layouts in force', () => {
             if (one.length === 0 || other.length === 0) continue;
             expect(canBeApart(now, one, then, other)).toBe(false);
           }
-          const [all, allThen] = [now.catalogReplicas('deciding'), then.catalogReplicas('deciding')];
+          const [all, allThen] = [now.voters(), then.voters()];
           expect(canBeApart(now, all, then, allThen)).toBe(false);
         }
       }),

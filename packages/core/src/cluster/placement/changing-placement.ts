@@ -6,6 +6,9 @@ import type { NamespacePlacement } from './namespace.ts';
 import type { Partition } from './partition.ts';
 import type { PlacementTable } from './placement-table.ts';
 import { haveSameStores, jointQuorum, majorityQuorum, type Quorum } from './quorum.ts';
+import { votersOf } from './voters.ts';
+
+type BySide = Readonly<Record<'before' | 'after', readonly Replica[]>>;
 
 /**
  * Finds the replicas of partitions while the cluster moves from one layout to another, or a namespace to another placement. The
@@ -24,7 +27,8 @@ export class ChangingPlacement {
   readonly #unions = new WeakMap<readonly Replica[], WeakMap<readonly Replica[], readonly Replica[]>>();
   /** The joint quorum of each union in `#unions` whose old and new replicas differ. */
   readonly #quorums = new WeakMap<readonly Replica[], Quorum>();
-  readonly #everyStore: { readonly before: readonly Replica[]; readonly after: readonly Replica[] };
+  readonly #everyStore: BySide;
+  readonly #voters: BySide;
   /**
    * Data always moves from the old layout (`before`) to the new (`after`). In a change from A to B, the *original*
    * layout A is `before`, and the *requested* layout B is `after`. Once it is cancelled, B is `before` and A `after`.
@@ -40,6 +44,7 @@ export class ChangingPlacement {
     this.#oldTable = before;
     this.#newTable = after;
     this.#everyStore = { before: allStoresAsReplicas(before), after: allStoresAsReplicas(after) };
+    this.#voters = { before: votersOf(before.layout.regions), after: votersOf(after.layout.regions) };
     const oldNodes = before.layout.regions.flatMap(({ nodes }) => nodes.map(({ name }) => name));
     this.removedNodes = new Set(oldNodes.filter((name) => !after.node(name)));
   }
@@ -71,12 +76,14 @@ export class ChangingPlacement {
     return this.holders(placed, partition).some((replica) => replica.store === store);
   }
 
-  /**
-   * The replicas of the catalog (the cluster's metadata, which every store holds) in this phase. `deciding` selects the stores that form
-   * its quorums, and `stored` the stores that get its writes.
-   */
-  catalogReplicas(of: 'deciding' | 'stored'): readonly Replica[] {
-    return this.#select(PHASE_RULES[this.phase][of], this.#everyStore.before, this.#everyStore.after);
+  /** All stores of the layouts that serve requests (`deciding`) or get writes (`stored`) in this phase. */
+  stores(of: 'deciding' | 'stored'): readonly Replica[] {
+    return this.#select(PHASE_RULES[this.phase][of], this.#everyStore);
+  }
+
+  /** The stores that form the quorums for the metadata in this phase. */
+  voters(): readonly Replica[] {
+    return this.#select(PHASE_RULES[this.phase].deciding, this.#voters);
   }
 
   /**
@@ -118,9 +125,9 @@ export class ChangingPlacement {
     return !haveSameStores(this.#replicasOn('before', placed, partition), this.#replicasOn('after', placed, partition));
   }
 
-  /** Whether the two layouts have different stores, so that the catalog, which every store holds, changes its replicas. */
+  /** Whether the two layouts have different voters. */
   get isCatalogMoved(): boolean {
-    return !haveSameStores(this.#everyStore.before, this.#everyStore.after);
+    return !haveSameStores(this.#voters.before, this.#voters.after);
   }
 
   /**
@@ -145,7 +152,7 @@ export class ChangingPlacement {
     return side === 'before' ? before : this.#unionOf(before, this.#newTable.replicas(placement, partition));
   }
 
-  #select(side: LayoutSide, before: readonly Replica[], after: readonly Replica[]): readonly Replica[] {
+  #select(side: LayoutSide, { before, after }: BySide): readonly Replica[] {
     if (side === 'both') return this.#unionOf(before, after);
     return side === 'before' ? before : after;
   }

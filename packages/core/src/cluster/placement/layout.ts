@@ -46,6 +46,8 @@ export interface PlacedRegion {
   readonly name: RegionName;
   readonly stores: readonly LayoutStore[];
   readonly formerStores?: readonly FormerStore[];
+  /** The stores that do not vote on the metadata (voters.ts). Only an online layout change sets it. */
+  readonly nonVoters?: readonly StoreName[];
 }
 
 /**

@@ -20,39 +20,44 @@ import { assessCluster, missingZoneWarnings } from './fault-tolerance.ts';
 import { fetchLatency, type LatencyEstimate, latencyLines } from './latency.ts';
 import { planLines } from './layout-plan.ts';
 import { startLayoutProgress } from './layout-progress.ts';
+import { voterLines } from './voter-lines.ts';
 
 /** A region of a cluster file. */
 type LayoutRegion = ReturnType<typeof layoutFromClusterFile>['regions'][number];
 
-type ApplyFlags = ClientFlags & ConfirmFlags;
+export type PlanFlags = ClientFlags & { readonly voters?: WantedLayout['voting'] };
+type ComparedRegions = WantedLayout['regions'] | readonly LayoutRegion[];
+
+type ApplyFlags = PlanFlags & ConfirmFlags;
 
 const POLL_MS = 500;
 /** How long the node may be unresponsive, because it may restart during the change. */
 const SILENCE_MS_MAX = 60_000;
 
 /**
- * Applies the layout of an edited cluster file to the running cluster. Without a file, rebalances the
- * stores of each region. Returns when every store has the new layout.
+ * Applies the layout of an edited cluster file to the running cluster. Without a file, changes only the
+ * voters if those are given, and otherwise rebalances the stores of each region. Returns when every store has the new layout.
  */
 export async function apply(file: string | undefined, flags: ApplyFlags, dependencies: Dependencies): Promise<void> {
   const regions = file === undefined ? undefined : readRegionsFromFile(file, dependencies);
   const client = clientOf(flags, dependencies);
   const currentLayout = await client.layout();
-  if (regions && currentLayout.phase === 'stable' && isSameLayout(regions, currentLayout))
-    return printOutcome(
-      `The cluster has this layout already, version ${currentLayout.version}.`,
-      currentLayout,
-      flags,
-      dependencies,
-    );
-  const plan = await showPlan(client, regions, flags, dependencies);
-  if (!regions && plan.moves.length === 0)
-    return printOutcome('Nothing was changed.', currentLayout, flags, dependencies);
+  const wanted = await wantedLayout(client, regions, flags);
+  const hasStores = wanted && currentLayout.phase === 'stable' && isSameLayout(wanted.regions, currentLayout);
+  const sayUnchanged = (line: string): Promise<void> => printOutcome(line, currentLayout, flags, dependencies);
+  const alreadySo = `The cluster has this layout already, version ${currentLayout.version}.`;
+  if (hasStores && !flags.voters) return sayUnchanged(alreadySo);
+  const plan = await showPlan(client, wanted, flags, dependencies);
+  if (hasStores && isDeepStrictEqual(plan.voters?.before, plan.voters?.after)) return sayUnchanged(alreadySo);
+  if (!wanted && plan.moves.length === 0) return sayUnchanged('Nothing was changed.');
   await confirm('Change the layout? Requests are served meanwhile.', flags, dependencies, { fields: { plan } });
-  const started = await client.changeLayout(regions && toChangeRequest(regions), plan.version);
+  const started = await client.changeLayout(wanted, plan.version);
   const { reason } = await followChange(client, started, flags, dependencies);
   const layout = await client.layout();
-  const isDone = regions ? isSameLayout(regions, layout) : !isDeepStrictEqual(layout.regions, currentLayout.regions);
+  const isDone =
+    wanted && !hasStores
+      ? isSameLayout(wanted.regions, layout)
+      : !isDeepStrictEqual([layout.regions, layout.voters], [currentLayout.regions, currentLayout.voters]);
   if (!isDone)
     throw new CommandFailure(
       EXIT.failed,
@@ -61,14 +66,28 @@ export async function apply(file: string | undefined, flags: ApplyFlags, depende
   await printOutcome(`The cluster has the new layout, version ${layout.version}.`, layout, flags, dependencies);
 }
 
-/** Fetches and prints the plan, which without `regions` is that of a rebalance. Prints nothing with `--json`. */
-export async function showPlan(
+/** The layout to request, or `undefined` for a rebalance. */
+export async function wantedLayout(
   client: MeridianClient,
   regions: readonly LayoutRegion[] | undefined,
+  { voters: voting }: PlanFlags,
+): Promise<WantedLayout | undefined> {
+  if (!voting) return regions && toChangeRequest(regions);
+  const currentLayout = await client.layout();
+  if (!currentLayout.voters)
+    throw new CommandFailure(EXIT.failed, '--voters needs nodes of 0.11.0 or later. Upgrade the cluster first.');
+  return { regions: regions ? toChangeRequest(regions).regions : currentLayout.regions, voting };
+}
+
+/** Fetches and prints the plan, which without `wanted` is that of a rebalance. Prints nothing with `--json`. */
+export async function showPlan(
+  client: MeridianClient,
+  wanted: WantedLayout | undefined,
   flags: ClientFlags,
   dependencies: Dependencies,
 ): Promise<LayoutPlan & { readonly latency?: readonly LatencyEstimate[] }> {
-  const plan = await client.planLayout(regions && toPlanRequest(regions));
+  const regions = wanted?.regions;
+  const plan = await client.planLayout(wanted && { ...wanted, regions: wanted.regions.map(storesOnly) });
   const regionsAndNamespaces = Promise.all([
     regions ?? client.layout().then((layout) => layout.regions),
     client.namespaces(),
@@ -81,7 +100,8 @@ export async function showPlan(
   if (flags.json) return latency.length > 0 ? { ...plan, latency } : plan;
   const { out } = styles(dependencies);
   const lines = [
-    ...planLines(plan, assessCluster(plannedRegions, namespaces), out),
+    ...planLines(plan, assessCluster(plannedRegions, namespaces, plan.voters?.after), out),
+    ...voterLines(plan, plannedRegions.flatMap(({ stores }) => stores).length),
     ...missingZoneWarnings(regions ?? []).map((line) => `Note that ${line}.`),
     ...(await oldCopyWarnings(client)).map((line) => out('yellow', line)),
     ...latency.flatMap((one) => latencyLines(one, out)),
@@ -147,45 +167,40 @@ export function readRegionsFromFile(
   return layoutFromClusterFile(readClusterFile(resolve(directory, file))).regions;
 }
 
-/**
- * The stores of a layout, in the form that planning requires. This includes their history: the revisions of the cluster
- * file in which they `joined` and, for former stores, `left`.
- */
-function toPlanRequest(regions: readonly LayoutRegion[]): WantedLayout {
+/** A plan needs only the stores, so it can be made before the addresses of new nodes are known. */
+function storesOnly({
+  name,
+  stores,
+  formerStores = [],
+}: WantedLayout['regions'][number]): WantedLayout['regions'][number] {
+  return { name, stores, formerStores };
+}
+
+/** The layout of a cluster file as a request. `joined` and `left` are the file's revisions that added and removed a store. */
+function toChangeRequest(regions: readonly LayoutRegion[]): WantedLayout {
   const historyOf = ({ name, capacity, joined = 1 }: LayoutRegion['stores'][number]) => ({ name, capacity, joined });
   return {
-    regions: regions.map(({ name, stores, formerStores = [] }) => ({
+    regions: regions.map(({ name, latitude, longitude, stores, formerStores = [], nodes }) => ({
       name,
+      latitude,
+      longitude,
       stores: stores.map((store) => ({
         ...historyOf(store),
         ...(store.zone === undefined ? {} : { zone: store.zone }),
       })),
       formerStores: formerStores.map((store) => ({ ...historyOf(store), left: store.left })),
+      nodes: nodes.map(({ name: node, store, http, peer }) => ({ name: node, store, http, peer })),
     })),
   };
-}
-
-/** The full layout to request: the stores, plus each region's coordinates and nodes. */
-function toChangeRequest(regions: readonly LayoutRegion[]): WantedLayout {
-  return {
-    regions: toPlanRequest(regions).regions.map((region, at) => {
-      const { latitude, longitude, nodes } = regions[at] as LayoutRegion;
-      return { ...region, latitude, longitude, nodes: nodesOf(nodes) };
-    }),
-  };
-}
-
-function nodesOf(nodes: NonNullable<LayoutInfo['regions'][number]['nodes']>) {
-  return nodes.map(({ name, store, http, peer }) => ({ name, store, http, peer }));
 }
 
 /**
  * Whether the cluster has these regions, stores and nodes, in any order. Their history is not
  * compared, because the cluster fills it in itself.
  */
-export function isSameLayout(regions: readonly LayoutRegion[], layout: LayoutInfo): boolean {
+export function isSameLayout(regions: ComparedRegions, layout: LayoutInfo): boolean {
   const sorted = (values: readonly unknown[]): readonly string[] => values.map((value) => JSON.stringify(value)).sort();
-  const textOf = (all: WantedLayout['regions']): string =>
+  const textOf = (all: ComparedRegions): string =>
     sorted(
       all.map(({ name, stores, nodes = [] }) => [
         name,
@@ -193,5 +208,5 @@ export function isSameLayout(regions: readonly LayoutRegion[], layout: LayoutInf
         sorted(nodes.map((node) => [node.name, node.store, node.http, node.peer])),
       ]),
     ).join();
-  return textOf(toChangeRequest(regions).regions) === textOf(layout.regions);
+  return textOf(regions) === textOf(layout.regions);
 }

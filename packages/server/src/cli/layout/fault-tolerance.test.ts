@@ -68,6 +68,13 @@ it.each([
   expect([metadata?.remedy, others.length]).toEqual([expect.stringMatching(remedy), 1]);
 });
 
+it.each([
+  [['us-1', 'us-2', 'eu-1', 'ap-1'], expect.stringMatching(/meridian layout apply --voters balanced$/)],
+  [['us-1', 'eu-1', 'ap-1'], undefined],
+])('judges the metadata by its voters %j', (voters, remedy) => {
+  expect(assessCluster(regionsOf({ us: '--', eu: '-', ap: '-' }), [], voters)[0]?.remedy).toEqual(remedy);
+});
+
 it('lists the metadata with the namespaces, if it survives the loss of any region', () => {
   expect(assessCluster(regionsOf({ us: '--', eu: '--', ap: '-' }), [{ name: 'default' }])).toEqual([
     {

@@ -17,6 +17,8 @@ interface PlacedNamespace {
   readonly name: string;
   readonly mode?: string | undefined;
   readonly placement?: Placement | undefined;
+  /** In place of a placement, for the metadata. */
+  readonly voters?: readonly Replica[];
 }
 
 export interface FaultTolerance {
@@ -45,12 +47,14 @@ export function assessFaultTolerance(
   namespaces: readonly PlacedNamespace[],
 ): readonly FaultTolerance[] {
   const [table, domains] = [buildPlacementTable(regions), listFailureDomains(regions)];
-  const byModeAndPlacement = Map.groupBy(namespaces, ({ mode, placement }) =>
-    JSON.stringify([mode === 'strong', placement]),
+  const byModeAndPlacement = Map.groupBy(namespaces, ({ mode, placement, voters }) =>
+    JSON.stringify([mode === 'strong', placement, voters]),
   );
   const assessments = [...byModeAndPlacement.values()].map((members) => {
-    const { mode, placement = 'all' } = members[0] as PlacedNamespace;
-    const replicaSets = [...new Set(ALL_PARTITIONS.map((partition) => table.replicas(placement, partition)))];
+    const { mode, placement = 'all', voters } = members[0] as PlacedNamespace;
+    const replicaSets = voters
+      ? [voters]
+      : [...new Set(ALL_PARTITIONS.map((partition) => table.replicas(placement, partition)))];
     const harmOf = (domain: FailureDomain): number =>
       Math.max(...replicaSets.map((list) => harmTo(list, domain, mode === 'strong')));
     const critical = criticalDomains(domains, harmOf);
@@ -63,27 +67,36 @@ export function assessFaultTolerance(
   });
 }
 
-/** The same for all of a cluster. Its metadata comes first, and on a line of its own if it is at risk. */
+/**
+ * The same for all of a cluster. Its metadata comes first, and on a line of its own if it is at risk. Nodes before 0.11.0
+ * report no `voterNames`, and all their stores vote.
+ */
 export function assessCluster(
   regions: readonly Region[],
   namespaces: readonly PlacedNamespace[],
+  voterNames?: readonly string[],
 ): readonly FaultTolerance[] {
   if (regions.length === 0) return [];
-  // Changes of the metadata need a majority of all stores, like a strong namespace with a replica on each.
-  const placement = Object.fromEntries(regions.map(({ name, stores }) => [name, stores.length]));
-  const metadata = { name: "the cluster's metadata", mode: 'strong', placement };
+  const voters = regions.flatMap(({ name: region, stores }) =>
+    stores.filter(({ name }) => voterNames?.includes(name) ?? true).map(({ name }) => ({ store: name, region })),
+  ) as unknown as readonly Replica[];
+  const metadata = { name: "the cluster's metadata", mode: 'strong', voters };
   const [own] = assessFaultTolerance(regions, [metadata]);
-  const remedy = own?.hasAvoidableRisk ? remedyForMetadata(regions) : undefined;
+  const remedy = own?.hasAvoidableRisk ? remedyForMetadata(regions, voterNames !== undefined) : undefined;
   if (!own || remedy === undefined) return assessFaultTolerance(regions, [...namespaces, metadata]);
   return [{ ...own, remedy }, ...assessFaultTolerance(regions, namespaces)];
 }
 
-function remedyForMetadata(regions: readonly Region[]): string | undefined {
+function remedyForMetadata(regions: readonly Region[], hasVoters: boolean): string | undefined {
   if (regions.length < 2) return undefined;
   const { name, stores } = regions.reduce((one, other) => (other.stores.length > one.stores.length ? other : one));
   const total = regions.reduce((sum, region) => sum + region.stores.length, 0);
   const where = regions.length === 2 ? 'in a third region' : `outside ${name}`;
-  return `While ${name} is down, you cannot revoke tokens, change namespaces or retire a store, because it has ${stores.length} of the ${total} stores. Add ${plural(2 * stores.length + 1 - total, 'store')} ${where}, so that each region has fewer than half.`;
+  const action =
+    hasVoters && regions.length > 2
+      ? 'Give it fewer than half of the votes: meridian layout apply --voters balanced'
+      : `Add ${plural(2 * stores.length + 1 - total, 'store')} ${where}, so that each region has fewer than half.`;
+  return `While ${name} is down, you cannot revoke tokens, change namespaces or retire a store, because it has ${stores.length} of the ${total} stores. ${action}`;
 }
 
 /**

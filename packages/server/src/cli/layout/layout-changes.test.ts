@@ -87,6 +87,26 @@ const meridian = (args: readonly string[], stdin?: string, signals = new EventEm
     ...(stdin === undefined ? {} : { stdin }),
   });
 
+describe('the voters for the metadata', () => {
+  it('are balanced by the command that the plan names, and return with --voters all', async () => {
+    await node.reset({ regions: { us: 4, eu: 1, ap: 1 }, httpAddress: '127.0.0.1:1' });
+    atEachQuestion(untilStable);
+    const offered = (await meridian(['layout', 'plan'])).out;
+    expect(offered).toContain(
+      '4 of the 6 stores. Give it fewer than half of the votes: meridian layout apply --voters balanced',
+    );
+    expect(offered).toMatch(/only us-1, eu-1, ap-1 would vote.* 2 voters are down, instead of 3 stores/);
+
+    const applied = await meridian(['layout', 'apply', '--voters', 'balanced', '--yes']);
+    expect(applied).toMatchObject({ code: 0, out: expect.stringMatching(/metadata: it survives.*will vote/s) });
+    expect((await meridian(['layout', 'show'])).out.match(/no vote on metadata/g)).toHaveLength(3);
+    expect((await meridian(['layout', 'apply', '--voters', 'balanced'])).out).toContain('has this layout already');
+
+    expect((await meridian(['layout', 'apply', '--voters', 'all', '--yes'])).code).toBe(0);
+    expect(JSON.parse((await meridian(['layout', 'show', '--json'])).out).voters).toHaveLength(6);
+  });
+});
+
 describe('layout apply', () => {
   beforeEach(async () => {
     await onCluster((cluster) => startNew(cluster, GROWN));

@@ -1,8 +1,14 @@
 // Defines the `meridian layout` commands.
 
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import type { Dependencies } from '../dependencies.ts';
 import { addClientOptions, formatExamples } from '../input/options.ts';
+
+const votersOption = (): Option =>
+  new Option(
+    '--voters <WHICH>',
+    'the stores that vote on metadata. With "balanced", no region has half of the votes. Without a file, only the voters change',
+  ).choices(['balanced', 'all']);
 
 export function addLayoutCommands(root: Command, dependencies: Dependencies): void {
   const group = root
@@ -26,6 +32,7 @@ export function addLayoutCommands(root: Command, dependencies: Dependencies): vo
     'Shows which data a changed cluster file would move, the estimated duration, and which keys lose replicas. Without a file, plans a rebalance of each region. Changes nothing. An impossible change is rejected with the reason.',
   )
     .argument('[FILE]', 'the changed cluster file')
+    .addOption(votersOption())
     .addHelpText(
       'after',
       formatExamples('meridian layout plan cluster.yaml', 'meridian layout plan cluster.yaml --json'),
@@ -38,6 +45,7 @@ export function addLayoutCommands(root: Command, dependencies: Dependencies): vo
     'Shows the plan, asks for confirmation, and changes the layout online. Start any new nodes with the changed file first. Without a file, rebalances each region. Returns when all stores have the new layout. The change continues if the command is interrupted.',
   )
     .argument('[FILE]', 'the changed cluster file')
+    .addOption(votersOption())
     .option('--yes', 'skip the confirmation prompt')
     .addHelpText('after', formatExamples('meridian layout apply cluster.yaml', 'meridian layout apply --yes'))
     .action(async (file: string | undefined, flags) =>

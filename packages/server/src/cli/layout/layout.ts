@@ -11,7 +11,7 @@ import { confirm } from '../input/confirm.ts';
 import { printLine, styles } from '../output/print.ts';
 import { printOutcome } from '../output/results.ts';
 import { type Column, table } from '../output/table.ts';
-import { readRegionsFromFile, showPlan } from './apply-layout.ts';
+import { type PlanFlags, readRegionsFromFile, showPlan, wantedLayout } from './apply-layout.ts';
 
 type ConfirmedFlags = ClientFlags & ConfirmFlags;
 
@@ -49,20 +49,24 @@ function hasZones(regions: LayoutInfo['regions']): boolean {
 }
 
 /** `joined` is the layout version that added the store. `returnedAs` is null unless a retired store has come back. */
-function storeRows({ regions, retired }: LayoutInfo): string[][] {
+function storeRows({ regions, voters, retired }: LayoutInfo): string[][] {
   return regions.flatMap((region) =>
     region.stores.map(({ name, capacity, joined, zone }) => {
       const retirement = retired.find(({ store, returnedAs }) => store === name && returnedAs === null);
-      const state = retirement ? `retired ${momentText(retirement.retiredAt)}` : '';
+      const state = [
+        ...(retirement ? [`retired ${momentText(retirement.retiredAt)}`] : []),
+        ...(voters?.includes(name) === false ? ['no vote on metadata'] : []),
+      ].join(', ');
       return [region.name, name, String(capacity), String(joined), ...(hasZones(regions) ? [zone ?? ''] : []), state];
     }),
   );
 }
 
 /** Plans the change to the layout of an edited cluster file. Without a file, plans a rebalance within each region. */
-export async function plan(file: string | undefined, flags: ClientFlags, dependencies: Dependencies): Promise<void> {
+export async function plan(file: string | undefined, flags: PlanFlags, dependencies: Dependencies): Promise<void> {
   const regions = file === undefined ? undefined : readRegionsFromFile(file, dependencies);
-  const result = await showPlan(clientOf(flags, dependencies), regions, flags, dependencies);
+  const client = clientOf(flags, dependencies);
+  const result = await showPlan(client, await wantedLayout(client, regions, flags), flags, dependencies);
   if (flags.json) await printLine(dependencies.stdout, JSON.stringify(result));
 }
 

@@ -335,15 +335,15 @@ function survivalFindings({ agreed }: Examination): readonly CheckResult[] {
     return [
       wrong(
         `the layout cannot be read: ${agreed}`,
-        'Fix the nodes and links, until more than half of the stores can reach each other.',
+        'Fix the nodes and links, until more than half of the voting stores can reach each other.',
       ),
     ];
-  const { regions } = agreed.layout;
+  const { regions, voters } = agreed.layout;
   const general =
     regions.length >= 3
       ? 'Place the namespace in three regions, each with fewer than half of its replicas: meridian namespace create NAME --update --placement …'
       : 'Use three regions, or three zones in one region and namespaces with --placement REGION=3. Each region or zone should have less than half of the stores.';
-  return assessCluster(regions, agreed.namespaces).map(({ line, hasAvoidableRisk, remedy = general }) =>
+  return assessCluster(regions, agreed.namespaces, voters).map(({ line, hasAvoidableRisk, remedy = general }) =>
     hasAvoidableRisk ? advice(line, remedy) : ok(line),
   );
 }

@@ -40,6 +40,11 @@ const Layout = model('Layout', {
       ),
     }),
   ),
+  voters: Type.Optional(
+    Type.Array(Type.String(), {
+      description: 'Changes of namespaces, tokens and the layout need a majority of these stores. Since 0.11.0.',
+    }),
+  ),
   retired: Type.Array(
     model('RetiredStore', {
       store: Type.String(),
@@ -207,7 +212,8 @@ function putLayoutRoute(app: App, http: HttpContext): void {
           `The layout has version ${version}, not ${expectedVersion}. Read it again before you change it.`,
           { version },
         );
-      await service.layout.change(parseRequestedRegions(request.body), version, options);
+      const { voting } = request.body;
+      await service.layout.change(parseRequestedRegions(request.body), version, { ...options, voting });
       return { ...layoutResponse(await service.layout.agreed(options)), status: 202 };
     },
   });
@@ -223,7 +229,7 @@ function parseIfMatchVersion(tag: string | undefined): number {
 }
 
 function layoutResponse(layout: LayoutResult): JsonResponse<JsonOf<typeof Layout>> {
-  const { version, phase, regions, retired, differingNodes } = layout;
+  const { version, phase, regions, voters, retired, differingNodes } = layout;
   const body = {
     version,
     phase,
@@ -233,6 +239,7 @@ function layoutResponse(layout: LayoutResult): JsonResponse<JsonOf<typeof Layout
       formerStores: formerStores.map((store) => ({ ...renderStore(store), left: store.left })),
       nodes: nodes.map(({ name: node, store, http, peer }) => ({ name: node, store, http, peer })),
     })),
+    voters,
     retired: retired.map(({ store, retiredAtMs, returnedAs = null }) => ({
       store,
       retiredAt: formatIsoTime(retiredAtMs),

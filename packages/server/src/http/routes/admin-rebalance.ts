@@ -38,6 +38,17 @@ const Plan = model('LayoutPlan', {
       description: 'The stores that have lost rows, if any. A change that relies on one of them waits for its refill.',
     }),
   ),
+  voters: Type.Optional(
+    model(
+      'PlannedVoters',
+      {
+        before: Type.Array(Type.String()),
+        after: Type.Array(Type.String()),
+        balanced: Type.Array(Type.String(), { description: 'The voters with `"voting": "balanced"`.' }),
+      },
+      { description: 'The stores that vote on the metadata, before and after the change. Since 0.11.0.' },
+    ),
+  ),
   moves: Type.Array(
     model('PlannedMove', { from: Replica, to: Replica, partitions: Type.Integer(), ...DataSizeFields }),
     {
@@ -134,9 +145,10 @@ export function rebalanceRoutes(app: App, http: HttpContext): void {
         ['LAYOUT_CONFLICT', 'UPGRADE_NOT_READY', 'QUORUM_UNAVAILABLE', ...WRITE_ERRORS],
       ),
     },
-    respond: async (service, options, request) => {
+    respond: async (service, requestOptions, request) => {
       const { body } = request;
       const { dryRun = true, layout, action } = body;
+      const options = { ...requestOptions, voting: layout?.voting };
       if (action !== undefined) {
         if (Object.keys(body).length > 1)
           throw invalidBody('Send "action" without other fields: it applies to the layout change in progress.');

@@ -96,9 +96,16 @@ export const RequestedLayout = model(
       }),
       { minItems: 1 },
     ),
+    voting: Type.Optional(
+      stringEnum(['all', 'balanced'], {
+        description:
+          'Which stores vote on the metadata. `balanced` leaves each of three or more regions fewer than half of the ' +
+          'votes. That is the default if it is in effect already, or tolerates as many failed stores. Since 0.11.0.',
+      }),
+    ),
   },
   {
-    description: 'The new layout, in the format of `GET /admin/layout`. Fields other than `regions` are ignored.',
+    description: 'The new layout, in the format of `GET /admin/layout`. Other fields are ignored.',
   },
 );
 

@@ -44,7 +44,7 @@ export class AccessAdministration implements AccessService {
   }
 
   /**
-   * Reads the tokens and roles from a majority of the stores, and updates this node's copy of them.
+   * Reads the tokens and roles from a majority of the voters, and updates this node's copy of them.
    * @throws QUORUM_UNAVAILABLE
    */
   async refresh(timeoutMs: number): Promise<void> {

@@ -1,8 +1,10 @@
 import type { NodeName, Sequence } from '@meridian/core/base/ids';
 import { flag, type ValueOf } from '@meridian/core/base/shape';
+import type { Replica } from '@meridian/core/cluster/placement/by-distance';
 import type { LayoutNode } from '@meridian/core/cluster/placement/layout';
 import { PARTITIONS, type Partition } from '@meridian/core/cluster/placement/partition';
 import type { DataSize } from '@meridian/core/cluster/placement/plan/placement-groups';
+import { hasQuorum } from '@meridian/core/cluster/placement/quorum';
 import { STATUS } from '@meridian/core/protocol/calls';
 import {
   EXTRA,
@@ -168,15 +170,15 @@ export class Status implements StatusService {
     return this.#context.status.isLeaving;
   }
 
-  /** Whether this store and a majority of all stores work, and no reachable store is known to have lost rows. */
+  /** Whether this store and a majority of the voters work, and no reachable store is known to have lost rows. */
   isClusterHealthy(): boolean {
-    const { incompleteStores, peers } = this.#context;
+    const { catalog, incompleteStores, peers, self } = this.#context;
     // A store is *incomplete* if rows have vanished from it. `includesThisStore` says that this node's store is.
     const lacksRows = (peer: Peer): boolean => peers.isLive(peer) && incompleteStores.has(peer.storeId);
     if (incompleteStores.includesThisStore || [...peers.all()].some(lacksRows)) return false;
-    const others = peers.otherStores().map(([store]) => peers.isStoreServing(store));
-    const workingCount = others.filter((isServing) => isServing).length + 1;
-    return this.isReady() && this.#context.status.isStoreWorking && 2 * workingCount > others.length + 1;
+    const isWorking = ({ store }: Replica): boolean => store === self.store || peers.isStoreServing(store);
+    const hasMajority = hasQuorum(catalog.quorum(catalog.voters), catalog.voters, isWorking);
+    return this.isReady() && this.#context.status.isStoreWorking && hasMajority;
   }
 
   /** Whether this node is in the cluster's layout. The other nodes may have removed it while it was down. */

@@ -18,14 +18,16 @@ import {
 import { findRegionProblem } from '@meridian/core/cluster/placement/plan/ring-history-check';
 import { PLANNED_STORES_MAX } from '../runtime/limits.ts';
 import { inTimeSlices } from '../runtime/timing.ts';
-import type { LayoutPlanResult } from '../service/layout.ts';
+import type { LayoutPlanResult, VotingOption } from '../service/layout.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 import { type LackingStoresContext, storesLackingRows } from '../store/losses/lacking-stores.ts';
 import type { LayoutAgreement } from './layout-agreement.ts';
 import { rejectStranded } from './stranded-namespaces.ts';
+import { chooseVoters, describeVoters, type VoterContext } from './voter-choice.ts';
 
 type Dependencies = LackingStoresContext &
+  VoterContext &
   Pick<NodeContext, 'catalog' | 'clock' | 'hashes' | 'placement' | 'storeChunks'>;
 
 /** The sample that `estimateUsage` reads. 512 rows give an error below 5% with 95% confidence. */
@@ -43,7 +45,7 @@ export async function planChange(
   context: Dependencies,
   agreement: LayoutAgreement,
   regions: readonly PlacedRegion[] | undefined,
-  options: RequestOptions,
+  options: RequestOptions & VotingOption,
 ): Promise<LayoutPlanResult> {
   const { catalog, self, clock, hashes } = context;
   const { version } = await agreement.ensureAgreedLayout(options);
@@ -74,7 +76,14 @@ export async function planChange(
       !hasReplicas(namespace.placement, after.layout.regions),
   );
   const incompleteStores = storesLackingRows(context).filter((store) => !isLost(store));
-  return { version, measuredAt: self.store, ...outcome.plan, ...(incompleteStores.length > 0 && { incompleteStores }) };
+  const withVoters = await chooseVoters(context, [before.layout.regions, next.regions], options.voting, options);
+  return {
+    version,
+    measuredAt: self.store,
+    ...outcome.plan,
+    voters: describeVoters(context, before.layout.regions, withVoters),
+    ...(incompleteStores.length > 0 && { incompleteStores }),
+  };
 }
 
 /** Returns the current regions, adjusted so that each store's share of its region's data matches its capacity. */

@@ -60,7 +60,7 @@ function rejectWithAdvice(error: unknown, store: StoreName): never {
   if (!(error instanceof MeridianError) || error.code !== 'QUORUM_UNAVAILABLE') throw error;
   throw new MeridianError(
     error.code,
-    `Retiring ${store} needs a majority of all stores, and too few responded. Start each store that is down. ${REPLACE_FIRST}`,
+    `Retiring ${store} needs a majority of the voting stores, and too few responded. Start each store that is down. ${REPLACE_FIRST}`,
     error.figures,
   );
 }

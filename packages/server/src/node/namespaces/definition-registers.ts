@@ -5,15 +5,17 @@ import type { ChangeRequest } from '@meridian/core/consensus/paxos/change';
 import { proposalAsRecord, type RegisterValue } from '@meridian/core/consensus/paxos/register';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { type RunningRequest, startRequest } from '../runtime/deadline.ts';
+import { notReady } from '../runtime/errors.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { ChosenDefinition } from '../store/catalog/known-definitions.ts';
 import { encodeDefinition, parseDefinition } from '../store/catalog/stored-definition.ts';
 import type { NodeContext } from '../store/context.ts';
+import type { RowToMerge } from '../store/rows/merge-rows.ts';
 import type { Strong } from '../strong/strong.ts';
 import { broadcastDefinition } from './broadcast-definition.ts';
 import { buildChosenValueRow } from './chosen-rows.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'peers'>;
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'localStore' | 'peers'>;
 
 /**
  * Reads and changes the definitions in the catalog: a namespace, the layout, or the tokens and roles. Each is a
@@ -30,13 +32,25 @@ export class DefinitionRegisters<Stored extends object = Definition> {
   }
 
   /**
-   * Reads a definition from a majority of the stores, and updates this node's copy of it.
+   * Reads a definition from a majority of the voters, and updates this node's copy of it.
    * @throws QUORUM_UNAVAILABLE
    */
   async refresh(name: string, options: RequestOptions): Promise<ChosenDefinition<Stored>> {
     const { requestId, deadline } = startRequest(this.#context.clock, options);
-    const { value } = await this.#registers.read(definitionKey(name), requestId, deadline);
+    const key = definitionKey(name);
+    const { value, readEvidence } = await this.#registers.read(key, requestId, deadline);
+    const isNew = (value?.version ?? 0) > (this.#context.catalog.chosenDefinition(name)?.version ?? 0);
+    if (isNew && readEvidence?.ballot) void this.#saveUnlessVoter(buildChosenValueRow(key, readEvidence.ballot, value));
     return this.#learn(name, value);
+  }
+
+  /**
+   * A store that does not vote gets nothing from Paxos. After a restart in isolation, it must still reject a revoked
+   * token. A failure is reported by the store, and replication brings the row again.
+   */
+  async #saveUnlessVoter(row: RowToMerge): Promise<void> {
+    const { catalog, localStore } = this.#context;
+    if (!catalog.isReplicaHere(row.key)) await localStore.merge([row]).catch(() => undefined);
   }
 
   /** Updates the catalog with a chosen value. It takes records, which have no ballot, so any ballot will do. */
@@ -95,8 +109,11 @@ export class DefinitionRegisters<Stored extends object = Definition> {
     this.#learn(name, current);
     // `repeated` means that this same write had already been applied.
     if (verdict.kind !== 'changed' && verdict.kind !== 'repeated') return false;
-    if (chosenBallot)
-      await broadcastDefinition(this.#context, buildChosenValueRow(key, chosenBallot, current), request);
+    if (!chosenBallot) return true;
+    const row = buildChosenValueRow(key, chosenBallot, current);
+    // A stalled disk must not delay the response beyond the request's timeout.
+    const saving = request.deadline.race(this.#saveUnlessVoter(row), notReady).catch(() => undefined);
+    await Promise.all([broadcastDefinition(this.#context, row, request), saving]);
     return true;
   }
 }

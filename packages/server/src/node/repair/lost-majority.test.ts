@@ -48,7 +48,7 @@ async function lossesOf(situation: Situation) {
     catalog: {
       retainedNamespaces: () => [{ id: 'locks' }],
       quorum: () => ({}),
-      replicas: () => replicasOn('us', 'eu', 'ap'),
+      voters: replicasOn('us', 'eu', 'ap'),
       replicasOfPartition: () => replicasOn(...given.holders),
       layout: { latest: { regions: [{ stores: given.voters.map((name) => ({ name })) }] } },
     },
@@ -159,7 +159,7 @@ describe('a store whose only other copy of some keys may be incomplete', () => {
         catalog: {
           retainedNamespaces: () => [{ id: 'carts' }],
           quorum: () => ({}),
-          replicas: () => replicasOn('us', 'eu', 'ap', 'sa'),
+          voters: replicasOn('us', 'eu', 'ap', 'sa'),
           replicasOfPartition: () => replicasOn(...holders),
           layout: { isRetiredAndAway: (name) => retired.includes(name) },
         },

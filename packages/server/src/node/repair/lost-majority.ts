@@ -11,9 +11,9 @@
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { type NamespaceId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
-import { LAYOUT_DEFINITION_NAME } from '@meridian/core/cluster/definitions/layout-definition';
+import { agreedVoters } from '@meridian/core/cluster/definitions/layout-definition';
 import { areMajorityOf } from '@meridian/core/cluster/definitions/loss';
-import { CATALOG_NAMESPACE, definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
+import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
 import type { Replica } from '@meridian/core/cluster/placement/by-distance';
 import { filterByAnyPartition } from '@meridian/core/cluster/placement/by-placement';
 import type { Peer } from '../cluster/peer.ts';
@@ -152,16 +152,19 @@ function emptyStores(context: Dependencies): readonly StoreName[] {
 }
 
 /**
- * Whether the empty stores have provably had data before. The stores agreed on the layout by a majority vote. So if the
- * empty stores are a majority too, at least one of them once stored that vote.
+ * Whether the empty stores have provably had data before. A majority of the voters has agreed on the layout. So if the
+ * empty stores are a majority of the voters, or of all stores, at least one of them once stored the layout.
  * Unlike `hadAnotherDisk`, this works even if no peer remembers the ids of the old disks. It waits for fresh reports,
  * because in a new cluster, a store may have finished its first bootstrap and voted since it reported itself as empty.
  */
 async function haveVotedBefore(context: Dependencies): Promise<boolean> {
-  const { catalog } = context;
-  const agreedStores = catalog.layout.latest?.regions.flatMap(({ stores }) => stores.map(({ name }) => name)) ?? [];
+  const { latest } = context.catalog.layout;
+  if (!latest) return false;
+  const agreedStores = latest.regions.flatMap(({ stores }) => stores.map(({ name }) => name));
   const areEmptyStoresMajority = (): boolean =>
-    2 * emptyStores(context).filter((name) => agreedStores.includes(name)).length > agreedStores.length;
+    [agreedStores, agreedVoters(latest)].some(
+      (stores) => 2 * emptyStores(context).filter((name) => stores.includes(name)).length > stores.length,
+    );
   if (!areEmptyStoresMajority()) return false;
   await waitForFreshReports(context, () => emptyPeers(context));
   return areEmptyStoresMajority();
@@ -205,6 +208,5 @@ function namespacesWhere(
     isLost(catalog.replicasOfPartition(namespace, partition), namespace.mode === 'strong'),
   );
   const ids = lost.map(({ id }) => id);
-  // The catalog's own namespace is checked through one of its keys, that of the layout, with `isStrong` false.
-  return isLost(catalog.replicas(definitionKey(LAYOUT_DEFINITION_NAME)), false) ? [CATALOG_NAMESPACE, ...ids] : ids;
+  return isLost(catalog.voters, /* isStrong */ false) ? [CATALOG_NAMESPACE, ...ids] : ids;
 }

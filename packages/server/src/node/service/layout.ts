@@ -5,6 +5,7 @@ import type { LayoutNode, PlacedRegion } from '@meridian/core/cluster/placement/
 import type { LayoutPhase } from '@meridian/core/cluster/placement/layout-phases';
 import type { LayoutPlan } from '@meridian/core/cluster/placement/plan/layout-plan';
 import type { DataSize } from '@meridian/core/cluster/placement/plan/placement-groups';
+import type { Voting } from '@meridian/core/cluster/placement/voters';
 import { type PermissionRules, requiresOnCluster } from './permissions.ts';
 import type { Caller, RequestOptions } from './request.ts';
 
@@ -37,7 +38,7 @@ export interface LayoutService {
    * balances the stores of each region.
    * @throws INVALID_BODY, LAYOUT_CONFLICT with the reason if the change is impossible
    */
-  plan(regions: readonly PlacedRegion[] | undefined, options: RequestOptions): Promise<LayoutPlanResult>;
+  plan(regions: readonly PlacedRegion[] | undefined, options: RequestOptions & VotingOption): Promise<LayoutPlanResult>;
   /**
    * Starts replacing the layout while the cluster runs. `version` is the version of the layout on which the change was planned.
    * @throws as `plan`; also LAYOUT_CONFLICT if the layout has changed since, or a store is not up
@@ -45,7 +46,7 @@ export interface LayoutService {
   change(
     regions: readonly RequestedRegion[] | undefined,
     version: number,
-    options: RequestOptions,
+    options: RequestOptions & VotingOption,
   ): Promise<LayoutChangeStatus>;
   /**
    * Pauses, resumes or cancels the running layout change. Does nothing if there is none.
@@ -71,6 +72,11 @@ export const LAYOUT_PERMISSIONS: PermissionRules<LayoutService> = {
   steer: requiresOnCluster('admin', { auditAction: (action: string) => `${action} change of layout` }),
 };
 
+export interface VotingOption {
+  /** Which stores vote on the metadata in the new layout. `withVoters` has the default. */
+  readonly voting?: Voting | undefined;
+}
+
 /** The result of `startAlone`. */
 export interface StartAloneResult {
   readonly node: NodeName;
@@ -92,6 +98,7 @@ export interface LayoutResult {
   /** The phase of the running layout change, or `stable` if there is none. */
   readonly phase: LayoutPhase;
   readonly regions: readonly (PlacedRegion & { readonly nodes: readonly LayoutNode[] })[];
+  readonly voters: readonly StoreName[];
   readonly retired: readonly {
     readonly store: StoreName;
     readonly retiredAtMs: number;
@@ -110,7 +117,11 @@ export interface LayoutPlanResult extends LayoutPlan {
   readonly measuredAt: StoreName;
   /** The stores that have lost rows, if any. A change that relies on one of them waits for its refill. */
   readonly incompleteStores?: readonly StoreName[];
+  readonly voters: PlannedVoters;
 }
+
+/** The voters before and after a layout change, and those that the option `balanced` would choose. */
+export type PlannedVoters = Readonly<Record<'before' | 'after' | 'balanced', readonly StoreName[]>>;
 
 /** A region in a requested layout. Omitted fields keep their current values. */
 export interface RequestedRegion extends PlacedRegion {

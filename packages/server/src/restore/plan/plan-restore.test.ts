@@ -103,7 +103,7 @@ describe('the plan of a restore', () => {
   });
 
   it('has the placement to which a namespace was moved', async () => {
-    const running = { phase: 'stable', placements: { before: {}, after: { 'default.1': { eu: 2 } } } };
+    const running = { phase: 'stable', after: [], placements: { before: {}, after: { 'default.1': { eu: 2 } } } };
     const { namespaces } = await planOf(
       [catalogRow('_layout', { regions: [], retired: [], running })],
       { kind: 'all' },

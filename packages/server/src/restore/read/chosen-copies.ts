@@ -1,5 +1,9 @@
 import { storeNameOf } from '@meridian/core/base/ids';
-import { findRetirement, type LayoutDefinition } from '@meridian/core/cluster/definitions/layout-definition';
+import {
+  areMajorityOfVoters,
+  findRetirement,
+  type LayoutDefinition,
+} from '@meridian/core/cluster/definitions/layout-definition';
 import { versionByClock } from '@meridian/core/cluster/definitions/namespace-changes';
 import { majoritySize } from '@meridian/core/cluster/placement/by-distance';
 import { findForkedChains } from '../../node/backup/copy-sidecars.ts';
@@ -111,7 +115,7 @@ export function findRolledBackCopies(copies: readonly StoreCopy[], segments: rea
 }
 
 /**
- * The copies of stores that lack writes of their former ids, if these stores are a majority. Example: A has a new id,
+ * The copies of stores that lack writes of their former ids, if they are a majority of all stores or of the voters. Example: A has a new id,
  * and has the writes of its former id up to 80, but B's older copy has them up to 100.
  * Unlike `findRolledBackCopies`, this detects a rollback even after further restarts. But replaced disks can look the
  * same, so the result is no reason to omit a copy.
@@ -133,7 +137,9 @@ export function findCopiesLackingOwnWrites(
       return upTo > mergedUpTo && older.some((other) => (other.summary?.claims[id] ?? 0) > mergedUpTo);
     });
   });
-  return regressed.length >= majoritySize(storeNamesInLayout(layout).length) ? regressed : [];
+  const stores = regressed.map(({ point }) => point.store);
+  const isMajority = stores.length >= majoritySize(storeNamesInLayout(layout).length);
+  return isMajority || (layout && areMajorityOfVoters(stores, layout)) ? regressed : [];
 }
 
 /**

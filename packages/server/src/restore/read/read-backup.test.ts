@@ -537,6 +537,22 @@ describe('a restore is rejected', () => {
     expect(checkRolesAndTokens).toThrow('access-in-doubt');
   });
 
+  it.each([
+    [[US, EU], true],
+    [['us-2.a', 'us-3.a', 'us-4.a', AP], false],
+  ])('with tokens, unless most voters were copied: %j', async (stores, isRestored) => {
+    const backup = new SimulatedTarget();
+    for (const store of stores)
+      await writeSegment(backup, { store: store as StoreId, atMs: hour(1) }, {}, [
+        layoutRow({ us: 4, eu: 1, ap: 1 }, 'balanced'),
+      ]);
+    const source = { backup, nowMs: hour(3), scratchDirectory: tmpdir() };
+    const { rows, checkRolesAndTokens } = await readBackup(source, () => true, observerOf());
+    await rows.close();
+    if (isRestored) expect(checkRolesAndTokens).not.toThrow();
+    else expect(checkRolesAndTokens).toThrow('access-in-doubt');
+  });
+
   it('if the only record of a key is corrupt', async () => {
     const corrupt: Copy = [AP, 1, [{ key: recordKey(SHOP, 'a'), record: Uint8Array.of(0xff) }], {}];
     expect(await restored([corrupt])).toBe('damaged-records a');

@@ -1,7 +1,6 @@
 import { type NamespaceId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
-import { findRetirement } from '@meridian/core/cluster/definitions/layout-definition';
+import { areMajorityOfVoters, findRetirement } from '@meridian/core/cluster/definitions/layout-definition';
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
-import { majoritySize } from '@meridian/core/cluster/placement/by-distance';
 import { findIncompleteStores, readChainSettings, targetCoversPlacement } from '../../node/backup/copy-sidecars.ts';
 import type { BackupListing, Segment } from '../../node/backup/listing.ts';
 import type { Backup } from '../../ports/backup-target.ts';
@@ -388,10 +387,10 @@ async function attachChecks(
     await observer.warn({ kind: 'in-doubt', namespace, risks });
     return false;
   };
-  // A change of the catalog (namespace definitions, roles and tokens) may have reached only a majority of the stores.
+  // A change of the catalog (namespace definitions, roles and tokens) may have reached only a majority of the voters.
   // If that many have no complete copy, the backup may lack the change.
   const hasTooFewCopies = layout
-    ? storesWithoutCompleteCopy.length >= majoritySize(stores.length)
+    ? areMajorityOfVoters(storesWithoutCompleteCopy, layout)
     : rows.storesWithCorruptCopy.size > 0;
   const findNamespace = async (namespace: string): Promise<BackupNamespace> => {
     const all = await rows.namespaces();

@@ -15,6 +15,7 @@ import { findNewStoreProblems } from '@meridian/core/cluster/placement/plan/new-
 import type { DataSize } from '@meridian/core/cluster/placement/plan/placement-groups';
 import { findRegionProblem, findStoreHistoryProblems } from '@meridian/core/cluster/placement/plan/ring-history-check';
 import { Job, type PassResult } from '../../runtime/job.ts';
+import type { VotingOption } from '../../service/layout.ts';
 import type { RequestOptions } from '../../service/request.ts';
 import { namespacesLostWith } from '../../store/catalog/only-replicas.ts';
 import type { NodeContext } from '../../store/context.ts';
@@ -22,9 +23,10 @@ import type { LackingStoresContext } from '../../store/losses/lacking-stores.ts'
 import { layoutProgress } from '../../store/metadata/layout-metadata.ts';
 import type { LayoutAgreement } from '../layout-agreement.ts';
 import { isStranded, rejectStranded, strandsDroppedNamespace } from '../stranded-namespaces.ts';
+import { chooseVoters, type VoterContext } from '../voter-choice.ts';
 import { findAwaitedRefills } from './awaited-refills.ts';
 
-type Dependencies = LackingStoresContext & Pick<NodeContext, 'catalog' | 'clock' | 'log' | 'placement'>;
+type Dependencies = LackingStoresContext & VoterContext & Pick<NodeContext, 'clock' | 'log' | 'placement'>;
 
 const ADVANCE_TIMEOUT_MS = 5_000;
 /**
@@ -68,7 +70,7 @@ export class LayoutChanges {
   async apply(
     after: readonly LayoutRegion[],
     version: number,
-    options: RequestOptions,
+    options: RequestOptions & VotingOption,
     planned?: DataSize,
   ): Promise<LayoutDefinition> {
     const agreed = await this.#agreement.ensureAgreedLayout(options);
@@ -80,6 +82,7 @@ export class LayoutChanges {
       ? [problem]
       : [...findStoreHistoryProblems(before, after), ...findNewStoreProblems(before, after, retired)];
     if (problems.length > 0) throw new MeridianError('LAYOUT_CONFLICT', problems.join(' '));
+    const regions = await chooseVoters(this.#context, [before, after], options.voting, options);
     this.#ensureReady();
     return this.#agreement.change(options, (currentLayout = agreed): LayoutDefinition => {
       if (currentLayout.version !== version || (currentLayout.running?.phase ?? 'stable') !== 'stable')
@@ -89,7 +92,7 @@ export class LayoutChanges {
           { version: currentLayout.version },
         );
       return this.#ensureReplicas(
-        withChangeStarted(currentLayout, before, after, { planned, isRemoved: this.#isNamespaceDropped }),
+        withChangeStarted(currentLayout, before, regions, { planned, isRemoved: this.#isNamespaceDropped }),
       );
     });
   }

@@ -1,10 +1,11 @@
 import type { StoreName } from '@meridian/core/base/ids';
-import type { LayoutDefinition } from '@meridian/core/cluster/definitions/layout-definition';
+import { agreedVoters, type LayoutDefinition } from '@meridian/core/cluster/definitions/layout-definition';
 import { layoutFingerprint, type PlacedRegion, type Placement } from '@meridian/core/cluster/placement/layout';
 import { CHANGE_PHASES } from '@meridian/core/cluster/placement/layout-phases';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { withStoreHistory } from '@meridian/core/cluster/placement/plan/continued-layout';
 import { type DataSize, roundSize, sumSizes, ZERO_SIZE } from '@meridian/core/cluster/placement/plan/placement-groups';
+import { votingOf } from '@meridian/core/cluster/placement/voters';
 import type { DefinitionRegisters } from '../../namespaces/definition-registers.ts';
 import { pollUntil } from '../../runtime/timing.ts';
 import type {
@@ -16,6 +17,7 @@ import type {
   LayoutService,
   RequestedRegion,
   StartAloneResult,
+  VotingOption,
 } from '../../service/layout.ts';
 import type { RequestOptions } from '../../service/request.ts';
 import type { Clocks, ClusterView, NodeContext } from '../../store/context.ts';
@@ -32,7 +34,7 @@ import { completeRegions } from './wanted-regions.ts';
 
 type Dependencies = ClusterView &
   Clocks &
-  Pick<NodeContext, 'emptyStart' | 'incompleteStores' | 'membership' | 'status'> &
+  Pick<NodeContext, 'emptyStart' | 'incompleteStores' | 'membership' | 'status' | 'upgrade'> &
   Pick<NodeContext, 'appliedSequences' | 'bootstrap' | 'hashes' | 'log' | 'losses' | 'placement' | 'storeChunks'>;
 
 /** How long a new change waits for all stores to report that they have finished the previous one. That takes a few pings. */
@@ -100,11 +102,20 @@ export class LayoutRequests implements LayoutService {
       nodes: region.stores.flatMap(({ name }) => placement.nodesOf(name)),
     }));
     const phase = definition.running?.phase ?? 'stable';
-    return { ...definition, regions, phase, differingNodes: this.#agreement.differingNodes() };
+    const voters = agreedVoters(definition);
+    return { ...definition, regions, voters, phase, differingNodes: this.#agreement.differingNodes() };
   }
 
-  plan(regions: readonly PlacedRegion[] | undefined, options: RequestOptions): Promise<LayoutPlanResult> {
-    return planChange(this.#context, this.#agreement, regions, options);
+  plan(
+    regions: readonly PlacedRegion[] | undefined,
+    options: RequestOptions & VotingOption,
+  ): Promise<LayoutPlanResult> {
+    return planChange(this.#context, this.#agreement, regions, regions ? options : this.#forRebalance(options));
+  }
+
+  /** A rebalance does not change the number of voters. */
+  #forRebalance(options: RequestOptions): RequestOptions & VotingOption {
+    return { ...options, voting: votingOf(this.#context.placement.layout.regions) };
   }
 
   /**
@@ -115,8 +126,9 @@ export class LayoutRequests implements LayoutService {
   async change(
     requestedRegions: readonly RequestedRegion[] | undefined,
     version: number,
-    options: RequestOptions,
+    givenOptions: RequestOptions & VotingOption,
   ): Promise<LayoutChangeStatus> {
+    const options = requestedRegions ? givenOptions : this.#forRebalance(givenOptions);
     // Plan the change first, because the planner rejects an impossible change and gives the reason.
     const { moves } = await planChange(this.#context, this.#agreement, requestedRegions, options);
     const { regions: currentRegions } = this.#context.placement.layout;

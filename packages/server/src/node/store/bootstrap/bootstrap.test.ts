@@ -357,7 +357,7 @@ describe('a bootstrap', () => {
     parts: Partial<ConstructorParameters<typeof Bootstrap>[0]> = {},
   ): Bootstrap {
     const { clock, store } = alone;
-    const deciding = [{ sources: placement.allStores().map(({ name }) => name), replicaCounts: [3] }];
+    const deciding = [{ sources: placement.allStores().map(({ name }) => name), replicaCounts: [3], voters: [] }];
     const catalog = { quorumLayouts: () => deciding, layoutChange: {}, layout: {} } as unknown as Catalog;
     const peers = greetedPeers(alone, true);
     return new Bootstrap(
@@ -414,7 +414,8 @@ describe('a bootstrap', () => {
           layoutChange,
           layout: { epoch: 1 },
           replicaListsIncluding: () => [[{ store: 'us-1' }, { store: 'eu-1' }]],
-          quorumLayouts: () => [{ sources: ['us-1', 'eu-1', 'ap-1'], replicaCounts: [2] }],
+          quorumLayouts: () => [{ sources: ['us-1', 'eu-1', 'ap-1'], replicaCounts: [2], voters: [] }],
+          voters: [],
         } as unknown as Catalog;
         const peers = greetedPeers(alone, true);
         peers.isStoreLive = (name) => name !== 'ap-1';
@@ -576,7 +577,8 @@ describe('a store beside four others', () => {
           layoutChange,
           layout: { epoch, isRetiredAndAway: (name: string) => name === 'ap' },
           replicaListsIncluding: () => [[{ store: 'us' }, { store: 'eu' }, { store: 'ap' }]],
-          quorumLayouts: () => [{ sources: ['eu', 'ap', 'sa', 'back'], replicaCounts: [3] }],
+          quorumLayouts: () => [{ sources: ['eu', 'ap', 'sa', 'back'], replicaCounts: [3], voters: [] }],
+          voters: [],
         },
       }),
       'layout',

@@ -1,5 +1,5 @@
 import { type Sequence, type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
-import { majoritySize } from '@meridian/core/cluster/placement/by-distance';
+import { majoritySize, type Replica } from '@meridian/core/cluster/placement/by-distance';
 import { memberSince } from '@meridian/core/cluster/placement/layout';
 import type { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
 import type { AnnouncedRollback } from '@meridian/core/protocol/extra-fields';
@@ -490,6 +490,7 @@ export class Bootstrap {
    * - For a new disk that only replaces a lost one: to the replicas of each partition separately.
    * - After a change of the cluster file: to all peers together, because any of them may have held this store's keys.
    * - During a layout change that needs quorums in both layouts: to each layout.
+   * - To the voters for the metadata, separately.
    * - In a new cluster too, because it looks like an old cluster of which only some stores have started.
    *
    * Peers that do not count against the limit:
@@ -507,19 +508,26 @@ export class Bootstrap {
     // While the cluster has not agreed on this node's cluster file, an unread store may still serve under the old file,
     // and may have the only replica of some keys.
     if (unread.some((name) => this.isClusterFileDisputed && !catalog.layout.isRetiredAndAway(name))) return false;
+    const ownName = storeNameOf(store.id);
     if (unread.length > 0 && this.#replacesLostDisk)
-      return catalog
-        .replicaListsIncluding(storeNameOf(store.id))
-        .every(
-          (replicas) =>
-            replicas.filter((replica) => unread.includes(replica.store)).length <= unreadMax(replicas.length),
-        );
-    return catalog.quorumLayouts().every(({ sources, replicaCounts }) => {
+      return [catalog.voters, ...catalog.replicaListsIncluding(ownName)].every((replicas) =>
+        hasReadEveryQuorum(replicas, unread, ownName),
+      );
+    return catalog.quorumLayouts().every(({ sources, replicaCounts, voters }) => {
       const counts = replicaCounts.filter((count) => count > 1);
-      const missingMax = Math.min(...counts.map(unreadMax));
-      return unread.filter((name) => sources.includes(name)).length <= missingMax;
+      const unreadSources = unread.filter((name) => sources.includes(name));
+      return (
+        unreadSources.length <= Math.min(...counts.map(unreadMax)) && hasReadEveryQuorum(voters, unreadSources, ownName)
+      );
     });
   }
+}
+
+/** A store that is not among the replicas was in no quorum itself, so one more of them may stay unread. */
+function hasReadEveryQuorum(replicas: readonly Replica[], unread: readonly StoreName[], ownName: StoreName): boolean {
+  const isReplica = replicas.some(({ store }) => store === ownName);
+  const unreadCount = replicas.filter(({ store }) => unread.includes(store)).length;
+  return unreadCount <= (isReplica ? unreadMax(replicas.length) : majoritySize(replicas.length) - 1);
 }
 
 /** How many of a key's replicas may stay unread: see `mayFinishWithout`. */

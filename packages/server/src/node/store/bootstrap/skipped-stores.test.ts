@@ -7,11 +7,10 @@ import { SkippedStores } from './skipped-stores.ts';
 
 const UNRELATED = 'us-2' as StoreName;
 const REPLICA = 'eu-1' as StoreName;
-const OF_DEFINITIONS = ['us-1', UNRELATED, REPLICA];
 const OF_KEYS = ['us-1', REPLICA];
 
 function afterSkipping(names: readonly StoreName[], { store = {}, catalog = {} } = {}) {
-  const replicaListsIncluding = () => [OF_DEFINITIONS, OF_KEYS].map((list) => list.map((name) => ({ store: name })));
+  const replicaListsIncluding = () => [OF_KEYS.map((name) => ({ store: name }))];
   const skipped = new SkippedStores(
     stub<Store>({ id: 'us-1.new', ...store }),
     stub<Catalog>({ layout: { hasRetiredStores: false }, replicaListsIncluding, ...catalog }),

@@ -44,9 +44,8 @@ export class SkippedStores {
   get shareNoKeysWithThisStore(): boolean {
     const catalog = this.#catalog;
     if (this.#names.size === 0 || catalog.layoutChange || catalog.layout.hasRetiredStores) return false;
-    // Skip the first list, which is for the cluster's definitions (such as namespace settings). Every store has all of
-    // those, and fetches any that it has missed.
-    const [, ...keyReplicaLists] = catalog.replicaListsIncluding(storeNameOf(this.#store.id));
+    // The cluster's definitions (such as namespace settings) do not count, because a store fetches any that it has missed.
+    const keyReplicaLists = catalog.replicaListsIncluding(storeNameOf(this.#store.id));
     return !keyReplicaLists.some((replicas) => replicas.some(({ store }) => this.#names.has(store)));
   }
 

@@ -23,19 +23,18 @@ import {
   majorityQuorum,
   type Quorum,
 } from '@meridian/core/cluster/placement/quorum';
+import { votersOf } from '@meridian/core/cluster/placement/voters';
 import type { Hashes } from '../../../ports/hash.ts';
 import type { KeySpan } from '../../../ports/store.ts';
-import { KnownDefinitions } from './known-definitions.ts';
+import { CATALOG_PREFIX, KnownDefinitions } from './known-definitions.ts';
 
 /** What a store needs to know about one layout to bootstrap from it. */
 export interface QuorumLayout {
   /** The stores from which this store may have to copy records. */
   readonly sources: readonly StoreName[];
-  /**
-   * The replication factors in this layout: first the factor of the cluster's definitions, which every
-   * store holds, then one per namespace.
-   */
+  /** The number of stores in this layout, and then the replication factor of each namespace. */
   readonly replicaCounts: readonly number[];
+  readonly voters: readonly Replica[];
 }
 
 /**
@@ -45,15 +44,17 @@ export interface QuorumLayout {
  * A key has two sets of stores:
  * - Its *replicas* serve it and form its quorums. `ChangingPlacement` calls them `deciding`.
  * - Its *holders* receive its writes. The placement classes say that they *host* the key, or use `stored`.
- * The sets are equal except during a layout change. The holders then also include stores that are gaining or losing the
- * key.
+ * The sets differ in two cases. During a layout change, the holders also include stores that are gaining or losing the
+ * key. And the replicas of the definitions are only the voters.
  */
 export class Catalog extends KnownDefinitions {
   readonly #placement: PlacementTable;
   readonly #hashes: Hashes;
   readonly #ownStoreName: StoreName;
-  /** All stores that form quorums. They are the replicas of the catalog's keys. */
+  /** The holders of the catalog's keys. */
   #everyStore: readonly Replica[];
+  /** The replicas of the catalog's keys. */
+  voters: readonly Replica[];
   /** Caches whether a store holds every key of a namespace, in which case `isHeldBy` need not hash the key. */
   #holdsAllKeysCache = new WeakMap<Namespace, Map<StoreName, boolean>>();
   /** The replicas of a namespace's keys, if they are the same for every key; else `null`. */
@@ -78,6 +79,7 @@ export class Catalog extends KnownDefinitions {
     this.#hashes = hashes;
     this.#ownStoreName = self;
     this.#everyStore = allStoresAsReplicas(placement);
+    this.voters = votersOf(placement.layout.regions);
     this.hasRegionOfSeveralStores = anyTwoShareRegion(this.#everyStore);
   }
 
@@ -87,8 +89,9 @@ export class Catalog extends KnownDefinitions {
    */
   switchPlacement(change: ChangingPlacement | undefined): void {
     this.layoutChange = change;
-    this.#everyStore = change ? change.catalogReplicas('deciding') : allStoresAsReplicas(this.#placement);
-    this.hasRegionOfSeveralStores = anyTwoShareRegion(this.#everyStore);
+    this.#everyStore = change?.stores('stored') ?? allStoresAsReplicas(this.#placement);
+    this.voters = change?.voters() ?? votersOf(this.#placement.layout.regions);
+    this.hasRegionOfSeveralStores = anyTwoShareRegion(change?.stores('deciding') ?? this.#everyStore);
     this.#holdsAllKeysCache = new WeakMap();
     this.#commonReplicasOf = new WeakMap();
     this.#replicaLists = new WeakMap();
@@ -125,6 +128,7 @@ export class Catalog extends KnownDefinitions {
       return {
         sources: stores.filter((name) => !(isJoining && this.layout.isRetiredAndAway(name))),
         replicaCounts: [stores.length, ...counts],
+        voters: votersOf(regions),
       };
     });
   }
@@ -132,16 +136,13 @@ export class Catalog extends KnownDefinitions {
   /** The replicas of a key. Keys of dropped or unknown namespaces have none. */
   replicas(key: RecordKey): readonly Replica[] {
     const id = namespaceIdOf(key);
-    if (id === CATALOG_NAMESPACE) return this.#everyStore;
+    if (id === CATALOG_NAMESPACE) return this.voters;
     const namespace = this.byId(id);
     if (!namespace || namespace === 'dropped') return [];
     return this.replicasIn(namespace, key);
   }
 
-  /**
-   * The distinct replica lists that include a store, starting with the catalog's list. The namespaces' lists ignore any
-   * layout change in progress.
-   */
+  /** The distinct replica lists of the namespaces that include a store. They ignore any layout change in progress. */
   replicaListsIncluding(store: StoreName): readonly (readonly Replica[])[] {
     const placements = new Map(
       this.retainedNamespaces().map(({ placement }) => [JSON.stringify(placement), placement]),
@@ -149,9 +150,7 @@ export class Catalog extends KnownDefinitions {
     const lists = [...placements.values()].flatMap((placement) =>
       ALL_PARTITIONS.map((partition) => this.#placement.replicas(placement, partition)),
     );
-    return [this.#everyStore, ...new Set(lists)].filter((replicas) =>
-      replicas.some((replica) => replica.store === store),
-    );
+    return [...new Set(lists)].filter((replicas) => replicas.some((replica) => replica.store === store));
   }
 
   /** The quorum rule for `replicas`, which must be a list that this class has returned, or a subset of such a list. */
@@ -173,10 +172,9 @@ export class Catalog extends KnownDefinitions {
 
   /** The stores that receive the writes of a key. */
   holders(key: RecordKey): readonly Replica[] {
+    if (key.startsWith(CATALOG_PREFIX)) return this.#everyStore;
     if (!this.layoutChange) return this.replicas(key);
-    const id = namespaceIdOf(key);
-    if (id === CATALOG_NAMESPACE) return this.layoutChange.catalogReplicas('stored');
-    const namespace = this.byId(id);
+    const namespace = this.byId(namespaceIdOf(key));
     if (!namespace || namespace === 'dropped') return [];
     return this.layoutChange.holders(namespace, this.partitionIn(namespace, key));
   }
@@ -332,7 +330,7 @@ export class Catalog extends KnownDefinitions {
 
   /** Whether this store serves the key. */
   isReplicaHere(key: RecordKey): boolean {
-    return this.layoutChange
+    return this.layoutChange || key.startsWith(CATALOG_PREFIX)
       ? this.replicas(key).some(({ store }) => store === this.#ownStoreName)
       : this.isHeldBy(this.#ownStoreName, key);
   }

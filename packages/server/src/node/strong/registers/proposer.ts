@@ -165,10 +165,9 @@ export class Proposer {
       askReplicas,
       usesBackupHolds: () => hasEverHadBackupHold(context.store),
       onAcceptedByAll: (key, ballot) => {
-        // This report makes replication skip the row. Omit it if a layout change is adding replicas of the key
-        // (`holders` includes them), because they still need the row.
+        // This report makes replication skip the row. Omit it if the key has further holders, which still need the row.
         const { catalog } = context;
-        if (!catalog.layout.isChanging || haveSameStores(catalog.holders(key), catalog.replicas(key)))
+        if (!this.#mayHaveOtherHolders(key) || haveSameStores(catalog.holders(key), catalog.replicas(key)))
           notices.onAcceptedByAll(key, ballot);
       },
     });
@@ -281,18 +280,14 @@ export class Proposer {
     const wasMissing =
       chosenBallotMissingHere !== undefined ||
       done.laggingStores.includes(this.#context.self.store) ||
-      this.#hasMovedAway(key);
+      (this.#mayHaveOtherHolders(key) && !this.#context.catalog.isReplicaHere(key));
     this.#notices.announce(key, chosen, wasMissing && !this.#acceptor.isKnownToHaveAccepted(key, chosen));
     return outcome;
   }
 
-  /**
-   * Whether a layout change has moved this key away from this store, so that this node's proposals go only to other
-   * stores. The keys that hold the catalog (`isInCatalog`) are on every store.
-   */
-  #hasMovedAway(key: RecordKey): boolean {
-    const { catalog } = this.#context;
-    return catalog.layout.isChanging && !isInCatalog(key) && !catalog.isReplicaHere(key);
+  /** Whether stores that are not the key's replicas may hold it. If such a store proposes a value, it does not accept it. */
+  #mayHaveOtherHolders(key: RecordKey): boolean {
+    return this.#context.catalog.layout.isChanging || isInCatalog(key);
   }
 
   /**

@@ -1,6 +1,7 @@
 import type { NodeName, RecordKey } from '@meridian/core/base/ids';
 import { PendingBatch } from '@meridian/core/base/pending-batch';
 import { wholeNumber } from '@meridian/core/base/shape';
+import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import { type Ballot, type ProposerId, proposerStoreOf } from '@meridian/core/consensus/paxos/ballot';
 import { EXTRA, readExtraField, withExtras } from '@meridian/core/protocol/extra-fields';
 import { CHOSEN, type ChosenBallots } from '@meridian/core/protocol/messages';
@@ -62,8 +63,8 @@ export class ChosenNotices {
     // chosen. They would rely on this store to replicate the value, which it cannot do. Without a notice,
     // one of them proposes the value again (`UnfinishedProposals`).
     if (isOwnProposal && isMissingHere) {
-      // This node's pings then warn the peers that their registers may be out of date.
-      peers.onUndeliveredNotice();
+      // This node's pings then warn the peers that their keys may be out of date. Definitions have their own check.
+      if (!isInCatalog(key)) peers.onUndeliveredNotice();
       return;
     }
     // Notify every node of each store. Several nodes can share one store (PostgreSQL), and each keeps in its own memory which ballots

@@ -297,7 +297,7 @@ export class UnfinishedProposals {
     if (!needsHandOver && !catalog.isReplicaHere(key)) {
       // Only a replica can finish a proposal. But a store that already receives the key's rows may become a replica
       // later in this layout change, so it keeps tracking a missed value.
-      if (isMissed && catalog.isHeldHere(key)) this.trackDiscovered(key, ballot, true);
+      if (isMissed && catalog.layout.isChanging && catalog.isHeldHere(key)) this.trackDiscovered(key, ballot, true);
       return;
     }
     if (!needsHandOver && !isMissed && this.#finishing.shouldDeferBackgroundWork(key)) {
