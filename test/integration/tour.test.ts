@@ -7,7 +7,7 @@ import { it, onTestFinished } from 'vitest';
 import { eventually } from '../support/eventually.ts';
 import { freeBasePort } from '../support/free-ports.ts';
 import { MeridianProcess } from '../support/meridian-process.ts';
-import { expectOutput, stepsOf } from '../support/page-steps.ts';
+import { expectHealthy, expectOutput, stepsOf } from '../support/page-steps.ts';
 import { requireSystemPackage } from '../support/system-packages.ts';
 
 const ROOT = resolve(import.meta.dirname, '../..');
@@ -25,7 +25,7 @@ function demoArguments(command: string): string[] {
   );
 }
 
-it('the commands of docs/tour.md print what the page shows', { timeout: 600_000 }, async () => {
+it('the commands of docs/tour.md print what the page shows, and leave the demo healthy', { timeout: 600_000 }, async () => {
   for (const program of ['curl', 'redis-server'] as const) requireSystemPackage(program);
   const directory = await mkdtemp(join(tmpdir(), 'meridian-tour-'));
   // As root, PostgreSQL runs as another user.
@@ -52,5 +52,6 @@ it('the commands of docs/tour.md print what the page shows', { timeout: 600_000 
     } else if (SHELL_SETUP.test(commands)) setup += commands;
     else if (READ_THAT_MAY_LAG.test(commands)) await eventually(() => run().then(() => true), { what: commands });
     else await run();
+    if (!commands.startsWith('make run')) await expectHealthy(setup, directory);
   }
 });

@@ -7,14 +7,14 @@ import { assert, it, onTestFinished } from 'vitest';
 import { startDemo } from '../support/demo.ts';
 import { eventually } from '../support/eventually.ts';
 import { withPortsOf } from '../support/page-examples.ts';
-import { expectOutput, stepsOf } from '../support/page-steps.ts';
+import { expectHealthy, expectOutput, stepsOf } from '../support/page-steps.ts';
 
 const ROOT = resolve(import.meta.dirname, '../..');
 
 /** The page tells its reader to repeat a read that comes too early. Writes and reads of `shop` get one attempt. */
 const READ_THAT_MAY_LAG = /^\w+ get \S+( --consistency quorum)?\n$/;
 
-it('the commands of docs/tutorial.md print what the page shows', async () => {
+it('the commands of docs/tutorial.md print what the page shows, and leave the demo healthy', async () => {
   const [start, definitions, ...steps] = stepsOf(await readFile(join(ROOT, 'docs/tutorial.md'), 'utf8'));
   const dataDir = /^make run FLAGS="--data-dir (\S+)"\n$/.exec(start?.commands ?? '')?.[1];
   assert(dataDir && definitions && steps.length > 0, 'The page must start the demo, and then prepare a shell.');
@@ -34,5 +34,7 @@ it('the commands of docs/tutorial.md print what the page shows', async () => {
     if (READ_THAT_MAY_LAG.test(commands)) await eventually(() => run().then(() => true), { what: commands });
     else await run();
     if (commands.includes(' wan ')) isSplit = commands.includes(' wan split ');
+    const isRead = READ_THAT_MAY_LAG.test(commands);
+    if (!isSplit && !isRead) await expectHealthy(withPortsOf(demo, definitions.commands), directory);
   }
 });

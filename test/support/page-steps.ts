@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { dirname } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { expect } from 'vitest';
+import { eventually } from './eventually.ts';
 import { patternOf } from './page-examples.ts';
 
 export interface Step {
@@ -18,6 +19,13 @@ export function stepsOf(page: string): Step[] {
   const rest = blocks.reduce((left, [block]) => left.replace(block, ''), page);
   expect(rest, 'a block that this test would leave out').not.toContain('```');
   return blocks.map(([, commands = '', shown]) => ({ commands, shown }));
+}
+
+/** A reader may run these after any step that causes no fault. `setup` prepares the shell. */
+export async function expectHealthy(setup: string, directory: string): Promise<void> {
+  const check = () => expectOutput(`${setup}meridian status --check\nmeridian doctor`, undefined, directory);
+  // A node needs a moment to notice that a network partition has healed.
+  await eventually(() => check().then(() => true), { what: 'status --check and doctor', withinMs: 15_000 });
 }
 
 /** The script must fail exactly if the page shows an error of `meridian`. */
