@@ -1,6 +1,8 @@
 import { type NodeName, namespaceIdOf, type RecordKey, type StoreName } from '@meridian/core/base/ids';
-import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
+import { LAYOUT_DEFINITION_NAME, type LayoutDefinition } from '@meridian/core/cluster/definitions/layout-definition';
+import { CATALOG_NAMESPACE, definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
 import { majoritySize } from '@meridian/core/cluster/placement/by-distance';
+import { voterNamesOf } from '@meridian/core/cluster/placement/voters';
 import { decodeRegister, isRegisterBytes, registerAbsentFromMs } from '@meridian/core/consensus/codec/register-codec';
 import { decodeQuestions } from '@meridian/core/consensus/codec/register-question-codec';
 import { decodeReplies } from '@meridian/core/consensus/codec/register-reply-codec';
@@ -56,6 +58,7 @@ interface Heights {
   readonly committed: Ballot;
 }
 
+const LAYOUT_KEY = definitionKey(LAYOUT_DEFINITION_NAME);
 const decoder = new TextDecoder();
 
 /**
@@ -89,9 +92,18 @@ export class RegisterOracle {
 
   /** Whether these stores are a majority by every layout in force, or by one of them. */
   #isMajority(key: RecordKey, stores: ReadonlySet<StoreName>, by: 'every' | 'some'): boolean {
-    return this.holdersByLayout(key)[by](
-      (holders) => holders.filter(({ storeName }) => stores.has(storeName)).length >= majoritySize(holders.length),
+    return this.#votersByLayout(key)[by](
+      (voters) => voters.filter((name) => stores.has(name)).length >= majoritySize(voters.length),
     );
+  }
+
+  /** All holders of a key vote on it, except that the last chosen layout may name stores that do not vote on the metadata. */
+  #votersByLayout(key: RecordKey): readonly (readonly StoreName[])[] {
+    const isMetadata = namespaceIdOf(key) === CATALOG_NAMESPACE;
+    const body = isMetadata && bodyOf(this.#registers.get(LAYOUT_KEY)?.highest?.value ?? null);
+    const running = body ? (JSON.parse(body) as LayoutDefinition).running : undefined;
+    if (!running) return this.holdersByLayout(key).map((holders) => holders.map(({ storeName }) => storeName));
+    return (running.phase === 'stable' ? [running.after] : [running.before, running.after]).map(voterNamesOf);
   }
 
   onDurable(member: Member, key: RecordKey, state: RegisterState): void {
@@ -305,7 +317,7 @@ export class RegisterOracle {
     });
     // A lost store that is being bootstrapped again may lack it.
     const lost = holders.filter((holder) => !durable.includes(holder) && !isWhole(holder)).length;
-    const least = Math.min(...this.holdersByLayout(key).map(({ length }) => majoritySize(length)));
+    const least = Math.min(...this.#votersByLayout(key).map(({ length }) => majoritySize(length)));
     if (durable.length + lost < least)
       throw new InvariantBroken(
         8,
