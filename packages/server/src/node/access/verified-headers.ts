@@ -1,7 +1,7 @@
 /** Room for 50,000 JWTs of 1 KB. */
-const BYTES_MAX = 128 * 1024 * 1024;
-/** The measured memory of a client that has read and written keys, besides its header. */
-const ENTRY_BYTES = 1_600;
+const BYTES_MAX = 150 * 1024 * 1024;
+/** The measured memory of a client with one grant that has used keys, besides its header. */
+const ENTRY_BYTES = 2_100;
 
 /** Caches clients by their `Authorization` header, so that a token or JWT is verified only once. */
 export class VerifiedHeaders<Client extends { readonly expiresAtMs: number }> {
