@@ -26,6 +26,8 @@ export interface Call {
   readonly trips: Partial<Record<NamespaceMode, number>>;
   /** How many more it takes in a region without a replica. By default 1. */
   readonly forwards?: number;
+  /** How many calls it makes in a row to a replica in the same region, if this store is none. By default 1. */
+  readonly nearbyCalls?: number;
   /** It takes up to so many times as long in a cluster with short pages. */
   readonly shortPages?: number;
   readonly make: (place: Place) => Promise<unknown>;
@@ -59,7 +61,7 @@ export const FIRST_CALLS: readonly Call[] = [
   { name: 'an increment', trips: { eventual: 0, strong: 2 }, make: increment },
   { name: 'a batch of writes', trips: { eventual: 0, strong: 2 }, make: writeBatch },
   { name: 'a transaction', trips: { strong: 2 }, make: transact },
-  { name: 'a watch', trips: { eventual: 0, strong: 4 }, forwards: 4, make: watch },
+  { name: 'a watch', trips: { eventual: 0, strong: 4 }, forwards: 4, nearbyCalls: 3, make: watch },
   { name: 'a message', trips: { eventual: 0 }, make: publish },
 ];
 

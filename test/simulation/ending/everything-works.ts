@@ -77,14 +77,14 @@ class Client {
     const place: Place = { service, namespace: namespace.name, prefix, isPlacedHere, options };
     const slow: string[] = [];
     const makeAll = async (calls: readonly Call[]): Promise<void> => {
-      for (const { name, trips, forwards = 1, shortPages = 1, make } of calls) {
+      for (const { name, trips, forwards = 1, nearbyCalls = 1, shortPages = 1, make } of calls) {
         const [usualTrips, startedAtMs] = [trips[namespace.mode], time.nowMs];
         if (usualTrips === undefined) continue;
         await this.#resultOf(`${name} in ${namespace.name}`, make(place));
         const tookMs = time.nowMs - startedAtMs;
         const onceMs = isPlacedHere
-          ? this.#msOf(usualTrips, [this.#member])
-          : this.#msOf(usualTrips + forwards, members);
+          ? this.#msOf(usualTrips, [this.#member], nearbyCalls)
+          : this.#msOf(usualTrips + forwards, members, nearbyCalls);
         const usualMs = pageBytesMax === undefined ? onceMs : shortPages * onceMs;
         if (tookMs > usualMs) slow.push(`${name} takes ${Math.round(tookMs)} ms, and not ${usualMs} or less`);
       }
@@ -96,11 +96,11 @@ class Client {
   }
 
   /** The longest time that so many round trips from these nodes can take. */
-  #msOf(trips: number, senders: readonly Member[]): number {
+  #msOf(trips: number, senders: readonly Member[], nearbyCalls: number): number {
     const { members, network } = this.#cluster;
     const delaysMs = senders.flatMap((from) => members.map((to) => network.delayMs(from.name, to.name)));
     // With `small-is-large`, both a request and its response can take the bulk lane.
-    return trips * 2 * Math.max(...delaysMs) + NEARBY_MS + Math.max(1, 2 * trips) * network.bulkDelayMs;
+    return trips * 2 * Math.max(...delaysMs) + NEARBY_MS + Math.max(nearbyCalls, 2 * trips) * network.bulkDelayMs;
   }
 
   async #resultOf<Result>(what: string, call: Promise<Result>): Promise<Result> {
