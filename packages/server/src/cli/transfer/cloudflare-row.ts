@@ -11,10 +11,11 @@ interface CloudflareRow {
   readonly metadata?: unknown;
 }
 
+const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
 /** The year 9999. A larger number is probably in milliseconds. */
 const EXPIRATION_MAX = 253_402_300_799;
 
-/** The fields of the row's `put` operation, besides the key. The node validates the TTL and base64. */
+/** The fields of the row's `put` operation, besides the key. */
 export function cloudflareFields(
   row: CloudflareRow,
 ): { readonly fields: object; readonly warning?: string } | { readonly problem: string } {
@@ -23,6 +24,10 @@ export function cloudflareFields(
   if (base64 !== null && typeof base64 !== 'boolean') return { problem: '"base64" must be true or false.' };
   if (expiration !== null && !(typeof expiration === 'number' && expiration >= 0 && expiration <= EXPIRATION_MAX))
     return { problem: '"expiration" must be a number of seconds since 1970.' };
+  if (ttl !== null && !(typeof ttl === 'number' && ttl > 0))
+    return { problem: '"expiration_ttl" must be a number of seconds above 0.' };
+  if (base64 && !(value.length % 4 === 0 && BASE64.test(value)))
+    return { problem: '"base64" is true, but "value" is not padded base64.' };
   const expiresAt = expiration === null ? undefined : new Date(1_000 * expiration).toISOString();
   const fields = {
     value,

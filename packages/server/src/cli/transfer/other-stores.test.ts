@@ -141,6 +141,8 @@ describe("import of Cloudflare KV's bulk format", () => {
   it.each([
     [{ value: 1, base64: false }, '"value" must be a string'],
     [{ value: 'x', base64: 'true' }, '"base64" must be true or false'],
+    [{ value: 'x', expiration_ttl: '60' }, '"expiration_ttl" must be a number'],
+    [{ value: 'eA', base64: true }, 'not padded base64'],
     [{ value: 'x', expiration: Date.UTC(2030, 0) }, 'seconds since 1970'],
   ])('rejects the row %j', async (row, problem) => {
     const { code, err } = await importRows([{ key: 'a', ...row }]);
