@@ -1,6 +1,6 @@
 // Command-line options that several commands share.
 
-import { type Command, Option } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { Setting } from '../../config/settings.ts';
 import { envVariableName, SETTINGS, type SettingName, toKebabCase } from '../../config/settings.ts';
 
@@ -31,7 +31,12 @@ export function addSettings(command: Command, settings: readonly SettingName[]):
 
 /** Not `--env-file`, which Node takes for itself even after the script's name. `program` loads the file. */
 export function dotenvOption(): Option {
-  return new Option('--dotenv <FILE>', 'read environment variables from this file, such as .env');
+  return new Option('--dotenv <FILE>', 'read environment variables from this file, such as .env').argParser(
+    (path, earlier: string | undefined) => {
+      if (earlier !== undefined) throw new InvalidArgumentError('Only one such file can be read.');
+      return path;
+    },
+  );
 }
 
 /** The headings in `--help` of the options that many commands share. */

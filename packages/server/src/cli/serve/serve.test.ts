@@ -104,6 +104,7 @@ describe('meridian serve', () => {
     expect(ignored.err).toMatch(/ignored without --dotenv.*name the node to run/s);
     const read = await runCommand(['serve', '--dotenv', '.env'], { folder: directory });
     expect(read.err).toMatch(/^[^\n]*has no node 'us-east-3'/);
+    expect((await runCommand(['serve', '--dotenv', '.env', '--dotenv', 'b'])).err).toContain('Only one such file');
     const { events } = await served((signals) => signals.emit('SIGINT'));
     expect(events).toContainEqual(expect.stringContaining('start with --dotenv .env'));
   });
